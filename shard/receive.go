@@ -109,7 +109,7 @@ func (m *Machine) Message(r *mail.Message) {
 		m.obey(r)
 		m.AnswerQuestion(r.From, r.Question, mail.Message{})
 	case mail.MessageAwaitMetadata, mail.MessageConsensus, mail.MessageNodeStart, mail.MessageFound,
-		mail.MessageJoin,
+		mail.MessageJoin, mail.MessageEnded,
 		mail.MessageHeard, mail.MessageRefused:
 		if m.admin != nil && m.admin.member != nil { // another node may not know which shard it is
 			m.admin.member.receive(r)

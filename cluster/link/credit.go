@@ -10,12 +10,20 @@ type Credit struct {
 	taken, returned uint64 // since the connection began
 }
 
-// smallShare: batches leave an eighth of the credit to messages, so that what shards and the
-// metadata have to tell gets through to a node whose disk is slow. And up to an eighth under way is
+// smallShare: batches leave an eighth of the credit to messages, so that what
+// replicas have to tell gets through to a node whose disk is slow. And up to an eighth under way is
 // as good as nothing for a frame that is larger than the credit: small nodes need not grant as much
 // as the largest one measures, and messages, of which there are always some, must not keep it
 // waiting.
 const smallShare = 8
+
+// BatchCost is the credit that a batch takes.
+func BatchCost(entries, frameBytes int) int {
+	return HeaderBytes + batchHeadBytes + entries*EntryBytes + frameBytes
+}
+
+// MessageCost is the credit that a message takes.
+func MessageCost(bodyBytes int) int { return HeaderBytes + messageHeadBytes + bodyBytes }
 
 // NewCredit begins with all of what HELLO grants.
 func NewCredit(granted uint32) Credit { return Credit{granted: uint64(granted)} }

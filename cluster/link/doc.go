@@ -5,8 +5,9 @@
 //	Session    one connection: HELLO, credit, acks, pings
 //	frames     hello.go, refuse.go, ping.go, batch.go, ack.go, message.go
 //
-// Each shard has a connection of its own to each other node, which it dials. Both sides may send on
-// it. A session hands over batches and messages in the order in which they were sent, each once.
+// Each shard has a connection of its own to each other node, which it dials, and the node has one
+// more (Control) for pings and messages that must not wait behind batches. Both sides may send.
+// A session hands over batches and messages in the order in which they were sent, each once.
 // What a lost connection had under way may have arrived or not: the link keeps none of it, and its
 // owner sends again what it has to, so that whoever receives has to bear doubles.
 //
@@ -24,7 +25,8 @@
 // its body.
 //
 //	1 HELLO    magic "PMQN" | cluster 16 | node u32 | incarnation 16 | start u64
-//	           | oldest level u16 | newest level u16 | shards u16 | link u16 | credit u32 | what later releases add
+//	           | oldest level u16 | newest level u16 | shards u16 | link u16 | credit u32
+//	           | metadata epoch u64, left out when 0 | what later releases add
 //	2 REFUSE   reason u8 | words
 //	3 PING     metadata epoch u64 | free disk u64 | load u16 | nodes heard, u32 each
 //	4 BATCH    sequence u64 | to shard u16 | entries, 40 bytes each: partition u64, epoch u32,
@@ -49,7 +51,7 @@
 //
 // # Who lives
 //
-// The first shard's connection of the node with the lower number is the pair's pulse: both ping
+// The control link of the node with the lower number is the pair's pulse: both ping
 // each other on it every 100 ms, and close it after 1.5 s without a byte. A node is alive for
 // another one when the two hear each other on it. All other connections have ten times as long, and
 // end with a pulse that has fallen silent.

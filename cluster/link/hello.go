@@ -39,11 +39,13 @@ type Hello struct {
 	Start       uint64 // counts the starts of the node's process on its data folder
 	Levels      Levels
 	Shards      int // of the node
-	// Link is the shard of the dialing node whose link this is. The answer repeats it.
+	// Link is the shard of the dialing node whose link this is, or Control. The answer repeats it.
 	Link core.ShardID
 	// Credit is how many bytes of batches and messages the other side may have under way, in equal
 	// parts for the shards that send.
 	Credit uint32
+	// Epoch is that of the node's metadata, if they know it with this data folder; else 0.
+	Epoch uint64
 }
 
 // AppendHello appends a HELLO.
@@ -59,6 +61,9 @@ func AppendHello(b []byte, h *Hello) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(h.Shards))
 	b = binary.BigEndian.AppendUint16(b, uint16(h.Link))
 	b = binary.BigEndian.AppendUint32(b, h.Credit)
+	if h.Epoch != 0 {
+		b = binary.BigEndian.AppendUint64(b, h.Epoch)
+	}
 	return finish(b, start, KindHello, 0)
 }
 
@@ -76,7 +81,10 @@ func decodeHello(head []byte) (h Hello, err error) {
 	h.Shards = int(binary.BigEndian.Uint16(head[52:]))
 	h.Link = core.ShardID(binary.BigEndian.Uint16(head[54:]))
 	h.Credit = binary.BigEndian.Uint32(head[56:])
-	if h.Node == 0 || h.Shards < 1 || h.Shards > core.ShardsMax || h.Link >= core.ShardsMax ||
+	if len(head) >= helloBytes+8 {
+		h.Epoch = binary.BigEndian.Uint64(head[helloBytes:])
+	}
+	if h.Node == 0 || h.Shards < 1 || h.Shards > core.ShardsMax || h.Link > Control ||
 		h.Levels.Oldest > h.Levels.Newest || h.Credit == 0 {
 		return h, fmt.Errorf("%w: a HELLO of node %d with %d shards, link %d, levels %d to %d, credit %d",
 			ErrProtocol, h.Node, h.Shards, h.Link, h.Levels.Oldest, h.Levels.Newest, h.Credit)
@@ -88,6 +96,7 @@ func decodeHello(head []byte) (h Hello, err error) {
 type Registration struct {
 	Incarnation Incarnation
 	Start       uint64
+	Epoch       uint64 // of the metadata that say so
 }
 
 // refuse says why this node does not talk to the peer, or nil. A node that the metadata do not
@@ -119,6 +128,8 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 	switch {
 	case !ok:
 		return nil
+	case peer.Incarnation != known.Incarnation && peer.Epoch > known.Epoch:
+		return nil // it was replaced while this node was away, and may be the one to tell it so
 	case peer.Incarnation != known.Incarnation:
 		return no(ReasonIncarnation,
 			"node %d comes with the data folder %v, the cluster knows it with %v: start it with its own folder, or as a new node with another broker.node-id",

@@ -13,14 +13,25 @@ const (
 	redialMax = time.Second
 )
 
+// redialsPerTick bounds the attempts that do not wait for a tick.
+const redialsPerTick = 3
+
+// Control stands in the place of a shard for the link that belongs to the whole node. It carries
+// pings and the messages of any shard, and no batches that they could wait behind.
+const Control core.ShardID = core.ShardsMax
+
 // Link is the way from one shard of this node to one other node. It keeps one connection open, and
 // nothing of what was sent on it: when the next one is opened its owner decides what to send again.
 type Link struct {
 	Shard core.ShardID
 	Node  core.NodeID // 0: whoever is at the address
+	// Address is asked by whoever dials, before every attempt.
+	Address func() string
 
 	session *Session // nil while there is no connection
 	dialing bool
+	urgent  bool          // to be dialed by the next Redial
+	redials int           // since the last tick
 	wait    time.Duration // after the next failure
 	due     int64         // monotonic, of the next attempt
 	err     error         // why there is no connection
@@ -28,6 +39,7 @@ type Link struct {
 
 // Tick tells whether to dial now. Dialed or Failed says what became of it.
 func (l *Link) Tick(now int64) (dial bool) {
+	l.redials = 0
 	switch {
 	case l.session != nil && l.session.state == stateOpen:
 		l.wait = redialMin
@@ -39,6 +51,22 @@ func (l *Link) Tick(now int64) (dial bool) {
 		return false
 	}
 	l.dialing = true
+	return true
+}
+
+// redial tells whether to dial before the next tick.
+func (l *Link) redial() bool {
+	urgent := l.urgent
+	l.urgent = false
+	if !urgent || l.dialing || l.redials == redialsPerTick ||
+		l.session != nil && l.session.state != stateClosed {
+		return false
+	}
+	if l.session != nil {
+		l.err = l.session.err
+	}
+	l.session, l.dialing, l.wait = nil, true, redialMin
+	l.redials++
 	return true
 }
 

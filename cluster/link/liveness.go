@@ -84,11 +84,14 @@ func (l *Liveness) Closed(s *Session, err error, now int64) {
 }
 
 // Refused notes that nobody listens at a node's address: with its connection gone too, its process
-// has ended.
-func (l *Liveness) Refused(node core.NodeID, now int64) {
-	if i, ok := l.find(node); ok && l.nodes[i].open == nil {
-		l.nodes[i].until = now
+// has ended. It says whether that is news.
+func (l *Liveness) Refused(node core.NodeID, now int64) bool {
+	i, ok := l.find(node)
+	if !ok || l.nodes[i].open != nil || l.nodes[i].until <= now {
+		return false
 	}
+	l.nodes[i].until = now
+	return true
 }
 
 func (n *neighbour) heard(now int64) bool { return n.open != nil || now < n.until }

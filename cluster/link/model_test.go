@@ -175,15 +175,16 @@ func (n *modelNode) start() {
 	hello := Hello{Cluster: ClusterID{1}, Node: n.id, Incarnation: Incarnation{byte(n.id)},
 		Start: uint64(n.life), Shards: modelShards, Credit: 64 << 10}
 	registered := func(id core.NodeID) (Registration, bool) {
-		return Registration{Incarnation{byte(id)}, 0}, true
+		return Registration{Incarnation: Incarnation{byte(id)}}, true
 	}
 	n.peers = NewPeers(Self{Hello: hello, Registered: registered}, n)
 	n.wires, n.order, n.unacked = nil, make(map[*Session]*order), nil
 	for _, other := range n.world.nodes {
+		if other == n {
+			continue
+		}
+		n.peers.Add(Control, other.id)
 		for shard := range core.ShardID(modelShards) {
-			if other == n {
-				continue
-			}
 			at := Address{other.id, shard}
 			if n.streams[at] == nil {
 				n.streams[at] = &stream{acked: make(map[uint64]bool)}
@@ -286,7 +287,7 @@ func (n *modelNode) dial(l *Link) {
 }
 
 func (n *modelNode) Opened(s *Session) {
-	if s.Dialed() {
+	if s.Dialed() && s.Shard() != Control {
 		st := n.streams[Address{s.Peer().Node, s.Shard()}]
 		st.next, st.bySequence = 1, make(map[uint64]uint64)
 	}

@@ -19,9 +19,12 @@ type Peers struct {
 	Owner
 	Self     Self
 	Liveness *Liveness
+	// Ended is told once that the process of a node that was heard has ended. May be nil.
+	Ended func(core.NodeID)
 
 	links    []*Link
 	accepted []*Session
+	urgent   bool  // some link is
 	now      int64 // monotonic, of the last tick
 }
 
@@ -59,8 +62,33 @@ func (p *Peers) Dialed(l *Link, conn core.Conn) *Session {
 // Failed tells that a link could not be dialed.
 func (p *Peers) Failed(l *Link, err error) {
 	l.Failed(p.now, err)
-	if errors.Is(err, syscall.ECONNREFUSED) { // somebody answers, and nobody listens
-		p.Liveness.Refused(l.Node, p.now)
+	if errors.Is(err, syscall.ECONNREFUSED) && // somebody answers, and nobody listens
+		p.Liveness.Refused(l.Node, p.now) && p.Ended != nil {
+		p.Ended(l.Node)
+	}
+}
+
+// Redial calls dial for the links that do not wait for a tick: those to a node that has just
+// connected, and to one whose connection has broken, where a refusal tells that it has ended. It is
+// due after every event.
+func (p *Peers) Redial(dial func(*Link)) {
+	if !p.urgent {
+		return
+	}
+	p.urgent = false
+	for _, l := range p.links {
+		if l.redial() {
+			dial(l)
+		}
+	}
+}
+
+// hurry has the next Redial look at the links to a node.
+func (p *Peers) hurry(node core.NodeID) {
+	for _, l := range p.links {
+		if l.Node == node {
+			l.urgent, p.urgent = true, true
+		}
 	}
 }
 
@@ -99,6 +127,7 @@ func (p *Peers) Tick(now int64, dial func(*Link)) {
 // than this one whether it still stands, and must not have the credit twice.
 func (p *Peers) Opened(s *Session) {
 	if !s.dialed {
+		p.hurry(s.peer.Node)
 		for _, older := range p.accepted {
 			if older != s && older.Open() && older.peer.Node == s.peer.Node &&
 				older.shard == s.shard {
@@ -121,6 +150,9 @@ func (p *Peers) Pinged(s *Session, ping *Ping) {
 // node end: what they had under way would come back to life late, as TCP tries less and less often,
 // and connecting anew does not.
 func (p *Peers) Closed(s *Session, err error) {
+	if errors.Is(err, ErrLost) && s.peer.Node != 0 {
+		p.hurry(s.peer.Node)
+	}
 	silent := false
 	if why := (*Refusal)(nil); errors.As(err, &why) {
 		silent = why.Reason == ReasonSilence && p.Liveness.pulse(s) != nil

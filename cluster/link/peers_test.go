@@ -75,10 +75,10 @@ func call(p *Peers, node core.NodeID, shard core.ShardID) (*testConn, *Session) 
 // The node that dials anew has given its older connection up; its other shards' stay.
 func TestNewerConnectionReplacesTheOlder(t *testing.T) {
 	p := NewPeers(*testSelf(2), &testOwner{})
-	older, _ := call(p, 1, 0)
+	older, _ := call(p, 1, Control)
 	second, _ := call(p, 1, 1)
-	third, _ := call(p, 3, 0)
-	newer, _ := call(p, 1, 0)
+	third, _ := call(p, 3, Control)
+	newer, _ := call(p, 1, Control)
 	if !older.closed || second.closed || third.closed || newer.closed {
 		t.Errorf("closed are %v %v %v %v", older.closed, second.closed, third.closed, newer.closed)
 	}
@@ -90,7 +90,7 @@ func TestSilentPulseEndsAllConnections(t *testing.T) {
 	for _, silent := range []bool{true, false} {
 		p := NewPeers(*testSelf(2), &testOwner{})
 		p.Tick(1e9, nil)
-		pulse, s := call(p, 1, 0)
+		pulse, s := call(p, 1, Control)
 		second, _ := call(p, 1, 1)
 		own, other := &testConn{}, &testConn{}
 		p.Dialed(p.Add(1, 1), own).Receive(AppendHello(nil, &testSelf(1).Hello))
@@ -164,7 +164,7 @@ func TestAliveNeedsBothDirections(t *testing.T) {
 	tick(0)
 	call(p, 1, 1)
 	alive("with a second shard's connection", false, false)
-	_, s := call(p, 1, 0)
+	_, s := call(p, 1, Control)
 	alive("before the first ping", true, false)
 	s.Receive(hears)
 	alive("when it hears us", true, true)
@@ -179,7 +179,7 @@ func TestAliveNeedsBothDirections(t *testing.T) {
 	tick(1)
 	alive("after it", false, false)
 
-	_, s = call(p, 1, 0)
+	_, s = call(p, 1, Control)
 	s.Receive(hears)
 	s.Lost()
 	l := p.Add(0, 1)
@@ -189,14 +189,14 @@ func TestAliveNeedsBothDirections(t *testing.T) {
 	p.Failed(l, syscall.ECONNREFUSED)
 	alive("when nobody listens there", false, false)
 
-	_, s = call(p, 1, 0)
+	_, s = call(p, 1, Control)
 	s.Receive(hears)
 	p.Failed(l, syscall.ECONNREFUSED)
 	alive("when nobody listens and a connection stands", true, true)
 	s.Receive(AppendRefuse(nil, &Refusal{Reason: ReasonSilence}))
 	alive("when it closes because it hears nothing", true, false)
 
-	_, s = call(p, 1, 0)
+	_, s = call(p, 1, Control)
 	s.Receive(hears)
 	for range SilenceMax/PingInterval + 1 {
 		tick(PingInterval)
@@ -211,13 +211,57 @@ func TestAliveNeedsBothDirections(t *testing.T) {
 func TestHeardNodesAreBounded(t *testing.T) {
 	p := NewPeers(*testSelf(5000), &testOwner{})
 	p.Tick(1e9, nil)
-	call(p, 4000, 0)
+	call(p, 4000, Control)
 	for id := range core.NodeID(NodesMax + 10) {
-		call(p, id+1, 0)
+		call(p, id+1, Control)
 	}
 	heard := p.Liveness.AppendHeard(nil, 1e9)
 	if len(heard) != NodesMax || !slices.Contains(heard, 4000) {
 		t.Errorf("%d nodes are heard", len(heard))
 	}
 	p.Tick(1e9+int64(PingInterval), nil) // a ping of all of them keeps to its bounds
+}
+
+// A broken connection is dialed again at once, and a refusal then tells, once, that the process has
+// ended. When the node connects again, so does this one, without waiting for its back-off.
+func TestEndAndReturnOfANodeAreNoticedBetweenTicks(t *testing.T) {
+	p := NewPeers(*testSelf(2), &testOwner{})
+	ends, dials := 0, 0
+	p.Ended = func(core.NodeID) { ends++ }
+	refuse := func(l *Link) { dials++; p.Failed(l, syscall.ECONNREFUSED) }
+	want := func(when string, wantDials, wantEnds int) {
+		t.Helper()
+		if p.Redial(refuse); dials != wantDials || ends != wantEnds {
+			t.Fatalf("%s: %d dials and %d ends", when, dials, ends)
+		}
+	}
+	p.Add(Control, 1)
+	p.Tick(1e9, refuse)
+	want("before the node was ever there", 1, 0)
+	_, s := call(p, 1, Control)
+	want("when it has connected", 2, 0)
+	s.Lost()
+	want("when its connection broke", 3, 1)
+	p.Tick(1.2e9, refuse)
+	want("later", 4, 1)
+	for range 10 {
+		call(p, 1, Control)
+		p.Redial(refuse)
+	}
+	want("when it connects again and again", 4+redialsPerTick, 1)
+}
+
+// A node that was away knows a replaced one by its former data folder, and has to hear it all the
+// same. The former folder stays refused by those who know better.
+func TestLaterMetadataDecideAboutAReplacedNode(t *testing.T) {
+	self := testSelf(2)
+	self.Registered = func(core.NodeID) (Registration, bool) {
+		return Registration{Incarnation: Incarnation{99}, Epoch: 10}, true
+	}
+	for epoch, refused := range map[uint64]bool{0: true, 10: true, 11: false} {
+		peer := testSelf(1).Hello
+		if peer.Epoch = epoch; (self.Check(&peer) != nil) != refused {
+			t.Errorf("another folder with metadata of epoch %d: %v", epoch, self.Check(&peer))
+		}
+	}
 }

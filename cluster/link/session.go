@@ -31,6 +31,18 @@ type Self struct {
 	Ping  Ping  // what the next pings say
 	// Registered is what the metadata hold of a node; false when they do not know it.
 	Registered func(core.NodeID) (Registration, bool)
+	// Refuse has the owner's reasons against a connection, beyond those of HELLO. May be nil.
+	Refuse func(peer *Hello) *Refusal
+}
+
+// Check says why this node does not talk to a peer, or nil. It is asked at HELLO, and again by the
+// owner when the metadata change.
+func (n *Self) Check(peer *Hello) *Refusal {
+	why := n.Hello.refuse(peer, n.Registered)
+	if why == nil && n.Refuse != nil {
+		return n.Refuse(peer)
+	}
+	return why
 }
 
 // Owner is whom a session tells what the other side says. It is called from inside Receive,
@@ -130,13 +142,17 @@ func (s *Session) Shard() core.ShardID { return s.shard }
 // Dialed tells whether this node has opened the connection.
 func (s *Session) Dialed() bool { return s.dialed }
 
+// Granted is the credit of each shard that sends on an opened connection.
+func (s *Session) Granted() uint64 { return s.credit[0].granted }
+
 // Open tells whether something can be sent.
 func (s *Session) Open() bool { return s.state == stateOpen }
 
 // Pulse tells whether this is the one connection of the pair that says whether they hear each
-// other: the first shard's link of the node with the lower number.
+// other: the control link of the node with the lower number.
 func (s *Session) Pulse() bool {
-	return s.state == stateOpen && s.shard == 0 && s.dialed == (s.self.Hello.Node < s.peer.Node)
+	return s.state == stateOpen && s.shard == Control &&
+		s.dialed == (s.self.Hello.Node < s.peer.Node)
 }
 
 func (s *Session) hello() {
@@ -198,7 +214,7 @@ func (s *Session) SendBatch(to core.ShardID, entries []Entry, frames [][]byte) (
 	core.Assert(int(to) < s.peer.Shards || s.state != stateOpen,
 		"a batch goes to a shard that there is")
 	core.Assert(s.dialed, "batches travel on the link of the shard that ships them")
-	cost := HeaderBytes + batchHeadBytes + len(entries)*EntryBytes + bytes
+	cost := BatchCost(len(entries), bytes)
 	if s.state != stateOpen || !s.credit[0].TakeBatch(cost) {
 		return 0, false
 	}
@@ -209,13 +225,13 @@ func (s *Session) SendBatch(to core.ShardID, entries []Entry, frames [][]byte) (
 }
 
 // SendMessage sends a message of one of this node's shards to one of the other's: of any shard on a
-// connection that the other node has dialed, else of the one whose link it is. Without credit it
-// sends nothing and returns false. The body may be used again at once.
+// control link or one that the other node has dialed, else of the one whose link it is. Without
+// credit it sends nothing and returns false. The body may be used again at once.
 func (s *Session) SendMessage(from, to core.ShardID, kind MessageKind, body []byte) bool {
 	core.Assert(int(to) < s.peer.Shards || s.state != stateOpen,
 		"a message goes to a shard that there is")
 	if s.state != stateOpen ||
-		!s.credit[s.sender(s.dialed, from)].Take(HeaderBytes+messageHeadBytes+len(body)) {
+		!s.credit[s.sender(s.dialed, from)].Take(MessageCost(len(body))) {
 		return false
 	}
 	s.out = AppendMessage(s.out, &Message{From: Address{Shard: from}, To: Address{Shard: to},
@@ -238,7 +254,7 @@ func (s *Session) Ack(sequence uint64, cost int) {
 // sender is the place of a shard among those that send from one end of the connection.
 func (s *Session) sender(dialed bool, from core.ShardID) int {
 	if dialed {
-		core.Assert(from == s.shard, "a shard sends on its own link")
+		core.Assert(from == s.shard || s.shard == Control, "a shard sends on its own link")
 		return 0
 	}
 	return int(from)
@@ -336,7 +352,9 @@ func (s *Session) expects(kind Kind) error {
 		ok = true
 	case KindHello:
 		ok = !ok
-	case KindBatch, KindRelease:
+	case KindBatch:
+		ok = ok && !s.dialed && s.shard != Control
+	case KindRelease:
 		ok = ok && !s.dialed
 	case KindAck:
 		ok = ok && s.dialed
@@ -374,7 +392,12 @@ func (s *Session) greeted(head []byte) (err error) {
 	if s.peer, err = decodeHello(head); err != nil {
 		return err
 	}
-	if refusal := s.self.Hello.refuse(&s.peer, s.self.Registered); refusal != nil {
+	if s.dialed {
+		s.peer.Link = s.shard
+	} else if s.shard = s.peer.Link; s.shard != Control && int(s.shard) >= s.peer.Shards {
+		return fmt.Errorf("%w: the link of shard %d of %d", ErrProtocol, s.shard, s.peer.Shards)
+	}
+	if refusal := s.self.Check(&s.peer); refusal != nil {
 		return refusal
 	}
 	if s.want != 0 && s.peer.Node != s.want {
@@ -383,7 +406,6 @@ func (s *Session) greeted(head []byte) (err error) {
 				s.peer.Node, s.want)}
 	}
 	if !s.dialed {
-		s.shard = s.peer.Link
 		s.hello()
 	}
 	mine, theirs := s.self.Hello.Shards, 1
@@ -424,5 +446,5 @@ func (s *Session) acked(a *Ack) error {
 
 // sends tells whether a shard may send from one end of the connection, whose node has so many.
 func (s *Session) sends(dialed bool, from core.ShardID, shards int) bool {
-	return dialed && from == s.shard || !dialed && int(from) < shards
+	return dialed && from == s.shard || (!dialed || s.shard == Control) && int(from) < shards
 }

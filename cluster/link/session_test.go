@@ -95,6 +95,7 @@ type pair struct {
 	conn    [2]*testConn
 	owner   [2]*testOwner
 	session [2]*Session
+	link    core.ShardID
 }
 
 // newPair connects node 1, which dials, and node 2.
@@ -104,11 +105,13 @@ func newPair(change func(p *pair)) *pair {
 	if change != nil {
 		change(p)
 	}
-	p.session[0] = p.self[0].Dial(p.conn[0], p.owner[0], 0, 2)
+	p.session[0] = p.self[0].Dial(p.conn[0], p.owner[0], p.link, 2)
 	p.session[1] = p.self[1].Accept(p.conn[1], p.owner[1])
 	p.move()
 	return p
 }
+
+func control(p *pair) { p.link = Control }
 
 func (p *pair) move() {
 	for len(p.conn[0].written)+len(p.conn[1].written) > 0 {
@@ -128,7 +131,7 @@ func (p *pair) tick(now int64) {
 }
 
 func TestHelloBothWays(t *testing.T) {
-	p := newPair(nil)
+	p := newPair(control)
 	for i, s := range p.session {
 		if !s.Open() || p.owner[i].opened != 1 || s.Peer().Node != core.NodeID(2-i) || !s.Pulse() {
 			t.Errorf("end %d: open %v, told %d times, peer %+v", i, s.Open(), p.owner[i].opened,
@@ -141,7 +144,7 @@ func TestRefusals(t *testing.T) {
 	registered := func(incarnation Incarnation, start uint64) func(core.NodeID) (Registration,
 		bool) {
 		return func(core.NodeID) (Registration, bool) {
-			return Registration{incarnation, start}, true
+			return Registration{Incarnation: incarnation, Start: start}, true
 		}
 	}
 	for _, c := range []struct {
@@ -509,8 +512,9 @@ func TestPingsAndSilence(t *testing.T) {
 		pings     int // in ten seconds
 		silentFor time.Duration
 	}{
-		{"pulse", nil, 100, SilenceMax},
-		{"the higher node's", func(p *pair) { p.self[0].Hello.Node = 3 }, 10,
+		{"pulse", control, 100, SilenceMax},
+		{"a shard's", nil, 10, idlePace * SilenceMax},
+		{"the higher node's", func(p *pair) { p.link, p.self[0].Hello.Node = Control, 3 }, 10,
 			idlePace * SilenceMax},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -553,7 +557,7 @@ func TestPingsAndSilence(t *testing.T) {
 
 // Pings do not gather behind a peer that reads nothing, and go on when it reads again.
 func TestOnePingWaits(t *testing.T) {
-	p := newPair(nil)
+	p := newPair(control)
 	now := int64(1e9)
 	pings := func(buffered int) int {
 		p.conn[0].buffered, p.conn[0].written = buffered, nil

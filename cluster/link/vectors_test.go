@@ -141,9 +141,11 @@ func TestVectorsAreRead(t *testing.T) {
 
 // A later release may say more in its HELLO.
 func TestHelloOfALaterRelease(t *testing.T) {
-	later := AppendHello(nil, &testHello)
+	want := testHello
+	want.Epoch = 7
+	later := AppendHello(nil, &want)
 	later = finish(append(later, "more to say"...), 0, KindHello, 0)
-	if hello, err := decodeHello(later[HeaderBytes:]); err != nil || hello != testHello {
+	if hello, err := decodeHello(later[HeaderBytes:]); err != nil || hello != want {
 		t.Errorf("%+v, %v", hello, err)
 	}
 }

@@ -222,9 +222,6 @@ func (b *broker) stop() error {
 		// Syncing gets the time that is left, and a little when nothing is.
 		err = b.node.Stop(max(timeout-time.Since(began), time.Second))
 	}
-	if b.nodes != nil {
-		_ = b.nodes.Stop()
-	}
 	if b.admin != nil {
 		last, end := context.WithTimeout(context.Background(), time.Second)
 		defer end()

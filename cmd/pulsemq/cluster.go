@@ -35,7 +35,7 @@ func (b *broker) cluster() (*reactor.Cluster, error) {
 	return &reactor.Cluster{
 		Listeners: []core.Listener{{Name: core.ListenerClients, Address: clients},
 			{Name: core.ListenerNodes, Address: nodes}},
-		Connect: b.connect,
+		Connect: b.connect, Disconnect: func() { _ = b.nodes.Stop() },
 	}, nil
 }
 

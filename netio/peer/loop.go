@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
@@ -22,29 +23,29 @@ const readBufferBytes = 64 << 10
 
 // Options are what a loop is made with.
 type Options struct {
-	Self  link.Self
-	Owner link.Owner // called by the loop's thread alone
+	Peers *link.Peers // used by the loop's thread alone
 	Clock core.Clock
 	Log   *slog.Logger
 	// Listen is the HOST:PORT at which other nodes connect.
 	Listen string
-	// Ticked is called by the loop's thread with each tick. May be nil.
-	Ticked func()
+	// The loop's thread calls these with each tick, after a Kick, and at the end of every event.
+	// They may be nil.
+	Ticked, Kicked, Flush func()
 }
 
 // Loop is one thread with this node's connections to others.
 type Loop struct {
 	peers    *link.Peers
-	clock    core.Clock
+	options  Options
 	log      *slog.Logger
 	client   *gnet.Client
 	events   gnet.EventLoop
 	listener *net.TCPListener
 
-	// Of the loop's thread.
-	addresses map[*link.Link]func() string
-	ticked    func()
-	current   *conn // whose event it is
+	wake   *os.File    // the loop reads the other end
+	kicked atomic.Bool // a byte is under way there
+
+	current *conn // whose event it is; of the loop's thread
 
 	stopping context.Context
 	stop     context.CancelFunc
@@ -53,17 +54,7 @@ type Loop struct {
 
 // Start listens and begins to tick.
 func Start(o Options) (*Loop, error) {
-	l, err := newLoop(o)
-	if err == nil {
-		l.serve()
-	}
-	return l, err
-}
-
-// newLoop is a loop that calls nobody yet.
-func newLoop(o Options) (*Loop, error) {
-	l := &Loop{peers: link.NewPeers(o.Self, o.Owner), clock: o.Clock, log: o.Log,
-		addresses: make(map[*link.Link]func() string), ticked: o.Ticked}
+	l := &Loop{peers: o.Peers, options: o, log: o.Log}
 	l.stopping, l.stop = context.WithCancel(context.Background())
 	listener, err := net.Listen("tcp", o.Listen)
 	if err != nil {
@@ -74,18 +65,14 @@ func newLoop(o Options) (*Loop, error) {
 		l.listener.Close()
 		return nil, fmt.Errorf("start the thread for other nodes: %w", err)
 	}
-	return l, nil
-}
-
-// serve begins to accept and to tick.
-func (l *Loop) serve() {
 	l.helpers.Add(2)
 	go l.accept()
 	go l.tick()
+	return l, nil
 }
 
-// begin starts gnet's loop. It is known by its connections only, so the first one is a socket pair
-// that ends at once.
+// begin starts gnet's loop. It is known by its connections only, so the first one is the socket
+// pair that wakes it.
 func (l *Loop) begin() error {
 	client, err := gnet.NewClient(&events{loop: l}, gnet.WithNumEventLoop(1),
 		gnet.WithReadBufferCap(readBufferBytes), gnet.WithLogger(quiet{}))
@@ -101,13 +88,14 @@ func (l *Loop) begin() error {
 		first, second := os.NewFile(uintptr(pair[0]), "first"),
 			os.NewFile(uintptr(pair[1]), "second")
 		defer first.Close()
-		defer second.Close()
+		l.wake = second
 		var socket net.Conn
 		if socket, err = net.FileConn(first); err == nil {
 			_, err = client.EnrollContext(socket, l)
 		}
 	}
 	if err != nil {
+		l.wake.Close()
 		_ = client.Stop()
 	}
 	return err
@@ -123,29 +111,46 @@ func (l *Loop) Do(f func()) { _ = l.run(f) }
 func (l *Loop) run(f func()) error {
 	return l.events.Execute(l.stopping, gnet.RunnableFunc(func(context.Context) error {
 		f()
+		l.flush()
 		return nil
 	}))
 }
 
-// Connect keeps a link from a shard of this node to another one. address is asked before every
-// attempt, and a name in it is looked up each time. It is called by the loop's thread.
-func (l *Loop) Connect(shard core.ShardID, node core.NodeID, address func() string) *link.Link {
-	k := l.peers.Add(shard, node)
-	l.addresses[k] = address
-	return k
+// Kick has the loop call Kicked. Any thread may call it; unlike Do it allocates nothing.
+func (l *Loop) Kick() {
+	if !l.kicked.Load() && !l.kicked.Swap(true) {
+		_, _ = l.wake.Write(wakeByte) // never full; when it is closed there is nobody to wake
+	}
 }
 
-// Disconnect ends a link. It is called by the loop's thread.
-func (l *Loop) Disconnect(k *link.Link) {
-	l.peers.Remove(k)
-	delete(l.addresses, k)
+var wakeByte = []byte{1}
+
+// flush ends an event.
+func (l *Loop) flush() {
+	call(l.options.Flush)
+	l.peers.Redial(l.dial)
 }
 
-// Stop ends every connection.
+func call(f func()) {
+	if f != nil {
+		f()
+	}
+}
+
+// Stop answers the last kick and ends every connection.
 func (l *Loop) Stop() error {
+	done := make(chan struct{})
+	if l.run(func() {
+		call(l.options.Kicked)
+		l.stop() // on this thread, so that no dial begins after it
+		close(done)
+	}) == nil {
+		<-done
+	}
 	l.stop()
 	l.listener.Close()
 	l.helpers.Wait()
+	defer l.wake.Close()
 	return l.client.Stop()
 }
 
@@ -161,10 +166,8 @@ func (l *Loop) tick() {
 		case <-ticker.C:
 		}
 		if l.run(func() {
-			if l.ticked != nil {
-				l.ticked()
-			}
-			l.peers.Tick(l.clock.Monotonic(), l.dial)
+			call(l.options.Ticked)
+			l.peers.Tick(l.options.Clock.Monotonic(), l.dial)
 			done <- struct{}{}
 		}) != nil {
 			return
@@ -176,9 +179,12 @@ func (l *Loop) tick() {
 // dialTimeMax bounds one attempt to connect. A node that needs longer would not be heard either.
 const dialTimeMax = link.SilenceMax
 
-// dial connects a link beside the loop.
+// dial connects a link beside the loop. A name in its address is looked up each time.
 func (l *Loop) dial(k *link.Link) {
-	address := l.addresses[k]()
+	if l.stopping.Err() != nil {
+		return
+	}
+	address := k.Address()
 	l.helpers.Add(1)
 	go func() {
 		defer l.helpers.Done()
@@ -253,6 +259,10 @@ func (e *events) OnOpen(socket gnet.Conn) ([]byte, gnet.Action) {
 func (e *events) OnTraffic(socket gnet.Conn) gnet.Action {
 	c, ok := socket.Context().(*conn)
 	if !ok {
+		_, _ = socket.Discard(-1)
+		e.loop.kicked.Store(false) // before the look, so that what is staged after it kicks again
+		call(e.loop.options.Kicked)
+		e.loop.flush()
 		return gnet.None
 	}
 	return e.during(c, c.traffic)
@@ -263,6 +273,7 @@ func (e *events) during(c *conn, do func()) gnet.Action {
 	e.loop.current = c
 	do()
 	e.loop.current = nil
+	e.loop.flush()
 	if c.closed {
 		return gnet.Close
 	}
@@ -274,6 +285,7 @@ func (e *events) OnClose(socket gnet.Conn, _ error) gnet.Action {
 		c.closed = true
 		if c.session != nil {
 			c.session.Lost()
+			e.loop.flush()
 		}
 	}
 	return gnet.None

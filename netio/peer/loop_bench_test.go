@@ -110,7 +110,7 @@ func ship(b *testing.B, size, window int) {
 	}
 	var l *link.Link
 	sender.do(func() {
-		l = sender.loop.Connect(0, 2, func() string { return *nodes[1].address.Load() })
+		l = sender.add(0, nodes[1].testNode)
 	})
 	<-sender.done
 	send = func() {

@@ -50,7 +50,7 @@ func (n *testNode) start(count uint64) {
 			return link.Registration{}, false
 		},
 	}
-	loop, err := Start(Options{Self: self, Owner: n.owner, Clock: n.clock,
+	loop, err := Start(Options{Peers: link.NewPeers(self, n.owner), Clock: n.clock,
 		Log: slog.New(slog.DiscardHandler), Listen: "127.0.0.1:0"})
 	if err != nil {
 		n.t.Fatal(err)
@@ -78,12 +78,14 @@ func (n *testNode) do(f func()) {
 
 func (n *testNode) connect(other *testNode) {
 	n.do(func() {
-		for shard := range core.ShardID(testShards) {
-			n.links = append(n.links, n.loop.Connect(shard, other.id, func() string {
-				return *other.address.Load()
-			}))
-		}
+		n.links = append(n.links, n.add(link.Control, other), n.add(1, other))
 	})
+}
+
+func (n *testNode) add(shard core.ShardID, other *testNode) *link.Link {
+	l := n.loop.peers.Add(shard, other.id)
+	l.Address = func() string { return *other.address.Load() }
+	return l
 }
 
 // await asks on the node's thread until ok says yes.
@@ -103,7 +105,7 @@ func (n *testNode) await(what string, ok func() bool) {
 }
 
 func (n *testNode) Opened(s *link.Session) {
-	if s.Dialed() && n.ship != nil {
+	if s.Dialed() && s.Shard() != link.Control && n.ship != nil {
 		n.ship(n, s)
 	}
 }
@@ -189,7 +191,7 @@ func TestThreeNodes(t *testing.T) {
 	n := nodes[0]
 	n.do(func() {
 		for _, l := range n.links[:testShards] { // to node 2
-			n.loop.Disconnect(l)
+			n.loop.peers.Remove(l)
 		}
 	})
 	n.await("the end of its links", func() bool { return n.links[0].Session() == nil })
@@ -222,7 +224,7 @@ func TestStranger(t *testing.T) {
 
 func TestPortInUse(t *testing.T) {
 	n := newNode(t, 1, nil)
-	_, err := Start(Options{Self: link.Self{Hello: link.Hello{Node: 2}}, Owner: n, Clock: n.clock,
+	_, err := Start(Options{Peers: link.NewPeers(link.Self{}, n), Clock: n.clock,
 		Listen: *n.address.Load()})
 	if err == nil {
 		t.Fatal("two loops listen on one port")

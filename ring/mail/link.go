@@ -42,23 +42,6 @@ type Link struct {
 	OutOfSlabs atomic.Bool
 }
 
-// Nodes is what the shards of this node and its connections with other nodes share: rings for each
-// shard, and who is who.
-type Nodes struct {
-	Shards []NodesLink
-	// Members holds the newest metadata that this node has applied.
-	Members Views
-	// Kicker wakes the thread of the connections.
-	Kicker Kicker
-}
-
-// NodesLink is what one shard and the connections share. Messages have their Body only.
-type NodesLink struct {
-	Out   *ring.SPSC[Message] // shard -> other nodes
-	In    *ring.SPSC[Message] // other nodes -> shard
-	Shard Kicker
-}
-
 // Views holds the newest View. The shard of the metadata partition publishes,
 // every reactor loads; a View itself never changes.
 type Views struct {

@@ -61,6 +61,9 @@ const (
 	MessageHeard
 	// MessageRefused says that another node does not talk to this one; Body says why.
 	MessageRefused
+	// MessageEnded says that the process of node From.Node has ended: its connections are closed,
+	// and nobody listens at its address. It is said once for each end.
+	MessageEnded
 )
 
 // Message is what one shard tells another: a question or its answer. Questions are sent again until

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
@@ -102,6 +103,8 @@ type Ports struct {
 	// Members holds the newest metadata that this node has applied, which its shards may not have
 	// followed yet: where partitions are and who the other nodes are. nil without a cluster.
 	Members *mail.Views
+	// Links carry replication to the shards of other nodes. nil without a cluster.
+	Links replica.Links
 	// TopicIDs gives random ids for new topics; on the metadata's shard.
 	TopicIDs func() core.TopicID
 	Log      *slog.Logger // nil discards

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
@@ -59,7 +60,7 @@ type Loop struct {
 	workedAt  int64        // monotonic, of the last turn with work
 
 	links []*mail.Link // by reactor
-	// from each other shard, nil at its own place; and from other nodes where there are any
+	// from each other shard, nil at its own place
 	messages []*ring.SPSC[mail.Message]
 	out      *outlet
 
@@ -89,6 +90,7 @@ type outlet struct {
 	node   core.NodeID
 	shard  core.ShardID
 	nodes  *mail.Nodes
+	peers  *peerLinks
 	beyond bool // messages for other nodes are staged
 	views  *mail.Views
 }
@@ -112,12 +114,12 @@ func (o *outlet) Answer(reactor int, a *mail.Answer) bool {
 
 // Message stages a message for another shard.
 func (o *outlet) Message(m *mail.Message) bool {
+	if o.nodes != nil && m.To.Node != o.node {
+		return o.leave(m)
+	}
 	if o.intercept != nil {
 		o.intercept(*m)
 		return true
-	}
-	if o.nodes != nil && m.To.Node != o.node {
-		return o.leave(m)
 	}
 	to := m.To.Shard
 	if !o.messages[to].Stage(*m) {
@@ -159,7 +161,11 @@ func (o *outlet) flush() {
 			o.wakers[i].Kick()
 		}
 	}
-	if o.beyond {
+}
+
+// flushNodes shows what is staged for other nodes, with one kick.
+func (o *outlet) flushNodes() {
+	if o.peers != nil && (o.peers.flush() || o.beyond) {
 		o.beyond = false
 		o.nodes.Shards[o.shard].Out.Publish()
 		o.nodes.Kicker.Kick()
@@ -234,10 +240,13 @@ func (l *Loop) turn() (worked bool, err error) {
 	}
 	// Ended jobs are work, but no reason to sleep less afterwards: the scrubber's never cease.
 	worked = l.workers.reap(m.JobDone) > 0 || worked
+	// Nor do pings. What else other nodes send ends in operations of the disk.
+	worked = l.receiveNodes() || worked
 	m.Flush()
 	if err := m.Err(); err != nil {
 		return worked, fmt.Errorf("shard %d: %w", l.id, err)
 	}
+	l.out.flushNodes() // first, so that the disks of all replicas work at the same time
 	if err := l.driver.Flush(); err != nil {
 		return worked, fmt.Errorf("shard %d: hand operations to the disk: %w", l.id, err)
 	}
@@ -268,8 +277,29 @@ func (l *Loop) receive(link *mail.Link) bool {
 	return count > 0
 }
 
+// receiveNodes takes what other nodes have sent.
+func (l *Loop) receiveNodes() bool {
+	peers := l.out.peers
+	if peers == nil {
+		return false
+	}
+	count := peers.rings.In.Len()
+	for range count {
+		message, _ := peers.rings.In.Pop()
+		l.machine.Message(&message)
+	}
+	r := l.machine.Replicator()
+	if r == nil {
+		r = replica.NewReplicator(peers.self.Node, replica.Ports{Links: peers})
+	}
+	return peers.receive(r) || count > 0
+}
+
 // waiting reports whether a turn would find work in a ring.
 func (l *Loop) waiting() bool {
+	if p := l.out.peers; p != nil && (p.rings.In.Len() > 0 || p.waiting()) {
+		return true
+	}
 	for _, link := range l.links {
 		if link.Requests.Len() > 0 || link.OutOfSlabs.Load() {
 			return true

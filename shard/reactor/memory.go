@@ -10,6 +10,10 @@ type budget struct {
 	reads  int64 // another, for reads alone: what they have when tails hold all of local
 	cache  int64 // part of local that keeps written frames for readers
 	hold   int64 // what a machine lets batches and answers hold
+
+	// Of a node of a cluster.
+	links  int64  // arena of one shard, for batches of other nodes until its next turn
+	credit uint32 // what one link may have under way to this node
 }
 
 const (
@@ -21,6 +25,11 @@ const (
 
 	// readsMin holds a largest answer that is read while one is sent.
 	readsMin = 2 * core.SlabClassBytesMax
+
+	// creditMin keeps a few large frames under way on a link; creditMax lasts for 25 ms of a
+	// network of 10 Gbit/s.
+	creditMin = 4 << 20
+	creditMax = 32 << 20
 
 	// readsLeast is address space for a largest batch there can be: one may have been stored
 	// while larger ones were allowed. It takes no memory until such a one is read.
@@ -58,6 +67,10 @@ func share(c *core.Config) budget {
 	b.cache = min(int64(c.Storage.TailCache)/shards, b.ingest*int64(c.Broker.Reactors)/2)
 	b.reads = max(readsMin, limit/32/shards)
 	b.local = max(localMin, b.cache+limit/8/shards-b.reads)
+	if c.Cluster.Enabled() { // a sixteenth, for two nodes that send at once
+		b.links = max(2*creditMin, limit/16/shards)
+		b.credit = uint32(min(b.links/2, creditMax))
+	}
 	return b
 }
 
@@ -70,5 +83,5 @@ func HeapBytes(c *core.Config) int64 {
 	b := share(c)
 	shards, pairs := int64(c.Broker.Shards), int64(c.Broker.Shards)*int64(c.Broker.Reactors)
 	limit := int64(c.Memory.Limit)
-	return max(limit-b.ingest*pairs-(b.local+b.reads)*shards, limit/heapShareMin)
+	return max(limit-b.ingest*pairs-(b.local+b.reads+b.links)*shards, limit/heapShareMin)
 }

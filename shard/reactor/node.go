@@ -40,6 +40,8 @@ type Node struct {
 	loops  []*Loop
 	arenas []memory
 
+	connected bool // with other nodes
+
 	topicIDs func() core.TopicID
 	// together is how a shard syncs many files while it starts; nil is one after the other.
 	together func(n int, do func(i int))
@@ -88,6 +90,10 @@ func (n *Node) Stop(limit time.Duration) error {
 
 // release gives back what wire took, after the threads have ended.
 func (n *Node) release() {
+	if n.connected {
+		n.connected = false
+		n.options.Cluster.Disconnect()
+	}
 	for _, w := range n.wakers {
 		_ = w.Close()
 	}

@@ -49,6 +49,8 @@ type Cluster struct {
 	Listeners []core.Listener
 	// Connect starts the connections with other nodes. The start waits for the cluster behind it.
 	Connect func(*Node, *mail.Nodes) error
+	// Disconnect ends them: after the shards have stopped, before what they share is given back.
+	Disconnect func()
 }
 
 // ErrStopped is the end of a start that was given up. The next one begins anew.
@@ -156,12 +158,20 @@ func (n *Node) wire() error {
 		}
 	}
 	if n.options.Cluster != nil {
-		n.nodes = &mail.Nodes{}
+		n.nodes = &mail.Nodes{Credit: n.budget.credit}
 		for i := range shards {
+			memory, err := arena.New(n.budget.links)
+			if err != nil {
+				return fmt.Errorf("reserve memory for batches of other nodes: %w", err)
+			}
+			n.arenas = append(n.arenas, memory)
 			n.nodes.Shards = append(n.nodes.Shards, mail.NodesLink{
-				Out:   ring.NewSPSC[mail.Message](n.slots.messages),
-				In:    ring.NewSPSC[mail.Message](n.slots.messages),
-				Shard: n.wakers[i],
+				Out:      ring.NewSPSC[mail.Message](n.slots.messages),
+				In:       ring.NewSPSC[mail.Message](n.slots.messages),
+				Sent:     mail.NewPackets(n.slots.messages),
+				Received: mail.NewPackets(n.slots.messages),
+				Arena:    memory,
+				Shard:    n.wakers[i],
 			})
 		}
 	}
@@ -214,15 +224,23 @@ func (n *Node) bringUp(steps *steps) error {
 		return err
 	}
 	n.reportUnavailable()
-	if o := n.options.Cluster; o != nil {
-		n.Starts = n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine.Start()
-		if err := o.Connect(n, n.nodes); err != nil {
-			return err
-		}
+	if err := n.connect(); err != nil {
+		return err
 	}
 	steps.open(stepServe)
 	// every shard has taken its first turns, the node is registered
 	return steps.wait(n.options.Stop)
+}
+
+// connect begins to talk to other nodes, if there may be any.
+func (n *Node) connect() error {
+	if n.options.Cluster == nil {
+		return nil
+	}
+	n.Starts = n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine.Start()
+	err := n.options.Cluster.Connect(n, n.nodes)
+	n.connected = err == nil
+	return err
 }
 
 // recovered is between the journals and the partitions: what the metadata says is

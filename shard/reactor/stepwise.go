@@ -28,6 +28,7 @@ type StepOptions struct {
 	JobsMax                                 int
 	IngestBytes, LocalBytes                 int64
 	HoldBytes, CacheBytes                   int64
+	Credit                                  uint32 // of a link
 }
 
 // Stepwise is a node without threads: the caller gives each shard its turns and
@@ -43,7 +44,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 		cmp.Or(o.AnswerSlots, n.slots.answers), cmp.Or(o.MessageSlots, n.slots.messages)}
 	n.budget = budget{
 		ingest: cmp.Or(o.IngestBytes, n.budget.ingest), local: cmp.Or(o.LocalBytes, n.budget.local),
-		reads: n.budget.reads,
+		reads: n.budget.reads, links: n.budget.links, credit: cmp.Or(o.Credit, n.budget.credit),
 		cache: cmp.Or(o.CacheBytes, n.budget.cache), hold: cmp.Or(o.HoldBytes, n.budget.hold),
 	}
 	n.topicIDs = func() (id core.TopicID) {
@@ -99,6 +100,9 @@ func (s *Stepwise) bringUp() error {
 		}
 	}
 	n.reportUnavailable()
+	if err := n.connect(); err != nil {
+		return err
+	}
 	for _, l := range n.loops {
 		if err := l.machine.Boot(); err != nil {
 			return err

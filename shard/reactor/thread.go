@@ -7,6 +7,7 @@ import (
 	"runtime"
 
 	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring"
@@ -92,9 +93,6 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	for from := range in {
 		in[from] = n.messages[from][id]
 	}
-	if n.nodes != nil {
-		in = append(in, n.nodes.Shards[id].In)
-	}
 	out := newOutlet(links, n.messages[id], n.wakers, n.Views)
 	out.intercept = n.intercept
 	out.node, out.shard, out.nodes = config.Broker.NodeID, id, n.nodes
@@ -103,7 +101,9 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		View: n.Views.Load, TopicIDs: n.topicIDs, Log: n.options.Log,
 	}
 	if n.nodes != nil {
-		ports.Members = &n.nodes.Members
+		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, &n.nodes.Shards[id],
+			n.options.Log)
+		ports.Members, ports.Links = &n.nodes.Members, out.peers
 	}
 	m := shard.New(ports, n.machineOptions(id))
 	loop := &Loop{

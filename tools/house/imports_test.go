@@ -24,7 +24,7 @@ type folderRule struct {
 var folderRules = []folderRule{
 	{"core", nil, nil},
 	{"ring", []string{"core"}, []string{"golang.org/x/sys"}},
-	{"ring/mail", []string{"core", "proto", "ring"}, nil},
+	{"ring/mail", []string{"core", "proto", "ring", "cluster/link"}, nil},
 	{"ring/arena", []string{"core", "ring"}, []string{"golang.org/x/sys"}},
 	{"proto", nil, []string{"github.com/klauspost/compress", "github.com/pierrec/lz4/v4"}},
 	{"segment", []string{"core", "proto", "segment/compact", "segment/datafolder",
@@ -65,7 +65,7 @@ var folderRules = []folderRule{
 	{"shard/shardtest", []string{"core", "proto", "segment", "segment/datafolder",
 		"segment/disk/mem", "cluster", "cluster/replica", "shard", "shard/port", "ring/mail"}, nil},
 	{"shard/reactor", []string{"core", "proto", "segment", "segment/datafolder", "segment/format",
-		"segment/disk/...", "cluster", "cluster/replica", "shard", "shard/port", "ring/..."},
+		"segment/disk/...", "cluster/...", "shard", "shard/port", "ring/..."},
 		[]string{"golang.org/x/sys", "github.com/HdrHistogram/hdrhistogram-go"}},
 	{"netio", []string{"core", "proto", "ring/..."},
 		[]string{"golang.org/x/sys", "github.com/panjf2000/gnet/v2",

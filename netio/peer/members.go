@@ -1,0 +1,158 @@
+package peer
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// seed is an address at which a node of the cluster may be.
+type seed struct {
+	link *link.Link
+	self bool // it leads back here
+}
+
+// look asks the seeds for a cluster.
+func (r *Router) look() {
+	if r.seeds == nil {
+		r.dialSeeds()
+	}
+	here, all, lowest := false, true, true
+	for _, s := range r.seeds {
+		var why *link.Refusal
+		if !s.self && errors.As(s.link.Err(), &why) && why.Reason == link.ReasonSelf {
+			s.self = true
+			r.Peers.Remove(s.link)
+		}
+		session := s.link.Session()
+		switch {
+		case s.self:
+			here = true
+		case session == nil:
+			all = false
+		case session.Peer().Cluster != link.ClusterID{}:
+			r.tell(&mail.Message{Kind: mail.MessageJoin})
+			return
+		default:
+			lowest = lowest && r.options.Node < session.Peer().Node
+		}
+	}
+	if here && all && lowest {
+		r.tell(&mail.Message{Kind: mail.MessageFound})
+	}
+}
+
+func (r *Router) dialSeeds() {
+	for _, address := range r.options.Seeds {
+		l := r.Peers.Add(link.Control, 0)
+		l.Address = func() string { return address }
+		r.seeds = append(r.seeds, &seed{link: l})
+	}
+}
+
+// follow makes the links what the newest metadata ask for.
+func (r *Router) follow() {
+	view := r.options.Mail.Members.Load()
+	if view == r.view {
+		return
+	}
+	r.view = view
+	self := &r.Peers.Self
+	self.Ping.MetadataEpoch, self.Hello.Epoch = view.Epoch(), 0
+	member := r.bound(&self.Hello)
+	if member {
+		self.Hello.Epoch = view.Epoch()
+	}
+	var id link.ClusterID // zero while the node belongs to no cluster
+	_, _ = hex.Decode(id[:], []byte(view.ClusterID()))
+	joined := id != r.cluster
+	r.cluster, self.Hello.Cluster = id, id
+	for _, c := range slices.Clone(r.open) {
+		if joined { // who is connected has heard that this node belongs to none
+			c.Close(&link.Refusal{Reason: link.ReasonReplaced,
+				Text: "the node belongs to a cluster now; connect anew"})
+		} else if why := self.Check(c.Peer()); why != nil {
+			c.Close(why)
+		}
+	}
+	r.links = slices.DeleteFunc(r.links, func(l *link.Link) bool {
+		gone := r.address(l.Node) == "" || l.Shard != link.Control && !member
+		if gone {
+			r.Peers.Remove(l)
+		}
+		return gone
+	})
+	for _, b := range view.Brokers() {
+		if b.ID == r.options.Node || b.Address(core.ListenerNodes) == "" {
+			continue
+		}
+		r.connect(link.Control, b.ID)
+		for shard := 0; member && shard < len(r.shards); shard++ {
+			r.connect(core.ShardID(shard), b.ID)
+		}
+	}
+}
+
+// connect makes a link, unless it is there.
+func (r *Router) connect(shard core.ShardID, node core.NodeID) {
+	if slices.ContainsFunc(r.links, func(l *link.Link) bool {
+		return l.Shard == shard && l.Node == node
+	}) {
+		return
+	}
+	for _, s := range r.seeds { // one may lead to the same node
+		r.Peers.Remove(s.link)
+	}
+	l := r.Peers.Add(shard, node)
+	l.Address = func() string { return r.address(node) }
+	r.seeds, r.links = nil, append(r.links, l)
+}
+
+// broker is what the metadata hold of a node, or nil.
+func (r *Router) broker(id core.NodeID) *core.Broker {
+	brokers := r.view.Brokers()
+	for i := range brokers {
+		if brokers[i].ID == id {
+			return &brokers[i]
+		}
+	}
+	return nil
+}
+
+// address is where the metadata say that a node is.
+func (r *Router) address(id core.NodeID) string {
+	if b := r.broker(id); b != nil {
+		return b.Address(core.ListenerNodes)
+	}
+	return ""
+}
+
+func (r *Router) registered(node core.NodeID) (link.Registration, bool) {
+	b := r.broker(node)
+	if b == nil {
+		return link.Registration{}, false
+	}
+	return link.Registration{Incarnation: b.Incarnation, Start: b.Start, Epoch: r.view.Epoch()}, true
+}
+
+// bound says whether the metadata know a node with its data folder.
+func (r *Router) bound(node *link.Hello) bool {
+	b := r.broker(node.Node)
+	return b != nil && b.Incarnation == node.Incarnation
+}
+
+// refuse allows replication only between data folders that this node's own metadata know. Another
+// folder under the same number is another replica: it has promised nothing of what the former did.
+func (r *Router) refuse(peer *link.Hello) *link.Refusal {
+	if peer.Link == link.Control || r.bound(peer) && r.bound(&r.Peers.Self.Hello) {
+		return nil
+	}
+	return &link.Refusal{Reason: link.ReasonRemoved,
+		Text: fmt.Sprintf("the metadata of node %d do not have it and node %d as members",
+			r.options.Node, peer.Node)}
+}

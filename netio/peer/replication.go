@@ -1,0 +1,119 @@
+package peer
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// backlogMax bounds the packets that wait for a shard that takes none. Credit counts bytes, and
+// would allow far more small ones.
+const backlogMax = 1 << 15
+
+// packet begins a packet about a connection.
+func (c *connection) packet(kind mail.PacketKind) mail.Packet {
+	return mail.Packet{Kind: kind, Dialed: c.Dialed(), Connection: c.id,
+		Peer: link.Address{Node: c.Peer().Node, Shard: c.Shard()}}
+}
+
+// announce tells of a connection those who may send on it: the shard that has dialed it, or all.
+func (r *Router) announce(c *connection, kind mail.PacketKind) {
+	p := c.packet(kind)
+	p.Shards, p.Credit = c.Peer().Shards, c.Granted()
+	for i := range r.shards {
+		if !c.Dialed() || core.ShardID(i) == c.Shard() {
+			r.shards[i].Received.Put(p)
+		}
+	}
+}
+
+// sendPackets sends what a shard has staged, a ring's worth at most: it kicks for what follows.
+func (r *Router) sendPackets(from core.ShardID) {
+	shard := &r.shards[from]
+	for range shard.Sent.Len() {
+		p := shard.Sent.Peek()
+		if c := r.byID[p.Connection]; c != nil {
+			r.sendPacket(c, from, p)
+		}
+		shard.Sent.Drop()
+	}
+	if shard.Sent.Done() {
+		shard.Shard.Kick()
+	}
+}
+
+func (r *Router) sendPacket(c *connection, from core.ShardID, p *mail.Packet) {
+	sent := true
+	switch p.Kind {
+	case mail.PacketBatch:
+		_, sent = c.SendBatch(p.Peer.Shard, p.Entries, [][]byte{p.Body})
+	case mail.PacketMessage:
+		sent = c.SendMessage(from, p.Peer.Shard, p.Message, p.Body)
+	case mail.PacketAck:
+		c.Ack(p.Sequence, p.Cost)
+	case mail.PacketRelease:
+		c.Release(p.Peer.Shard, p.Cost)
+	}
+	core.Assert(sent || !c.Open(), "a session has the credit that its shard has counted")
+	if p.Cost > 0 && !slices.Contains(r.acked, c.Session) {
+		r.acked = append(r.acked, c.Session)
+	}
+}
+
+// Memory gives memory for what is arriving. Messages of the control link are kept by their shards
+// for as long as they like, and so lie on the heap.
+func (r *Router) Memory(s *link.Session, to core.ShardID, headBytes, bodyBytes int) (b []byte) {
+	if s.Shard() == link.Control {
+		return make([]byte, headBytes+bodyBytes)
+	}
+	if r.shards[to].Received.Backlog() >= backlogMax {
+		return nil
+	}
+	c := r.bySession[s]
+	c.arena = r.shards[to].Arena
+	b, c.slab = allocate(c.arena, headBytes+bodyBytes)
+	return b
+}
+
+// allocate falls back on the heap. A shard gives the memory back in its next turn, long before the
+// credit, so its arena is smaller than what all links together may send.
+func allocate(arena mail.Arena, bytes int) ([]byte, *core.Slab) {
+	if slab := arena.Get(bytes); slab != nil {
+		return slab.Bytes[:bytes], slab
+	}
+	return make([]byte, bytes), nil
+}
+
+// Batch passes entries on to their shard.
+func (r *Router) Batch(s *link.Session, b *link.Batch) {
+	c := r.bySession[s]
+	p := c.packet(mail.PacketBatch)
+	p.Sequence, p.Cost, p.Heads, p.Body = b.Sequence, b.Cost, b.Entries, b.Frames
+	p.Slab, c.slab = c.slab, nil
+	r.shards[b.To].Received.Put(p)
+}
+
+// Acked passes acks and credit on to the shard that has sent.
+func (r *Router) Acked(s *link.Session, a *link.Ack) {
+	if s.Shard() == link.Control {
+		return
+	}
+	shard, p := &r.shards[a.From], r.bySession[s].packet(mail.PacketAcked)
+	p.Credit = a.Released
+	if len(a.Sequences) > 0 {
+		p.Body, p.Slab = allocate(shard.Arena, len(a.Sequences))
+		copy(p.Body, a.Sequences)
+	}
+	shard.Received.Put(p)
+}
+
+// heard tells every shard that a node lives and hears this one.
+func (r *Router) heard(node core.NodeID) {
+	for i := range r.shards {
+		if in := r.shards[i].Received; in.Backlog() == 0 {
+			in.Put(mail.Packet{Kind: mail.PacketHeard, Peer: link.Address{Node: node}})
+		}
+	}
+}

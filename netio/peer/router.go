@@ -1,0 +1,157 @@
+package peer
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// Router stands between the shards of this node and its sessions with other nodes. It has no
+// socket, goroutine or clock: Nodes drives it in a broker, and the simulator over its own network.
+// All calls come from one thread.
+type Router struct {
+	// Peers are given the connections, and say when to dial.
+	Peers *link.Peers
+
+	options NodesOptions
+	shards  []mail.NodesLink
+	home    core.ShardID // that has the metadata
+	log     *slog.Logger
+
+	view    core.View
+	cluster link.ClusterID
+	seeds   []*seed
+	links   []*link.Link // to the nodes of the metadata
+
+	open      []*connection // oldest first
+	bySession map[*link.Session]*connection
+	byID      map[uint64]*connection
+	lastID    uint64
+	acked     []*link.Session // with acks to be written
+
+	intake []core.Queue[taken] // by shard
+}
+
+// connection is an open session.
+type connection struct {
+	*link.Session
+	id uint64
+	// slab is where a frame is arriving, from the arena of a shard.
+	slab  *core.Slab
+	arena mail.Arena
+}
+
+// NewRouter begins without connections.
+func NewRouter(o NodesOptions) *Router {
+	shards := len(o.Mail.Shards)
+	r := &Router{options: o, shards: o.Mail.Shards, log: o.Log,
+		home: core.ShardOf(core.MetadataPartition, shards), intake: make([]core.Queue[taken], shards),
+		bySession: make(map[*link.Session]*connection), byID: make(map[uint64]*connection)}
+	r.Peers = link.NewPeers(link.Self{
+		Hello: link.Hello{Node: o.Node, Incarnation: o.Incarnation, Start: o.Start,
+			Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest},
+			Shards: shards, Credit: o.Mail.Credit},
+		Registered: r.registered, Refuse: r.refuse,
+	}, r)
+	r.Peers.Ended = r.ended
+	r.follow()
+	return r
+}
+
+// Tick is due before each tick of Peers.
+func (r *Router) Tick() {
+	r.Send()
+	if r.cluster == (link.ClusterID{}) {
+		r.look()
+	}
+	r.release()
+}
+
+// Send sends what shards have staged. It is due when they kick.
+func (r *Router) Send() {
+	r.follow()
+	for i := range r.shards {
+		r.sendMessages(core.ShardID(i))
+		r.sendPackets(core.ShardID(i))
+	}
+	for _, s := range r.acked {
+		s.Flush()
+	}
+	clear(r.acked)
+	r.acked = r.acked[:0]
+}
+
+// Flush shows the shards what has come for them, with one kick each. It is due after every event.
+func (r *Router) Flush() {
+	for i := range r.shards {
+		if s := &r.shards[i]; s.Received.Flush() {
+			s.Shard.Kick()
+		}
+	}
+}
+
+// Opened notes a connection.
+func (r *Router) Opened(s *link.Session) {
+	r.lastID++
+	c := &connection{Session: s, id: r.lastID}
+	r.open, r.bySession[s], r.byID[c.id] = append(r.open, c), c, c
+	if s.Shard() == link.Control {
+		r.log.Info("connected with another node", "node", int(s.Peer().Node), "dialed", s.Dialed())
+		return
+	}
+	r.announce(c, mail.PacketOpened)
+}
+
+// Message passes on what a shard of another node says.
+func (r *Router) Message(s *link.Session, m *link.Message) {
+	if s.Shard() == link.Control {
+		r.receiveMessage(s, m)
+		return
+	}
+	c := r.bySession[s]
+	p := c.packet(mail.PacketMessage)
+	p.Peer, p.Message, p.Body, p.Cost = m.From, m.Kind, m.Body, m.Cost
+	p.Slab, c.slab = c.slab, nil
+	r.shards[m.To.Shard].Received.Put(p)
+}
+
+// Closed notes the end of a connection. Another node may have said that this one cannot take part.
+func (r *Router) Closed(s *link.Session, err error) {
+	if c := r.bySession[s]; c != nil {
+		r.forget(c, err)
+	}
+	var why *link.Refusal
+	if !errors.As(err, &why) || s.Shard() != link.Control {
+		return
+	}
+	switch why.Reason {
+	case link.ReasonNumber, link.ReasonCluster, link.ReasonLevels, link.ReasonIncarnation,
+		link.ReasonStart:
+		if why.Theirs {
+			r.tell(&mail.Message{Kind: mail.MessageRefused, Body: []byte(why.Text)})
+			return
+		}
+		r.log.Warn("another node is refused", "reason", why.Text)
+	}
+}
+
+func (r *Router) forget(c *connection, err error) {
+	r.open = slices.DeleteFunc(r.open, func(other *connection) bool { return other == c })
+	delete(r.bySession, c.Session)
+	delete(r.byID, c.id)
+	if c.slab != nil {
+		c.arena.Discard(c.slab)
+	}
+	if c.Shard() == link.Control {
+		r.log.Info("the connection with another node has ended", "node", int(c.Peer().Node),
+			"reason", err.Error())
+		return
+	}
+	r.log.Debug("a link for replication has ended", "node", int(c.Peer().Node),
+		"shard", int(c.Shard()), "dialed", c.Dialed(), "reason", err.Error())
+	r.announce(c, mail.PacketClosed)
+}

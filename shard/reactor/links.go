@@ -1,0 +1,207 @@
+package reactor
+
+import (
+	"log/slog"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+const (
+	// spareBuffersMax and spareBodyBytesMax bound what is kept for the next packets.
+	spareBuffersMax   = 128
+	spareBodyBytesMax = 64 << 10
+)
+
+// replicator is what links tell a replica.Replicator.
+type replicator interface {
+	Connected(node core.NodeID, shards int)
+	Disconnected(node core.NodeID)
+	Heard(node core.NodeID)
+	Received(replica.Delivery, *link.Batch)
+	Acked(node core.NodeID, sequences link.Sequences)
+	Message(*link.Message) error
+}
+
+// peerLinks are a shard's end of its links with other nodes, whose sockets another thread has.
+//
+// The shard counts credit for itself. It takes it before the session does and gets it back later,
+// so the session has credit for whatever the shard has let through, and both number batches alike.
+type peerLinks struct {
+	self  link.Address
+	rings *mail.NodesLink
+	log   *slog.Logger
+
+	dialed   map[core.NodeID]*connection
+	accepted map[link.Address]*connection
+
+	unsent core.Queue[sendBuffer]
+	spare  []sendBuffer
+	wake   bool // the other thread waits for the room that this turn has made
+
+	// Handed out by reference: on the stack they would escape.
+	batch   link.Batch
+	message link.Message
+}
+
+var _ replica.Links = (*peerLinks)(nil)
+
+type connection struct {
+	id     uint64
+	credit link.Credit
+}
+
+// sendBuffer is the memory of a packet, which the other thread reads until it has taken that.
+type sendBuffer struct {
+	packet  uint64
+	slab    *core.Slab
+	entries []link.Entry
+	body    []byte
+}
+
+func newPeerLinks(self link.Address, rings *mail.NodesLink, log *slog.Logger) *peerLinks {
+	return &peerLinks{self: self, rings: rings, log: log, dialed: make(map[core.NodeID]*connection),
+		accepted: make(map[link.Address]*connection)}
+}
+
+// SendBatch stages a batch on the shard's own link.
+func (l *peerLinks) SendBatch(to link.Address, entries []link.Entry, frames []byte,
+	slab *core.Slab) bool {
+	c := l.dialed[to.Node]
+	if c == nil || !c.credit.TakeBatch(link.BatchCost(len(entries), len(frames))) {
+		return false
+	}
+	b := l.buffer()
+	b.slab, b.entries = slab, append(b.entries, entries...)
+	b.packet = l.rings.Sent.Put(mail.Packet{Kind: mail.PacketBatch, Peer: to, Connection: c.id,
+		Entries: b.entries, Body: frames})
+	l.unsent.Push(b)
+	return true
+}
+
+// Send stages a message on the shard's own link.
+func (l *peerLinks) Send(to link.Address, kind link.MessageKind, body []byte) bool {
+	c := l.dialed[to.Node]
+	return c != nil && l.send(c, to, kind, body)
+}
+
+// Answer stages a message on the link of the other shard.
+func (l *peerLinks) Answer(to link.Address, kind link.MessageKind, body []byte) bool {
+	c := l.accepted[to]
+	return c == nil || l.send(c, to, kind, body)
+}
+
+func (l *peerLinks) send(c *connection, to link.Address, kind link.MessageKind, body []byte) bool {
+	if !c.credit.Take(link.MessageCost(len(body))) {
+		return false
+	}
+	b := l.buffer()
+	b.body = append(b.body, body...)
+	b.packet = l.rings.Sent.Put(mail.Packet{Kind: mail.PacketMessage, Peer: to, Connection: c.id,
+		Message: kind, Body: b.body})
+	l.unsent.Push(b)
+	return true
+}
+
+// Ack stages the acknowledgement of a batch.
+func (l *peerLinks) Ack(d *replica.Delivery) {
+	l.rings.Sent.Put(mail.Packet{Kind: mail.PacketAck, Connection: d.Connection,
+		Sequence: d.Sequence, Cost: d.Cost})
+}
+
+func (l *peerLinks) buffer() (b sendBuffer) {
+	if n := len(l.spare); n > 0 {
+		b, l.spare = l.spare[n-1], l.spare[:n-1]
+	}
+	return b
+}
+
+// reclaim takes back the memory of what has gone to the sockets.
+func (l *peerLinks) reclaim() {
+	for l.unsent.Len() > 0 && l.unsent.Front().packet <= l.rings.Sent.Taken() {
+		b := l.unsent.Pop()
+		if b.slab != nil {
+			b.slab.Release()
+		}
+		if len(l.spare) < spareBuffersMax && cap(b.body) <= spareBodyBytesMax {
+			l.spare = append(l.spare, sendBuffer{entries: b.entries[:0], body: b.body[:0]})
+		}
+	}
+}
+
+// receive hands over what has come, within the bounds of a turn, and says whether there was
+// something.
+func (l *peerLinks) receive(r replicator) bool {
+	l.reclaim()
+	in := l.rings.Received
+	count, bytes := 0, 0
+	for p := in.Peek(); p != nil && count < requestsPerTurn && bytes < bytesPerTurn; p = in.Peek() {
+		count, bytes = count+1, bytes+len(p.Body)
+		l.take(r, p)
+		if p.Slab != nil {
+			p.Slab.Release()
+		}
+		in.Drop()
+	}
+	l.wake = in.Done() || l.wake
+	return count > 0
+}
+
+func (l *peerLinks) take(r replicator, p *mail.Packet) {
+	switch p.Kind {
+	case mail.PacketOpened:
+		c := &connection{p.Connection, link.NewCredit(uint32(p.Credit))}
+		if p.Dialed {
+			l.dialed[p.Peer.Node] = c
+			r.Connected(p.Peer.Node, p.Shards)
+		} else {
+			l.accepted[p.Peer] = c
+		}
+	case mail.PacketClosed:
+		if p.Dialed {
+			delete(l.dialed, p.Peer.Node)
+			r.Disconnected(p.Peer.Node)
+		} else {
+			delete(l.accepted, p.Peer)
+		}
+	case mail.PacketHeard:
+		r.Heard(p.Peer.Node)
+	case mail.PacketBatch:
+		l.batch = link.Batch{Sequence: p.Sequence, To: l.self.Shard, Entries: p.Heads,
+			Frames: p.Body, Cost: p.Cost}
+		r.Received(replica.Delivery{From: p.Peer, Connection: p.Connection, Sequence: p.Sequence,
+			Cost: p.Cost}, &l.batch)
+	case mail.PacketMessage:
+		l.message = link.Message{From: p.Peer, To: l.self, Kind: p.Message, Body: p.Body}
+		if err := r.Message(&l.message); err != nil {
+			l.log.Warn("a message of another node makes no sense", "node", int(p.Peer.Node),
+				"error", err)
+		}
+		l.rings.Sent.Put(mail.Packet{Kind: mail.PacketRelease, Peer: p.Peer,
+			Connection: p.Connection, Cost: p.Cost})
+	case mail.PacketAcked:
+		c := l.accepted[p.Peer]
+		if p.Dialed {
+			c = l.dialed[p.Peer.Node]
+		}
+		core.Assert(c.credit.Return(p.Credit), "a shard counts credit as its session does")
+		if p.Dialed {
+			r.Acked(p.Peer.Node, p.Body)
+		}
+	}
+}
+
+// flush shows what the turn has staged, and says whether the other thread is to be woken.
+func (l *peerLinks) flush() bool {
+	wake := l.rings.Sent.Flush() || l.wake
+	l.wake = false
+	return wake
+}
+
+// waiting says whether a turn would find work.
+func (l *peerLinks) waiting() bool {
+	sent := l.rings.Sent
+	return l.rings.Received.Len() > 0 || sent.Backlog() > 0 && !sent.Blocked.Load()
+}
