@@ -32,6 +32,10 @@ const (
 	kindPartitionsAppoint = 14
 	kindPartitionsActive  = 15
 	kindPartitionsPlan    = 16
+
+	// FeatureFinalize above LevelFirst. Release 0.1 would pass over any level of the kind that it
+	// knows; this one stops its start.
+	kindFeatureFinalizeLater = 23
 )
 
 var (
@@ -64,7 +68,7 @@ type TopicCreate struct {
 	Replicas   uint16
 	Leader     core.NodeID // the node that holds the partitions, without a placement
 	Overrides  []Setting   // in ascending order of keys
-	Placement  Placement   // nil below core.LevelCluster
+	Placement  Placement   // nil without a cluster
 }
 
 // TopicDelete deletes a topic.
@@ -79,7 +83,7 @@ type TopicAlter struct {
 	Unset      []string
 	Partitions uint32 // the new count; 0 leaves it
 	Leader     core.NodeID
-	Placement  Placement // of the partitions that are added; nil below core.LevelCluster
+	Placement  Placement // of the partitions that are added; nil without a cluster
 }
 
 // ProducerReserve takes a block of producer ids for a node.
@@ -125,7 +129,7 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(ProducerReserve)
 	case kindNodeRegister:
 		c = new(NodeRegister)
-	case kindFeatureFinalize:
+	case kindFeatureFinalize, kindFeatureFinalizeLater:
 		c = new(FeatureFinalize)
 	case kindNodeStart:
 		c = new(NodeStart)
@@ -159,13 +163,23 @@ func ParseCommand(b []byte) (Command, error) {
 		return nil, fmt.Errorf("%w: kind %d has %d bytes too many", ErrCommandMalformed, b[1],
 			len(r.rest))
 	}
+	if c.kind() != b[1] {
+		return nil, fmt.Errorf("%w: kind %d has the fields of kind %d", ErrCommandMalformed, b[1],
+			c.kind())
+	}
 	return c, nil
 }
 
 func (*TopicDelete) kind() uint8     { return kindTopicDelete }
 func (*ProducerReserve) kind() uint8 { return kindProducerReserve }
 func (*NodeRegister) kind() uint8    { return kindNodeRegister }
-func (*FeatureFinalize) kind() uint8 { return kindFeatureFinalize }
+
+func (c *FeatureFinalize) kind() uint8 {
+	if c.Level > core.LevelFirst {
+		return kindFeatureFinalizeLater
+	}
+	return kindFeatureFinalize
+}
 
 func (c *TopicCreate) kind() uint8 {
 	if c.Placement != nil {

@@ -1,13 +1,15 @@
 package cluster
 
 import (
+	"fmt"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
 // levelOf is the lowest level at which a command may be written.
 func levelOf(c Command) core.Level {
-	if c.kind() >= kindNodeStart {
+	if c.kind() >= kindNodeStart && c.kind() != kindFeatureFinalizeLater {
 		return core.LevelCluster
 	}
 	return core.LevelFirst
@@ -16,11 +18,20 @@ func levelOf(c Command) core.Level {
 // Allowed refuses a command that older builds, which may still be started on this data, cannot
 // read. It has to be asked before a command is written: afterwards it is too late.
 func (m *Metadata) Allowed(c Command) *proto.Error {
-	finalized := max(m.featureLevel, core.LevelFirst)
+	finalized := m.FeatureLevel()
 	if level := levelOf(c); level > finalized {
 		return proto.CodeInvalidRequest.Errorf(
-			"this needs feature %v, and the finalized one is %v: finalize it first, after which older versions cannot be started on this data",
+			"this needs feature %v, and the finalized one is %v: finalize it first (pulsectl upgrade finalize), after which older versions cannot be started on this data",
 			level, finalized)
+	}
+	return nil
+}
+
+// Readable refuses a state whose finalized level this build does not know.
+func (m *Metadata) Readable() error {
+	if m.featureLevel > core.LevelNewest {
+		return fmt.Errorf("this data is at feature %v, and pulsemq %s reads levels up to %d: start a newer version",
+			m.featureLevel, core.Release, core.LevelNewest)
 	}
 	return nil
 }

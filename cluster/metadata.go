@@ -97,7 +97,7 @@ func compareTopicIDs(a, b core.TopicID) int { return bytes.Compare(a[:], b[:]) }
 func (m *Metadata) Epoch() uint64 { return m.epoch }
 
 // FeatureLevel is the finalized feature level.
-func (m *Metadata) FeatureLevel() core.Level { return m.featureLevel }
+func (m *Metadata) FeatureLevel() core.Level { return max(m.featureLevel, core.LevelFirst) }
 
 // Partitions is the number of partitions of all topics.
 func (m *Metadata) Partitions() int { return m.partitions }

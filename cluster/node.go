@@ -147,6 +147,12 @@ func (r *reader) bool() bool {
 	return v == 1
 }
 
+// Clustered says whether the nodes run as a cluster, be it of one. A broker that is alone never
+// writes a NodeStart.
+func (m *Metadata) Clustered() bool {
+	return slices.ContainsFunc(m.nodes, func(n Node) bool { return n.Start > 0 })
+}
+
 // Node finds a registered node; nil: there is none.
 func (m *Metadata) Node(id core.NodeID) *Node {
 	if at, known := m.nodeAt(id); known {

@@ -70,7 +70,7 @@ func (m *Metadata) replicasMax() int {
 
 // place is Place where placements may be written, and there is something to place.
 func (m *Metadata) place(partitions, replicas int) (Placement, *proto.Error) {
-	if m.featureLevel < core.LevelCluster || partitions == 0 {
+	if !m.Clustered() || partitions == 0 {
 		return nil, nil
 	}
 	return m.Place(partitions, min(replicas, m.replicasMax()))

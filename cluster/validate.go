@@ -223,7 +223,7 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	if to != nil && int(count) > before {
 		return m.placementAllowed(to, int(count)-before)
 	}
-	if m.featureLevel >= core.LevelCluster {
+	if m.Clustered() {
 		return nil
 	}
 	room := core.PartitionsPerNodeMax - m.partitions

@@ -7,6 +7,7 @@ import "github.com/pulsemq/pulsemq/core"
 type view struct {
 	epoch     uint64
 	clusterID string
+	level     core.Level
 	brokers   []core.Broker
 	byName    tree[string, *core.Topic]
 	byID      tree[core.TopicID, *core.Topic]
@@ -19,7 +20,7 @@ type view struct {
 func (m *Metadata) View() core.View {
 	if m.view == nil {
 		v := &view{epoch: m.epoch, clusterID: m.options.ClusterID, byName: m.byName, byID: m.byID,
-			ranges: m.ranges, next: m.partitionNext}
+			ranges: m.ranges, next: m.partitionNext, level: m.FeatureLevel()}
 		for _, n := range m.nodes {
 			v.brokers = append(v.brokers, core.Broker{ID: n.ID, Rack: n.Rack,
 				Listeners: n.Listeners, Shards: int(n.Shards), Incarnation: n.Incarnation,
@@ -32,6 +33,7 @@ func (m *Metadata) View() core.View {
 
 func (v *view) Epoch() uint64          { return v.epoch }
 func (v *view) ClusterID() string      { return v.clusterID }
+func (v *view) Level() core.Level      { return v.level }
 func (v *view) Brokers() []core.Broker { return v.brokers }
 func (v *view) Topics() int            { return v.byName.size }
 

@@ -14,7 +14,7 @@ const (
 	// LevelFirst is what release 0.1 reads and writes.
 	LevelFirst Level = iota + 1
 
-	// LevelCluster has metadata of several nodes.
+	// LevelCluster is all that release 0.2 brings. A broker at this level may still be alone.
 	LevelCluster
 
 	levelNext
@@ -26,7 +26,7 @@ const LevelNewest = levelNext - 1
 // levels says, by number, what each brings and since which release.
 var levels = [...]struct{ brings, since string }{
 	LevelFirst:   {"one broker, groups and queue groups", "0.1"},
-	LevelCluster: {"several brokers", "0.2"},
+	LevelCluster: {"clusters, logins, Kafka groups", "0.2"},
 }
 
 // A level without a description is none.

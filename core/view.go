@@ -7,6 +7,8 @@ type View interface {
 	// Epoch rises with every metadata change.
 	Epoch() uint64
 	ClusterID() string
+	// Level is the finalized feature level: nothing of a higher one may be written.
+	Level() Level
 	// Brokers are in ascending order of their ids. The slice is read-only.
 	Brokers() []Broker
 	// TopicByName and TopicByID return nil when there is no such topic.

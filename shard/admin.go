@@ -29,6 +29,7 @@ type admin struct {
 	applied  *change
 	builder  proto.BatchBuilder
 	ids      producerIDs
+	level    levelFile
 	member   *member // of the metadata group; nil: this node decides alone
 
 	serving   bool // recovery is over: replays no longer touch the state
@@ -54,6 +55,9 @@ func (m *Machine) OpenMetadata() error {
 	}
 	a.replica, m.admin = replica.New(m.Store, log), a
 	if err := a.member.open(); err != nil {
+		return err
+	}
+	if err := a.metadata.Readable(); err != nil {
 		return err
 	}
 	if m.Options.Cluster == nil {
@@ -101,6 +105,9 @@ func (m *Machine) Boot() error {
 	if a == nil {
 		return nil
 	}
+	if refused := a.bootLevel(); refused != nil {
+		return fmt.Errorf("finalize the feature level of a new data folder: %w", refused)
+	}
 	if a.member != nil {
 		a.member.boot()
 		return nil
@@ -125,9 +132,9 @@ func (m *Machine) Ready() bool { return m.admin == nil || m.admin.ready }
 
 func (a *admin) publish() { a.show(a.metadata.View()) }
 
-// show publishes a view. In a cluster the node has to be registered before it is ready.
+// show publishes a view. The node has to be registered before it is ready.
 func (a *admin) show(view core.View) {
-	a.ready = a.member == nil || a.member.registered()
+	a.ready = len(view.Brokers()) > 0 && (a.member == nil || a.member.registered())
 	a.machine.Ports.Out.Publish(view)
 }
 

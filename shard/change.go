@@ -113,7 +113,7 @@ func (c *change) proceed() bool {
 		budget--
 		run.next++
 	}
-	if c.pending > 0 {
+	if c.pending > 0 || !a.level.reached(a.metadata.FeatureLevel()) {
 		return false
 	}
 	a.applied = nil

@@ -105,6 +105,8 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 	}
 	return nil
 }
+func (v *testView) Level() core.Level { return core.LevelNewest }
+
 func (v *testView) TopicsAfter(after string, each func(*core.Topic) bool) {
 	for _, t := range v.topics {
 		if t.Name > after && !each(t) {

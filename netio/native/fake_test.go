@@ -153,6 +153,8 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 	}
 	return nil
 }
+func (v *testView) Level() core.Level { return core.LevelNewest }
+
 func (v *testView) TopicsAfter(name string, each func(*core.Topic) bool) {
 	for _, t := range v.topics {
 		if t.Name > name && !each(t) {

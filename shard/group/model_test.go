@@ -20,6 +20,8 @@ type catalog struct {
 
 func (c *catalog) Epoch() uint64                       { return c.epoch }
 func (c *catalog) TopicByName(name string) *core.Topic { return c.topics[name] }
+func (c *catalog) Level() core.Level                   { return core.LevelNewest }
+
 func (c *catalog) TopicsAfter(after string, each func(*core.Topic) bool) {
 	for _, name := range c.order {
 		if t := c.topics[name]; t != nil && name > after && !each(t) {

@@ -107,7 +107,10 @@ type Ports struct {
 	Links replica.Links
 	// TopicIDs gives random ids for new topics; on the metadata's shard.
 	TopicIDs func() core.TopicID
-	Log      *slog.Logger // nil discards
+	// RaiseLevel writes the feature level into the data folder. It is for workers and the start,
+	// since it blocks; nil: there is no folder.
+	RaiseLevel func(core.Level) error
+	Log        *slog.Logger // nil discards
 }
 
 // Out takes what leaves the shard. A false means that the ring is full: the

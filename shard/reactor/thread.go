@@ -99,6 +99,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	ports := port.Ports{
 		Store: store, Clock: n.options.Clock, Workers: workers, Slabs: memory, Out: out,
 		View: n.Views.Load, TopicIDs: n.topicIDs, Log: n.options.Log,
+		RaiseLevel: n.folder.RaiseLevel,
 	}
 	if n.nodes != nil {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, &n.nodes.Shards[id],
