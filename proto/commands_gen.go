@@ -2,44 +2,47 @@
 
 package proto
 
-// The commands by number. CommandAuth is reserved: no broker of this release serves it.
+// The commands by number.
 const (
-	CommandHello         Command = 0
-	CommandAuth          Command = 1
-	CommandPing          Command = 2
-	CommandCredit        Command = 3
-	CommandMetadata      Command = 4
-	CommandCreateTopic   Command = 5
-	CommandDeleteTopic   Command = 6
-	CommandAlterTopic    Command = 7
-	CommandDescribeTopic Command = 8
-	CommandInitProducer  Command = 9
-	CommandProduce       Command = 10
-	CommandFetch         Command = 11
-	CommandSubscribe     Command = 12
-	CommandDeliver       Command = 13
-	CommandListOffsets   Command = 14
-	CommandDeleteRecords Command = 15
-	CommandVerifyTopic   Command = 16
-	CommandJoinGroup     Command = 20
-	CommandHeartbeat     Command = 21
-	CommandLeaveGroup    Command = 22
-	CommandCommitOffset  Command = 23
-	CommandFetchOffsets  Command = 24
-	CommandFenceGroup    Command = 25
-	CommandListGroups    Command = 26
-	CommandDescribeGroup Command = 27
-	CommandDeleteGroup   Command = 28
-	CommandLease         Command = 30
-	CommandLeased        Command = 31
-	CommandSettle        Command = 32
-	CommandDescribeQueue Command = 33
-	CommandError         Command = 127
+	CommandHello          Command = 0
+	CommandAuth           Command = 1
+	CommandPing           Command = 2
+	CommandCredit         Command = 3
+	CommandMetadata       Command = 4
+	CommandCreateTopic    Command = 5
+	CommandDeleteTopic    Command = 6
+	CommandAlterTopic     Command = 7
+	CommandDescribeTopic  Command = 8
+	CommandInitProducer   Command = 9
+	CommandProduce        Command = 10
+	CommandFetch          Command = 11
+	CommandSubscribe      Command = 12
+	CommandDeliver        Command = 13
+	CommandListOffsets    Command = 14
+	CommandDeleteRecords  Command = 15
+	CommandVerifyTopic    Command = 16
+	CommandJoinGroup      Command = 20
+	CommandHeartbeat      Command = 21
+	CommandLeaveGroup     Command = 22
+	CommandCommitOffset   Command = 23
+	CommandFetchOffsets   Command = 24
+	CommandFenceGroup     Command = 25
+	CommandListGroups     Command = 26
+	CommandDescribeGroup  Command = 27
+	CommandDeleteGroup    Command = 28
+	CommandLease          Command = 30
+	CommandLeased         Command = 31
+	CommandSettle         Command = 32
+	CommandDescribeQueue  Command = 33
+	CommandAlterAccess    Command = 60
+	CommandDescribeAccess Command = 61
+	CommandError          Command = 127
 )
 
 // commandInfos lists the commands that have a layout, in the order of their numbers.
 var commandInfos = [...]CommandInfo{
 	{Command: CommandHello, Name: "HELLO", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandAuth, Name: "AUTH", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
 	{Command: CommandPing, Name: "PING", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCredit, Name: "CREDIT", VersionMin: 1, VersionMax: 1, Request: true, Answered: false, Served: true},
 	{Command: CommandMetadata, Name: "METADATA", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -68,6 +71,8 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandLeased, Name: "LEASED", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
 	{Command: CommandSettle, Name: "SETTLE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeQueue, Name: "DESCRIBE_QUEUE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandAlterAccess, Name: "ALTER_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
+	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
 	{Command: CommandError, Name: "ERROR", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
 }
 
@@ -133,6 +138,10 @@ func commandName(c Command) string {
 		return "SETTLE"
 	case CommandDescribeQueue:
 		return "DESCRIBE_QUEUE"
+	case CommandAlterAccess:
+		return "ALTER_ACCESS"
+	case CommandDescribeAccess:
+		return "DESCRIBE_ACCESS"
 	case CommandError:
 		return "ERROR"
 	}
@@ -144,6 +153,8 @@ func NewRequest(c Command) Message {
 	switch c {
 	case CommandHello:
 		return new(HelloRequest)
+	case CommandAuth:
+		return new(AuthRequest)
 	case CommandPing:
 		return new(PingRequest)
 	case CommandCredit:
@@ -196,6 +207,10 @@ func NewRequest(c Command) Message {
 		return new(SettleRequest)
 	case CommandDescribeQueue:
 		return new(DescribeQueueRequest)
+	case CommandAlterAccess:
+		return new(AlterAccessRequest)
+	case CommandDescribeAccess:
+		return new(DescribeAccessRequest)
 	}
 	return nil
 }
@@ -205,6 +220,8 @@ func NewResponse(c Command) Message {
 	switch c {
 	case CommandHello:
 		return new(HelloResponse)
+	case CommandAuth:
+		return new(AuthResponse)
 	case CommandPing:
 		return new(PingResponse)
 	case CommandMetadata:
@@ -255,6 +272,10 @@ func NewResponse(c Command) Message {
 		return new(SettleResponse)
 	case CommandDescribeQueue:
 		return new(DescribeQueueResponse)
+	case CommandAlterAccess:
+		return new(AlterAccessResponse)
+	case CommandDescribeAccess:
+		return new(DescribeAccessResponse)
 	case CommandError:
 		return new(Error)
 	}

@@ -81,9 +81,6 @@ func TestCodesAreKnown(t *testing.T) {
 		}
 		seen[info.Name] = true
 	}
-	if Code(7).Known() {
-		t.Error("7 is reserved")
-	}
 	if Code(9999).String() != "ERROR_9999" || Code(9999).Error() != "ERROR_9999" {
 		t.Error("a code that is not known has no number")
 	}
@@ -99,10 +96,6 @@ func TestCommandsAreKnown(t *testing.T) {
 		if (NewRequest(info.Command) != nil) != info.Request {
 			t.Errorf("%s: Request is %v", info.Name, info.Request)
 		}
-	}
-	if _, ok := CommandAuth.Info(); ok || CommandAuth.String() != "AUTH" ||
-		CommandAuth.Version() != 0 {
-		t.Error("AUTH is served")
 	}
 	if Command(99).String() != "COMMAND_99" {
 		t.Error(Command(99).String())

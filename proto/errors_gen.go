@@ -20,6 +20,8 @@ const (
 	CodeFrameTooLarge Code = 5
 	// HELLO has to come first. The connection is closed.
 	CodeHandshakeRequired Code = 6
+	// The connection is not logged in. The broker requires a login, or has refused one. Its audit log says why.
+	CodeUnauthenticated Code = 7
 	// The connection has more unanswered than its window allows. The limit is the window in bytes. The connection is
 	// closed.
 	CodeWindowExceeded Code = 8
@@ -44,6 +46,12 @@ const (
 	CodeSlowConsumer Code = 16
 	// The connection has no such subscription. It was never made or has been closed.
 	CodeUnknownSubscription Code = 17
+	// The principal lacks a right. The text names the principal, the right and what it is needed on. Nothing was
+	// done.
+	CodeNotAllowed Code = 18
+	// The login of the connection has ended. Credentials expired or were removed, or a right to read was taken away.
+	// The connection is closed; connect and log in anew.
+	CodeLoginEnded Code = 19
 	// The topic does not exist. Also answered for an id whose topic has been deleted, even when a namesake exists.
 	// Refresh the metadata.
 	CodeUnknownTopic Code = 30
@@ -134,6 +142,7 @@ var (
 	ErrMalformedRequest         error = CodeMalformedRequest
 	ErrFrameTooLarge            error = CodeFrameTooLarge
 	ErrHandshakeRequired        error = CodeHandshakeRequired
+	ErrUnauthenticated          error = CodeUnauthenticated
 	ErrWindowExceeded           error = CodeWindowExceeded
 	ErrOverloaded               error = CodeOverloaded
 	ErrTimedOut                 error = CodeTimedOut
@@ -144,6 +153,8 @@ var (
 	ErrConnectionIdle           error = CodeConnectionIdle
 	ErrSlowConsumer             error = CodeSlowConsumer
 	ErrUnknownSubscription      error = CodeUnknownSubscription
+	ErrNotAllowed               error = CodeNotAllowed
+	ErrLoginEnded               error = CodeLoginEnded
 	ErrUnknownTopic             error = CodeUnknownTopic
 	ErrTopicExists              error = CodeTopicExists
 	ErrInvalidName              error = CodeInvalidName
@@ -187,6 +198,7 @@ var codeInfos = [...]CodeInfo{
 	{Code: CodeMalformedRequest, Name: "MALFORMED_REQUEST", Retriable: false, Text: "the request's bytes do not follow the protocol"},
 	{Code: CodeFrameTooLarge, Name: "FRAME_TOO_LARGE", Retriable: false, Text: "the frame is larger than allowed"},
 	{Code: CodeHandshakeRequired, Name: "HANDSHAKE_REQUIRED", Retriable: false, Text: "HELLO has to come first"},
+	{Code: CodeUnauthenticated, Name: "UNAUTHENTICATED", Retriable: false, Text: "the connection is not logged in"},
 	{Code: CodeWindowExceeded, Name: "WINDOW_EXCEEDED", Retriable: false, Text: "the connection has more unanswered than its window allows"},
 	{Code: CodeOverloaded, Name: "OVERLOADED", Retriable: true, Text: "the broker has no room for the request now"},
 	{Code: CodeTimedOut, Name: "TIMED_OUT", Retriable: true, Text: "the request took longer than its timeout"},
@@ -197,6 +209,8 @@ var codeInfos = [...]CodeInfo{
 	{Code: CodeConnectionIdle, Name: "CONNECTION_IDLE", Retriable: true, Text: "nothing was heard from the client for too long"},
 	{Code: CodeSlowConsumer, Name: "SLOW_CONSUMER", Retriable: true, Text: "the client does not read what it is sent"},
 	{Code: CodeUnknownSubscription, Name: "UNKNOWN_SUBSCRIPTION", Retriable: false, Text: "the connection has no such subscription"},
+	{Code: CodeNotAllowed, Name: "NOT_ALLOWED", Retriable: false, Text: "the principal lacks a right"},
+	{Code: CodeLoginEnded, Name: "LOGIN_ENDED", Retriable: true, Text: "the login of the connection has ended"},
 	{Code: CodeUnknownTopic, Name: "UNKNOWN_TOPIC", Retriable: false, Text: "the topic does not exist"},
 	{Code: CodeTopicExists, Name: "TOPIC_EXISTS", Retriable: false, Text: "a topic of this name exists"},
 	{Code: CodeInvalidName, Name: "INVALID_NAME", Retriable: false, Text: "the name is not allowed"},
@@ -248,90 +262,96 @@ func codeInfo(c Code) *CodeInfo {
 		return &codeInfos[5]
 	case CodeHandshakeRequired:
 		return &codeInfos[6]
-	case CodeWindowExceeded:
+	case CodeUnauthenticated:
 		return &codeInfos[7]
-	case CodeOverloaded:
+	case CodeWindowExceeded:
 		return &codeInfos[8]
-	case CodeTimedOut:
+	case CodeOverloaded:
 		return &codeInfos[9]
-	case CodeShuttingDown:
+	case CodeTimedOut:
 		return &codeInfos[10]
-	case CodeInvalidRequest:
+	case CodeShuttingDown:
 		return &codeInfos[11]
-	case CodeTooManyConnections:
+	case CodeInvalidRequest:
 		return &codeInfos[12]
-	case CodeTooManySubscriptions:
+	case CodeTooManyConnections:
 		return &codeInfos[13]
-	case CodeConnectionIdle:
+	case CodeTooManySubscriptions:
 		return &codeInfos[14]
-	case CodeSlowConsumer:
+	case CodeConnectionIdle:
 		return &codeInfos[15]
-	case CodeUnknownSubscription:
+	case CodeSlowConsumer:
 		return &codeInfos[16]
-	case CodeUnknownTopic:
+	case CodeUnknownSubscription:
 		return &codeInfos[17]
-	case CodeTopicExists:
+	case CodeNotAllowed:
 		return &codeInfos[18]
-	case CodeInvalidName:
+	case CodeLoginEnded:
 		return &codeInfos[19]
-	case CodeInvalidPartition:
+	case CodeUnknownTopic:
 		return &codeInfos[20]
-	case CodeInvalidPartitionCount:
+	case CodeTopicExists:
 		return &codeInfos[21]
-	case CodeInvalidReplicationFactor:
+	case CodeInvalidName:
 		return &codeInfos[22]
-	case CodeInvalidConfig:
+	case CodeInvalidPartition:
 		return &codeInfos[23]
-	case CodeNotLeader:
+	case CodeInvalidPartitionCount:
 		return &codeInfos[24]
-	case CodeFencedLeaderEpoch:
+	case CodeInvalidReplicationFactor:
 		return &codeInfos[25]
-	case CodeUnknownLeaderEpoch:
+	case CodeInvalidConfig:
 		return &codeInfos[26]
-	case CodeLogTruncated:
+	case CodeNotLeader:
 		return &codeInfos[27]
-	case CodeOffsetOutOfRange:
+	case CodeFencedLeaderEpoch:
 		return &codeInfos[28]
-	case CodePartitionUnavailable:
+	case CodeUnknownLeaderEpoch:
 		return &codeInfos[29]
-	case CodeCorruptRecord:
+	case CodeLogTruncated:
 		return &codeInfos[30]
-	case CodeCorruptBatch:
+	case CodeOffsetOutOfRange:
 		return &codeInfos[31]
-	case CodeBatchTooLarge:
+	case CodePartitionUnavailable:
 		return &codeInfos[32]
-	case CodeInvalidTimestamp:
+	case CodeCorruptRecord:
 		return &codeInfos[33]
-	case CodeUnsupportedCompression:
+	case CodeCorruptBatch:
 		return &codeInfos[34]
-	case CodeInvalidProducerEpoch:
+	case CodeBatchTooLarge:
 		return &codeInfos[35]
-	case CodeOutOfOrderSequence:
+	case CodeInvalidTimestamp:
 		return &codeInfos[36]
-	case CodeUnknownProducer:
+	case CodeUnsupportedCompression:
 		return &codeInfos[37]
-	case CodeDuplicateSequence:
+	case CodeInvalidProducerEpoch:
 		return &codeInfos[38]
-	case CodeStorageFull:
+	case CodeOutOfOrderSequence:
 		return &codeInfos[39]
-	case CodeStorageError:
+	case CodeUnknownProducer:
 		return &codeInfos[40]
-	case CodeUnknownGroup:
+	case CodeDuplicateSequence:
 		return &codeInfos[41]
-	case CodeUnknownMember:
+	case CodeStorageFull:
 		return &codeInfos[42]
-	case CodeStaleEpoch:
+	case CodeStorageError:
 		return &codeInfos[43]
-	case CodeGroupNotEmpty:
+	case CodeUnknownGroup:
 		return &codeInfos[44]
-	case CodeGroupKindMismatch:
+	case CodeUnknownMember:
 		return &codeInfos[45]
-	case CodeGroupFull:
+	case CodeStaleEpoch:
 		return &codeInfos[46]
-	case CodeInvalidTimeout:
+	case CodeGroupNotEmpty:
 		return &codeInfos[47]
-	case CodeLeaseLost:
+	case CodeGroupKindMismatch:
 		return &codeInfos[48]
+	case CodeGroupFull:
+		return &codeInfos[49]
+	case CodeInvalidTimeout:
+		return &codeInfos[50]
+	case CodeLeaseLost:
+		return &codeInfos[51]
 	}
 	return nil
 }

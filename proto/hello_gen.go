@@ -128,11 +128,16 @@ type HelloResponse struct {
 	WindowBytes uint64
 	// Requests that may be unanswered on this connection at one time. CREDIT changes it.
 	WindowRequests uint32
+	// The mechanisms of AUTH. Absent when the broker asks for no login. (Tag 0; left out when it is empty.)
+	Mechanisms []string
+	// With mechanisms: who the connection is already, as by its client certificate. Absent when it has to log in
+	// first. (Tag 1; left out when it is empty.)
+	Principal string
 }
 
 // size is the number of bytes that append writes.
 func (m *HelloResponse) size() int {
-	n := 25 // fixed fields and the count of tags
+	n := 24 // fixed fields
 	n += sizeBytes(len(m.ClusterID))
 	n += sizeBytes(len(m.BrokerVersion))
 	n += sizeUvarint(uint64(len(m.Commands)))
@@ -144,6 +149,21 @@ func (m *HelloResponse) size() int {
 		n += sizeBytes(len(m.Features[i]))
 	}
 	n += m.Limits.size()
+	tags := uint64(0)
+	if len(m.Mechanisms) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.Mechanisms)))
+		for i := range m.Mechanisms {
+			body += sizeBytes(len(m.Mechanisms[i]))
+		}
+		n += sizeTag(0, body)
+	}
+	if len(m.Principal) > 0 {
+		tags++
+		n += sizeTag(1, sizeBytes(len(m.Principal)))
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -165,7 +185,31 @@ func (m *HelloResponse) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.KeepaliveMs))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.WindowBytes))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.WindowRequests))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.Mechanisms) > 0 {
+		tags++
+	}
+	if len(m.Principal) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.Mechanisms) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.Mechanisms)))
+		for i := range m.Mechanisms {
+			body += sizeBytes(len(m.Mechanisms[i]))
+		}
+		b = appendTag(b, 0, body)
+		b = binary.AppendUvarint(b, uint64(len(m.Mechanisms)))
+		for i := range m.Mechanisms {
+			b = appendBytes(b, m.Mechanisms[i])
+		}
+	}
+	if len(m.Principal) > 0 {
+		b = appendTag(b, 1, sizeBytes(len(m.Principal)))
+		b = appendBytes(b, m.Principal)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -192,7 +236,25 @@ func (m *HelloResponse) decode(r *reader) {
 	m.KeepaliveMs = r.u32("hello_response.keepalive_ms")
 	m.WindowBytes = r.u64("hello_response.window_bytes")
 	m.WindowRequests = r.u32("hello_response.window_requests")
-	r.skipTags("hello_response")
+	m.Mechanisms = m.Mechanisms[:0]
+	m.Principal = ""
+	tags := r.tags("hello_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Mechanisms = grow(m.Mechanisms, r.count("hello_response.mechanisms", 1))
+			for i := range m.Mechanisms {
+				m.Mechanisms[i] = r.string("hello_response.mechanisms")
+				if r.failed() {
+					return
+				}
+			}
+		case 1:
+			m.Principal = r.string("hello_response.principal")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command is the command whose response this is.

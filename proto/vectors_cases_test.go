@@ -25,6 +25,9 @@ var (
 
 const vectorTime = 1_700_000_000_000
 
+// vectorNonce is that of the example in RFC 7677, section 3.
+const vectorNonce = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"
+
 // vectorBatch is a batch of one record, small enough for examples.
 func vectorBatch() Batch {
 	var b BatchBuilder
@@ -59,6 +62,31 @@ func frameCases() []frameCase {
 		{"hello.json", "hello request with commands", 1,
 			&HelloRequest{Magic: Magic, ClientName: "example",
 				Commands: []CommandRange{{CommandProduce, 1, 1}, {CommandFetch, 1, 2}}}},
+		{"auth.json", "scram, the client's first message", 2,
+			&AuthRequest{Mechanism: MechanismSCRAM,
+				Data: []byte("n,,n=user,r=rOprNGfwEbeRWgbNEkqO")}},
+		{"auth.json", "scram, the broker's first message", 2,
+			&AuthResponse{Data: []byte(vectorNonce + ",s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096")}},
+		{"auth.json", "scram, the client's proof", 3, &AuthRequest{Data: []byte("c=biws," +
+			vectorNonce + ",p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=")}},
+		{"auth.json", "scram, the broker's signature", 3,
+			&AuthResponse{Done: true, Principal: "user:user", BrokerVersion: "0.2.0",
+				Data: []byte("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=")}},
+		{"alter_access.json", "alter access request", 4,
+			&AlterAccessRequest{Changes: []AccessChange{
+				{Op: AccessOpCreate, Principal: "role:billing"},
+				{Op: AccessOpGrant, Principal: "role:billing",
+					Grant: &AccessGrant{Right: RightConsume, Name: "orders.", Prefix: true}},
+				{Op: AccessOpAssign, Principal: "cert:app", Role: "role:billing"}}}},
+		{"alter_access.json", "alter access response", 4, &AlterAccessResponse{}},
+		{"describe_access.json", "describe access request", 5, &DescribeAccessRequest{}},
+		{"describe_access.json", "describe access response", 5,
+			&DescribeAccessResponse{Caller: "user:app", Principals: []AccessPrincipal{{
+				Name: "user:app", Roles: []string{"role:viewer"},
+				Secrets: []AccessSecret{{Salt: vectorOther[:], CreatedMs: vectorTime}},
+				Grants: []AccessGrant{{Right: RightProduce, Name: "orders", GrantedBy: "user:ops",
+					GrantedMs: vectorTime}},
+				Quota: AccessQuota{ProduceBytes: 1 << 20}}}}},
 		{"hello.json", "hello response", 1,
 			&HelloResponse{Magic: Magic, ClusterID: "c1", NodeID: 1, BrokerVersion: "0.1.0",
 				Commands: []CommandRange{{CommandHello, 1, 1}, {CommandProduce, 1, 1}},

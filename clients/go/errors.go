@@ -35,6 +35,9 @@ const (
 	ErrConnectionIdle           = proto.CodeConnectionIdle
 	ErrSlowConsumer             = proto.CodeSlowConsumer
 	ErrUnknownSubscription      = proto.CodeUnknownSubscription
+	ErrUnauthenticated          = proto.CodeUnauthenticated
+	ErrNotAllowed               = proto.CodeNotAllowed
+	ErrLoginEnded               = proto.CodeLoginEnded
 	ErrUnknownTopic             = proto.CodeUnknownTopic
 	ErrTopicExists              = proto.CodeTopicExists
 	ErrInvalidName              = proto.CodeInvalidName

@@ -1,7 +1,5 @@
 # Numbers are never used again. Families leave room: 1 connection and request, 30 topics, 50 partitions,
 # 70 batches and producers, 90 storage, 110 groups.
-reserved:
-  - {number: 7, name: UNAUTHENTICATED}
 errors:
   - {name: NONE, number: 0, retriable: false, text: 'no error', doc: 'Used inside items only; an ERROR frame never carries it.'}
   - {name: INTERNAL, number: 1, retriable: false, text: 'the broker failed in a way it has no code for', doc: 'A bug of the broker. It logs what happened.'}
@@ -10,6 +8,7 @@ errors:
   - {name: MALFORMED_REQUEST, number: 4, retriable: false, text: 'the request''s bytes do not follow the protocol', doc: 'The text names the field and its place. The connection is closed only when the framing itself is broken.'}
   - {name: FRAME_TOO_LARGE, number: 5, retriable: false, text: 'the frame is larger than allowed', details: [limit], doc: 'The limit is the largest value of the length field in bytes. The connection is closed.'}
   - {name: HANDSHAKE_REQUIRED, number: 6, retriable: false, text: 'HELLO has to come first', doc: 'The connection is closed.'}
+  - {name: UNAUTHENTICATED, number: 7, retriable: false, text: 'the connection is not logged in', doc: 'The broker requires a login, or has refused one. Its audit log says why.'}
   - {name: WINDOW_EXCEEDED, number: 8, retriable: false, text: 'the connection has more unanswered than its window allows', details: [limit], doc: 'The limit is the window in bytes. The connection is closed.'}
   - {name: OVERLOADED, number: 9, retriable: true, text: 'the broker has no room for the request now', details: [wait_ms], doc: 'Nothing was done. Try again after the wait.'}
   - {name: TIMED_OUT, number: 10, retriable: true, text: 'the request took longer than its timeout', doc: 'What was asked for may still happen. An idempotent producer may safely send again.'}
@@ -20,6 +19,8 @@ errors:
   - {name: CONNECTION_IDLE, number: 15, retriable: true, text: 'nothing was heard from the client for too long', doc: 'The connection is closed.'}
   - {name: SLOW_CONSUMER, number: 16, retriable: true, text: 'the client does not read what it is sent', details: [limit], doc: 'The limit is the number of bytes that may wait to be read. The connection is closed.'}
   - {name: UNKNOWN_SUBSCRIPTION, number: 17, retriable: false, text: 'the connection has no such subscription', doc: 'It was never made or has been closed.'}
+  - {name: NOT_ALLOWED, number: 18, retriable: false, text: 'the principal lacks a right', doc: 'The text names the principal, the right and what it is needed on. Nothing was done.'}
+  - {name: LOGIN_ENDED, number: 19, retriable: true, text: 'the login of the connection has ended', doc: 'Credentials expired or were removed, or a right to read was taken away. The connection is closed; connect and log in anew.'}
   - {name: UNKNOWN_TOPIC, number: 30, retriable: false, text: 'the topic does not exist', doc: 'Also answered for an id whose topic has been deleted, even when a namesake exists. Refresh the metadata.'}
   - {name: TOPIC_EXISTS, number: 31, retriable: false, text: 'a topic of this name exists', doc: 'Nothing was changed.'}
   - {name: INVALID_NAME, number: 32, retriable: false, text: 'the name is not allowed', doc: 'The text says which names are.'}

@@ -28,6 +28,9 @@ response:
     - {name: keepalive_ms, type: u32, doc: 'Milliseconds of silence after which the broker sends a PING. A connection that stays silent is closed with CONNECTION_IDLE.'}
     - {name: window_bytes, type: u64, doc: 'Payload bytes of requests that may be unanswered on this connection at one time. CREDIT changes it.'}
     - {name: window_requests, type: u32, doc: 'Requests that may be unanswered on this connection at one time. CREDIT changes it.'}
+  tagged:
+    - {tag: 0, name: mechanisms, type: '[]string', doc: 'The mechanisms of AUTH. Absent when the broker asks for no login.'}
+    - {tag: 1, name: principal, type: string, doc: 'With mechanisms: who the connection is already, as by its client certificate. Absent when it has to log in first.'}
 structs:
   - name: command_range
     doc: Names the versions of one command that a peer speaks.

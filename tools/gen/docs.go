@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/template"
 )
@@ -87,6 +88,7 @@ func (d *docs) page(name string) ([]byte, error) {
 	t, err := template.New(name).Funcs(template.FuncMap{
 		"commands":   func() string { return part(d.commandTable) },
 		"errors":     func() string { return part(d.errorTable) },
+		"rights":     func() string { return part(d.accessTable) },
 		"configs":    func() string { return part(d.configTable) },
 		"structures": func() string { return part(func() { d.structures(d.s.shared) }) },
 		"limits": func() string {
@@ -227,10 +229,12 @@ func messageTitle(m *message) string {
 }
 
 func (d *docs) prose(text string) {
-	for _, line := range wrap(text, 118) {
-		d.p("%s", line)
+	for paragraph := range strings.SplitSeq(text, "\n\n") {
+		for _, line := range wrap(paragraph, 118) {
+			d.p("%s", line)
+		}
+		d.p("")
 	}
-	d.p("")
 }
 
 func (d *docs) structures(list []*structure) {
@@ -279,6 +283,11 @@ func (d *docs) typeLink(t *fieldType) string {
 		for _, st := range d.s.shared {
 			if st == t.structure {
 				return fmt.Sprintf("[%s](types.md#%s)", t.name, t.name)
+			}
+		}
+		for _, c := range d.s.commands {
+			if c.file != d.file && slices.Contains(c.Structs, t.structure) {
+				return fmt.Sprintf("[%s](%s.md#%s)", t.name, c.file, t.name)
 			}
 		}
 		return fmt.Sprintf("[%s](#%s)", t.name, t.name)

@@ -17,7 +17,11 @@ func (goBackend) name() string    { return "go" }
 func (goBackend) pattern() string { return "proto/*_gen.go" }
 
 func (goBackend) files(s *schema, root string) ([]file, error) {
-	var out []file
+	needs, err := s.accessGo()
+	if err != nil {
+		return nil, err
+	}
+	out := []file{needs}
 	emit := func(name string, g *goFile) error {
 		src, err := format.Source(g.source())
 		if err != nil {
@@ -211,7 +215,7 @@ func (g *goFile) message(c *command, m *message) {
 }
 
 func (g *goFile) commands(s *schema) {
-	g.p("// The commands by number. CommandAuth is reserved: no broker of this release serves it.")
+	g.p("// The commands by number.")
 	g.p("const (")
 	for _, versions := range s.versions() {
 		g.p("Command%s Command = %d", camel(versions[0].Name), versions[0].Number)

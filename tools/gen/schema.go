@@ -24,6 +24,7 @@ type schema struct {
 	configs  []*topicConfig
 
 	behaviour behaviour
+	access    []*accessRow
 
 	structs map[string]*structure
 	enums   map[string]*enum
@@ -186,6 +187,9 @@ func loadSchema(dir string) (*schema, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
+	if err := s.checkAccess(); err != nil {
+		return nil, err
+	}
 	return s, s.resolveBehaviour()
 }
 
@@ -211,6 +215,12 @@ func (s *schema) load(path string) error {
 		}
 		err = dec.Decode(&v)
 		s.shared = v.Structs
+	case "access.yaml":
+		var v struct {
+			Access []*accessRow `yaml:"access"`
+		}
+		err = dec.Decode(&v)
+		s.access = v.Access
 	case "behaviour.yaml":
 		err = dec.Decode(&s.behaviour)
 	case "topic_configs.yaml":

@@ -87,6 +87,13 @@ export interface HelloResponse {
   windowBytes: bigint;
   /** Requests that may be unanswered on this connection at one time. CREDIT changes it. */
   windowRequests: number;
+  /** The mechanisms of AUTH. Absent when the broker asks for no login. */
+  mechanisms?: string[];
+  /**
+   * With mechanisms: who the connection is already, as by its client certificate. Absent when it
+   * has to log in first.
+   */
+  principal?: string;
 }
 
 export function readHelloResponse(r: Reader): HelloResponse {
@@ -102,7 +109,18 @@ export function readHelloResponse(r: Reader): HelloResponse {
     windowBytes: r.u64('hello_response.window_bytes'),
     windowRequests: r.u32('hello_response.window_requests'),
   };
-  r.skipTags('hello_response');
+  r.tags('hello_response', (tag) => {
+    switch (tag) {
+      case 0:
+        m.mechanisms = r.list('hello_response.mechanisms', 1, () => r.string('hello_response.mechanisms'));
+        return true;
+      case 1:
+        m.principal = r.string('hello_response.principal');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -121,7 +139,22 @@ export function writeHelloResponse(w: Writer, m: HelloResponse): void {
   w.u32(m.keepaliveMs);
   w.u64(m.windowBytes);
   w.u32(m.windowRequests);
-  w.noTags();
+  const tags = new Tags();
+  const mechanisms = m.mechanisms;
+  if (mechanisms !== undefined && mechanisms.length > 0) {
+    tags.add(0, (t) => {
+      t.list(mechanisms, (x) => {
+    t.string(x);
+  });
+    });
+  }
+  const principal = m.principal;
+  if (principal !== undefined && principal.length > 0) {
+    tags.add(1, (t) => {
+      t.string(principal);
+    });
+  }
+  w.tags(tags);
 }
 
 /** Names the versions of one command that a peer speaks. */

@@ -56,6 +56,15 @@ public sealed record HelloResponse : IMessage<HelloResponse>
     /// </summary>
     public required uint WindowRequests { get; init; }
 
+    /// <summary>The mechanisms of AUTH. Absent when the broker asks for no login.</summary>
+    public IReadOnlyList<string> Mechanisms { get; set; } = [];
+
+    /// <summary>
+    /// With mechanisms: who the connection is already, as by its client certificate. Absent when
+    /// it has to log in first.
+    /// </summary>
+    public string Principal { get; set; } = "";
+
     /// <inheritdoc/>
     public static byte Command => 0;
 
@@ -81,7 +90,21 @@ public sealed record HelloResponse : IMessage<HelloResponse>
             WindowBytes = r.U64("hello_response.window_bytes"),
             WindowRequests = r.U32("hello_response.window_requests"),
         };
-        r.SkipTags("hello_response");
+        foreach (var tag in r.Tags("hello_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Mechanisms = r.List("hello_response.mechanisms", 1, () => r.Text("hello_response.mechanisms"));
+                    break;
+                case 1:
+                    m.Principal = r.Text("hello_response.principal");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -98,6 +121,15 @@ public sealed record HelloResponse : IMessage<HelloResponse>
         w.U32(KeepaliveMs);
         w.U64(WindowBytes);
         w.U32(WindowRequests);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Mechanisms.Count > 0)
+        {
+            tags.Add(0, t => t.List(Mechanisms, x => t.Text(x)));
+        }
+        if (Principal.Length > 0)
+        {
+            tags.Add(1, t => t.Text(Principal));
+        }
+        w.Tags(tags);
     }
 }

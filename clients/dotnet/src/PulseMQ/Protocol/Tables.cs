@@ -39,6 +39,12 @@ public enum Code : ushort
     HandshakeRequired = 6,
 
     /// <summary>
+    /// The connection is not logged in. The broker requires a login, or has refused one. Its
+    /// audit log says why.
+    /// </summary>
+    Unauthenticated = 7,
+
+    /// <summary>
     /// The connection has more unanswered than its window allows. The limit is the window in
     /// bytes. The connection is closed.
     /// </summary>
@@ -92,6 +98,18 @@ public enum Code : ushort
     /// The connection has no such subscription. It was never made or has been closed.
     /// </summary>
     UnknownSubscription = 17,
+
+    /// <summary>
+    /// The principal lacks a right. The text names the principal, the right and what it is needed
+    /// on. Nothing was done.
+    /// </summary>
+    NotAllowed = 18,
+
+    /// <summary>
+    /// The login of the connection has ended. Credentials expired or were removed, or a right to
+    /// read was taken away. The connection is closed; connect and log in anew.
+    /// </summary>
+    LoginEnded = 19,
 
     /// <summary>
     /// The topic does not exist. Also answered for an id whose topic has been deleted, even when
@@ -279,6 +297,7 @@ public static class Tables
     public static IReadOnlyList<CommandInfo> Commands { get; } =
     [
         new("HELLO", 0, 1, 1, true),
+        new("AUTH", 1, 1, 1, false),
         new("PING", 2, 1, 1, true),
         new("CREDIT", 3, 1, 1, true),
         new("METADATA", 4, 1, 1, true),
@@ -307,6 +326,8 @@ public static class Tables
         new("LEASED", 31, 1, 1, true),
         new("SETTLE", 32, 1, 1, true),
         new("DESCRIBE_QUEUE", 33, 1, 1, true),
+        new("ALTER_ACCESS", 60, 1, 1, false),
+        new("DESCRIBE_ACCESS", 61, 1, 1, false),
         new("ERROR", 127, 1, 1, true),
     ];
 
@@ -318,6 +339,7 @@ public static class Tables
         Code.TooManyConnections or
         Code.ConnectionIdle or
         Code.SlowConsumer or
+        Code.LoginEnded or
         Code.NotLeader or
         Code.FencedLeaderEpoch or
         Code.UnknownLeaderEpoch or
@@ -330,6 +352,8 @@ public static class Tables
     {
         "hello_request" => Reader.Recode<HelloRequest>(payload),
         "hello_response" => Reader.Recode<HelloResponse>(payload),
+        "auth_request" => Reader.Recode<AuthRequest>(payload),
+        "auth_response" => Reader.Recode<AuthResponse>(payload),
         "ping_request" => Reader.Recode<PingRequest>(payload),
         "ping_response" => Reader.Recode<PingResponse>(payload),
         "credit_request" => Reader.Recode<CreditRequest>(payload),
@@ -384,6 +408,10 @@ public static class Tables
         "settle_response" => Reader.Recode<SettleResponse>(payload),
         "describe_queue_request" => Reader.Recode<DescribeQueueRequest>(payload),
         "describe_queue_response" => Reader.Recode<DescribeQueueResponse>(payload),
+        "alter_access_request" => Reader.Recode<AlterAccessRequest>(payload),
+        "alter_access_response" => Reader.Recode<AlterAccessResponse>(payload),
+        "describe_access_request" => Reader.Recode<DescribeAccessRequest>(payload),
+        "describe_access_response" => Reader.Recode<DescribeAccessResponse>(payload),
         "error_response" => Reader.Recode<Failure>(payload),
         _ => throw new ArgumentException($"no message {message}", nameof(message)),
     };

@@ -98,6 +98,9 @@ class HelloResponse(Message):
         one time. CREDIT changes it.
     window_requests: Requests that may be unanswered on this connection at one time.
         CREDIT changes it.
+    mechanisms: The mechanisms of AUTH. Absent when the broker asks for no login.
+    principal: With mechanisms: who the connection is already, as by its client
+        certificate. Absent when it has to log in first.
     """
 
     __slots__ = (
@@ -111,6 +114,8 @@ class HelloResponse(Message):
         "keepalive_ms",
         "window_bytes",
         "window_requests",
+        "mechanisms",
+        "principal",
     )
     COMMAND = 0
     VERSION = 1
@@ -128,6 +133,8 @@ class HelloResponse(Message):
         keepalive_ms: int,
         window_bytes: int,
         window_requests: int,
+        mechanisms: list[str] | None = None,
+        principal: str = "",
     ) -> None:
         self.magic = magic
         self.cluster_id = cluster_id
@@ -139,6 +146,8 @@ class HelloResponse(Message):
         self.keepalive_ms = keepalive_ms
         self.window_bytes = window_bytes
         self.window_requests = window_requests
+        self.mechanisms = mechanisms
+        self.principal = principal
 
     @classmethod
     def read(cls, r: Reader) -> HelloResponse:
@@ -150,7 +159,15 @@ class HelloResponse(Message):
         features = [r.text("hello_response.features") for _ in range(r.count("hello_response.features", 1))]
         limits = Limits.read(r)
         keepalive_ms, window_bytes, window_requests = r.unpack(_L1, "hello_response.keepalive_ms")
-        r.skip_tags("hello_response")
+        mechanisms: list[str] | None = None
+        principal: str = ""
+        for tag in r.tags("hello_response"):
+            if tag == 0:
+                mechanisms = [r.text("hello_response.mechanisms") for _ in range(r.count("hello_response.mechanisms", 1))]
+            elif tag == 1:
+                principal = r.text("hello_response.principal")
+            else:
+                r.skip_value()
         return cls(
             magic,
             cluster_id,
@@ -162,6 +179,8 @@ class HelloResponse(Message):
             keepalive_ms,
             window_bytes,
             window_requests,
+            mechanisms,
+            principal,
         )
 
     def write(self, b: bytearray) -> None:
@@ -177,7 +196,18 @@ class HelloResponse(Message):
             put_bytes(b, a_features.encode())
         self.limits.write(b)
         b += _L1.pack(self.keepalive_ms, self.window_bytes, self.window_requests)
-        b.append(0)
+        tags = TagWriter()
+        if self.mechanisms:
+            value = bytearray()
+            put_uvarint(value, len(self.mechanisms))
+            for a_mechanisms in self.mechanisms:
+                put_bytes(value, a_mechanisms.encode())
+            tags.add(0, value)
+        if self.principal:
+            value = bytearray()
+            put_bytes(value, self.principal.encode())
+            tags.add(1, value)
+        tags.end(b)
 
 
 class CommandRange(Structure):

@@ -85,11 +85,16 @@ pub struct HelloResponse {
     pub window_bytes: u64,
     /// Requests that may be unanswered on this connection at one time. CREDIT changes it.
     pub window_requests: u32,
+    /// The mechanisms of AUTH. Absent when the broker asks for no login.
+    pub mechanisms: Vec<String>,
+    /// With mechanisms: who the connection is already, as by its client certificate. Absent when
+    /// it has to log in first.
+    pub principal: String,
 }
 
 impl Structure for HelloResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             magic: r.u32("hello_response.magic")?,
             cluster_id: r.string("hello_response.cluster_id")?,
             node_id: r.u32("hello_response.node_id")?,
@@ -100,8 +105,16 @@ impl Structure for HelloResponse {
             keepalive_ms: r.u32("hello_response.keepalive_ms")?,
             window_bytes: r.u64("hello_response.window_bytes")?,
             window_requests: r.u32("hello_response.window_requests")?,
+            ..Self::default()
         };
-        r.skip_tags("hello_response")?;
+        r.tags("hello_response", |tag, r| {
+            match tag {
+                0 => m.mechanisms = r.list("hello_response.mechanisms", 1, |r| r.string("hello_response.mechanisms"))?,
+                1 => m.principal = r.string("hello_response.principal")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -116,7 +129,14 @@ impl Structure for HelloResponse {
         b.put_number(self.keepalive_ms);
         b.put_number(self.window_bytes);
         b.put_number(self.window_requests);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if !self.mechanisms.is_empty() {
+            tags.add(0, |b| b.put_list(&self.mechanisms, |b, x| b.put_sized(x.as_bytes())));
+        }
+        if !self.principal.is_empty() {
+            tags.add(1, |b| b.put_sized(self.principal.as_bytes()));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -20,6 +20,7 @@ pub struct Command {
 /// The commands in the order of their numbers.
 pub const COMMANDS: &[Command] = &[
     Command { name: "HELLO", number: 0, version_min: 1, version_max: 1, served: true },
+    Command { name: "AUTH", number: 1, version_min: 1, version_max: 1, served: false },
     Command { name: "PING", number: 2, version_min: 1, version_max: 1, served: true },
     Command { name: "CREDIT", number: 3, version_min: 1, version_max: 1, served: true },
     Command { name: "METADATA", number: 4, version_min: 1, version_max: 1, served: true },
@@ -48,6 +49,8 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "LEASED", number: 31, version_min: 1, version_max: 1, served: true },
     Command { name: "SETTLE", number: 32, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_QUEUE", number: 33, version_min: 1, version_max: 1, served: true },
+    Command { name: "ALTER_ACCESS", number: 60, version_min: 1, version_max: 1, served: false },
+    Command { name: "DESCRIBE_ACCESS", number: 61, version_min: 1, version_max: 1, served: false },
     Command { name: "ERROR", number: 127, version_min: 1, version_max: 1, served: true },
 ];
 
@@ -72,6 +75,9 @@ impl Code {
     pub const FRAME_TOO_LARGE: Self = Self(5);
     /// HELLO has to come first. The connection is closed.
     pub const HANDSHAKE_REQUIRED: Self = Self(6);
+    /// The connection is not logged in. The broker requires a login, or has refused one. Its
+    /// audit log says why.
+    pub const UNAUTHENTICATED: Self = Self(7);
     /// The connection has more unanswered than its window allows. The limit is the window in
     /// bytes. The connection is closed.
     pub const WINDOW_EXCEEDED: Self = Self(8);
@@ -97,6 +103,12 @@ impl Code {
     pub const SLOW_CONSUMER: Self = Self(16);
     /// The connection has no such subscription. It was never made or has been closed.
     pub const UNKNOWN_SUBSCRIPTION: Self = Self(17);
+    /// The principal lacks a right. The text names the principal, the right and what it is needed
+    /// on. Nothing was done.
+    pub const NOT_ALLOWED: Self = Self(18);
+    /// The login of the connection has ended. Credentials expired or were removed, or a right to
+    /// read was taken away. The connection is closed; connect and log in anew.
+    pub const LOGIN_ENDED: Self = Self(19);
     /// The topic does not exist. Also answered for an id whose topic has been deleted, even when
     /// a namesake exists. Refresh the metadata.
     pub const UNKNOWN_TOPIC: Self = Self(30);
@@ -197,6 +209,7 @@ impl Code {
             Self::MALFORMED_REQUEST => ("MALFORMED_REQUEST", false, "the request's bytes do not follow the protocol"),
             Self::FRAME_TOO_LARGE => ("FRAME_TOO_LARGE", false, "the frame is larger than allowed"),
             Self::HANDSHAKE_REQUIRED => ("HANDSHAKE_REQUIRED", false, "HELLO has to come first"),
+            Self::UNAUTHENTICATED => ("UNAUTHENTICATED", false, "the connection is not logged in"),
             Self::WINDOW_EXCEEDED => ("WINDOW_EXCEEDED", false, "the connection has more unanswered than its window allows"),
             Self::OVERLOADED => ("OVERLOADED", true, "the broker has no room for the request now"),
             Self::TIMED_OUT => ("TIMED_OUT", true, "the request took longer than its timeout"),
@@ -207,6 +220,8 @@ impl Code {
             Self::CONNECTION_IDLE => ("CONNECTION_IDLE", true, "nothing was heard from the client for too long"),
             Self::SLOW_CONSUMER => ("SLOW_CONSUMER", true, "the client does not read what it is sent"),
             Self::UNKNOWN_SUBSCRIPTION => ("UNKNOWN_SUBSCRIPTION", false, "the connection has no such subscription"),
+            Self::NOT_ALLOWED => ("NOT_ALLOWED", false, "the principal lacks a right"),
+            Self::LOGIN_ENDED => ("LOGIN_ENDED", true, "the login of the connection has ended"),
             Self::UNKNOWN_TOPIC => ("UNKNOWN_TOPIC", false, "the topic does not exist"),
             Self::TOPIC_EXISTS => ("TOPIC_EXISTS", false, "a topic of this name exists"),
             Self::INVALID_NAME => ("INVALID_NAME", false, "the name is not allowed"),
@@ -250,6 +265,8 @@ pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, 
     Some(match name {
         "hello_request" => recode_as::<HelloRequest>(payload),
         "hello_response" => recode_as::<HelloResponse>(payload),
+        "auth_request" => recode_as::<AuthRequest>(payload),
+        "auth_response" => recode_as::<AuthResponse>(payload),
         "ping_request" => recode_as::<PingRequest>(payload),
         "ping_response" => recode_as::<PingResponse>(payload),
         "credit_request" => recode_as::<CreditRequest>(payload),
@@ -304,6 +321,10 @@ pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, 
         "settle_response" => recode_as::<SettleResponse>(payload),
         "describe_queue_request" => recode_as::<DescribeQueueRequest>(payload),
         "describe_queue_response" => recode_as::<DescribeQueueResponse>(payload),
+        "alter_access_request" => recode_as::<AlterAccessRequest>(payload),
+        "alter_access_response" => recode_as::<AlterAccessResponse>(payload),
+        "describe_access_request" => recode_as::<DescribeAccessRequest>(payload),
+        "describe_access_response" => recode_as::<DescribeAccessResponse>(payload),
         "error_response" => recode_as::<Failure>(payload),
         _ => return None,
     })

@@ -27,6 +27,9 @@ public enum Code {
   /** The connection is closed. */
   HANDSHAKE_REQUIRED(6, false, "HELLO has to come first"),
 
+  /** The broker requires a login, or has refused one. Its audit log says why. */
+  UNAUTHENTICATED(7, false, "the connection is not logged in"),
+
   /** The limit is the window in bytes. The connection is closed. */
   WINDOW_EXCEEDED(8, false, "the connection has more unanswered than its window allows"),
 
@@ -56,6 +59,15 @@ public enum Code {
 
   /** It was never made or has been closed. */
   UNKNOWN_SUBSCRIPTION(17, false, "the connection has no such subscription"),
+
+  /** The text names the principal, the right and what it is needed on. Nothing was done. */
+  NOT_ALLOWED(18, false, "the principal lacks a right"),
+
+  /**
+   * Credentials expired or were removed, or a right to read was taken away. The connection is
+   * closed; connect and log in anew.
+   */
+  LOGIN_ENDED(19, true, "the login of the connection has ended"),
 
   /**
    * Also answered for an id whose topic has been deleted, even when a namesake exists. Refresh

@@ -4,6 +4,7 @@ package io.pulsemq.protocol;
 /** The commands by number, with the lowest and highest version of the layouts here. */
 public enum Command {
   HELLO(0, 1, 1, true),
+  AUTH(1, 1, 1, false),
   PING(2, 1, 1, true),
   CREDIT(3, 1, 1, true),
   METADATA(4, 1, 1, true),
@@ -32,6 +33,8 @@ public enum Command {
   LEASED(31, 1, 1, true),
   SETTLE(32, 1, 1, true),
   DESCRIBE_QUEUE(33, 1, 1, true),
+  ALTER_ACCESS(60, 1, 1, false),
+  DESCRIBE_ACCESS(61, 1, 1, false),
   ERROR(127, 1, 1, true);
 
   /** Its number on the wire, without the answer bit. */

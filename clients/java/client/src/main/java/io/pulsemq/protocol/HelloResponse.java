@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -25,6 +26,9 @@ import java.util.List;
  *     one time. CREDIT changes it.
  * @param windowRequests Requests that may be unanswered on this connection at one time.
  *     CREDIT changes it.
+ * @param mechanisms The mechanisms of AUTH. Absent when the broker asks for no login.
+ * @param principal With mechanisms: who the connection is already, as by its client
+ *     certificate. Absent when it has to log in first.
  */
 public record HelloResponse(
     long magic,
@@ -36,7 +40,9 @@ public record HelloResponse(
     Limits limits,
     long keepaliveMs,
     long windowBytes,
-    long windowRequests) {
+    long windowRequests,
+    List<String> mechanisms,
+    String principal) {
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static HelloResponse read(Reader r) {
     long magic = r.u32("hello_response.magic");
@@ -49,8 +55,16 @@ public record HelloResponse(
     long keepaliveMs = r.u32("hello_response.keepalive_ms");
     long windowBytes = r.u64("hello_response.window_bytes");
     long windowRequests = r.u32("hello_response.window_requests");
-    r.skipTags("hello_response");
-    return new HelloResponse(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests);
+    List<String> mechanisms = List.of();
+    String principal = "";
+    for (Reader.TaggedFields tags = r.tags("hello_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> mechanisms = r.list("hello_response.mechanisms", 1, () -> r.string("hello_response.mechanisms"));
+        case 1 -> principal = r.string("hello_response.principal");
+        default -> tags.skip();
+      }
+    }
+    return new HelloResponse(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests, mechanisms, principal);
   }
 
   /** Writes the structure. */
@@ -65,6 +79,13 @@ public record HelloResponse(
     w.u32(keepaliveMs);
     w.u64(windowBytes);
     w.u32(windowRequests);
-    w.noTags();
+    Tags tags = new Tags();
+    if (!mechanisms.isEmpty()) {
+      tags.add(0, t -> t.list(mechanisms, x -> t.string(x)));
+    }
+    if (!principal.isEmpty()) {
+      tags.add(1, t -> t.string(principal));
+    }
+    w.tags(tags);
   }
 }

@@ -24,6 +24,8 @@ public final class Messages {
       Map.ofEntries(
           Map.entry("hello_request", new Codec<>(HelloRequest::read, HelloRequest::write)),
           Map.entry("hello_response", new Codec<>(HelloResponse::read, HelloResponse::write)),
+          Map.entry("auth_request", new Codec<>(AuthRequest::read, AuthRequest::write)),
+          Map.entry("auth_response", new Codec<>(AuthResponse::read, AuthResponse::write)),
           Map.entry("ping_request", new Codec<>(PingRequest::read, PingRequest::write)),
           Map.entry("ping_response", new Codec<>(PingResponse::read, PingResponse::write)),
           Map.entry("credit_request", new Codec<>(CreditRequest::read, CreditRequest::write)),
@@ -78,5 +80,9 @@ public final class Messages {
           Map.entry("settle_response", new Codec<>(SettleResponse::read, SettleResponse::write)),
           Map.entry("describe_queue_request", new Codec<>(DescribeQueueRequest::read, DescribeQueueRequest::write)),
           Map.entry("describe_queue_response", new Codec<>(DescribeQueueResponse::read, DescribeQueueResponse::write)),
+          Map.entry("alter_access_request", new Codec<>(AlterAccessRequest::read, AlterAccessRequest::write)),
+          Map.entry("alter_access_response", new Codec<>(AlterAccessResponse::read, AlterAccessResponse::write)),
+          Map.entry("describe_access_request", new Codec<>(DescribeAccessRequest::read, DescribeAccessRequest::write)),
+          Map.entry("describe_access_response", new Codec<>(DescribeAccessResponse::read, DescribeAccessResponse::write)),
           Map.entry("error_response", new Codec<>(Failure::read, Failure::write)));
 }
