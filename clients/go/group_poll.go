@@ -213,7 +213,7 @@ func (g *GroupConsumer) countProcessed() {
 // hand notes that the first n records are the application's now, the last of them in a loop; false
 // when there are none for it any more.
 func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
-	if !g.reader.handOut(t, n-1) {
+	if !g.reader.handOut(t, n-1, loop) {
 		return false
 	}
 	g.mu.Lock()

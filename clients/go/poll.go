@@ -48,8 +48,8 @@ func (k *Consumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 				return
 			}
 			for i := range t.records {
-				if !k.handOut(&t, i) {
-					break // sought: the rest is of the old place
+				if !k.handOut(&t, i, true) {
+					break
 				}
 				more := yield(&t.records[i], nil)
 				if !more || ctx.Err() != nil {
@@ -99,11 +99,16 @@ func (p *part) returned(t *taken, n int) {
 	}
 }
 
-// handOut notes that record i is returned; false when its place has been left meanwhile.
-func (k *Consumer) handOut(t *taken, i int) bool {
+// handOut notes that record i is returned; false when its place has been left meanwhile, or when
+// a loop has paused the partition: then the rest waits for Resume.
+func (k *Consumer) handOut(t *taken, i int, loop bool) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if t.part.generation != t.generation {
+		return false
+	}
+	if loop && t.part.paused {
+		k.putBackLocked(t, i)
 		return false
 	}
 	t.part.returned(t, i+1)
@@ -114,6 +119,10 @@ func (k *Consumer) handOut(t *taken, i int) bool {
 func (k *Consumer) putBack(t *taken, i int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.putBackLocked(t, i)
+}
+
+func (k *Consumer) putBackLocked(t *taken, i int) {
 	p := t.part
 	if p.generation != t.generation || i == len(t.records) {
 		return
