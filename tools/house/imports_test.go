@@ -80,6 +80,7 @@ var folderRules = []folderRule{
 			"github.com/HdrHistogram/hdrhistogram-go"}},
 	{"cmd", []string{"/..."}, []string{""}},
 	{"clients/go", []string{"proto"}, nil},
+	{"clients/conformance", []string{"clients/go", "proto", "tools/process"}, nil},
 	{"bench", []string{"core", "clients/go", "proto", "tools/process"}, []string{""}},
 	{"tools", []string{"/..."}, []string{""}},
 }

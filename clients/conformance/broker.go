@@ -1,0 +1,100 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+// kit is what scenarios share.
+type kit struct {
+	folder, program string
+	shared          *broker
+
+	mu sync.Mutex
+	// Proxies keep their ports to the end: a client that is slow to close must not meet the
+	// proxy of another scenario there.
+	cleanups []func()
+}
+
+func newKit() (*kit, error) {
+	folder, err := os.MkdirTemp("", "pulsemq-conformance")
+	if err != nil {
+		return nil, err
+	}
+	k := &kit{folder: folder, program: os.Getenv("PULSEMQ_BIN")}
+	if k.program == "" {
+		k.program = filepath.Join(folder, "pulsemq")
+		err = process.Build(folder, "pulsemq")
+	}
+	if err == nil {
+		k.shared, err = k.startBroker("memory.limit=2GiB")
+	}
+	if err != nil {
+		k.close()
+		return nil, err
+	}
+	return k, nil
+}
+
+func (k *kit) atClose(cleanup func()) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.cleanups = append(k.cleanups, cleanup)
+}
+
+func (k *kit) close() {
+	for _, cleanup := range k.cleanups {
+		cleanup()
+	}
+	os.RemoveAll(k.folder)
+}
+
+// broker is a broker on a folder of its own. Each start gives it another port.
+type broker struct {
+	kit      *kit
+	folder   string
+	settings []string
+	running  atomic.Pointer[process.Process]
+}
+
+var smallBroker = []string{"broker.shards=1", "broker.reactors=1", "broker.pin-threads=false",
+	"storage.journal-size=16MiB", "storage.journal-file-size=4MiB"}
+
+const littleMemory = "memory.limit=256MiB"
+
+func (k *kit) startBroker(settings ...string) (*broker, error) {
+	folder, err := os.MkdirTemp(k.folder, "")
+	if err != nil {
+		return nil, err
+	}
+	b := &broker{kit: k, folder: folder, settings: append(settings, smallBroker...)}
+	return b, b.start()
+}
+
+func (b *broker) start() error {
+	arguments := []string{"--data-dir", filepath.Join(b.folder, "data"),
+		"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}
+	for _, setting := range b.settings {
+		arguments = append(arguments, "--set", setting)
+	}
+	p, err := process.Start(b.kit.program, filepath.Join(b.folder, "log"), arguments...)
+	if err == nil {
+		b.running.Store(p)
+		b.kit.atClose(p.Destroy)
+	}
+	return err
+}
+
+// address is empty while the broker does not run: its port may be somebody else's by then.
+func (b *broker) address() string {
+	if p := b.running.Load(); p != nil {
+		return p.Address
+	}
+	return ""
+}
+
+func (b *broker) kill() error { return b.running.Swap(nil).Kill() }

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/goadapter"
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
+)
+
+func TestGoClientConforms(t *testing.T) {
+	if err := conform("go", nil, "", false, false); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestPageIsFresh(t *testing.T) {
+	want, err := page()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := os.ReadFile(inRepository(pagePath)); !bytes.Equal(got, want) {
+		t.Errorf("%s is stale: go run ./clients/conformance -write", pagePath)
+	}
+}
+
+// Each title is what the runner has to complain of.
+const wrongScenarios = `
+== value: values=two is wanted
+ref create_topic partitions=1
+ref send values=one
+ref log -> values=two
+== error: there is UNKNOWN_TOPIC
+ref send values=one
+== fault: has happened 0 times
+a connect
+a fault command=PRODUCE do=drop-after
+== waits: it does not wait
+ref create_topic partitions=1
+ref send values=one
+a connect
+k consumer
+k ask
+k waits for=60000
+`
+
+func TestWrongScenariosFail(t *testing.T) {
+	k, err := newKit()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer k.close()
+	for i, s := range parseScenarios("wrong", wrongScenarios) {
+		err := newRun(k, new(goadapter.Adapter), i).play(s)
+		if err == nil || !strings.Contains(err.Error(), s.title) {
+			t.Errorf("%s: %v", s.name, err)
+		}
+	}
+}
+
+func TestCheck(t *testing.T) {
+	got := line.Parse("n=5 list=1,2,3")
+	for want, ok := range map[string]bool{
+		"n=5": true, "n=6": false, "n<=5": true, "n<=4": false, "n>=5": true, "n>=6": false,
+		"list=1..3": true, "list=1..2": false, "list~=2": true, "list~=4": false,
+		"n=*": true, "error=*": false, "error=?": true, "absent<=1": false, "absent=": false,
+	} {
+		if err := check(got, line.Parse(want)); (err == nil) != ok {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+}

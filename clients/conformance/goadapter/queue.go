@@ -1,0 +1,62 @@
+package goadapter
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+type queue struct {
+	member *pulsemq.QueueConsumer
+	next   func() (*pulsemq.QueueMessage, error)
+	last   *pulsemq.QueueMessage
+}
+
+func newQueue(_ context.Context, c *pulsemq.Client, f line.Fields) (object, error) {
+	member, err := c.NewQueueConsumer(f["group"], given(f, map[string]pulsemq.QueueOption{
+		"topic":           pulsemq.QueueTopics(f["topic"]),
+		"start":           pulsemq.QueueStart(start(f)),
+		"session_timeout": pulsemq.QueueSessionTimeout(f.Duration("session_timeout")),
+		"ack_timeout":     pulsemq.QueueAckTimeout(f.Duration("ack_timeout")),
+		"prefetch":        pulsemq.QueuePrefetch(f.Int("prefetch")),
+	})...)
+	if err != nil {
+		return nil, err
+	}
+	return &queue{member: member, next: steps(member.Messages)}, nil
+}
+
+func (q *queue) call(ctx context.Context, verb string, f line.Fields) (line.Fields, error) {
+	switch verb {
+	case "close":
+		return nil, q.member.Close(ctx)
+	case "settle":
+		return nil, q.settle(f).Wait(ctx)
+	case "next":
+		m, err := q.next()
+		if err != nil {
+			return nil, err
+		}
+		q.last = m
+		answer := record(&m.Record)
+		answer["attempt"] = fmt.Sprint(m.Attempt)
+		return answer, nil
+	}
+	return nil, errUnsupported
+}
+
+func (q *queue) settle(f line.Fields) *pulsemq.QueueOutcome {
+	switch f["as"] {
+	case "nack":
+		return q.last.Nack(f.Duration("delay"), f["reason"])
+	case "reject":
+		return q.last.Reject(f["reason"])
+	case "release":
+		return q.last.Release()
+	case "extend":
+		return q.last.Extend(f.Duration("delay"))
+	}
+	return q.last.Ack()
+}

@@ -1,0 +1,110 @@
+// Conformance runs the scenarios against one SDK; the README says how.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/goadapter"
+)
+
+// sideBySide is how many scenarios run at a time. Most of them wait most of the time.
+const sideBySide = 16
+
+func main() {
+	sdk := flag.String("sdk", "go", "whose adapter the command behind -- is")
+	only := flag.String("run", "", "run only the scenarios whose name matches")
+	verbose := flag.Bool("v", false, "print the steps of scenarios that pass, too")
+	write := flag.Bool("write", false, "record the results and write docs/sdks.md")
+	flag.Parse()
+	if err := conform(*sdk, flag.Args(), *only, *verbose, *write); err != nil {
+		fmt.Fprintln(os.Stderr, "conformance:", err)
+		os.Exit(1)
+	}
+}
+
+func conform(sdk string, command []string, only string, verbose, write bool) error {
+	if !slices.Contains(sdks, sdk) || (sdk == "go") != (len(command) == 0) {
+		return fmt.Errorf("-sdk is one of %v; all but go need their adapter behind --", sdks)
+	}
+	pattern, err := regexp.Compile(only)
+	if err != nil {
+		return err
+	}
+	chosen := slices.DeleteFunc(scenarios(), func(s scenario) bool {
+		return !pattern.MatchString(s.name)
+	})
+	if len(chosen) == 0 {
+		return fmt.Errorf("no scenario matches %q", only)
+	}
+	k, err := newKit()
+	if err != nil {
+		return err
+	}
+	defer k.close()
+	var tested adapter = new(goadapter.Adapter)
+	if len(command) > 0 {
+		program, err := startAdapter(command)
+		if err != nil {
+			return err
+		}
+		defer program.close()
+		tested = program
+	}
+	found, err := k.runAll(tested, chosen, os.Stdout, verbose)
+	switch {
+	case err != nil:
+		return err
+	case write:
+		return record(sdk, found)
+	}
+	return compare(sdk, found)
+}
+
+// runAll runs scenarios side by side and reports on them.
+func (k *kit) runAll(tested adapter, all []scenario, out io.Writer, verbose bool) (results, error) {
+	var (
+		running sync.WaitGroup
+		mu      sync.Mutex
+		found   = results{}
+		counts  = map[string]int{}
+		slots   = make(chan struct{}, sideBySide)
+	)
+	for i, s := range all {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			began, r := time.Now(), newRun(k, tested, i)
+			err := r.play(s)
+			mu.Lock()
+			defer mu.Unlock()
+			outcome := passed
+			if errors.Is(err, errUnsupported) {
+				outcome = unsupported
+			} else if err != nil {
+				outcome = failed
+				r.note("%v", err)
+			}
+			found[s.name] = outcome
+			counts[outcome]++
+			if verbose || outcome == failed {
+				fmt.Fprintf(out, "--- %s %s (%.1f s)\n%s", outcome, s.name,
+					time.Since(began).Seconds(), r.transcript.String())
+			}
+		})
+	}
+	running.Wait()
+	fmt.Fprintf(out, "%d passed, %d failed, %d unsupported\n", counts[passed], counts[failed],
+		counts[unsupported])
+	if counts[failed] > 0 {
+		return nil, errors.New("scenarios have failed")
+	}
+	return found, nil
+}

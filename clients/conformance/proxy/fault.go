@@ -1,0 +1,135 @@
+package proxy
+
+import (
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// fault is something that is done to frames of one command.
+type fault struct {
+	order        line.Fields
+	command      proto.Command
+	every, times int // it hits every n-th frame, so many times; 0 times is until Mend
+	frames, hits int
+}
+
+// An effect hurts a frame and says whether it is still forwarded.
+type effect func(*link, *frame, *fault) bool
+
+var requestFaults = map[string]effect{"drop-before": drop, "refuse": refuse}
+
+var answerFaults = map[string]effect{
+	"drop-after":   drop,
+	"refuse-after": refuse,
+	"hold": func(l *link, f *frame, _ *fault) bool {
+		l.held = append(l.held, f.bytes()...)
+		return false
+	},
+	"cut-answer": func(l *link, f *frame, ordered *fault) bool {
+		whole := f.bytes()
+		l.client.Write(whole[:ordered.hits%len(whole)])
+		return drop(l, f, ordered)
+	},
+	"corrupt": func(_ *link, f *frame, _ *fault) bool {
+		f.payload[len(f.payload)-2] ^= 1 // the end of the last value
+		return true
+	},
+	"add-tag": func(_ *link, f *frame, _ *fault) bool {
+		// In the place of "no tagged fields": one, with tag 100 and two bytes.
+		f.payload = append(f.payload[:len(f.payload)-1], 1, 100, 2, 0xab, 0xcd)
+		return true
+	},
+	"compact": compact,
+}
+
+// Fault orders one, with the fields that the README lists.
+func (p *Proxy) Fault(order line.Fields) error {
+	command, err := commandNamed(order["command"])
+	if err != nil {
+		return err
+	}
+	if requestFaults[order["do"]] == nil && answerFaults[order["do"]] == nil {
+		return fmt.Errorf("%q is no fault that the README lists", order["do"])
+	}
+	f := &fault{order: order, command: command, every: max(order.Int("every"), 1), times: 1}
+	if order.Has("times") {
+		f.times = order.Int("times")
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.faults = append(p.faults, f)
+	return nil
+}
+
+func commandNamed(name string) (proto.Command, error) {
+	for _, c := range proto.Commands() {
+		if c.Name == name {
+			return c.Command, nil
+		}
+	}
+	return 0, fmt.Errorf("%q is no command of the protocol", name)
+}
+
+// hurt applies the first fault of the frame's command that is not used up.
+func (l *link) hurt(f *frame, effects map[string]effect) bool {
+	var fetched proto.FetchResponse
+	if f.Answer && f.Command == proto.CommandFetch && fetched.Decode(f.payload) == nil &&
+		len(fetched.Batches) == 0 {
+		return true // how many long polls run out is a matter of chance
+	}
+	for _, ordered := range l.faults {
+		if ordered.command != f.Command || ordered.times > 0 && ordered.hits == ordered.times {
+			continue
+		}
+		do := effects[ordered.order["do"]]
+		if do == nil {
+			break
+		}
+		if ordered.frames++; ordered.frames%ordered.every != 0 {
+			break
+		}
+		ordered.hits++
+		return do(l, f, ordered)
+	}
+	return true
+}
+
+func drop(l *link, _ *frame, _ *fault) bool {
+	l.cut()
+	return false
+}
+
+func refuse(l *link, f *frame, ordered *fault) bool {
+	order := ordered.order
+	refusal := &proto.Error{Code: proto.Code(order.Int("code")), Text: "ordered by the scenario",
+		WaitMs: uint32(order.Int("wait"))}
+	for _, c := range proto.Codes() {
+		if c.Name == order["code"] {
+			refusal.Code = c.Code
+		}
+	}
+	if order.Has("end") {
+		refusal.Truncation = &proto.Truncation{Epoch: -1, EndOffset: int64(order.Int("end"))}
+	}
+	l.refuse(f, refusal)
+	return false
+}
+
+// compact takes the records with odd offsets out of a FETCH's answer.
+func compact(_ *link, f *frame, _ *fault) bool {
+	var m proto.FetchResponse
+	err := m.Decode(f.payload)
+	rest := m.Batches
+	m.Batches = nil
+	for err == nil && len(rest) > 0 {
+		var batch proto.Batch
+		if batch, rest, err = proto.NextBatch(rest); err == nil {
+			m.Batches, _, err = new(proto.BatchFilter).Append(m.Batches, batch, frameBytesMax,
+				func(r *proto.Record) bool { return r.Offset%2 == 0 })
+		}
+	}
+	f.payload = m.AppendTo(nil)
+	return true
+}

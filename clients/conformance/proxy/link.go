@@ -1,0 +1,125 @@
+package proxy
+
+import (
+	"bufio"
+	"io"
+	"net"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	headerBytes   = 14
+	frameBytesMax = 64 << 20
+)
+
+type frame struct {
+	proto.FrameHeader
+	payload []byte
+}
+
+func (f *frame) bytes() []byte {
+	return append(proto.AppendFrameHeader(nil, f.FrameHeader, len(f.payload)), f.payload...)
+}
+
+// link is a connection of the client, with its own to the broker. The proxy's lock guards it.
+type link struct {
+	*Proxy
+	node           uint32
+	client, server net.Conn
+	held           []byte // answers that wait for Mend
+	ended          bool
+}
+
+func (p *Proxy) serve(client net.Conn, node uint32) {
+	defer client.Close()
+	server, err := net.Dial("tcp", p.broker())
+	if err != nil {
+		return
+	}
+	l := &link{Proxy: p, node: node, client: client, server: server}
+	p.mu.Lock()
+	p.links[l] = true
+	if p.state == "down" {
+		l.cut()
+	}
+	p.mu.Unlock()
+	go l.pump(server, client, l.answer)
+	l.pump(client, server, l.request)
+}
+
+func (l *link) cut() {
+	l.ended = true
+	l.client.Close()
+	l.server.Close()
+	delete(l.links, l)
+}
+
+// pump forwards the frames of one direction that pass lets through, as it leaves them.
+func (l *link) pump(from, to net.Conn, pass func(*frame) bool) {
+	reader := bufio.NewReader(from)
+	for {
+		f, err := readFrame(reader)
+		l.mu.Lock()
+		if err != nil || l.ended {
+			l.cut()
+			l.mu.Unlock()
+			return
+		}
+		forward := l.state != "silent" && pass(f)
+		l.mu.Unlock()
+		if forward {
+			to.Write(f.bytes())
+		}
+	}
+}
+
+func readFrame(r io.Reader) (*frame, error) {
+	head := make([]byte, headerBytes)
+	if _, err := io.ReadFull(r, head); err != nil {
+		return nil, err
+	}
+	header, _, err := proto.DecodeFrameHeader(head, frameBytesMax)
+	if err != nil {
+		return nil, err
+	}
+	f := &frame{header, make([]byte, header.PayloadBytes())}
+	_, err = io.ReadFull(r, f.payload)
+	return f, err
+}
+
+func (l *link) request(f *frame) bool {
+	if l.state == "http" {
+		io.WriteString(l.client, "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")
+		return false
+	}
+	if f.RequestID == pingID {
+		var pong proto.PingResponse
+		if f.Answer && pong.Decode(f.payload) == nil && pong.Opaque == pingID {
+			l.pongs++
+		}
+		return false
+	}
+	seen := l.seen[f.Command]
+	seen.requests++
+	var produce proto.ProduceRequest
+	if f.Command == proto.CommandProduce && produce.Decode(f.payload) == nil {
+		if batch, err := proto.ParseBatch(produce.Batch); err == nil {
+			seen.codec = batch.Codec()
+		}
+	}
+	l.seen[f.Command] = seen
+	return l.lead(f) && l.hurt(f, requestFaults)
+}
+
+func (l *link) answer(f *frame) bool {
+	seen := l.seen[f.Command]
+	seen.answerBytes += len(f.payload)
+	l.seen[f.Command] = seen
+	l.advertise(f)
+	return l.hurt(f, answerFaults)
+}
+
+func (l *link) refuse(f *frame, refusal *proto.Error) {
+	l.client.Write(proto.AppendFrame(nil, f.RequestID, refusal))
+}

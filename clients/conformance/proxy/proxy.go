@@ -1,0 +1,132 @@
+// Package proxy stands between one client and a broker, understands frames, and does to them what a
+// scenario orders. It answers at two addresses, so that one broker can play two.
+package proxy
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"sync"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Proxy serves one client.
+type Proxy struct {
+	broker func() string   // where the broker listens now
+	nodes  [2]net.Listener // of node 1 and node 2
+
+	mu     sync.Mutex
+	links  map[*link]bool
+	faults []*fault
+	state  string // "", or one of Enter's
+	leader leader
+	seen   map[proto.Command]traffic
+	pongs  int
+}
+
+// traffic is what has passed of one command.
+type traffic struct {
+	requests, answerBytes int
+	codec                 proto.Codec // of the last batch that was produced
+}
+
+// Start listens on loopback.
+func Start(broker func() string) (*Proxy, error) {
+	p := &Proxy{broker: broker, links: map[*link]bool{}, seen: map[proto.Command]traffic{}}
+	for i := range p.nodes {
+		var err error
+		if p.nodes[i], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+			return nil, err
+		}
+		go p.accept(uint32(i + 1))
+	}
+	return p, nil
+}
+
+// Address is what the client connects to.
+func (p *Proxy) Address() string { return p.address(1).String() }
+
+func (p *Proxy) address(node uint32) *net.TCPAddr { return p.nodes[node-1].Addr().(*net.TCPAddr) }
+
+func (p *Proxy) accept(node uint32) {
+	for {
+		client, err := p.nodes[node-1].Accept()
+		if err != nil {
+			return
+		}
+		go p.serve(client, node)
+	}
+}
+
+// Enter changes what happens to all connections until Mend: "down" ends them and takes no new ones,
+// "silent" lets nothing through, "http" answers as a web server.
+func (p *Proxy) Enter(state string) {
+	p.mu.Lock()
+	p.state = state
+	p.mu.Unlock()
+	if state == "down" {
+		p.Cut()
+	}
+}
+
+// Cut ends all connections.
+func (p *Proxy) Cut() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for l := range p.links {
+		l.cut()
+	}
+}
+
+// Mend ends the state and the faults, and lets go the answers that were held. It fails when a fault
+// has not happened: the scenario has not tested what it says.
+func (p *Proxy) Mend() (err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, f := range p.faults {
+		if f.hits < max(f.times, 1) {
+			err = fmt.Errorf("the fault %v has happened %d times", f.order, f.hits)
+		}
+	}
+	for l := range p.links {
+		if p.state == "silent" { // frames are missing, which TCP does not do
+			l.cut()
+		}
+		l.client.Write(l.held)
+		l.held = nil
+	}
+	p.state, p.faults = "", nil
+	return err
+}
+
+// pingID has the top bit, as the ids of a broker have.
+const pingID = 1<<63 | 1<<62
+
+// Ping sends a PING on every connection, as a broker does to a silent client.
+func (p *Proxy) Ping() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for l := range p.links {
+		l.client.Write(proto.AppendFrame(nil, pingID, &proto.PingRequest{Opaque: pingID}))
+	}
+}
+
+// Seen tells what has passed of a command.
+func (p *Proxy) Seen(name string) (line.Fields, error) {
+	command, err := commandNamed(name)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t := p.seen[command]
+	return line.Fields{"requests": strconv.Itoa(t.requests), "bytes": strconv.Itoa(t.answerBytes),
+		"codec": t.codec.String(), "pongs": strconv.Itoa(p.pongs)}, err
+}
+
+// Close gives the addresses back.
+func (p *Proxy) Close() {
+	p.Enter("down")
+	for _, listener := range p.nodes {
+		listener.Close()
+	}
+}

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"embed"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
+)
+
+//go:embed scenarios/*.txt
+var scenarioFiles embed.FS
+
+type scenario struct {
+	name, title string // the name is AREA/NAME
+	steps       []string
+}
+
+// scenarios are all of them, in the order of their files, which are called NUMBER-AREA.txt.
+func scenarios() (all []scenario) {
+	files, _ := scenarioFiles.ReadDir("scenarios")
+	for _, file := range files {
+		text, _ := scenarioFiles.ReadFile("scenarios/" + file.Name())
+		_, area, _ := strings.Cut(strings.TrimSuffix(file.Name(), ".txt"), "-")
+		all = append(all, parseScenarios(area, string(text))...)
+	}
+	return all
+}
+
+func parseScenarios(area, text string) (all []scenario) {
+	for _, block := range strings.Split("\n"+text, "\n== ")[1:] {
+		lines := strings.Split(block, "\n")
+		name, title, _ := strings.Cut(lines[0], ": ")
+		steps := slices.DeleteFunc(lines[1:], func(l string) bool { return l == "" || l[0] == '#' })
+		all = append(all, scenario{area + "/" + name, title, steps})
+	}
+	return all
+}
+
+// step is a line of a scenario: [until] OBJECT VERB FIELDS [-> WANTED].
+type step struct {
+	until        bool
+	object, verb string
+	fields, want line.Fields
+}
+
+func parseStep(text string) (s step) {
+	text, want, _ := strings.Cut(text, " -> ")
+	text, s.until = strings.CutPrefix(text, "until ")
+	s.object, text, _ = strings.Cut(text, " ")
+	s.verb, text, _ = strings.Cut(text, " ")
+	s.fields, s.want = line.Parse(text), line.Parse(want)
+	return s
+}
+
+// check holds an answer to what is wanted. An error that is not wanted fails.
+func check(got, want line.Fields) error {
+	if got.Has("error") && !want.Has("error") {
+		return fmt.Errorf("no error is wanted, and there is %s", got["error"])
+	}
+	for name, wanted := range want {
+		field := strings.TrimRight(name, "<>~")
+		ok := got.Has(field)
+		switch operator := name[len(field):]; {
+		case wanted == "?":
+			ok = true
+		case wanted == "*":
+		case operator == "<":
+			ok = ok && got.Int(field) <= want.Int(name)
+		case operator == ">":
+			ok = ok && got.Int(field) >= want.Int(name)
+		case operator == "~":
+			ok = slices.Contains(got.List(field), wanted)
+		default:
+			ok = ok && got[field] == strings.Join(expand(want.List(name)), ",")
+		}
+		if !ok {
+			return fmt.Errorf("%s=%s is wanted, and it is %q", name, wanted, got[field])
+		}
+	}
+	return nil
+}
+
+// expand writes out ranges: 1..3 is 1, 2, 3.
+func expand(items []string) (all []string) {
+	for _, item := range items {
+		var first, last int
+		if _, err := fmt.Sscanf(item, "%d..%d", &first, &last); err != nil {
+			all = append(all, item)
+			continue
+		}
+		for n := first; n <= last; n++ {
+			all = append(all, strconv.Itoa(n))
+		}
+	}
+	return all
+}

@@ -1,0 +1,205 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"strconv"
+	"time"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
+	"github.com/pulsemq/pulsemq/clients/conformance/proxy"
+)
+
+// do carries out a step. A verb that the runner does not know is the adapter's.
+func (r *run) do(name, verb string, f line.Fields) (line.Fields, error) {
+	switch name {
+	case "broker":
+		return nil, r.doBroker(verb)
+	case "time":
+		time.Sleep(f.Duration("for"))
+		return nil, nil
+	case "ref":
+		return r.doWitness(verb, f)
+	}
+	o := r.object(name)
+	switch verb {
+	case "connect":
+		r.client = name
+		return r.connect(o, f)
+	case "producer", "consumer", "group", "queue":
+		f["client"] = r.object(cmp.Or(f["client"], r.client)).name
+	case "fault", "cut", "down", "silent", "http", "mend", "move", "ping", "seen":
+		return r.doProxy(o, verb, f)
+	case "submit":
+		f = submission(f)
+	case "begin_submit":
+		o.pending = o.begin("submit", submission(f))
+		return nil, nil
+	case "send":
+		return o.send(f, f["values"])
+	case "send_singly":
+		return o.send(f, expand(f.List("values"))...)
+	case "results":
+		c := columns{}
+		err := o.results(f, c)
+		return c.fields(), err
+	case "ask":
+		o.pending = o.begin("next", f)
+		return nil, nil
+	case "waits":
+		return nil, o.waits(cmp.Or(f.Duration("for"), 300*time.Millisecond))
+	case "read":
+		return o.read(f)
+	}
+	return o.call(verb, f)
+}
+
+func (r *run) doBroker(verb string) (err error) {
+	switch {
+	case verb == "own":
+		r.broker, err = r.kit.startBroker(littleMemory)
+	case verb == "restart" && r.broker != r.kit.shared:
+		err = cmp.Or(r.broker.kill(), r.broker.start())
+	default:
+		err = fmt.Errorf("this broker cannot %q", verb)
+	}
+	return err
+}
+
+// doWitness is a step of the Go client that prepares and checks.
+func (r *run) doWitness(verb string, f line.Fields) (line.Fields, error) {
+	ref := r.object("ref")
+	if !ref.connected {
+		if got, err := r.connect(ref, line.Fields{}); !ref.connected {
+			return got, err
+		}
+	}
+	maker := map[string]string{"send": "producer", "log": "consumer"}[verb]
+	if maker == "" {
+		return ref.call(verb, f)
+	}
+	f["client"] = ref.name
+	o := r.object("ref" + maker)
+	if got, err := o.call(maker, f); err != nil || got.Has("error") {
+		return got, err
+	}
+	defer o.call("close", nil)
+	if verb == "send" {
+		return o.send(f, f["values"])
+	}
+	ends, err := ref.call("offsets", f)
+	if err != nil || ends.Has("error") {
+		return ends, err
+	}
+	count := 0
+	for _, end := range ends.List("offsets") {
+		n, _ := strconv.Atoi(end)
+		count += n
+	}
+	return o.read(line.Fields{"count": strconv.Itoa(count)})
+}
+
+func (r *run) startProxy(o *object) (err error) {
+	if o.proxy == nil {
+		if o.proxy, err = proxy.Start(r.broker.address); err == nil {
+			r.kit.atClose(o.proxy.Close)
+		}
+	}
+	return err
+}
+
+func (r *run) connect(o *object, f line.Fields) (line.Fields, error) {
+	if err := r.startProxy(o); err != nil {
+		return nil, err
+	}
+	request := line.Fields{"brokers": "mq://" + o.proxy.Address(), "timeout": "50000"}
+	maps.Copy(request, f)
+	got, err := o.call("connect", request)
+	o.connected = err == nil && !got.Has("error")
+	return got, err
+}
+
+func (r *run) doProxy(o *object, verb string, f line.Fields) (line.Fields, error) {
+	if err := r.startProxy(o); err != nil {
+		return nil, err
+	}
+	switch verb {
+	case "fault":
+		return nil, o.proxy.Fault(f)
+	case "mend":
+		return nil, o.proxy.Mend()
+	case "seen":
+		return o.proxy.Seen(f["command"])
+	case "cut":
+		o.proxy.Cut()
+	case "ping":
+		o.proxy.Ping()
+	case "move":
+		o.proxy.Move(uint32(f.Int("leader")), f["told"] == "hint")
+	default:
+		o.proxy.Enter(verb)
+	}
+	return nil, nil
+}
+
+// send submits lists of values, and waits for the results of each before the next.
+func (o *object) send(f line.Fields, lists ...string) (line.Fields, error) {
+	c := columns{}
+	for _, values := range lists {
+		f["values"] = values
+		o.pending = o.begin("submit", submission(f))
+		if err := o.results(f, c); err != nil {
+			return nil, err
+		}
+	}
+	return c.fields(), nil
+}
+
+// results adds those of all that was submitted.
+func (o *object) results(f line.Fields, c columns) error {
+	if o.pending != nil {
+		if got, err := o.finish(); err != nil || got.Has("error") {
+			return cmp.Or(err, fmt.Errorf("submit has failed as a whole: %v", got))
+		}
+	}
+	got, err := o.call("results", line.Fields{"topic": f["topic"]})
+	c.addResults(got.List("results"))
+	return cmp.Or(err, check(got, nil))
+}
+
+// waits fails when the request that was begun is answered within a time.
+func (o *object) waits(d time.Duration) error {
+	if o.pending == nil {
+		return fmt.Errorf("%s has begun nothing", o.name)
+	}
+	select {
+	case got := <-o.pending:
+		return fmt.Errorf("it does not wait: %v", got)
+	case <-time.After(d):
+		return nil
+	}
+}
+
+// read takes count records, or one, and stops at an error. The first may have been asked for.
+func (o *object) read(f line.Fields) (line.Fields, error) {
+	c, count := columns{"values": nil}, 1
+	if f.Has("count") {
+		count = f.Int("count")
+	}
+	for range count {
+		if o.pending == nil {
+			o.pending = o.begin("next", f)
+		}
+		got, err := o.finish()
+		if err != nil {
+			return nil, fmt.Errorf("after %d records: %w", len(c["values"]), err)
+		}
+		if got.Has("error") {
+			maps.Copy(got, c.fields())
+			return got, nil
+		}
+		c.addRecord(got)
+	}
+	return c.fields(), nil
+}
