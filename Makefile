@@ -63,8 +63,8 @@ test: check ## Check the source and run every test of every module
 		if [ -n "$$plain" ]; then wait $$plain || failed="$$failed $$module"; fi; \
 	done; if [ -n "$$failed" ]; then echo "failed in:$$failed" >&2; exit 1; fi
 
-.PHONY: clients
-clients: ## Check and test the clients in other languages than Go: make clients ONLY=python
+.PHONY: sdks
+sdks: ## Check and test the SDKs in other languages than Go: make sdks ONLY=python
 	@"$(ROOT)/clients/check" $(ONLY)
 
 .PHONY: check
