@@ -158,6 +158,10 @@ func (m *rustModule) structure(l layout) {
 		m.p("    const COMMAND: u8 = %d;\n    const VERSION: u8 = %d;\n    const ANSWER: bool = %v;\n}",
 			l.command.Number, l.command.Version, l.message.role == "response" || l.message.Answer)
 	}
+	if l.message != nil && l.message.role == "request" && l.command.Response != nil {
+		m.p("\nimpl crate::Request for %s {\n    type Response = %s;\n}", name,
+			typeName(l.command.Response.Name))
+	}
 }
 
 func (m *rustModule) read(l layout) {

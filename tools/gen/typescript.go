@@ -308,5 +308,15 @@ func (m *typescriptModule) tables(s *schema) {
 		m.p("  %s: { read: %s, write: %s },", pair[0], m.of(pair[1], "read"+name),
 			m.of(pair[1], "write"+name))
 	}
+	m.p("} as const;\n\n/** How each request that has an answer is written, and that is read. */")
+	m.p("export const calls = {")
+	for _, c := range s.commands {
+		if c.Request == nil || c.Response == nil {
+			continue
+		}
+		m.p("  %s: { command: %d, version: %d, write: write%s, read: read%s },",
+			lowerCamel(strings.ToLower(c.Name)+c.suffix()), c.Number, c.Version,
+			typeName(c.Request.Name), typeName(c.Response.Name))
+	}
 	m.p("} as const;")
 }

@@ -284,3 +284,33 @@ export const messages = {
   describe_access_response: { read: readDescribeAccessResponse, write: writeDescribeAccessResponse },
   error_response: { read: readFailure, write: writeFailure },
 } as const;
+
+/** How each request that has an answer is written, and that is read. */
+export const calls = {
+  hello: { command: 0, version: 1, write: writeHelloRequest, read: readHelloResponse },
+  ping: { command: 2, version: 1, write: writePingRequest, read: readPingResponse },
+  metadata: { command: 4, version: 1, write: writeMetadataRequest, read: readMetadataResponse },
+  createTopic: { command: 5, version: 1, write: writeCreateTopicRequest, read: readCreateTopicResponse },
+  deleteTopic: { command: 6, version: 1, write: writeDeleteTopicRequest, read: readDeleteTopicResponse },
+  alterTopic: { command: 7, version: 1, write: writeAlterTopicRequest, read: readAlterTopicResponse },
+  describeTopic: { command: 8, version: 1, write: writeDescribeTopicRequest, read: readDescribeTopicResponse },
+  initProducer: { command: 9, version: 1, write: writeInitProducerRequest, read: readInitProducerResponse },
+  produce: { command: 10, version: 1, write: writeProduceRequest, read: readProduceResponse },
+  fetch: { command: 11, version: 1, write: writeFetchRequest, read: readFetchResponse },
+  subscribe: { command: 12, version: 1, write: writeSubscribeRequest, read: readSubscribeResponse },
+  listOffsets: { command: 14, version: 1, write: writeListOffsetsRequest, read: readListOffsetsResponse },
+  deleteRecords: { command: 15, version: 1, write: writeDeleteRecordsRequest, read: readDeleteRecordsResponse },
+  verifyTopic: { command: 16, version: 1, write: writeVerifyTopicRequest, read: readVerifyTopicResponse },
+  joinGroup: { command: 20, version: 1, write: writeJoinGroupRequest, read: readJoinGroupResponse },
+  heartbeat: { command: 21, version: 1, write: writeHeartbeatRequest, read: readHeartbeatResponse },
+  leaveGroup: { command: 22, version: 1, write: writeLeaveGroupRequest, read: readLeaveGroupResponse },
+  commitOffset: { command: 23, version: 1, write: writeCommitOffsetRequest, read: readCommitOffsetResponse },
+  fetchOffsets: { command: 24, version: 1, write: writeFetchOffsetsRequest, read: readFetchOffsetsResponse },
+  fenceGroup: { command: 25, version: 1, write: writeFenceGroupRequest, read: readFenceGroupResponse },
+  listGroups: { command: 26, version: 1, write: writeListGroupsRequest, read: readListGroupsResponse },
+  describeGroup: { command: 27, version: 1, write: writeDescribeGroupRequest, read: readDescribeGroupResponse },
+  deleteGroup: { command: 28, version: 1, write: writeDeleteGroupRequest, read: readDeleteGroupResponse },
+  lease: { command: 30, version: 1, write: writeLeaseRequest, read: readLeaseResponse },
+  settle: { command: 32, version: 1, write: writeSettleRequest, read: readSettleResponse },
+  describeQueue: { command: 33, version: 1, write: writeDescribeQueueRequest, read: readDescribeQueueResponse },
+} as const;

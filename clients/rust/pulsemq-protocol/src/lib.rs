@@ -5,4 +5,4 @@ mod generated;
 mod wire;
 
 pub use generated::*;
-pub use wire::{Malformed, Message, Reader, Structure};
+pub use wire::{Malformed, Message, Reader, Request, Structure};

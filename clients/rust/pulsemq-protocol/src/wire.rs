@@ -37,6 +37,12 @@ pub trait Message: Structure {
     const ANSWER: bool;
 }
 
+/// A message that is answered.
+pub trait Request: Message {
+    /// What it is answered with, unless it is refused.
+    type Response: Message;
+}
+
 /// Reads a payload from its beginning to its end. Each method takes the name of the field that it
 /// reads, for its error.
 #[derive(Debug)]

@@ -69,6 +69,10 @@ impl Message for AlterTopicRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for AlterTopicRequest {
+    type Response = AlterTopicResponse;
+}
+
 /// Says what the topic has now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterTopicResponse {

@@ -43,6 +43,10 @@ impl Message for CommitOffsetRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for CommitOffsetRequest {
+    type Response = CommitOffsetResponse;
+}
+
 /// Says what is committed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommitOffsetResponse {

@@ -58,6 +58,10 @@ impl Message for CreateTopicRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for CreateTopicRequest {
+    type Response = CreateTopicResponse;
+}
+
 /// Says what was created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CreateTopicResponse {

@@ -34,6 +34,10 @@ impl Message for DeleteGroupRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for DeleteGroupRequest {
+    type Response = DeleteGroupResponse;
+}
+
 /// Says that it is done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteGroupResponse {

@@ -51,6 +51,10 @@ impl Message for DeleteRecordsRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for DeleteRecordsRequest {
+    type Response = DeleteRecordsResponse;
+}
+
 /// Says where the log starts now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteRecordsResponse {

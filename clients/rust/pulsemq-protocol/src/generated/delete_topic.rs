@@ -42,6 +42,10 @@ impl Message for DeleteTopicRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for DeleteTopicRequest {
+    type Response = DeleteTopicResponse;
+}
+
 /// Says what was deleted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteTopicResponse {

@@ -34,6 +34,10 @@ impl Message for DescribeGroupRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for DescribeGroupRequest {
+    type Response = DescribeGroupResponse;
+}
+
 /// Describes the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeGroupResponse {

@@ -59,6 +59,10 @@ impl Message for DescribeQueueRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for DescribeQueueRequest {
+    type Response = DescribeQueueResponse;
+}
+
 /// Says how the group stands.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeQueueResponse {

@@ -49,6 +49,10 @@ impl Message for DescribeTopicRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for DescribeTopicRequest {
+    type Response = DescribeTopicResponse;
+}
+
 /// Describes the topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeTopicResponse {

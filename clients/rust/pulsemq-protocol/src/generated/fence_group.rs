@@ -38,6 +38,10 @@ impl Message for FenceGroupRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for FenceGroupRequest {
+    type Response = FenceGroupResponse;
+}
+
 /// Carries the epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FenceGroupResponse {

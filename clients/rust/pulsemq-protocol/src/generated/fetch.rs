@@ -68,6 +68,10 @@ impl Message for FetchRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for FetchRequest {
+    type Response = FetchResponse;
+}
+
 /// One chunk of the answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchResponse {

@@ -43,6 +43,10 @@ impl Message for FetchOffsetsRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for FetchOffsetsRequest {
+    type Response = FetchOffsetsResponse;
+}
+
 /// Says how far the group has come.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchOffsetsResponse {

@@ -55,6 +55,10 @@ impl Message for HeartbeatRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for HeartbeatRequest {
+    type Response = HeartbeatResponse;
+}
+
 /// Says what the member has now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeartbeatResponse {

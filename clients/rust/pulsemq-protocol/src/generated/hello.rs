@@ -57,6 +57,10 @@ impl Message for HelloRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for HelloRequest {
+    type Response = HelloResponse;
+}
+
 /// Introduces the broker and says what it allows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HelloResponse {

@@ -30,6 +30,10 @@ impl Message for InitProducerRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for InitProducerRequest {
+    type Response = InitProducerResponse;
+}
+
 /// Carries the id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InitProducerResponse {

@@ -85,6 +85,10 @@ impl Message for JoinGroupRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for JoinGroupRequest {
+    type Response = JoinGroupResponse;
+}
+
 /// Says what the member has.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JoinGroupResponse {

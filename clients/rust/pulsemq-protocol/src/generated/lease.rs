@@ -80,6 +80,10 @@ impl Message for LeaseRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for LeaseRequest {
+    type Response = LeaseResponse;
+}
+
 /// Says what could not be subscribed. Partitions without an entry are.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaseResponse {

@@ -51,6 +51,10 @@ impl Message for LeaveGroupRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for LeaveGroupRequest {
+    type Response = LeaveGroupResponse;
+}
+
 /// Says that it is done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaveGroupResponse {

@@ -51,6 +51,10 @@ impl Message for ListGroupsRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for ListGroupsRequest {
+    type Response = ListGroupsResponse;
+}
+
 /// Carries a page of groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListGroupsResponse {

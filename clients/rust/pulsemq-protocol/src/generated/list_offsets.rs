@@ -49,6 +49,10 @@ impl Message for ListOffsetsRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for ListOffsetsRequest {
+    type Response = ListOffsetsResponse;
+}
+
 /// Carries the offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListOffsetsResponse {

@@ -64,6 +64,10 @@ impl Message for MetadataRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for MetadataRequest {
+    type Response = MetadataResponse;
+}
+
 /// One page of the answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataResponse {

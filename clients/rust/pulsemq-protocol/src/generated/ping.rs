@@ -34,6 +34,10 @@ impl Message for PingRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for PingRequest {
+    type Response = PingResponse;
+}
+
 /// Repeats the number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PingResponse {

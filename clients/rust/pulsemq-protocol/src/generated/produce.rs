@@ -81,6 +81,10 @@ impl Message for ProduceRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for ProduceRequest {
+    type Response = ProduceResponse;
+}
+
 /// Says where the batch went.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProduceResponse {

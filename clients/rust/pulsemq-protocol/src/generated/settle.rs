@@ -71,6 +71,10 @@ impl Message for SettleRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for SettleRequest {
+    type Response = SettleResponse;
+}
+
 /// Says what took effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettleResponse {

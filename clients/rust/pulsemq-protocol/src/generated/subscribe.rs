@@ -52,6 +52,10 @@ impl Message for SubscribeRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for SubscribeRequest {
+    type Response = SubscribeResponse;
+}
+
 /// Says what could not be subscribed. Partitions without an entry are.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SubscribeResponse {

@@ -38,6 +38,10 @@ impl Message for VerifyTopicRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for VerifyTopicRequest {
+    type Response = VerifyTopicResponse;
+}
+
 /// Says what will be read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifyTopicResponse {
