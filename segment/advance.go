@@ -19,7 +19,7 @@ func (s *logLists) advance(l *Log) {
 		if l.writtenIndex < l.durableIndex {
 			l.writtenIndex, l.written = l.durableIndex, f.next
 		}
-		if l.opening != 0 && r.first >= l.opening {
+		if l.opening != 0 && r.first >= l.opening && l.replica == nil {
 			l.opening = 0
 			s.kick(l) // what gathered behind it may be due
 		}
@@ -38,6 +38,12 @@ func (s *logLists) advance(l *Log) {
 	l.unsyncedSince = 0
 	if r.count > 0 {
 		l.unsyncedSince = r.frames[r.head].at
+	}
+	if moved && l.replica != nil {
+		if l.replica.trustAt != 0 {
+			s.settleTrust(l)
+		}
+		s.apply(l)
 	}
 	if moved && len(l.trims) > 0 {
 		s.trimmed(l)

@@ -62,17 +62,39 @@ func (s *Store) AppendControl(l *Log, kind format.FrameKind, payload []byte, lev
 
 // appendable says why nothing can be appended at the moment.
 func (s *Store) appendable(l *Log) error {
+	if err := s.takesFrames(l); err != nil {
+		return err
+	}
+	switch {
+	case l.follows:
+		return ErrLogFollows
+	case l.replica != nil && s.logs.tooFarAhead(l):
+		s.stats.Busy++
+		return ErrStoreBusy
+	case s.full:
+		return core.ErrDiskFull
+	}
+	return s.hasRoom(l)
+}
+
+// takesFrames says why a log takes no frame of any kind at the moment.
+func (s *Store) takesFrames(l *Log) error {
 	switch {
 	case l.state == logDropped:
 		return ErrLogDropped
 	case l.state == logFailing:
 		return ErrLogFailed
-	case l.follows:
-		return ErrLogFollows
 	case s.stopping:
 		return ErrStoreStopping
-	case s.full:
-		return core.ErrDiskFull
+	case l.replica != nil && l.replica.paused:
+		return ErrStoreBusy
+	}
+	return nil
+}
+
+// hasRoom says why memory takes no more of a log at the moment.
+func (s *Store) hasRoom(l *Log) error {
+	switch {
 	case l.pending.count >= pendingFramesMax:
 		s.logs.requestSync(l) // only a sync makes room
 		s.stats.Busy++
@@ -118,7 +140,8 @@ func (s *Store) appended(l *Log, level core.Durability, bytes int64) {
 func (s *Store) Lead(l *Log, term core.Term) {
 	core.Assert(term >= max(l.term, 1) && term <= core.TermMax,
 		"terms never fall, and fit a leader epoch")
-	l.term, l.follows = term, false
+	core.Assert(l.replica == nil, "a replicated log is led by OpenEpoch")
+	l.term = term
 	l.opening, l.openNeeded, l.recordNeeded = 0, true, false
 }
 
@@ -179,6 +202,9 @@ func (s *Store) frameAdded(l *Log, c *chunk, at, bytes int, level core.Durabilit
 		flags: flags})
 	l.unsynced += int64(bytes)
 	s.stats.Frames++
+	if l.replica != nil {
+		s.logs.frameClosed(c, at)
+	}
 }
 
 // noteFrame keeps the epoch table: a term begins with the first frame that has it.

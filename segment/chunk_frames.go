@@ -41,6 +41,14 @@ func (c *chunk) cut(next core.Index) {
 	c.cutPoints(at)
 }
 
+// relocate moves the chunk to a slab of its own. That is rare and must not fail: it takes the heap.
+func (c *chunk) relocate() {
+	slab := core.HeapSlabs{}.Get(c.used)
+	copy(slab.Bytes[c.start:], c.slab.Bytes[c.start:c.used])
+	c.slab.Release()
+	c.slab = slab
+}
+
 // batches copies the record batches of a chunk.
 func (c *chunk) batches() []byte {
 	b := make([]byte, 0, c.used-c.start)

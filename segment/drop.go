@@ -13,12 +13,20 @@ import (
 // files are unlinked on a worker, and done is called when the folder has been
 // synced. The caller has made the deletion durable before: after a crash, what is
 // left of the partition belongs to an id with a recorded deletion.
+//
+// A replicated log may come back under its id, so the journal is told first that it is void.
 func (s *Store) DropLog(l *Log, done func()) {
 	core.Assert(l.state != logDropped, "a log is dropped once")
 	l.state = logDropped
 	l.dropped = done
 	l.largeBytes, l.placeSync = 0, false // nothing of it is placed any more
 	delete(s.logs.byID, l.id.Partition)
+	if l.replica != nil {
+		l.follows = true
+		s.states.cancel(l)
+		s.leaving[l.id.Partition] = l
+		s.logs.checkpoint(checkpointWrite{log: l, flags: format.CheckpointDropped})
+	}
 	s.dropping = append(s.dropping, l)
 	s.stepDrops()
 }
@@ -36,6 +44,9 @@ func (s *Store) stepDrops() {
 }
 
 func (s *Store) dropStep(l *Log) bool {
+	if r := l.replica; r != nil && (r.unsynced > 0 || r.paused || s.compactor.compacted == l) {
+		return false
+	}
 	if l.writing.writer != nil || l.journal.groups > 0 ||
 		l.states.busy && l.chunkWithSnapshot() == nil {
 		return false
@@ -54,7 +65,7 @@ func (s *Store) dropStep(l *Log) bool {
 	}
 	s.tails.release(l)
 	l.chunks, l.pending, l.segments = chunkDeque{}, pendingRing{}, nil
-	s.jobs.submit(&folderRemove{environment: s.environment, dir: l.id.dir(), done: l.dropped})
+	s.jobs.submit(&folderRemove{store: s, log: l})
 	return true
 }
 
@@ -69,25 +80,18 @@ func (l *Log) chunkWithSnapshot() *chunk {
 
 // folderRemove is the job that removes a partition's folder.
 type folderRemove struct {
-	environment *environment
-	dir         string
-	done        func()
-	err         error
+	store *Store
+	log   *Log
+	err   error
 }
 
 // Run removes and syncs. The topic's folder goes with its last partition.
 func (j *folderRemove) Run() {
-	files := j.environment.ports.FS
-	if j.err = files.RemoveAll(j.dir); j.err != nil {
+	files, dir := j.store.ports.FS, j.log.id.dir()
+	if j.err = removeFolder(files, dir); j.err != nil {
 		return
 	}
-	topic := path.Dir(j.dir)
-	if err := files.SyncDir(topic); err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			j.err = err
-		}
-		return
-	}
+	topic := path.Dir(dir)
 	if left, err := files.List(topic); err == nil && len(left) == 0 {
 		if files.Remove(topic) == nil {
 			j.err = files.SyncDir(format.TopicsDir)
@@ -95,13 +99,45 @@ func (j *folderRemove) Run() {
 	}
 }
 
+// removeFolder removes a folder durably; a missing one is no failure.
+func removeFolder(files core.FS, dir string) error {
+	if err := files.RemoveAll(dir); err != nil {
+		return err
+	}
+	if err := files.SyncDir(path.Dir(dir)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
 // Done tells that the files are gone.
 func (j *folderRemove) Done() {
-	if j.err != nil {
-		j.environment.log.Warn("a deleted partition's folder could not be removed; the next start tries again",
-			"folder", j.dir, "error", j.err)
+	s, l := j.store, j.log
+	switch {
+	case j.err != nil && l.replica != nil:
+		s.log.Warn("a replica's folder could not be removed; it is tried again", "folder",
+			l.id.dir(), "error", j.err)
+		s.jobs.retry(j)
+		return
+	case j.err != nil:
+		s.log.Warn("a deleted partition's folder could not be removed; the next start tries again",
+			"folder", l.id.dir(), "error", j.err)
+	case l.replica != nil:
+		s.left(l)
 	}
-	if j.done != nil {
-		j.done()
+	if l.dropped != nil {
+		l.dropped()
+	}
+}
+
+// left lets the next log of a partition write, now that the folder of the one before is gone.
+func (s *Store) left(l *Log) {
+	if s.leaving[l.id.Partition] == l {
+		delete(s.leaving, l.id.Partition)
+	}
+	for _, w := range s.logs.checkpoints {
+		if r := w.log.replica; r.before == l {
+			r.before = nil
+		}
 	}
 }

@@ -15,8 +15,9 @@ var (
 	ErrLogFailed = errors.New("storage: a write of this partition failed")
 	// ErrLogDropped reports a partition that was deleted.
 	ErrLogDropped = errors.New("storage: the partition was deleted")
-	// ErrLogFollows reports an append of its own to a log whose replica has promised another one
-	// to follow it.
+	// ErrFramesGone reports entries that retention, compaction or damage has taken.
+	ErrFramesGone = errors.New("storage: the log has these entries no more")
+	// ErrLogFollows reports an append of its own to a replicated log that leads no epoch.
 	ErrLogFollows = errors.New("storage: another replica leads this partition")
 	// ErrStoreStopping reports an append after Stop.
 	ErrStoreStopping = errors.New("storage: stopping")

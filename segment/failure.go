@@ -38,12 +38,40 @@ func (s *Store) settleFailed() {
 // memory; they go to a new segment as copies, which keep their generation.
 func (s *Store) rollBack(l *Log) {
 	err, next := l.failure, l.durableIndex+1
-	if l.states.busy && l.chunkWithSnapshot() != nil { // it goes with its chunk's write
-		l.states.busy, l.states.bytes, l.states.retryAt = false, s.options.StateBytes,
-			s.mono+writerRetryNanos
-		l.states.stopTaken = false
-	}
+	s.states.cancel(l)
 	lost := l.index >= next
+	tell := lost || !errors.Is(err, core.ErrDiskFull)
+	if r := l.replica; r != nil {
+		l.follows = l.follows || tell
+		acked := l.writtenIndex >= next && l.options.Durability != core.DurabilitySync
+		r.suspect, r.trustAt = r.suspect || r.trustAt != 0 || acked, 0
+	}
+	s.cutToDurable(l)
+	// Nobody knows what the segment holds behind its durable point: nothing, after a
+	// failed write, or what is to be written again, when its sync or its opening
+	// failed. Going on in it would leave a hole, or frames that are there twice.
+	g := l.active()
+	ended := g != nil && g.lastIndex > l.sealed.Index
+	if lost || ended { // else no index is written twice, and everything goes on as it was
+		l.generation++
+		l.generationStart = next
+		s.reopened(l)
+	}
+	if ended {
+		s.endFailed(l)
+	}
+	l.failure = nil
+	l.writing.retryAt = s.mono + writerRetryNanos
+	l.state = logServing
+	if tell {
+		l.owner.RolledBack(l, l.end, err)
+	}
+	s.logs.kick(l)
+}
+
+// cutToDurable forgets the frames behind the durable point.
+func (s *Store) cutToDurable(l *Log) {
+	next := l.durableIndex + 1
 	l.pending.cut(next)
 	l.cutTrims(next)
 	l.retention.aged = agePoint{}
@@ -56,26 +84,12 @@ func (s *Store) rollBack(l *Log) {
 		min(l.writing.syncIndex, l.index)
 	l.unsynced, l.unsyncedSince = 0, 0
 	l.epochs.Truncate(next)
-	// Nobody knows what the segment holds behind its durable point: nothing, after a
-	// failed write, or what is to be written again, when its sync or its opening
-	// failed. Going on in it would leave a hole, or frames that are there twice.
-	g := l.active()
-	ended := g != nil && g.lastIndex > l.sealed.Index
-	if lost || ended { // else no index is written twice, and everything goes on as it was
-		l.generation++
-		l.generationStart = next
-		s.ports.Replicas.Reopened(s, l)
+	if l.replica != nil {
+		l.replica.cut(next)
+		l.replica.first = min(l.replica.first, l.index)
+		l.term = l.lastTerm()
+		s.journal.cut(l, l.index)
 	}
-	if ended {
-		s.endFailed(l)
-	}
-	l.failure = nil
-	l.writing.retryAt = s.mono + writerRetryNanos
-	l.state = logServing
-	if lost || !errors.Is(err, core.ErrDiskFull) {
-		l.owner.RolledBack(l, l.end, err)
-	}
-	s.logs.kick(l)
 }
 
 // endFailed ends the active segment at what is durable in it.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
-	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 // gapRig is a log on whose disk a frame is missing while a later one is there: the
@@ -73,44 +72,5 @@ func TestGenerationRisesAtAnUncleanStart(t *testing.T) {
 		}
 		o.history = want
 		o.check(0)
-	}
-}
-
-// A replica may cut frames that were durable here and nowhere else. Marks from before say that they
-// were, and that is no damage: the log ends where the later generation has begun.
-func TestCutOfDurableFramesIsNoDamage(t *testing.T) {
-	r := newRig(t, nil)
-	o := r.serve(16)[0]
-	l := o.log
-	for range 6 { // each write begins with a mark of those before it
-		o.append(1, 100)
-		r.settle()
-		r.store.logs.requestFlush(l, l.index)
-		r.settle()
-	}
-	r.store.Promise(l, Promise{Epoch: 2, Leader: 2}, func(Promise) {})
-	r.settle()
-	cut := o.history[2].next // before the fourth batch, of index 5: the first frame is a no-op
-	g := r.store.journal.takeGroup()
-	g.limit, g.sync = len(g.slab.Bytes), true
-	l.generation, l.generationStart = l.generation+1, 5
-	r.store.journal.addRecord(g, l, format.FrameGeneration, 5, nil)
-	r.store.journal.issue(g)
-	r.store.journal.submit(g)
-	r.settle()
-	r.kill(1)
-	o = r.open(16)
-	if l := o.log; len(l.Damaged()) != 0 || l.EndOffset() != cut || l.LastIndex() != 4 {
-		t.Fatalf("the log ends at offset %d, index %d, want %d, 4; damaged %+v", l.EndOffset(),
-			l.LastIndex(), cut, l.Damaged())
-	}
-	r.store.Start()
-	r.store.Lead(o.log, 3)
-	o.append(1, 100)
-	r.settle()
-	r.kill(2)
-	if l := r.open(16).log; len(l.Damaged()) != 0 || l.EndOffset() != cut+1 {
-		t.Fatalf("after an append behind the cut the log ends at %d, want %d; damaged %+v",
-			l.EndOffset(), cut+1, l.Damaged())
 	}
 }

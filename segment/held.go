@@ -82,7 +82,7 @@ func (s *Store) listHeld() error {
 func (s *Store) takeHeld(identity *LogIdentity, p *replay.Partition) error {
 	for _, f := range slices.Backward(s.replay.held[identity.Partition]) {
 		// each goes before what is there
-		if f.read {
+		if f.read = f.read || p.Dropped; f.read {
 			continue
 		}
 		before := &replay.Partition{}

@@ -116,7 +116,7 @@ func (j *indexJob) Done() {
 		if j.active && g.index != nil {
 			g.index.Prepend(j.index)
 			g.indexPieced = true
-		} else if g.index == nil {
+		} else { // also in place of one that knows only the end of a segment that has ended
 			g.index = j.index
 		}
 		g.indexFrom = format.FileHeaderBytes

@@ -10,6 +10,8 @@ import (
 type jobQueue struct {
 	*environment
 	waiting []core.Job
+	failed  []core.Job // to be done again
+	retryAt int64      // monotonic
 }
 
 // submit hands a job to the workers, or keeps it for a later Tick. None may be
@@ -23,7 +25,18 @@ func (s *jobQueue) submit(j core.Job) {
 	s.waiting = append(s.waiting, j)
 }
 
+// retry has a job that failed done again after a while. A stop does not wait for that.
+func (s *jobQueue) retry(j core.Job) {
+	if len(s.failed) == 0 {
+		s.retryAt = s.mono + writerRetryNanos
+	}
+	s.failed = append(s.failed, j)
+}
+
 func (s *jobQueue) submitWaiting() {
+	if len(s.failed) > 0 && s.mono >= s.retryAt {
+		s.waiting, s.failed = append(s.waiting, s.failed...), nil
+	}
 	n := 0
 	for n < len(s.waiting) && s.ports.Workers.Submit(s.waiting[n]) {
 		n++

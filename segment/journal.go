@@ -50,21 +50,21 @@ type groupPart struct {
 
 // journalGroup is a group being filled or in flight.
 type journalGroup struct {
-	journal  *journal
-	slab     *core.Slab
-	used     int // end of the frames in the slab
-	limit    int
-	crc      uint32
-	parts    []groupPart
-	sequence uint64
-	sync     bool
-	closes   bool // the last one of a stop
-	flags    format.GroupFlags
-	write    core.DiskOp
-	syncOp   core.DiskOp
-	waiting  int          // operations in flight
-	recycles *journalFile // freed when this group is durable
-	promises []promiseWrite
+	journal     *journal
+	slab        *core.Slab
+	used        int // end of the frames in the slab
+	limit       int
+	crc         uint32
+	parts       []groupPart
+	sequence    uint64
+	sync        bool
+	closes      bool // the last one of a stop
+	flags       format.GroupFlags
+	write       core.DiskOp
+	syncOp      core.DiskOp
+	waiting     int          // operations in flight
+	recycles    *journalFile // freed when this group is durable
+	checkpoints []checkpointWrite
 }
 
 // journal writes a shard's groups.
@@ -102,8 +102,9 @@ type journal struct {
 	retry   []*core.DiskOp // operations that the disk had no room for
 	recycle recycler
 
-	promises []promiseWrite // not yet in a group
-	prepare  preparer
+	entries []byte // of checkpoints, used again
+	boot    uint64 // that the journal names
+	prepare preparer
 
 	err error
 }
@@ -166,7 +167,7 @@ func (j *journal) issueDue() {
 // wantsSync says whether the next group needs a sync, which must cover what was
 // written before it and so has to wait for it.
 func (j *journal) wantsSync() bool {
-	if j.logs.journalSync || j.recycle.ready || len(j.promises) > 0 {
+	if j.logs.journalSync || j.recycle.ready || len(j.logs.checkpoints) > 0 {
 		return true
 	}
 	for _, l := range j.logs.placing {
@@ -180,7 +181,8 @@ func (j *journal) wantsSync() bool {
 // gather fills a group from what recycling copies and from the logs with unplaced
 // frames; nil when there is nothing to write or no room to write it.
 func (j *journal) gather() *journalGroup {
-	if len(j.logs.placing) == 0 && !j.recycle.ready && j.closing == nil && len(j.promises) == 0 {
+	if len(j.logs.placing) == 0 && !j.recycle.ready && j.closing == nil &&
+		len(j.logs.checkpoints) == 0 {
 		return nil
 	}
 	whole := j.groupBytesMax()
@@ -213,11 +215,14 @@ func (j *journal) gather() *journalGroup {
 	}
 	g.limit = int(min(whole, rest))
 	j.recycleGather(g)
-	j.gatherPromises(g)
 	ordinary, reserve := int(min(whole, room)), int(min(whole, rest))
 	if len(j.free) == 0 {
 		reserve = int(min(whole, rest-j.reserveBytes()/2)) // the other half is for checkpoints
 	}
+	if len(j.free) == 0 { // recycling has the last quarter for itself
+		g.limit = int(min(whole, rest-j.reserveBytes()/4))
+	}
+	j.gatherCheckpoints(g)
 	left := j.gatherLogs(g, ordinary, reserve)
 	g.limit = ordinary
 	if g.used == format.GroupHeaderBytes {
@@ -279,6 +284,9 @@ func (j *journal) gatherLogs(g *journalGroup, ordinary, reserve int) int {
 func (j *journal) gatherLog(g *journalGroup, l *Log) bool {
 	if l.placed >= l.index {
 		return true
+	}
+	if l.replica != nil && l.replica.queued > 0 {
+		return false
 	}
 	if l.recordNeeded {
 		if g.used+2*format.FrameHeaderBytes > g.limit {
@@ -493,7 +501,7 @@ func (g *journalGroup) ended() {
 	if g.recycles != nil {
 		j.recycled(g.recycles)
 	}
-	g.tellPromises()
+	g.tellCheckpoints()
 	if g.closes {
 		j.closed = true
 	}

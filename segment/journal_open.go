@@ -18,7 +18,7 @@ const restartSequences = 16
 // opens this run: it names the last accepted one, so that what was cut now is
 // never replayed later.
 func openJournal(s *Store, r *replay.Journal) (*journal, error) {
-	j := &journal{environment: s.environment, logs: &s.logs, tails: &s.tails}
+	j := &journal{environment: s.environment, logs: &s.logs, tails: &s.tails, boot: r.Boot}
 	j.recycle.journal, j.prepare.journal = j, j
 	for _, f := range r.Files {
 		file := &journalFile{

@@ -147,8 +147,7 @@ func (j *journal) recycleGather(g *journalGroup) {
 	if floor == 0 {
 		floor = j.sequence + 1 // this very group will be its first
 	}
-	k.scratch = format.AppendCheckpoint(k.scratch,
-		&format.Checkpoint{Partition: format.CheckpointJournal, Commit: core.Index(floor)})
+	k.scratch = format.AppendCheckpoint(k.scratch, format.JournalCheckpoint(floor, j.boot))
 	flush()
 	g.recycles = k.file
 	k.ready, k.given = false, true
@@ -180,16 +179,6 @@ func (j *journal) copyForward(g *journalGroup, l *Log, last core.Index) {
 	if copied > 0 {
 		j.touch(l, copied, bytes)
 		j.stats.JournalCopied += uint64(bytes)
-	}
-}
-
-// checkpoint is what the journal must keep of a log.
-func (l *Log) checkpoint() format.Checkpoint {
-	return format.Checkpoint{
-		Partition: l.id.Partition, Term: max(l.term, l.promise.Epoch), Vote: l.promise.vote(),
-		Commit: l.durableIndex, Generation: l.generation,
-		GenerationStart: l.generationStart, LogStart: l.start, Sealed: l.sealed,
-		Durable: l.durableIndex,
 	}
 }
 

@@ -80,8 +80,8 @@ type Log struct {
 	writtenIndex core.Index
 	durableIndex core.Index
 
-	promise         Promise // the last that was asked for, or what the start has found
-	follows         bool    // nothing is appended here before Lead
+	replica         *logReplica // nil unless it is replicated
+	follows         bool        // it is replicated, and leads no epoch
 	term            core.Term
 	generation      core.Generation
 	generationStart core.Index
@@ -92,7 +92,7 @@ type Log struct {
 	// openNeeded: the next append first opens the term with a generation record and a
 	// no-op. recordNeeded: the generation record has not been put in a group yet.
 	// opening is that no-op's index until it is durable, else 0: no frame from there on
-	// goes to a segment before.
+	// goes to a segment before. In a replicated log they wait for a checkpoint instead.
 	openNeeded   bool
 	recordNeeded bool
 	opening      core.Index
@@ -154,6 +154,8 @@ func (l *Log) ReachedOffset(level core.Durability) core.Offset {
 		return l.durable
 	case level == core.DurabilityBatch || l.opening != 0 || l.openNeeded:
 		return l.written
+	case l.replica != nil && l.durableIndex < l.replica.first:
+		return l.written
 	}
 	return l.end
 }
@@ -167,7 +169,8 @@ func (l *Log) WrittenIndex() core.Index { return l.writtenIndex }
 // DurableIndex is the index up to which everything has been synced.
 func (l *Log) DurableIndex() core.Index { return l.durableIndex }
 
-// Term is that of the next frame; clients see it as the leader epoch.
+// Term is that of the next frame; clients see it as the leader epoch. Of a replicated log it is
+// that of the last frame, 0 without one.
 func (l *Log) Term() core.Term { return l.term }
 
 // Generation is that of the next frame.

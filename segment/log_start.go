@@ -11,10 +11,13 @@ type trim struct {
 // trimsMax bounds the moves of the log start in flight.
 const trimsMax = 16
 
-// trimmed applies the moves that have become durable; true when the start moved.
+// trimmed applies the moves that have become durable, and committed; true when the start moved.
 func (s *logLists) trimmed(l *Log) bool {
-	n := 0
-	for n < len(l.trims) && l.trims[n].index <= l.durableIndex {
+	n, reached := 0, l.durableIndex
+	if l.replica != nil {
+		reached = l.replica.applied
+	}
+	for n < len(l.trims) && l.trims[n].index <= reached {
 		l.start = max(l.start, l.trims[n].start)
 		n++
 	}

@@ -12,7 +12,8 @@ const tickLogsMax = 512
 // logLists are the logs of a store, and those that wait for something.
 type logLists struct {
 	*environment
-	space *freeSpace
+	space  *freeSpace
+	states *stateJobs
 
 	byID        map[core.PartitionID]*Log
 	placing     []*Log // with frames that are neither in the journal nor with the writer
@@ -21,6 +22,9 @@ type logLists struct {
 	failed      []*Log // that return to their durable point
 	active      []*Log // that hold memory or files
 	journalSync bool   // what the journal has written is to be synced
+
+	checkpoints []checkpointWrite // not yet in a group
+	closed      []closedFrame
 }
 
 // requestSyncAll asks for every frame of the log to become durable, also those that

@@ -42,6 +42,9 @@ type timeLookup struct {
 
 func (s *lookups) ask(l *Log, q lookup.Query, owner LookupOwner) {
 	q.First, q.Limit = l.start, l.ReachedOffset(l.options.Durability)
+	if l.replica != nil {
+		q.Limit = l.replica.commitOffset
+	}
 	l.usedAt = s.mono
 	u := &timeLookup{lookups: s, log: l, query: q, owner: owner}
 	s.waiting = append(s.waiting, u) // begun by Flush, so that the owner is never told from within

@@ -157,7 +157,7 @@ func (r *recovery) look() {
 		if r.found.Unknown != nil {
 			return r.found.Unknown
 		}
-		return inTurn(r.listSegments, r.findState, r.scanSegments)
+		return inTurn(r.settleFolder, r.listSegments, r.findState, r.scanSegments)
 	}()
 }
 
@@ -166,7 +166,7 @@ func (r *recovery) judge() error {
 	if r.err != nil {
 		return r.err
 	}
-	return inTurn(r.restore, r.merge, r.handOn, r.endSegments)
+	return inTurn(r.restore, r.merge, r.handOn, r.removeLostStates, r.endSegments)
 }
 
 // rest needs what was read to be synced: it may write behind it, and count it as durable.

@@ -45,12 +45,14 @@ func OpenStore(folder *datafolder.Folder, shard core.ShardID, ports Ports, optio
 
 // newStore puts the parts of a store together. Each knows those before it that it uses.
 func newStore(e *environment) *Store {
-	s := &Store{environment: e}
+	s := &Store{environment: e, leaving: make(map[core.PartitionID]*Log),
+		unopened: make(map[core.PartitionID]bool)}
 	s.jobs = jobQueue{environment: e}
 	s.space = freeSpace{environment: e}
 	s.clock = clockWatch{environment: e}
-	s.logs = logLists{environment: e, space: &s.space, byID: make(map[core.PartitionID]*Log)}
-	s.states = stateJobs{environment: e}
+	s.logs = logLists{environment: e, space: &s.space, states: &s.states,
+		byID: make(map[core.PartitionID]*Log)}
+	s.states = stateJobs{environment: e, jobs: &s.jobs}
 	s.tails = tails{environment: e, logs: &s.logs, states: &s.states}
 	s.files = files{environment: e, most: e.options.OpenFiles}
 	s.removals = removals{environment: e, jobs: &s.jobs, files: &s.files, trails: &s.trails}

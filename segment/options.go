@@ -25,7 +25,7 @@ type Ports struct {
 type Replicas interface {
 	// Reopened reports a log that goes on behind what it holds durably: it is new, its start was
 	// not clean, or a write of it has failed. Indexes behind that may be given a second time.
-	// Store.Lead says under which term.
+	// Store.Lead says under which term. Replicated logs are not reported.
 	Reopened(s *Store, l *Log)
 	// Retain proposes that the log begins at an offset, or that it says once more where it does.
 	// Store.MoveStart has it do so.
@@ -66,6 +66,9 @@ type Options struct {
 	// StateBytes is how many bytes of frames may lie behind the last .state before a new one is
 	// written.
 	StateBytes int64
+	// BootID changes when the machine starts, and so loses what was written and not synced. With ""
+	// every unclean stop is taken for such a loss.
+	BootID string
 }
 
 // Defaults and bounds of Options.
@@ -154,6 +157,9 @@ type LogOptions struct {
 	SegmentNanos int64
 	// Compact keeps the last record of each key instead of deleting by age and size.
 	Compact bool
+	// Replicated makes it one of several copies, whose owner is a ReplicaOwner. It never raises its
+	// term, and its entries count when they are committed. SetOptions does not change it.
+	Replicated bool
 }
 
 const (

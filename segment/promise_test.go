@@ -5,86 +5,90 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
 // A promise is told only when no power cut can take it away.
 func TestPromiseIsDurableWhenTold(t *testing.T) {
-	r := newRig(t, nil)
-	o := r.serve(16)[0]
-	o.append(1, 10)
+	r := newReplica(t, nil)
 	r.settle()
-	want := Promise{Epoch: 7, Leader: 3}
-	told := Promise{}
-	r.store.Promise(o.log, want, func(p Promise) { told = p })
-	r.store.Flush(r.clock.mono)
-	if told != (Promise{}) {
-		t.Fatal("told before anything was synced")
-	}
-	early := r.branch(r.fs.Crash(1, dropAll))
-	if got := early.open(16).log.Promise(); got != (Promise{}) {
-		t.Fatalf("%+v was durable before its sync", got)
-	}
-	r.until("the promise", func() bool { return told != (Promise{}) })
-	if told != want {
-		t.Fatalf("told %+v", told)
-	}
-	r.crash(2, mem.CrashOptions{})
-	if got := r.open(16).log.Promise(); got != want {
-		t.Fatalf("the start found %+v, want %+v", got, want)
+	r.promise(7)
+	r.powerCut()
+	if got := r.log.Promise(); got != (Promise{Epoch: 7, Leader: 1}) {
+		t.Fatalf("the start found %+v", got)
 	}
 }
 
-// A replica that has promised to follow keeps its term over an unclean start, and appends nothing
-// before it leads; the generation rises all the same.
-func TestFollowerRaisesNoTerm(t *testing.T) {
-	r := newRig(t, nil)
-	o := r.serve(16)[0]
-	o.append(1, 10)
-	r.store.Promise(o.log, Promise{Epoch: 7, Leader: 3}, func(Promise) {})
-	if err := o.tryAppend(1, 10, core.DurabilitySync); !errors.Is(err, ErrLogFollows) {
-		t.Fatalf("an append behind the promise: %v", err)
-	}
-	r.settle()
-	generation := o.log.Generation()
-	for start := range 2 {
-		r.kill(uint64(start))
-		o = r.open(16)
-		if l := o.log; l.Term() != 7 || l.Generation() <= generation && start == 0 {
-			t.Fatalf("start %d: term %d, generation %d after %d", start, l.Term(), l.Generation(),
-				generation)
+func TestPromiseOfAnEmptyLogLasts(t *testing.T) {
+	for name, event := range map[string]func(*rigReplica){
+		"recycling":  func(r *rigReplica) { r.recycle(5) },
+		"clean stop": func(r *rigReplica) { r.restart(); r.recycle(5) },
+		"more shards": func(r *rigReplica) {
+			r.options.folder.Shards, r.options.shard = 3, core.ShardOf(replicaID, 3)
+		},
+	} {
+		r := newReplica(t, nil)
+		r.promise(4)
+		event(r)
+		if r.powerCut(); r.log.Promise() != (Promise{Epoch: 4, Leader: 1}) {
+			t.Errorf("%s: %+v is left", name, r.log.Promise())
 		}
-		r.store.Start()
-		if err := o.tryAppend(1, 10, core.DurabilitySync); !errors.Is(err, ErrLogFollows) {
-			t.Fatalf("an append of a follower: %v", err)
-		}
-		r.settle()
-	}
-	r.store.Promise(o.log, Promise{Epoch: 9, Leader: 1, Solo: true}, func(Promise) {})
-	r.store.Lead(o.log, 9)
-	o.append(1, 10)
-	r.settle()
-	r.kill(3)
-	o = r.open(16)
-	if l := o.log; l.Term() != 10 || l.EndOffset() != 2 || !l.Alone() {
-		t.Fatalf("alone again: term %d, end %d, %+v", l.Term(), l.EndOffset(), l.Promise())
 	}
 }
 
-// Recycling frees the file in which a promise stood, and the checkpoint repeats it.
-func TestPromiseOutlivesItsJournalFile(t *testing.T) {
-	r := newRig(t, nil)
-	owners := r.serve(16, 17)
-	owners[0].append(1, 10)
-	want := Promise{Epoch: 4, Leader: 2}
-	r.store.Promise(owners[0].log, want, func(Promise) {})
-	r.settle()
-	for recycled := r.store.stats.JournalRecycles; r.store.stats.JournalRecycles < recycled+4; {
-		owners[1].append(1, 30_000)
-		r.settle()
+func TestReplicaAppendsOnlyWhileItLeads(t *testing.T) {
+	for name, end := range map[string]func(*rigReplica){
+		"promise":    func(r *rigReplica) { r.promise(8) },
+		"resign":     func(r *rigReplica) { r.store.Resign(r.log) },
+		"power cut":  (*rigReplica).powerCut,
+		"clean stop": (*rigReplica).restart,
+	} {
+		r := newReplica(t, nil)
+		r.lead(7)
+		r.write(1, 10)
+		end(r)
+		r.tick(1e9)
+		for _, err := range []error{r.tryAppend(10), r.store.MoveStart(r.log, 1)} {
+			if !errors.Is(err, ErrLogFollows) || r.log.Term() != 7 || r.log.LastIndex() != 2 {
+				t.Errorf("%s: %v, term %d, index %d", name, err, r.log.Term(), r.log.LastIndex())
+			}
+		}
 	}
-	r.crash(1, mem.CrashOptions{})
-	if got := r.open(16).log.Promise(); got != want {
-		t.Fatalf("%+v is left, want %+v", got, want)
+}
+
+func TestSuspectUntilTrusted(t *testing.T) {
+	r := newReplica(t, func(o *rigOptions) {
+		o.log.Durability, o.store.BootID = core.DurabilityBatch, "first"
+	})
+	expect := func(after string, want bool) {
+		t.Helper()
+		if r.settle(); r.log.Suspect() != want {
+			t.Fatalf("after %s: suspect is %t", after, !want)
+		}
 	}
+	r.lead(1)
+	r.recycle(5)
+	r.kill(1)
+	r.reopen()
+	expect("the end of the process", false)
+	r.options.store.BootID = "second"
+	r.restart()
+	expect("a clean stop and a boot", false)
+	r.options.store.BootID = "third"
+	r.powerCut()
+	r.kill(1)
+	r.reopen()
+	expect("a power cut and a start that was cut short", true)
+	r.restart()
+	expect("a clean stop", true)
+	r.lead(2)
+	r.write(1, 10)
+	r.store.Trust(r.log)
+	expect("Trust", false)
+	r.powerCut() // under the same boot id, to see what was durable
+	if expect("a start", false); r.log.EndOffset() != 1 {
+		t.Fatal("it was trusted for what was not durable")
+	}
+	r.options.store.BootID, r.options.log.Durability = "fourth", core.DurabilitySync
+	r.powerCut()
+	expect("a power cut under a sync topic", false)
 }

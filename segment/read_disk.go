@@ -30,6 +30,7 @@ type reads struct {
 	indexes  *indexes
 	count    int // under way
 	pool     []*diskRead
+	ended    []*frameRead // whose readers the next Flush tells
 }
 
 // diskRead answers a Read from a segment's file: the index says where to begin,

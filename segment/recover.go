@@ -60,8 +60,10 @@ type recovery struct {
 	state *format.State     // nil: from the first frame
 
 	durable     core.Index
-	durableNext core.Offset // after the frame of index known
-	known       core.Index  // the index for which durableNext stands
+	durableNext core.Offset     // after the frame of index known
+	known       core.Index      // the index for which durableNext stands
+	generation  core.Generation // the highest of any mark
+	unusable    []*format.State // that the log does not reach
 
 	frames  []located
 	causes  []format.Hole
@@ -302,6 +304,7 @@ func (r *recovery) findState() error {
 	l.start = max(l.start, state.LogStart)
 	l.epochs = state.Epochs.Clone()
 	l.states.index = state.Index
+	l.appliedAt(state.Index, state.NextOffset)
 	if g := l.segmentNumbered(state.Segment); g != nil {
 		g.statePoint, g.stateVerified = state.Index, true
 	}
@@ -326,12 +329,17 @@ func (r *recovery) usable(st *format.State) bool {
 	}
 	r.noteDurable(st.Index, st.NextOffset, st.Generation)
 	g := r.log.segmentNumbered(st.Segment)
-	return g != nil && st.Position <= g.position
+	if g == nil || st.Position > g.position {
+		r.unusable = append(r.unusable, st)
+		return false
+	}
+	return true
 }
 
 // noteDurable takes a mark: everything up to an index, which ends before an offset, was durable
 // when the log was of a generation.
 func (r *recovery) noteDurable(index core.Index, next core.Offset, generation core.Generation) {
+	r.generation = max(r.generation, generation)
 	stands := r.found.Stands(index, generation)
 	r.durable = max(r.durable, stands)
 	if stands == index && index >= r.known {

@@ -90,6 +90,12 @@ func (r *recovery) removeBehindEnd() error {
 			return err
 		}
 		l.segments = l.segments[:n-1]
+		if g = l.active(); g != nil { // it is written to again
+			if err := format.RemoveIfThere(r.store.ports.FS,
+				g.stem()+format.IndexExtension); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -102,6 +108,9 @@ func (r *recovery) endActive(e *segmentEnds) error {
 	if !ok {
 		end = format.FileHeaderBytes
 		g.lastIndex, g.next = g.header.BaseIndex-1, g.header.BaseOffset
+	} else if r.state != nil && e.newest[g] == r.state.Index {
+		// not where a segment began that has just been removed
+		g.lastIndex, g.next = r.state.Index, r.state.NextOffset
 	}
 	switch {
 	case e.hole >= 0:

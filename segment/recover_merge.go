@@ -25,7 +25,11 @@ func (r *recovery) merge() error {
 	if err := r.refuseUnread(expected); err != nil {
 		return err
 	}
-	expected, next = r.damageEnd(expected, next)
+	if r.log.replica != nil {
+		expected, next = r.cutLostEnd(expected)
+	} else {
+		expected, next = r.damageEnd(expected, next)
+	}
 	r.noteCut(expected)
 	r.log.index, r.log.end = expected-1, next
 	return nil
@@ -64,6 +68,9 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 	for i := range r.frames {
 		f := &r.frames[i]
 		if f.Index == last {
+			if f.segment != nil && f.Generation < r.frames[i-1].Generation && l.replica != nil {
+				r.tail[f.segment] = true // the journal has forgotten the generation that cut it
+			}
 			continue // another copy, or an older generation, of one that was decided
 		}
 		last = f.Index
@@ -199,6 +206,7 @@ func (r *recovery) handOn() error {
 	s, l := r.store, r.log
 	source := &s.replay.source
 	defer source.Segments.Close() // it is about to be cut, or written to
+	commit := r.knownCommit()
 	for i := range r.accepted {
 		f := &r.accepted[i]
 		if !f.known {
@@ -221,7 +229,6 @@ func (r *recovery) handOn() error {
 		l.epochs.Add(h.Term, h.Index, h.BaseOffset)
 		l.term = max(l.term, h.Term)
 		l.generation = max(l.generation, h.Generation)
-		l.start = max(l.start, f.logStart)
 		if g := f.segment; g != nil {
 			if g.index == nil {
 				g.index = format.NewIndex(g.header.BaseOffset, g.header.BaseIndex)
@@ -237,7 +244,7 @@ func (r *recovery) handOn() error {
 			g.appendLast = h.AppendTime
 			g.lastIndex, g.next = h.Index, h.Next()
 		}
-		l.owner.Replay(&h, f.excerpt)
+		r.replay(&h, f, h.Index <= commit)
 		f.excerpt = nil
 		l.states.bytes += format.FrameHeaderBytes + int64(h.Bytes)
 	}

@@ -71,8 +71,6 @@ func (r *recovery) finish() error {
 	l.writtenIndex, l.durableIndex = l.index, l.index
 	l.start = min(l.start, l.end)
 	l.term = max(l.term, r.found.Checkpoint.Term, 1)
-	l.promise = promiseOf(&r.found.Checkpoint)
-	l.follows = !l.promise.alone()
 	l.generation = max(l.generation, 1)
 	l.generationStart = 1
 	for _, g := range r.found.Generations {
@@ -81,7 +79,11 @@ func (r *recovery) finish() error {
 			l.generation, l.generationStart = g.Generation, g.Start
 		}
 	}
-	if !s.replay.Clean && (l.index > 0 || len(r.found.Generations) > 0) {
+	if l.replica != nil {
+		if err := r.finishReplica(); err != nil {
+			return err
+		}
+	} else if !s.replay.Clean && (l.index > 0 || len(r.found.Generations) > 0) {
 		if l.term >= core.TermMax || l.generation == ^core.Generation(0) {
 			return fmt.Errorf("%w: term %d of at most %d, generation %d", ErrTermsSpent, l.term,
 				core.TermMax, l.generation)
@@ -89,7 +91,7 @@ func (r *recovery) finish() error {
 		l.generation++
 		l.generationStart = l.index + 1
 		s.ports.Replicas.Reopened(s, l)
-	} else if l.index == 0 && !l.follows {
+	} else if l.index == 0 {
 		s.Lead(l, l.term)
 	}
 	s.journal.touchReplayed(l, r.found)

@@ -99,7 +99,7 @@ func (s *retention) removeTrimmed(l *Log) {
 		}
 		n++
 	}
-	if n == 0 {
+	if n == 0 || l.replica != nil && !l.worthRemoving(n) {
 		return
 	}
 	for _, g := range l.segments[:n] {
@@ -109,7 +109,20 @@ func (s *retention) removeTrimmed(l *Log) {
 	}
 	l.segments = append(l.segments[:0], l.segments[n:]...)
 	l.forgetDamage()
-	l.epochs.Trim(l.start)
+	if l.replica != nil { // who is sent the first entry is told the term before it
+		l.epochs.TrimIndex(l.segments[0].header.BaseIndex - 1)
+	} else {
+		l.epochs.Trim(l.start)
+	}
+}
+
+// fewEntries is how many entries without records may stay before the start of a replicated log.
+const fewEntries = 64
+
+// worthRemoving says whether the first n segments hold records or many entries. Without them a new
+// replica needs a copy, which a few entries that open epochs are not worth.
+func (l *Log) worthRemoving(n int) bool {
+	return l.start > 0 || l.segments[n].header.BaseIndex > fewEntries
 }
 
 // dropChunksOf takes a removed segment's chunks out of memory.

@@ -534,9 +534,7 @@ func valueBatch(value []byte) proto.Batch {
 type rigReplicas struct{}
 
 func (rigReplicas) Reopened(s *Store, l *Log) {
-	if l.Alone() {
-		s.Lead(l, l.Term()+1)
-	}
+	s.Lead(l, l.Term()+1)
 }
 
 func (rigReplicas) Retain(s *Store, l *Log, start core.Offset) error {

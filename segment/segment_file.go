@@ -80,6 +80,11 @@ func (g *segment) stateFresh() string {
 
 func (g *segment) empty() bool { return g.position <= format.FileHeaderBytes }
 
+// inUse says whether a read, a write or a worker has to do with its file.
+func (g *segment) inUse() bool {
+	return g.users > 0 || g.readers > 0 || g.indexJob != nil || g.opening || g.returning
+}
+
 // end is the point up to which the segment is written.
 func (g *segment) end() format.SealedPoint {
 	return format.SealedPoint{Segment: g.header.Segment, Position: g.position, Index: g.lastIndex,

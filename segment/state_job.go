@@ -24,6 +24,7 @@ type stateJob struct {
 // stateJobs are the jobs that write states, kept to be used again.
 type stateJobs struct {
 	*environment
+	jobs *jobQueue
 	pool []*stateJob
 }
 
@@ -69,6 +70,33 @@ func (s *stateJobs) drop(c *chunk) {
 		s.free(c.snapshot)
 		c.snapshot = nil
 	}
+}
+
+// applied asks for the state of a replicated log that has waited for its index to be applied.
+func (s *stateJobs) applied(l *Log) {
+	j := l.replica.state
+	l.replica.state = nil
+	j.State.Owner = l.owner.Snapshot(j.State.Owner[:0])
+	if j.within != nil { // the segment was first
+		s.jobs.submit(j)
+	}
+}
+
+// cancel gives up a log's state unless a worker has it. Another one is due soon.
+func (s *stateJobs) cancel(l *Log) {
+	r := l.replica
+	if c := l.chunkWithSnapshot(); c != nil {
+		s.drop(c)
+	} else if r != nil && r.state != nil {
+		s.free(r.state)
+	} else {
+		return
+	}
+	if r != nil {
+		r.state = nil
+	}
+	l.states.busy, l.states.stopTaken = false, false
+	l.states.bytes, l.states.retryAt = s.options.StateBytes, s.mono+writerRetryNanos
 }
 
 // Done takes the outcome over on the shard.

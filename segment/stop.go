@@ -23,7 +23,7 @@ func (s *Store) stopStep() {
 		return
 	}
 	idle := len(s.logs.placing) == 0 && len(s.logs.failed) == 0 && len(s.jobs.waiting) == 0 &&
-		len(s.dropping) == 0
+		len(s.dropping) == 0 && len(s.logs.checkpoints) == 0
 	// A log that is not in the list holds nothing in memory. A walk over the map would
 	// hand the work to the disk in another order in every run.
 	for _, l := range s.logs.active {
@@ -45,7 +45,8 @@ func (s *Store) stopStep() {
 // has to end.
 func (s *Store) stopStuck() {
 	j := s.journal
-	if len(s.logs.placing) == 0 || j.inFlight > 0 || j.syncing || j.held != nil {
+	if len(s.logs.placing)+len(s.logs.checkpoints) == 0 || j.inFlight > 0 || j.syncing ||
+		j.held != nil {
 		s.stopStuckAt = s.mono + stopStuckNanos
 		return
 	}
@@ -63,6 +64,9 @@ func (s *Store) stopStuck() {
 		s.logs.placing[i] = nil
 	}
 	s.logs.placing = s.logs.placing[:0]
+	if len(s.logs.checkpoints) > 0 { // nobody was told that they are durable
+		s.logs.checkpoints, s.dropping, s.stopUnclean = nil, nil, true
+	}
 }
 
 // stopStuckNanos is how long a stop waits for room in the journal.
@@ -75,7 +79,7 @@ var errStopNoRoom = fmt.Errorf("the journal has no room, and the store is stoppi
 // sealed of the logs in use, so that the next start need not find out.
 func (s *Store) closeGroup(g *journalGroup) {
 	g.closes, g.sync = true, true
-	if len(s.refused) == 0 {
+	if len(s.refused) == 0 && !s.stopUnclean {
 		// a log that could not be opened has yet to be recovered, with a term of its own
 		g.flags = format.GroupClean
 	}
@@ -120,6 +124,10 @@ func (s *Store) stopLog(l *Log) bool {
 	if l.dirtyBytes >= copyForwardBytesMax && l.writing.retryAt <= s.mono && !s.full {
 		s.logs.requestFlush(l, l.index)
 		return false
+	}
+	if r := l.replica; r != nil && r.applied < l.index { // a stop does not wait for commits
+		s.states.cancel(l)
+		return !l.states.busy
 	}
 	if l.states.bytes >= stopStateBytesMin && !l.states.stopTaken && !s.full {
 		l.states.stopTaken = true

@@ -33,9 +33,12 @@ type Store struct {
 	replay     *startup // until Start
 	activeNext int      // where Tick goes on in the active logs
 	dropping   []*Log
-	refused    []*LogIdentity // logs that could not be opened
+	leaving    map[core.PartitionID]*Log // replicated ones that are dropped and have a folder still
+	unopened   map[core.PartitionID]bool // known to the journal at the start: may have a folder
+	refused    []*LogIdentity            // logs that could not be opened
 	// stopStuckAt is when a stop gives up the frames that find no room in the journal.
 	stopStuckAt int64
+	stopUnclean bool // it has given up checkpoints
 }
 
 // Clean says whether the shard's last stop was a clean one.
@@ -54,6 +57,7 @@ func (s *Store) Start() {
 			s.stats.Damages+s.stats.JournalDamages,
 			"took_ms", (s.ports.Clock.Monotonic()-s.mono)/1e6)
 	}
+	s.dropUnopened()
 	s.replay.source.Close()
 	s.replay = nil
 	s.journal.start()
@@ -69,19 +73,42 @@ func (s *Store) Err() error {
 	return nil
 }
 
-// CreateLog makes the log of a new partition. Its files appear with the first write.
+// CreateLog makes the log of a new partition. Its files appear with the first write. Only a
+// replicated one may have the id of a log that was dropped; nothing of that comes back.
 func (s *Store) CreateLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
-	core.Assert(s.logs.byID[id.Partition] == nil, "partition ids are never reused")
+	core.Assert(s.logs.byID[id.Partition] == nil, "a partition has one log")
+	if o.Replicated && (s.unopened[id.Partition] ||
+		s.replay != nil && s.replay.Partitions[id.Partition] != nil) {
+		delete(s.unopened, id.Partition)
+		s.DropLog(&Log{id: id, replica: &logReplica{before: s.leaving[id.Partition]}}, nil)
+	}
 	l := s.newLog(id, o, owner)
 	l.generation, l.generationStart = 1, 1
 	l.nextSegment = 1
-	s.ports.Replicas.Reopened(s, l)
+	if l.replica != nil {
+		l.replica.before = s.leaving[id.Partition]
+	}
+	s.reopened(l)
 	return l
+}
+
+// reopened has a log go on under its new generation.
+func (s *Store) reopened(l *Log) {
+	if l.replica != nil {
+		s.logs.checkpointFirst(l, nil)
+	} else {
+		s.ports.Replicas.Reopened(s, l)
+	}
 }
 
 func (s *Store) newLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
 	l := &Log{id: id, options: o.withDefaults(), owner: owner, tail: logTail{size: tailBytesMin}}
 	l.usedAt = s.mono
+	if o.Replicated {
+		replicaOwner, ok := owner.(ReplicaOwner)
+		core.Assert(ok, "the owner of a replicated log is a ReplicaOwner")
+		l.replica, l.follows = &logReplica{owner: replicaOwner}, true
+	}
 	s.logs.byID[id.Partition] = l
 	s.scrubber.ids = append(s.scrubber.ids, id.Partition)
 	return l
@@ -91,6 +118,7 @@ func (s *Store) newLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
 // is at risk: by the prefix rule no later frame is acked as durable before.
 func (s *Store) SetOptions(l *Log, o LogOptions) {
 	raised := o.Durability > l.options.Durability
+	o.Replicated = l.options.Replicated
 	l.options = o.withDefaults()
 	l.retention.aged, l.retention.at = agePoint{}, 0
 	if g := l.active(); g != nil {

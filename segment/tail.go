@@ -113,7 +113,11 @@ func (s *tails) closeFrame(c *chunk) {
 		Bytes: uint32(c.frameUsed - c.used - format.FrameHeaderBytes), AppendTime: c.frameTime,
 	}
 	h.Put(c.slab.Bytes[c.used:])
+	at := c.used
 	c.used, c.frameOpen = c.frameUsed, false
+	if l.replica != nil {
+		s.logs.frameClosed(c, at)
+	}
 }
 
 // release gives up the slab in which the log's next chunk would begin.
@@ -144,7 +148,10 @@ func (s *tails) cut(l *Log, next core.Index) {
 	for i := l.issued; i < l.chunks.len(); i++ {
 		c := l.chunks.at(i)
 		if c.lastIndex >= next {
-			c.cut(next)
+			used := c.used
+			if c.cut(next); l.replica != nil && used-c.used >= core.DirectWriteBytesMin {
+				c.relocate() // a link may still send what is about to become padding
+			}
 		}
 		s.states.drop(c)
 		c.segment, c.position = nil, -1

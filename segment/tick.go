@@ -51,7 +51,7 @@ func (s *Store) Quiet() bool {
 	c := &s.scrubber
 	scrubbing := c.running || c.current != nil || len(c.asked) > 0 || c.passBegan != 0
 	waiting := len(s.logs.unsynced) + len(s.logs.kicked) + len(s.logs.failed) +
-		len(s.jobs.waiting) +
+		len(s.jobs.waiting) + len(s.jobs.failed) + len(s.logs.checkpoints) + len(s.reads.ended) +
 		len(s.removals.again) + len(s.dropping) + len(s.extents.gathered)
 	return waiting == 0 && !scrubbing && !s.compactor.running && !s.compactor.waiting && !s.full &&
 		!s.stopping
@@ -78,7 +78,7 @@ func (s *Store) tickRisk() {
 
 // tickLog does one log's chores. True: it holds nothing any more.
 func (s *Store) tickLog(l *Log, flushes *int) bool {
-	if l.state != logServing {
+	if l.state != logServing || l.replica != nil && l.replica.paused {
 		return false
 	}
 	if l.writing.retryAt != 0 && l.writing.retryAt <= s.mono {
@@ -127,6 +127,9 @@ func (s *Store) rest(l *Log) bool {
 	}
 	l.chunks = chunkDeque{}
 	l.pending = pendingRing{}
+	if r := l.replica; r != nil && r.applied == l.index {
+		r.unapplied = unappliedFrames{}
+	}
 	s.tails.forget(l)
 	held := false
 	if g := l.active(); g != nil && !s.extents.giveBack(g) {

@@ -26,8 +26,12 @@ func (s *Store) Trim(l *Log, before core.Offset) error {
 
 // MoveStart has the log say that it begins at an offset. When the control frame that says so is
 // durable, StartOffset moves and the owner is told by Advanced. It works on a full disk: the frame
-// goes to the journal's reserve.
+// goes to the journal's reserve. In a replicated log the start moves when the frame is applied, and
+// a leader proposes none before its first entry is.
 func (s *Store) MoveStart(l *Log, start core.Offset) error {
+	if r := l.replica; r != nil && !l.follows && r.applied < r.first {
+		return ErrStoreBusy
+	}
 	var payload [format.ControlLogStartBytes]byte
 	if err := s.AppendControl(l, format.FrameControl, format.AppendLogStart(payload[:0], start),
 		core.DurabilitySync, true); err != nil {
@@ -45,7 +49,7 @@ func (s *Store) retain(l *Log) {
 		return
 	}
 	s.retention.ageSegment(l)
-	if len(l.trims) == 0 {
+	if len(l.trims) == 0 && !l.follows {
 		start := l.start
 		if !l.options.Compact {
 			start = s.retention.upTo(l)
@@ -84,7 +88,7 @@ func (s *Store) endTrimmed(l *Log) {
 		l.retention.swept = false
 		return
 	}
-	if l.issued == l.chunks.len() {
+	if l.issued == l.chunks.len() && !l.follows {
 		if s.ports.Replicas.Retain(s, l, l.start) != nil {
 			return
 		}

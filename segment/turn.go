@@ -12,6 +12,10 @@ func (s *Store) Flush(now int64) {
 			s.tails.closeFrame(c)
 		}
 	}
+	if s.Due() {
+		s.logs.tellClosed()
+		s.reads.tellFrames()
+	}
 	if len(s.dropping) > 0 {
 		s.stepDrops()
 	}
@@ -27,3 +31,6 @@ func (s *Store) Flush(now int64) {
 		s.stopStep()
 	}
 }
+
+// Due says that the next Flush has something to tell, for which no completion wakes the shard.
+func (s *Store) Due() bool { return len(s.logs.closed)+len(s.reads.ended) > 0 }

@@ -112,7 +112,7 @@ func (m *Machine) runReads() {
 // will announce, so that the loop must not park.
 func (m *Machine) Busy() bool {
 	if m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.moved.Len() > 0 ||
-		m.stalled.Len() > 0 ||
+		m.stalled.Len() > 0 || m.Store.Due() ||
 		m.MessagesWait() || m.MemoryFits() || m.groups.Busy() || m.queues.Busy() {
 		return true
 	}

@@ -74,11 +74,9 @@ func (r *Replica) AppendControl(payload []byte, level core.Durability) (core.Ind
 type Solo struct{}
 
 // Reopened raises the term: who has read what is gone now, or answered for it, can tell by the
-// epoch that an offset was used again. A replica that has promised to follow waits for its leader.
+// epoch that an offset was used again.
 func (Solo) Reopened(s *segment.Store, l *segment.Log) {
-	if l.Alone() {
-		s.Lead(l, l.Term()+1)
-	}
+	s.Lead(l, l.Term()+1)
 }
 
 // Retain agrees.

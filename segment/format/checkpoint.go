@@ -9,9 +9,9 @@ import (
 
 // CheckpointEntryBytes is the size of one entry:
 //
-//	0 partition u64 | 8 term u32 | 12 vote u32 | 16 commit u64 | 24 generation u32 | 28 segment u32 |
-//	32 generation start u64 | 40 log start u64 | 48 position u64 | 56 sealed index u64 |
-//	64 sealed next offset u64 | 72 durable index u64
+//	0 partition u64 | 8 term u32 | 12 vote u32 | 16 flags u8 | 17 commit u56 | 24 generation u32 |
+//	28 segment u32 | 32 generation start u64 | 40 log start u64 | 48 position u64 |
+//	56 sealed index u64 | 64 sealed next offset u64 | 72 durable index u64
 const CheckpointEntryBytes = 80
 
 // SealedPoint is a place in a partition's segments below which everything is
@@ -28,15 +28,35 @@ type SealedPoint struct {
 // what is left of them in a file must not be replayed.
 const CheckpointJournal core.PartitionID = 0
 
-// VoteSolo says in a vote that the node is the partition's only voter.
-const VoteSolo = 1 << 31
+// JournalCheckpoint is the journal's own entry. Its Durable tells the boot of the machine in which
+// replicated logs were written, 0 when none were.
+func JournalCheckpoint(floor, boot uint64) *Checkpoint {
+	return &Checkpoint{Partition: CheckpointJournal, Commit: core.Index(floor),
+		Durable: core.Index(boot)}
+}
+
+// CheckpointFlags are set by nodes of a cluster only.
+type CheckpointFlags uint8
+
+const (
+	// CheckpointReplicated says that entries behind Commit may be taken back, durable ones too.
+	CheckpointReplicated CheckpointFlags = 1 << iota
+	// CheckpointSuspect says that the log may lack entries that it has acknowledged.
+	CheckpointSuspect
+	// CheckpointDropped voids what the journal has said of the partition before. While it is the
+	// partition's last entry, the folder is void too.
+	CheckpointDropped
+)
+
+const checkpointCommitMask = 1<<56 - 1
 
 // Checkpoint repeats what the journal knows of one partition, so that the file
 // in which it stood can be recycled. Each entry stands for itself.
 type Checkpoint struct {
 	Partition       core.PartitionID
 	Term            core.Term
-	Vote            uint32 // node to which Term is promised, with VoteSolo; 0 none
+	Vote            uint32 // node to which Term is promised; 0 none
+	Flags           CheckpointFlags
 	Commit          core.Index
 	Generation      core.Generation
 	GenerationStart core.Index
@@ -50,7 +70,7 @@ func AppendCheckpoint(b []byte, c *Checkpoint) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(c.Partition))
 	b = binary.BigEndian.AppendUint32(b, uint32(c.Term))
 	b = binary.BigEndian.AppendUint32(b, c.Vote)
-	b = binary.BigEndian.AppendUint64(b, uint64(c.Commit))
+	b = binary.BigEndian.AppendUint64(b, uint64(c.Flags)<<56|uint64(c.Commit)&checkpointCommitMask)
 	b = binary.BigEndian.AppendUint32(b, uint32(c.Generation))
 	b = binary.BigEndian.AppendUint32(b, uint32(c.Sealed.Segment))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.GenerationStart))
@@ -73,7 +93,8 @@ func ParseCheckpoints(payload []byte, each func(*Checkpoint)) error {
 			Partition:       core.PartitionID(binary.BigEndian.Uint64(b)),
 			Term:            core.Term(binary.BigEndian.Uint32(b[8:])),
 			Vote:            binary.BigEndian.Uint32(b[12:]),
-			Commit:          core.Index(binary.BigEndian.Uint64(b[16:])),
+			Commit:          core.Index(binary.BigEndian.Uint64(b[16:]) & checkpointCommitMask),
+			Flags:           CheckpointFlags(b[16]),
 			Generation:      core.Generation(binary.BigEndian.Uint32(b[24:])),
 			GenerationStart: core.Index(binary.BigEndian.Uint64(b[32:])),
 			LogStart:        core.Offset(binary.BigEndian.Uint64(b[40:])),

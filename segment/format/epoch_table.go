@@ -104,6 +104,12 @@ func (t *EpochTable) Trim(logStart core.Offset) {
 	}
 }
 
+// TrimIndex forgets epochs that end before a frame's index.
+func (t *EpochTable) TrimIndex(index core.Index) {
+	n := sort.Search(len(t.Starts), func(i int) bool { return t.Starts[i].Index > index })
+	t.Starts = append(t.Starts[:0], t.Starts[max(n-1, 0):]...)
+}
+
 // Clone returns a copy that a worker may keep.
 func (t *EpochTable) Clone() EpochTable {
 	return EpochTable{Starts: append([]EpochStart(nil), t.Starts...)}

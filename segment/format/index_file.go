@@ -146,7 +146,8 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 	if h.Salt != segment.Salt || h.BaseOffset != segment.BaseOffset {
 		return nil, fmt.Errorf("%w: made for another file of that name", ErrIndexStale)
 	}
-	if AlignUp(x.End) != AlignUp(sealed.Position) || x.LastIndex != sealed.Index ||
+	// The file may go on with frames that were taken back.
+	if AlignUp(x.End) > AlignUp(sealed.Position) || x.LastIndex != sealed.Index ||
 		x.NextOffset != sealed.NextOffset {
 		return nil, fmt.Errorf("%w: it ends at position %d, index %d, offset %d; the segment at %d, %d, %d",
 			ErrIndexStale, x.End, x.LastIndex, x.NextOffset, sealed.Position, sealed.Index,

@@ -3,6 +3,7 @@ package format
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -25,6 +26,21 @@ func ReadFile(files core.FS, path string, bytesMax int64) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %d bytes, at most %d are expected", path, size, bytesMax)
 	}
 	return readWhole(f, path, make([]byte, size))
+}
+
+// ReadFileHeader reads the header of a file of any size.
+func ReadFileHeader(files core.FS, path string) (FileHeader, error) {
+	f, err := files.OpenRead(path)
+	if err != nil {
+		return FileHeader{}, err
+	}
+	defer f.Close()
+	b := make([]byte, FileHeaderBytes)
+	n, err := f.ReadAt(b, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return FileHeader{}, err
+	}
+	return ParseFileHeader(b[:n])
 }
 
 // readInto reads a whole file of at most len(room) bytes into room.

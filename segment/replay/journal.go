@@ -49,6 +49,7 @@ type Partition struct {
 	Records       []uint32          // files that hold records or checkpoint entries of it
 	Unknown       error             // a frame of a kind that this build does not know
 	Journaled     bool              // the journal itself says something of it
+	Dropped       bool              // an earlier log of the partition was: nothing older counts
 	Opened        bool
 	Refused       bool // it could not be opened
 }
@@ -62,7 +63,8 @@ type Journal struct {
 	Synced     uint64  // the highest group that anything calls synced
 	Sequence   uint64  // the highest sequence seen, valid or not
 	Clean      bool
-	Head       *File // where writing goes on; nil: in a free file
+	Boot       uint64 // of the machine, when replicated logs were last written; 0 unknown
+	Head       *File  // where writing goes on; nil: in a free file
 	HeadEnd    int64
 	Damages    int
 	Repaired   int // groups with a hurt header that could be restored
@@ -477,6 +479,8 @@ func (r *Journal) frame(g *Group, h *format.FrameHeader, payload []byte, at int6
 				p := r.partition(c.Partition)
 				p.Merge(c)
 				p.note(g.file.Listed.Number)
+			} else {
+				r.Boot = uint64(c.Durable)
 			}
 		})
 		return
@@ -518,10 +522,9 @@ func (p *Partition) Dead(index core.Index, generation core.Generation) bool {
 // was of a generation. A later one that begins at or below the index has cut what lay there: what
 // has those indexes since is another frame, of which the mark says nothing.
 //
-// Only a replica that follows cuts what is durable. One that has promised nothing never did, and
-// its marks stand as they are.
+// Only a replicated log cuts what is durable. The marks of others stand as they are.
 func (p *Partition) Stands(index core.Index, generation core.Generation) core.Index {
-	if p.Checkpoint.Vote == 0 || generation == 0 {
+	if p.Checkpoint.Flags&format.CheckpointReplicated == 0 || generation == 0 {
 		return index
 	}
 	for _, g := range p.Generations {
@@ -542,12 +545,15 @@ func (p *Partition) note(file uint32) {
 // Merge takes the newest of each value. Entries come in the journal's order, and
 // each stands for itself.
 func (p *Partition) Merge(c *format.Checkpoint) {
+	if c.Flags&format.CheckpointDropped != 0 {
+		*p = Partition{Journaled: p.Journaled, Dropped: true}
+	}
 	p.HasCheckpoint = true
 	p.Generations = append(p.Generations, Generation{c.Generation, c.GenerationStart, c.Term})
 	old := p.Checkpoint
 	p.Checkpoint = *c
 	p.Checkpoint.LogStart = max(old.LogStart, c.LogStart)
-	if old.Term > c.Term { // a vote is of its term
+	if old.Term > c.Term && (old.Vote != 0 || c.Vote == 0) { // a vote is of its term
 		p.Checkpoint.Term, p.Checkpoint.Vote = old.Term, old.Vote
 	}
 	if sealed := old.Sealed.Index; sealed > c.Sealed.Index &&

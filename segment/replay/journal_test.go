@@ -9,7 +9,7 @@ import (
 
 // Marks are of a generation: a later one that begins below them has cut what they spoke of.
 func TestLaterGenerationCapsMarks(t *testing.T) {
-	p := &Partition{Checkpoint: format.Checkpoint{Vote: 2},
+	p := &Partition{Checkpoint: format.Checkpoint{Flags: format.CheckpointReplicated},
 		Generations: []Generation{{Generation: 2, Start: 10},
 			{Generation: 3, Start: 15}}}
 	for _, c := range []struct {
@@ -31,7 +31,7 @@ func TestLaterGenerationCapsMarks(t *testing.T) {
 // Of two checkpoints the later one knows what was cut between them.
 func TestCheckpointsOfTwoGenerations(t *testing.T) {
 	entry := func(g core.Generation, start, durable core.Index) *format.Checkpoint {
-		return &format.Checkpoint{Partition: 16, Term: 1, Vote: 2, Generation: g,
+		return &format.Checkpoint{Partition: 16, Term: 1, Flags: format.CheckpointReplicated, Generation: g,
 			GenerationStart: start,
 			Durable:         durable, Sealed: format.SealedPoint{Segment: 1, Index: durable}}
 	}

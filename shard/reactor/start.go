@@ -37,6 +37,8 @@ type Options struct {
 	Progress func(Progress)
 	// SegmentFiles is how many segments each shard keeps open; 0 leaves it to the store.
 	SegmentFiles int
+	// BootID is that of segment.Options. Start takes the machine's when it is "".
+	BootID string
 	// Stop gives the start up when it is closed; nil never does.
 	Stop <-chan struct{}
 	// Cluster makes the broker a node of a cluster; nil: it is alone.
@@ -78,6 +80,7 @@ type slots struct{ requests, answers, messages int }
 func Start(o Options) (*Node, error) {
 	n := newNode(o)
 	n.together = together
+	n.options.BootID = cmp.Or(o.BootID, bootID())
 	if err := n.openFolder(nil); err != nil {
 		return nil, err
 	}

@@ -144,6 +144,7 @@ func (n *Node) storeOptions() segment.Options {
 		Together: n.together, RetainNanos: int64(storage.RetentionInterval),
 		CompactNanos:   int64(storage.CompactionInterval),
 		ClockJumpNanos: int64(storage.ClockJumpMax),
+		BootID:         n.options.BootID,
 	}
 }
 

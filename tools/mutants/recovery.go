@@ -58,7 +58,7 @@ var recovery = []mutant{
 		Rule:  "What was called durable before a later generation began below it says nothing of the frames that are there since.",
 		Find:  "			index = g.Start - 1\n",
 		Put:   "",
-		Tests: []string{"TestLaterGenerationCapsMarks", "TestCutOfDurableFramesIsNoDamage"},
+		Tests: []string{"TestLaterGenerationCapsMarks", "TestTruncateAcrossSegmentsAndCrashes"},
 	},
 	{
 		Name:  "generation-after-failure",
@@ -84,9 +84,9 @@ var recovery = []mutant{
 	{
 		Name: "promise-synced",
 		Rule: "A replica's promise is durable before anybody is told.",
-		Find: "		j.touch(w.log, 0, 0)\n\t\tg.sync = true\n",
-		Put:  "		j.touch(w.log, 0, 0)\n",
-		Also: []overlay.Edit{{Find: "j.recycle.ready || len(j.promises) > 0 {",
+		Find: "0, entries)\n	g.sync = true\n",
+		Put:  "0, entries)\n",
+		Also: []overlay.Edit{{Find: "j.recycle.ready || len(j.logs.checkpoints) > 0 {",
 			Put: "j.recycle.ready {"}},
 		Tests: []string{"TestPromiseIsDurableWhenTold"},
 	},

@@ -1,0 +1,129 @@
+package segment
+
+import (
+	"hash/fnv"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// checkpointWrite is a checkpoint of a replicated log on its way to the journal: for a promise, a
+// new generation, or the end of its files. It says what is so when it gets into a group.
+type checkpointWrite struct {
+	log   *Log
+	flags format.CheckpointFlags
+	done  func() // when it is durable; may be nil
+}
+
+// checkpoint has a checkpoint written. No later frame of its log gets into the journal before it.
+func (s *logLists) checkpoint(w checkpointWrite) {
+	w.log.replica.queued++
+	w.log.replica.unsynced++
+	s.checkpoints = append(s.checkpoints, w)
+}
+
+// checkpointFirst also keeps later frames out of the segment until the checkpoint is durable.
+func (s *logLists) checkpointFirst(l *Log, done func()) {
+	if l.opening == 0 || l.opening > l.index {
+		l.opening = l.index + 1
+	}
+	s.checkpoint(checkpointWrite{log: l, done: done})
+}
+
+// checkpoint is what the journal must keep of a log.
+func (l *Log) checkpoint() format.Checkpoint {
+	c := format.Checkpoint{
+		Partition: l.id.Partition, Term: l.term, Commit: l.durableIndex, Generation: l.generation,
+		GenerationStart: l.generationStart, LogStart: l.start, Sealed: l.sealed,
+		Durable: l.durableIndex,
+	}
+	if r := l.replica; r != nil {
+		c.Term, c.Vote, c.Commit = r.promise.Epoch, uint32(r.promise.Leader), r.applied
+		c.Flags = format.CheckpointReplicated
+		if r.suspect || r.trustAt != 0 {
+			c.Flags |= format.CheckpointSuspect
+		}
+	}
+	return c
+}
+
+// gatherCheckpoints puts those that wait into a group, as far as it has room.
+func (j *journal) gatherCheckpoints(g *journalGroup) {
+	waiting := j.logs.checkpoints
+	if len(waiting) == 0 {
+		return
+	}
+	// with the journal's own entry
+	room := g.limit - g.used - format.FrameHeaderBytes - format.CheckpointEntryBytes
+	kept, entries := waiting[:0], j.entries[:0]
+	for _, w := range waiting {
+		l := w.log
+		if l.replica.before != nil || len(entries)+format.CheckpointEntryBytes > room {
+			kept = append(kept, w)
+			continue
+		}
+		c := l.checkpoint()
+		if w.flags&format.CheckpointDropped != 0 {
+			c = format.Checkpoint{Partition: c.Partition, Flags: w.flags}
+		}
+		entries = format.AppendCheckpoint(entries, &c)
+		l.replica.queued--
+		j.touch(l, 0, 0)
+		g.checkpoints = append(g.checkpoints, w)
+	}
+	clear(waiting[len(kept):])
+	j.logs.checkpoints, j.entries = kept, entries
+	if len(entries) == 0 {
+		return
+	}
+	// The journal names this boot only behind the checkpoints that say which logs the change of
+	// the boot has made suspect.
+	if boot := bootNumber(j.options.BootID); len(kept) == 0 && j.boot != boot {
+		j.boot = boot
+		entries = format.AppendCheckpoint(entries, format.JournalCheckpoint(0, boot))
+	}
+	j.addRecord(g, nil, format.FrameCheckpoint, 0, entries)
+	g.sync = true
+}
+
+// tellCheckpoints goes on with what waited for the checkpoints of a group that is durable.
+func (g *journalGroup) tellCheckpoints() {
+	for _, w := range g.checkpoints {
+		l := w.log
+		if l.replica.unsynced--; l.replica.unsynced == 0 {
+			l.opening = 0
+			g.journal.logs.kick(l)
+		}
+		if w.done != nil {
+			w.done()
+		}
+	}
+	clear(g.checkpoints)
+	g.checkpoints = g.checkpoints[:0]
+}
+
+// cut takes note that the journal's frames of a log count only up to an index: recycling must not
+// wait for later ones to reach the segment.
+func (j *journal) cut(l *Log, last core.Index) {
+	lower := func(touches []journalTouch) {
+		for i := range touches {
+			if t := &touches[i]; t.log == l {
+				t.last = min(t.last, last)
+			}
+		}
+	}
+	for _, f := range j.live {
+		lower(f.touches)
+	}
+	lower(j.recycle.waiting)
+}
+
+// bootNumber is how the journal keeps Options.BootID; 0 is unknown.
+func bootNumber(id string) uint64 {
+	if id == "" {
+		return 0
+	}
+	h := fnv.New64a()
+	h.Write([]byte(id))
+	return h.Sum64() | 1
+}

@@ -1,0 +1,282 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"sort"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// frameRead is a read of whole entries, for another replica.
+type frameRead struct {
+	reads      *reads
+	log        *Log
+	generation core.Generation // of the log when it began
+	next       core.Index      // the entry that is wanted next
+	bytesMax   int
+	done       func([]byte, *core.Slab, error)
+
+	slab *core.Slab
+	used int // the entries lie at the slab's beginning
+	err  error
+
+	segment  *segment
+	acquired bool
+	position int64 // in the segment's file, of a frame at or before the one that is wanted
+	op       core.DiskOp
+}
+
+// ReadFrames reads consecutive entries of a replicated log, side by side: the one at an index
+// whatever its size, and then those that fit bytesMax. done is called from within a later Flush,
+// and takes over one reference to the slab, which is nil with an error. ErrFramesGone is final;
+// after any other error the read may be tried again.
+func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
+	done func(frames []byte, slab *core.Slab, err error)) {
+	r := &frameRead{reads: &s.reads, log: l, generation: l.generation, next: from,
+		bytesMax: min(bytesMax, core.SlabClassBytesMax), done: done}
+	s.reads.count++
+	l.usedAt = s.mono
+	switch i := l.chunks.findIndex(from); {
+	case l.state == logDropped:
+		r.end(ErrLogDropped)
+	case from > l.index || l.replica.paused || s.reads.count > readsMax:
+		r.end(ErrStoreBusy)
+	case !l.knowsTermBefore(from):
+		r.end(ErrFramesGone)
+	case i < l.chunks.len() && l.chunks.at(i).firstIndex <= from:
+		r.end(r.fromMemory(i))
+	default:
+		s.tails.cache.read(s.mono)
+		s.logs.activate(l)
+		// A pass would take away what this replica is about to ask for.
+		l.compaction.at = s.mono + s.options.CompactNanos
+		r.fromDisk()
+	}
+}
+
+// knowsTermBefore says whether the epoch table is exact from the entry before an index on.
+func (l *Log) knowsTermBefore(index core.Index) bool {
+	starts := l.epochs.Starts
+	if len(starts) == format.EpochTableMax {
+		starts = starts[1:] // the first stands for several
+	}
+	return len(starts) > 0 && index > 0 && starts[0].Index <= max(index-1, 1)
+}
+
+// fromMemory copies the entries out of the chunks from one on.
+func (r *frameRead) fromMemory(first int) error {
+	bytes := 0
+	r.eachInMemory(first, func(frame []byte) { bytes += len(frame) })
+	if bytes == 0 {
+		if r.next == r.log.index {
+			return ErrStoreBusy // it gathers still
+		}
+		return ErrFramesGone
+	}
+	if r.slab = r.reads.slab(bytes); r.slab == nil {
+		return ErrStoreBusy
+	}
+	r.eachInMemory(r.log.chunks.findIndex(r.next), func(frame []byte) {
+		r.used += copy(r.slab.Bytes[r.used:], frame)
+	})
+	if r.used == 0 {
+		return ErrStoreBusy // its chunk was evicted to make room for the slab
+	}
+	return nil
+}
+
+func (r *frameRead) eachInMemory(first int, each func(frame []byte)) {
+	next, bytes := r.next, 0
+	for i := first; i < r.log.chunks.len(); i++ {
+		c := r.log.chunks.at(i)
+		for at := c.start + format.FrameHeaderBytes; at < c.used; {
+			f := readFrameFields(c.slab.Bytes[at:])
+			n := format.FrameHeaderBytes + f.bytes
+			if f.index > next || bytes > 0 && bytes+n > r.bytesMax {
+				return
+			}
+			if f.index == next {
+				each(c.slab.Bytes[at : at+n])
+				next, bytes = next+1, bytes+n
+			}
+			at += n
+		}
+	}
+}
+
+// segmentFrom is the first segment with entries at or behind an index, or nil.
+func (l *Log) segmentFrom(index core.Index) *segment {
+	i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].lastIndex >= index })
+	if i == len(l.segments) {
+		return nil
+	}
+	return l.segments[i]
+}
+
+func (r *frameRead) fromDisk() {
+	g := r.log.segmentFrom(r.next)
+	// What compaction has left of a frame would give the reader another state than the frame did.
+	if g == nil || g.header.BaseIndex > r.next || g.header.ReplacesNext != 0 {
+		r.end(ErrFramesGone)
+		return
+	}
+	r.segment = g
+	g.readers++
+	r.indexLoaded(nil)
+}
+
+// indexLoaded asks the index where to begin.
+func (r *frameRead) indexLoaded(err error) {
+	g := r.segment
+	if errors.Is(err, format.ErrFileHeader) {
+		err = fmt.Errorf("%w: %w", ErrFramesGone, err)
+	}
+	if err != nil {
+		r.end(err)
+		return
+	}
+	entry, found := format.IndexEntry{}, false
+	if g.index != nil {
+		entry, found = g.index.FindIndex(r.next)
+	}
+	switch {
+	case found:
+		g.indexUsed, r.position = r.reads.mono, entry.Position
+		if r.reads.files.acquire(g, r) {
+			r.fileReady(g, nil)
+		}
+	case g.indexWhole():
+		r.end(ErrFramesGone)
+	default:
+		r.reads.indexes.await(g, r)
+	}
+}
+
+func (r *frameRead) fileReady(_ *segment, err error) {
+	if r.acquired = err == nil; err != nil {
+		r.end(err)
+		return
+	}
+	r.fetch(max(r.bytesMax, 2*core.IndexIntervalBytes))
+}
+
+// fetch reads n bytes, from the beginning of the block that holds the position.
+func (r *frameRead) fetch(n int) {
+	start := r.position &^ (core.DiskAlignment - 1)
+	n = int(min(format.AlignUp(int64(n)), r.segment.position-start, core.SlabBytesMax))
+	r.release()
+	if n <= 0 {
+		r.end(ErrFramesGone)
+		return
+	}
+	if r.slab = r.reads.slab(n); r.slab != nil {
+		r.op = core.DiskOp{Kind: core.DiskRead, File: r.segment.file, Buf: r.slab.Bytes[:n],
+			Offset: start, Owner: r}
+		if r.reads.ports.Disk.Submit(&r.op) {
+			return
+		}
+	}
+	r.end(ErrStoreBusy)
+}
+
+// Complete takes the ended read.
+func (r *frameRead) Complete(op *core.DiskOp) {
+	r.reads.stats.ReadBytes += uint64(op.N)
+	if op.Err != nil {
+		r.end(fmt.Errorf("read %s: %w", r.segment.path, op.Err))
+		return
+	}
+	w := frameWalk{b: op.Buf[:op.N], at: int(r.position - op.Offset), wanted: readBytesMin}
+	err := r.takeFrames(&w)
+	switch {
+	case r.used > 0:
+		r.end(nil)
+	case err != nil:
+		r.end(fmt.Errorf("%w: %s: %w", ErrFramesGone, r.segment.path, err))
+	case op.N < len(op.Buf) || op.Offset+int64(op.N) >= r.segment.position:
+		r.end(fmt.Errorf("%w: %s: %w", ErrFramesGone, r.segment.path, format.ErrFrameShort))
+	default:
+		r.position = op.Offset + int64(w.at)
+		r.fetch(w.wanted)
+	}
+}
+
+// takeFrames moves the entries that are wanted to the beginning of what was read.
+func (r *frameRead) takeFrames(w *frameWalk) error {
+	last := min(r.segment.lastIndex, r.log.sealed.Index)
+	for w.at < len(w.b) && r.next <= last {
+		if w.skipPadding() {
+			continue
+		}
+		if w.at+format.FrameHeaderBytes > len(w.b) {
+			return nil
+		}
+		h, err := format.ParseFrameHeader(w.b[w.at:])
+		n := format.FrameHeaderBytes + int(h.Bytes)
+		switch {
+		case err != nil:
+			return err
+		case !format.FrameIndexed(h.Kind) || h.Index < r.next:
+			w.at += n
+			continue
+		case h.Index > r.next || n > core.SlabBytesMax-core.DiskAlignment:
+			return errNoFrame
+		case w.at+n > len(w.b) || r.used > 0 && r.used+n > r.bytesMax:
+			w.wanted = w.at%core.DiskAlignment + n
+			return nil
+		case proto.CRC(w.b[w.at+format.FrameHeaderBytes:w.at+n]) != h.PayloadCRC:
+			return format.ErrFramePayload
+		}
+		r.used += copy(w.b[r.used:], w.b[w.at:w.at+n])
+		r.next++
+		w.at += n
+	}
+	if r.next > last {
+		return errNoFrame
+	}
+	return nil
+}
+
+func (r *frameRead) release() {
+	if r.slab != nil {
+		r.slab.Release()
+		r.slab = nil
+	}
+}
+
+// end gives the segment back, and has the next Flush tell the outcome.
+func (r *frameRead) end(err error) {
+	if g := r.segment; g != nil {
+		if r.acquired {
+			r.reads.files.release(g)
+		}
+		g.readers--
+		r.reads.removals.unused(g)
+	}
+	r.err = err
+	r.reads.ended = append(r.reads.ended, r)
+}
+
+// tellFrames tells of the reads that have ended. Those that begin from within wait for the next
+// call.
+func (s *reads) tellFrames() {
+	ended := s.ended
+	s.ended = nil
+	for _, r := range ended {
+		s.count--
+		if r.log.state == logDropped {
+			r.err = ErrLogDropped
+		} else if r.log.generation != r.generation {
+			r.err = ErrStoreBusy // the entries may be others by now
+		}
+		if r.err != nil {
+			r.release()
+			r.done(nil, nil, r.err)
+		} else {
+			r.done(r.slab.Bytes[:r.used], r.slab, nil)
+		}
+	}
+}

@@ -1,0 +1,150 @@
+package segment
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// What the recovery of a replicated log does beside that of any other.
+
+// settleFolder finishes what the journal says is to become of the log's folder.
+func (r *recovery) settleFolder() error {
+	if r.found.Checkpoint.Flags&format.CheckpointDropped == 0 {
+		return nil
+	}
+	return removeFolder(r.store.ports.FS, r.log.id.dir())
+}
+
+// cutLostEnd ends a replicated log behind its last whole frame. What was durable behind that is
+// not kept as damage: the replica would claim entries that it cannot give, and never get them back.
+func (r *recovery) cutLostEnd(expected core.Index) (core.Index, core.Offset) {
+	l := r.log
+	last, end := l.index, l.end
+	if n := len(r.accepted); n > 0 {
+		last, end = r.accepted[n-1].Index, r.accepted[n-1].Next()
+	}
+	if durable := max(r.durable, expected-1); durable > last {
+		l.replica.suspect = true
+		l.damaged = slices.DeleteFunc(l.damaged, func(d DamageRange) bool {
+			return d.IndexFirst > last
+		})
+		r.store.stats.Damages++
+		r.store.log.Error("a log has lost its durable end; it takes it from another replica, if there is one",
+			append(l.attributes(), "offset", end, "entries", durable-last)...)
+	}
+	return last + 1, end
+}
+
+// removeLostStates removes the states behind the end of a log that has lost it. Their positions
+// will hold other frames.
+func (r *recovery) removeLostStates() error {
+	l, files := r.log, r.store.ports.FS
+	if l.replica == nil {
+		return nil
+	}
+	for _, st := range r.unusable {
+		if g := l.segmentNumbered(st.Segment); g != nil && st.Index > l.index {
+			if err := format.RemoveIfThere(files, g.statePath()); err != nil {
+				return err
+			}
+			if err := files.SyncDir(g.dir()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// knownCommit is up to where the log is known to be committed: all of it, when a single broker has
+// written it.
+func (r *recovery) knownCommit() core.Index {
+	if r.log.replica == nil {
+		return indexMax
+	}
+	c := &r.found.Checkpoint
+	commit, replicated := c.Commit, c.Flags&format.CheckpointReplicated != 0
+	for i := range r.accepted {
+		f := &r.accepted[i]
+		commit = max(commit, impliedCommit(f.Kind, f.Index))
+		replicated = replicated || f.Kind == format.FrameMembership
+	}
+	if !replicated && r.store.replay.Damages == 0 {
+		return indexMax
+	}
+	return commit
+}
+
+// replay hands a frame to the owner, or keeps it until it is known to be committed.
+func (r *recovery) replay(h *format.FrameHeader, f *located, committed bool) {
+	l := r.log
+	if !committed {
+		l.replica.unapplied.keep(*h, f.excerpt)
+		if f.logStart > l.start {
+			l.trims = append(l.trims, trim{index: h.Index, start: f.logStart})
+		}
+		return
+	}
+	l.start = max(l.start, f.logStart)
+	l.appliedAt(h.Index, h.Next())
+	l.owner.Replay(h, f.excerpt)
+}
+
+// appliedAt takes note of how far the owner's state reaches, while no frame waits to be applied.
+func (l *Log) appliedAt(index core.Index, next core.Offset) {
+	if r := l.replica; r != nil {
+		r.applied, r.appliedOffset, r.commit, r.commitOffset = index, next, index, next
+	}
+}
+
+// finishReplica begins a new generation, as every start does, and says whether the log is suspect.
+func (r *recovery) finishReplica() error {
+	s, l, c := r.store, r.log, &r.found.Checkpoint
+	// A write mark may name a generation whose checkpoint never became durable.
+	if l.generation = max(l.generation, r.generation); l.generation == ^core.Generation(0) {
+		return fmt.Errorf("%w: generation %d", ErrTermsSpent, l.generation)
+	}
+	l.generation, l.generationStart = l.generation+1, l.index+1
+	l.term, l.start = l.lastTerm(), min(l.start, l.replica.appliedOffset)
+	if c.Vote != 0 {
+		l.replica.promise = Promise{Epoch: c.Term, Leader: core.NodeID(c.Vote)}
+	}
+	held := s.replay.held[l.id.Partition]
+	boot := bootNumber(s.options.BootID)
+	cacheLost := !s.replay.Clean && (boot == 0 || boot != s.replay.Boot) || len(held) > 0
+	if c.Flags&format.CheckpointSuspect != 0 || s.replay.Damages > 0 ||
+		cacheLost && c.Vote != 0 && l.options.Durability != core.DurabilitySync {
+		l.replica.suspect = true
+	}
+	if len(held) == 0 || l.chunks.len() > 0 {
+		s.logs.checkpointFirst(l, nil)
+		return nil
+	}
+	// What was set aside holds the promise until the journal has it again.
+	remove := &fileRemove{environment: s.environment, dir: format.HeldDir}
+	for _, f := range held {
+		remove.names = append(remove.names, f.path)
+	}
+	delete(s.replay.held, l.id.Partition)
+	s.logs.checkpointFirst(l, func() { s.jobs.submit(remove) })
+	return nil
+}
+
+// dropUnopened has the journal forget the replicas that the start has not asked for: they have left
+// this node, and may come back under the same id.
+func (s *Store) dropUnopened() {
+	for _, id := range slices.Sorted(maps.Keys(s.replay.Partitions)) {
+		p := s.replay.Partitions[id]
+		if !p.Refused && s.logs.byID[id] == nil &&
+			p.Checkpoint.Flags&format.CheckpointReplicated != 0 {
+			l := &Log{id: LogIdentity{Partition: id}, state: logDropped, replica: &logReplica{}}
+			s.logs.checkpoint(checkpointWrite{log: l, flags: format.CheckpointDropped})
+		}
+		if !p.Opened {
+			s.unopened[id] = true
+		}
+	}
+}

@@ -1,0 +1,304 @@
+package segment
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+var replicaSeeds = flag.Int("replica-seeds", 12, "histories of TestModelReplicas")
+
+// Three logs copy each other while leaders change, writes fail and the power is cut. Each is at all
+// times what one leader has written, keeps what was durable, and has applied only what is
+// committed.
+func TestModelReplicas(t *testing.T) {
+	for seed := range uint64(*replicaSeeds) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			m := newReplicaModel(t, seed)
+			for range 250 {
+				m.step(m.nodes[m.dice.IntN(len(m.nodes))])
+				m.check()
+			}
+			m.heal()
+		})
+	}
+}
+
+type replicaModel struct {
+	t      *testing.T
+	dice   *rand.Rand
+	nodes  []*rigReplica
+	leader *rigReplica
+	epoch  core.Term
+	// written is the log of each epoch's leader. A log is the beginning of that of its last term.
+	written   map[core.Term][]modelEntry
+	committed []modelEntry
+}
+
+type modelEntry struct {
+	format.FrameHeader
+	sum   uint64      // of the state behind it
+	start core.Offset // of the log behind it
+}
+
+func newReplicaModel(t *testing.T, seed uint64) *replicaModel {
+	m := &replicaModel{t: t, dice: rand.New(rand.NewPCG(seed, 1)),
+		written: map[core.Term][]modelEntry{}}
+	level := []core.Durability{core.DurabilitySync, core.DurabilityBatch}[seed%2]
+	for range 3 {
+		n := newReplica(t, func(o *rigOptions) {
+			o.log = LogOptions{Durability: level, SegmentBytes: 128 << 10 << m.dice.IntN(3),
+				FlushNanos: 50e6}
+			o.store.CacheBytes, o.store.StateBytes, o.store.IdleNanos = 512<<10, 60<<10, 3e9
+			o.store.FlushBytes = 8 << 10 << m.dice.IntN(6)
+			o.driver = mem.DriverOptions{Reorder: seed%4 > 1, Seed: seed}
+		})
+		n.closed = func(frame []byte) { m.wrote(n.parse(frame)[0]) }
+		m.nodes = append(m.nodes, n)
+	}
+	return m
+}
+
+func (m *replicaModel) wrote(e rigEntry) {
+	log := m.written[e.Term]
+	if int(e.Index) != len(log)+1 {
+		m.t.Fatalf("entry %d of term %d is closed behind entry %d", e.Index, e.Term, len(log))
+	}
+	x := lastOf(log)
+	x.FrameHeader, x.sum = e.FrameHeader, sumWith(x.sum, e.Term, e.PayloadCRC)
+	if e.Kind == format.FrameControl {
+		start, _ := format.ParseLogStart(e.payload)
+		x.start = max(x.start, start)
+	}
+	m.written[e.Term] = append(log, x)
+}
+
+func lastOf(log []modelEntry) modelEntry {
+	if len(log) == 0 {
+		return modelEntry{}
+	}
+	return log[len(log)-1]
+}
+
+func (m *replicaModel) logOf(n *rigReplica) []modelEntry {
+	n.store.Flush(n.clock.mono)
+	return slices.Clip(m.written[n.log.Term()])[:n.log.LastIndex()]
+}
+
+func common(a, b []modelEntry) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+func (m *replicaModel) leads() bool { return m.leader != nil && !m.leader.log.follows }
+
+func (m *replicaModel) step(n *rigReplica) {
+	switch action := m.dice.IntN(100); {
+	case action < 7 || !m.leads():
+		m.elect(n)
+	case action < 30:
+		m.produce()
+	case action < 48:
+		m.replicate(n)
+	case action < 58:
+		m.commit(n)
+	case action < 74:
+		for range 1 + m.dice.IntN(12) {
+			n.turn()
+		}
+	case action < 84:
+		n.pass(m.dice.Int64N(4e9))
+	case action < 89:
+		kinds := []core.DiskOpKind{core.DiskSync, core.DiskWrite, core.DiskAllocate,
+			core.DiskCreate, core.DiskOpen, core.DiskSyncDir, core.DiskRemove, core.DiskRename}
+		n.fs.Inject(&mem.Fault{Kind: kinds[m.dice.IntN(len(kinds))], Path: "*topics*",
+			Skip: m.dice.IntN(3)})
+	case action < 90:
+		n.recycle(2)
+	case action < 92:
+		m.recreate(n)
+	default:
+		m.restart(n)
+	}
+}
+
+// elect has a node lead if it holds all that is committed.
+func (m *replicaModel) elect(n *rigReplica) {
+	n.pass(1e9)
+	n.turn()
+	if common(m.logOf(n), m.committed) < len(m.committed) {
+		return
+	}
+	if m.leader != nil {
+		m.leader.store.Resign(m.leader.log)
+	}
+	m.epoch++
+	n.store.Promise(n.log, Promise{Epoch: m.epoch, Leader: 1}, func(Promise) {})
+	m.leader, m.written[m.epoch] = n, slices.Clone(m.logOf(n))
+	_, _ = n.store.OpenEpoch(n.log, m.epoch, []byte{1}) // else the next step elects again
+}
+
+// produce appends what the leader takes.
+func (m *replicaModel) produce() {
+	n := m.leader
+	for range 1 + m.dice.IntN(6) {
+		switch kind := m.dice.IntN(20); {
+		case kind == 0:
+			_ = n.store.Trim(n.log, 0)
+		case kind < 3:
+			_ = n.store.AppendControl(n.log, format.FrameCursor, []byte{byte(kind)},
+				n.options.log.Durability, true)
+		case kind < 7:
+			_ = n.tryAppend(40<<10 + m.dice.IntN(80<<10))
+		default:
+			_ = n.tryAppend(m.dice.IntN(3000))
+		}
+		for range m.dice.IntN(4) {
+			n.turn()
+		}
+	}
+}
+
+// replicate brings a follower some way towards the leader's log.
+func (m *replicaModel) replicate(n *rigReplica) {
+	same := common(m.logOf(n), m.logOf(m.leader))
+	if n == m.leader {
+		return
+	}
+	if n.log.Promise().Epoch < m.epoch {
+		n.store.Promise(n.log, Promise{Epoch: m.epoch, Leader: 1}, func(Promise) {})
+	}
+	entries, err := m.leader.readFrames(core.Index(same+1), 1<<(10+m.dice.IntN(12)))
+	if errors.Is(err, ErrFramesGone) {
+		m.t.Fatal(err)
+	}
+	if err != nil || !n.store.Truncate(n.log, core.Index(same+1)) {
+		return
+	}
+	for i, e := range entries {
+		if want := m.written[m.epoch][same+i].FrameHeader; e.FrameHeader != want {
+			m.t.Fatalf("read %+v, written was %+v", e.FrameHeader, want)
+		}
+		if err := n.store.Follow(n.log, &e.FrameHeader, e.payload); errors.Is(err, ErrFrameNonsense) {
+			m.t.Fatal(err)
+		} else if err != nil {
+			return
+		}
+	}
+}
+
+// commit finds what two nodes hold durably, and tells one node.
+func (m *replicaModel) commit(n *rigReplica) {
+	log := m.written[m.epoch]
+	var held []int
+	for _, n := range m.nodes {
+		held = append(held, min(common(m.logOf(n), log), int(n.log.DurableIndex())))
+	}
+	if slices.Sort(held); held[1] > len(m.committed) {
+		m.committed = log[:held[1]]
+	}
+	for _, n := range []*rigReplica{n, m.leader} {
+		n.store.Commit(n.log, core.Index(common(m.logOf(n), m.committed)))
+	}
+}
+
+// recreate has a replica leave and come back, if the others hold what is committed.
+func (m *replicaModel) recreate(n *rigReplica) {
+	for _, o := range m.nodes {
+		if o != n && int(o.log.AppliedIndex()) < len(m.committed) {
+			return
+		}
+	}
+	n.store.DropLog(n.log, nil)
+	n.createLog()
+}
+
+func (m *replicaModel) restart(n *rigReplica) {
+	n.fs.ClearFaults()
+	durable := m.logOf(n)[:n.log.DurableIndex()]
+	promise, kept := n.log.Promise(), n.log.replica.unsynced == 0
+	switch m.dice.IntN(4) {
+	case 0:
+		n.store.Stop()
+		n.until("the stop", func() bool { n.pass(20e6); return n.store.Stopped() })
+		n.crash(m.dice.Uint64(), mem.CrashOptions{})
+	case 1:
+		n.kill(m.dice.Uint64())
+	default:
+		n.crash(m.dice.Uint64(), mem.CrashOptions{})
+	}
+	n.reopen()
+	if same := common(m.logOf(n), durable); same < len(durable) || n.store.stats.Damages > 0 {
+		m.t.Fatalf("%d of %d durable entries are left, with %d damages", same, len(durable),
+			n.store.stats.Damages)
+	}
+	if got := n.log.Promise(); kept && got != promise || got.Epoch < n.log.Term() {
+		m.t.Fatalf("promised %+v, found %+v and term %d", promise, got, n.log.Term())
+	}
+}
+
+func (m *replicaModel) check() {
+	for i, n := range m.nodes {
+		l, log := n.log, m.logOf(n)
+		last, commit, applied := lastOf(log), lastOf(log[:l.CommitIndex()]), lastOf(log[:n.applied])
+		switch {
+		case int(l.CommitIndex()) > common(log, m.committed):
+			m.t.Fatalf("node %d calls %d committed", i, l.CommitIndex())
+		case n.applied != l.AppliedIndex() || n.applied != min(l.CommitIndex(), l.DurableIndex()):
+			m.t.Fatalf("node %d: owner at %d, applied %d, commit %d, durable %d", i, n.applied,
+				l.AppliedIndex(), l.CommitIndex(), l.DurableIndex())
+		case n.sum != applied.sum || l.StartOffset() != applied.start:
+			m.t.Fatalf("node %d: state %d, start %d behind %+v", i, n.sum, l.StartOffset(), applied)
+		case l.EndOffset() != last.Next() || l.CommitOffset() != commit.Next():
+			m.t.Fatalf("node %d: end %d, commit offset %d", i, l.EndOffset(), l.CommitOffset())
+		case len(l.Damaged()) > 0:
+			m.t.Fatalf("node %d: %+v", i, l.Damaged())
+		}
+	}
+}
+
+// heal ends the faults: all come to apply the same log, and have the same records on disk.
+func (m *replicaModel) heal() {
+	for round, same := 0, 0; same < len(m.nodes); round++ {
+		if round > 3000 {
+			m.t.Fatal("the logs do not come together")
+		}
+		n := m.nodes[round%len(m.nodes)]
+		n.fs.ClearFaults()
+		if same++; !m.leads() {
+			m.elect(n)
+			same = 0
+			continue
+		}
+		m.replicate(n)
+		n.pass(1e9)
+		for range 10 {
+			n.turn()
+		}
+		m.commit(n)
+		if m.check(); int(n.applied) < len(m.written[m.epoch]) {
+			same = 0
+		}
+	}
+	var want []byte
+	last := lastOf(m.committed)
+	for i, n := range m.nodes {
+		n.store.Resign(n.log)
+		n.restart()
+		got, err := (&rigOwner{rig: n.rig, log: n.log}).read(last.start, last.Next(), 1<<20)
+		if err != nil || i > 0 && !slices.Equal(got, want) {
+			m.t.Fatalf("node %d reads %d bytes, the one before %d: %v", i, len(got), len(want), err)
+		}
+		want = got
+	}
+	m.check()
+}

@@ -1,0 +1,211 @@
+package segment
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+const (
+	replicaID core.PartitionID = 16
+	fillerID  core.PartitionID = 17 // is not replicated, and has the journal recycled
+)
+
+// rigReplica is a store with a replicated log. Its state is a sum over the applied entries.
+type rigReplica struct {
+	*rig
+	log    *Log
+	filler *rigOwner
+
+	applied core.Index
+	sum     uint64
+	closed  func(frame []byte) // may be nil
+	rolled  int
+}
+
+func newReplica(t rigT, change func(*rigOptions)) *rigReplica {
+	r := &rigReplica{rig: newRig(t, change)}
+	r.filler = r.serve(fillerID)[0]
+	r.createLog()
+	return r
+}
+
+func (r *rigReplica) logOptions() LogOptions {
+	o := r.options.log
+	o.Replicated = true
+	return o
+}
+
+func (r *rigReplica) createLog() {
+	r.applied, r.sum = 0, 0
+	r.log = r.store.CreateLog(rigIdentity(replicaID), r.logOptions(), r)
+}
+
+// reopen opens the logs of a store that has just been opened, and starts it.
+func (r *rigReplica) reopen() {
+	r.t.Helper()
+	var err error
+	if r.log, err = r.store.OpenLog(rigIdentity(replicaID), r.logOptions(), r); err != nil {
+		r.t.Fatal(err)
+	}
+	r.filler = r.open(fillerID)
+	r.store.Start()
+}
+
+func (r *rigReplica) powerCut() {
+	r.t.Helper()
+	r.crash(1, dropAll)
+	r.reopen()
+}
+
+func (r *rigReplica) restart() {
+	r.t.Helper()
+	r.stop()
+	r.powerCut()
+}
+
+// recycle has so many journal files freed.
+func (r *rigReplica) recycle(files uint64) {
+	r.t.Helper()
+	batch, want := valueBatch(make([]byte, 60_000)), r.store.stats.JournalRecycles+files
+	r.until("recycling", func() bool {
+		_ = r.filler.tryAppendBatch(batch, 1, core.DurabilitySync) // a refused one comes again
+		r.filler.history = nil
+		r.pass(20e6)
+		return r.store.stats.JournalRecycles >= want
+	})
+}
+
+// pass lets time go by, without waiting for the disk.
+func (r *rigReplica) pass(nanos int64) {
+	r.clock.advance(nanos)
+	r.store.Tick(r.clock.mono)
+}
+
+func (r *rigReplica) Advanced(*Log)                       {}
+func (r *rigReplica) RolledBack(*Log, core.Offset, error) { r.rolled++ }
+
+func (r *rigReplica) Closed(_ core.Term, _ core.Index, frame []byte, _ *core.Slab) {
+	if r.closed != nil {
+		r.closed(frame)
+	}
+}
+
+func (r *rigReplica) Snapshot(b []byte) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(r.applied)), r.sum)
+}
+
+func (r *rigReplica) Restore(state []byte) error {
+	if r.applied, r.sum = 0, 0; state != nil {
+		r.applied = core.Index(binary.BigEndian.Uint64(state))
+		r.sum = binary.BigEndian.Uint64(state[8:])
+	}
+	return nil
+}
+
+func (r *rigReplica) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
+	return binary.BigEndian.AppendUint32(b, proto.CRC(payload))
+}
+
+func (r *rigReplica) Replay(h *format.FrameHeader, excerpt []byte) {
+	if h.Index <= r.applied {
+		r.t.Fatalf("entry %d is applied behind entry %d", h.Index, r.applied)
+	}
+	r.applied, r.sum = h.Index, sumWith(r.sum, h.Term, binary.BigEndian.Uint32(excerpt))
+}
+
+func sumWith(sum uint64, term core.Term, crc uint32) uint64 {
+	return sum*31 + uint64(term)<<32 + uint64(crc)
+}
+
+func (r *rigReplica) promise(epoch core.Term) {
+	r.t.Helper()
+	kept := false
+	r.store.Promise(r.log, Promise{Epoch: epoch, Leader: 1}, func(Promise) { kept = true })
+	r.until("the promise", func() bool { return kept })
+}
+
+func (r *rigReplica) lead(epoch core.Term) {
+	r.t.Helper()
+	r.promise(epoch)
+	if _, err := r.store.OpenEpoch(r.log, epoch, []byte{1}); err != nil {
+		r.t.Fatal(err)
+	}
+	r.settle()
+}
+
+func (r *rigReplica) tryAppendBatch(b proto.Batch) error {
+	return (&rigOwner{rig: r.rig, log: r.log}).tryAppendBatch(b, int(b.Count()),
+		r.options.log.Durability)
+}
+
+func (r *rigReplica) tryAppend(size int) error {
+	return r.tryAppendBatch(valueBatch(make([]byte, size)))
+}
+
+// write appends entries of one record each, and waits for the disk.
+func (r *rigReplica) write(entries, size int) {
+	r.t.Helper()
+	for range entries {
+		if err := r.tryAppend(size); err != nil {
+			r.t.Fatal(err)
+		}
+		r.settle()
+	}
+}
+
+func (r *rigReplica) commitAll() { r.store.Commit(r.log, r.log.LastIndex()) }
+
+type rigEntry struct {
+	format.FrameHeader
+	payload []byte
+}
+
+func (r *rigReplica) parse(frames []byte) (entries []rigEntry) {
+	for len(frames) > 0 {
+		h, payload, err := format.ParseFrame(frames)
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		h.Generation = 0
+		entries = append(entries, rigEntry{h, slices.Clone(payload)})
+		frames = frames[format.FrameHeaderBytes+len(payload):]
+	}
+	return entries
+}
+
+func (r *rigReplica) readFrames(from core.Index, bytesMax int) (entries []rigEntry, err error) {
+	r.t.Helper()
+	done := false
+	r.store.ReadFrames(r.log, from, bytesMax, func(frames []byte, slab *core.Slab, e error) {
+		if done, err = true, e; err == nil {
+			if entries = r.parse(frames); len(entries) > 1 && len(frames) > bytesMax {
+				r.t.Fatalf("%d entries of %d bytes, at most %d", len(entries), len(frames), bytesMax)
+			}
+			slab.Release()
+		}
+	})
+	if done {
+		r.t.Fatal("a read is told from within")
+	}
+	r.until("the read", func() bool { return done })
+	return entries, err
+}
+
+// catchUp takes what a leader has behind this log's end.
+func (r *rigReplica) catchUp(leader *rigReplica) {
+	r.t.Helper()
+	for r.log.LastIndex() < leader.log.LastIndex() {
+		entries, err := leader.readFrames(r.log.LastIndex()+1, 100<<10)
+		for i := 0; i < len(entries) && err == nil; i++ {
+			err = r.store.Follow(r.log, &entries[i].FrameHeader, entries[i].payload)
+		}
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		r.settle()
+	}
+}

@@ -1,0 +1,158 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// Truncate takes the entries of a replicated log back from an index on, durable ones too. False:
+// nothing has changed, because something of the log is on its way to or from the disk, and the
+// caller tries again later. Entries that are applied are never taken back.
+//
+// No byte is written again. A new generation begins at the index, and its checkpoint is durable
+// before any of its frames is: until then a crash brings the old entries back. The segment that
+// holds the index ends there. When there are later ones, the log takes no frame until they are
+// removed.
+func (s *Store) Truncate(l *Log, next core.Index) bool {
+	if next > l.index {
+		return true
+	}
+	if next <= l.replica.applied || s.takesFrames(l) != nil {
+		return false
+	}
+	last, end := l.replica.lastBefore(next) // damage right before the index goes too
+	next = last + 1
+	if !s.settled(l, next) {
+		return false
+	}
+	s.Resign(l)
+	l.durableIndex, l.durable = last, end
+	l.damaged = slices.DeleteFunc(l.damaged, func(d DamageRange) bool {
+		return d.IndexFirst >= next || d.IndexNext == 0 && d.Start >= end
+	})
+	for i := range l.damaged {
+		l.damaged[i].Next = min(l.damaged[i].Next, end)
+	}
+	s.states.cancel(l)
+	var done func()
+	if g := l.active(); g != nil && g.lastIndex >= next {
+		done = s.cutSegments(l)
+	}
+	s.cutToDurable(l)
+	l.generation, l.generationStart = l.generation+1, next
+	s.logs.checkpointFirst(l, done)
+	s.logs.activate(l)
+	return true
+}
+
+// settled says whether all of a log is durable, and nobody uses its segments from an index on. It
+// asks for the syncs that are missing.
+func (s *Store) settled(l *Log, next core.Index) bool {
+	if l.pending.count > 0 || l.lastIssued() > l.sealed.Index {
+		s.logs.requestSyncAll(l)
+		s.logs.kick(l)
+		return false
+	}
+	if l.writing.writer != nil || l.journal.groups > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(l.segments, func(g *segment) bool {
+		return g.lastIndex+1 >= next && g.inUse()
+	})
+}
+
+// cutSegments ends a log's segments at its durable point. What it returns is to be done when the
+// journal says so too, and may be nil.
+func (s *Store) cutSegments(l *Log) func() {
+	for l.chunks.len() > 0 { // the segments have all that stays
+		s.tails.freeChunk(l.chunks.popFirst())
+	}
+	l.issued, l.sealed = 0, format.SealedPoint{}
+	var gone []*segment
+	for g := l.active(); g != nil && g.header.BaseIndex > l.durableIndex; g = l.active() {
+		gone = append(gone, g)
+		l.segments = l.segments[:len(l.segments)-1]
+	}
+	j := &segmentsCut{store: s, log: l, next: l.durableIndex + 1, offset: l.durable, gone: gone}
+	if g := l.active(); g != nil {
+		g.lastIndex, g.next = min(g.lastIndex, l.durableIndex), min(g.next, l.durable)
+		g.index, g.indexFrom, g.learned = nil, 0, false
+		s.trails.forget(g)
+		l.sealed, l.writing.rollWanted = g.end(), true
+		j.index = g.stem() + format.IndexExtension
+	}
+	if len(gone) == 0 && l.active().header.Segment+1 == l.nextSegment && !l.active().ended {
+		return nil // no later file was ever begun
+	}
+	l.replica.paused = true
+	return func() { s.jobs.submit(j) }
+}
+
+// segmentsCut is the job that removes the segments which begin at or behind an index. It goes by
+// the folder, which may hold one whose removal has failed before: that would overlap the next.
+type segmentsCut struct {
+	store  *Store
+	log    *Log
+	next   core.Index
+	offset core.Offset
+	gone   []*segment // those that the log knew
+	index  string     // the index file of the segment that stays; "" none
+	err    error
+}
+
+// Run removes and syncs.
+func (j *segmentsCut) Run() { j.err = j.remove(j.store.ports.FS, j.log.id.dir()) }
+
+func (j *segmentsCut) remove(files core.FS, dir string) error {
+	entries, err := files.List(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		base, _, extension, ok := format.ParseSegmentName(e.Name)
+		if !ok || extension != format.LogExtension || base < j.offset {
+			continue
+		}
+		name := path.Join(dir, e.Name)
+		goes := base > j.offset ||
+			slices.ContainsFunc(j.gone, func(g *segment) bool { return g.path == name })
+		if !goes {
+			h, err := format.ReadFileHeader(files, name)
+			if err != nil && !errors.Is(err, format.ErrFileHeader) && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+			goes = h.BaseIndex >= j.next
+		}
+		if goes {
+			if err := format.RemoveIfThere(files, name); err != nil {
+				return err
+			}
+		}
+	}
+	if j.index != "" {
+		if err := format.RemoveIfThere(files, j.index); err != nil {
+			return err
+		}
+	}
+	return files.SyncDir(dir)
+}
+
+// Done lets the log go on, or has the job done again.
+func (j *segmentsCut) Done() {
+	s, l := j.store, j.log
+	if j.err != nil && l.state != logDropped {
+		s.log.Warn("segments that were cut off could not be removed; it is tried again", "log",
+			l.id.String(), "error", j.err)
+		s.jobs.retry(j)
+		return
+	}
+	for _, g := range j.gone {
+		s.removals.segment(g) // its descriptor and its index
+	}
+	l.replica.paused = false
+}
