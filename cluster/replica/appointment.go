@@ -51,34 +51,25 @@ func (s *State) count(set *Voters, is standing) {
 	}
 }
 
-// Activate takes the metadata's word that an epoch is active. Who leads it as its only voter is
-// solo from then on; the promise has to be durable before it raises the epoch by itself.
+// Activate takes the metadata's word that an epoch is active.
 func (s *State) Activate(a Appointment) {
 	s.known = max(s.known, a.Epoch)
-	if s.role != leads || s.Promise.Epoch != a.Epoch {
-		return
+	if s.role == leads && s.Promise.Epoch == a.Epoch {
+		s.active = true
 	}
-	s.active = true
-	s.Promise.Solo = a.Voters.Count() == 1
 }
 
 // HasResigned says that this replica does not lead an epoch to which it was appointed, and never
-// will. A sole voter may have taken the number by itself before it heard of the appointment.
+// will.
 func (s *State) HasResigned(a Appointment) bool {
-	switch {
-	case a.Leader != s.Node:
-		return false
-	case s.Promise.Solo:
-		return !a.Active
-	}
-	return s.role == follows || s.Promise.Epoch != a.Epoch
+	return a.Leader == s.Node && (s.role == follows || s.Promise.Epoch != a.Epoch)
 }
 
 // Leave says whether the folder of a replica may go: an epoch without it is active, and it has
 // promised nothing later. That epoch and all below stay refused, so the promise is kept.
 func (s *State) Leave(a Appointment) bool {
 	if !a.Active || a.Voters.Has(s.Node) || a.Epoch < s.known || a.Epoch < s.Promise.Epoch ||
-		s.role != follows || s.Promise.Solo {
+		s.role != follows {
 		return false
 	}
 	s.promise(a.Epoch, 0) // nobody's: its leader has nothing to say here any more

@@ -60,9 +60,9 @@ func (s *State) reached(set standing, log Marks) core.Index {
 }
 
 // Report says that a majority of the voters holds the first entry, which the metadata want to
-// know: it makes the epoch active. A solo replica has nothing to report.
+// know: it makes the epoch active.
 func (s *State) Report(log Marks) (core.Term, bool) {
-	due := s.role == leads && !s.Promise.Solo && !s.active && s.first > 0 &&
+	due := s.role == leads && !s.active && s.first > 0 &&
 		s.reached(isVoter, log) >= s.first
 	return s.Promise.Epoch, due
 }

@@ -36,13 +36,12 @@
 //	    contents. A restart or a lost tail ends its leadership.
 //	 6. A replica that may have lost what it acknowledged is suspect: it promises and stores, and does
 //	    not count until it holds what the leader had when they met.
-//	 7. A sole voter raises its epoch by itself, while its promise says that it is alone.
-//	 8. A leader asks for confirmations before it says what is newest: others may have followed it.
+//	 7. A leader asks for confirmations before it says what is newest: others may have followed it.
 //
 // # Where to look
 //
 // State holds these rules and does nothing else: appointment.go, promise.go, open.go, follow.go,
-// commit.go, confirm.go, suspect.go, solo.go, install.go. explorer_test.go visits every state that
+// commit.go, confirm.go, suspect.go, install.go. explorer_test.go visits every state that
 // small clusters can reach, and tools/mutants takes the rules out one by one.
 //
 // Replicator drives the States of a shard through its Ports, for all partitions of a turn at once:

@@ -132,15 +132,6 @@ func (r *Replicator) open(s Slot, p *partition) {
 	}
 }
 
-// openSolo opens the epoch that a sole voter has raised.
-func (r *Replicator) openSolo(s Slot, p *partition) {
-	voters := p.Voters()
-	first, ok := p.log.Open(p.Promise.Epoch, &voters)
-	core.Assert(!ok || first == p.first,
-		"the first entry of an epoch has the index that was meant for it")
-	p.opened = ok
-}
-
 // copyFrom asks for the entries that a newer log has behind the last one that both have.
 func (r *Replicator) copyFrom(p *partition, f *follower) {
 	if f.to == nil || !f.parted {

@@ -46,13 +46,10 @@ func (s *State) Open(first core.Index) {
 }
 
 // LostTail says that the disk has lost entries that were not durable, and the log ends at last now.
-// Their indexes must not be used again in this epoch, so the replica leads no longer. Who is solo
-// raises its epoch instead. Others may have committed what was lost here: it comes back from them.
+// Their indexes must not be used again in this epoch, so the replica leads no longer. Others may
+// have committed what was lost here: it comes back from them.
 func (s *State) LostTail(last core.Index) (resigned bool) {
 	s.commit, s.matched = min(s.commit, last), min(s.matched, last)
-	if s.Promise.Solo {
-		return false
-	}
 	resigned = s.role != follows
 	s.follow()
 	return resigned

@@ -7,8 +7,6 @@ import "github.com/pulsemq/pulsemq/core"
 type Promise struct {
 	Epoch  core.Term
 	Leader core.NodeID
-	// Solo: this node is the only voter and raises the epoch by itself.
-	Solo bool
 }
 
 // Answer is a replica's promise to a leader, with the end of all that it has taken, durable or not.
@@ -33,7 +31,7 @@ func (s *State) Fence(epoch core.Term, leader core.NodeID, log Marks) (Answer, b
 // takes says whether a leader of an epoch may still say something to this replica.
 func (s *State) takes(epoch core.Term, leader core.NodeID) bool {
 	if epoch == s.Promise.Epoch {
-		return leader == s.Promise.Leader && leader != s.Node && !s.Promise.Solo
+		return leader == s.Promise.Leader && leader != s.Node
 	}
 	return epoch > s.Promise.Epoch
 }

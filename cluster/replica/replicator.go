@@ -65,9 +65,6 @@ func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 	p := &r.partitions[s]
 	*p = partition{State: Restart(r.id, o.Kept, o.Suspect), id: id, log: log, synced: o.Synced,
 		kept: o.Kept, others: p.others[:0], dirty: p.dirty, news: p.news, asks: p.asks}
-	if p.Promise.Solo {
-		r.raise(s, p)
-	}
 	return s
 }
 
@@ -166,27 +163,18 @@ func (r *Replicator) Advanced(s Slot) { r.touch(s, &r.partitions[s]) }
 func (r *Replicator) LostTail(s Slot) {
 	p := &r.partitions[s]
 	last := p.log.Last().Index
-	if p.LostTail(last) {
+	resigned := p.LostTail(last)
+	if resigned {
 		r.ports.Owner.Resigned(s, p.Promise.Epoch)
 	}
 	p.shown = min(p.shown, last)
-	switch {
-	case p.Promise.Solo:
-		r.raise(s, p)
-	case p.opened:
+	if resigned {
 		r.forget(p)
-	default:
+	} else {
 		r.dropWaits(p)
 		p.leader.owed = p.leader.contact != nil
 	}
 	r.touch(s, p)
-}
-
-// raise begins the next epoch of a sole voter, whose entry opens it once the promise is durable.
-func (r *Replicator) raise(s Slot, p *partition) {
-	before := p.Promise
-	p.RaiseSolo(p.log.Last().Index + 1)
-	r.bound(s, p, before)
 }
 
 // touch has a partition settled by the next Flush.
@@ -225,8 +213,6 @@ func (r *Replicator) settle(s Slot, p *partition) {
 		switch {
 		case p.Opens():
 			r.open(s, p)
-		case p.role == leads && !p.opened:
-			r.openSolo(s, p)
 		case p.role == follows:
 			r.acknowledge(p)
 			if p.leader.owed {

@@ -156,7 +156,7 @@ func (n *simNode) crash() {
 	n.up = false
 	for i, l := range n.logs {
 		if l != nil && suspect[i] {
-			n.Replica(n.slot[i]).Suspect = !l.kept.Solo
+			n.Replica(n.slot[i]).Suspect = true
 		}
 	}
 }
@@ -300,11 +300,6 @@ func (s *sim) appoint(i int) {
 	if !s.healed && s.r.IntN(3) == 0 {
 		a.Voters = s.voters([...]int{1, 2, 3, 3, 3}[s.r.IntN(5)])
 	}
-	for _, n := range s.nodes { // a sole voter is asked for its epoch first
-		if l := n.logs[i]; l != nil && n.Replica(n.slot[i]).Promise.Solo {
-			a.Epoch = max(a.Epoch, n.Replica(n.slot[i]).Promise.Epoch+1)
-		}
-	}
 	a.Leader = a.Voters[s.r.IntN(a.Voters.Count())]
 	s.say("partition %d: %+v", i, a)
 	p.word, p.holds, p.resigned, p.since = a, false, false, s.now
@@ -369,7 +364,6 @@ func (s *sim) step() {
 		}
 		if !s.healed && s.r.IntN(2000) == 0 ||
 			s.now-p.since > 3000 && !(s.led(i) && p.word.Active) {
-			// also when a sole voter has taken the number itself
 			s.appoint(i)
 		}
 	}

@@ -60,7 +60,7 @@ const (
 // Restart is the state after a start: what the disk has kept, and nothing else. suspect says that
 // the log may lack entries that were acknowledged.
 func Restart(node core.NodeID, kept Promise, suspect bool) State {
-	return State{Node: node, Promise: kept, Suspect: suspect && !kept.Solo, known: kept.Epoch}
+	return State{Node: node, Promise: kept, Suspect: suspect, known: kept.Epoch}
 }
 
 // Leads says whether this replica has opened its epoch and may append.

@@ -65,11 +65,6 @@ type tryStep = func(step, func(*world) bool)
 // appoint: the metadata group may follow any set by any other, at any time.
 func (b *bounds) appoint(w *world, try tryStep) {
 	newest := w.epoch
-	for i := range b.nodes { // a sole voter is asked for its epoch first
-		if p := w.nodes[i].Promise; p.Solo {
-			newest = max(newest, p.Epoch)
-		}
-	}
 	if newest >= b.epochs {
 		return
 	}
@@ -182,7 +177,7 @@ func (b *bounds) take(w *world, i int, epoch core.Term, at uint8, crash bool) bo
 	if crash {
 		w.crashes++
 		n.State, n.answers = Restart(n.Node, kept, n.Suspect), [nodesMax]Answer{}
-		return !kept.Solo || b.raiseSolo(w, n)
+		return true
 	}
 	w.acknowledge(n)
 	return true
@@ -284,7 +279,7 @@ func (b *bounds) fail(w *world, i int, try tryStep) {
 				w.crashes++
 				n.log.cut(n.log.durable)
 				n.LostTail(core.Index(n.log.end))
-				return !n.Promise.Solo || b.raiseSolo(w, n)
+				return true
 			})
 		}
 	}
@@ -330,7 +325,7 @@ func (b *bounds) crash(w *world, i int, keeps uint8) bool {
 	n.log.durable = keeps
 	n.State = Restart(n.Node, n.Promise, n.Suspect || lost)
 	n.answers = [nodesMax]Answer{}
-	return !n.Promise.Solo || b.raiseSolo(w, n)
+	return true
 }
 
 // rejoin: a wiped node comes back as another replica, once an active set does without it.

@@ -143,10 +143,6 @@ func (b *bounds) start() *world {
 	}
 	if b.solo {
 		w.base = voters(1)
-		n := &w.nodes[0]
-		n.Promise = Promise{Leader: 1, Solo: true}
-		b.raiseSolo(w, n)
-		n.log.durable = 1
 	}
 	b.settle(w)
 	return w
@@ -164,14 +160,6 @@ func (b *bounds) append(w *world, n *worldNode, record uint8) bool {
 	n.log.add(makeEntry(n.Promise.Epoch, mark, record))
 	*sent = n.log
 	return true
-}
-
-func (b *bounds) raiseSolo(w *world, n *worldNode) bool {
-	if n.Promise.Epoch >= b.epochs {
-		return false
-	}
-	n.RaiseSolo(core.Index(n.log.end) + 1)
-	return b.append(w, n, 0)
 }
 
 // open leads as soon as enough have promised.

@@ -131,7 +131,7 @@ var replication = []mutant{
 	{
 		Name:  "leave-on-newest-word",
 		Rule:  "A removed replica keeps its folder when it has promised a later epoch.",
-		Find:  " || a.Epoch < s.known || a.Epoch < s.Promise.Epoch || s.role != follows || s.Promise.Solo {\n",
+		Find:  " || a.Epoch < s.known || a.Epoch < s.Promise.Epoch || s.role != follows {\n",
 		Put:   " {\n		if a.Epoch < s.Promise.Epoch {\n			return true\n		}\n",
 		Tests: []string{"TestEveryState"},
 	},
@@ -140,27 +140,6 @@ var replication = []mutant{
 		Rule:  "A removed replica goes on refusing the epoch that removed it, and all below.",
 		Find:  "	s.promise(a.Epoch, 0) // nobody's: its leader has nothing to say here any more\n",
 		Put:   "	s.Promise = Promise{}\n",
-		Tests: []string{"TestEveryState"},
-	},
-	{
-		Name:  "solo-when-active",
-		Rule:  "A sole voter raises its epoch by itself only once the metadata call its epoch active.",
-		Find:  "	s.count(&a.Base, isBase)\n",
-		Put:   "	s.count(&a.Base, isBase)\n	s.Promise.Solo = a.Voters.Count() == 1\n",
-		Tests: []string{"TestEveryState"},
-	},
-	{
-		Name:  "solo-by-own-epoch",
-		Rule:  "An old word of the metadata makes nobody solo who has promised something later.",
-		Find:  "	if s.role != leads || s.Promise.Epoch != a.Epoch {\n",
-		Put:   "	if s.role != leads {\n",
-		Tests: []string{"TestEveryState"},
-	},
-	{
-		Name:  "solo-promises-above-itself",
-		Rule:  "Who is solo takes nothing of another leader in the epoch that it raised itself.",
-		Find:  "leader == s.Promise.Leader && leader != s.Node && !s.Promise.Solo",
-		Put:   "true",
 		Tests: []string{"TestEveryState"},
 	},
 	{
