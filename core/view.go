@@ -31,6 +31,7 @@ type Broker struct {
 	Rack      string
 	Listeners []Listener // in ascending order of names
 	Shards    int
+	Leaders   int // partitions that it leads
 	// Incarnation names its data folder, and Start counts the starts of it.
 	Incarnation [16]byte
 	Start       uint64

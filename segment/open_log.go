@@ -3,11 +3,13 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"syscall"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
@@ -22,6 +24,17 @@ type LogRequest struct {
 
 	recovery *recovery
 	tries    int
+}
+
+// Has says whether a start finds anything of a log, in the journal or as a folder. It blocks.
+func (s *Store) Has(id LogIdentity) bool {
+	p := s.replay.Partitions[id.Partition]
+	if p != nil && p.Checkpoint.Flags&format.CheckpointDropped == 0 ||
+		len(s.replay.held[id.Partition]) > 0 {
+		return true
+	}
+	_, err := s.ports.FS.List(id.dir())
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // OpenLog recovers the log of an existing partition, or makes an empty one. It

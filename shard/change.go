@@ -22,9 +22,9 @@ type change struct {
 	deadline int64
 	answered bool
 
-	next    core.Offset // in the metadata log, after the command
-	at      core.Index  // in the log of the metadata group; 0 where there is none
-	view    core.View   // after it, in a cluster
+	next    core.Offset       // in the metadata log, after the command
+	at      core.Index        // in the log of the metadata group; 0 where there is none
+	state   *cluster.Metadata // after it, in a cluster
 	refused *proto.Error
 	asker   *change // of this node, which has proposed it; nil: another one has, or it is not known
 	over    bool
@@ -33,7 +33,8 @@ type change struct {
 	pending int        // orders that are not obeyed yet
 }
 
-// orderRun is an order for each of the topic's partitions [next, end).
+// orderRun is an order for each of the topic's partitions [next, end); of
+// MessageAssignPartition, for those of outcome.Partitions.
 type orderRun struct {
 	kind      mail.MessageKind
 	next, end int
@@ -83,12 +84,20 @@ func (c *change) apply() {
 		switch {
 		case outcome.Deleted:
 			c.untold = append(c.untold, orderRun{mail.MessageDeletePartition, 0, now})
+		case a.member != nil:
+			for i := range topic.Partitions {
+				c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
+			}
 		case outcome.Configured:
 			c.untold = append(c.untold, orderRun{mail.MessageConfigurePartition, 0, before})
 			fallthrough
 		default:
 			c.untold = append(c.untold, orderRun{mail.MessageCreatePartition, before, now})
 		}
+	}
+	if a.member != nil && a.machine.registeredIn(c.state) {
+		c.untold = append(c.untold,
+			orderRun{mail.MessageAssignPartition, 0, len(c.outcome.Partitions)})
 	}
 	a.applied = c
 	if r, ok := c.command.(*cluster.ProducerReserve); ok && r.Node == a.machine.Options.Rules.Node {
@@ -122,7 +131,7 @@ func (c *change) proceed() bool {
 		c.succeed()
 		return true
 	}
-	a.show(c.view)
+	a.show(c.state.View())
 	c.over = true
 	if c.asker != nil {
 		a.member.spread(c.asker, c.outcome.Epoch)
@@ -146,13 +155,14 @@ func (c *change) succeed() {
 // tell has the shard of one partition obey.
 func (c *change) tell(kind mail.MessageKind, number int) {
 	m := c.admin.machine
-	if c.admin.member != nil &&
-		c.outcome.Topic.Partitions[number].Leader != m.Options.Rules.Node {
-		return
+	at := Place{Topic: c.outcome.Topic, Number: core.PartitionNumber(number)}
+	if kind == mail.MessageAssignPartition {
+		at = placeOf(c.state, c.outcome.Partitions[number])
 	}
-	message := mail.Message{Kind: kind, Epoch: c.outcome.Epoch, Topic: c.outcome.Topic,
-		Partition: c.outcome.Topic.Partitions[number].ID, Number: core.PartitionNumber(number)}
-	if m.AddressOf(message.Partition) == m.Address() {
+	id := at.Topic.Partitions[at.Number].ID
+	message := mail.Message{Kind: kind, To: m.LocalAddress(id), Epoch: c.outcome.Epoch,
+		Partition: id, Topic: at.Topic, Number: at.Number, Base: at.Base, Target: at.Target}
+	if message.To == m.Address() {
 		m.obey(&message)
 		return
 	}

@@ -13,6 +13,7 @@ type Counts struct {
 
 	Duplicates uint64 `metric:"pulsemq_duplicates_total Retried batches that had been stored before."`
 	RolledBack uint64 `metric:"pulsemq_rollbacks_total Times that a partition went back to its durable point."`
+	Elections  uint64 `metric:"pulsemq_leader_elections_total Times that this node of a cluster began to lead a partition."`
 
 	Ring  Histogram // from the reactor to the shard
 	Write Histogram // of a batch: until written, in topics of durability batch and none

@@ -160,7 +160,7 @@ func (f *fetch) Want() int64 {
 func (f *fetch) servable() *proto.Error {
 	p := f.partition
 	if p.Gone {
-		return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.Topic.Name)
+		return p.WhyGone
 	}
 	if p.Shard.Stopping {
 		return port.ErrShuttingDown

@@ -51,7 +51,7 @@ func (l *lookup) LookupDone(found segment.Lookup, err error) {
 	switch {
 	case !l.Stop():
 	case p.Gone:
-		m.Refuse(r, proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.Topic.Name))
+		m.Refuse(r, p.WhyGone)
 	case err != nil:
 		m.Refuse(r, port.StorageError(err))
 	case found.Offset < 0 || found.Offset >= p.HighWatermark():

@@ -3,8 +3,10 @@ package shard
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
@@ -20,9 +22,10 @@ type Machine struct {
 	ticked   int64 // monotonic, when the store was last ticked
 	requests int   // since the last Tick
 
-	partitions map[core.PartitionID]*partition
-	obeyed     uint64 // metadata epoch of the newest change that this shard was told
-	admin      *admin // nil unless this shard owns the metadata partition
+	partitions map[core.PartitionID]*partition // in a cluster those that it serves
+	replicas   *replicas                       // nil without a cluster
+	obeyed     uint64                          // metadata epoch of the newest change that this shard was told
+	admin      *admin                          // nil unless this shard owns the metadata partition
 
 	moved core.Queue[*partition] // whose log advanced since the last settle
 	// whose next check did not fit the workers' queue
@@ -45,6 +48,9 @@ func New(ports port.Ports, options port.Options) *Machine {
 	m.Shard.Init(ports, options)
 	m.subscriptions.Shard, m.groups.Shard, m.queues.Shard = &m.Shard, &m.Shard, &m.Shard
 	m.counts.init()
+	if options.Cluster != nil {
+		m.replicas = newReplicas(m)
+	}
 	return m
 }
 
@@ -116,7 +122,8 @@ func (m *Machine) Busy() bool {
 		m.MessagesWait() || m.MemoryFits() || m.groups.Busy() || m.queues.Busy() {
 		return true
 	}
-	return m.AnswersWait() || m.admin != nil && m.admin.busy()
+	return m.AnswersWait() || m.admin != nil && m.admin.busy() ||
+		m.replicas != nil && m.replicas.busy()
 }
 
 // Wait is how long the loop may park, in nanoseconds, at most limit.
@@ -133,6 +140,9 @@ func (m *Machine) Err() error { return m.fatal }
 
 // settle answers what the logs that advanced allow, until nothing moves.
 func (m *Machine) settle() {
+	if m.replicas != nil {
+		m.replicas.flush()
+	}
 	for m.moved.Len() > 0 {
 		p := m.moved.Pop()
 		p.moved = false
@@ -151,9 +161,14 @@ func (m *Machine) obey(r *mail.Message) {
 	m.obeyed = r.Epoch
 	p := m.partitions[r.Partition]
 	switch {
+	case r.Kind == mail.MessageAssignPartition:
+		m.replicas.assign(Place{Topic: r.Topic, Number: r.Number, Base: r.Base, Target: r.Target})
+	case r.Kind == mail.MessageDeletePartition && m.replicas != nil:
+		m.replicas.delete(r.Partition)
 	case r.Kind == mail.MessageCreatePartition && p == nil:
 		p = m.newPartition(r.Partition, r.Topic, r.Number)
-		p.begin(m.Store.CreateLog(p.identity(), logOptions(r.Topic.Config), p))
+		log := m.Store.CreateLog(p.identity(), logOptions(r.Topic.Config), p)
+		p.begin(log, replica.New(m.Store, log))
 	case r.Kind == mail.MessageConfigurePartition && p != nil:
 		p.configure(r.Topic)
 	case r.Kind == mail.MessageDeletePartition && p != nil:
@@ -168,20 +183,13 @@ func (m *Machine) newPartition(id core.PartitionID, topic *core.Topic,
 	return p
 }
 
-// partitionsSorted are the partitions in ascending order of ids.
-func (m *Machine) partitionsSorted() []*partition {
-	sorted := make([]*partition, 0, len(m.partitions))
-	for _, p := range m.partitions {
-		sorted = append(sorted, p)
+// sortedByID is what a shard keeps for partitions, in ascending order of their ids.
+func sortedByID[T any](of map[core.PartitionID]T) []T {
+	sorted := make([]T, 0, len(of))
+	for _, id := range slices.Sorted(maps.Keys(of)) {
+		sorted = append(sorted, of[id])
 	}
-	slices.SortFunc(sorted, func(a, b *partition) int { return cmp.Compare(a.ID, b.ID) })
 	return sorted
-}
-
-// Place is a partition of a topic.
-type Place struct {
-	Topic  *core.Topic
-	Number core.PartitionNumber
 }
 
 // Open recovers partitions together, and calls failed for each that cannot serve:
@@ -189,6 +197,13 @@ type Place struct {
 func (m *Machine) Open(places []Place, failed func(error)) {
 	partitions, logs := make([]*partition, len(places)), make([]segment.LogRequest, len(places))
 	for i, at := range places {
+		if m.replicas != nil {
+			r := m.replicas.add(at)
+			r.appointment = at.appointment()
+			partitions[i], logs[i] = r.applied, segment.LogRequest{Identity: at.identity(),
+				Options: r.logOptions(), Owner: r}
+			continue
+		}
 		p := m.newPartition(at.Topic.Partitions[at.Number].ID, at.Topic, at.Number)
 		partitions[i], logs[i] = p, segment.LogRequest{Identity: p.identity(),
 			Options: logOptions(at.Topic.Config), Owner: p}
@@ -201,7 +216,11 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 				p.ID, err))
 			continue
 		}
-		p.begin(logs[i].Log)
+		if log := logs[i].Log; m.replicas != nil {
+			m.replicas.byID[p.ID].begin(log)
+		} else {
+			p.begin(log, replica.New(m.Store, log))
+		}
 	}
 }
 
@@ -216,6 +235,9 @@ func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 		return fmt.Errorf("put frames of unknown partitions into quarantine: %w", err)
 	}
 	m.Store.Start()
+	if m.replicas != nil {
+		m.replicas.start()
+	}
 	return nil
 }
 
@@ -226,11 +248,14 @@ func (m *Machine) Stop() {
 		return
 	}
 	m.Stopping = true
-	for _, p := range m.partitionsSorted() {
+	for _, p := range sortedByID(m.partitions) {
 		p.stop()
 	}
 	if m.admin != nil {
 		m.admin.stop()
+	}
+	if m.replicas != nil {
+		m.replicas.tickWatched() // refuses what waits for a leader
 	}
 	m.Store.Stop()
 }

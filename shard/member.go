@@ -10,7 +10,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/consensus"
-	"github.com/pulsemq/pulsemq/cluster/controller"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -20,10 +19,8 @@ const (
 	// memberTick is the beat of the metadata group.
 	memberTick = 100 * time.Millisecond
 
-	// registerEvery and membersEvery are the pauses between two attempts to register this node, and
-	// between two looks at who belongs to the group.
+	// registerEvery is the pause between two attempts to register this node.
 	registerEvery = 500 * time.Millisecond
-	membersEvery  = time.Second
 
 	// waitsEvery is how often a start that waits for others says so.
 	waitsEvery = 10 * time.Second
@@ -68,13 +65,11 @@ type member struct {
 	confirming core.Term
 	ended      []ended // what the group has told since the last turn
 
-	heard    map[core.NodeID]int64 // when a node was heard last
-	awaiting []mail.Message        // questions of other nodes for an epoch that clients do not see
+	control
+	awaiting []mail.Message // questions of other nodes for an epoch that clients do not see
 
 	timer      port.Timer
-	controller *controller.Controller // while this node leads
 	registerAt int64
-	membersAt  int64
 	waitsAt    int64 // when it is said next that the start waits
 }
 
@@ -89,6 +84,7 @@ func (m *member) open() error {
 		return nil
 	}
 	m.proposed, m.heard = make(map[consensus.Token]*change), make(map[core.NodeID]int64)
+	m.hears, m.gone = make(map[core.NodeID][]core.NodeID), make(map[core.NodeID]bool)
 	m.start++
 	switch {
 	case m.kept.Snapshot.Index > 0:
@@ -169,7 +165,7 @@ func (m *member) Expire() {
 	machine.Wheel.Arm(&m.timer, m, machine.Now+int64(memberTick))
 	if m.group != nil {
 		m.group.Tick()
-		m.keepMembers()
+		m.stepDue = true
 	}
 	m.register()
 	if !m.admin.ready && machine.Now >= m.waitsAt {
@@ -213,29 +209,6 @@ func (m *member) register() {
 		Body: cluster.AppendCommand(nil, command)})
 }
 
-// keepMembers has the leader decide who belongs to the group.
-func (m *member) keepMembers() {
-	machine := m.admin.machine
-	own, now := machine.Options.Rules.Node, machine.Now
-	if status := m.group.Status(); status.Leader != own || !status.Ready {
-		m.controller = nil
-		return
-	}
-	if m.controller == nil {
-		m.controller = controller.New(own, now)
-	}
-	m.controller.Heard(controller.Report{Node: own}, now)
-	if now < m.membersAt {
-		return
-	}
-	m.membersAt = now + int64(membersEvery)
-	members := m.group.Members()
-	vote, learn := m.controller.Members(now, m.admin.metadata, members.Voters, members.Learners)
-	if len(vote) > 0 {
-		_ = m.group.ChangeMembers(vote, learn) // what does not work now is tried again
-	}
-}
-
 // receive takes what other nodes, and the connections with them, tell.
 func (m *member) receive(r *mail.Message) {
 	machine := m.admin.machine
@@ -275,14 +248,11 @@ func (m *member) receive(r *mail.Message) {
 			m.awaiting = append(m.awaiting, *r)
 		}
 	case mail.MessageHeard:
-		m.heard[r.From.Node] = machine.Now
-		if m.controller != nil {
-			heard := make([]core.NodeID, 0, len(r.Body)/4)
-			for b := r.Body; len(b) >= 4; b = b[4:] {
-				heard = append(heard, core.NodeID(binary.BigEndian.Uint32(b)))
-			}
-			m.controller.Heard(controller.Report{Node: r.From.Node, Heard: heard}, machine.Now)
-		}
+		m.pinged(r)
+	case mail.MessageEnded:
+		m.nodeEnded(r.From.Node)
+	case mail.MessageReplicaReport:
+		m.reported(r)
 	case mail.MessageRefused:
 		if !m.registered() {
 			machine.fatal = fmt.Errorf("this node is not taken into the cluster: %s", r.Body)
@@ -303,6 +273,7 @@ func (m *member) run() {
 			m.end(m.ended[i])
 		}
 		m.ended = m.ended[:0]
+		m.runController()
 		m.group.Flush()
 		m.mark()
 	}

@@ -90,6 +90,7 @@ func (m *member) Done(token consensus.Token, o consensus.Outcome) {
 }
 
 func (m *member) end(e ended) {
+	delete(m.underWay, e.token)
 	if i := slices.IndexFunc(m.asking, func(r *asked) bool { return r.token == e.token }); i >= 0 {
 		r := m.asking[i]
 		if e.outcome.Verdict != consensus.Committed && !r.Expired() {
@@ -135,6 +136,7 @@ func (m *member) Apply(at core.Index, b []byte) any {
 		a.machine.fatal = fmt.Errorf("metadata entry %d: %w", at, err)
 		return nil
 	}
+	registered := a.machine.registeredIn(a.metadata)
 	outcome, refused := a.metadata.Apply(command)
 	if !a.serving {
 		return nil
@@ -142,11 +144,19 @@ func (m *member) Apply(at core.Index, b []byte) any {
 	c := &change{admin: a, command: command, outcome: outcome, refused: refused, at: at,
 		answered: true}
 	if refused == nil {
-		c.view = a.metadata.View()
+		if c.state = a.state(); outcome.Defaults || !registered && a.machine.registeredIn(c.state) {
+			c.outcome.Partitions = partitionIDs(c.state)
+		}
 		a.queued.Push(c)
 	}
 	m.show()
 	return c
+}
+
+// state is the metadata as they are now, whatever is applied later.
+func (a *admin) state() *cluster.Metadata {
+	a.metadata.View() // made once, for the copy too
+	return a.metadata.Clone()
 }
 
 // Snapshot is the state for a member that is far behind.
@@ -185,7 +195,7 @@ func (m *member) Restore(state []byte) {
 	after := a.metadata.View()
 	list := func(c cluster.Change) {
 		c.Epoch = after.Epoch()
-		a.queued.Push(&change{admin: a, outcome: c, view: after, answered: true})
+		a.queued.Push(&change{admin: a, outcome: c, state: a.state(), answered: true})
 	}
 	before.TopicsAfter("", func(t *core.Topic) bool {
 		if after.TopicByID(t.ID) == nil {
@@ -193,16 +203,6 @@ func (m *member) Restore(state []byte) {
 		}
 		return true
 	})
-	after.TopicsAfter("", func(t *core.Topic) bool {
-		c := cluster.Change{Topic: t}
-		if old := before.TopicByID(t.ID); old != nil {
-			c.PartitionsBefore, c.Configured = len(old.Partitions), old.Config != t.Config
-		}
-		if c.PartitionsBefore < len(t.Partitions) || c.Configured {
-			list(c)
-		}
-		return true
-	})
-	list(cluster.Change{})
+	list(cluster.Change{Partitions: partitionIDs(a.metadata)})
 	m.show()
 }

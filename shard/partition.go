@@ -21,7 +21,8 @@ import (
 type partition struct {
 	port.Partition
 	machine *Machine
-	moved   bool // in machine.moved
+	local   *localReplica // for which it serves an epoch; nil without a cluster
+	moved   bool          // in machine.moved
 
 	// What writes to it, each knowing only what comes behind it: checks, then batches that wait for
 	// room, then the log, then acks.
@@ -60,8 +61,8 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 
 // begin takes the log and starts what needs it. Recoveries may run side by side, and touch nothing
 // but their own partition.
-func (p *partition) begin(log *segment.Log) {
-	p.Log, p.Replica = log, replica.New(p.machine.Store, log)
+func (p *partition) begin(log *segment.Log, writer replica.Replica) {
+	p.Log, p.Replica = log, writer
 	if p.cursors != nil {
 		p.cursors.List()
 		if p.cursors.Table.Queues() > 0 {
@@ -138,8 +139,7 @@ func (p *partition) queuesFor() *queue.Partition {
 }
 
 func (p *partition) identity() segment.LogIdentity {
-	return segment.LogIdentity{Partition: p.ID, Topic: p.Topic.ID, Number: p.Number,
-		Name: p.Topic.Name}
+	return Place{Topic: p.Topic, Number: p.Number}.identity()
 }
 
 // logOptions are the settings of a topic that storage acts on.
@@ -258,26 +258,39 @@ func (p *partition) configure(topic *core.Topic) {
 	p.Topic = topic
 	if p.Log != nil {
 		p.machine.Store.SetOptions(p.Log, logOptions(topic.Config))
-		p.fetches.configured()
-		if p.queues != nil {
-			p.queues.RetryDeadLetters()
-			p.queues.Wake() // a larger window, or more attempts
-		}
-		p.Advanced(p.Log) // a lower durability may already be reached
+		p.configured()
 	}
 }
 
-// drop deletes the partition. Whoever waits is told that it is gone.
+// configured goes on with what the new configuration may allow.
+func (p *partition) configured() {
+	p.fetches.configured()
+	if p.queues != nil {
+		p.queues.RetryDeadLetters()
+		p.queues.Wake() // a larger window, or more attempts
+	}
+	p.Advanced(p.Log) // a lower durability may already be reached
+}
+
+// drop deletes the partition of a single broker.
 func (p *partition) drop() {
-	gone := proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.Topic.Name)
-	p.end(gone)
-	p.Gone = true
-	p.machine.groups.Drop(p.cursors, p.coordinator)
-	p.machine.queues.Drop(p.queues)
-	delete(p.machine.partitions, p.ID)
+	p.retire(p.deleted())
 	if p.Log != nil {
 		p.machine.Store.DropLog(p.Log, func() {})
 	}
+}
+
+func (p *partition) deleted() *proto.Error {
+	return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.Topic.Name)
+}
+
+// retire serves no more. Whoever waits, or comes late, is told why.
+func (p *partition) retire(why *proto.Error) {
+	p.end(why)
+	p.Gone, p.WhyGone = true, why
+	p.machine.groups.Drop(p.cursors)
+	p.machine.queues.Drop(p.queues)
+	delete(p.machine.partitions, p.ID)
 }
 
 // stop ends what waits for data; acks are still answered while the store stops.
@@ -300,7 +313,7 @@ func (p *partition) end(err *proto.Error) {
 	}
 	p.failDeadLetters(-1, err)
 	if p.coordinator != nil {
-		p.coordinator.End(err)
+		p.coordinator.Retire(err)
 	}
 }
 

@@ -65,7 +65,9 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	}
 	// The slab is the store's now, and the batch with it.
 	if idempotent {
-		p.producers.note(last.id, base)
+		if m.Options.Cluster == nil { // a leader that loses entries drops its whole state
+			p.producers.note(last.id, base)
+		}
 		p.producers.append(last, base, m.Stamp)
 	}
 	p.Stats.MessagesIn += records

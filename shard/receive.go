@@ -53,20 +53,42 @@ func (m *Machine) Receive(r *mail.Request) {
 
 // receiveForPartition hands a request to its partition; when that cannot serve, the client is told.
 func (m *Machine) receiveForPartition(r *mail.Request) {
+	var err *proto.Error
+	switch p := m.partitions[r.Partition]; {
+	case p != nil && p.local != nil:
+		err = p.local.receive(r)
+	case m.replicas != nil && m.replicas.byID[r.Partition] != nil:
+		err = m.replicas.byID[r.Partition].receive(r)
+	default:
+		err = m.dispatch(p, r)
+	}
+	if err != nil {
+		m.refuse(r, err)
+	}
+}
+
+// dispatch has a partition take a request; nil is one that is not served here. After an error the
+// request is still the caller's.
+func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
+	if p == nil {
+		return m.absent(r.Partition)
+	}
 	epoch := r.LeaderEpoch
 	if r.Kind == mail.RequestGroup { // whoever asks for a group knows nothing of epochs
 		epoch = -1
 	}
-	p, err := m.serve(r.Partition, epoch)
-	if err == nil {
-		err = p.receive(r)
+	if err := p.Servable(epoch); err != nil {
+		return err
 	}
-	if err != nil {
-		if r.Kind == mail.RequestProduce {
-			r.Slab.Release()
-		}
-		m.Refuse(r, err)
+	return p.receive(r)
+}
+
+// refuse answers a request for a partition with an error, and frees its batch.
+func (m *Machine) refuse(r *mail.Request, err *proto.Error) {
+	if r.Kind == mail.RequestProduce {
+		r.Slab.Release()
 	}
+	m.Refuse(r, err)
 }
 
 // serve finds the partition of a request and checks the epoch that the client believes.
@@ -83,7 +105,10 @@ func (m *Machine) serve(id core.PartitionID, epoch core.LeaderEpoch) (*partition
 
 // absent says why a partition is not here: another node has it or will have it, or it is gone.
 func (m *Machine) absent(id core.PartitionID) *proto.Error {
-	if m.Options.Cluster != nil {
+	if m.replicas != nil {
+		if r := m.replicas.byID[id]; r != nil {
+			return r.notLeader()
+		}
 		if leader, known := m.Ports.Members.Load().Leader(id); leader != 0 || !known {
 			return proto.CodeNotLeader.Errorf("partition %d is not on this node, or not yet: refresh the metadata",
 				id)
@@ -98,18 +123,25 @@ func (m *Machine) Message(r *mail.Message) {
 	case mail.MessageAnswer:
 		m.Answered(r)
 	case mail.MessageFindOffsets:
-		m.groups.FindOffsets(r)
+		if m.replicas == nil || m.replicas.servesAll(r) {
+			m.groups.FindOffsets(r)
+		}
 	case mail.MessageDeleteOffsets:
-		m.groups.DeleteOffsets(r)
+		if m.replicas == nil || m.replicas.servesAll(r) {
+			m.groups.DeleteOffsets(r)
+		}
 	case mail.MessageFindGroup:
 		m.findGroup(r)
 	case mail.MessageAppendDeadLetters:
 		m.appendDeadLetters(r)
-	case mail.MessageCreatePartition, mail.MessageConfigurePartition, mail.MessageDeletePartition:
+	case mail.MessageReplicaOrder:
+		m.replicas.ordered(r)
+	case mail.MessageCreatePartition, mail.MessageConfigurePartition, mail.MessageDeletePartition,
+		mail.MessageAssignPartition:
 		m.obey(r)
 		m.AnswerQuestion(r.From, r.Question, mail.Message{})
 	case mail.MessageAwaitMetadata, mail.MessageConsensus, mail.MessageNodeStart, mail.MessageFound,
-		mail.MessageJoin, mail.MessageEnded,
+		mail.MessageJoin, mail.MessageEnded, mail.MessageReplicaReport,
 		mail.MessageHeard, mail.MessageRefused:
 		if m.admin != nil && m.admin.member != nil { // another node may not know which shard it is
 			m.admin.member.receive(r)

@@ -22,12 +22,14 @@ type PartitionSnapshot struct {
 	Producers      int   `topic:"pulsemq_topic_producers Idempotent producers remembered, summed over partitions."`
 	Damages        int   `topic:"pulsemq_topic_damages Damaged ranges by topic."`
 	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that cannot serve."`
+	Follower       bool  // this node keeps a replica and does not serve it
 }
 
 // Snapshot is a picture of a shard for other threads. It is never changed.
 type Snapshot struct {
 	port.Stats
 	Counts
+	Replication
 	group.Counters
 	queue.DeadLetters
 	Queue      group.QueueCounts // of all queue groups
@@ -78,8 +80,13 @@ func (m *Machine) Snapshot() *Snapshot {
 		s.Total.copied()
 	s.Partitions = make([]PartitionSnapshot, 0, len(m.partitions))
 	var coordinators []*group.Coordinator
-	for _, p := range m.partitionsSorted() {
-		s.Partitions = append(s.Partitions, p.snapshot(m.Now))
+	if m.replicas != nil {
+		m.replicas.snapshot(s)
+	}
+	for _, p := range sortedByID(m.partitions) {
+		if m.replicas == nil {
+			s.Partitions = append(s.Partitions, p.snapshot(m.Now))
+		}
 		if p.ackTimeout.timer.Armed {
 			s.Waiters += p.acks.count - 1 // all acks of a partition have one timer
 		}

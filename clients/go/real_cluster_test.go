@@ -43,7 +43,7 @@ func newNodes(t *testing.T, count int) []*node {
 	for i := range nodes {
 		nodes[i] = &node{data: t.TempDir(), clients: freeAddress(t), flags: append([]string{
 			"--set", fmt.Sprintf("broker.node-id=%d", i+1), "--set", "cluster.listen=" + seeds[i],
-			"--set", "cluster.seeds=" + strings.Join(seeds, ",")}, smallBroker...)}
+			"--set", "cluster.seeds=" + strings.Join(seeds, ","), "--set", "replication.factor=3"}, smallBroker...)}
 	}
 	return nodes
 }
@@ -134,25 +134,6 @@ func countRecords(t *testing.T, client *pulsemq.Client, topic string) int {
 	return len(seen)
 }
 
-// ledBy lists the partitions of a topic that nodes lead.
-func ledBy(t *testing.T, client *pulsemq.Client, topic string, nodes ...uint32) (found []uint32) {
-	t.Helper()
-	topics, err := client.Admin().ListTopics(within(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, listed := range topics {
-		for _, p := range listed.Partitions {
-			for _, id := range nodes {
-				if listed.Name == topic && p.Leader == id {
-					found = append(found, p.Number)
-				}
-			}
-		}
-	}
-	return found
-}
-
 func createTopic(t *testing.T, client *pulsemq.Client, name string, partitions uint32) {
 	t.Helper()
 	if _, err := client.Admin().CreateTopic(within(t),
@@ -163,8 +144,7 @@ func createTopic(t *testing.T, client *pulsemq.Client, name string, partitions u
 
 // Three empty folders become one cluster. A topic is made on one node and can be used through every
 // other one at once; groups work whatever node keeps them. The node that leads the metadata is
-// killed: the others go on with their partitions, topics can be made, and with its return
-// everything that it had acknowledged is there.
+// killed: the others go on with all partitions, and topics can be made.
 func TestClusterOfThree(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts four brokers")
@@ -181,12 +161,6 @@ func TestClusterOfThree(t *testing.T) {
 		createTopic(t, client, topic, 6)
 		sendTo(t, clients[(i+1)%3], topic, all, 10)
 		wantRecords(t, clients[(i+2)%3], topic, 60)
-		for id := range uint32(3) {
-			if led := ledBy(t, client, topic, id+1); len(led) != 2 {
-				t.Errorf("node %d leads partitions %v of %s; each node is to lead two", id+1, led,
-					topic)
-			}
-		}
 	}
 	t.Run("groups", func(t *testing.T) {
 		// Names fall on different partitions of the groups' topic, and so on different nodes.
@@ -223,18 +197,15 @@ func TestClusterOfThree(t *testing.T) {
 
 	nodes[0].kill()
 	createTopic(t, clients[1], "later", 6)
-	if down := len(ledBy(t, clients[1], "t0", 1)); down != 2 {
-		t.Errorf("the node that was killed leads %d partitions of t0", down)
-	}
-	sendTo(t, clients[1], "later", ledBy(t, clients[1], "later", 2, 3), 5)
+	sendTo(t, clients[1], "later", all, 5)
+	wantRecords(t, clients[1], "t0", 60)
 
 	startAll(t, nodes[0])
 	back := connect(t, nodes[0].broker)
 	for i := range clients {
 		wantRecords(t, back, fmt.Sprintf("t%d", i), 60)
 	}
-	sendTo(t, back, "later", ledBy(t, back, "later", 1), 5)
-	wantRecords(t, clients[2], "later", 30)
+	wantRecords(t, back, "later", 30)
 }
 
 func readGroup(t *testing.T, client *pulsemq.Client, group, topic string, want int) {

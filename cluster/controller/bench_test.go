@@ -30,11 +30,11 @@ func BenchmarkDeadNode(b *testing.B) {
 		c.Heard(Report{Node: 2, Heard: []core.NodeID{1}}, 0)
 		c.Ended(3)
 		for _, q := range c.Step(1, m).Questions {
-			list := make([]Position, len(q.Partitions))
+			list := make([]Note, len(q.Partitions))
 			for i, id := range q.Partitions {
-				list[i].Partition = id
+				list[i] = Note{Kind: NotePosition, Partition: id}
 			}
-			c.Positions(q.Node, list)
+			c.Take(q.Node, list, 1)
 		}
 		commands := c.Step(2, m).Commands
 		if change, err := m.Apply(commands[0]); err != nil || len(change.Partitions) < 3000 {

@@ -15,6 +15,10 @@ const (
 	// they have. Who has more can be appointed later, but then it costs a copy.
 	positionsWait = 300 * time.Millisecond
 
+	// openWait is how long an epoch may take to become active before its leader is asked whether it
+	// is at work: a node with a stuck disk lives, and never hears of its appointment.
+	openWait = 2 * time.Second
+
 	// chorePause is the time between two looks at what is not urgent.
 	chorePause = time.Second
 
@@ -36,6 +40,8 @@ type Position struct {
 	Index     core.Index
 	// Suspect: it may lack what it had acknowledged.
 	Suspect bool
+	// InOffice: it leads the promised epoch, or waits for nothing but other replicas to do so.
+	InOffice bool
 }
 
 // Yield is a leader's word that another voter has all that it has, and may lead.
@@ -78,6 +84,13 @@ type Controller struct {
 	election *election
 	chores   int64 // when they were done last
 	yielding map[core.PartitionID]int64
+
+	// inactive are the epochs that were not active at the last look, which was at inactiveAt.
+	inactive   map[Epoch]bool
+	inactiveAt int64
+
+	evacuateAt  int64
+	evacuations int
 }
 
 // New begins when this node has become the leader of the metadata. Times are monotonic, in
@@ -113,6 +126,7 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Orders) {
 	c.elect(now, m, appoint, &o)
 	c.yield(now, m, appoint)
 	c.fill(now, m, appoint)
+	c.evacuate(now, m, &o)
 	if len(appoint.items) == 0 && now-c.chores >= int64(chorePause) {
 		c.chores = now
 		c.replace(now, m, appoint, &o)

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -14,8 +15,10 @@ import (
 type election struct {
 	began      int64
 	partitions []core.PartitionID
-	asked      []core.NodeID // who has not answered
-	positions  map[core.PartitionID][]claim
+	overdue    map[Epoch]bool // that have a living leader, and do not become active
+	// asked are the partitions for which a node has not answered.
+	asked     map[core.NodeID]map[core.PartitionID]bool
+	positions map[core.PartitionID][]claim
 }
 
 type claim struct {
@@ -23,15 +26,14 @@ type claim struct {
 	Position
 }
 
-// Positions takes a node's answer to a Question.
-func (c *Controller) Positions(from core.NodeID, list []Position) {
-	e := c.election
-	if e == nil || !slices.Contains(e.asked, from) {
+// answer takes what a node has of a partition; nil: nothing.
+func (e *election) answer(from core.NodeID, id core.PartitionID, p *Position) {
+	if e == nil || !e.asked[from][id] {
 		return
 	}
-	e.asked = slices.DeleteFunc(e.asked, func(id core.NodeID) bool { return id == from })
-	for _, p := range list {
-		e.positions[p.Partition] = append(e.positions[p.Partition], claim{from, p})
+	delete(e.asked[from], id)
+	if p != nil {
+		e.positions[id] = append(e.positions[id], claim{from, *p})
 	}
 }
 
@@ -39,7 +41,9 @@ func (c *Controller) Positions(from core.NodeID, list []Position) {
 func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments,
 	o *Orders) {
 	if e := c.election; e != nil {
-		e.asked = slices.DeleteFunc(e.asked, func(id core.NodeID) bool { return !c.alive(id, now) })
+		maps.DeleteFunc(e.asked, func(id core.NodeID, left map[core.PartitionID]bool) bool {
+			return len(left) == 0 || !c.alive(id, now)
+		})
 		if len(e.asked) > 0 && now-e.began < int64(positionsWait) {
 			return
 		}
@@ -47,11 +51,14 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments
 		c.close(now, m, e, appoint)
 		return
 	}
-	partitions := c.vacant(now, m)
+	overdue := c.overdue(now, m)
+	partitions := c.vacant(now, m, overdue)
 	if len(partitions) == 0 {
 		return
 	}
-	e := &election{began: now, partitions: partitions, positions: map[core.PartitionID][]claim{}}
+	e := &election{began: now, partitions: partitions, overdue: overdue,
+		asked:     map[core.NodeID]map[core.PartitionID]bool{},
+		positions: map[core.PartitionID][]claim{}}
 	questions := map[core.NodeID]int{} // places in o.Questions
 	for _, id := range partitions {
 		a, _ := m.Appointment(id)
@@ -63,9 +70,10 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments
 			if !known {
 				at = len(o.Questions)
 				questions[node] = at
-				e.asked = append(e.asked, node)
+				e.asked[node] = map[core.PartitionID]bool{}
 				o.Questions = append(o.Questions, Question{Node: node})
 			}
+			e.asked[node][id] = true
 			o.Questions[at].Partitions = append(o.Questions[at].Partitions, id)
 		}
 	}
@@ -74,15 +82,34 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments
 	}
 }
 
+// overdue finds the epochs that are not active, and were not at the look before.
+func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
+	if now-c.inactiveAt < int64(openWait) {
+		return nil
+	}
+	before, overdue := c.inactive, map[Epoch]bool{}
+	c.inactive, c.inactiveAt = map[Epoch]bool{}, now
+	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+		if e := (Epoch{Partition: id, Epoch: a.Epoch}); !a.Active {
+			if c.inactive[e] = true; before[e] {
+				overdue[e] = true
+			}
+		}
+		return true
+	})
+	return overdue
+}
+
 // vacant lists the partitions without a leader for which one can be found. Partitions are looked
-// through only when a node that leads some is dead, or somebody has resigned.
-func (c *Controller) vacant(now int64, m *cluster.Metadata) (list []core.PartitionID) {
+// through only when a node that leads some is dead, somebody has resigned or is overdue.
+func (c *Controller) vacant(now int64, m *cluster.Metadata,
+	overdue map[Epoch]bool) (list []core.PartitionID) {
 	for id, epoch := range c.resigned {
 		if a, there := m.Appointment(id); !there || a.Epoch > epoch {
 			delete(c.resigned, id)
 		}
 	}
-	search := false
+	search := len(overdue) > 0
 	for _, n := range m.Nodes() {
 		search = search || n.Leaders > 0 && c.dead(n.ID, now)
 	}
@@ -90,7 +117,8 @@ func (c *Controller) vacant(now int64, m *cluster.Metadata) (list []core.Partiti
 		return nil
 	}
 	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
-		if c.lacksLeader(now, id, a) && slices.ContainsFunc(a.Voters, func(node core.NodeID) bool {
+		lacks := c.lacksLeader(now, id, a) || overdue[Epoch{Partition: id, Epoch: a.Epoch}]
+		if lacks && slices.ContainsFunc(a.Voters, func(node core.NodeID) bool {
 			return c.may(node, a, now)
 		}) {
 			list = append(list, id)
@@ -120,13 +148,17 @@ func (c *Controller) close(now int64, m *cluster.Metadata, e *election,
 	}
 	for _, id := range e.partitions {
 		a, there := m.Appointment(id)
-		if !there || !c.lacksLeader(now, id, &a) {
+		stuck := there && e.stuck(id, &a)
+		if !there || !stuck && !c.lacksLeader(now, id, &a) {
 			continue
 		}
 		epoch, best := a.Epoch, (*claim)(nil)
 		for i := range e.positions[id] {
 			p := &e.positions[id][i]
 			epoch = max(epoch, p.Promised)
+			if stuck && p.node == a.Leader && !c.lacksLeader(now, id, &a) {
+				continue
+			}
 			if slices.Contains(a.Voters, p.node) && c.may(p.node, &a, now) &&
 				(best == nil || c.compare(p, best, leads) > 0) {
 				best = p
@@ -137,6 +169,14 @@ func (c *Controller) close(now int64, m *cluster.Metadata, e *election,
 			appoint.add(cluster.Appoint{Partition: id, Epoch: epoch + 1, Leader: best.node})
 		}
 	}
+}
+
+// stuck says that an epoch is overdue because of its leader.
+func (e *election) stuck(id core.PartitionID, a *cluster.Appointment) bool {
+	return !a.Active && e.overdue[Epoch{Partition: id, Epoch: a.Epoch}] &&
+		!slices.ContainsFunc(e.positions[id], func(p claim) bool {
+			return p.node == a.Leader && p.Promised == a.Epoch && p.InOffice
+		})
 }
 
 // compare is positive when a is to lead rather than b.

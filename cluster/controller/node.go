@@ -22,6 +22,8 @@ type node struct {
 	both  int64 // when it and this node heard each other last
 	since int64 // it has lived without a break
 	ended bool
+	// unfitUntil is for how long the last NoteUnfit holds.
+	unfitUntil int64
 }
 
 // Heard takes the report of a node, this one's own included.
@@ -35,6 +37,9 @@ func (c *Controller) Heard(r Report, now int64) {
 		n.since = now
 	}
 	n.Report, n.at = r, now
+	if n.Unfit = n.Unfit || now < n.unfitUntil; n.Unfit {
+		n.since = now
+	}
 	if r.Node == c.own || slices.Contains(r.Heard, c.own) {
 		n.both, n.ended = now, false
 	}

@@ -207,13 +207,13 @@ func (w *world) obey(o Orders) {
 	c := w.c
 	for _, q := range o.Questions {
 		n := w.nodes[q.Node]
-		var list []Position
+		var list []Note
 		for _, id := range q.Partitions {
-			list = append(list, Position{Partition: id, Index: n.last[id], Term: 1})
+			list = append(list, Note{Kind: NotePosition, Partition: id, Index: n.last[id], Term: 1})
 		}
 		w.late = append(w.late, func() {
 			if n.up {
-				c.Positions(n.id, list)
+				c.Take(n.id, list, w.now)
 			}
 		})
 	}

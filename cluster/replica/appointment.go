@@ -14,6 +14,14 @@ type Appointment struct {
 	// Active says that a majority of Voters holds the epoch's first entry. From then on they are
 	// the next epoch's Base.
 	Active bool
+	// Target are the voters that are planned. Those that do not vote yet are learners: they are sent
+	// the log, and count for nothing.
+	Target Voters
+}
+
+// Includes says whether a node is to keep a replica.
+func (a *Appointment) Includes(node core.NodeID) bool {
+	return a.Voters.Has(node) || a.Target.Has(node) || !a.Active && a.Base.Has(node)
 }
 
 // Appoint takes the metadata's word that this node is to lead. False: it is too old, or this node
@@ -69,7 +77,7 @@ func (s *State) HasResigned(a Appointment) bool {
 // promised nothing later. That epoch and all below stay refused, so the promise is kept.
 func (s *State) Leave(a Appointment) bool {
 	if !a.Active || a.Voters.Has(s.Node) || a.Epoch < s.known || a.Epoch < s.Promise.Epoch ||
-		s.role != follows {
+		s.role != follows || a.Target.Has(s.Node) {
 		return false
 	}
 	s.promise(a.Epoch, 0) // nobody's: its leader has nothing to say here any more

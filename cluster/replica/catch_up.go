@@ -32,6 +32,7 @@ func (r *Replicator) stream(s Slot, p *partition, other int, behindOf core.Index
 		return // its link is gone, and the next one asks again
 	}
 	f.first, f.next = true, min(behindOf, p.closed.Index)+1
+	f.held = f.next - 1
 	if f.next > p.closed.Index {
 		f.mode = streams
 	} else {
@@ -98,6 +99,19 @@ func (r *Replicator) Found(id ReadID, frames []byte, slab *core.Slab) {
 	}
 }
 
+// ReadFailed tells that a log could not read at the moment. It is asked again after a tick.
+func (r *Replicator) ReadFailed(id ReadID) {
+	if id.to != nil || id.session != id.node.session {
+		return // who opens an epoch asks again by itself
+	}
+	id.node.copied -= copyBytesMax
+	if p := &r.partitions[id.slot]; int(id.other) < len(p.others) &&
+		p.others[id.other].stream == id.stream {
+		id.node.paused = true
+		r.fallBehind(id.slot, int(id.other), &p.others[id.other])
+	}
+}
+
 // catchUp sends a follower that is behind what was read for it, and has it join its stream when
 // that was all. A little travels with what this turn sends, so that many partitions catch up
 // together.
@@ -111,7 +125,8 @@ func (r *Replicator) catchUp(id ReadID, p *partition, frames []byte, slab *core.
 		bytes := format.FrameHeaderBytes + int(h.Bytes)
 		if !together {
 			k.entries = append(k.entries, p.head(f, before, bytes))
-			k.notes = append(k.notes, note{id.slot, id.other, id.stream, h.Index})
+			k.notes = append(k.notes, note{id.slot, id.other, id.stream, h.Index,
+				format.NextOffsetOf(frames[at:])})
 		} else if !r.pack(id.slot, p, int(id.other), before, h.Index, frames[at:at+bytes], slab) {
 			break
 		}

@@ -75,7 +75,12 @@ func (l *flatLog) Follow(h *format.FrameHeader, payload []byte) bool {
 	return true
 }
 
-func (l *flatLog) Truncate(next core.Index) { l.last = Position{l.TermAt(next - 1), next - 1} }
+func (l *flatLog) Trust() {}
+
+func (l *flatLog) Truncate(next core.Index) bool {
+	l.last = Position{l.TermAt(next - 1), next - 1}
+	return true
+}
 
 // directLinks keep what is sent until deliver.
 type directLinks struct {

@@ -5,9 +5,9 @@
 //	committed  it stays, at the durability that is asked for: the client may be answered
 //	visible    committed, and written at least: consumers may read it
 //
-// Replica is what the shard appends to and asks. Its partition has one replica, so what its own
-// log has reached is committed. The rest of this package makes several replicas agree; no broker
-// starts it yet.
+// Replica is what the shard appends to and asks. On a single broker what its own log has reached
+// is committed. The rest of this package makes the replicas of a cluster agree; Replicated joins
+// it to a log of the storage engine.
 //
 // # How replicas agree
 //
@@ -51,6 +51,7 @@
 //	intake.go      a follower's batches into its logs, and when they are acked
 //	fence.go       promises, where two logs part, the tail that a new leader lacks
 //	catch_up.go    followers that are behind are read for, within a quarter of a link's credit
+//	followers.go   who follows a leader, learners among them, and how far each is behind
 //	newest.go      confirmations
 //	tick.go        commit indexes of idle partitions, silent majorities, second attempts
 //	message.go     what replicas say beside entries, byte by byte

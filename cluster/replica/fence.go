@@ -95,7 +95,7 @@ func (r *Replicator) answered(from core.NodeID, a *answer) {
 // node again.
 func (r *Replicator) resign(s Slot, p *partition) {
 	p.Resign()
-	r.forget(p)
+	r.forget(s, p)
 	r.touch(s, p)
 	r.ports.Owner.Resigned(s, p.Promise.Epoch)
 }
@@ -173,6 +173,9 @@ func (r *Replicator) tail(from core.NodeID, t stretch, frames []byte) {
 	}
 	f := &p.others[at]
 	p.copying = false
+	if len(frames) == 0 {
+		return // it could not be read: the next look asks again
+	}
 	r.touch(s, p)
 	for before := t.before; len(frames) > 0; {
 		h := &r.header

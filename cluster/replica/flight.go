@@ -22,6 +22,7 @@ type note struct {
 	other  uint32 // of partition.others
 	stream uint32
 	index  core.Index
+	next   core.Offset // behind its records
 }
 
 // sent is a batch that is under way.

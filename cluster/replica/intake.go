@@ -75,15 +75,17 @@ func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
 	}
 	p.leader.contact, p.refused = c, false
 	p.Took(h.Index)
-	p.Trust()
+	if p.Trust() {
+		p.log.Trust()
+	}
 	p.Commit(e.Epoch, c.Node, e.Commit)
 	return h.Index
 }
 
 // write does with an entry what a verdict says. False: there is no room.
 func write(log Log, verdict Verdict, h *format.FrameHeader, payload []byte) bool {
-	if verdict == Replace {
-		log.Truncate(h.Index)
+	if verdict == Replace && !log.Truncate(h.Index) {
+		return false
 	}
 	return verdict == Held || log.Follow(h, payload)
 }
@@ -93,7 +95,9 @@ func (r *Replicator) takeNews(s Slot, p *partition, c *contact, e *link.Entry) {
 	end := Position{e.PreviousTerm, e.PreviousIndex}
 	p.Meet(e.Epoch, end.Index)
 	p.Match(e.Epoch, c.Node, end, p.log)
-	p.Trust()
+	if p.Trust() {
+		p.log.Trust()
+	}
 	p.Commit(e.Epoch, c.Node, e.Commit)
 	r.touch(s, p)
 }

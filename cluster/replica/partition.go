@@ -30,6 +30,10 @@ type partition struct {
 	State
 	leader answerTo // that waits for an answer
 
+	// What was not durable at the last look, and for how many looks that has been so.
+	undurable    core.Index
+	stalledLooks uint8
+
 	// Of a leader.
 	closed   Position // the last entry that may be sent: what lies behind gathers still
 	newsTold core.Index
@@ -77,6 +81,8 @@ type follower struct {
 	answered, parted bool
 	answer           Answer
 	part             core.Index
+
+	progress
 }
 
 type mode uint8

@@ -17,13 +17,16 @@ type Log interface {
 	// Follow appends an entry that another replica has written. False: there is no room at the
 	// moment.
 	Follow(h *format.FrameHeader, payload []byte) bool
-	// Truncate takes entries back; the next one gets an index.
-	Truncate(next core.Index)
+	// Truncate takes entries back; the next one gets an index. False: it cannot be done at the
+	// moment, and nothing has changed.
+	Truncate(next core.Index) bool
 	// Keep puts a promise on disk, in the order of the calls. Replicator.Kept tells when it is
 	// durable.
 	Keep(Promise)
+	// Trust tells that the replica is no suspect any more.
+	Trust()
 	// Read looks for whole frames from an index on: the first one, and then as many as fit the
-	// bytes. Replicator.Found is called when they are there, never from within.
+	// bytes. Replicator.Found or ReadFailed tells the outcome, never from within.
 	Read(from core.Index, bytesMax int, r ReadID)
 }
 

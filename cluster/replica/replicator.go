@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"slices"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -37,6 +35,7 @@ type Replicator struct {
 	later    []followerID // that are asked again at the next tick
 	now      int64        // monotonic, of the last Tick
 	ticks    int
+	stalled  bool // the disk, at the last look
 }
 
 // NewReplicator begins without partitions and links.
@@ -71,7 +70,7 @@ func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 // Remove forgets a replica.
 func (r *Replicator) Remove(s Slot) {
 	p := &r.partitions[s]
-	r.forget(p)
+	r.forget(s, p)
 	delete(r.slots, p.id)
 	// it may be listed
 	*p = partition{others: p.others[:0], dirty: p.dirty, news: p.news, asks: p.asks}
@@ -89,34 +88,25 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	p := &r.partitions[s]
 	before := p.Promise
 	switch {
-	case p.Appoint(a, p.log):
-		r.bound(s, p, before)
-		for i := range p.peers {
-			if id := p.peers[i].node; id != 0 && id != r.id {
-				p.others = append(p.others, follower{node: id})
-			}
-		}
-	case p.Leave(a):
-		r.bound(s, p, before)
-		r.ports.Owner.Left(s)
-	default:
-		if a.Active {
-			r.activated(s, p, a)
-		}
-		if p.HasResigned(a) {
-			r.ports.Owner.Resigned(s, a.Epoch)
-		}
+	case a.Leader == r.id && !a.Active: // an active epoch was opened before: by a folder that is lost
+		p.Appoint(a, p.log)
+	case a.Leader != r.id && a.Epoch > p.Promise.Epoch:
+		// Its leader is about to ask for the promise. A replica that was removed and is made anew
+		// refuses the epochs of its former life by it.
+		p.Fence(a.Epoch, a.Leader, p.log)
 	}
-}
-
-// activated takes the metadata's word that an epoch is active.
-func (r *Replicator) activated(s Slot, p *partition, a Appointment) {
-	before := p.Promise
-	p.Activate(a)
+	if a.Active {
+		p.Activate(a)
+	}
+	left := p.Leave(a)
 	r.bound(s, p, before)
-	if p.leading() && p.active {
-		// who was asked as one of the base only leaves. The voters come first
-		p.others = slices.DeleteFunc(p.others, func(f follower) bool { return !p.isVoter(f.node) })
+	switch {
+	case left:
+		r.ports.Owner.Left(s)
+	case p.HasResigned(a):
+		r.ports.Owner.Resigned(s, a.Epoch)
+	case a.Leader == r.id:
+		r.setFollowers(p, &a)
 	}
 }
 
@@ -126,14 +116,18 @@ func (r *Replicator) bound(s Slot, p *partition, before Promise) {
 		return
 	}
 	if p.Promise.Epoch != before.Epoch || p.Promise.Leader != before.Leader {
-		r.forget(p)
+		r.forget(s, p)
 	}
 	p.log.Keep(p.Promise)
 	r.touch(s, p)
 }
 
 // forget ends what a partition has under way in an epoch. Deliveries that wait for it are refused.
-func (r *Replicator) forget(p *partition) {
+func (r *Replicator) forget(s Slot, p *partition) {
+	if p.told { // at once: the log may be cut before the turn is over
+		p.told = false
+		r.ports.Owner.Leads(s, false)
+	}
 	p.others = p.others[:0]
 	p.opened, p.held, p.copying, p.refused, p.askAgain, p.leader.owed = false, false, false, false,
 		false, false
@@ -169,7 +163,7 @@ func (r *Replicator) LostTail(s Slot) {
 	}
 	p.shown = min(p.shown, last)
 	if resigned {
-		r.forget(p)
+		r.forget(s, p)
 	} else {
 		r.dropWaits(p)
 		p.leader.owed = p.leader.contact != nil
@@ -207,6 +201,9 @@ func (r *Replicator) Flush() {
 	r.due = waiting
 }
 
+// Busy says that the next Flush has something to do.
+func (r *Replicator) Busy() bool { return len(r.dirty) > 0 }
+
 // settle draws the consequences of what a partition has heard in this turn.
 func (r *Replicator) settle(s Slot, p *partition) {
 	if p.kept == p.Promise {
@@ -225,8 +222,12 @@ func (r *Replicator) settle(s Slot, p *partition) {
 		p.told = leading
 		r.ports.Owner.Leads(s, leading)
 	}
+	suspect := p.Suspect
 	if p.leading() && p.Advance(p.log) && len(p.others) > 0 {
 		r.listNews(s, p)
+	}
+	if suspect && !p.Suspect {
+		p.log.Trust()
 	}
 	r.endRound(s, p)
 	if p.commit != p.shown {

@@ -156,7 +156,7 @@ func TestEntriesOfEarlierLeaderAreRefused(t *testing.T) {
 	d.logs[0][0].lost = 0
 	d.replicators[0].Advanced(0)
 	d.replicators[0].Flush()
-	d.want(t, "the refusal", "3: committed 1; 1: resigned from 5; 1: leads false")
+	d.want(t, "the refusal", "3: committed 1; 1: leads false; 1: resigned from 5")
 }
 
 // Acks that were lost with a link come again.
@@ -321,7 +321,7 @@ func TestLeaderWithoutMajorityResigns(t *testing.T) {
 	d.want(t, "a silence of 0.9 s", "")
 	d.replicators[0].Tick(d.replicators[0].now + int64(TickInterval))
 	d.replicators[0].Flush()
-	d.want(t, "a silence of 1 s", "1: resigned from 5; 1: leads false")
+	d.want(t, "a silence of 1 s", "1: leads false; 1: resigned from 5")
 }
 
 // Who needs entries that the log has no more is reported, and not asked for ever.

@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 // write it at the same time. Frames come in the order of the log, and lie in the slab.
 func (r *Replicator) Closed(s Slot, at Position, frame []byte, slab *core.Slab) {
 	p := &r.partitions[s]
-	if len(p.others) == 0 || !p.leading() {
+	if !p.leading() {
 		return
 	}
 	before := p.closed
@@ -73,7 +74,11 @@ func (r *Replicator) pack(s Slot, p *partition, other int, before Position, inde
 		k.used += copy(k.slab.Bytes[k.used:], frame)
 	}
 	k.entries = append(k.entries, p.head(f, before, len(frame)))
-	k.notes = append(k.notes, note{slot: s, other: uint32(other), stream: f.stream, index: index})
+	n := note{slot: s, other: uint32(other), stream: f.stream, index: index}
+	if len(frame) > 0 {
+		n.next = format.NextOffsetOf(frame)
+	}
+	k.notes = append(k.notes, n)
 	r.gather(c)
 	return !alone || r.send(c, k, frame, 0)
 }
@@ -138,6 +143,7 @@ func (r *Replicator) Acked(node core.NodeID, sequences link.Sequences) {
 				continue
 			}
 			p.Acked(node, p.Promise.Epoch, note.index)
+			p.others[note.other].acked(note)
 			r.touch(note.slot, p)
 		}
 	}

@@ -89,13 +89,14 @@ func (l *simLog) Follow(h *format.FrameHeader, payload []byte) bool {
 	return true
 }
 
-func (l *simLog) Truncate(next core.Index) {
+func (l *simLog) Truncate(next core.Index) bool {
 	l.frames = slices.Delete(l.frames, int(next-1), len(l.frames))
 	for len(l.starts) > 0 && l.starts[len(l.starts)-1].Index >= next {
 		l.starts = l.starts[:len(l.starts)-1]
 	}
 	l.written, l.durable, l.closed = min(l.written, next-1), min(l.durable, next-1),
 		min(l.closed, next-1)
+	return true
 }
 
 func (l *simLog) Keep(p Promise) { l.promises = append(l.promises, p) }
@@ -183,3 +184,5 @@ func (s *testSlabs) Put(slab *core.Slab) {
 	}
 	s.free[len(slab.Bytes)] = append(s.free[len(slab.Bytes)], slab)
 }
+
+func (l *simLog) Trust() {}

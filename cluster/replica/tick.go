@@ -13,6 +13,9 @@ const (
 	// ticksPerLook is how often what got lost or found no room is tried again.
 	ticksPerLook = 10
 
+	// stalledLooksMin is after how many looks without progress a disk counts as stalled.
+	stalledLooksMin = 2
+
 	// silenceMax is how long a leader goes on without a majority.
 	silenceMax = int64(time.Second)
 
@@ -46,18 +49,35 @@ func (r *Replicator) Tick(now int64) {
 	if !look && !silence { // a majority is lost when one more falls silent
 		return
 	}
+	r.stalled = r.stalled && !look
 	for i := range r.partitions {
 		p := &r.partitions[i]
+		if look && p.id != 0 && p.lookAtDisk() {
+			r.stalled = true
+		}
 		if p.id == 0 || p.role == follows {
 			continue
 		}
-		if p.leading() && !p.hears(r) {
+		if !p.hears(r) {
 			r.resign(Slot(i), p)
 		} else if look {
 			r.lookAfter(Slot(i), p)
 		}
 	}
 }
+
+// lookAtDisk says whether the same entry, or a promise, has been waiting for the disk for too long.
+func (p *partition) lookAtDisk() (stalled bool) {
+	if p.kept == p.Promise && p.log.DurableIndex() >= min(p.undurable, p.log.Last().Index) {
+		p.undurable, p.stalledLooks = p.log.Last().Index, 0
+		return false
+	}
+	p.stalledLooks = min(p.stalledLooks+1, stalledLooksMin)
+	return p.stalledLooks == stalledLooksMin
+}
+
+// Stalled says that this shard's disk does not get on, so that others had better lead.
+func (r *Replicator) Stalled() bool { return r.stalled }
 
 // hears says whether a majority of those that count was heard of in time.
 func (p *partition) hears(r *Replicator) bool {
@@ -74,6 +94,7 @@ func (r *Replicator) lookAfter(s Slot, p *partition) {
 			r.ask(p, f)
 		}
 		r.confirm(p, &p.others[i])
+		p.others[i].look(p.closed.Index, r.now)
 	}
 	if !p.active || !p.opened {
 		r.touch(s, p)

@@ -198,6 +198,9 @@ func (b *broker) metrics() *admin.Metrics {
 	})
 }
 
+// handOverMax is how long a stop waits for other nodes to lead: they may be stopping too.
+const handOverMax = 3 * time.Second
+
 // stop answers what is under way, then syncs everything. It is also called when
 // the start failed half way. A failed node answers nothing any more: it only ends.
 func (b *broker) stop() error {
@@ -213,6 +216,9 @@ func (b *broker) stop() error {
 		cancel()
 	}
 	if b.server != nil {
+		if !failed && !b.node.HandOver(min(handOverMax, timeout/3)) {
+			b.log.Warn("not all leaders were handed over to other nodes")
+		}
 		if err := b.server.Shutdown(ctx); err != nil && !failed {
 			b.log.Warn("connections were closed with requests under way", "error", err.Error())
 		}

@@ -19,7 +19,8 @@ const (
 	// MessageAnswer answers each of the others. Code says why nothing came of the question.
 	MessageAnswer MessageKind = 1
 	// MessageFindOffsets asks a shard what Group has committed to its partitions: Time is that of
-	// the latest commit, Owner the highest owner epoch.
+	// the latest commit, Owner the highest owner epoch. In a cluster this and the next are answered
+	// only for all partitions that the shard led by the metadata of Epoch.
 	MessageFindOffsets MessageKind = 2
 	// MessageDeleteOffsets asks a shard to delete, durably, what Group has committed to its
 	// partitions, except where its owner epoch is above Owner.
@@ -38,6 +39,10 @@ const (
 	// MessageNodeStart asks a member to propose the command in Body, with which the sending node
 	// says who it is. It is no question: the metadata tell when it has happened.
 	MessageNodeStart MessageKind = 8
+	// MessageReplicaReport has in Body what a shard tells the controller of its replicas, and
+	// MessageReplicaOrder what it is told: lists of controller.Note. They are no questions.
+	MessageReplicaReport MessageKind = 9
+	MessageReplicaOrder  MessageKind = 10
 )
 
 // What follows from a change of the metadata stays inside of a node: every node applies the
@@ -49,6 +54,9 @@ const (
 	MessageConfigurePartition
 	// MessageDeletePartition asks it to delete the partition.
 	MessageDeletePartition
+	// MessageAssignPartition stands for the first two in a cluster, and says with Base and Target who
+	// leads and keeps the partition.
+	MessageAssignPartition
 )
 
 // What the connections with other nodes tell the shard of the metadata.
@@ -77,9 +85,10 @@ type Message struct {
 	// Partition is whom a question is for; 0 is the shard itself.
 	Partition core.PartitionID
 
-	Epoch  uint64
-	Number core.PartitionNumber
-	Topic  *core.Topic
+	Epoch        uint64
+	Number       core.PartitionNumber
+	Topic        *core.Topic
+	Base, Target []core.NodeID
 
 	Group string
 	Owner int64 // epoch; -1 none

@@ -19,13 +19,15 @@ var ErrMessage = errors.New("not a message between shards")
 // between two nodes carries. All integers are big-endian.
 //
 //	ANSWER               question u64 | code u16 | records u32 | owner i64 | time i64
-//	FIND_OFFSETS         question u64 | group
-//	DELETE_OFFSETS       question u64 | owner i64 | group
+//	FIND_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
+//	DELETE_OFFSETS       question u64 | owner i64 | group [| 0 u8 | epoch u64]
 //	FIND_GROUP           question u64 | partition u64 | group
 //	APPEND_DEAD_LETTERS  question u64 | partition u64 | batch
 //	AWAIT_METADATA       question u64 | epoch u64
 //	CONSENSUS            question u64 (0) | body
 //	NODE_START           question u64 (0) | body
+//	REPLICA_REPORT       question u64 (0) | body
+//	REPLICA_ORDER        question u64 (0) | body
 //
 // Group and batch end with the body.
 func (m *Message) AppendBody(b []byte) []byte {
@@ -37,24 +39,31 @@ func (m *Message) AppendBody(b []byte) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		return binary.BigEndian.AppendUint64(b, uint64(m.Time))
 	case MessageFindOffsets:
-		return append(b, m.Group...)
+		return m.appendGroupAndEpoch(b)
 	case MessageDeleteOffsets:
-		return append(binary.BigEndian.AppendUint64(b, uint64(m.Owner)), m.Group...)
+		return m.appendGroupAndEpoch(binary.BigEndian.AppendUint64(b, uint64(m.Owner)))
 	case MessageFindGroup:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Group...)
 	case MessageAppendDeadLetters:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
-	case MessageConsensus, MessageNodeStart:
+	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder:
 		return append(b, m.Body...)
 	}
 	core.Assert(false, "what follows from a change of the metadata stays inside of a node")
 	return nil
 }
 
+func (m *Message) appendGroupAndEpoch(b []byte) []byte {
+	if b = append(b, m.Group...); m.Epoch != 0 {
+		b = binary.BigEndian.AppendUint64(append(b, 0), m.Epoch)
+	}
+	return b
+}
+
 // Leaves says whether messages of a kind may go to another node.
-func (k MessageKind) Leaves() bool { return k >= MessageAnswer && k <= MessageNodeStart }
+func (k MessageKind) Leaves() bool { return k >= MessageAnswer && k <= MessageReplicaOrder }
 
 // ParseMessage reads what AppendBody wrote. The message keeps no part of the body but Batch
 // and Body.
@@ -77,14 +86,15 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 			return m, fmt.Errorf("%w: an answer with %d bytes too many", ErrMessage, len(r.rest))
 		}
 	case MessageFindOffsets:
+		m.Epoch = r.epochBehindGroup()
 	case MessageDeleteOffsets:
-		m.Owner = int64(r.u64())
+		m.Owner, m.Epoch = int64(r.u64()), r.epochBehindGroup()
 	case MessageFindGroup, MessageAppendDeadLetters:
 		m.Partition = core.PartitionID(r.u64())
 	case MessageAwaitMetadata:
 		m.Epoch = r.u64()
 		r.short = r.short || len(r.rest) > 0
-	case MessageConsensus, MessageNodeStart:
+	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder:
 		m.Body = r.rest
 	}
 	if r.short {
@@ -123,6 +133,16 @@ func (r *bodyReader) take(n int) []byte {
 	b := r.rest[:n]
 	r.rest = r.rest[n:]
 	return b
+}
+
+// epochBehindGroup cuts an epoch off the end, if there is one: no name has a zero byte.
+func (r *bodyReader) epochBehindGroup() (epoch uint64) {
+	if at := len(r.rest) - 9; at >= 0 && r.rest[at] == 0 {
+		if epoch = binary.BigEndian.Uint64(r.rest[at+1:]); epoch != 0 {
+			r.rest = r.rest[:at]
+		}
+	}
+	return epoch
 }
 
 func (r *bodyReader) u16() uint16 { return binary.BigEndian.Uint16(r.take(2)) }

@@ -45,6 +45,8 @@ func vectors(t testing.TB) []struct {
 			"00000000000000016f7264657273"},
 		{Message{Kind: MessageDeleteOffsets, Question: 2, Group: "orders", Owner: 17},
 			"000000000000000200000000000000116f7264657273"},
+		{Message{Kind: MessageDeleteOffsets, Question: 2, Group: "orders", Owner: 17, Epoch: 9},
+			"000000000000000200000000000000116f7264657273000000000000000009"},
 		{Message{Kind: MessageFindGroup, Question: 3, Partition: 18, Group: "ö"},
 			"00000000000000030000000000000012c3b6"},
 		{Message{Kind: MessageAppendDeadLetters, Question: 4, Partition: 99, Batch: testBatch(t)},

@@ -120,6 +120,12 @@ func (h *FrameHeader) Put(b []byte) {
 	binary.BigEndian.PutUint32(b[8:], FrameHeaderCRC(b))
 }
 
+// NextOffsetOf is the offset behind the records of a frame that is known to be whole.
+func NextOffsetOf(frame []byte) core.Offset {
+	return core.Offset(binary.BigEndian.Uint64(frame[40:])) +
+		core.Offset(binary.BigEndian.Uint32(frame[48:]))
+}
+
 // FrameHeaderCRC covers the header but for the checksum itself.
 func FrameHeaderCRC(b []byte) uint32 {
 	crc := crc32.Update(0, Castagnoli, b[:8])

@@ -115,9 +115,7 @@ const (
 const _ = uint(datafolder.JournalFileBytesMin/2 - 4*core.DiskAlignment - core.GroupRecordBytesMax)
 
 func (m *Shard) NewCoordinator(p *port.Partition) *Coordinator {
-	c := &Coordinator{partition: p, groups: m, ByName: make(map[string]*coordinated)}
-	m.coordinators = append(m.coordinators, c)
-	return c
+	return &Coordinator{partition: p, groups: m, ByName: make(map[string]*coordinated)}
 }
 
 func (c *Coordinator) shard() *Shard { return c.groups }

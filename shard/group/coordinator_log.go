@@ -33,7 +33,7 @@ func (c *Coordinator) Start() {
 func (m *Shard) FlushGroups() {
 	kept := m.groupsDirty[:0]
 	for _, c := range m.groupsDirty {
-		if c.flush() {
+		if c.partition.Gone || c.flush() {
 			c.listed = false
 			continue
 		}
@@ -184,6 +184,26 @@ func (c *Coordinator) End(err *proto.Error) {
 		c.ByName[name].endBeats(err)
 	}
 	c.shard().Wheel.Disarm(&c.sweep)
+}
+
+// Retire ends the coordinator for good: another one goes on from what is committed.
+func (c *Coordinator) Retire(err *proto.Error) {
+	m := c.shard()
+	c.End(err)
+	for _, name := range c.sorted {
+		e := c.ByName[name]
+		m.Wheel.Disarm(&e.timer)
+		if d := e.deletion; d != nil {
+			if d.withdraw(); d.request != nil {
+				m.Refuse(d.request, err)
+			}
+		}
+	}
+	for c.waiting.Len() > 0 {
+		a := c.waiting.Pop()
+		m.Refuse(&a.request, err)
+	}
+	c.failFresh(err)
 }
 
 // Replay learns from a frame of the log.

@@ -30,6 +30,8 @@ type deletion struct {
 	before  int64
 	certain bool
 
+	message   mail.Message    // what is asked
+	timer     port.Timer      // in a cluster: to ask anew when leaders have changed
 	questions []port.Question // one for each shard
 	left      int             // that are not answered
 	deleting  bool            // the second step
@@ -72,11 +74,38 @@ func (c *Coordinator) beginDeletion(e *coordinated, d *deletion) {
 // ask puts a question to every shard.
 func (d *deletion) ask(message mail.Message) {
 	m := d.coordinator.shard()
+	if m.Options.Cluster != nil {
+		message.Epoch = m.Ports.View().Epoch()
+		m.Wheel.Arm(&d.timer, d, m.Now+deletionLookNanos)
+	}
+	d.message = message
 	shards := m.Addresses()
 	d.questions, d.left = make([]port.Question, len(shards)), len(shards)
 	for i, to := range shards {
 		message.To = to
 		m.Ask(&d.questions[i], d, &message)
+	}
+}
+
+// deletionLookNanos is how often a deletion that waits for shards looks at the metadata.
+const deletionLookNanos = int64(250 * time.Millisecond)
+
+// Expire begins the step again when partitions may have other leaders than those that were asked.
+func (d *deletion) Expire() {
+	m := d.coordinator.shard()
+	if m.Ports.View().Epoch() == d.message.Epoch {
+		m.Wheel.Arm(&d.timer, d, m.Now+deletionLookNanos)
+		return
+	}
+	d.withdraw()
+	d.ask(d.message)
+}
+
+// withdraw waits for no shard any more.
+func (d *deletion) withdraw() {
+	d.coordinator.shard().Wheel.Disarm(&d.timer)
+	for i := range d.questions {
+		d.questions[i].Withdraw()
 	}
 }
 
@@ -168,6 +197,7 @@ func (d *deletion) Answered(answer *mail.Message) {
 	if d.left--; d.left > 0 {
 		return
 	}
+	m.Wheel.Disarm(&d.timer)
 	kept := !d.certain && d.latest != 0 && m.SteadyOf(d.latest) > d.before
 	if !d.deleting && !kept {
 		d.deleting, d.certain = true, true

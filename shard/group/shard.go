@@ -16,9 +16,8 @@ type Shard struct {
 	cursorPartitions []*Cursors // that groups read, in the order in which they began
 	cursorPayload    []byte     // of one frame, used again
 
-	groupsDirty  []*Coordinator    // with records for this turn's frames
-	coordinators []*Coordinator    // of this shard
-	deletions    []*cursorDeletion // that coordinators wait for
+	groupsDirty []*Coordinator    // with records for this turn's frames
+	deletions   []*cursorDeletion // that coordinators wait for
 
 	claims   core.Queue[claim] // to be checked
 	checking int
@@ -44,12 +43,9 @@ func (m *Shard) Busy() bool { return m.claims.Len() > 0 && m.mayCheck() }
 func (m *Shard) Quiet() bool { return len(m.groupsDirty)+len(m.cursorDirty) == 0 }
 
 // Drop forgets what a deleted partition kept.
-func (m *Shard) Drop(cs *Cursors, c *Coordinator) {
+func (m *Shard) Drop(cs *Cursors) {
 	if i := slices.Index(m.cursorPartitions, cs); cs != nil && i >= 0 {
 		m.cursorPartitions = slices.Delete(m.cursorPartitions, i, i+1)
 		m.Lag.dropped(i)
-	}
-	if i := slices.Index(m.coordinators, c); c != nil && i >= 0 {
-		m.coordinators = slices.Delete(m.coordinators, i, i+1)
 	}
 }

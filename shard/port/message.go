@@ -69,11 +69,19 @@ func (s *Shard) AddressOf(id core.PartitionID) mail.Address {
 			return s.AddressAt(leader, id)
 		}
 	}
-	return mail.Address{Node: own, Shard: core.ShardOf(id, s.Options.Shards)}
+	return s.LocalAddress(id)
+}
+
+// LocalAddress says which shard of this node has a partition, or would have it.
+func (s *Shard) LocalAddress(id core.PartitionID) mail.Address {
+	return mail.Address{Node: s.Options.Rules.Node, Shard: core.ShardOf(id, s.Options.Shards)}
 }
 
 // AddressAt says which shard of another node has a partition, or would have it.
 func (s *Shard) AddressAt(node core.NodeID, id core.PartitionID) mail.Address {
+	if node == s.Options.Rules.Node { // the metadata may know the shards of its last start
+		return s.LocalAddress(id)
+	}
 	for _, b := range s.Ports.Members.Load().Brokers() {
 		if b.ID == node {
 			return mail.Address{Node: node, Shard: core.ShardOf(id, max(1, b.Shards))}
@@ -82,19 +90,21 @@ func (s *Shard) AddressAt(node core.NodeID, id core.PartitionID) mail.Address {
 	return mail.Address{Node: node}
 }
 
-// Addresses are all shards that may have partitions.
+// Addresses are all shards that may lead partitions, by the published view.
 func (s *Shard) Addresses() (list []mail.Address) {
 	add := func(node core.NodeID, shards int) {
 		for i := range shards {
 			list = append(list, mail.Address{Node: node, Shard: core.ShardID(i)})
 		}
 	}
+	add(s.Options.Rules.Node, s.Options.Shards)
 	if s.Options.Cluster == nil {
-		add(s.Options.Rules.Node, s.Options.Shards)
 		return list
 	}
-	for _, b := range s.Ports.Members.Load().Brokers() {
-		add(b.ID, b.Shards)
+	for _, b := range s.Ports.View().Brokers() {
+		if b.Leaders > 0 && b.ID != s.Options.Rules.Node {
+			add(b.ID, b.Shards)
+		}
 	}
 	return list
 }
@@ -118,7 +128,7 @@ func (s *Shard) Ask(q *Question, asker Asker, m *mail.Message) {
 
 func (q *Question) send() {
 	s := q.shard
-	if q.message.Partition != 0 {
+	if q.message.Partition != 0 && q.message.Kind.Leaves() {
 		q.message.To = s.AddressOf(q.message.Partition)
 	}
 	s.Wheel.Arm(&q.timer, q, s.Now+int64(q.wait))

@@ -19,7 +19,8 @@ type Partition struct {
 	Replica replica.Replica
 	// Unavailable says why the partition cannot serve.
 	Unavailable error
-	Gone        bool // deleted: late completions find nobody
+	Gone        bool // deleted, or led by another node: late completions find nobody
+	WhyGone     *proto.Error
 	Stats       PartitionStats
 
 	readBytes int   // in the current turn
@@ -39,7 +40,7 @@ func (p *Partition) LeaderEpoch() core.LeaderEpoch { return p.Replica.Epoch() }
 func (p *Partition) Servable(epoch core.LeaderEpoch) *proto.Error {
 	switch {
 	case p.Gone:
-		return UnknownPartition(p.ID)
+		return p.WhyGone
 	case p.Shard.Stopping:
 		return ErrShuttingDown
 	case p.Unavailable != nil:

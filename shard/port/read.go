@@ -70,7 +70,7 @@ func (p *Partition) Exhausted() bool {
 // ReadError is the answer to a read that failed.
 func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	if p.Gone {
-		return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.Topic.Name)
+		return p.WhyGone
 	}
 	var outside *segment.RangeError
 	if errors.As(r.Err, &outside) {

@@ -48,6 +48,8 @@ func StorageError(err error) *proto.Error {
 		return errOverloadedFiles
 	case errors.Is(err, segment.ErrStoreStopping):
 		return ErrShuttingDown
+	case errors.Is(err, segment.ErrLogFollows):
+		return proto.CodeNotLeader.Errorf("this node leads the partition no longer: refresh the metadata")
 	case errors.Is(err, segment.ErrLogDropped):
 		return proto.CodeUnknownTopic.Errorf("the topic was deleted")
 	case errors.As(err, &corrupt):

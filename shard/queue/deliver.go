@@ -74,7 +74,12 @@ func (q *queueGroup) part(credit int64) int64 {
 func (p *Partition) Begin() {
 	for _, group := range p.Cursors.Table.QueueNames() {
 		q := p.queueFor(group)
-		q.window.Started(p.shard.Now, q.rest)
+		q.window.Started(p.shard.Now, func(attempts uint16) int64 {
+			if p.shard.Options.Cluster != nil {
+				return max(q.rest(attempts), int64(failoverGrace))
+			}
+			return q.rest(attempts)
+		})
 		q.trim()
 		q.arm()
 		q.writeDeadLetters()

@@ -40,6 +40,10 @@ const (
 	// member's connection is gone: one that comes back within it may still settle the record.
 	queueGrace = 5 * time.Second
 
+	// failoverGrace is how long a new leader waits for the outcomes of what the one before has
+	// leased, so that most work in flight is not done twice.
+	failoverGrace = time.Second
+
 	// queuePause is how long a group waits when a read could not begin.
 	queuePause = 20 * time.Millisecond
 )

@@ -66,6 +66,7 @@ type Loop struct {
 
 	completions [completionsMax]*core.DiskOp
 
+	handOver handOver
 	stopping atomic.Bool
 	deadline atomic.Int64 // monotonic, when a stop is given up
 	stopped  bool         // Stop of the machine was called
@@ -212,6 +213,7 @@ func (l *Loop) turn() (worked bool, err error) {
 		m.Stop()
 	}
 	m.Tick()
+	l.answerHandOver()
 	for _, link := range l.links {
 		if link.OutOfSlabs.Load() && link.OutOfSlabs.Swap(false) {
 			m.Relieve()

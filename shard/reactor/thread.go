@@ -165,7 +165,6 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		Metadata: cluster.Options{ClusterID: n.folder.ClusterID, Defaults: c.TopicDefaults()},
 	}
 	if joined := n.options.Cluster; joined != nil {
-		o.Metadata.ReplicasMax = 1 // there are no copies yet
 		o.Cluster = &port.Cluster{Seeds: c.Cluster.Seeds != "", Listeners: joined.Listeners}
 	}
 	return o
@@ -178,17 +177,7 @@ const openTogether = 64
 // openPartitions opens the shard's partitions. One that cannot be opened is
 // reported and answers PARTITION_UNAVAILABLE; the others serve.
 func (n *Node) openPartitions(l *Loop, metadata *cluster.Metadata, abandoned func() bool) error {
-	shards := len(n.loops)
-	var mine []shard.Place
-	metadata.View().TopicsAfter("", func(t *core.Topic) bool {
-		for number, p := range t.Partitions {
-			if core.ShardOf(p.ID, shards) == l.id &&
-				(n.nodes == nil || p.Leader == n.options.Config.Broker.NodeID) {
-				mine = append(mine, shard.Place{Topic: t, Number: core.PartitionNumber(number)})
-			}
-		}
-		return true
-	})
+	mine := l.machine.Places(metadata)
 	for done := 0; done < len(mine); {
 		if abandoned() {
 			return ErrStopped

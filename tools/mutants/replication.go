@@ -131,7 +131,7 @@ var replication = []mutant{
 	{
 		Name:  "leave-on-newest-word",
 		Rule:  "A removed replica keeps its folder when it has promised a later epoch.",
-		Find:  " || a.Epoch < s.known || a.Epoch < s.Promise.Epoch || s.role != follows {\n",
+		Find:  " || a.Epoch < s.known || a.Epoch < s.Promise.Epoch || s.role != follows || a.Target.Has(s.Node) {\n",
 		Put:   " {\n		if a.Epoch < s.Promise.Epoch {\n			return true\n		}\n",
 		Tests: []string{"TestEveryState"},
 	},

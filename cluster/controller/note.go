@@ -1,0 +1,122 @@
+package controller
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// NoteKind says what a note means. Numbers are on the wire and never reused; a kind that a build
+// does not know is ignored.
+type NoteKind uint8
+
+// What shards report to the controller, again and again until the metadata show the outcome.
+const (
+	// NoteResigned: this node was appointed to Epoch and does not lead it.
+	NoteResigned NoteKind = 1 + iota
+	// NoteActive: a majority of the voters holds the first entry of Epoch.
+	NoteActive
+	// NoteFilled: the planned voters are in sync.
+	NoteFilled
+	// NoteYielded: the leader of Epoch takes nothing new, and Node has all that it has.
+	NoteYielded
+	// NoteUnfit: this node stops, or its disk is full or stalled. It names no partition.
+	NoteUnfit
+	// NotePosition answers NoteAsk: Epoch is the newest that the replica knows.
+	NotePosition
+	// NoteAbsent answers NoteAsk where there is no replica that could lead.
+	NoteAbsent
+)
+
+// What shards are told.
+const (
+	// NoteAsk asks where a replica's log ends.
+	NoteAsk NoteKind = 64 + iota
+	// NoteYield asks the leader of Epoch to let Node lead.
+	NoteYield
+)
+
+// Note is what the controller and a shard tell each other about one partition. A message is a list
+// of them; integers are big-endian.
+//
+//	kind u8 | flags u8 (1 suspect, 2 in office) | partition u64 | epoch u32 | node u32
+//	| term u32 | index u64
+type Note struct {
+	Kind      NoteKind
+	Partition core.PartitionID
+	Epoch     core.LeaderEpoch
+	Node      core.NodeID
+
+	// Of NotePosition, as in Position.
+	Term              core.Term
+	Index             core.Index
+	Suspect, InOffice bool
+}
+
+const (
+	noteBytes = 30
+
+	noteSuspect  = 1
+	noteInOffice = 2
+)
+
+// Append appends the note to a message.
+func (n Note) Append(b []byte) []byte {
+	flags := byte(0)
+	if n.Suspect {
+		flags |= noteSuspect
+	}
+	if n.InOffice {
+		flags |= noteInOffice
+	}
+	b = binary.BigEndian.AppendUint64(append(b, byte(n.Kind), flags), uint64(n.Partition))
+	b = binary.BigEndian.AppendUint32(b, uint32(n.Epoch))
+	b = binary.BigEndian.AppendUint32(b, uint32(n.Node))
+	b = binary.BigEndian.AppendUint32(b, uint32(n.Term))
+	return binary.BigEndian.AppendUint64(b, uint64(n.Index))
+}
+
+// ParseNotes reads a message.
+func ParseNotes(b []byte) ([]Note, error) {
+	if len(b)%noteBytes != 0 {
+		return nil, fmt.Errorf("notes about partitions of %d bytes; each has %d", len(b), noteBytes)
+	}
+	notes := make([]Note, 0, len(b)/noteBytes)
+	for ; len(b) > 0; b = b[noteBytes:] {
+		notes = append(notes, Note{
+			Kind: NoteKind(b[0]), Suspect: b[1]&noteSuspect != 0, InOffice: b[1]&noteInOffice != 0,
+			Partition: core.PartitionID(binary.BigEndian.Uint64(b[2:])),
+			Epoch:     core.LeaderEpoch(binary.BigEndian.Uint32(b[10:])),
+			Node:      core.NodeID(binary.BigEndian.Uint32(b[14:])),
+			Term:      core.Term(binary.BigEndian.Uint32(b[18:])),
+			Index:     core.Index(binary.BigEndian.Uint64(b[22:])),
+		})
+	}
+	return notes, nil
+}
+
+// Take takes what a shard of a node reports.
+func (c *Controller) Take(from core.NodeID, notes []Note, now int64) {
+	for _, n := range notes {
+		epoch := Epoch{Partition: n.Partition, Epoch: n.Epoch}
+		switch n.Kind {
+		case NoteResigned:
+			c.Resigned([]Epoch{epoch})
+		case NoteActive:
+			c.Active([]Epoch{epoch})
+		case NoteFilled:
+			c.Filled([]Epoch{epoch})
+		case NoteYielded:
+			c.Yielded([]Yield{{epoch, n.Node}})
+		case NoteUnfit:
+			c.unfit(from, now)
+		case NotePosition:
+			c.election.answer(from, n.Partition, &Position{Partition: n.Partition,
+				Promised: n.Epoch, Term: n.Term, Index: n.Index, Suspect: n.Suspect,
+				InOffice: n.InOffice})
+		case NoteAbsent:
+			c.election.answer(from, n.Partition, nil)
+		}
+	}
+}

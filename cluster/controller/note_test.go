@@ -1,0 +1,72 @@
+package controller
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func FuzzNotes(f *testing.F) {
+	whole := Note{Kind: NotePosition, Partition: 17, Epoch: 3, Node: 2, Term: 1, Index: 1 << 40,
+		Suspect: true, InOffice: true}
+	if got, err := ParseNotes(whole.Append(nil)); err != nil || !slices.Equal(got, []Note{whole}) {
+		f.Fatalf("%+v is read as %+v, %v", whole, got, err)
+	}
+	f.Add(whole.Append(Note{Kind: NoteUnfit}.Append(nil)))
+	f.Add([]byte{1})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		notes, err := ParseNotes(b)
+		if (err == nil) != (len(b) == len(notes)*noteBytes) {
+			t.Fatalf("%d bytes are %d notes, %v", len(b), len(notes), err)
+		}
+		w := newWorld(t, 1, 3)
+		w.topic("orders", 3, 3)
+		w.c.Take(2, notes, w.now)
+		w.step()
+	})
+}
+
+// A node that stops, or whose disk is full, gives up all of its partitions together.
+func TestUnfitNodeIsEvacuated(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.topic("orders", 300, 3)
+	w.until(10, "every partition is led", w.served)
+	for range 5 {
+		w.c.Take(2, []Note{{Kind: NoteUnfit}}, w.now)
+		w.step()
+	}
+	for id, want := range map[core.NodeID]int{1: 150, 2: 0, 3: 150} {
+		if got := w.m.Node(id).Leaders; got != want {
+			t.Errorf("node %d leads %d partitions, want %d", id, got, want)
+		}
+	}
+}
+
+// An epoch that does not become active goes to another node, unless its leader says that it waits
+// for the others.
+func TestOverdueEpoch(t *testing.T) {
+	for _, inOffice := range []bool{false, true} {
+		w := newWorld(t, 1, 3)
+		p := w.topic("orders", 1, 3).Partitions[0]
+		var commands []cluster.Command
+		for now := int64(0); now < 3*int64(openWait) && commands == nil; now += stepTime {
+			for _, node := range p.Voters {
+				w.c.Heard(Report{Node: node, Heard: p.Voters}, now)
+			}
+			orders := w.c.Step(now, w.m)
+			commands = orders.Commands
+			for _, q := range orders.Questions {
+				w.c.Take(q.Node, []Note{{Kind: NotePosition, Partition: p.ID, Epoch: p.LeaderEpoch,
+					InOffice: inOffice && q.Node == p.Leader}}, now)
+			}
+		}
+		for _, c := range commands {
+			w.apply(c)
+		}
+		if a, _ := w.m.Appointment(p.ID); (a.Leader == p.Leader) != inOffice {
+			t.Errorf("node %d is in office: %v; node %d leads", p.Leader, inOffice, a.Leader)
+		}
+	}
+}

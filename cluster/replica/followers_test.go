@@ -1,0 +1,93 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// withLearner has node 1 lead nodes 1 and 2, and fill node 3.
+func withLearner() (*direct, Appointment) {
+	d := newDirect(3, 1)
+	a := Appointment{Epoch: 5, Leader: 1, Voters: voters(1, 2), Base: voters(1, 2),
+		Target: voters(1, 3)}
+	d.appoint(a)
+	a.Active = true
+	d.appoint(a)
+	d.heard()
+	return d, a
+}
+
+func (d *direct) appoint(a Appointment) {
+	for _, r := range d.replicators {
+		r.Appointed(0, a)
+	}
+	d.settle()
+}
+
+func TestLearnerIsSentTheLogAndDoesNotCount(t *testing.T) {
+	d, _ := withLearner()
+	leader, log := d.replicators[0], d.logs[0][0]
+	leader.Disconnected(2)
+	log.append(5)
+	d.write(1, 0, testFrame(17, log.last, "record"))
+	d.settle()
+	if got := d.logs[2][0].last; got != log.last {
+		t.Errorf("the learner's log ends at %v, the leader's at %v", got, log.last)
+	}
+	if commit := leader.Replica(0).CommittedIndex(); commit != 1 {
+		t.Errorf("entry %d is committed without the second voter", commit)
+	}
+	replicated := &Replicated{replicator: leader}
+	for node, want := range map[core.NodeID]bool{1: true, 2: false, 3: true, 4: false} {
+		if got := replicated.InSync(node); got != want {
+			t.Errorf("node %d is in sync: %v", node, got)
+		}
+	}
+}
+
+func TestLearnerLeavesWithItsPlan(t *testing.T) {
+	d, a := withLearner()
+	d.appoint(a)
+	d.want(t, "a plan that stands", "")
+	a.Target = Voters{}
+	d.appoint(a)
+	d.want(t, "a plan that is given up", "3: left")
+	if d.replicators[0].partitions[0].other(3) >= 0 {
+		t.Error("the leader goes on sending to the learner")
+	}
+}
+
+// The metadata depose a leader that its successor cannot reach, and it is told before its turn ends.
+func TestLaterAppointmentDeposesAtOnce(t *testing.T) {
+	d, a := withLearner()
+	a.Epoch, a.Leader, a.Active = 6, 2, false
+	d.replicators[0].Appointed(0, a)
+	d.want(t, "an appointment of another node", "1: leads false")
+}
+
+// An empty folder must not write a second history of an epoch that the lost one has led.
+func TestActiveEpochIsNotOpenedAgain(t *testing.T) {
+	d := newDirect(1, 1)
+	d.appoint(Appointment{Epoch: 5, Leader: 1, Voters: voters(1), Base: voters(1), Active: true})
+	d.want(t, "an active epoch", "1: resigned from 5")
+}
+
+func TestDiskStallsAndRecovers(t *testing.T) {
+	d := newDirect(2, 1)
+	r := d.replicators[1]
+	r.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: voters(1, 2), Base: voters(1, 2)})
+	look := func() bool {
+		for range ticksPerLook {
+			r.Tick(r.now + int64(TickInterval))
+		}
+		return r.Stalled()
+	}
+	if first, second := look(), look(); first || !second {
+		t.Errorf("a promise waits for the disk: stalled after one look %v, after two %v", first,
+			second)
+	}
+	if d.settle(); look() {
+		t.Error("the disk counts as stalled when it has caught up")
+	}
+}

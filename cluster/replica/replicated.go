@@ -1,0 +1,164 @@
+package replica
+
+import (
+	"encoding/binary"
+	"errors"
+	"sort"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// Replicated is a log of the storage engine in a replicator: the Log of the rules, and what the
+// shard asks about this node's role.
+type Replicated struct {
+	Slot       Slot
+	replicator *Replicator
+	store      *segment.Store
+	log        *segment.Log
+	synced     bool // its topic asks for syncs
+	removed    bool // its slot may be another's
+}
+
+// Replicate takes in a log that has recovered, or is new.
+func (r *Replicator) Replicate(id core.PartitionID, store *segment.Store, log *segment.Log,
+	level core.Durability) *Replicated {
+	l := &Replicated{replicator: r, store: store, log: log, synced: level == core.DurabilitySync}
+	l.Slot = r.Add(id, l,
+		Options{Kept: Promise(log.Promise()), Suspect: log.Suspect(), Synced: l.synced})
+	l.State().commit = log.CommitIndex()
+	return l
+}
+
+// Remove takes it out of its replicator.
+func (l *Replicated) Remove() {
+	l.replicator.Remove(l.Slot)
+	l.removed = true
+}
+
+func (l *Replicated) partition() *partition { return &l.replicator.partitions[l.Slot] }
+
+// State is what the rules know. It holds until the next call of the replicator.
+func (l *Replicated) State() *State { return &l.partition().State }
+
+// Replica is the log as the shard sees it. It takes appends while this node leads the epoch that is
+// promised now, and never again.
+func (l *Replicated) Replica() Replica {
+	return Replica{store: l.store, log: l.log, replicated: l, epoch: l.log.Promise().Epoch}
+}
+
+// SetDurability takes a changed setting of the topic.
+func (l *Replicated) SetDurability(level core.Durability) {
+	l.synced = level == core.DurabilitySync
+	l.partition().synced = l.synced
+	l.replicator.Advanced(l.Slot)
+}
+
+// InOffice says that this node leads its promised epoch, or waits for nothing but others to do so.
+func (l *Replicated) InOffice() bool {
+	p := l.partition()
+	return p.role != follows && p.kept == p.Promise
+}
+
+// MayServe says that this node leads, and has applied everything of the epochs before.
+func (l *Replicated) MayServe() bool {
+	p := l.partition()
+	return p.leading() && l.log.AppliedIndex() >= p.first
+}
+
+// Advanced tells that the log has got on.
+func (l *Replicated) Advanced() { l.replicator.Advanced(l.Slot) }
+
+// Trust ends the suspicion on disk, once that holds what the log has now.
+func (l *Replicated) Trust() { l.store.Trust(l.log) }
+
+// RolledBack tells that a failed write has cost the log its tail, perhaps entries that it had acked.
+func (l *Replicated) RolledBack() {
+	if s := l.State(); l.log.Suspect() {
+		s.Suspect, s.met = true, 0
+	}
+	l.replicator.LostTail(l.Slot)
+}
+
+// Commit tells the log what the replicas have committed.
+func (l *Replicated) Commit() {
+	if p := l.partition(); p.commit > l.log.CommitIndex() {
+		l.store.Commit(l.log, p.commit)
+	}
+}
+
+// Resign closes the log for appends of this node.
+func (l *Replicated) Resign() { l.store.Resign(l.log) }
+
+// Last is the end of everything appended.
+func (l *Replicated) Last() Position {
+	epoch, _ := l.log.Epochs().Last()
+	return Position{epoch.Term, l.log.LastIndex()}
+}
+
+// TermAt is the term of an entry.
+func (l *Replicated) TermAt(index core.Index) core.Term {
+	starts := l.Starts()
+	i := len(starts)
+	if i > 0 && index < starts[i-1].Index {
+		i = sort.Search(i, func(i int) bool { return starts[i].Index > index })
+	}
+	if i == 0 || index > l.log.LastIndex() {
+		return 0
+	}
+	return starts[i-1].Term
+}
+
+// Starts are where the terms begin.
+func (l *Replicated) Starts() []format.EpochStart { return l.log.Epochs().Starts }
+
+// DurableIndex is up to where the log has reached what its topic asks for.
+func (l *Replicated) DurableIndex() core.Index {
+	if l.synced {
+		return l.log.DurableIndex()
+	}
+	return l.log.WrittenIndex()
+}
+
+// Open appends the first entry of an epoch. Its payload are the voters' ids, u32 each.
+func (l *Replicated) Open(epoch core.Term, voters *Voters) (core.Index, bool) {
+	var payload []byte
+	for _, node := range voters[:voters.Count()] {
+		payload = binary.BigEndian.AppendUint32(payload, uint32(node))
+	}
+	index, err := l.store.OpenEpoch(l.log, epoch, payload)
+	return index, err == nil
+}
+
+// Follow appends an entry of another replica.
+func (l *Replicated) Follow(h *format.FrameHeader, payload []byte) bool {
+	return l.store.Follow(l.log, h, payload) == nil
+}
+
+// Truncate takes entries back.
+func (l *Replicated) Truncate(next core.Index) bool { return l.store.Truncate(l.log, next) }
+
+// Keep puts a promise on disk. That of a replica which leaves would go with its folder: the
+// metadata, which are durable on this node, stand for it.
+func (l *Replicated) Keep(p Promise) {
+	if p.Leader == 0 {
+		return
+	}
+	l.store.Promise(l.log, segment.Promise(p), func(kept segment.Promise) {
+		if !l.removed {
+			l.replicator.Kept(l.Slot, Promise(kept))
+		}
+	})
+}
+
+// Read looks for frames, in memory or on disk.
+func (l *Replicated) Read(from core.Index, bytesMax int, id ReadID) {
+	l.store.ReadFrames(l.log, from, bytesMax, func(frames []byte, slab *core.Slab, err error) {
+		if err != nil && !errors.Is(err, segment.ErrFramesGone) {
+			l.replicator.ReadFailed(id)
+			return
+		}
+		l.replicator.Found(id, frames, slab)
+	})
+}

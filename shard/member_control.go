@@ -1,0 +1,171 @@
+package shard
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/consensus"
+	"github.com/pulsemq/pulsemq/cluster/controller"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// The controller runs beside the leader of the metadata group. Every member notes who lives, so
+// that a new leader can appoint at once.
+
+// membersEvery is the pause between two looks at who belongs to the group.
+const membersEvery = time.Second
+
+// control is a member's part in deciding who leads partitions.
+type control struct {
+	controller *controller.Controller // while this node leads
+	term       core.Term              // in which it was made
+	stepDue    bool
+	underWay   map[consensus.Token]bool // commands of its last step
+	membersAt  int64
+
+	heard map[core.NodeID]int64         // when a node was heard last
+	hears map[core.NodeID][]core.NodeID // whom it heard then
+	gone  map[core.NodeID]bool          // whose process is known to have ended
+}
+
+// pinged notes that a node lives.
+func (m *member) pinged(r *mail.Message) {
+	node, now := r.From.Node, m.admin.machine.Now
+	hears := make([]core.NodeID, 0, len(r.Body)/4)
+	for b := r.Body; len(b) >= 4; b = b[4:] {
+		hears = append(hears, core.NodeID(binary.BigEndian.Uint32(b)))
+	}
+	m.heard[node], m.hears[node] = now, hears
+	delete(m.gone, node)
+	if m.controller != nil {
+		m.controller.Heard(controller.Report{Node: node, Heard: hears}, now)
+	}
+}
+
+// nodeEnded goes on without a node at once: nobody has to wait for its silence.
+func (m *member) nodeEnded(node core.NodeID) {
+	delete(m.heard, node)
+	m.gone[node], m.stepDue = true, true
+	if m.group != nil {
+		m.group.LeaderDied(node)
+	}
+	if m.controller != nil {
+		m.controller.Ended(node)
+	}
+}
+
+// living are the other nodes that were heard lately, ascending.
+func (m *member) living() []core.NodeID {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.heard)), func(node core.NodeID) bool {
+		return m.admin.machine.Now-m.heard[node] >= int64(spreadWaitMax)
+	})
+}
+
+// reported takes a shard's report to the controller.
+func (m *member) reported(r *mail.Message) {
+	machine := m.admin.machine
+	if m.controller != nil {
+		m.controller.Take(r.From.Node, machine.parseNotes(r), machine.Now)
+		m.stepDue = true
+		return
+	}
+	own := machine.Options.Rules.Node
+	if m.group == nil || r.From.Node != own {
+		return
+	}
+	if leader := m.group.Status().Leader; leader != 0 && leader != own {
+		machine.Tell(&mail.Message{Kind: r.Kind, From: machine.Address(),
+			To: machine.AddressAt(leader, core.MetadataPartition), Body: r.Body})
+	}
+}
+
+// runController lets the controller take a step when one is due.
+func (m *member) runController() {
+	machine := m.admin.machine
+	own, now, status := machine.Options.Rules.Node, machine.Now, m.group.Status()
+	if status.Leader != own || !status.Ready {
+		m.controller = nil
+		return
+	}
+	if m.controller == nil || m.term != status.Term {
+		m.beginController(status.Term)
+	}
+	if !m.stepDue || len(m.underWay) > 0 {
+		return
+	}
+	m.stepDue = false
+	m.controller.Heard(controller.Report{Node: own, Heard: m.living()}, now)
+	m.carryOut(m.controller.Step(now, m.admin.metadata))
+	if now >= m.membersAt {
+		m.membersAt = now + int64(membersEvery)
+		members := m.group.Members()
+		vote, learn := m.controller.Members(now, m.admin.metadata, members.Voters, members.Learners)
+		if len(vote) > 0 {
+			_ = m.group.ChangeMembers(vote, learn) // what does not work now is tried again
+		}
+	}
+}
+
+func (m *member) beginController(term core.Term) {
+	machine := m.admin.machine
+	m.controller = controller.New(machine.Options.Rules.Node, machine.Now)
+	m.term, m.stepDue, m.underWay = term, true, make(map[consensus.Token]bool)
+	for node, at := range m.heard {
+		m.controller.Heard(controller.Report{Node: node, Heard: m.hears[node]}, at)
+	}
+	for node := range m.gone {
+		m.controller.Ended(node)
+	}
+}
+
+// carryOut proposes and sends what a step has decided. What is lost is decided again.
+func (m *member) carryOut(orders controller.Orders) {
+	machine := m.admin.machine
+	for _, command := range orders.Commands {
+		token, err := m.group.Propose(cluster.AppendCommand(nil, command))
+		if err != nil {
+			break
+		}
+		m.underWay[token] = true
+		if c, ok := command.(*cluster.PartitionsAppoint); ok {
+			machine.Ports.Log.Info("leaders are appointed", "partitions", len(c.Items))
+		}
+	}
+	var messages []mail.Message // one for each shard
+	add := func(node core.NodeID, n controller.Note) {
+		to := machine.AddressAt(node, n.Partition)
+		i := slices.IndexFunc(messages, func(m mail.Message) bool { return m.To == to })
+		if i < 0 {
+			i = len(messages)
+			messages = append(messages,
+				mail.Message{Kind: mail.MessageReplicaOrder, From: machine.Address(), To: to})
+		}
+		messages[i].Body = n.Append(messages[i].Body)
+	}
+	for _, q := range orders.Questions {
+		for _, id := range q.Partitions {
+			add(q.Node, controller.Note{Kind: controller.NoteAsk, Partition: id})
+		}
+	}
+	for _, y := range orders.Yields {
+		a, _ := m.admin.metadata.Appointment(y.Partition)
+		add(a.Leader, controller.Note{Kind: controller.NoteYield, Partition: y.Partition,
+			Epoch: y.Epoch.Epoch, Node: y.To})
+	}
+	for i := range messages {
+		machine.Tell(&messages[i])
+	}
+}
+
+// transfer asks a partition's leader, once, to let another voter lead. It does so when that one is
+// in sync; the metadata tell when it has happened.
+func (m *member) transfer(id core.PartitionID, to core.NodeID) {
+	if a, there := m.admin.metadata.Appointment(id); there {
+		m.carryOut(controller.Orders{Yields: []controller.Yield{
+			{Epoch: controller.Epoch{Partition: id, Epoch: a.Epoch}, To: to}}})
+	}
+}

@@ -1,0 +1,79 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+)
+
+// Place is a partition of a topic.
+type Place struct {
+	Topic  *core.Topic
+	Number core.PartitionNumber
+	// Base and Target are those of its cluster.Appointment; Base is nil when the epoch is active.
+	Base, Target []core.NodeID
+}
+
+// placeOf is what the metadata say of a partition that exists.
+func placeOf(metadata *cluster.Metadata, id core.PartitionID) Place {
+	topic, number, _ := metadata.Partition(id)
+	a, _ := metadata.Appointment(id)
+	at := Place{Topic: topic, Number: number, Target: a.Target}
+	if !a.Active {
+		at.Base = a.Base
+	}
+	return at
+}
+
+func (at Place) appointment() replica.Appointment {
+	p := &at.Topic.Partitions[at.Number]
+	a := replica.Appointment{Epoch: core.Term(max(p.LeaderEpoch, 0)), Leader: p.Leader,
+		Voters: replica.Voters{p.Leader}, Active: at.Base == nil}
+	copy(a.Voters[:], p.Voters)
+	copy(a.Base[:], at.Base)
+	copy(a.Target[:], at.Target)
+	return a
+}
+
+func (at Place) identity() segment.LogIdentity {
+	return segment.LogIdentity{Partition: at.Topic.Partitions[at.Number].ID, Topic: at.Topic.ID,
+		Number: at.Number, Name: at.Topic.Name}
+}
+
+// Places are the partitions that a start opens on this shard. It blocks.
+func (m *Machine) Places(metadata *cluster.Metadata) (places []Place) {
+	if m.replicas != nil && !m.registeredIn(metadata) {
+		return nil
+	}
+	for _, id := range partitionIDs(metadata) {
+		if core.ShardOf(id, m.Options.Shards) != m.Options.Shard {
+			continue
+		}
+		// A replica that these metadata do without may count again in newer ones: its promise tells.
+		at := placeOf(metadata, id)
+		if a := at.appointment(); m.replicas == nil || a.Includes(m.Options.Rules.Node) ||
+			m.Store.Has(at.identity()) {
+			places = append(places, at)
+		}
+	}
+	return places
+}
+
+// registeredIn says whether metadata mean this data folder when they name this node. What they said
+// before that was meant for a folder that this one has replaced.
+func (m *Machine) registeredIn(metadata *cluster.Metadata) bool {
+	n := metadata.Node(m.Options.Rules.Node)
+	return n != nil && n.Incarnation == m.Options.Incarnation
+}
+
+// partitionIDs are those of all topics.
+func partitionIDs(metadata *cluster.Metadata) (ids []core.PartitionID) {
+	metadata.View().TopicsAfter("", func(t *core.Topic) bool {
+		for i := range t.Partitions {
+			ids = append(ids, t.Partitions[i].ID)
+		}
+		return true
+	})
+	return ids
+}

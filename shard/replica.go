@@ -1,0 +1,221 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// localReplica is this node's replica of a partition of a cluster, whoever leads.
+//
+// It derives its state from committed entries alone, so nothing of it is ever undone. A leader
+// serves from a copy of that state, which runs ahead of what is committed and is thrown away when
+// the epoch ends: to begin to lead is like a start, to end like a deletion (ADR 34).
+//
+// Invariant: serving is in machine.partitions exactly while it is not nil.
+type localReplica struct {
+	replicas    *replicas
+	log         *replica.Replicated // nil while it recovers, and when it could not be opened
+	applied     *partition          // takes no requests
+	serving     *partition
+	appointment replica.Appointment
+	resigned    bool // from the appointment
+	holds       bool // a majority has the first entry of the appointment's epoch
+
+	heir       core.NodeID // to whom it yields; 0: it does not
+	yielded    bool        // the heir has everything
+	yieldUntil int64       // monotonic
+
+	held       core.Queue[heldRequest] // until it serves
+	confirming core.Queue[heldRequest] // until a majority has confirmed that it leads
+
+	moved, watched bool // in these lists of replicas
+	removed        bool
+}
+
+func (r *localReplica) machine() *Machine { return r.replicas.machine }
+
+// appointed says that the metadata want this node to lead.
+func (r *localReplica) appointed() bool {
+	return r.appointment.Leader == r.machine().Options.Rules.Node
+}
+
+func (r *localReplica) logOptions() segment.LogOptions {
+	o := logOptions(r.applied.Topic.Config)
+	o.Replicated = true
+	return o
+}
+
+// begin takes the open log.
+func (r *localReplica) begin(log *segment.Log) {
+	s, p := r.replicas, r.applied
+	r.log = s.replicator.Replicate(p.ID, s.machine.Store, log, p.Topic.Config.Durability)
+	p.Log, p.Replica = log, r.log.Replica()
+	if int(r.log.Slot) == len(s.bySlot) {
+		s.bySlot = append(s.bySlot, nil)
+	}
+	s.bySlot[r.log.Slot] = r
+}
+
+// configure takes the topic as it is now.
+func (r *localReplica) configure(topic *core.Topic) {
+	changed := topic.Config != r.applied.Topic.Config
+	r.applied.Topic = topic
+	if changed && r.log != nil {
+		r.machine().Store.SetOptions(r.applied.Log, r.logOptions())
+		r.log.SetDurability(topic.Config.Durability)
+	}
+	if p := r.serving; p != nil {
+		if p.Topic = topic; changed {
+			p.configured()
+		}
+	}
+}
+
+// appoint takes the metadata's word on who leads and keeps the partition.
+func (r *localReplica) appoint(a replica.Appointment) {
+	if a.Epoch != r.appointment.Epoch {
+		r.resigned, r.holds = false, false
+	}
+	if r.appointed() && a.Leader != r.appointment.Leader {
+		r.replicas.deposedAt = r.machine().obeyed
+	}
+	r.appointment = a
+	if r.log == nil {
+		r.resigned = r.appointed()
+	} else {
+		r.replicas.replicator.Appointed(r.log.Slot, a)
+	}
+	r.move()
+	r.watch()
+}
+
+// move has the replica settled in this turn, when its log is not in the middle of its own work.
+func (r *localReplica) move() {
+	if !r.moved {
+		r.moved = true
+		r.replicas.moved.Push(r)
+	}
+}
+
+// settle goes on with what waited for the replica to serve, or to know who does.
+func (r *localReplica) settle() {
+	if r.serving == nil && r.log != nil && r.log.MayServe() && !r.machine().Stopping {
+		r.serve()
+	}
+	if r.heir != 0 && !r.yielded && r.log.HoldsAll(r.heir) {
+		r.yielded = true
+		r.report()
+	}
+	if !r.pauses() {
+		r.release(&r.held, func(*heldRequest) bool { return true })
+	}
+}
+
+// serve begins to take requests.
+func (r *localReplica) serve() {
+	m, from := r.machine(), r.applied
+	p := m.newPartition(from.ID, from.Topic, from.Number)
+	err := p.Restore(from.Snapshot(nil))
+	core.Assert(err == nil, "a state that was written can be read")
+	p.local, p.Stats, p.Unavailable, r.serving = r, from.Stats, from.replayErr, p
+	p.begin(from.Log, r.log.Replica())
+	m.counts.Elections++
+}
+
+// stepDown ends an epoch that this node has led.
+func (r *localReplica) stepDown() {
+	r.log.Resign()
+	r.heir, r.yielded = 0, false
+	if p := r.serving; p != nil {
+		r.serving, r.applied.Stats = nil, p.Stats
+		// Other replicas may have these batches and commit them: NOT_LEADER would say that they are
+		// not stored.
+		p.failAcks(-1, errDeposed)
+		p.retire(r.notLeader())
+	}
+	r.release(&r.confirming, func(*heldRequest) bool { return true })
+	r.move()
+}
+
+var errDeposed = &proto.Error{Code: proto.CodeTimedOut,
+	Text: "the partition's leader changed before the batch was committed; it may be stored: send it again"}
+
+// notLeader says why the replica does not serve, and who does as far as it knows.
+func (r *localReplica) notLeader() *proto.Error {
+	m, p := r.machine(), r.applied
+	if p.Unavailable != nil && r.appointed() {
+		return p.Servable(-1)
+	}
+	leader, epoch := r.appointment.Leader, r.appointment.Epoch
+	if r.log != nil && r.log.State().Promise.Epoch > epoch {
+		leader, epoch = r.log.State().Promise.Leader, r.log.State().Promise.Epoch
+	}
+	for _, b := range m.Ports.Members.Load().Brokers() {
+		if b.ID == leader && leader != m.Options.Rules.Node {
+			err := proto.CodeNotLeader.Errorf("node %d leads partition %d of topic %s", leader,
+				p.Number, p.Topic.Name)
+			err.Leader = &proto.LeaderHint{NodeID: uint32(leader), LeaderEpoch: int32(epoch),
+				Address: b.Address(core.ListenerClients)}
+			return err
+		}
+	}
+	return proto.CodeNotLeader.Errorf("partition %d of topic %s has no leader at the moment: most of its %d replicas have to be up; try again",
+		p.Number, p.Topic.Name, r.appointment.Voters.Count())
+}
+
+// remove deletes the replica with its files.
+func (r *localReplica) remove() {
+	s := r.replicas
+	r.removed = true
+	delete(s.byID, r.applied.ID)
+	if log := r.log; log != nil {
+		log.Remove()
+		s.bySlot[log.Slot], r.log = nil, nil
+		s.machine.Store.DropLog(r.applied.Log, func() {})
+	}
+	r.move()
+}
+
+// Advanced is the log's word that something was written, committed or applied.
+func (r *localReplica) Advanced(log *segment.Log) {
+	if r.log == nil {
+		return
+	}
+	r.log.Advanced()
+	if r.serving != nil {
+		r.serving.Advanced(log)
+	} else if r.log.MayServe() {
+		r.move()
+	}
+}
+
+// RolledBack is the log's word that a write has failed. What it has lost comes back from the other
+// replicas, if they have it.
+func (r *localReplica) RolledBack(*segment.Log, core.Offset, error) {
+	r.machine().counts.RolledBack++
+	r.log.RolledBack()
+}
+
+// Closed sends a frame of this leader to its followers.
+func (r *localReplica) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
+	r.replicas.replicator.Closed(r.log.Slot, replica.Position{Term: term, Index: index}, frame, slab)
+}
+
+// Snapshot appends the applied state.
+func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.Snapshot(b) }
+
+// Restore sets the applied state.
+func (r *localReplica) Restore(state []byte) error { return r.applied.Restore(state) }
+
+// Excerpt is what Replay needs of a frame.
+func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
+	return r.applied.Excerpt(b, h, payload)
+}
+
+// Replay applies a committed frame.
+func (r *localReplica) Replay(h *format.FrameHeader, excerpt []byte) {
+	r.applied.Replay(h, excerpt)
+}

@@ -1,0 +1,102 @@
+package shard
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// A change of leaders takes milliseconds, a client's back-off much longer. So requests wait here
+// while this node opens an epoch or yields one. Those that ask what is newest wait too, until a
+// majority has confirmed that nobody else leads by now.
+
+const (
+	// holdMax is how long a request waits for a leader.
+	holdMax = int64(time.Second)
+
+	// heldMax bounds the requests that wait on a shard. Their batches are bounded by the windows of
+	// their connections.
+	heldMax = 16_384
+)
+
+var errOverloadedHeld = port.Overloaded("too many requests wait for leaders of partitions")
+
+type heldRequest struct {
+	mail.Request
+	until int64  // monotonic
+	round uint32 // of confirmations that it waits for
+}
+
+// pauses says that the replica is about to serve, or about to know who does.
+func (r *localReplica) pauses() bool {
+	if r.log == nil || r.machine().Stopping {
+		return false
+	}
+	state := r.log.State()
+	return r.heir != 0 || r.serving == nil && (state.Opens() || state.Leads())
+}
+
+// receive takes a request for the partition. After an error it is still the caller's.
+func (r *localReplica) receive(q *mail.Request) *proto.Error {
+	// What begins to stream is followed by credits and by the end of its connection, which must not
+	// overtake it.
+	streams := q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
+		q.Kind == mail.RequestLease
+	switch {
+	case !streams && (r.held.Len() > 0 || r.pauses()):
+		return r.hold(&r.held, q, 0)
+	case r.needsConfirmation(q):
+		return r.hold(&r.confirming, q, r.replicas.replicator.AskNewest(r.log.Slot))
+	}
+	return r.machine().dispatch(r.serving, q)
+}
+
+// needsConfirmation says whether a leader that was replaced without knowing it would give a stale
+// answer.
+func (r *localReplica) needsConfirmation(q *mail.Request) bool {
+	return r.serving != nil && (q.Kind == mail.RequestListOffset ||
+		q.Kind == mail.RequestCursor && q.Body.(*mail.Cursor).Op != mail.CursorCommit)
+}
+
+func (r *localReplica) hold(in *core.Queue[heldRequest], q *mail.Request,
+	round uint32) *proto.Error {
+	if r.replicas.held >= heldMax {
+		return errOverloadedHeld
+	}
+	r.replicas.held++
+	in.Push(heldRequest{Request: *q, until: r.machine().Now + holdMax, round: round})
+	r.watch()
+	return nil
+}
+
+// release goes on with requests that are due, in order: they are served, or told who leads.
+func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequest) bool) {
+	m := r.machine()
+	for from.Len() > 0 && due(from.Front()) {
+		h := from.Pop()
+		r.replicas.held--
+		var err *proto.Error
+		if h.round == 0 && r.needsConfirmation(&h.Request) {
+			err = r.hold(&r.confirming, &h.Request, r.replicas.replicator.AskNewest(r.log.Slot))
+		} else {
+			err = m.dispatch(r.serving, &h.Request)
+		}
+		if err != nil {
+			m.refuse(&h.Request, err)
+		}
+	}
+	from.Rest()
+}
+
+// expire refuses the requests that have waited for too long.
+func (r *localReplica) expire(from *core.Queue[heldRequest]) {
+	m := r.machine()
+	for from.Len() > 0 && (from.Front().until <= m.Now || m.Stopping) {
+		h := from.Pop()
+		r.replicas.held--
+		m.refuse(&h.Request, r.notLeader())
+	}
+}

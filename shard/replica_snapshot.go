@@ -1,0 +1,50 @@
+package shard
+
+// Replication is how the replicas of a shard stand. Followers are counted by their leaders, so that
+// a sum over all nodes has each once.
+type Replication struct {
+	Replicas        int   `metric:"pulsemq_replicas Replicas of partitions on this node of a cluster."`
+	Leaders         int   `metric:"pulsemq_leaders Partitions that this node of a cluster leads and serves."`
+	Leaderless      int   `metric:"pulsemq_leaderless_partitions Partitions that this node is to lead and cannot serve."`
+	UnderReplicated int   `metric:"pulsemq_under_replicated_partitions Partitions led here with a voter that is not in sync."`
+	Suspects        int   `metric:"pulsemq_suspect_replicas Replicas that may have lost what they acknowledged, and have not caught up."`
+	LagRecords      int64 `metric:"pulsemq_replication_lag_records Committed records that followers of this node lack, together."`
+	LagBytes        int64 `metric:"pulsemq_replication_lag_bytes Committed bytes that followers of this node lack, by the mean size of records."`
+	LagNanos        int64 `metric:"pulsemq_replication_lag_seconds Time by which the last follower of this node is behind."`
+}
+
+// snapshot adds all replicas, whoever leads: each takes space here, and may be damaged.
+func (s *replicas) snapshot(to *Snapshot) {
+	now := s.machine.Now
+	to.Replicas = len(s.byID)
+	for _, r := range sortedByID(s.byID) {
+		if r.log != nil && r.log.State().Suspect {
+			to.Suspects++
+		}
+		if r.serving != nil {
+			to.Partitions = append(to.Partitions, r.serving.snapshot(now))
+			to.Replication.addLeader(r.serving)
+			continue
+		}
+		p := r.applied.snapshot(now)
+		p.Follower = true
+		to.Partitions = append(to.Partitions, p)
+		if r.appointed() {
+			to.Leaderless++
+		}
+	}
+}
+
+func (r *Replication) addLeader(p *partition) {
+	r.Leaders++
+	under := false
+	for _, f := range p.Replica.Followers() {
+		under = under || f.Voter && !f.InSync
+		r.LagRecords += f.LagRecords
+		r.LagBytes += f.LagBytes
+		r.LagNanos = max(r.LagNanos, f.LagNanos)
+	}
+	if under {
+		r.UnderReplicated++
+	}
+}
