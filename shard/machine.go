@@ -24,8 +24,9 @@ type Machine struct {
 
 	partitions map[core.PartitionID]*partition // in a cluster those that it serves
 	replicas   *replicas                       // nil without a cluster
-	obeyed     uint64                          // metadata epoch of the newest change that this shard was told
-	admin      *admin                          // nil unless this shard owns the metadata partition
+	// metadata epoch of the newest change that this shard was told
+	obeyed uint64
+	admin  *admin // nil unless this shard owns the metadata partition
 
 	moved core.Queue[*partition] // whose log advanced since the last settle
 	// whose next check did not fit the workers' queue

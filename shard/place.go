@@ -50,7 +50,8 @@ func (m *Machine) Places(metadata *cluster.Metadata) (places []Place) {
 		if core.ShardOf(id, m.Options.Shards) != m.Options.Shard {
 			continue
 		}
-		// A replica that these metadata do without may count again in newer ones: its promise tells.
+		// A replica that these metadata do without may count again in newer ones: its promise
+		// tells.
 		at := placeOf(metadata, id)
 		if a := at.appointment(); m.replicas == nil || a.Includes(m.Options.Rules.Node) ||
 			m.Store.Has(at.identity()) {

@@ -201,7 +201,8 @@ func (r *localReplica) RolledBack(*segment.Log, core.Offset, error) {
 
 // Closed sends a frame of this leader to its followers.
 func (r *localReplica) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
-	r.replicas.replicator.Closed(r.log.Slot, replica.Position{Term: term, Index: index}, frame, slab)
+	r.replicas.replicator.Closed(r.log.Slot, replica.Position{Term: term, Index: index}, frame,
+		slab)
 }
 
 // Snapshot appends the applied state.

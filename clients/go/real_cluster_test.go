@@ -43,7 +43,8 @@ func newNodes(t *testing.T, count int) []*node {
 	for i := range nodes {
 		nodes[i] = &node{data: t.TempDir(), clients: freeAddress(t), flags: append([]string{
 			"--set", fmt.Sprintf("broker.node-id=%d", i+1), "--set", "cluster.listen=" + seeds[i],
-			"--set", "cluster.seeds=" + strings.Join(seeds, ","), "--set", "replication.factor=3"}, smallBroker...)}
+			"--set", "cluster.seeds=" + strings.Join(seeds, ","), "--set",
+			"replication.factor=3"}, smallBroker...)}
 	}
 	return nodes
 }

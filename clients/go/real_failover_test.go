@@ -22,7 +22,8 @@ func TestClusterFailover(t *testing.T) {
 	startAll(t, nodes...)
 	f := &failover{t: t, client: connect(t, nodes[0].broker), jobs: make(map[[2]int64]bool)}
 	if _, err := f.client.Admin().CreateTopic(within(t),
-		pulsemq.TopicSpec{Name: "orders", Partitions: failoverPartitions, Replicas: 3}); err != nil {
+		pulsemq.TopicSpec{Name: "orders", Partitions: failoverPartitions,
+			Replicas: 3}); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -118,7 +119,8 @@ func (f *failover) consume(ctx context.Context) {
 		}
 		want := f.read[r.Partition].Add(1) - 1
 		if r.Offset != want || string(r.Value) != strconv.FormatInt(want, 10) {
-			f.t.Errorf("partition %d: the group gets %s at offset %d, want %d", r.Partition, r.Value,
+			f.t.Errorf("partition %d: the group gets %s at offset %d, want %d", r.Partition,
+				r.Value,
 				r.Offset, want)
 			return
 		}

@@ -14,8 +14,8 @@ type Appointment struct {
 	// Active says that a majority of Voters holds the epoch's first entry. From then on they are
 	// the next epoch's Base.
 	Active bool
-	// Target are the voters that are planned. Those that do not vote yet are learners: they are sent
-	// the log, and count for nothing.
+	// Target are the voters that are planned. Those that do not vote yet are learners: they are
+	// sent the log, and count for nothing.
 	Target Voters
 }
 

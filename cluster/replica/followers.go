@@ -15,8 +15,8 @@ const lagMax = int64(3 * time.Second)
 type progress struct {
 	held   core.Index
 	offset core.Offset // behind the newest record that it has acked in this epoch; 0: none
-	// The leader's log ended at goal at the time goalAt; caughtUpAt is the time of the last goal that
-	// was reached.
+	// The leader's log ended at goal at the time goalAt; caughtUpAt is the time of the last goal
+	// that was reached.
 	goal               core.Index
 	goalAt, caughtUpAt int64
 }

@@ -58,7 +58,8 @@ func TestLearnerLeavesWithItsPlan(t *testing.T) {
 	}
 }
 
-// The metadata depose a leader that its successor cannot reach, and it is told before its turn ends.
+// The metadata depose a leader that its successor cannot reach, and it is told before its turn
+// ends.
 func TestLaterAppointmentDeposesAtOnce(t *testing.T) {
 	d, a := withLearner()
 	a.Epoch, a.Leader, a.Active = 6, 2, false

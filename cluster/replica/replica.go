@@ -48,8 +48,8 @@ func (r *Replica) CommittedOffset(level core.Durability) core.Offset {
 	return r.log.CommitOffset()
 }
 
-// waitsForDisk says that more is asked for than the replicas of the topic wait for: they commit what
-// a majority has written. It has to be on this node's disk as well then.
+// waitsForDisk says that more is asked for than the replicas of the topic wait for: they commit
+// what a majority has written. It has to be on this node's disk as well then.
 func (r *Replica) waitsForDisk(level core.Durability) bool {
 	return level == core.DurabilitySync && !r.replicated.synced
 }

@@ -73,7 +73,8 @@ func (l *Replicated) Advanced() { l.replicator.Advanced(l.Slot) }
 // Trust ends the suspicion on disk, once that holds what the log has now.
 func (l *Replicated) Trust() { l.store.Trust(l.log) }
 
-// RolledBack tells that a failed write has cost the log its tail, perhaps entries that it had acked.
+// RolledBack tells that a failed write has cost the log its tail, perhaps entries that it had
+// acked.
 func (l *Replicated) RolledBack() {
 	if s := l.State(); l.log.Suspect() {
 		s.Suspect, s.met = true, 0

@@ -88,7 +88,8 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	p := &r.partitions[s]
 	before := p.Promise
 	switch {
-	case a.Leader == r.id && !a.Active: // an active epoch was opened before: by a folder that is lost
+	case a.Leader == r.id && !a.Active:
+		// an active epoch was opened before: by a folder that is lost
 		p.Appoint(a, p.log)
 	case a.Leader != r.id && a.Epoch > p.Promise.Epoch:
 		// Its leader is about to ask for the promise. A replica that was removed and is made anew

@@ -54,8 +54,8 @@ const (
 	MessageConfigurePartition
 	// MessageDeletePartition asks it to delete the partition.
 	MessageDeletePartition
-	// MessageAssignPartition stands for the first two in a cluster, and says with Base and Target who
-	// leads and keeps the partition.
+	// MessageAssignPartition stands for the first two in a cluster, and says with Base and Target
+	// who leads and keeps the partition.
 	MessageAssignPartition
 )
 

@@ -12,8 +12,9 @@ const handOverPoll = 5 * time.Millisecond
 // handOver is that question to one shard, and its answer.
 type handOver struct{ asked, done atomic.Bool }
 
-// HandOver has other nodes lead what this one leads, while it still serves clients and can send them
-// there. It says whether that was done within the limit; what is left fails over after the stop.
+// HandOver has other nodes lead what this one leads, while it still serves clients and can send
+// them there. It says whether that was done within the limit; what is left fails over after the
+// stop.
 func (n *Node) HandOver(limit time.Duration) bool {
 	if n.nodes == nil {
 		return true
