@@ -401,6 +401,33 @@ func TestCorruptRecord(t *testing.T) {
 	})
 }
 
+// A leader epoch may begin inside a range that is skipped. The epoch of the last record that was
+// read is then not that of the record before the next offset, and the log was not truncated.
+func TestSkippedRangeHoldsTheStartOfAnEpoch(t *testing.T) {
+	for name, damage := range map[string]func(*fakebroker.Log){
+		"found by the broker": func(l *fakebroker.Log) {
+			l.Damage = []proto.DamagedRange{{BaseOffset: 2, NextOffset: 4}}
+		},
+		"found by the client": func(l *fakebroker.Log) { l.Batches[1][len(l.Batches[1])-2] ^= 1 },
+	} {
+		eachMode(t, func(t *testing.T, mode ConsumerOption) {
+			c := fake(t, 1)
+			c.Create("t", 1)
+			store(c, "t", 0, 1, CompressionNone, "0", "1")
+			store(c, "t", 0, 2, CompressionNone, "2", "3")
+			store(c, "t", 0, 2, CompressionNone, "4")
+			c.Partition("t", 0, damage)
+			k := consumer(t, connect(t, c), mode, ConsumerSkipCorrupt(true))
+			if err := k.AssignTopic(within(t), "t", StartEarliest()); err != nil {
+				t.Fatal(err)
+			}
+			if got, told := read(t, k, 3); fmt.Sprint(got) != "[0 1 4]" || len(told) != 1 {
+				t.Errorf("%s: got %v, told %v", name, got, told)
+			}
+		})
+	}
+}
+
 // TestBitFlipOnTheWay wants flipped bits asked for again, and reported when they stay.
 func TestBitFlipOnTheWay(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode ConsumerOption) {

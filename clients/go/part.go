@@ -262,8 +262,8 @@ func (p *part) damaged(base, next int64, err error) {
 	p.refetches = 0
 	if p.consumer.config.skipCorrupt && next > base {
 		position, epoch := p.position, p.positionEpoch
-		p.restart(next, epoch)
-		p.position = position
+		p.restart(next, -1)
+		p.position, p.positionEpoch = position, epoch
 		p.report(&PartitionError{Err: err, Base: base, Next: next})
 		return
 	}
@@ -312,7 +312,7 @@ func (p *part) refused(err error) {
 		e := &PartitionError{Err: err, Base: max(d.BaseOffset, p.next), Next: d.NextOffset,
 			Stopped: !k.config.skipCorrupt}
 		if !e.Stopped {
-			p.next = d.NextOffset
+			p.next, p.nextEpoch = d.NextOffset, -1 // an epoch may begin in what is skipped
 			k.scheduler.look(p)
 		}
 		p.report(e)

@@ -200,7 +200,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 		if i.err != nil {
 			p.pop()
 			if !i.err.Stopped {
-				p.position = i.err.Next
+				p.position, p.positionEpoch = i.err.Next, -1
 			}
 			k.signal()
 			k.mu.Unlock()
@@ -244,7 +244,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 			k.reuse.finished(i)
 		}
 		if n == 0 {
-			p.position = t.through // batches that compaction has emptied
+			p.position, p.positionEpoch = t.through, t.epoch // batches that compaction has emptied
 			k.signal()
 		}
 		p.list()
