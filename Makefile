@@ -67,6 +67,14 @@ test: check ## Check the source and run every test of every module
 sdks: ## Check and test the SDKs in other languages than Go: make sdks ONLY=python
 	@"$(ROOT)/clients/check" $(ONLY)
 
+# Where Kafka and its clients are kept between runs.
+KAFKA_CLIENTS ?= $(ROOT)/bin/kafka
+
+.PHONY: kafka
+kafka: ## Run Kafka's clients, tools, Streams and Connect against a broker: make kafka ONLY=Smoke/sarama
+	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)"
+	@cd "$(ROOT)/tools/kafka" && KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -timeout 30m -run '$(ONLY)' .
+
 .PHONY: check
 check: ## Check formatting, go vet and staticcheck
 	@cd "$(ROOT)" && unformatted=$$(gofmt -l .) && if [ -n "$$unformatted" ]; then \

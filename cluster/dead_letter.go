@@ -19,7 +19,7 @@ const deadLetterPathMax = 8
 // configuration after, or "". before is the one that it has; a new topic has none.
 // What does not change is not looked at again.
 func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig) *core.Fault {
-	if after.Cleanup == core.CleanupCompact && before.Cleanup != core.CleanupCompact &&
+	if after.Cleanup.Compacts() && !before.Cleanup.Compacts() &&
 		m.deadLetterOf(name) > 0 {
 		return &core.Fault{Key: "cleanup.policy", Value: after.Cleanup.String(),
 			Problem: fmt.Sprintf(
@@ -41,7 +41,7 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 	switch {
 	case !ok:
 		return fault("there is no such topic; create it first (pulsectl topic create %s)", target)
-	case topic.Config.Cleanup == core.CleanupCompact:
+	case topic.Config.Cleanup.Compacts():
 		return fault("it is compacted, and would drop dead letters with equal keys and refuse those without; name a topic with cleanup.policy=delete")
 	}
 	for steps := 1; topic.Config.Queue.DeadLetterTopic != ""; steps++ {

@@ -297,6 +297,10 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 			faults = append(faults, *fault)
 		}
 	}
+	if after.Cleanup == core.CleanupCompactDelete && m.FeatureLevel() < core.LevelCluster {
+		faults = append(faults, core.Fault{Key: "cleanup.policy", Value: after.Cleanup.String(),
+			Problem: "release 0.1 cannot read this: run pulsectl upgrade finalize first"})
+	}
 	if len(faults) == 0 {
 		return nil
 	}

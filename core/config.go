@@ -3,6 +3,7 @@ package core
 import (
 	"log/slog"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -67,6 +68,10 @@ type NetworkConfig struct {
 type KafkaConfig struct {
 	Host string // empty is network.host until the configuration is resolved
 	Port int    // 0 takes any free port, KafkaOff is no listener
+	// Optional says that nobody has set the port: when it is taken, the broker does without.
+	Optional bool
+
+	InitialRebalanceDelay time.Duration
 
 	AdvertisedHost string // as in NetworkConfig
 	AdvertisedPort int
@@ -273,6 +278,11 @@ func (c *Config) resolve(m Machine) {
 	if host, _, err := net.SplitHostPort(c.Cluster.Listen); c.Cluster.Advertised == "" &&
 		err == nil && !hostIsWildcard(host) {
 		c.Cluster.Advertised = c.Cluster.Listen
+	}
+	if _, nodes, _ := net.SplitHostPort(c.Cluster.Listen); c.Kafka.Optional &&
+		(c.Kafka.Port == c.Network.Port || c.Kafka.Port == c.Admin.Port ||
+			strconv.Itoa(c.Kafka.Port) == nodes) {
+		c.Kafka.Port = KafkaOff // the operator has chosen the port for something else
 	}
 	if c.Kafka.AdvertisedPort == 0 && c.Kafka.Port != KafkaOff {
 		c.Kafka.AdvertisedPort = c.Kafka.Port

@@ -2,7 +2,7 @@ package core
 
 import "testing"
 
-// Clients of Kafka are served when a port says so, at the address of the others unless they have
+// Clients of Kafka are served unless the port is off, at the address of the others unless they have
 // one of their own.
 func TestKafkaSettings(t *testing.T) {
 	for _, c := range []struct {
@@ -10,7 +10,11 @@ func TestKafkaSettings(t *testing.T) {
 		want     KafkaConfig
 		fault    string // key
 	}{
-		{nil, KafkaConfig{Host: "127.0.0.1", Port: KafkaOff, AdvertisedHost: "127.0.0.1"}, ""},
+		{nil, KafkaConfig{Host: "127.0.0.1", Port: 9092, Optional: true,
+			AdvertisedHost: "127.0.0.1",
+			AdvertisedPort: 9092}, ""},
+		{[]Setting{{Key: "network.port", Value: "9092"}}, KafkaConfig{Host: "127.0.0.1",
+			Port: KafkaOff, Optional: true, AdvertisedHost: "127.0.0.1"}, ""},
 		{[]Setting{{Key: "kafka.port", Value: "9092"}, {Key: "network.host", Value: "0.0.0.0"}},
 			KafkaConfig{Host: "0.0.0.0", Port: 9092, AdvertisedPort: 9092}, ""},
 		{[]Setting{{Key: "kafka.port", Value: "0"}, {Key: "kafka.host", Value: "::"},

@@ -38,6 +38,7 @@ func ParseConfig(settings []Setting, machine Machine) (Config, Faults) {
 		store(keys[at].field(&c), v)
 		last[s.Key] = s
 	}
+	c.Kafka.Optional = last["kafka.port"].Key == ""
 	c.resolve(machine)
 	// A relation with a value that was not understood would only repeat the fault.
 	understood := func(name string) bool { return !faulty[name] }

@@ -83,6 +83,7 @@ func TestPrintedConfigurationReadsBack(t *testing.T) {
 			settings = append(settings, Setting{Key: v.Name, Value: v.Value})
 		}
 		again, faults := ParseConfig(settings, testMachine)
+		config.Kafka.Optional = false // the port is set now
 		if faults != nil || again != config {
 			t.Fatalf("%+v reads back as %+v, %v", config, again, faults)
 		}

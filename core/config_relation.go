@@ -68,14 +68,6 @@ var relations = []Relation{
 			}
 			return ""
 		}},
-	{"kafka.port", []string{"cluster.listen"},
-		"off in a cluster: clients of Kafka would not hear of the other nodes.",
-		func(c *Config) string {
-			if c.Kafka.Port == KafkaOff || !c.Cluster.Enabled() {
-				return ""
-			}
-			return "clients of Kafka are served by a broker that is alone: turn it off, or leave out cluster.listen and cluster.seeds"
-		}},
 	{"network.max-connections-per-ip", []string{"network.max-connections"},
 		"at most network.max-connections, or unlimited.",
 		func(c *Config) string {

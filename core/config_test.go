@@ -13,7 +13,7 @@ var testMachine = Machine{CPUs: 8, MemoryBytes: 16 * GiB}
 // that cannot be configured, printed and documented.
 func TestKeysBindEveryField(t *testing.T) {
 	var c Config
-	bound := make(map[any]string)
+	bound := map[any]string{&c.Kafka.Optional: "whether kafka.port is set"}
 	for _, key := range keys {
 		field := key.field(&c)
 		if other, twice := bound[field]; twice {

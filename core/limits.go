@@ -116,6 +116,8 @@ const (
 
 	// CursorMetadataBytesMax bounds what a commit says beside its offset.
 	CursorMetadataBytesMax = 1024
+	// KafkaMetadataBytesMax does so for clients of Kafka, whose brokers allow that much.
+	KafkaMetadataBytesMax = 4096
 
 	// SettleRangesMax bounds the ranges of one SETTLE, SettleReasonBytesMax what a range says
 	// of its why.

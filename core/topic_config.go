@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -33,9 +34,14 @@ const (
 	CleanupDelete CleanupPolicy = iota
 	// CleanupCompact keeps the newest record of each key.
 	CleanupCompact
+	// CleanupCompactDelete does both. It needs LevelCluster.
+	CleanupCompactDelete
 )
 
-var cleanupPolicies = []string{"delete", "compact"}
+var cleanupPolicies = []string{"delete", "compact", "compact,delete"}
+
+// Compacts says whether only the newest record of each key is kept.
+func (p CleanupPolicy) Compacts() bool { return p != CleanupDelete }
 
 // String returns the policy as configuration writes it.
 func (p CleanupPolicy) String() string { return cleanupPolicies[p] }
@@ -70,6 +76,16 @@ func (k TopicKey) Fixed() string {
 	return k.format(load(k.field(&fixed)))
 }
 
+// Number is the value of a size in bytes and of a duration in milliseconds, math.MaxInt64 when it
+// is unlimited; false for a key of another kind.
+func (k TopicKey) Number(c *TopicConfig) (int64, bool) {
+	n := load(k.field(c)).number
+	if k.Kind == KindDuration && n != math.MaxInt64 {
+		n /= int64(time.Millisecond)
+	}
+	return n, k.Kind == KindSize || k.Kind == KindDuration
+}
+
 // topicKeys declares every topic key, in the order in which they are listed.
 var topicKeys = []TopicKey{
 	{"durability", "durability.mode", Domain{Kind: KindChoice, Choices: durabilityNames[:]},
@@ -94,7 +110,7 @@ var topicKeys = []TopicKey{
 		"Age from which a new segment file is begun, so that retention can remove the old one.",
 		func(c *TopicConfig) any { return &c.SegmentTime }},
 	{"cleanup.policy", "", Domain{Kind: KindChoice, Choices: cleanupPolicies},
-		"How old records leave: `delete` by age and size, `compact` keeps the newest record of each key.",
+		"How old records leave: `delete` by age and size, `compact` keeps the newest record of each key, `compact,delete` does both.",
 		func(c *TopicConfig) any { return &c.Cleanup }},
 	{"max.message.bytes", "producer.max-batch-bytes", batchBytesDomain,
 		"Largest record batch that is accepted, as it is sent; at most producer.max-batch-bytes.",

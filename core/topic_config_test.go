@@ -109,7 +109,7 @@ func TestParseTopicConfigReportsEveryFaultAtOnce(t *testing.T) {
 		"retention.msec": "1", "retention.ms": "0", "segment.bytes": "12",
 		"cleanup.policy": "shrink", "durability": "\n",
 	}, topicDefaults())
-	want := `"cleanup.policy" = "shrink": allowed are delete and compact
+	want := `"cleanup.policy" = "shrink": allowed are delete, compact and compact,delete
 "durability" = "\n": allowed are none, batch and sync
 "retention.ms" = "0": allowed is 1s to 3650d, or unlimited
 "retention.msec": no such topic key; did you mean "retention.ms"?

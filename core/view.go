@@ -40,6 +40,7 @@ type Broker struct {
 // The names of the listeners that nodes of a cluster tell each other.
 const (
 	ListenerClients = "clients"
+	ListenerKafka   = "kafka"
 	ListenerNodes   = "nodes"
 )
 

@@ -36,11 +36,25 @@ type Listener struct {
 
 	// Refuse says what a client is sent that cannot be served; nil is nothing.
 	Refuse func(*proto.Error) []byte
+
+	bound []*net.TCPListener
+}
+
+// Bind opens the sockets before the server does, for who has to know early whether the port is free
+// and which it is. Clients that connect wait until the server starts.
+func (l *Listener) Bind(log *slog.Logger) (port int, err error) {
+	if l.bound, err = l.listen(log); err != nil {
+		return 0, err
+	}
+	return l.bound[0].Addr().(*net.TCPAddr).Port, nil
 }
 
 // listen opens sockets: one for an address, one for each address of a name.
 // The wildcard of IPv6, and no host at all, serve IPv4 as well.
 func (l *Listener) listen(log *slog.Logger) ([]*net.TCPListener, error) {
+	if l.bound != nil {
+		return l.bound, nil
+	}
 	hosts, err := l.hosts()
 	if err != nil {
 		return nil, err

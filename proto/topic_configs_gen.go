@@ -19,7 +19,7 @@ const (
 	TopicConfigSegmentBytes = "segment.bytes"
 	// A segment older than this is closed and a new one begun.
 	TopicConfigSegmentMs = "segment.ms"
-	// Drop old segments, or keep the newest record of each key.
+	// Drop old segments, keep the newest record of each key, or both.
 	TopicConfigCleanupPolicy = "cleanup.policy"
 	// Largest record batch in bytes, with its header.
 	TopicConfigMaxMessageBytes = "max.message.bytes"

@@ -160,6 +160,8 @@ type LogOptions struct {
 	// Replicated makes it one of several copies, whose owner is a ReplicaOwner. It never raises its
 	// term, and its entries count when they are committed. SetOptions does not change it.
 	Replicated bool
+	// AlsoDelete has a compacted log deleted by age and size all the same.
+	AlsoDelete bool
 }
 
 const (
@@ -188,7 +190,7 @@ func (o LogOptions) withDefaults() LogOptions {
 	if o.SegmentBytes <= 0 {
 		o.SegmentBytes = segmentBytesDefault
 	}
-	if o.RetentionBytes > 0 && !o.Compact {
+	if o.RetentionBytes > 0 && (!o.Compact || o.AlsoDelete) {
 		// whole segments leave: one must not be most of the log
 		o.SegmentBytes = min(o.SegmentBytes, o.RetentionBytes/2)
 	}

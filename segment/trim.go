@@ -51,7 +51,7 @@ func (s *Store) retain(l *Log) {
 	s.retention.ageSegment(l)
 	if len(l.trims) == 0 && !l.follows {
 		start := l.start
-		if !l.options.Compact {
+		if !l.options.Compact || l.options.AlsoDelete {
 			start = s.retention.upTo(l)
 		}
 		if start > l.start && s.ports.Replicas.Retain(s, l, start) != nil {

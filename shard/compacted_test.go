@@ -77,3 +77,30 @@ func TestReadOverCompactedEpochs(t *testing.T) {
 		t.Error("nothing was pushed")
 	}
 }
+
+// With compact,delete even the newest record of a key leaves when it is too old.
+func TestCompactAndDelete(t *testing.T) {
+	for policy, keeps := range map[string]bool{"compact": true, "compact,delete": false} {
+		n := shardtest.New(t, 1)
+		id := n.Create("c", 1, "cleanup.policy", policy, "segment.bytes", "1MiB",
+			"max.message.bytes", "512KiB", "retention.ms", "12h").Partitions[0].ID
+		pass := func() {
+			n.Clock.Advance(10 * time.Minute)
+			n.Settle()
+		}
+		for range 20 { // each time the same keys
+			n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 3, Value: 100 << 10,
+				Producer: -1}))
+			pass()
+		}
+		if left := len(n.ReadAll(id)); left < 3 || left == 60 {
+			t.Errorf("%s: compaction leaves %d records of 60", policy, left)
+		}
+		for range 100 {
+			pass()
+		}
+		if left := len(n.ReadAll(id)); left > 0 != keeps {
+			t.Errorf("%s: %d records outlive the retention", policy, left)
+		}
+	}
+}

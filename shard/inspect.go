@@ -59,7 +59,7 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 // them, so that is a walk over memory that is in the cache.
 func (p *inspector) inspectionNeeded(r *mail.Request) (bool, *proto.Error) {
 	config := &p.Topic.Config
-	compacted := config.Cleanup == core.CleanupCompact
+	compacted := config.Cleanup.Compacts()
 	if !compacted && !config.CompressionValidate {
 		return false, nil
 	}
@@ -178,7 +178,7 @@ func (p *inspector) runHeld() {
 		if needed && err == nil {
 			config := &p.Topic.Config
 			in.job.batch, in.job.validate, in.job.compacted = requestBatch(front),
-				config.CompressionValidate, config.Cleanup == core.CleanupCompact
+				config.CompressionValidate, config.Cleanup.Compacts()
 			if in.submitted = p.Shard.Ports.Workers.Submit(&in.job); !in.submitted {
 				p.stalled.Push(p)
 			}

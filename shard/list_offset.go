@@ -23,6 +23,8 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 		answerLookup(p, r, p.Replica.LogStartOffset(), -1)
 	case mail.LookupLatest:
 		answerLookup(p, r, p.HighWatermark(), -1)
+	case mail.LookupEpochEnd:
+		answerEpochEnd(p, r)
 	case mail.LookupTime, mail.LookupMaxTimestamp:
 		if *waiting >= lookupsMax {
 			return errOverloadedLook
@@ -76,6 +78,23 @@ func answerLookup(p *port.Partition, r *mail.Request, offset core.Offset, timest
 		Received: r.Received,
 	}
 	m.Send(r.Reactor)
+}
+
+// answerEpochEnd answers with -1 for an epoch that is yet to come. One that is older than the log
+// ends where that starts.
+func answerEpochEnd(p *port.Partition, r *mail.Request) {
+	epoch, end := r.LastEpoch, p.Replica.LogEndOffset()
+	if epoch < 0 || epoch > p.LeaderEpoch() {
+		epoch, end = -1, -1
+	} else if term, next, ok := p.Log.Epochs().End(core.Term(epoch), end); ok {
+		epoch, end = core.LeaderEpoch(term), next
+	} else if epoch < p.LeaderEpoch() {
+		end = p.Replica.LogStartOffset()
+	}
+	p.Shard.Answer = mail.Answer{Kind: mail.AnswerListOffset, Conn: r.Conn, ID: r.ID,
+		Partition:   p.ID,
+		LeaderEpoch: epoch, Offset: end, Timestamp: -1, Received: r.Received}
+	p.Shard.Send(r.Reactor)
 }
 
 // epochAt is the leader epoch of the record at an offset.

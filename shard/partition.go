@@ -158,7 +158,8 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 		RetentionBytes: bound(int64(c.RetentionBytes)),
 		SegmentBytes:   int64(c.SegmentBytes),
 		SegmentNanos:   int64(c.SegmentTime),
-		Compact:        c.Cleanup == core.CleanupCompact,
+		Compact:        c.Cleanup.Compacts(),
+		AlsoDelete:     c.Cleanup == core.CleanupCompactDelete,
 	}
 }
 

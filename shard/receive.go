@@ -130,6 +130,12 @@ func (m *Machine) Message(r *mail.Message) {
 		if m.replicas == nil || m.replicas.servesAll(r) {
 			m.groups.DeleteOffsets(r)
 		}
+	case mail.MessageListOffsets:
+		if m.replicas == nil || m.replicas.servesAll(r) {
+			m.groups.ListOffsets(r)
+		}
+	case mail.MessageSetOffset, mail.MessageGetOffset:
+		m.groupOffset(r)
 	case mail.MessageFindGroup:
 		m.findGroup(r)
 	case mail.MessageAppendDeadLetters:
@@ -165,4 +171,20 @@ func (m *Machine) findGroup(r *mail.Message) {
 		answer.Code = proto.CodeUnknownGroup
 	}
 	m.AnswerQuestion(r.From, r.Question, answer)
+}
+
+// groupOffset has a partition read or write a group's offset for its coordinator.
+func (m *Machine) groupOffset(r *mail.Message) {
+	p, err := m.serve(r.Partition, -1)
+	if err == nil && p.coordinator != nil {
+		err = group.ErrGroupsTopic
+	}
+	switch {
+	case err != nil:
+		m.AnswerQuestion(r.From, r.Question, mail.Message{Code: err.Code})
+	case r.Kind == mail.MessageSetOffset:
+		p.cursorsFor().SetOffset(r)
+	default:
+		p.cursorsFor().GetOffset(r)
+	}
 }

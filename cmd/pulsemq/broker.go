@@ -36,7 +36,8 @@ type broker struct {
 	folder   *disk.Folder
 	progress *startProgress
 	node     *reactor.Node
-	nodes    *peer.Nodes // nil without a cluster
+	nodes    *peer.Nodes      // nil without a cluster
+	kafka    []netio.Listener // one, or none when its clients are not served
 	server   *netio.Server
 	admin    *admin.Port
 }
@@ -126,9 +127,12 @@ func (b *broker) start(ctx context.Context) error {
 	b.node = node
 	windows := int64(b.config.Memory.Limit) / windowShare / int64(len(node.Links))
 	listeners := []netio.Listener{native.NewListener(b.config, windows, b.log)}
-	if b.config.Kafka.Port != core.KafkaOff {
-		listeners = append(listeners, kafka.NewListener(b.config, b.log))
+	if cluster == nil {
+		if _, err := b.bindKafka(); err != nil {
+			return err
+		}
 	}
+	listeners = append(listeners, b.kafka...)
 	server, err := netio.NewServer(netio.ServerOptions{
 		Config:    b.config,
 		Listeners: listeners,
@@ -155,7 +159,7 @@ func (b *broker) start(ctx context.Context) error {
 		return nil
 	}
 	fields := []any{"address", addressOf(server.Addresses())}
-	if b.config.Kafka.Port != core.KafkaOff {
+	if len(b.kafka) > 0 {
 		fields = append(fields, "kafka", addressOf(server.AddressesOf(kafka.Name)))
 	}
 	b.log.Info("ready", append(append(fields, "admin",

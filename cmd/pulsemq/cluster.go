@@ -3,6 +3,7 @@ package main
 import (
 	"net"
 	"os"
+	"slices"
 	"strconv"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -32,9 +33,13 @@ func (b *broker) cluster() (*reactor.Cluster, error) {
 			nodes = net.JoinHostPort(host, port)
 		}
 	}
+	kafka, err := b.bindKafka()
+	if err != nil {
+		return nil, err
+	}
 	return &reactor.Cluster{
-		Listeners: []core.Listener{{Name: core.ListenerClients, Address: clients},
-			{Name: core.ListenerNodes, Address: nodes}},
+		Listeners: slices.Insert([]core.Listener{{Name: core.ListenerClients, Address: clients},
+			{Name: core.ListenerNodes, Address: nodes}}, 1, kafka...),
 		Connect: b.connect, Disconnect: func() { _ = b.nodes.Stop() },
 	}, nil
 }

@@ -1,27 +1,113 @@
 package kafka
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
 
-const coordinatorOfTransactions = 1
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
 
-// noGroups is why there is no coordinator of a group. Its code is one at which clients stop and say
-// something: most others they take for a broker that is starting.
-const noGroups = "PulseMQ serves no consumer groups to Kafka clients: assign partitions yourself, or use a native client"
+// A group's coordinator is the leader of its partition of core.GroupsTopic, in both protocols.
 
-// findCoordinator refuses: there are neither groups nor transactions here. Both are asked for
-// first.
+const (
+	coordinatorOfGroups       = 0
+	coordinatorOfTransactions = 1
+)
+
+// findCoordinator answers FindCoordinator. The first one has the groups' topic made.
 func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
-	failed, text := codeUnsupportedVersion, noGroups
-	if m.CoordinatorType == coordinatorOfTransactions {
-		failed, text = codeTransactionalID, errTransactions.Text
+	p := &plan{session: s}
+	if m.CoordinatorType == coordinatorOfGroups &&
+		s.reactor.View().TopicByName(core.GroupsTopic) == nil {
+		p.admin(&mail.GroupsTopicWanted{}, func(*mail.Answer, *proto.Error) { s.reactor.Refresh() })
 	}
-	response := kmsg.NewPtrFindCoordinatorResponse()
-	response.Version, response.NodeID, response.Port = m.Version, -1, -1
-	response.ErrorCode, response.ErrorMessage = int16(failed), &text
-	for _, key := range m.CoordinatorKeys {
-		c := kmsg.NewFindCoordinatorResponseCoordinator()
-		c.Key, c.NodeID, c.Port, c.ErrorCode, c.ErrorMessage = key, -1, -1, int16(failed), &text
-		response.Coordinators = append(response.Coordinators, c)
+	p.then(func() kmsg.Response {
+		if m.Version < 4 {
+			c := s.coordinatorOf(m.CoordinatorType, m.CoordinatorKey)
+			return &kmsg.FindCoordinatorResponse{ErrorCode: c.ErrorCode,
+				ErrorMessage: c.ErrorMessage,
+				NodeID:       c.NodeID, Host: c.Host, Port: c.Port}
+		}
+		response := &kmsg.FindCoordinatorResponse{}
+		for _, key := range m.CoordinatorKeys {
+			response.Coordinators = append(response.Coordinators,
+				s.coordinatorOf(m.CoordinatorType, key))
+		}
+		return response
+	})
+}
+
+func (s *session) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
+	refused := func(c code, why string) kmsg.FindCoordinatorResponseCoordinator {
+		return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1,
+			ErrorCode: int16(c), ErrorMessage: &why}
 	}
-	s.answer(response)
+	topic, number := s.groupPartition(key)
+	switch {
+	case kind == coordinatorOfTransactions:
+		return refused(codeTransactionalID, errTransactions.Text)
+	case kind != coordinatorOfGroups:
+		return refused(codeInvalidRequest, "only groups have coordinators")
+	case topic == nil:
+		return refused(codeCoordinatorNotAvailable, errNoGroupsYet.Text)
+	}
+	broker, ok := s.broker(topic.Partitions[number].Leader)
+	if !ok {
+		return refused(codeCoordinatorNotAvailable,
+			"the group's node is down, or serves no clients of Kafka (kafka.port)")
+	}
+	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: broker.NodeID,
+		Host: broker.Host, Port: broker.Port}
+}
+
+// groupPartition is the partition that keeps a group; nil before there was any group.
+func (s *session) groupPartition(group string) (*core.Topic, int32) {
+	topic := s.reactor.View().TopicByName(core.GroupsTopic)
+	if topic == nil {
+		return nil, 0
+	}
+	return topic, int32(proto.PartitionForKey([]byte(group), uint32(len(topic.Partitions))))
+}
+
+var errNoGroupsYet = &proto.Error{Code: proto.CodeNotLeader,
+	Text: "the topic that keeps groups is not there yet"}
+
+// group adds a request for a group's coordinator.
+func (p *plan) group(command *mail.KafkaCommand, done outcome) {
+	topic, number := p.session.groupPartition(command.Group)
+	switch problem := core.GroupNameProblem(command.Group); {
+	case problem != "":
+		done(nil, &proto.Error{Code: proto.CodeInvalidName, Text: problem})
+	case topic == nil:
+		done(nil, errNoGroupsYet)
+	default:
+		p.ask(topic, number, p.session.groupRequest(command), done)
+	}
+}
+
+func (s *session) groupRequest(command *mail.KafkaCommand) mail.Request {
+	command.Client = s.client
+	return mail.Request{Kind: mail.RequestGroup, LeaderEpoch: -1,
+		Body: &mail.GroupCommand{Kafka: command, View: s.reactor.View(), Host: s.conn.Remote()}}
+}
+
+// groupCodeOf is what an error is called in requests about groups, where clients retry other codes
+// than in those about records.
+func groupCodeOf(e *proto.Error) int16 {
+	if e == nil {
+		return int16(codeNone)
+	}
+	switch e.Code {
+	case proto.CodeNotLeader, proto.CodeShuttingDown, proto.CodeFencedLeaderEpoch:
+		return int16(codeNotCoordinator)
+	case proto.CodeInvalidName:
+		return int16(codeInvalidGroupID)
+	case proto.CodeStorageError, proto.CodeStorageFull, proto.CodeUnknownTopic:
+		return int16(codeCoordinatorNotAvailable)
+	}
+	if e.Code.Retriable() {
+		return int16(codeCoordinatorLoading)
+	}
+	return int16(codeOf(e))
 }

@@ -6,42 +6,54 @@ import "github.com/pulsemq/pulsemq/proto"
 type code int16
 
 const (
-	codeUnknownServerError      code = -1
-	codeNone                    code = 0
-	codeOffsetOutOfRange        code = 1
-	codeCorruptMessage          code = 2
-	codeUnknownTopicOrPartition code = 3
-	codeNotLeader               code = 6
-	codeRequestTimedOut         code = 7
-	codeMessageTooLarge         code = 10
-	codeInvalidTopic            code = 17
-	codeNotEnoughReplicas       code = 19
-	codeIllegalGeneration       code = 22
-	codeInconsistentGroup       code = 23
-	codeUnknownMember           code = 25
-	codeInvalidSessionTimeout   code = 26
-	codeInvalidTimestamp        code = 32
-	codeUnsupportedVersion      code = 35
-	codeTopicAlreadyExists      code = 36
-	codeInvalidPartitions       code = 37
-	codeInvalidReplication      code = 38
-	codeInvalidConfig           code = 40
-	codeInvalidRequest          code = 42
-	codeOutOfOrderSequence      code = 45
-	codeDuplicateSequence       code = 46
-	codeInvalidProducerEpoch    code = 47
-	codeTransactionalID         code = 53
-	codeStorageError            code = 56
-	codeUnknownProducerID       code = 59
-	codeNonEmptyGroup           code = 68
-	codeGroupIDNotFound         code = 69
-	codeFencedLeaderEpoch       code = 74
-	codeUnknownLeaderEpoch      code = 75
-	codeUnsupportedCompression  code = 76
-	codeGroupMaxSizeReached     code = 81
-	codeInvalidRecord           code = 87
-	codeUnknownTopicID          code = 100
-	codeInvalidRecordState      code = 121
+	codeUnknownServerError       code = -1
+	codeNone                     code = 0
+	codeOffsetOutOfRange         code = 1
+	codeCorruptMessage           code = 2
+	codeUnknownTopicOrPartition  code = 3
+	codeLeaderNotAvailable       code = 5
+	codeNotLeader                code = 6
+	codeRequestTimedOut          code = 7
+	codeMessageTooLarge          code = 10
+	codeOffsetMetadataTooLarge   code = 12
+	codeCoordinatorLoading       code = 14
+	codeCoordinatorNotAvailable  code = 15
+	codeNotCoordinator           code = 16
+	codeInvalidTopic             code = 17
+	codeNotEnoughReplicas        code = 19
+	codeInvalidRequiredAcks      code = 21
+	codeIllegalGeneration        code = 22
+	codeInconsistentGroup        code = 23
+	codeInvalidGroupID           code = 24
+	codeUnknownMember            code = 25
+	codeInvalidSessionTimeout    code = 26
+	codeInvalidCommitSize        code = 28
+	codeTopicNotAllowed          code = 29
+	codeInvalidTimestamp         code = 32
+	codeUnsupportedVersion       code = 35
+	codeTopicAlreadyExists       code = 36
+	codeInvalidPartitions        code = 37
+	codeInvalidReplication       code = 38
+	codeInvalidReplicaAssignment code = 39
+	codeInvalidConfig            code = 40
+	codeInvalidRequest           code = 42
+	codeOutOfOrderSequence       code = 45
+	codeDuplicateSequence        code = 46
+	codeInvalidProducerEpoch     code = 47
+	codeTransactionalID          code = 53
+	codeStorageError             code = 56
+	codeSASLFailed               code = 58
+	codeUnknownProducerID        code = 59
+	codeNonEmptyGroup            code = 68
+	codeGroupIDNotFound          code = 69
+	codeFencedLeaderEpoch        code = 74
+	codeUnknownLeaderEpoch       code = 75
+	codeUnsupportedCompression   code = 76
+	codeGroupMaxSizeReached      code = 81
+	codeInvalidRecord            code = 87
+	codeUnknownTopicID           code = 100
+	codeMismatchedEndpointType   code = 114
+	codeInvalidRecordState       code = 121
 )
 
 // codes is what each error of ours is to a client of Kafka. What decides is what the client does
@@ -77,7 +89,7 @@ var codes = map[proto.Code]code{
 	proto.CodeNotLeader:                codeNotLeader,
 	proto.CodeFencedLeaderEpoch:        codeFencedLeaderEpoch,
 	proto.CodeUnknownLeaderEpoch:       codeUnknownLeaderEpoch,
-	// Only answered to who names the epoch that it read last, which Kafka's clients are not told.
+	// Kafka's consumers find that out by OffsetForLeaderEpoch.
 	proto.CodeLogTruncated:           codeOffsetOutOfRange,
 	proto.CodeOffsetOutOfRange:       codeOffsetOutOfRange,
 	proto.CodePartitionUnavailable:   codeNotLeader,
@@ -100,6 +112,9 @@ var codes = map[proto.Code]code{
 	proto.CodeGroupFull:              codeGroupMaxSizeReached,
 	proto.CodeInvalidTimeout:         codeInvalidSessionTimeout,
 	proto.CodeLeaseLost:              codeInvalidRecordState,
+	proto.CodeUnauthenticated:        codeSASLFailed,
+	proto.CodeLoginEnded:             codeSASLFailed,
+	proto.CodeNotAllowed:             codeTopicNotAllowed,
 }
 
 // codeOf is what an error is called in Kafka's protocol.
@@ -109,12 +124,26 @@ func codeOf(e *proto.Error) code {
 		return codeNone
 	case e == errTransactions:
 		return codeTransactionalID
+	case e == errReplicaAssignment:
+		return codeInvalidReplicaAssignment
+	case e == errAcks:
+		return codeInvalidRequiredAcks
 	}
 	if c, ok := codes[e.Code]; ok {
 		return c
 	}
 	return codeUnknownServerError
 }
+
+// errorOf is an error for a response that has a place for its text.
+func errorOf(e *proto.Error) (int16, *string) {
+	if e == nil {
+		return int16(codeNone), nil
+	}
+	return int16(codeOf(e)), &e.Text
+}
+
+var errAcks = &proto.Error{Code: proto.CodeInvalidRequest, Text: "acks may be -1 (all), 0 and 1"}
 
 // errTransactions refuses all that needs them. Clients stop at once at its code, and tell the
 // application; others they would take for something that passes.

@@ -100,6 +100,9 @@ func (s *session) answered() {
 // and not before those as Conn.Send would have it.
 func (s *session) answer(m kmsg.Response) {
 	x := *s.exchanges.Front()
+	if x.api != apiVersions {
+		m.SetVersion(x.version)
+	}
 	b := s.conn.Head()
 	w := writer{b: b, flexible: x.flexible && x.api != apiVersions}
 	w.begin(x.header)
@@ -116,6 +119,12 @@ func commandOf(a api) proto.Command {
 		return proto.CommandProduce
 	case apiFetch:
 		return proto.CommandFetch
+	case apiJoinGroup, apiSyncGroup:
+		return proto.CommandJoinGroup
+	case apiHeartbeat, apiConsumerHeartbeat:
+		return proto.CommandHeartbeat
+	case apiOffsetCommit:
+		return proto.CommandCommitOffset
 	}
 	return proto.CommandMetadata
 }

@@ -88,7 +88,8 @@ type testView struct {
 	topics []*core.Topic
 }
 
-func (v *testView) ClusterID() string { return "test-cluster" }
+func (v *testView) Brokers() []core.Broker { return []core.Broker{{ID: 1}} }
+func (v *testView) ClusterID() string      { return "test-cluster" }
 func (v *testView) TopicByName(name string) *core.Topic {
 	for _, t := range v.topics {
 		if t.Name == name {
@@ -235,6 +236,10 @@ func (b *bench) serve(q *mail.Request) {
 			a.Offset = core.Offset(len(b.logs[q.Partition]))
 		}
 		b.answer(q, a)
+	case mail.RequestDescribe, mail.RequestTrim:
+		b.answer(q, mail.Answer{Kind: mail.AnswerDescribe})
+	case mail.RequestGroup:
+		b.answer(q, mail.Answer{Kind: mail.AnswerError, Err: errShuttingDown})
 	case mail.RequestAdmin:
 		b.admin(q)
 	}

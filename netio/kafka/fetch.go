@@ -75,6 +75,7 @@ const (
 type fetchPart struct {
 	partition *core.TopicPartition
 	number    int32
+	epoch     int32 // of the leader, as the client believes
 	offset    core.Offset
 	bytesMax  int
 	state     partState
@@ -145,9 +146,9 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 		t.name, topic = s.reactor.topic(r.text(flexible, fieldsBytesMax))
 	}
 	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
-		p := fetchPart{number: r.i32(), highWatermark: -1, logStartOffset: -1}
+		p := fetchPart{number: r.i32(), epoch: -1, highWatermark: -1, logStartOffset: -1}
 		if version >= 9 {
-			r.i32() // leader epoch
+			p.epoch = r.i32()
 		}
 		p.offset = core.Offset(r.i64())
 		if version >= 12 {
@@ -275,8 +276,9 @@ func (f *fetch) read(part, most int) bool {
 
 func fetchRequest(s *session, p *fetchPart) mail.Request {
 	return mail.Request{
-		Kind: mail.RequestFetch, Partition: p.partition.ID, LeaderEpoch: -1, LastEpoch: -1,
-		Offset: p.offset, RecordsMax: uint32(s.reactor.settings.FetchRecordsMax),
+		Kind: mail.RequestFetch, Partition: p.partition.ID, LastEpoch: -1,
+		LeaderEpoch: believedEpoch(p.partition, p.epoch),
+		Offset:      p.offset, RecordsMax: uint32(s.reactor.settings.FetchRecordsMax),
 		Received: s.reactor.Now(),
 	}
 }

@@ -20,7 +20,6 @@ const (
 // listOffsets answers ListOffsets: a partition is a part.
 func (s *session) listOffsets(m *kmsg.ListOffsetsRequest) {
 	l := &offsetsWanted{session: s, response: kmsg.NewPtrListOffsetsResponse()}
-	l.response.Version = m.Version
 	l.response.Topics = make([]kmsg.ListOffsetsResponseTopic, len(m.Topics))
 	for i := range m.Topics {
 		t := &l.response.Topics[i]
@@ -31,7 +30,8 @@ func (s *session) listOffsets(m *kmsg.ListOffsetsRequest) {
 			asked := &m.Topics[i].Partitions[j]
 			t.Partitions[j].Default()
 			t.Partitions[j].Partition = asked.Partition
-			l.parts = append(l.parts, offsetWanted{topic, asked.Timestamp, &t.Partitions[j]})
+			l.parts = append(l.parts, offsetWanted{topic, asked.Timestamp, asked.CurrentLeaderEpoch,
+				&t.Partitions[j]})
 		}
 	}
 	s.scatter(len(l.parts), l)
@@ -46,6 +46,7 @@ type offsetsWanted struct {
 type offsetWanted struct {
 	topic     *core.Topic
 	timestamp int64
+	epoch     int32 // of the leader, as the client believes
 	result    *kmsg.ListOffsetsResponseTopicPartition
 }
 
@@ -56,6 +57,7 @@ func (l *offsetsWanted) build(part int, q *mail.Request) (core.ShardID, *proto.E
 		return 0, e
 	}
 	q.Kind, q.Partition = mail.RequestListOffset, partition.ID
+	q.LeaderEpoch = believedEpoch(partition, p.epoch)
 	switch {
 	case p.timestamp >= 0:
 		q.Lookup, q.Timestamp = mail.LookupTime, p.timestamp
@@ -80,6 +82,7 @@ func (l *offsetsWanted) done(part int, a *mail.Answer, e *proto.Error) {
 		r.ErrorCode = int16(codeOf(e))
 	case l.parts[part].timestamp != offsetLatestTiered:
 		r.Timestamp, r.Offset = a.Timestamp, int64(a.Offset)
+		r.LeaderEpoch = toldEpoch(&l.parts[part].topic.Partitions[r.Partition], a.LeaderEpoch)
 	}
 }
 

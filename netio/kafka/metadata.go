@@ -1,9 +1,12 @@
 package kafka
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -11,6 +14,12 @@ import (
 // metadata answers from the View, unless topics are to be created because they were asked for:
 // then both the client and topics.auto-create allow it.
 func (s *session) metadata(m *kmsg.MetadataRequest) {
+	m.Topics = distinct(m.Topics, func(t kmsg.MetadataRequestTopic) string {
+		if byID(&t) {
+			return string(t.TopicID[:])
+		}
+		return *t.Topic
+	})
 	var missing []string
 	if s.reactor.settings.AutoCreate && (m.Version < 4 || m.AllowAutoTopicCreation) {
 		for i := range m.Topics {
@@ -48,71 +57,87 @@ func (t *topicsWanted) finish() kmsg.Response {
 
 // metadataAnswer describes what was asked for.
 func (s *session) metadataAnswer(m *kmsg.MetadataRequest) *kmsg.MetadataResponse {
-	view := s.reactor.View()
 	response := kmsg.NewPtrMetadataResponse()
-	response.Version = m.Version
-	cluster, node := view.ClusterID(), int32(s.reactor.settings.NodeID)
-	response.ClusterID, response.ControllerID = &cluster, node
-	broker := kmsg.NewMetadataResponseBroker()
-	broker.NodeID = node
-	broker.Host, broker.Port = s.conn.Address.Host, int32(s.conn.Address.Port)
-	response.Brokers = append(response.Brokers, broker)
-	response.Topics = []kmsg.MetadataResponseTopic{}
+	response.ClusterID = new(s.reactor.View().ClusterID())
+	response.ControllerID, response.Brokers = int32(s.reactor.settings.NodeID), s.brokers()
 	if m.Topics == nil || m.Version == 0 && len(m.Topics) == 0 {
-		view.TopicsAfter("", func(t *core.Topic) bool {
-			if !core.TopicReserved(t.Name) {
-				response.Topics = append(response.Topics, describe(t))
-			}
-			return true
+		s.eachTopic(func(t *core.Topic) {
+			response.Topics = append(response.Topics, describe(t, response.Brokers))
 		})
-		return response
 	}
 	for i := range m.Topics {
-		asked := &m.Topics[i]
-		var topic *core.Topic
-		missing := codeUnknownTopicOrPartition
-		switch {
-		case asked.Topic == nil:
-			topic, missing = view.TopicByID(core.TopicID(asked.TopicID)), codeUnknownTopicID
-		case core.TopicNameProblem(*asked.Topic) != "" && !core.TopicReserved(*asked.Topic):
-			missing = codeInvalidTopic
-		default:
-			topic = view.TopicByName(*asked.Topic)
-		}
-		if topic != nil {
-			response.Topics = append(response.Topics, describe(topic))
-			continue
-		}
-		unknown := kmsg.NewMetadataResponseTopic()
-		unknown.Topic, unknown.TopicID, unknown.ErrorCode = asked.Topic, asked.TopicID,
-			int16(missing)
-		if asked.Topic == nil && m.Version < 12 {
-			unknown.Topic = new(string)
-		}
-		unknown.Partitions = []kmsg.MetadataResponseTopicPartition{}
-		response.Topics = append(response.Topics, unknown)
+		response.Topics = append(response.Topics, s.describeAsked(&m.Topics[i], response.Brokers))
 	}
 	return response
 }
 
-// describe tells of a topic. Leader epochs are -1, which clients take for a broker that has none:
-// those that they know they compare with those of batches, and with what ListOffsets says.
-func describe(t *core.Topic) kmsg.MetadataResponseTopic {
+// eachTopic visits the topics that are listed, in the order of names.
+func (s *session) eachTopic(visit func(*core.Topic)) {
+	s.reactor.View().TopicsAfter("", func(t *core.Topic) bool {
+		if !core.TopicReserved(t.Name) {
+			visit(t)
+		}
+		return true
+	})
+}
+
+// byID says how a topic is asked for. Java's client sends an empty name beside an id.
+func byID(asked *kmsg.MetadataRequestTopic) bool {
+	return asked.Topic == nil || *asked.Topic == "" && asked.TopicID != core.TopicID{}
+}
+
+// describeAsked tells of a topic, or why not.
+func (s *session) describeAsked(asked *kmsg.MetadataRequestTopic,
+	brokers []kmsg.MetadataResponseBroker) kmsg.MetadataResponseTopic {
+	view := s.reactor.View()
+	var topic *core.Topic
+	missing := codeUnknownTopicOrPartition
+	switch {
+	case byID(asked):
+		topic, missing = view.TopicByID(core.TopicID(asked.TopicID)), codeUnknownTopicID
+	case core.TopicNameProblem(*asked.Topic) != "" && !core.TopicReserved(*asked.Topic):
+		missing = codeInvalidTopic
+	default:
+		topic = view.TopicByName(*asked.Topic)
+	}
+	if topic != nil {
+		return describe(topic, brokers)
+	}
+	unknown := kmsg.NewMetadataResponseTopic()
+	unknown.Topic, unknown.TopicID, unknown.ErrorCode = asked.Topic, asked.TopicID, int16(missing)
+	return unknown
+}
+
+// describe tells of a topic. Replicas on nodes that are not among the brokers are offline.
+func describe(t *core.Topic, brokers []kmsg.MetadataResponseBroker) kmsg.MetadataResponseTopic {
 	topic := kmsg.NewMetadataResponseTopic()
 	topic.Topic, topic.TopicID, topic.IsInternal = &t.Name, t.ID, core.TopicReserved(t.Name)
 	topic.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i := range t.Partitions {
-		p := &topic.Partitions[i]
-		p.Default()
-		p.Partition, p.Leader, p.LeaderEpoch = int32(i), int32(t.Partitions[i].Leader), -1
-		p.Replicas = []int32{p.Leader}
-		if voters := t.Partitions[i].Voters; voters != nil {
-			p.Replicas = make([]int32, len(voters))
-			for j, id := range voters {
-				p.Replicas[j] = int32(id)
+		p, ours := &topic.Partitions[i], &t.Partitions[i]
+		p.Partition, p.Leader, p.LeaderEpoch = int32(i), int32(ours.Leader),
+			int32(netio.KnownEpoch(ours))
+		// Kafka's tools take the first replica for the one that should lead.
+		if ours.Leader != 0 {
+			p.Replicas = []int32{p.Leader}
+		}
+		for _, id := range ours.Voters {
+			if id != ours.Leader {
+				p.Replicas = append(p.Replicas, int32(id))
 			}
 		}
-		p.ISR, p.OfflineReplicas = p.Replicas, []int32{}
+		for _, id := range p.Replicas {
+			if slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
+				return b.NodeID == id
+			}) {
+				p.ISR = append(p.ISR, id)
+			} else {
+				p.OfflineReplicas = append(p.OfflineReplicas, id)
+			}
+		}
+		if !slices.Contains(p.ISR, p.Leader) {
+			p.Leader, p.ErrorCode = -1, int16(codeLeaderNotAvailable)
+		}
 	}
 	return topic
 }

@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"strings"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -173,6 +175,8 @@ func (s *session) parseHeader(r *reader) {
 		most = produceBytesMax
 	case apiFetch:
 		most = fetchBytesMax
+	case apiSyncGroup:
+		most = core.GroupRecordBytesMax
 	}
 	if size < 10 || size > most {
 		s.end("a request has a size that is not allowed", nil)
@@ -185,7 +189,7 @@ func (s *session) parseHeader(r *reader) {
 		return
 	}
 	h.flexible = h.version >= known.flexible
-	r.text(false, fieldsBytesMax) // the client's name for itself
+	client := r.text(false, fieldsBytesMax)
 	if !foreign {
 		r.tags(h.flexible)
 	}
@@ -197,7 +201,11 @@ func (s *session) parseHeader(r *reader) {
 		r.bad = true
 		return
 	}
-	s.greeted = true
+	if !s.greeted {
+		s.greeted = true
+		s.client = strings.ToValidUTF8(string(client[:min(len(client), core.GroupNameBytesMax)]),
+			"?")
+	}
 	s.reactor.Stats.FramesReceived++
 	if h.api == apiProduce {
 		in.phase = phaseProduce

@@ -54,7 +54,7 @@ func (s *session) parseProduce(r *reader) {
 	case transaction != nil:
 		in.refusal = errTransactions
 	case acks < acksAll || acks > acksLeader:
-		in.refusal = proto.CodeInvalidRequest.Errorf("acks %d: allowed are -1 (all), 0 and 1", acks)
+		in.refusal = errAcks
 	}
 	in.exchange = nil
 	if acks != acksNone {

@@ -13,7 +13,6 @@ import (
 func (s *session) initProducerID(m *kmsg.InitProducerIDRequest) {
 	w := &producerIDWanted{session: s, transaction: m.TransactionalID != nil,
 		response: kmsg.NewPtrInitProducerIDResponse()}
-	w.response.Version = m.Version
 	s.scatter(1, w)
 }
 

@@ -1,41 +1,37 @@
 package kafka
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"bytes"
+	"slices"
 
-	"github.com/pulsemq/pulsemq/core"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // serve begins the oldest exchange. It is answered at once, or s.call waits for shards.
-func (s *session) serve(x *exchange) {
-	if x.api == apiFetch {
-		s.fetch.begin(x)
-		return
-	}
-	if x.api == apiVersions {
-		s.versions(x) // also a version whose layout is not known here
-		return
-	}
-	m := kmsg.RequestForKey(int16(x.api))
-	m.SetVersion(x.version)
-	if err := m.ReadFrom(x.body); err != nil {
-		s.end("a request does not follow the protocol", nil)
-		return
-	}
-	switch m := m.(type) {
-	case *kmsg.MetadataRequest:
-		s.metadata(m)
-	case *kmsg.ListOffsetsRequest:
-		s.listOffsets(m)
-	case *kmsg.InitProducerIDRequest:
-		s.initProducerID(m)
-	case *kmsg.CreateTopicsRequest:
-		s.createTopics(m)
-	case *kmsg.DeleteTopicsRequest:
-		s.deleteTopics(m)
-	case *kmsg.FindCoordinatorRequest:
-		s.findCoordinator(m)
-	default:
-		core.Assert(false, "every api that is offered is served")
+func (s *session) serve(x *exchange) { servedOf(x.api).serve(s, x) }
+
+// decoded serves a request that package kmsg reads.
+func decoded[M kmsg.Request](serve func(*session, M)) func(*session, *exchange) {
+	return func(s *session, x *exchange) {
+		m := kmsg.RequestForKey(int16(x.api))
+		m.SetVersion(x.version)
+		// The request points into its bytes, and a shard may have it for longer than they are lent.
+		if err := m.ReadFrom(bytes.Clone(x.body)); err != nil {
+			s.end("a request does not follow the protocol", nil)
+			return
+		}
+		serve(s, m.(M))
 	}
 }
+
+// distinct drops what a request names again, so that a small one cannot ask for a huge answer.
+func distinct[T any](items []T, name func(T) string) []T {
+	seen := make(map[string]bool)
+	return slices.DeleteFunc(items, func(item T) bool {
+		again := seen[name(item)]
+		seen[name(item)] = true
+		return again
+	})
+}
+
+func itself(name string) string { return name }

@@ -30,7 +30,8 @@ type session struct {
 	conn    *netio.Conn
 	opened  int64 // Awake
 	ended   bool
-	greeted bool // a request has been understood
+	greeted bool   // a request has been understood
+	client  string // its name for itself, in its first request
 
 	producing, consuming bool // for the metrics
 
@@ -147,8 +148,15 @@ func (s *session) Tick() {
 // expect that their own limit, 9 minutes by default, comes first.
 const idleTime = int64(10 * time.Minute)
 
-// Busy says whether the session owes an answer.
-func (s *session) Busy() bool { return s.exchanges.Len() > 0 }
+// Busy says whether the session owes an answer. A rebalance may take minutes, which no shutdown
+// waits for.
+func (s *session) Busy() bool {
+	if s.exchanges.Len() == 0 {
+		return false
+	}
+	first := (*s.exchanges.Front()).api
+	return first != apiJoinGroup && first != apiSyncGroup
+}
 
 // Lost gives back what the session holds.
 func (s *session) Lost() {

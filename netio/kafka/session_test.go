@@ -57,7 +57,7 @@ func TestVersionsThatAreOffered(t *testing.T) {
 				got := ask(b, m, kmsg.NewPtrFindCoordinatorResponse())
 				want := codeTransactionalID
 				if version == 0 { // it knows groups only
-					want = codeUnsupportedVersion
+					want = codeCoordinatorNotAvailable
 				}
 				if version < 4 && got.ErrorCode != int16(want) ||
 					version >= 4 && got.Coordinators[0].ErrorCode != int16(want) {
@@ -103,7 +103,13 @@ func TestVersionsThatAreOffered(t *testing.T) {
 					t.Errorf("InitProducerID %d with a transaction: %+v", version, got)
 				}
 			default:
-				t.Errorf("api %d is offered and not tried here", a.api)
+				// What they answer is compared with Kafka's answers in tools/kafka.
+				m := kmsg.RequestForKey(int16(a.api))
+				m.SetVersion(version)
+				if version > m.MaxVersion() || m.IsFlexible() != (version >= a.flexible) {
+					t.Errorf("api %d, version %d has another layout", a.api, version)
+				}
+				ask(b, m, m.ResponseKind())
 			}
 		}
 	}
@@ -175,7 +181,7 @@ func TestProduceThatIsRefused(t *testing.T) {
 	if got := code(produce(9, -1, nil, 0)); got != codeInvalidRecord {
 		t.Errorf("no batch: %d", got)
 	}
-	if got := code(produce(9, 2, batch, 0)); got != codeInvalidRequest {
+	if got := code(produce(9, 2, batch, 0)); got != codeInvalidRequiredAcks {
 		t.Errorf("acks 2: %d", got)
 	}
 	transaction := produce(9, -1, batch, 0)

@@ -19,6 +19,13 @@ type Settings struct {
 	// AutoCreate has Metadata create the topics that it names and that do not exist.
 	AutoCreate bool
 
+	// InitialRebalanceDelay is how long an empty classic group waits for more members.
+	InitialRebalanceDelay int64
+
+	// What tools are told of the broker.
+	DataDir   string
+	Described []describedConfig
+
 	FetchBytesMax   int // of one answer
 	FetchRecordsMax int // of one partition
 	FetchWaitMax    int64
@@ -40,10 +47,13 @@ const (
 func NewSettings(c *core.Config) Settings {
 	lent := int(c.Memory.Limit) / connectionShare / c.Broker.Shards
 	return Settings{
-		NodeID:           c.Broker.NodeID,
-		HandshakeTimeout: int64(c.Network.HandshakeTimeout),
-		RequestTimeout:   int64(requestTimeout),
-		AutoCreate:       c.Topics.AutoCreate,
+		NodeID:                c.Broker.NodeID,
+		HandshakeTimeout:      int64(c.Network.HandshakeTimeout),
+		RequestTimeout:        int64(requestTimeout),
+		AutoCreate:            c.Topics.AutoCreate,
+		InitialRebalanceDelay: int64(c.Kafka.InitialRebalanceDelay),
+		DataDir:               c.Storage.DataDir,
+		Described:             brokerConfigs(c),
 		FetchBytesMax: min(max(lent, connectionBytesMin), answerBytesMax,
 			int(c.Consumer.MaxFetchBytes)),
 		FetchRecordsMax: c.Consumer.MaxFetchMessages,

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,7 +40,7 @@ func topicSetting(key, value string) (ours proto.TopicConfig, ok bool, problem s
 	}
 	switch key {
 	case "retention.ms", "retention.bytes":
-		if value == "-1" {
+		if value == "-1" || value == strconv.FormatInt(math.MaxInt64, 10) {
 			value = "unlimited"
 		}
 	case "flush.ms":
@@ -51,7 +52,6 @@ func topicSetting(key, value string) (ours proto.TopicConfig, ok bool, problem s
 			value = "unlimited"
 		}
 	case "message.timestamp.after.max.ms":
-		key = "message.timestamp.ahead.max.ms"
 		if value == strconv.FormatInt(math.MaxInt64, 10) {
 			value = "unlimited"
 		}
@@ -67,14 +67,32 @@ func topicSetting(key, value string) (ours proto.TopicConfig, ok bool, problem s
 			return ours, false, ""
 		}
 	case "cleanup.policy":
-		if strings.Contains(value, ",") {
-			return ours, false, "a topic is either compacted or deleted by age and size: choose delete or compact"
+		value = strings.Join(listItems(value), ",")
+	case "min.compaction.lag.ms":
+		if value == "0" {
+			return ours, false, ""
 		}
+		return ours, false, "only 0 is served"
 	case "unclean.leader.election.enable", "remote.storage.enable":
 		if value == "false" {
 			return ours, false, ""
 		}
 		return ours, false, "only false is served"
 	}
-	return proto.TopicConfig{Key: key, Value: value}, true, ""
+	return proto.TopicConfig{Key: topicKey(key), Value: value}, true, ""
+}
+
+// topicKey is our name of a setting.
+func topicKey(key string) string {
+	if key == "message.timestamp.after.max.ms" {
+		return "message.timestamp.ahead.max.ms"
+	}
+	return key
+}
+
+// listItems are those of a list with commas, ascending and each once.
+func listItems(list string) []string {
+	items := strings.FieldsFunc(list, func(c rune) bool { return c == ',' || c == ' ' })
+	slices.Sort(items)
+	return slices.Compact(items)
 }

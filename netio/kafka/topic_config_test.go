@@ -16,7 +16,7 @@ func TestTopicSettings(t *testing.T) {
 		{"max.message.bytes", "1048588", "", false},
 		{"min.insync.replicas", "2", "", false},
 		{"cleanup.policy", "compact", "cleanup.policy=compact", false},
-		{"cleanup.policy", "compact,delete", "", true},
+		{"cleanup.policy", "delete, compact", "cleanup.policy=compact,delete", false},
 		{"remote.storage.enable", "true", "", true},
 		{"durability", "batch", "durability=batch", false},
 	} {

@@ -11,7 +11,6 @@ import (
 // createTopics answers CreateTopics: a topic is a part.
 func (s *session) createTopics(m *kmsg.CreateTopicsRequest) {
 	c := &topicsCreated{session: s, request: m, response: kmsg.NewPtrCreateTopicsResponse()}
-	c.response.Version = m.Version
 	c.response.Topics = make([]kmsg.CreateTopicsResponseTopic, len(m.Topics))
 	for i := range m.Topics {
 		c.response.Topics[i].Default()
@@ -33,8 +32,13 @@ func (c *topicsCreated) build(part int, q *mail.Request) (core.ShardID, *proto.E
 		TimeoutMs: uint32(max(c.request.TimeoutMillis, 0))}
 	switch {
 	case len(asked.ReplicaAssignment) > 0:
-		return 0, proto.CodeInvalidReplicationFactor.Errorf(
-			"replicas cannot be assigned to brokers: give a number of partitions and of replicas")
+		for _, assigned := range asked.ReplicaAssignment {
+			if !c.session.everyNode(assigned.Replicas) {
+				return 0, errReplicaAssignment
+			}
+		}
+		asked.NumPartitions = int32(len(asked.ReplicaAssignment))
+		asked.ReplicationFactor = int16(len(asked.ReplicaAssignment[0].Replicas))
 	case asked.NumPartitions == 0 || asked.NumPartitions < -1:
 		return 0, proto.CodeInvalidPartitionCount.Errorf(
 			"%d partitions: at least 1, or -1 for the broker's default", asked.NumPartitions)
@@ -71,6 +75,13 @@ func (c *topicsCreated) done(part int, a *mail.Answer, e *proto.Error) {
 	core.Assert(ok, "a new topic is answered with its shape")
 	t.TopicID, t.NumPartitions, t.ReplicationFactor = made.TopicID, int32(made.Partitions),
 		int16(made.Replicas)
+	c.session.reactor.Refresh()
+	if topic := c.session.reactor.View().TopicByID(made.TopicID); topic != nil {
+		for _, config := range topicConfigs(topic) {
+			t.Configs = append(t.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: config.Name,
+				Value: config.Value, ReadOnly: config.ReadOnly, Source: int8(config.Source)})
+		}
+	}
 	if !c.request.ValidateOnly {
 		c.session.logChange("a topic was created", "topic", t.Topic, "partitions",
 			made.Partitions)
@@ -83,7 +94,6 @@ func (c *topicsCreated) finish() kmsg.Response { return c.response }
 func (s *session) deleteTopics(m *kmsg.DeleteTopicsRequest) {
 	d := &topicsDeleted{session: s, timeout: m.TimeoutMillis,
 		response: kmsg.NewPtrDeleteTopicsResponse()}
-	d.response.Version = m.Version
 	d.response.Topics = []kmsg.DeleteTopicsResponseTopic{}
 	add := func(name *string, id core.TopicID) {
 		t := kmsg.NewDeleteTopicsResponseTopic()

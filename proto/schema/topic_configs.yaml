@@ -6,7 +6,7 @@ topic_configs:
   - {key: retention.bytes, kind: size, doc: 'The oldest segments of a partition are dropped while its records are larger than this, or all of it than twice as much; unlimited sets no bound.'}
   - {key: segment.bytes, kind: size, doc: 'A segment larger than this is closed and a new one begun.'}
   - {key: segment.ms, kind: duration, doc: 'A segment older than this is closed and a new one begun.'}
-  - {key: cleanup.policy, kind: choice, values: [delete, compact], doc: 'Drop old segments, or keep the newest record of each key.'}
+  - {key: cleanup.policy, kind: choice, values: [delete, compact, 'compact,delete'], doc: 'Drop old segments, keep the newest record of each key, or both.'}
   - {key: max.message.bytes, kind: size, doc: 'Largest record batch in bytes, with its header.'}
   - {key: message.timestamp.type, kind: choice, values: [create, append], doc: 'Whether records keep the producer''s time or get the broker''s.'}
   - {key: message.timestamp.ahead.max.ms, kind: duration, doc: 'A batch with a time further ahead of the broker''s clock than this is refused.'}

@@ -10,6 +10,8 @@ type GroupCommand struct {
 	// Message is a *proto.XxxRequest of JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, FENCE_GROUP,
 	// LIST_GROUPS, DESCRIBE_GROUP or DELETE_GROUP.
 	Message proto.Message
+	// Kafka stands in its place for a client of Kafka.
+	Kafka *KafkaCommand
 	// View is the newest one that the reactor has: the coordinator looks topics up in it.
 	View core.View
 	// Host is the address that the client has connected from.

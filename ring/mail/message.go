@@ -45,6 +45,18 @@ const (
 	MessageReplicaOrder  MessageKind = 10
 )
 
+// What a coordinator asks for clients of Kafka. Package shard/group has the layout of an offset.
+const (
+	// MessageSetOffset asks a partition to store the offset in Body for Group, durably, unless an
+	// epoch above Owner owns it.
+	MessageSetOffset MessageKind = 13
+	// MessageGetOffset asks a partition for the offset of Group; the answer has it in Body.
+	MessageGetOffset MessageKind = 14
+	// MessageListOffsets asks a shard in which partitions Group has an offset; the answer has their
+	// ids in Body, each u64.
+	MessageListOffsets MessageKind = 15
+)
+
 // What follows from a change of the metadata stays inside of a node: every node applies the
 // metadata for itself. Epoch is that of the change, Topic the topic after it.
 const (

@@ -18,10 +18,13 @@ var ErrMessage = errors.New("not a message between shards")
 // AppendBody appends what a message says beside its kind and addresses, which the connection
 // between two nodes carries. All integers are big-endian.
 //
-//	ANSWER               question u64 | code u16 | records u32 | owner i64 | time i64
+//	ANSWER               question u64 | code u16 | records u32 | owner i64 | time i64 | body
 //	FIND_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
 //	DELETE_OFFSETS       question u64 | owner i64 | group [| 0 u8 | epoch u64]
 //	FIND_GROUP           question u64 | partition u64 | group
+//	SET_OFFSET           question u64 | partition u64 | owner i64 | length u16 | body | group
+//	GET_OFFSET           question u64 | partition u64 | group
+//	LIST_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
 //	APPEND_DEAD_LETTERS  question u64 | partition u64 | batch
 //	AWAIT_METADATA       question u64 | epoch u64
 //	CONSENSUS            question u64 (0) | body
@@ -37,12 +40,17 @@ func (m *Message) AppendBody(b []byte) []byte {
 		b = binary.BigEndian.AppendUint16(b, uint16(m.Code))
 		b = binary.BigEndian.AppendUint32(b, m.Records)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
-		return binary.BigEndian.AppendUint64(b, uint64(m.Time))
-	case MessageFindOffsets:
+		return append(binary.BigEndian.AppendUint64(b, uint64(m.Time)), m.Body...)
+	case MessageSetOffset:
+		b = binary.BigEndian.AppendUint64(b, uint64(m.Partition))
+		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
+		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
+		return append(append(b, m.Body...), m.Group...)
+	case MessageFindOffsets, MessageListOffsets:
 		return m.appendGroupAndEpoch(b)
 	case MessageDeleteOffsets:
 		return m.appendGroupAndEpoch(binary.BigEndian.AppendUint64(b, uint64(m.Owner)))
-	case MessageFindGroup:
+	case MessageFindGroup, MessageGetOffset:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Group...)
 	case MessageAppendDeadLetters:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
@@ -63,7 +71,10 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 }
 
 // Leaves says whether messages of a kind may go to another node.
-func (k MessageKind) Leaves() bool { return k >= MessageAnswer && k <= MessageReplicaOrder }
+func (k MessageKind) Leaves() bool {
+	return k >= MessageAnswer && k <= MessageReplicaOrder ||
+		k >= MessageSetOffset && k <= MessageListOffsets
+}
 
 // ParseMessage reads what AppendBody wrote. The message keeps no part of the body but Batch
 // and Body.
@@ -82,14 +93,17 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageAnswer:
 		m.Code, m.Records = proto.Code(r.u16()), r.u32()
 		m.Owner, m.Time = int64(r.u64()), int64(r.u64())
-		if !r.short && len(r.rest) > 0 {
-			return m, fmt.Errorf("%w: an answer with %d bytes too many", ErrMessage, len(r.rest))
+		if len(r.rest) > 0 {
+			m.Body = r.rest
 		}
-	case MessageFindOffsets:
+	case MessageSetOffset:
+		m.Partition, m.Owner = core.PartitionID(r.u64()), int64(r.u64())
+		m.Body = r.take(int(r.u16()))
+	case MessageFindOffsets, MessageListOffsets:
 		m.Epoch = r.epochBehindGroup()
 	case MessageDeleteOffsets:
 		m.Owner, m.Epoch = int64(r.u64()), r.epochBehindGroup()
-	case MessageFindGroup, MessageAppendDeadLetters:
+	case MessageFindGroup, MessageGetOffset, MessageAppendDeadLetters:
 		m.Partition = core.PartitionID(r.u64())
 	case MessageAwaitMetadata:
 		m.Epoch = r.u64()
@@ -102,7 +116,8 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 			kind, len(body))
 	}
 	switch kind {
-	case MessageFindOffsets, MessageDeleteOffsets, MessageFindGroup:
+	case MessageFindOffsets, MessageDeleteOffsets, MessageFindGroup, MessageSetOffset,
+		MessageGetOffset, MessageListOffsets:
 		m.Group = string(r.rest)
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)

@@ -49,6 +49,11 @@ func vectors(t testing.TB) []struct {
 			"000000000000000200000000000000116f7264657273000000000000000009"},
 		{Message{Kind: MessageFindGroup, Question: 3, Partition: 18, Group: "ö"},
 			"00000000000000030000000000000012c3b6"},
+		{Message{Kind: MessageSetOffset, Question: 5, Partition: 18, Owner: 7, Group: "g",
+			Body: []byte{1, 2}}, "0000000000000005000000000000001200000000000000070002010267"},
+		{Message{Kind: MessageGetOffset, Question: 6, Partition: 18, Group: "g"},
+			"0000000000000006000000000000001267"},
+		{Message{Kind: MessageListOffsets, Question: 7, Group: "g"}, "000000000000000767"},
 		{Message{Kind: MessageAppendDeadLetters, Question: 4, Partition: 99, Batch: testBatch(t)},
 			"0000000000000004000000000000006300000000000000000000003affffffff027525967f000000" +
 				"00000000000000000003e800000000000003e8400000000000000500000000000900000001100000" +
@@ -86,7 +91,7 @@ func TestMessageBodiesAreRefused(t *testing.T) {
 		"later kind":       {MessageAppendDeadLetters + 1, make([]byte, 30)},
 		"nothing":          {MessageAnswer, nil},
 		"short answer":     {MessageAnswer, make([]byte, 29)},
-		"long answer":      {MessageAnswer, make([]byte, 31)},
+		"short offset":     {MessageSetOffset, append(make([]byte, 24), 0, 9, 1)},
 		"no group":         {MessageFindOffsets, name(MessageFindOffsets, "")},
 		"long group":       {MessageFindGroup, name(MessageFindGroup, strings.Repeat("g", 256))},
 		"group of control": {MessageDeleteOffsets, name(MessageDeleteOffsets, "a\nb")},

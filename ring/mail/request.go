@@ -81,6 +81,9 @@ const (
 	LookupTime
 	// LookupMaxTimestamp finds the record with the largest timestamp.
 	LookupMaxTimestamp
+	// LookupEpochEnd finds the newest leader epoch up to LastEpoch, and the offset behind its
+	// records.
+	LookupEpochEnd
 )
 
 // ConnRef names a connection of a reactor. Slots are reused, so the serial tells

@@ -31,6 +31,8 @@ func (c *Coordinator) Receive(r *mail.Request) {
 		return
 	}
 	switch body := command.Message.(type) {
+	case nil:
+		err = c.receiveKafka(r, command)
 	case *proto.JoinGroupRequest:
 		err = c.join(r, body, command)
 	case *proto.HeartbeatRequest:
@@ -42,7 +44,7 @@ func (c *Coordinator) Receive(r *mail.Request) {
 	case *proto.ListGroupsRequest:
 		err = c.listGroups(r, body)
 	case *proto.DescribeGroupRequest:
-		err = c.describe(r, body)
+		err = c.describe(r, body, command.View)
 	case *proto.DeleteGroupRequest:
 		err = c.delete(r, body)
 	default:
@@ -149,6 +151,9 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 				core.Quote(b.Group), proto.GroupKind(e.Kind))
 		}
 	}
+	if err := e.endClassicProtocol(); err != nil {
+		return err
+	}
 	c.allow(e)
 	member, refused := e.Join(&Joining{
 		ID: b.MemberID, Instance: b.InstanceID, Client: b.ClientName, Host: command.Host,
@@ -186,7 +191,7 @@ func (c *Coordinator) member(name, id, instance string, epoch int64) (*coordinat
 	case m == nil && e.Static(instance) != nil:
 		return nil, nil, proto.CodeStaleEpoch.Errorf("another process has joined group %s as instance %s",
 			core.Quote(name), core.Quote(instance))
-	case m == nil:
+	case m == nil || e.classic != nil:
 		return nil, nil, proto.CodeUnknownMember.Errorf("group %s has no member %s: it was removed or has left; join again under a new id",
 			core.Quote(name), core.Quote(id))
 	case epoch != m.Epoch:
@@ -293,7 +298,8 @@ func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest) *p
 	return nil
 }
 
-func (c *Coordinator) describe(r *mail.Request, b *proto.DescribeGroupRequest) *proto.Error {
+func (c *Coordinator) describe(r *mail.Request, b *proto.DescribeGroupRequest,
+	catalog Catalog) *proto.Error {
 	e := c.ByName[b.Group]
 	if e == nil {
 		return unknownGroup(b.Group)
@@ -310,7 +316,7 @@ func (c *Coordinator) describe(r *mail.Request, b *proto.DescribeGroupRequest) *
 			SessionTimeoutMs:   uint32(m.Session / int64(time.Millisecond)),
 			RebalanceTimeoutMs: uint32(m.Rebalance / int64(time.Millisecond)),
 			HeardMs:            (c.shard().Now - m.Heard) / int64(time.Millisecond),
-			Assignment:         assignment(e.Group, m),
+			Assignment:         shownAssignment(e.Group, m, catalog),
 			Leaving: partitionsWhere(e.Group, func(p *Partition) bool {
 				return p.Holder == m && p.Target != m
 			}),

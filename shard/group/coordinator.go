@@ -64,13 +64,15 @@ type coordinated struct {
 	beats       map[*Member]*heartbeat
 	deletion    *deletion
 	movingSince int64 // monotonic, since when it is being shared out anew; 0: it is settled
+	// epochs for commits of Kafka's clients: so many are left, up to last
+	reserved struct{ last, left int64 }
 }
 
 // groupReply is an answer that waits until what it tells is durable.
 type groupReply struct {
 	request mail.Request
 	group   *coordinated
-	body    proto.Message
+	body    any // or an *offsetsCall, which begins then and answers by itself
 	err     *proto.Error
 	index   core.Index
 }
@@ -237,7 +239,7 @@ func (c *Coordinator) list() {
 }
 
 // reply answers once the group's record is durable; e may be nil.
-func (c *Coordinator) reply(r *mail.Request, e *coordinated, body proto.Message, err *proto.Error) {
+func (c *Coordinator) reply(r *mail.Request, e *coordinated, body any, err *proto.Error) {
 	if e != nil && (e.Dirty || c.inFlight(e)) {
 		c.fresh = append(c.fresh, &groupReply{request: *r, group: e, body: body, err: err})
 		c.list()
@@ -254,6 +256,8 @@ func (c *Coordinator) inFlight(e *coordinated) bool {
 func (c *Coordinator) answer(a *groupReply) {
 	if a.err != nil {
 		c.shard().Refuse(&a.request, a.err)
+	} else if call, ok := a.body.(*offsetsCall); ok {
+		call.proceed()
 	} else {
 		c.shard().Reply(&a.request, a.body)
 	}

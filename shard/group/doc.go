@@ -7,6 +7,7 @@
 //	cursors.go      what groups have committed in one partition; package cursor is its table
 //	deletion.go     a group goes, with what it has committed on all shards
 //	claim.go        what was committed for a group that is gone goes too
+//	kafka.go        requests of Kafka's clients; classic.go is the group that its members assign
 //	lag.go          how far groups are behind, for whoever looks at the metrics
 //
 // A Group does no I/O and reads no clock: its coordinator tells it the time, stores its record when

@@ -34,6 +34,8 @@ type Group struct {
 	Members    []*Member
 	Topics     []*Topic // what members want and there is, in the order of names
 
+	classic *classic // nil unless its members use, or last used, Kafka's classic protocol
+
 	// Dirty: the record has changed since the coordinator stored it.
 	Dirty bool
 
@@ -84,6 +86,9 @@ type Member struct {
 	// MoveBy is when it is removed unless it has given up what it was told to; 0 while there is
 	// nothing.
 	MoveBy int64
+
+	classic  *classicMember  // in a classic group
+	consumer *consumerMember // of a client of Kafka's consumer protocol
 
 	pattern *regexp.Regexp
 	load    int // partitions that are meant for it; while sharing out
@@ -164,7 +169,7 @@ func compile(pattern string) (*regexp.Regexp, error) {
 func (g *Group) take(m *Member, j *Joining) {
 	i, _ := g.place(m.ID)
 	g.Members = slices.Delete(g.Members, i, i+1)
-	m.ID = j.ID
+	m.ID, m.consumer = j.ID, nil
 	i, _ = g.place(m.ID)
 	g.Members = slices.Insert(g.Members, i, m)
 	m.Epoch = g.next()
@@ -196,6 +201,9 @@ func (g *Group) remove(m *Member, wallMillis int64) {
 			p.Shared = slices.Delete(p.Shared, i, i+1)
 		}
 	})
+	if g.classic != nil {
+		g.classic.removed(m, len(g.Members))
+	}
 	if len(g.Members) == 0 {
 		g.EmptySince = max(1, wallMillis)
 		g.Topics, g.catalogEpoch, g.unlooked = nil, 0, false
@@ -232,7 +240,13 @@ func (g *Group) Heartbeat(m *Member, applied, now int64) {
 
 // Deadline is when Expire may have something to do; false when it never has.
 func (g *Group) Deadline() (at int64, ok bool) {
+	if g.classic != nil && g.classic.notBefore != 0 {
+		at, ok = g.classic.notBefore, true
+	}
 	for _, m := range g.Members {
+		if m.waits() {
+			continue
+		}
 		by := m.Heard + m.Session
 		if m.MoveBy != 0 {
 			by = min(by, m.MoveBy)
@@ -256,7 +270,8 @@ func (g *Group) Postpone(now int64) {
 
 // Settled says whether every partition is where it is meant to be.
 func (g *Group) Settled() bool {
-	settled := true
+	settled := g.classic == nil || g.classic.phase == classicEmpty ||
+		g.classic.phase == classicStable
 	g.each(func(_ *Topic, p *Partition) { settled = settled && p.Holder == p.Target })
 	return settled
 }

@@ -47,6 +47,7 @@ func (c *Coordinator) Changed(e *coordinated) {
 			b.end()
 		}
 	}
+	e.sendClassicReplies()
 	c.schedule(e)
 }
 

@@ -30,7 +30,7 @@ func (b *heartbeat) end() {
 	c.reply(&b.request, e, nil, err)
 }
 
-// endBeats refuses the heartbeats that wait.
+// endBeats refuses the requests of members that wait.
 func (e *coordinated) endBeats(err *proto.Error) {
 	for _, member := range e.Members {
 		if b := e.beats[member]; b != nil {
@@ -39,6 +39,7 @@ func (e *coordinated) endBeats(err *proto.Error) {
 		}
 	}
 	e.beats = nil
+	e.endClassic(err)
 }
 
 // assignment is what a member may read.

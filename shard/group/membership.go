@@ -88,6 +88,9 @@ func (g *Group) Leave(m *Member, returning bool, wallMillis, now int64) {
 // Expire removes the members that were silent for too long, or have not given up what they
 // were told to. It returns them.
 func (g *Group) Expire(wallMillis, now int64) []*Member {
+	if g.classic != nil {
+		return g.expireClassic(wallMillis, now)
+	}
 	var gone []*Member
 	for _, m := range g.Members {
 		if now-m.Heard >= m.Session || m.MoveBy != 0 && now >= m.MoveBy {

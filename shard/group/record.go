@@ -17,7 +17,8 @@ import (
 //	  of a stream group: holder+1, target+1 (places in the list of members) | epoch when held
 //	  of a queue group: sharers uvarint, 0 for all members that read the topic, each: place+1
 //
-// Texts are a uvarint length and bytes, numbers are uvarints.
+// Texts are a uvarint length and bytes, numbers are uvarints. That of a classic group goes on:
+// classic_record.go.
 const recordVersion = 1
 
 // AppendRecord appends the record to b.
@@ -70,7 +71,7 @@ func (g *Group) AppendRecord(b []byte) []byte {
 			}
 		}
 	}
-	return b
+	return g.appendClassic(b)
 }
 
 func appendShared(b []byte, p *Partition, place map[*Member]uint64, readers int) []byte {
@@ -135,6 +136,7 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 		}
 		g.Topics = append(g.Topics, t)
 	}
+	r.classic(g, now)
 	if r.bad || len(r.b) != 0 {
 		return nil, fmt.Errorf("record of group %s: damaged, %d of %d bytes are left over",
 			core.Quote(name), len(r.b), len(b))

@@ -32,7 +32,7 @@ func (g *Group) sharesWeight(members, partitions int) int {
 }
 
 func (g *Group) membersWeight() int {
-	weight := headWeight
+	weight := headWeight + g.classic.weight()
 	for _, m := range g.Members {
 		weight += m.weight()
 	}
@@ -41,7 +41,7 @@ func (g *Group) membersWeight() int {
 
 func (m *Member) weight() int {
 	return memberWeight + len(m.ID) + len(m.Instance) + len(m.Client) + len(m.Host) +
-		len(m.Pattern) + namesWeight(m.Names)
+		len(m.Pattern) + namesWeight(m.Names) + m.classic.weight()
 }
 
 func joiningWeight(j *Joining, names []string) int {

@@ -56,7 +56,7 @@ var folderRules = []folderRule{
 	{"shard/push", []string{"core", "proto", "segment", "shard/port", "ring/mail"}, nil},
 	{"shard/group", []string{"core", "proto", "segment", "segment/datafolder", "segment/format",
 		"shard/port",
-		"shard/group/cursor", "ring/mail"}, nil},
+		"shard/group/cursor", "ring/mail"}, []string{"github.com/twmb/franz-go/pkg/kmsg"}},
 	{"shard/group/cursor", []string{"core", "shard/queue/window"}, nil},
 	{"shard/queue", []string{"core", "proto", "segment", "shard/port", "shard/push", "shard/group",
 		"shard/group/cursor", "shard/queue/...", "ring/mail"}, nil},

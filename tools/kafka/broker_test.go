@@ -13,8 +13,11 @@ import (
 	"time"
 )
 
-// programs is the folder of pulsemq and pulsectl, built once.
+// programs is the folder of pulsemq and pulsectl, built once unless PULSEMQ_BIN names the former.
 var programs = sync.OnceValues(func() (string, error) {
+	if program := os.Getenv("PULSEMQ_BIN"); program != "" {
+		return filepath.Dir(program), nil
+	}
 	folder, err := os.MkdirTemp("", "pulsemq-kafka-")
 	if err != nil {
 		return "", err
@@ -30,7 +33,7 @@ var programs = sync.OnceValues(func() (string, error) {
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if folder, err := programs(); err == nil && folder != "" {
+	if folder, err := programs(); err == nil && os.Getenv("PULSEMQ_BIN") == "" {
 		os.RemoveAll(folder)
 	}
 	os.Exit(code)
@@ -44,6 +47,8 @@ type broker struct {
 	native  string // address
 	kafka   string
 	command *exec.Cmd
+
+	settings []string
 }
 
 func startBroker(t *testing.T, settings ...string) *broker {
@@ -54,19 +59,19 @@ func startBroker(t *testing.T, settings ...string) *broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &broker{t: t, folder: folder, data: filepath.Join(t.TempDir(), "data")}
-	b.start("0", settings...)
+	b := &broker{t: t, folder: folder, data: filepath.Join(t.TempDir(), "data"), settings: settings}
+	b.start("0")
 	t.Cleanup(b.kill)
 	return b
 }
 
 // start starts the broker and returns when it serves.
-func (b *broker) start(port string, settings ...string) {
+func (b *broker) start(port string) {
 	b.t.Helper()
 	arguments := []string{"--data-dir", b.data, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}
 	for _, setting := range append([]string{"kafka.port=" + port, "broker.pin-threads=false",
 		"memory.limit=256MiB", "storage.min-free=16MiB", "storage.journal-size=64MiB",
-		"storage.journal-file-size=8MiB", "log.format=json"}, settings...) {
+		"storage.journal-file-size=8MiB", "log.format=json"}, b.settings...) {
 		arguments = append(arguments, "--set", setting)
 	}
 	b.command = exec.Command(filepath.Join(b.folder, "pulsemq"), arguments...)
@@ -103,6 +108,13 @@ func (b *broker) kill() {
 	}
 }
 
+// restart kills the broker, and starts it at the same address for Kafka's clients.
+func (b *broker) restart() {
+	_, port, _ := strings.Cut(b.kafka, ":")
+	b.kill()
+	b.start(port)
+}
+
 // pulsectl runs the native client.
 func (b *broker) pulsectl(input string, arguments ...string) string {
 	b.t.Helper()
@@ -117,4 +129,4 @@ func (b *broker) pulsectl(input string, arguments ...string) string {
 }
 
 // answerWait is far more than anything takes that works.
-const answerWait = time.Minute
+const answerWait = 2 * time.Minute

@@ -14,7 +14,8 @@ import (
 
 func newClient(t *testing.T, b *broker, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.kafka)}, options...)...)
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.kafka),
+		kgo.MetadataMinAge(100 * time.Millisecond)}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,9 +176,7 @@ func TestKilledBroker(t *testing.T) {
 	for range 2000 {
 		<-acked
 	}
-	_, port, _ := strings.Cut(b.kafka, ":")
-	b.kill()
-	b.start(port)
+	b.restart()
 	<-acked // it goes on
 	close(stop)
 	sent := <-stopped

@@ -288,6 +288,7 @@ export const messages = {
 /** How each request that has an answer is written, and that is read. */
 export const calls = {
   hello: { command: 0, version: 1, write: writeHelloRequest, read: readHelloResponse },
+  auth: { command: 1, version: 1, write: writeAuthRequest, read: readAuthResponse },
   ping: { command: 2, version: 1, write: writePingRequest, read: readPingResponse },
   metadata: { command: 4, version: 1, write: writeMetadataRequest, read: readMetadataResponse },
   createTopic: { command: 5, version: 1, write: writeCreateTopicRequest, read: readCreateTopicResponse },
@@ -313,4 +314,6 @@ export const calls = {
   lease: { command: 30, version: 1, write: writeLeaseRequest, read: readLeaseResponse },
   settle: { command: 32, version: 1, write: writeSettleRequest, read: readSettleResponse },
   describeQueue: { command: 33, version: 1, write: writeDescribeQueueRequest, read: readDescribeQueueResponse },
+  alterAccess: { command: 60, version: 1, write: writeAlterAccessRequest, read: readAlterAccessResponse },
+  describeAccess: { command: 61, version: 1, write: writeDescribeAccessRequest, read: readDescribeAccessResponse },
 } as const;

@@ -106,6 +106,10 @@ impl Message for AlterAccessRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for AlterAccessRequest {
+    type Response = AlterAccessResponse;
+}
+
 /// Says that all were made.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterAccessResponse {

@@ -38,6 +38,10 @@ impl Message for AuthRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for AuthRequest {
+    type Response = AuthResponse;
+}
+
 /// Carries the broker's step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuthResponse {

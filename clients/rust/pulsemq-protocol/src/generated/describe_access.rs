@@ -34,6 +34,10 @@ impl Message for DescribeAccessRequest {
     const ANSWER: bool = false;
 }
 
+impl crate::Request for DescribeAccessRequest {
+    type Response = DescribeAccessResponse;
+}
+
 /// Carries a page of principals.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeAccessResponse {

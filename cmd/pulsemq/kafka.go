@@ -1,0 +1,39 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"os"
+	"strconv"
+	"syscall"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/kafka"
+)
+
+// bindKafka takes the port for clients of Kafka, and returns what other nodes are told of it:
+// nothing when they are not served. A node of a cluster does so before it says who it is.
+func (b *broker) bindKafka() ([]core.Listener, error) {
+	c := &b.config.Kafka
+	if c.Port == core.KafkaOff {
+		return nil, nil
+	}
+	listener := kafka.NewListener(b.config, b.log)
+	port, err := listener.Bind(b.log)
+	if b.config.Kafka.Optional && errors.Is(err, syscall.EADDRINUSE) {
+		b.log.Warn("clients of Kafka are not served because their port is taken: set kafka.port to another, or to off",
+			"port", c.Port)
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	b.kafka = append(b.kafka, listener)
+	host := c.AdvertisedHost
+	if host == "" {
+		host, err = os.Hostname()
+	}
+	return []core.Listener{{Name: core.ListenerKafka,
+		Address: net.JoinHostPort(host, strconv.Itoa(cmp.Or(c.AdvertisedPort, port)))}}, err
+}

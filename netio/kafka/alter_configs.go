@@ -1,0 +1,115 @@
+package kafka
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+type configChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
+
+func (s *session) incrementalAlterConfigs(m *kmsg.IncrementalAlterConfigsRequest) {
+	p := &plan{session: s}
+	results := make([]kmsg.IncrementalAlterConfigsResponseResource, len(m.Resources))
+	for i, r := range m.Resources {
+		p.alterConfigs(r.ResourceType, &proto.AlterTopicRequest{Name: r.ResourceName,
+			ValidateOnly: m.ValidateOnly}, r.Configs, &results[i])
+	}
+	p.answer(&kmsg.IncrementalAlterConfigsResponse{Resources: results})
+}
+
+// alterConfigs answers the older request, after which what it does not name has its default.
+func (s *session) alterConfigs(m *kmsg.AlterConfigsRequest) {
+	p := &plan{session: s}
+	results := make([]kmsg.AlterConfigsResponseResource, len(m.Resources))
+	for i, r := range m.Resources {
+		alter := &proto.AlterTopicRequest{Name: r.ResourceName, ValidateOnly: m.ValidateOnly}
+		if topic := s.reactor.View().TopicByName(r.ResourceName); topic != nil {
+			alter.Unset = slices.Sorted(maps.Keys(topic.Overrides))
+		}
+		var changes []configChange
+		for _, c := range r.Configs {
+			changes = append(changes, configChange{Name: c.Name, Value: c.Value})
+		}
+		p.alterConfigs(r.ResourceType, alter, changes,
+			(*kmsg.IncrementalAlterConfigsResponseResource)(&results[i]))
+	}
+	p.answer(&kmsg.AlterConfigsResponse{Resources: results})
+}
+
+func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopicRequest,
+	changes []configChange, result *kmsg.IncrementalAlterConfigsResponseResource) {
+	result.ResourceType, result.ResourceName = kind, alter.Name
+	var e *proto.Error
+	switch topic := p.session.reactor.View().TopicByName(alter.Name); {
+	case kind != kmsg.ConfigResourceTypeTopic:
+		e = proto.CodeInvalidRequest.Errorf(
+			"only settings of topics can be altered; a broker reads its own when it starts")
+	case topic == nil:
+		e = errUnknownTopic
+	default:
+		e = translateChanges(topic, changes, alter)
+	}
+	if e != nil || len(alter.Set)+len(alter.Unset) == 0 {
+		result.ErrorCode, result.ErrorMessage = errorOf(e)
+		return
+	}
+	p.admin(alter, func(_ *mail.Answer, e *proto.Error) {
+		result.ErrorCode, result.ErrorMessage = errorOf(e)
+		if e == nil && !alter.ValidateOnly {
+			p.session.logChange("a topic was altered", "topic", alter.Name)
+		}
+	})
+}
+
+// translateChanges adds Kafka's changes to our request.
+func translateChanges(topic *core.Topic, changes []configChange,
+	alter *proto.AlterTopicRequest) *proto.Error {
+	for _, c := range changes {
+		value, key := textOf(c.Value), topicKey(c.Name)
+		switch c.Op {
+		case kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete:
+		case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
+			if key != "cleanup.policy" {
+				return proto.CodeInvalidConfig.Errorf("%s is no list", core.Quote(c.Name))
+			}
+			value = changeList(topic.Config.Cleanup.String(), c)
+		default:
+			return proto.CodeInvalidRequest.Errorf("operation %d: allowed are 0 to 3", c.Op)
+		}
+		alter.Unset = slices.DeleteFunc(alter.Unset, func(unset string) bool {
+			return unset == key
+		})
+		if c.Op != kmsg.IncrementalAlterConfigOpDelete && c.Value != nil {
+			ours, ok, problem := topicSetting(c.Name, value)
+			if problem != "" {
+				return proto.CodeInvalidConfig.Errorf("%s=%s: %s", c.Name, core.Quote(value),
+					problem)
+			}
+			if ok {
+				alter.Set = append(alter.Set, ours)
+				continue
+			}
+		}
+		if _, set := topic.Overrides[key]; set {
+			alter.Unset = append(alter.Unset, key)
+		}
+	}
+	return nil
+}
+
+func changeList(list string, c configChange) string {
+	if c.Op == kmsg.IncrementalAlterConfigOpAppend {
+		return list + "," + textOf(c.Value)
+	}
+	gone := listItems(textOf(c.Value))
+	return strings.Join(slices.DeleteFunc(listItems(list), func(item string) bool {
+		return slices.Contains(gone, item)
+	}), ",")
+}

@@ -1,0 +1,66 @@
+package kafka
+
+import (
+	"net"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// endpointOfBrokers is what DescribeCluster may ask for; there are no separate controllers.
+const endpointOfBrokers = 1
+
+// brokers are the nodes that serve clients of Kafka.
+func (s *session) brokers() []kmsg.MetadataResponseBroker {
+	own := kmsg.MetadataResponseBroker{NodeID: int32(s.reactor.settings.NodeID),
+		Host: s.conn.Address.Host, Port: int32(s.conn.Address.Port)}
+	nodes := s.reactor.View().Brokers()
+	if len(nodes) <= 1 {
+		return []kmsg.MetadataResponseBroker{own}
+	}
+	var list []kmsg.MetadataResponseBroker
+	for i := range nodes {
+		broker := own
+		// Every node has to tell the same addresses: clients reconnect when one changes.
+		if host, port, err := net.SplitHostPort(nodes[i].Address(core.ListenerKafka)); err == nil {
+			number, _ := strconv.ParseUint(port, 10, 16)
+			broker.NodeID, broker.Host, broker.Port = int32(nodes[i].ID), host, int32(number)
+		} else if nodes[i].ID != s.reactor.settings.NodeID {
+			continue
+		}
+		if nodes[i].Rack != "" {
+			broker.Rack = &nodes[i].Rack
+		}
+		list = append(list, broker)
+	}
+	return list
+}
+
+func (s *session) broker(node core.NodeID) (kmsg.MetadataResponseBroker, bool) {
+	for _, b := range s.brokers() {
+		if b.NodeID == int32(node) {
+			return b, true
+		}
+	}
+	return kmsg.MetadataResponseBroker{}, false
+}
+
+// describeCluster names this node as the controller, as Metadata does: every node takes changes.
+func (s *session) describeCluster(m *kmsg.DescribeClusterRequest) {
+	response := kmsg.NewPtrDescribeClusterResponse()
+	if m.Version >= 1 && m.EndpointType != endpointOfBrokers {
+		response.ErrorCode = int16(codeMismatchedEndpointType)
+		response.ErrorMessage = new("PulseMQ has no separate controllers: use bootstrap.servers")
+		s.answer(response)
+		return
+	}
+	response.ClusterID = s.reactor.View().ClusterID()
+	response.ControllerID = int32(s.reactor.settings.NodeID)
+	for _, b := range s.brokers() {
+		response.Brokers = append(response.Brokers, kmsg.DescribeClusterResponseBroker{
+			NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack})
+	}
+	s.answer(response)
+}

@@ -1,0 +1,126 @@
+package kafka
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
+
+func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
+	response := &kmsg.DescribeConfigsResponse{}
+	for _, asked := range distinct(m.Resources, func(r kmsg.DescribeConfigsRequestResource) string {
+		return r.ResourceType.String() + " " + r.ResourceName
+	}) {
+		result := kmsg.DescribeConfigsResponseResource{ResourceType: asked.ResourceType,
+			ResourceName: asked.ResourceName}
+		configs, e := s.configsOf(asked.ResourceType, asked.ResourceName)
+		result.ErrorCode, result.ErrorMessage = errorOf(e)
+		for _, c := range configs {
+			if len(asked.ConfigNames) > 0 && !slices.Contains(asked.ConfigNames, c.Name) {
+				continue
+			}
+			if !m.IncludeDocumentation {
+				c.Documentation = nil
+			}
+			if m.IncludeSynonyms {
+				c.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
+					{Name: c.Name, Value: c.Value, Source: c.Source}}
+			}
+			result.Configs = append(result.Configs, c)
+		}
+		response.Resources = append(response.Resources, result)
+	}
+	s.answer(response)
+}
+
+func (s *session) configsOf(kind kmsg.ConfigResourceType, name string) ([]describedConfig,
+	*proto.Error) {
+	switch {
+	case kind == kmsg.ConfigResourceTypeTopic:
+		if topic := s.reactor.View().TopicByName(name); topic != nil {
+			return topicConfigs(topic), nil
+		}
+		return nil, errUnknownTopic
+	case kind != kmsg.ConfigResourceTypeBroker:
+		return nil, proto.CodeInvalidRequest.Errorf("only topics and brokers have settings")
+	case name == "": // what was changed for all brokers while they ran
+		return nil, nil
+	case name != strconv.Itoa(int(s.reactor.settings.NodeID)):
+		return nil, proto.CodeInvalidRequest.Errorf("this is broker %d, not %s",
+			s.reactor.settings.NodeID, core.Quote(name))
+	}
+	return s.reactor.settings.Described, nil
+}
+
+// topicConfigs are the settings of a topic as Kafka's tools read them: topicSetting the other way
+// round.
+func topicConfigs(t *core.Topic) []describedConfig {
+	var configs []describedConfig
+	settings := t.Config.List(t.Overrides)
+	for i, key := range core.TopicKeys() {
+		c := describedConfig{Name: key.Name, Value: &settings[i].Value, Documentation: &key.Doc,
+			Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString}
+		if settings[i].Source == core.SourceTopic {
+			c.Source = kmsg.ConfigSourceDynamicTopicConfig
+		}
+		if n, ok := key.Number(&t.Config); ok {
+			if n == math.MaxInt64 && (c.Name == "retention.ms" || c.Name == "retention.bytes") {
+				n = -1
+			}
+			c.Value, c.ConfigType = new(strconv.FormatInt(n, 10)), kmsg.ConfigTypeLong
+		}
+		switch c.Name {
+		case "cleanup.policy":
+			c.ConfigType = kmsg.ConfigTypeList
+		case "message.timestamp.ahead.max.ms":
+			c.Name = "message.timestamp.after.max.ms"
+		case "message.timestamp.type":
+			c.Value = &timestampTypes[t.Config.Timestamp]
+		}
+		configs = append(configs, c)
+	}
+	return append(configs, fixedConfigs(kmsg.ConfigSourceDefaultConfig,
+		"compression.type", "producer",
+		"min.insync.replicas", strconv.Itoa(t.Replicas/2+1),
+		"unclean.leader.election.enable", "false")...)
+}
+
+var timestampTypes = [...]string{core.TimestampCreate: "CreateTime",
+	core.TimestampAppend: "LogAppendTime"}
+
+// brokerConfigs are the settings of a broker that Streams, Connect and consoles look for.
+func brokerConfigs(c *core.Config) []describedConfig {
+	node := strconv.Itoa(int(c.Broker.NodeID))
+	pairs := []string{"broker.id", node, "node.id", node,
+		"auto.create.topics.enable", strconv.FormatBool(c.Topics.AutoCreate),
+		"delete.topic.enable", "true",
+		"group.initial.rebalance.delay.ms",
+		strconv.FormatInt(c.Kafka.InitialRebalanceDelay.Milliseconds(), 10),
+		"offset.metadata.max.bytes", strconv.Itoa(core.KafkaMetadataBytesMax)}
+	for _, config := range topicConfigs(&core.Topic{Config: c.TopicDefaults()}) {
+		switch config.Name {
+		case "cleanup.policy", "retention.ms", "retention.bytes", "segment.bytes",
+			"message.timestamp.type":
+			pairs = append(pairs, "log."+config.Name, *config.Value)
+		case "max.message.bytes":
+			pairs = append(pairs, "message.max.bytes", *config.Value)
+		}
+	}
+	return fixedConfigs(kmsg.ConfigSourceStaticBrokerConfig, pairs...)
+}
+
+// fixedConfigs describes names and values that no request changes.
+func fixedConfigs(source kmsg.ConfigSource, pairs ...string) (configs []describedConfig) {
+	for pair := range slices.Chunk(pairs, 2) {
+		configs = append(configs, describedConfig{Name: pair[0], Value: &pair[1], ReadOnly: true,
+			Source: source, ConfigType: kmsg.ConfigTypeString})
+	}
+	return configs
+}

@@ -1,0 +1,59 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// describedPartitionsMax bounds a page of DescribeTopicPartitions, as Kafka does.
+const describedPartitionsMax = 2000
+
+// describeTopicPartitions tells what Metadata does, page by page.
+func (s *session) describeTopicPartitions(m *kmsg.DescribeTopicPartitionsRequest) {
+	var names []string
+	for _, t := range m.Topics {
+		names = append(names, t.Topic)
+	}
+	if len(names) == 0 {
+		s.eachTopic(func(t *core.Topic) { names = append(names, t.Name) })
+	}
+	slices.Sort(names)
+	response, brokers := &kmsg.DescribeTopicPartitionsResponse{}, s.brokers()
+	room := min(max(m.ResponsePartitionLimit, 1), describedPartitionsMax)
+	for _, name := range slices.Compact(names) {
+		if m.Cursor != nil && name < m.Cursor.Topic {
+			continue
+		}
+		if room == 0 {
+			response.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
+			break
+		}
+		t := s.describeAsked(&kmsg.MetadataRequestTopic{Topic: &name}, brokers)
+		topic := kmsg.DescribeTopicPartitionsResponseTopic{ErrorCode: t.ErrorCode, Topic: t.Topic,
+			TopicID: t.TopicID, IsInternal: t.IsInternal,
+			AuthorizedOperations: t.AuthorizedOperations}
+		for _, p := range t.Partitions {
+			if m.Cursor != nil && name == m.Cursor.Topic && p.Partition < m.Cursor.Partition {
+				continue
+			}
+			if room == 0 {
+				response.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name,
+					Partition: p.Partition}
+				break
+			}
+			room--
+			topic.Partitions = append(topic.Partitions,
+				kmsg.DescribeTopicPartitionsResponseTopicPartition{
+					Partition: p.Partition, LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch,
+					Replicas: p.Replicas, ISR: p.ISR, OfflineReplicas: p.OfflineReplicas,
+					EligibleLeaderReplicas: []int32{}, LastKnownELR: []int32{}})
+		}
+		if response.Topics = append(response.Topics, topic); response.NextCursor != nil {
+			break
+		}
+	}
+	s.answer(response)
+}

@@ -1,0 +1,84 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// listGroups answers with the groups that this node coordinates; clients ask every node.
+func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
+	p, response := &plan{session: s}, &kmsg.ListGroupsResponse{}
+	topic := s.reactor.View().TopicByName(core.GroupsTopic)
+	for i := 0; topic != nil && i < len(topic.Partitions); i++ {
+		if s.reactor.Leads(&topic.Partitions[i]) != nil {
+			continue
+		}
+		p.ask(topic, int32(i), s.groupRequest(&mail.KafkaCommand{Request: m}),
+			func(a *mail.Answer, e *proto.Error) {
+				if e != nil {
+					response.ErrorCode = int16(codeCoordinatorLoading)
+					return
+				}
+				response.Groups = append(response.Groups,
+					a.Body.([]kmsg.ListGroupsResponseGroup)...)
+			})
+	}
+	p.answer(response)
+}
+
+func (s *session) describeGroups(m *kmsg.DescribeGroupsRequest) {
+	p, names := &plan{session: s}, distinct(m.Groups, itself)
+	groups := make([]kmsg.DescribeGroupsResponseGroup, len(names))
+	for i, name := range names {
+		g := &groups[i]
+		g.Default()
+		g.Group = name
+		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Answer, e *proto.Error) {
+			if e == nil {
+				*g = *a.Body.(*kmsg.DescribeGroupsResponseGroup)
+				return
+			}
+			if e.Code == proto.CodeUnknownGroup {
+				g.State = "Dead"
+			}
+			if e.Code != proto.CodeUnknownGroup || m.Version >= 6 {
+				g.ErrorCode, g.ErrorMessage = groupCodeOf(e), &e.Text
+			}
+		})
+	}
+	p.answer(&kmsg.DescribeGroupsResponse{Groups: groups})
+}
+
+func (s *session) describeConsumerGroups(m *kmsg.ConsumerGroupDescribeRequest) {
+	p, names := &plan{session: s}, distinct(m.Groups, itself)
+	groups := make([]kmsg.ConsumerGroupDescribeResponseGroup, len(names))
+	for i, name := range names {
+		g := &groups[i]
+		g.Default()
+		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Answer, e *proto.Error) {
+			if e != nil {
+				g.Group, g.ErrorCode, g.ErrorMessage = name, groupCodeOf(e), &e.Text
+				return
+			}
+			*g = *a.Body.(*kmsg.ConsumerGroupDescribeResponseGroup)
+		})
+	}
+	p.answer(&kmsg.ConsumerGroupDescribeResponse{Groups: groups})
+}
+
+func (s *session) deleteGroups(m *kmsg.DeleteGroupsRequest) {
+	p, names := &plan{session: s}, distinct(m.Groups, itself)
+	groups := make([]kmsg.DeleteGroupsResponseGroup, len(names))
+	for i, name := range names {
+		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(_ *mail.Answer, e *proto.Error) {
+			groups[i].Group, groups[i].ErrorCode = name, groupCodeOf(e)
+			if e == nil {
+				s.logChange("a group was deleted", "group", name)
+			}
+		})
+	}
+	p.answer(&kmsg.DeleteGroupsResponse{Groups: groups})
+}

@@ -1,0 +1,83 @@
+package kafka
+
+import (
+	"crypto/rand"
+	"log/slog"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// What members of groups send goes to their coordinator as it is; package shard/group answers it.
+
+// forward has the coordinator answer a request. refused makes the response when it does not.
+func (s *session) forward(command *mail.KafkaCommand, refused func(*proto.Error) kmsg.Response) {
+	var response kmsg.Response
+	p := &plan{session: s}
+	p.group(command, func(a *mail.Answer, e *proto.Error) {
+		if e != nil {
+			response = refused(e)
+		} else {
+			response = a.Body.(kmsg.Response)
+		}
+	})
+	p.then(func() kmsg.Response { return response })
+}
+
+func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
+	command := &mail.KafkaCommand{Group: m.Group, Request: m,
+		InitialDelay: s.reactor.settings.InitialRebalanceDelay}
+	// Assignors sort by id, so a static member's begins with what stays the same.
+	if m.InstanceID != nil {
+		command.NewMemberID = *m.InstanceID + "-" + rand.Text()
+	} else {
+		command.NewMemberID = s.client + "-" + rand.Text()
+	}
+	s.forward(command, func(e *proto.Error) kmsg.Response {
+		if !e.Code.Retriable() { // the response has no place for the reason
+			s.reactor.logSometimes(slog.LevelWarn, "a Kafka client could not join its group",
+				[]any{"remote", s.conn.Remote(), "error", e.Error()})
+		}
+		return &kmsg.JoinGroupResponse{ErrorCode: groupCodeOf(e), Generation: -1,
+			MemberID: m.MemberID}
+	})
+}
+
+// memberCodeOf is groupCodeOf for requests at which clients stop when a coordinator is "loading".
+func memberCodeOf(e *proto.Error) int16 {
+	if c := groupCodeOf(e); c != int16(codeCoordinatorLoading) {
+		return c
+	}
+	return int16(codeCoordinatorNotAvailable)
+}
+
+func (s *session) syncGroup(m *kmsg.SyncGroupRequest) {
+	s.forward(&mail.KafkaCommand{Group: m.Group, Request: m}, func(e *proto.Error) kmsg.Response {
+		return &kmsg.SyncGroupResponse{ErrorCode: memberCodeOf(e)}
+	})
+}
+
+func (s *session) heartbeat(m *kmsg.HeartbeatRequest) {
+	s.forward(&mail.KafkaCommand{Group: m.Group, Request: m}, func(e *proto.Error) kmsg.Response {
+		return &kmsg.HeartbeatResponse{ErrorCode: memberCodeOf(e)}
+	})
+}
+
+func (s *session) leaveGroup(m *kmsg.LeaveGroupRequest) {
+	s.forward(&mail.KafkaCommand{Group: m.Group, Request: m}, func(e *proto.Error) kmsg.Response {
+		return &kmsg.LeaveGroupResponse{ErrorCode: groupCodeOf(e)}
+	})
+}
+
+func (s *session) consumerHeartbeat(m *kmsg.ConsumerGroupHeartbeatRequest) {
+	command := &mail.KafkaCommand{Group: m.Group, Request: m}
+	if m.MemberID == "" {
+		command.NewMemberID = rand.Text()
+	}
+	s.forward(command, func(e *proto.Error) kmsg.Response {
+		return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: groupCodeOf(e),
+			ErrorMessage: &e.Text}
+	})
+}

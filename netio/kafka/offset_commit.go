@@ -1,0 +1,144 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// offsetWrites are the offsets of a request, with the places of their error codes in its response.
+type offsetWrites struct {
+	mail.GroupOffsets
+	results []offsetResult
+	places  map[core.PartitionID]int // in Offsets
+}
+
+type offsetResult struct {
+	place int
+	code  *int16
+}
+
+// add takes an offset. Of a partition that is named twice the last one counts.
+func (w *offsetWrites) add(o mail.GroupOffset, result *int16) {
+	if w.places == nil {
+		w.places = make(map[core.PartitionID]int)
+	}
+	id := o.Topic.Partitions[o.Number].ID
+	place, twice := w.places[id]
+	if !twice {
+		place, w.Offsets = len(w.Offsets), append(w.Offsets, o)
+	}
+	w.places[id], w.Offsets[place] = place, o
+	w.results = append(w.results, offsetResult{place, result})
+}
+
+// offsetCodeOf says what became of an offset at its partition.
+func offsetCodeOf(o *mail.GroupOffset) int16 {
+	switch o.Code {
+	case proto.CodeNone:
+		return o.Refused
+	case proto.CodeUnknownTopic:
+		return int16(codeUnknownTopicOrPartition)
+	case proto.CodeGroupFull:
+		return int16(codeInvalidCommitSize)
+	case proto.CodeGroupKindMismatch:
+		return int16(codeInconsistentGroup)
+	}
+	return int16(codeCoordinatorLoading) // the client asks again
+}
+
+// hasOffsets says whether there is a partition in which groups can have offsets.
+func hasOffsets(topic *core.Topic, number int32) bool {
+	return topic != nil && !core.TopicReserved(topic.Name) && number >= 0 &&
+		int(number) < len(topic.Partitions)
+}
+
+func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
+	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsCommit, Member: m.MemberID,
+		Instance: textOf(m.InstanceID), Generation: m.Generation}}
+	response := &kmsg.OffsetCommitResponse{}
+	for _, t := range m.Topics {
+		topic := s.reactor.View().TopicByName(t.Topic)
+		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			results[i].Partition = p.Partition
+			// Bytes that are not UTF-8 are replaced, as by Kafka: native clients take only text.
+			switch metadata := string([]rune(textOf(p.Metadata))); {
+			case !hasOffsets(topic, p.Partition):
+				results[i].ErrorCode = int16(codeUnknownTopicOrPartition)
+			case len(metadata) > core.KafkaMetadataBytesMax:
+				results[i].ErrorCode = int16(codeOffsetMetadataTooLarge)
+			default:
+				w.add(mail.GroupOffset{Topic: topic, Number: core.PartitionNumber(p.Partition),
+					Offset: max(p.Offset, -1), LastEpoch: max(p.LeaderEpoch, -1),
+					Metadata: metadata},
+					&results[i].ErrorCode)
+			}
+		}
+		response.Topics = append(response.Topics,
+			kmsg.OffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
+	}
+	if len(w.Offsets) == 0 {
+		s.answer(response)
+		return
+	}
+	p := &plan{session: s}
+	p.group(&mail.KafkaCommand{Group: m.Group, Request: &w.GroupOffsets},
+		func(_ *mail.Answer, e *proto.Error) {
+			for _, r := range w.results {
+				switch {
+				case e == nil:
+					*r.code = offsetCodeOf(&w.Offsets[r.place])
+				case e.Code == proto.CodeUnknownGroup && m.Version < 9:
+					*r.code = int16(codeIllegalGeneration)
+				default:
+					*r.code = groupCodeOf(e)
+				}
+			}
+		})
+	p.answer(response)
+}
+
+func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
+	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsDelete}}
+	response := &kmsg.OffsetDeleteResponse{}
+	for _, t := range m.Topics {
+		topic := s.reactor.View().TopicByName(t.Topic)
+		results := make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			results[i].Partition = p.Partition
+			switch {
+			case !hasOffsets(topic, p.Partition):
+				results[i].ErrorCode = int16(codeUnknownTopicOrPartition)
+			default:
+				w.add(mail.GroupOffset{Topic: topic, Number: core.PartitionNumber(p.Partition),
+					Offset: -1, LastEpoch: -1}, &results[i].ErrorCode)
+			}
+		}
+		response.Topics = append(response.Topics,
+			kmsg.OffsetDeleteResponseTopic{Topic: t.Topic, Partitions: results})
+	}
+	p := &plan{session: s}
+	p.group(&mail.KafkaCommand{Group: m.Group, Request: &w.GroupOffsets},
+		func(_ *mail.Answer, e *proto.Error) {
+			if e != nil {
+				response.ErrorCode, response.Topics = groupCodeOf(e), nil
+				return
+			}
+			for _, r := range w.results {
+				*r.code = offsetCodeOf(&w.Offsets[r.place])
+			}
+			s.logChange("offsets of a group were deleted", "group", m.Group)
+		})
+	p.answer(response)
+}
+
+// textOf is a nullable string; null is empty.
+func textOf(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}

@@ -1,0 +1,127 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+type fetchedOffset = kmsg.OffsetFetchResponseGroupTopicPartition
+
+// offsetFetch answers OffsetFetch, which is about one group before version 8 and several since.
+func (s *session) offsetFetch(m *kmsg.OffsetFetchRequest) {
+	groups := distinct(m.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group })
+	if m.Version < 8 {
+		g := kmsg.OffsetFetchRequestGroup{Group: m.Group}
+		if m.Topics != nil || m.Version < 2 {
+			g.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
+		}
+		for _, t := range m.Topics {
+			g.Topics = append(g.Topics,
+				kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
+		}
+		groups = append(groups, g)
+	}
+	response := &kmsg.OffsetFetchResponse{Groups: make([]kmsg.OffsetFetchResponseGroup,
+		len(groups))}
+	p := &plan{session: s}
+	for i, g := range groups {
+		response.Groups[i].Group = g.Group
+		if g.Topics == nil {
+			p.fetchAllOffsets(&response.Groups[i])
+		} else {
+			p.fetchOffsets(g.Topics, &response.Groups[i])
+		}
+	}
+	p.then(func() kmsg.Response {
+		if m.Version < 8 {
+			return offsetsOfOneGroup(&response.Groups[0])
+		}
+		return response
+	})
+}
+
+func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic,
+	group *kmsg.OffsetFetchResponseGroup) {
+	wanted := &mail.GroupOffsets{Op: mail.OffsetsFetch}
+	var places []*fetchedOffset
+	asked := make(map[core.PartitionID]bool)
+	for _, t := range topics {
+		topic := p.session.reactor.View().TopicByName(t.Topic)
+		results := make([]fetchedOffset, 0, len(t.Partitions))
+		for _, number := range t.Partitions {
+			exists := hasOffsets(topic, number)
+			if exists && asked[topic.Partitions[number].ID] {
+				continue
+			}
+			results = append(results, fetchedOffset{Partition: number, Offset: -1, LeaderEpoch: -1,
+				Metadata: new(string)})
+			if exists {
+				asked[topic.Partitions[number].ID] = true
+				wanted.Offsets = append(wanted.Offsets, mail.GroupOffset{Topic: topic,
+					Number: core.PartitionNumber(number), Offset: -1, LastEpoch: -1})
+				places = append(places, &results[len(results)-1])
+			}
+		}
+		group.Topics = append(group.Topics,
+			kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, Partitions: results})
+	}
+	p.group(&mail.KafkaCommand{Group: group.Group, Request: wanted},
+		func(_ *mail.Answer, e *proto.Error) {
+			group.ErrorCode = fetchedCodeOf(wanted, e)
+			for i, place := range places {
+				*place = fetched(&wanted.Offsets[i])
+				place.ErrorCode = group.ErrorCode
+			}
+		})
+}
+
+func (p *plan) fetchAllOffsets(group *kmsg.OffsetFetchResponseGroup) {
+	found := &mail.GroupOffsets{Op: mail.OffsetsFetchAll}
+	p.group(&mail.KafkaCommand{Group: group.Group, Request: found},
+		func(_ *mail.Answer, e *proto.Error) {
+			group.ErrorCode = fetchedCodeOf(found, e)
+			for i := range found.Offsets {
+				o := &found.Offsets[i]
+				if o.Offset < 0 || group.ErrorCode != 0 {
+					continue
+				}
+				if n := len(group.Topics); n == 0 || group.Topics[n-1].Topic != o.Topic.Name {
+					group.Topics = append(group.Topics,
+						kmsg.OffsetFetchResponseGroupTopic{Topic: o.Topic.Name})
+				}
+				t := &group.Topics[len(group.Topics)-1]
+				t.Partitions = append(t.Partitions, fetched(o))
+			}
+		})
+}
+
+// fetchedCodeOf fails the whole group when a partition could not tell: clients retry only that, and
+// "no offset" would have them begin anew.
+func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
+	for i := range offsets.Offsets {
+		if c := offsets.Offsets[i].Code; c != proto.CodeNone && c != proto.CodeUnknownTopic {
+			return int16(codeCoordinatorLoading)
+		}
+	}
+	return groupCodeOf(e)
+}
+
+func fetched(o *mail.GroupOffset) fetchedOffset {
+	return fetchedOffset{Partition: int32(o.Number), Offset: o.Offset, Metadata: &o.Metadata,
+		LeaderEpoch: toldEpoch(&o.Topic.Partitions[o.Number], core.LeaderEpoch(o.LastEpoch))}
+}
+
+func offsetsOfOneGroup(group *kmsg.OffsetFetchResponseGroup) *kmsg.OffsetFetchResponse {
+	response := &kmsg.OffsetFetchResponse{ErrorCode: group.ErrorCode}
+	for _, t := range group.Topics {
+		topic := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseTopicPartition(p))
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}

@@ -1,0 +1,122 @@
+package kafka
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// What tools ask about partitions: more of them, fewer records, their sizes.
+
+func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
+	p := &plan{session: s}
+	results := make([]kmsg.CreatePartitionsResponseTopic, len(m.Topics))
+	for i, t := range m.Topics {
+		done := func(_ *mail.Answer, e *proto.Error) {
+			results[i].Topic = t.Topic
+			results[i].ErrorCode, results[i].ErrorMessage = errorOf(e)
+			if e == nil && !m.ValidateOnly {
+				s.logChange("a topic was altered", "topic", t.Topic, "partitions", t.Count)
+			}
+		}
+		switch topic := s.reactor.View().TopicByName(t.Topic); {
+		case topic == nil:
+			done(nil, errUnknownTopic)
+		case int(t.Count) <= len(topic.Partitions):
+			done(nil, proto.CodeInvalidPartitionCount.Errorf(
+				"%d partitions: the topic has %d, and can only get more", t.Count,
+				len(topic.Partitions)))
+		case len(t.Assignment) > 0 && len(t.Assignment) != int(t.Count)-len(topic.Partitions),
+			slices.ContainsFunc(t.Assignment,
+				func(a kmsg.CreatePartitionsRequestTopicAssignment) bool {
+					return !s.everyNode(a.Replicas) || len(a.Replicas) != topic.Replicas
+				}):
+			done(nil, errReplicaAssignment)
+		default:
+			p.admin(&proto.AlterTopicRequest{Name: t.Topic, Partitions: uint32(t.Count),
+				ValidateOnly: m.ValidateOnly}, done)
+		}
+	}
+	p.answer(&kmsg.CreatePartitionsResponse{Topics: results})
+}
+
+// everyNode says whether replicas are assigned to all nodes, which leaves nothing to choose.
+func (s *session) everyNode(replicas []int32) bool {
+	return slices.EqualFunc(slices.Sorted(slices.Values(replicas)), s.reactor.View().Brokers(),
+		func(id int32, b core.Broker) bool { return id == int32(b.ID) })
+}
+
+var errReplicaAssignment = &proto.Error{Code: proto.CodeInvalidReplicationFactor,
+	Text: "the broker places replicas itself: give a number of partitions and of replicas"}
+
+func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
+	p, response := &plan{session: s}, &kmsg.DeleteRecordsResponse{}
+	for _, t := range m.Topics {
+		topic := s.reactor.View().TopicByName(t.Topic)
+		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
+		for i, asked := range t.Partitions {
+			q := mail.Request{Kind: mail.RequestTrim, LeaderEpoch: -1,
+				Offset: core.Offset(asked.Offset)}
+			p.ask(topic, asked.Partition, q, func(a *mail.Answer, e *proto.Error) {
+				r := &results[i]
+				r.Partition, r.ErrorCode, r.LowWatermark = asked.Partition, int16(codeOf(e)), -1
+				if e == nil {
+					r.LowWatermark = int64(a.LogStartOffset)
+					s.logChange("records were deleted", "topic", t.Topic, "partition",
+						asked.Partition,
+						"before_offset", asked.Offset)
+				}
+			})
+		}
+		response.Topics = append(response.Topics,
+			kmsg.DeleteRecordsResponseTopic{Topic: t.Topic, Partitions: results})
+	}
+	p.answer(response)
+}
+
+// describeLogDirs tells the sizes of the partitions that this node leads.
+func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
+	wanted := make(map[string][]int32)
+	for _, t := range m.Topics {
+		wanted[t.Topic] = append(wanted[t.Topic], t.Partitions...)
+	}
+	p := &plan{session: s}
+	var topics []*kmsg.DescribeLogDirsResponseDirTopic
+	s.eachTopic(func(t *core.Topic) {
+		result := &kmsg.DescribeLogDirsResponseDirTopic{Topic: t.Name}
+		topics = append(topics, result)
+		slices.Sort(wanted[t.Name])
+		for number := range int32(len(t.Partitions)) {
+			if _, asked := slices.BinarySearch(wanted[t.Name], number); !asked && m.Topics != nil {
+				continue
+			}
+			p.ask(t, number, mail.Request{Kind: mail.RequestDescribe, LeaderEpoch: -1},
+				func(a *mail.Answer, e *proto.Error) {
+					if e == nil {
+						result.Partitions = append(result.Partitions,
+							partitionSize{Partition: number, Size: a.SizeBytes})
+					}
+				})
+		}
+	})
+	p.then(func() kmsg.Response {
+		dir := kmsg.NewDescribeLogDirsResponseDir()
+		dir.Dir = s.reactor.settings.DataDir
+		for _, t := range topics {
+			slices.SortFunc(t.Partitions, func(a, b partitionSize) int {
+				return cmp.Compare(a.Partition, b.Partition)
+			})
+			if len(t.Partitions) > 0 {
+				dir.Topics = append(dir.Topics, *t)
+			}
+		}
+		return &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{dir}}
+	})
+}
+
+type partitionSize = kmsg.DescribeLogDirsResponseDirTopicPartition

@@ -1,0 +1,65 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// plan is the parts of a request as a list: what to ask which partition, and where its answer goes.
+type plan struct {
+	session  *session
+	steps    []step
+	response func() kmsg.Response
+}
+
+type step struct {
+	request mail.Request
+	done    outcome
+}
+
+// outcome takes the answer of a shard, or why there is none.
+type outcome func(a *mail.Answer, e *proto.Error)
+
+// ask adds a request for a partition. One that another node leads is refused at once.
+func (p *plan) ask(topic *core.Topic, number int32, q mail.Request, done outcome) {
+	partition, e := p.session.partition(topic, number)
+	if e != nil {
+		done(nil, e)
+		return
+	}
+	q.Partition = partition.ID
+	p.steps = append(p.steps, step{q, done})
+}
+
+// admin adds a request for the shard of the metadata.
+func (p *plan) admin(body any, done outcome) {
+	p.steps = append(p.steps, step{mail.Request{Kind: mail.RequestAdmin,
+		Partition: core.MetadataPartition, LeaderEpoch: -1, Body: body}, done})
+}
+
+// answer sends the requests, and the response when their outcomes have filled it in.
+func (p *plan) answer(response kmsg.Response) { p.then(func() kmsg.Response { return response }) }
+
+// then sends the requests, and makes the response after the last outcome.
+func (p *plan) then(response func() kmsg.Response) {
+	p.response = response
+	p.session.scatter(len(p.steps), p)
+}
+
+func (p *plan) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
+	if p.session.reactor.Phase() != netio.Serving {
+		return 0, errShuttingDown
+	}
+	request := p.steps[part].request
+	request.ID, request.Received, request.Wait = q.ID, q.Received, q.Wait
+	*q = request
+	return p.session.reactor.Shard(q.Partition), nil
+}
+
+func (p *plan) done(part int, a *mail.Answer, e *proto.Error) { p.steps[part].done(a, e) }
+
+func (p *plan) finish() kmsg.Response { return p.response() }

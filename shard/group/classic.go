@@ -1,0 +1,205 @@
+package group
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// classic is what a stream group has beside its members while they use Kafka's classic protocol.
+// The broker assigns nothing then, and Group.Topics is empty: one member, the leader, computes
+// assignments, which are opaque bytes here.
+//
+//	empty ── join ──> joining ── all have joined ──> syncing ── the leader assigns ──> stable
+//	                     ^───────── a member comes, goes or subscribes anew ─────────────┘
+//
+// Invariants: the phase is classicEmpty exactly while there are no members; all members support a
+// common protocol; a member's MoveBy is set while the rebalance waits for its JoinGroup or
+// SyncGroup.
+type classic struct {
+	phase        classicPhase
+	generation   int32
+	protocolType string // "consumer", "connect", ...
+	protocol     string // the assignor of this generation
+	leader       string // a member's id
+
+	notBefore int64          // monotonic; the first rebalance waits for more members until then
+	pending   []string       // ids that were given out and have not joined, oldest first
+	replies   []classicReply // for the coordinator to send
+}
+
+// classicPhase is stored: numbers are never reused.
+type classicPhase uint8
+
+const (
+	classicEmpty classicPhase = iota
+	classicJoining
+	classicSyncing
+	classicStable
+)
+
+// classicMember is what a member of a classic group has beside Member.
+type classicMember struct {
+	protocols  []kmsg.JoinGroupRequestProtocol // in its order of preference
+	assignment []byte
+
+	// The JoinGroup or SyncGroup that waits for the other members. Its client sends no heartbeats
+	// meanwhile, so its session does not run out.
+	join, sync *mail.Request
+}
+
+type classicReply struct {
+	request  *mail.Request
+	response kmsg.Response
+}
+
+// waits says whether a classic member waits for the rebalance.
+func (m *Member) waits() bool {
+	return m.classic != nil && (m.classic.join != nil || m.classic.sync != nil)
+}
+
+// metadata is what the member says for a protocol, if it supports it.
+func (m *classicMember) metadata(protocol string) ([]byte, bool) {
+	for i := range m.protocols {
+		if m.protocols[i].Name == protocol {
+			return m.protocols[i].Metadata, true
+		}
+	}
+	return nil, false
+}
+
+func (c *classic) reply(r *mail.Request, response kmsg.Response) {
+	c.replies = append(c.replies, classicReply{r, response})
+}
+
+// interrupt fails the request that a member has waiting.
+func (c *classic) interrupt(m *Member, code int16) {
+	if r := m.classic.join; r != nil {
+		c.reply(r, joinRefused(m.ID, code))
+	}
+	if r := m.classic.sync; r != nil {
+		c.reply(r, &kmsg.SyncGroupResponse{ErrorCode: code})
+	}
+	m.classic.join, m.classic.sync = nil, nil
+}
+
+// removed goes on after a member was taken out of a group that has so many left.
+func (c *classic) removed(m *Member, left int) {
+	c.interrupt(m, kafkaUnknownMember)
+	if left == 0 {
+		c.phase, c.protocol, c.leader, c.notBefore = classicEmpty, "", "", 0
+		c.nextGeneration()
+	}
+}
+
+func (c *classic) nextGeneration() { c.generation = max(1, c.generation+1) }
+
+// rebalance has all members join again, and begins the next generation once they have.
+func (g *Group) rebalance(now int64) {
+	c := g.classic
+	if len(g.Members) == 0 {
+		return
+	}
+	if c.phase != classicJoining {
+		c.phase, g.Dirty = classicJoining, true
+		deadline := now + g.rebalanceTimeout()
+		for _, m := range g.Members {
+			if m.classic.sync != nil {
+				c.interrupt(m, kafkaRebalanceInProgress)
+				m.Heard = now
+			}
+			if m.classic.join == nil {
+				m.MoveBy = deadline
+			}
+		}
+	}
+	if now >= c.notBefore {
+		c.notBefore = 0
+	}
+	awaited := func(m *Member) bool { return m.MoveBy != 0 }
+	first := slices.IndexFunc(g.Members, (*Member).waits)
+	if c.notBefore != 0 || first < 0 || slices.ContainsFunc(g.Members, awaited) {
+		return
+	}
+	if leader := g.Member(c.leader); leader == nil || !leader.waits() {
+		c.leader = g.Members[first].ID
+	}
+	g.beginGeneration(now)
+}
+
+// beginGeneration answers those who have joined.
+func (g *Group) beginGeneration(now int64) {
+	c := g.classic
+	c.nextGeneration()
+	c.phase, c.protocol, g.Epoch = classicSyncing, g.electProtocol(), g.next()
+	deadline := now + g.rebalanceTimeout()
+	for _, m := range g.Members {
+		m.Version, m.MoveBy, m.classic.assignment = g.Epoch, deadline, nil
+		if r := m.classic.join; r != nil {
+			m.classic.join, m.Heard = nil, now
+			c.reply(r, g.joined(m))
+		}
+	}
+}
+
+func (g *Group) rebalanceTimeout() (longest int64) {
+	for _, m := range g.Members {
+		longest = max(longest, m.Rebalance)
+	}
+	return longest
+}
+
+// supporters counts for each protocol the members that support it, without one of them.
+func (g *Group) supporters(without *Member) (counts map[string]int, members int) {
+	counts = make(map[string]int)
+	for _, m := range g.Members {
+		if m != without {
+			members++
+			for i := range m.classic.protocols {
+				counts[m.classic.protocols[i].Name]++
+			}
+		}
+	}
+	return counts, members
+}
+
+// electProtocol is the one that most members prefer among those that all support.
+func (g *Group) electProtocol() (elected string) {
+	supporters, all := g.supporters(nil)
+	votes := make(map[string]int)
+	for _, m := range g.Members {
+		for i := range m.classic.protocols {
+			if name := m.classic.protocols[i].Name; supporters[name] == all {
+				if votes[name]++; votes[name] > votes[elected] {
+					elected = name
+				}
+				break
+			}
+		}
+	}
+	return elected
+}
+
+// expireClassic removes the members that were silent for too long, or late for a rebalance. A
+// static member that is late to join keeps its place, and the rebalance goes on without it.
+func (g *Group) expireClassic(wallMillis, now int64) (gone []*Member) {
+	joining := g.classic.phase == classicJoining
+	for _, m := range g.Members {
+		switch late := m.MoveBy != 0 && now >= m.MoveBy; {
+		case m.waits():
+		case now-m.Heard >= m.Session, late && (m.Instance == "" || !joining):
+			gone = append(gone, m)
+		case late:
+			m.MoveBy = 0
+		}
+	}
+	for _, m := range gone {
+		g.remove(m, wallMillis)
+	}
+	if joining || len(gone) > 0 {
+		g.rebalance(now)
+	}
+	return gone
+}

@@ -1,0 +1,205 @@
+package group
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// classicProtocolsMax bounds the assignors that a member offers.
+const classicProtocolsMax = 32
+
+var errClassicLevel = &proto.Error{Code: proto.CodeUnsupportedVersion,
+	Text: "groups of Kafka's classic protocol are stored in a way that release 0.1 cannot read: run pulsectl upgrade finalize first, or use group.protocol=consumer"}
+
+// joinClassic takes JoinGroup.
+func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
+	command *mail.GroupCommand) *proto.Error {
+	if command.View.Level() < core.LevelCluster {
+		return errClassicLevel
+	}
+	if err := classicJoinAllowed(b); err != nil {
+		return err
+	}
+	if b.MemberID != "" && c.ByName[b.Group] == nil {
+		c.reply(r, nil, joinRefused(b.MemberID, kafkaUnknownMember), nil)
+		return nil
+	}
+	e, err := c.wanted(b.Group, Stream)
+	if err != nil {
+		return err
+	}
+	if e.Kind != Stream || e.classic == nil && len(e.Members) > 0 {
+		return otherProtocol(e)
+	}
+	if e.classic == nil {
+		e.classic, e.Dirty = &classic{}, true
+	}
+	c.allow(e)
+	request := *r
+	if response := e.joinClassic(&request, b, command, c.shard().Now); response != nil {
+		e.classic.reply(&request, response)
+	}
+	c.Changed(e)
+	return nil
+}
+
+func classicJoinAllowed(b *kmsg.JoinGroupRequest) *proto.Error {
+	named := func(name string) bool { return core.GroupNameProblem(name) == "" }
+	valid := named(b.ProtocolType) && len(b.Protocols) > 0 &&
+		len(b.Protocols) <= classicProtocolsMax
+	for i := range b.Protocols {
+		valid = valid && named(b.Protocols[i].Name)
+	}
+	if !valid {
+		return proto.CodeGroupKindMismatch.Errorf("a member names its protocol type and 1 to %d protocols",
+			classicProtocolsMax)
+	}
+	if err := instanceAllowed(b.InstanceID); err != nil {
+		return err
+	}
+	return timeoutAllowed("session.timeout.ms", uint32(max(b.SessionTimeoutMillis, 0)),
+		sessionTimeoutMin, sessionTimeoutMax)
+}
+
+// joinClassic returns the answer, or nil when the request waits for the rebalance.
+func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *mail.GroupCommand,
+	now int64) *kmsg.JoinGroupResponse {
+	c, m := g.classic, newClassicMember(b, command, now)
+	old, code := g.admitClassic(m, b)
+	if code != kafkaNone {
+		return joinRefused(b.MemberID, code)
+	}
+	if b.MemberID == "" && m.Instance == "" && b.Version >= 4 {
+		// It joins again with the id, so that a lost answer leaves no member that nobody is.
+		if len(c.pending) >= core.GroupMembersMax {
+			c.pending = slices.Delete(c.pending, 0, 1)
+		}
+		c.pending = append(c.pending, m.ID)
+		return joinRefused(m.ID, kafkaMemberIDRequired)
+	}
+	if old != nil && old.ID == m.ID && sameProtocols(old.classic, m.classic) &&
+		(c.phase == classicSyncing || c.phase == classicStable && m.ID != c.leader) {
+		old.Heard = now
+		return g.joined(old) // it has missed the answer
+	}
+	if delay := command.Kafka.InitialDelay; c.phase == classicEmpty {
+		c.protocolType, c.leader, c.notBefore = b.ProtocolType, m.ID, now+min(delay, m.Rebalance)
+	}
+	g.putClassic(m, old)
+	if old != nil && old.ID != m.ID && c.phase == classicStable && g.electProtocol() == c.protocol {
+		// A static member is back, and nothing moves. If it leads it must not assign; clients that
+		// cannot be told so are told that the leader is another.
+		response := g.joined(m)
+		if response.SkipAssignment = m.ID == c.leader; response.SkipAssignment && b.Version < 9 {
+			response.LeaderID, response.Members = old.ID, nil
+		}
+		return response
+	}
+	m.classic.join = r
+	g.rebalance(now)
+	return nil
+}
+
+func newClassicMember(b *kmsg.JoinGroupRequest, command *mail.GroupCommand, now int64) *Member {
+	m := &Member{ID: b.MemberID, Instance: textOf(b.InstanceID), Client: command.Kafka.Client,
+		Host: command.Host, Heard: now, classic: &classicMember{},
+		Session:   int64(b.SessionTimeoutMillis) * int64(time.Millisecond),
+		Rebalance: int64(b.RebalanceTimeoutMillis) * int64(time.Millisecond)}
+	if m.ID == "" {
+		m.ID = command.Kafka.NewMemberID
+	}
+	if m.Rebalance <= 0 {
+		m.Rebalance = m.Session
+	}
+	for _, p := range b.Protocols {
+		if _, twice := m.classic.metadata(p.Name); !twice {
+			m.classic.protocols = append(m.classic.protocols,
+				kmsg.JoinGroupRequestProtocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
+		}
+	}
+	return m
+}
+
+// admitClassic says whether m may join, and whose place it takes: its own, or that of the static
+// member's previous process.
+func (g *Group) admitClassic(m *Member, b *kmsg.JoinGroupRequest) (old *Member, code int16) {
+	old = g.Static(m.Instance)
+	if b.MemberID != "" && (m.Instance != "" || !slices.Contains(g.classic.pending, m.ID)) {
+		if old, code = g.kafkaMember(m.ID, m.Instance); code != kafkaNone {
+			return nil, code
+		}
+	}
+	supporters, others := g.supporters(old)
+	common := func(p kmsg.JoinGroupRequestProtocol) bool { return supporters[p.Name] == others }
+	if len(g.Members) > 0 && b.ProtocolType != g.classic.protocolType ||
+		!slices.ContainsFunc(m.classic.protocols, common) {
+		return nil, kafkaInconsistentProtocol
+	}
+	more := m.weight()
+	if old != nil {
+		more -= old.weight() - len(old.classic.assignment)
+	} else if others == 0 {
+		more += len(b.ProtocolType) + textWeight + core.GroupNameBytesMax
+	}
+	if others >= core.GroupMembersMax || more > 0 && g.Weight()+more > g.WeightMax {
+		return nil, kafkaGroupMaxSizeReached
+	}
+	return old, kafkaNone
+}
+
+// putClassic makes m a member, in the place of old unless that is nil.
+func (g *Group) putClassic(m, old *Member) {
+	c := g.classic
+	c.pending = slices.DeleteFunc(c.pending, func(id string) bool { return id == m.ID })
+	if old != nil {
+		if old.ID == m.ID {
+			c.interrupt(old, kafkaRebalanceInProgress)
+		} else {
+			c.interrupt(old, kafkaFencedInstance)
+		}
+		if c.leader == old.ID {
+			c.leader = m.ID
+		}
+		m.Version, m.classic.assignment = old.Version, old.classic.assignment
+		i, _ := g.place(old.ID)
+		g.Members = slices.Delete(g.Members, i, i+1)
+	}
+	i, _ := g.place(m.ID)
+	g.Members = slices.Insert(g.Members, i, m)
+	m.Epoch, g.EmptySince = g.next(), 0
+}
+
+func sameProtocols(a, b *classicMember) bool {
+	return slices.EqualFunc(a.protocols, b.protocols,
+		func(a, b kmsg.JoinGroupRequestProtocol) bool {
+			return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
+		})
+}
+
+// joined tells a member of the generation, and the leader of all members.
+func (g *Group) joined(m *Member) *kmsg.JoinGroupResponse {
+	c := g.classic
+	response := &kmsg.JoinGroupResponse{Generation: c.generation, LeaderID: c.leader,
+		MemberID:     m.ID,
+		ProtocolType: nullable(c.protocolType), Protocol: nullable(c.protocol)}
+	if m.ID != c.leader {
+		return response
+	}
+	for _, each := range g.Members {
+		metadata, _ := each.classic.metadata(c.protocol)
+		response.Members = append(response.Members, kmsg.JoinGroupResponseMember{
+			MemberID: each.ID, InstanceID: nullable(each.Instance), ProtocolMetadata: metadata})
+	}
+	return response
+}
+
+func joinRefused(member string, code int16) *kmsg.JoinGroupResponse {
+	return &kmsg.JoinGroupResponse{ErrorCode: code, Generation: -1, MemberID: member}
+}

@@ -1,0 +1,167 @@
+package group
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// What members of a classic group send once they have joined: SyncGroup, Heartbeat, LeaveGroup.
+
+// classicMember finds a member of the current generation, which is heard of thereby. e may be nil.
+func (e *coordinated) classicMember(id, instance string, generation int32) (*Member, int16) {
+	if e == nil || e.classic == nil {
+		return nil, kafkaUnknownMember
+	}
+	m, code := e.kafkaMember(id, instance)
+	switch {
+	case code != kafkaNone:
+		return nil, code
+	case generation != e.classic.generation:
+		return nil, kafkaIllegalGeneration
+	}
+	m.Heard = e.coordinator.shard().Now
+	e.coordinator.schedule(e)
+	return m, kafkaNone
+}
+
+func (c *Coordinator) syncClassic(r *mail.Request, b *kmsg.SyncGroupRequest) {
+	e := c.ByName[b.Group]
+	m, code := e.classicMember(b.MemberID, textOf(b.InstanceID), b.Generation)
+	switch {
+	case code != kafkaNone:
+	case b.ProtocolType != nil && *b.ProtocolType != e.classic.protocolType,
+		b.Protocol != nil && *b.Protocol != e.classic.protocol:
+		code = kafkaInconsistentProtocol
+	case e.classic.phase == classicJoining:
+		code = kafkaRebalanceInProgress
+	}
+	if code != kafkaNone {
+		c.reply(r, e, &kmsg.SyncGroupResponse{ErrorCode: code}, nil)
+		return
+	}
+	request := *r
+	c.allow(e)
+	e.syncClassic(&request, m, b.GroupAssignment, c.shard().Now)
+	c.Changed(e)
+}
+
+// syncClassic tells members their assignments as soon as the leader has brought them.
+func (g *Group) syncClassic(r *mail.Request, m *Member,
+	assignments []kmsg.SyncGroupRequestGroupAssignment, now int64) {
+	c := g.classic
+	c.interrupt(m, kafkaRebalanceInProgress)
+	m.classic.sync, m.MoveBy = r, 0
+	if c.phase == classicSyncing && m.ID == c.leader && !g.assignClassic(assignments) {
+		c.interrupt(m, kafkaGroupMaxSizeReached)
+		g.rebalance(now)
+	}
+	if c.phase != classicStable {
+		return
+	}
+	for _, m := range g.Members {
+		if r := m.classic.sync; r != nil {
+			m.classic.sync, m.Heard = nil, now
+			c.reply(r, &kmsg.SyncGroupResponse{ProtocolType: nullable(c.protocolType),
+				Protocol: nullable(c.protocol), MemberAssignment: m.classic.assignment})
+		}
+	}
+}
+
+// assignClassic returns false when the group's record has no room for the assignments.
+func (g *Group) assignClassic(assignments []kmsg.SyncGroupRequestGroupAssignment) bool {
+	weight := g.Weight()
+	for i := range assignments {
+		weight += len(assignments[i].MemberAssignment)
+	}
+	if weight > g.WeightMax {
+		return false
+	}
+	for i := range assignments {
+		if m := g.Member(assignments[i].MemberID); m != nil {
+			m.classic.assignment = bytes.Clone(assignments[i].MemberAssignment)
+		}
+	}
+	g.classic.phase, g.Dirty = classicStable, true
+	return true
+}
+
+func (c *Coordinator) heartbeatClassic(r *mail.Request, b *kmsg.HeartbeatRequest) {
+	e := c.ByName[b.Group]
+	_, code := e.classicMember(b.MemberID, textOf(b.InstanceID), b.Generation)
+	if code == kafkaNone && e.classic.phase == classicJoining {
+		code = kafkaRebalanceInProgress
+	}
+	c.reply(r, e, &kmsg.HeartbeatResponse{ErrorCode: code}, nil)
+}
+
+// leaveClassic takes LeaveGroup, with which tools also remove members of any other group.
+func (c *Coordinator) leaveClassic(r *mail.Request, b *kmsg.LeaveGroupRequest) {
+	e := c.ByName[b.Group]
+	if e == nil {
+		c.reply(r, nil, &kmsg.LeaveGroupResponse{ErrorCode: kafkaUnknownMember}, nil)
+		return
+	}
+	response, members := &kmsg.LeaveGroupResponse{}, len(e.Members)
+	if b.Version < 3 {
+		response.ErrorCode = e.removeKafka(b.MemberID, "", c.stampMillis())
+	}
+	for _, m := range b.Members {
+		response.Members = append(response.Members, kmsg.LeaveGroupResponseMember{
+			MemberID: m.MemberID, InstanceID: m.InstanceID,
+			ErrorCode: e.removeKafka(m.MemberID, textOf(m.InstanceID), c.stampMillis())})
+	}
+	switch {
+	case len(e.Members) == members:
+	case e.classic != nil:
+		e.rebalance(c.shard().Now)
+	default:
+		e.share(c.shard().Now)
+	}
+	c.Changed(e)
+	c.reply(r, e, response, nil)
+}
+
+// removeKafka removes a member; a static one may be named by its instance alone.
+func (g *Group) removeKafka(id, instance string, wallMillis int64) int16 {
+	if m := g.Static(instance); m != nil && id == "" {
+		id = m.ID
+	}
+	if g.classic != nil && slices.Contains(g.classic.pending, id) {
+		return kafkaNone
+	}
+	m, code := g.kafkaMember(id, instance)
+	if code == kafkaNone {
+		g.remove(m, wallMillis)
+	}
+	return code
+}
+
+// sendClassicReplies sends what a change of the group has answered, once that change is durable.
+func (e *coordinated) sendClassicReplies() {
+	if e.classic == nil {
+		return
+	}
+	for _, reply := range e.classic.replies {
+		e.coordinator.reply(reply.request, e, reply.response, nil)
+	}
+	e.classic.replies = nil
+}
+
+// endClassic refuses the requests that wait for a rebalance.
+func (e *coordinated) endClassic(err *proto.Error) {
+	if e.classic == nil {
+		return
+	}
+	for _, m := range e.Members {
+		e.classic.interrupt(m, kafkaNone)
+	}
+	for _, reply := range e.classic.replies {
+		e.coordinator.shard().Refuse(reply.request, err)
+	}
+	e.classic.replies = nil
+}

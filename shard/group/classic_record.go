@@ -1,0 +1,90 @@
+package group
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// The record of a classic group is that of a stream group without topics, followed by:
+//
+//	phase u8 | generation | protocol type | protocol | leader: its place+1 in the list of members
+//	for each member: assignment | protocols uvarint, each: name | metadata
+//
+// It needs core.LevelCluster: earlier releases take what follows the topics for damage.
+func (g *Group) appendClassic(b []byte) []byte {
+	c := g.classic
+	if c == nil {
+		return b
+	}
+	b = binary.AppendUvarint(append(b, byte(c.phase)), uint64(c.generation))
+	b = appendText(appendText(b, c.protocolType), c.protocol)
+	leader, ok := g.place(c.leader)
+	if !ok {
+		leader = -1
+	}
+	b = binary.AppendUvarint(b, uint64(leader+1))
+	for _, m := range g.Members {
+		b = appendText(b, string(m.classic.assignment))
+		b = binary.AppendUvarint(b, uint64(len(m.classic.protocols)))
+		for _, p := range m.classic.protocols {
+			b = appendText(appendText(b, p.Name), string(p.Metadata))
+		}
+	}
+	return b
+}
+
+// classic reads what appendClassic wrote. The requests of a rebalance that was under way went with
+// their connections, so every member is awaited again.
+func (r *recordReader) classic(g *Group, now int64) {
+	if len(r.b) == 0 {
+		return
+	}
+	c := &classic{phase: classicPhase(r.byte()), generation: int32(r.int()), protocolType: r.text(),
+		protocol: r.text()}
+	if leader := r.member(g); leader != nil {
+		c.leader = leader.ID
+	}
+	deadline := now + g.rebalanceTimeout()
+	for _, m := range g.Members {
+		m.classic = &classicMember{assignment: r.blob()}
+		for n := r.count(); n > 0 && !r.bad; n-- {
+			m.classic.protocols = append(m.classic.protocols,
+				kmsg.JoinGroupRequestProtocol{Name: r.text(), Metadata: r.blob()})
+		}
+		if c.phase != classicStable {
+			m.MoveBy = deadline
+		}
+	}
+	g.classic = c
+	r.bad = r.bad || c.phase > classicStable || c.generation < 0 || g.Kind != Stream ||
+		len(g.Topics) > 0 || (c.phase == classicEmpty) != (len(g.Members) == 0)
+}
+
+func (r *recordReader) blob() []byte { return bytes.Clone(r.bytes(uint64(r.int()))) }
+
+// weight is what the group's part of the record takes at most, whichever protocol is elected.
+func (c *classic) weight() int {
+	if c == nil {
+		return 0
+	}
+	weight := 1 + 5 + 2*textWeight + 2 + len(c.protocolType)
+	if c.phase != classicEmpty {
+		weight += core.GroupNameBytesMax
+	}
+	return weight
+}
+
+func (m *classicMember) weight() int {
+	if m == nil {
+		return 0
+	}
+	weight := textWeight + len(m.assignment) + 1
+	for i := range m.protocols {
+		weight += 2*textWeight + len(m.protocols[i].Name) + len(m.protocols[i].Metadata)
+	}
+	return weight
+}

@@ -1,0 +1,112 @@
+package group
+
+import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/group/cursor"
+)
+
+// What coordinators ask partitions on behalf of Kafka's clients. An offset in a message's body is
+//
+//	offset i64 | last epoch i32 | metadata to the end
+const offsetHeadBytes = 8 + 4
+
+func appendOffset(offset int64, lastEpoch int32, metadata string) []byte {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, offsetHeadBytes+len(metadata)),
+		uint64(offset))
+	return append(binary.BigEndian.AppendUint32(b, uint32(lastEpoch)), metadata...)
+}
+
+func parseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code proto.Code) {
+	if len(b) < offsetHeadBytes || len(b) > offsetHeadBytes+core.KafkaMetadataBytesMax {
+		return -1, -1, "", proto.CodeMalformedRequest
+	}
+	return int64(binary.BigEndian.Uint64(b)), int32(binary.BigEndian.Uint32(b[8:])),
+		string(b[offsetHeadBytes:]), proto.CodeNone
+}
+
+// ListOffsets tells in which partitions of this shard a group has an offset.
+func (m *Shard) ListOffsets(r *mail.Message) {
+	var ids []byte
+	for _, cs := range m.cursorPartitions {
+		if s, _ := cs.Table.Get(r.Group); s.Offset >= 0 && !cs.Gone {
+			ids = binary.BigEndian.AppendUint64(ids, uint64(cs.ID))
+		}
+	}
+	m.AnswerQuestion(r.From, r.Question, mail.Message{Body: ids})
+}
+
+// GetOffset tells what a group has committed.
+func (cs *Cursors) GetOffset(r *mail.Message) {
+	s, _ := cs.Table.Get(r.Group)
+	cs.Groups.AnswerQuestion(r.From, r.Question,
+		mail.Message{Body: appendOffset(s.Offset, s.LastEpoch, s.Metadata)})
+}
+
+// SetOffset stores a group's offset, which Kafka's clients may put outside of the log.
+func (cs *Cursors) SetOffset(r *mail.Message) {
+	m := cs.Groups
+	w := &offsetWrite{cursors: cs, from: r.From, question: r.Question}
+	w.Entry = cursor.Entry{Kind: cursor.Seek, Group: r.Group, Epoch: r.Owner, Time: m.StampMillis()}
+	e := &w.Entry
+	var code proto.Code
+	e.Offset, e.LastEpoch, e.Metadata, code = parseOffset(r.Body)
+	w.Growth, w.Waiter = cs.Table.Growth(e), w
+	known, _ := cs.Table.Get(r.Group)
+	switch {
+	case code != proto.CodeNone:
+		w.answer(code)
+	case known.Owner >= e.Epoch:
+		w.Written(nil, cursor.Stale)
+	case cs.Table.Window(r.Group) != nil:
+		w.answer(proto.CodeGroupKindMismatch)
+	case cs.unchanged(&known, e):
+		w.Written(nil, cursor.Done)
+	case cs.Writes >= CursorWritesMax || m.claims.Len() >= claimsMax:
+		w.answer(proto.CodeOverloaded)
+	case w.Growth > 0 && cs.Table.Bytes()+cs.Growth+w.Growth > core.CursorBytesMax:
+		w.answer(proto.CodeGroupFull)
+	default:
+		cs.Write(&w.CursorWrite)
+	}
+}
+
+// unchanged says whether an entry need not be written: idle consumers commit the same offsets every
+// few seconds. Now and then one is, because the time of its last commit keeps a group.
+func (cs *Cursors) unchanged(known *cursor.State, e *cursor.Entry) bool {
+	m := cs.Groups
+	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
+		known.Metadata == e.Metadata &&
+		cs.Table.AllDurable() && !cs.newer(e.Group, known.Owner) &&
+		(e.Offset < 0 ||
+			m.SteadyNow()-m.SteadyOf(known.Time) < m.Options.OffsetsRetention.Milliseconds()/100)
+}
+
+// offsetWrite is an entry that a coordinator waits for.
+type offsetWrite struct {
+	CursorWrite
+	cursors  *Cursors
+	from     mail.Address
+	question uint64
+}
+
+// Written answers. A stale entry whose epoch owns the partition is a repetition.
+func (w *offsetWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
+	if outcome == cursor.Done {
+		w.cursors.Groups.Counts.Commits++
+	} else if now, _ := w.cursors.Table.Get(w.Entry.Group); now.Owner != w.Entry.Epoch {
+		w.answer(proto.CodeStaleEpoch)
+		return
+	}
+	w.answer(proto.CodeNone)
+}
+
+// Failed answers for an entry that is lost.
+func (w *offsetWrite) Failed(_ *CursorWrite, err *proto.Error) { w.answer(err.Code) }
+
+func (w *offsetWrite) answer(code proto.Code) {
+	w.cursors.Groups.AnswerQuestion(w.from, w.question, mail.Message{Code: code})
+}

@@ -1,0 +1,119 @@
+package group
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// Error codes that are steps of Kafka's group protocols. What also happens to native commands is a
+// *proto.Error, which the session translates.
+const (
+	kafkaNone                 int16 = 0
+	kafkaIllegalGeneration    int16 = 22
+	kafkaInconsistentProtocol int16 = 23
+	kafkaUnknownMember        int16 = 25
+	kafkaRebalanceInProgress  int16 = 27
+	kafkaMemberIDRequired     int16 = 79
+	kafkaGroupMaxSizeReached  int16 = 81
+	kafkaFencedInstance       int16 = 82
+	kafkaSubscribedToTopic    int16 = 86
+	kafkaFencedMemberEpoch    int16 = 110
+	kafkaUnreleasedInstance   int16 = 111
+	kafkaUnsupportedAssignor  int16 = 112
+	kafkaStaleMemberEpoch     int16 = 113
+	kafkaInvalidPattern       int16 = 128
+)
+
+// receiveKafka takes a Kafka client's request.
+func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) *proto.Error {
+	switch b := command.Kafka.Request.(type) {
+	case *kmsg.JoinGroupRequest:
+		return c.joinClassic(r, b, command)
+	case *kmsg.SyncGroupRequest:
+		c.syncClassic(r, b)
+	case *kmsg.HeartbeatRequest:
+		c.heartbeatClassic(r, b)
+	case *kmsg.LeaveGroupRequest:
+		c.leaveClassic(r, b)
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return c.heartbeatConsumer(r, b, command)
+	case *mail.GroupOffsets:
+		return c.offsets(r, b, command)
+	case *kmsg.ListGroupsRequest:
+		c.listKafka(r, b)
+	case *kmsg.DescribeGroupsRequest:
+		return c.describeClassic(r, command.Kafka.Group)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		return c.describeConsumer(r, command.Kafka.Group)
+	case *kmsg.DeleteGroupsRequest:
+		return c.delete(r, &proto.DeleteGroupRequest{Group: command.Kafka.Group})
+	default:
+		core.Assert(false, "a session sends a coordinator only requests about groups")
+	}
+	return nil
+}
+
+// kafkaMember finds who a request speaks for.
+func (g *Group) kafkaMember(id, instance string) (*Member, int16) {
+	m := g.Member(id)
+	switch static := g.Static(instance); {
+	case static != nil && static != m:
+		return nil, kafkaFencedInstance
+	case m == nil, instance != "" && static == nil:
+		return nil, kafkaUnknownMember
+	}
+	return m, kafkaNone
+}
+
+// otherProtocol refuses a member that cannot share a group with those that it has.
+func otherProtocol(e *coordinated) *proto.Error {
+	is := "has members whose partitions the broker assigns"
+	switch {
+	case e.Kind == Queue:
+		is = "is a queue group"
+	case e.classic != nil:
+		is = "has members that use Kafka's classic protocol"
+	}
+	return proto.CodeGroupKindMismatch.Errorf("group %s %s, which this client cannot join: choose another name",
+		core.Quote(e.Name), is)
+}
+
+// endClassicProtocol lets a group without members go over to assignments by the broker. Its offsets
+// stay.
+func (e *coordinated) endClassicProtocol() *proto.Error {
+	switch {
+	case e.classic == nil:
+	case len(e.Members) > 0:
+		return otherProtocol(e)
+	default:
+		e.classic, e.Dirty = nil, true
+		e.coordinator.Changed(e)
+	}
+	return nil
+}
+
+func instanceAllowed(instance *string) *proto.Error {
+	if name := textOf(instance); name != "" && core.GroupNameProblem(name) != "" {
+		return proto.CodeInvalidRequest.Errorf("group.instance.id %s: allowed are up to %d bytes of UTF-8 without control characters",
+			core.Quote(name), core.GroupNameBytesMax)
+	}
+	return nil
+}
+
+// textOf and nullable convert Kafka's nullable strings: null is empty.
+func textOf(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+func nullable(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}

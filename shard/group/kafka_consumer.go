@@ -1,0 +1,254 @@
+package group
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// Kafka's consumer protocol (KIP-848) moves partitions as a stream group does, so its clients are
+// ordinary members, beside native ones. Where those name the version of the assignment that they
+// have applied, these list the partitions that they own.
+
+const (
+	// Member epochs with which a heartbeat joins, leaves, or leaves to come back.
+	consumerJoins   = 0
+	consumerLeaves  = -1
+	consumerReturns = -2
+
+	// The broker chooses the times. A heartbeat cannot wait here as a native one does, because
+	// commits queue behind it on its connection; it comes more often while partitions move.
+	consumerSession          = 45 * time.Second
+	consumerBeatMillis       = 1000
+	consumerBeatMillisMoving = 100
+	consumerPatternBytesMax  = 4096
+)
+
+// consumerMember is what is known of a Kafka client's side. It is not stored: clients say
+// everything again to a new coordinator.
+type consumerMember struct {
+	sent   int64                   // the version of the last assignment that it was sent
+	owned  map[topicPartition]bool // what it has listed or was sent since; nil: unknown
+	ranged bool                    // it has asked for the assignor "range"
+}
+
+type topicPartition struct {
+	topic  core.TopicID
+	number int32
+}
+
+// kafkaEpoch is an epoch as a positive number of 32 bits.
+func kafkaEpoch(epoch int64) int32 { return int32((epoch-1)%math.MaxInt32) + 1 }
+
+// heartbeatConsumer takes ConsumerGroupHeartbeat.
+func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHeartbeatRequest,
+	command *mail.GroupCommand) *proto.Error {
+	if b.MemberID == "" && b.MemberEpoch == consumerJoins {
+		b.MemberID = command.Kafka.NewMemberID
+	}
+	if err := consumerAllowed(b); err != nil {
+		return err
+	}
+	e := c.ByName[b.Group]
+	if b.MemberEpoch == consumerJoins {
+		var err *proto.Error
+		if e, err = c.wanted(b.Group, Stream); err != nil {
+			return err
+		}
+		if e.Kind != Stream {
+			return otherProtocol(e)
+		}
+		if err := e.endClassicProtocol(); err != nil {
+			return err
+		}
+	}
+	if e == nil || e.Kind != Stream || e.classic != nil {
+		c.reply(r, e, consumerRefused(kafkaUnknownMember, "the group has no such member"), nil)
+		return nil
+	}
+	c.allow(e)
+	response := e.heartbeatConsumer(b, command)
+	c.Changed(e)
+	c.reply(r, e, response, nil)
+	return nil
+}
+
+func consumerAllowed(b *kmsg.ConsumerGroupHeartbeatRequest) *proto.Error {
+	switch {
+	case core.GroupNameProblem(b.MemberID) != "":
+		return proto.CodeInvalidRequest.Errorf("member id %s: allowed are 1 to %d bytes of UTF-8 without control characters",
+			core.Quote(b.MemberID), core.GroupNameBytesMax)
+	case b.MemberEpoch == consumerJoins &&
+		(b.RebalanceTimeoutMillis <= 0 ||
+			b.SubscribedTopicNames == nil && b.SubscribedTopicRegex == nil):
+		return proto.CodeInvalidRequest.Errorf("a member that joins gives its rebalance timeout, and topics or a pattern")
+	case len(textOf(b.SubscribedTopicRegex)) > consumerPatternBytesMax:
+		return proto.CodeInvalidRequest.Errorf("a pattern of %d bytes; allowed are %d",
+			len(*b.SubscribedTopicRegex), consumerPatternBytesMax)
+	}
+	return instanceAllowed(b.InstanceID)
+}
+
+func (e *coordinated) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
+	command *mail.GroupCommand) *kmsg.ConsumerGroupHeartbeatResponse {
+	c, now := e.coordinator, e.coordinator.shard().Now
+	m, code := e.kafkaMember(b.MemberID, textOf(b.InstanceID))
+	switch {
+	case b.MemberEpoch == consumerJoins:
+		if code == kafkaFencedInstance && !e.Static(*b.InstanceID).Away {
+			return consumerRefused(kafkaUnreleasedInstance,
+				"another process is a member with this group.instance.id")
+		}
+	case code != kafkaNone:
+		return consumerRefused(code, "the group has no such member")
+	case b.MemberEpoch == consumerLeaves, b.MemberEpoch == consumerReturns:
+		e.Leave(m, b.MemberEpoch == consumerReturns, c.stampMillis(), now)
+		return &kmsg.ConsumerGroupHeartbeatResponse{MemberID: &b.MemberID,
+			MemberEpoch: b.MemberEpoch}
+	case b.MemberEpoch != kafkaEpoch(m.Epoch):
+		return consumerRefused(kafkaFencedMemberEpoch, "the member has another epoch")
+	}
+	// Fields that have not changed are left out; after an error a client sends them all.
+	if b.RebalanceTimeoutMillis > 0 || b.SubscribedTopicNames != nil ||
+		b.SubscribedTopicRegex != nil {
+		var refusal *kmsg.ConsumerGroupHeartbeatResponse
+		if m, refusal = e.subscribeConsumer(m, b, command, now); refusal != nil {
+			return refusal
+		}
+	}
+	if m.consumer == nil {
+		m.consumer = &consumerMember{}
+	}
+	if c.mayLook() {
+		c.looks -= e.Refresh(command.View, now)
+	}
+	return e.reconcile(m, b, now)
+}
+
+// subscribeConsumer makes a member, when m is nil, or changes what it reads.
+func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
+	command *mail.GroupCommand, now int64) (*Member, *kmsg.ConsumerGroupHeartbeatResponse) {
+	j := &Joining{ID: b.MemberID, Instance: textOf(b.InstanceID), Client: command.Kafka.Client,
+		Host: command.Host, Session: int64(consumerSession)}
+	state := consumerMember{}
+	if m != nil && b.MemberEpoch != consumerJoins {
+		j.Rebalance, j.Names, j.Pattern = m.Rebalance, m.Names, m.Pattern
+		if m.consumer != nil {
+			state = *m.consumer
+		}
+	}
+	if b.RebalanceTimeoutMillis > 0 {
+		j.Rebalance, state.sent = int64(b.RebalanceTimeoutMillis)*int64(time.Millisecond), 0
+	}
+	if b.SubscribedTopicNames != nil {
+		j.Names = b.SubscribedTopicNames
+	}
+	if b.SubscribedTopicRegex != nil {
+		j.Pattern = *b.SubscribedTopicRegex
+	}
+	if _, err := compile(j.Pattern); err != nil {
+		return nil, consumerRefused(kafkaInvalidPattern, err.Error())
+	}
+	if b.ServerAssignor != nil {
+		state.ranged = *b.ServerAssignor == "range"
+	}
+	// Who asks for ranges relies on having the same partitions of every topic.
+	if state.ranged && (len(j.Names) > 1 || j.Pattern != "") ||
+		!slices.Contains([]string{"", "uniform", "range"}, textOf(b.ServerAssignor)) {
+		return nil, consumerRefused(kafkaUnsupportedAssignor,
+			"group.remote.assignor may be uniform, or range for one topic; others need group.protocol=classic")
+	}
+	m, err := g.Join(j, command.View, now)
+	if err != nil {
+		return nil, consumerRefused(kafkaGroupMaxSizeReached, err.Error())
+	}
+	m.consumer = &state
+	return m, nil
+}
+
+// reconcile frees what a member has given up, and tells it its assignment unless it knows it.
+func (g *Group) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
+	now int64) *kmsg.ConsumerGroupHeartbeatResponse {
+	state, listed := m.consumer, b.Topics != nil || b.MemberEpoch == consumerJoins
+	if listed {
+		state.owned = make(map[topicPartition]bool)
+		for _, t := range b.Topics {
+			for _, number := range t.Partitions {
+				if id := (topicPartition{t.TopicID, number}); g.holder(id) == m {
+					state.owned[id] = true
+				}
+			}
+		}
+	}
+	applied := m.Version
+	if m.MoveBy != 0 && state.ownsAny(partitionsWhere(g, func(p *Partition) bool {
+		return p.Holder == m && p.Target != m
+	})) {
+		applied = -1
+	}
+	g.Heartbeat(m, applied, now)
+	response := &kmsg.ConsumerGroupHeartbeatResponse{MemberID: &b.MemberID,
+		MemberEpoch: kafkaEpoch(m.Epoch), HeartbeatIntervalMillis: consumerBeatMillis}
+	if !g.Settled() {
+		response.HeartbeatIntervalMillis = consumerBeatMillisMoving
+	}
+	if !listed && state.sent == m.Version {
+		return response
+	}
+	assigned := &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
+	for _, t := range assignment(g, m).Topics {
+		numbers := partitionNumbers(t)
+		assigned.Topics = append(assigned.Topics,
+			kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.TopicID,
+				Partitions: numbers})
+		for _, number := range numbers {
+			if state.owned != nil {
+				state.owned[topicPartition{t.TopicID, number}] = true
+			}
+		}
+	}
+	if state.sent != m.Version {
+		response.Assignment, state.sent = assigned, m.Version
+	}
+	return response
+}
+
+// ownsAny says whether the client may still read one of the partitions.
+func (m *consumerMember) ownsAny(topics []proto.AssignedTopic) bool {
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if m.owned == nil || m.owned[topicPartition{t.TopicID, int32(p.Partition)}] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// holder is the member that has a partition; nil when none has.
+func (g *Group) holder(id topicPartition) *Member {
+	for _, t := range g.Topics {
+		if t.ID == id.topic && id.number >= 0 && int(id.number) < len(t.Partitions) {
+			return t.Partitions[id.number].Holder
+		}
+	}
+	return nil
+}
+
+func partitionNumbers(t proto.AssignedTopic) []int32 {
+	numbers := make([]int32, len(t.Partitions))
+	for i, p := range t.Partitions {
+		numbers[i] = int32(p.Partition)
+	}
+	return numbers
+}
+
+func consumerRefused(code int16, why string) *kmsg.ConsumerGroupHeartbeatResponse {
+	return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: code, ErrorMessage: &why}
+}

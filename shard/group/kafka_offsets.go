@@ -1,0 +1,228 @@
+package group
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// Kafka's clients send offsets to the coordinator, which passes them on to the partitions' leaders
+// (cursor_message.go). Their commits may go back, so each is a seek under an epoch of its own: one
+// that comes twice or late changes nothing. docs/adr/0039-kafka-groups.md has the reasons.
+
+const (
+	// commitEpochsReserved is how many commits one write of the group's record provides for.
+	commitEpochsReserved = 1024
+
+	// offsetQuestionsMax bounds the partitions that one request asks at a time.
+	offsetQuestionsMax = 256
+
+	// offsetsTimeout is how long partitions may stay silent. Heartbeats queue behind the request
+	// on its connection, so it is shorter than a session.
+	offsetsTimeout = 5 * time.Second
+)
+
+// offsets takes OffsetFetch, OffsetCommit or OffsetDelete.
+func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
+	command *mail.GroupCommand) (err *proto.Error) {
+	name := command.Kafka.Group
+	call := &offsetsCall{shard: c.shard(), request: *r, group: name, view: command.View, body: b}
+	e := c.ByName[name]
+	if b.Op == mail.OffsetsFetch || b.Op == mail.OffsetsFetchAll {
+		if e == nil {
+			c.reply(r, nil, b, nil)
+		} else {
+			call.proceed()
+		}
+		return nil
+	}
+	if b.Op == mail.OffsetsCommit && b.Generation < 0 {
+		e, err = c.wanted(name, Stream)
+	} else {
+		e, err = c.existing(name)
+	}
+	switch {
+	case err != nil:
+		return err
+	case e.Kind != Stream:
+		return otherProtocol(e)
+	case b.Op == mail.OffsetsCommit:
+		e.checkCommit(b)
+	case !e.checkDelete(b):
+		return notEmpty(e)
+	}
+	if call.epoch = e.commitEpoch(); e.Dirty {
+		c.Changed(e)
+	}
+	c.reply(r, e, call, nil)
+	return nil
+}
+
+// commitEpoch is an epoch above all that the group has given out. It may be used once the record is
+// durable.
+func (e *coordinated) commitEpoch() int64 {
+	if e.reserved.left == 0 || e.reserved.last != e.Last {
+		e.Last, e.Dirty = e.Last+commitEpochsReserved, true
+		e.reserved.last, e.reserved.left = e.Last, commitEpochsReserved
+	}
+	e.reserved.left--
+	return e.Last - e.reserved.left
+}
+
+// checkCommit refuses the offsets that their sender may not commit.
+func (e *coordinated) checkCommit(b *mail.GroupOffsets) {
+	var m *Member
+	code := kafkaNone
+	switch {
+	case b.Generation < 0 && len(e.Members) == 0:
+	case e.classic != nil:
+		m, code = e.classicMember(b.Member, b.Instance, b.Generation)
+		if code == kafkaNone && e.classic.phase == classicSyncing {
+			code = kafkaRebalanceInProgress
+		}
+	default:
+		m, code = e.kafkaMember(b.Member, b.Instance)
+		if code == kafkaNone && b.Generation != kafkaEpoch(m.Epoch) {
+			code = kafkaStaleMemberEpoch
+		}
+	}
+	for i := range b.Offsets {
+		o := &b.Offsets[i]
+		o.Refused = code
+		// Kafka lets members commit for each other. A native one would lose its partition by that.
+		holder := e.holder(topicPartition{o.Topic.ID, int32(o.Number)})
+		if code == kafkaNone && holder != nil && holder != m && holder.consumer == nil {
+			o.Refused = kafkaStaleMemberEpoch
+		}
+	}
+}
+
+// checkDelete refuses the offsets of topics that are being read; false when that may be any.
+func (e *coordinated) checkDelete(b *mail.GroupOffsets) bool {
+	read, known := e.subscribed()
+	for i := range b.Offsets {
+		if read[b.Offsets[i].Topic.Name] {
+			b.Offsets[i].Refused = kafkaSubscribedToTopic
+		}
+	}
+	return known
+}
+
+// offsetsCall asks the partitions for one request. Once begun it needs no coordinator. A connection
+// has a bounded number of requests under way, which bounds the calls.
+type offsetsCall struct {
+	shard   *Shard
+	request mail.Request
+	group   string
+	view    core.View
+	body    *mail.GroupOffsets
+	epoch   int64 // of what it writes; 0: it reads
+
+	timer     port.Timer
+	questions []*offsetQuestion
+	open      int                       // questions without an answer
+	next      int                       // of body.Offsets, to be asked
+	found     map[core.PartitionID]bool // while shards are asked which partitions have an offset
+}
+
+// offsetQuestion is for the partition of an offset, or for a shard when offset is nil.
+type offsetQuestion struct {
+	port.Question
+	call   *offsetsCall
+	offset *mail.GroupOffset
+}
+
+func (c *offsetsCall) proceed() {
+	if c.body.Op == mail.OffsetsFetchAll {
+		c.found = make(map[core.PartitionID]bool)
+		// A node that is down leads nothing for long, and must not be waited for.
+		leads := make(map[core.NodeID]bool)
+		c.eachPartition(func(t *core.Topic, i int) { leads[t.Partitions[i].Leader] = true })
+		for _, to := range c.shard.Addresses() {
+			if leads[to.Node] {
+				c.ask(nil, &mail.Message{Kind: mail.MessageListOffsets, To: to,
+					Epoch: c.view.Epoch()})
+			}
+		}
+	}
+	c.advance()
+}
+
+func (c *offsetsCall) eachPartition(visit func(t *core.Topic, number int)) {
+	c.view.TopicsAfter("", func(t *core.Topic) bool {
+		for i := range t.Partitions {
+			visit(t, i)
+		}
+		return true
+	})
+}
+
+func (c *offsetsCall) ask(o *mail.GroupOffset, message *mail.Message) {
+	q := &offsetQuestion{call: c, offset: o}
+	c.questions, message.Group = append(c.questions, q), c.group
+	c.open++
+	c.shard.Ask(&q.Question, q, message)
+}
+
+// advance asks the next partitions, and answers after the last.
+func (c *offsetsCall) advance() {
+	m, b := c.shard, c.body
+	if c.found != nil && c.open == 0 {
+		c.eachPartition(func(t *core.Topic, i int) {
+			if c.found[t.Partitions[i].ID] {
+				b.Offsets = append(b.Offsets, mail.GroupOffset{Topic: t,
+					Number: core.PartitionNumber(i), Offset: -1, LastEpoch: -1})
+			}
+		})
+		c.found = nil
+	}
+	for ; c.next < len(b.Offsets) && (c.open == 0 ||
+		c.open < offsetQuestionsMax && m.MayAsk()); c.next++ {
+		o := &b.Offsets[c.next]
+		if o.Refused != kafkaNone {
+			continue
+		}
+		message := mail.Message{Kind: mail.MessageGetOffset,
+			Partition: o.Topic.Partitions[o.Number].ID}
+		if c.epoch != 0 {
+			message.Kind, message.Owner = mail.MessageSetOffset, c.epoch
+			message.Body = appendOffset(o.Offset, o.LastEpoch, o.Metadata)
+		}
+		c.ask(o, &message)
+	}
+	if c.open > 0 {
+		m.Wheel.Arm(&c.timer, c, m.Now+int64(offsetsTimeout))
+		return
+	}
+	m.Wheel.Disarm(&c.timer)
+	m.Reply(&c.request, b)
+}
+
+// Answered takes the word of a partition, or of a shard.
+func (q *offsetQuestion) Answered(answer *mail.Message) {
+	c, o := q.call, q.offset
+	switch {
+	case o == nil:
+		for ids := answer.Body; len(ids) >= 8; ids = ids[8:] {
+			c.found[core.PartitionID(binary.BigEndian.Uint64(ids))] = true
+		}
+	case answer.Code != proto.CodeNone || c.epoch != 0:
+		o.Code = answer.Code
+	default:
+		o.Offset, o.LastEpoch, o.Metadata, o.Code = parseOffset(answer.Body)
+	}
+	c.open--
+	c.advance()
+}
+
+// Expire gives up.
+func (c *offsetsCall) Expire() {
+	for _, q := range c.questions {
+		q.Withdraw()
+	}
+	c.shard.Refuse(&c.request, port.ErrTimedOutRequest)
+}

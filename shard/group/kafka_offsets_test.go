@@ -1,0 +1,69 @@
+package group_test
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// Commits go forth and back, over several reservations of epochs and power cuts.
+func TestKafkaCommitsAreDurable(t *testing.T) {
+	n := newKafkaNode(t, 1)
+	for i := range int64(1100) {
+		offset := i * 7 % 13
+		expect(t, "commit", n.offsets(mail.OffsetsCommit, "", -1, offset)[0].Code, proto.CodeNone)
+		if i == 3 || i == 1090 {
+			shardtest.PowerCut(n.Node)
+		}
+		expect(t, "committed", n.committed(), offset)
+	}
+}
+
+func TestKafkaCommitOfTheSameWritesNothing(t *testing.T) {
+	n := newKafkaNode(t, 1)
+	for range 3 {
+		n.offsets(mail.OffsetsCommit, "", -1, 5)
+	}
+	expect(t, "frames", n.Machines[0].Parts(0).Groups.Counts.CursorFrames, 1)
+}
+
+// No repetition of an earlier commit takes back a later one.
+func TestKafkaCommitsWithFaultyMessages(t *testing.T) {
+	for seed := range uint64(10) {
+		n := newKafkaNode(t, 3)
+		n.Faults = shardtest.NewFaults(seed)
+		retry := func(op mail.OffsetsOp, offsets ...mail.GroupOffset) []mail.GroupOffset {
+			for {
+				b := &mail.GroupOffsets{Op: op, Generation: -1, Offsets: offsets}
+				a := n.AskLossy(n.request("", b))
+				if a.Err == nil {
+					return b.Offsets
+				}
+				shardtest.WantCode(t, a.Err, proto.CodeTimedOut)
+			}
+		}
+		for _, offset := range []int64{9, 2, 5} {
+			retry(mail.OffsetsCommit, mail.GroupOffset{Topic: n.topic, Offset: offset},
+				mail.GroupOffset{Topic: n.topic, Number: 3, Offset: offset, Metadata: "note"})
+			n.Replay()
+			got := retry(mail.OffsetsFetchAll)
+			if len(got) != 2 || got[0].Offset != offset || got[1].Offset != offset ||
+				got[1].Metadata != "note" {
+				t.Fatalf("seed %d: %+v after a commit of %d", seed, got, offset)
+			}
+		}
+	}
+}
+
+func TestKafkaOffsetDelete(t *testing.T) {
+	n := newKafkaNode(t, 2)
+	n.offsets(mail.OffsetsCommit, "", -1, 1, 2)
+	n.offsets(mail.OffsetsDelete, "", 0, -1)
+	expect(t, "left", len(n.offsets(mail.OffsetsFetchAll, "", 0)), 1)
+	n.stable()
+	expect(t, "while it is read", n.offsets(mail.OffsetsDelete, "", 0, -1, -1)[1].Refused,
+		subscribedToTopic)
+	expect(t, "kept", n.offsets(mail.OffsetsFetch, "", 0, -1, -1)[1].Offset, 2)
+}

@@ -1,0 +1,90 @@
+package kafka
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// installed is the folder that ./install has filled. Tests that need it are skipped without.
+func installed(t *testing.T) string {
+	folder := os.Getenv("KAFKA_CLIENTS")
+	if folder == "" {
+		t.Skip("KAFKA_CLIENTS is not set; make kafka runs this")
+	}
+	return folder
+}
+
+// java is the command that runs a class with the jars of a profile of smoke/java/pom.xml.
+func java(t *testing.T, profile string, arguments ...string) []string {
+	folder := installed(t)
+	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+		"-cp", folder + "/classes:" + folder + "/" + profile + "/*"}, arguments...)
+}
+
+// program is a client that runs until its test ends, at the longest.
+type program struct {
+	*exec.Cmd
+	output string // a file
+}
+
+func launch(t *testing.T, command ...string) *program {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*answerWait)
+	folder := t.TempDir()
+	p := &program{exec.CommandContext(ctx, command[0], command[1:]...),
+		filepath.Join(folder, "output")}
+	output, err := os.Create(p.output)
+	must(t, err)
+	defer output.Close()
+	var said strings.Builder
+	p.Stdout, p.Stderr = output, &said
+	p.Env = append(os.Environ(), "PYTHONPATH="+installed(t)+"/python")
+	t.Cleanup(func() {
+		cancel()
+		if _ = p.Wait(); t.Failed() && said.Len() > 0 {
+			t.Logf("%s:\n%s", command, said.String()[max(0, said.Len()-3000):])
+		}
+	})
+	must(t, p.Start())
+	return p
+}
+
+// printed is the words of its output so far.
+func (p *program) printed() []string {
+	output, _ := os.ReadFile(p.output)
+	return strings.Fields(string(output))
+}
+
+// run returns what a command prints, with single spaces between the words.
+func run(t *testing.T, command ...string) string {
+	t.Helper()
+	p := launch(t, command...)
+	err := p.Wait()
+	output := strings.Join(p.printed(), " ")
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, output)
+	}
+	return output
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(answerWait); !holds(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("waited in vain: %s", what)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package kafka
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// smokeClient is a program of the folder smoke. Each knows two verbs, for topic and group "smoke":
+//
+//	produce ADDRESS   with each codec, CODEC-0 to CODEC-99 to the four partitions in turn
+//	consume ADDRESS   prints values and commits; at the first "rewind" it seeks to offset 0
+type smokeClient struct {
+	command  []string
+	settings []string
+	codecs   int  // how many it has
+	seeks    bool // the library can, as a member of a group
+}
+
+func TestSmoke(t *testing.T) {
+	folder, consumer := installed(t), []string{"group.protocol=consumer"}
+	python := func(client string) []string {
+		return []string{"python3", "smoke/python/smoke.py", client}
+	}
+	for name, client := range map[string]smokeClient{
+		"java-2.8":            {java(t, "clients-2.8", "Smoke"), nil, 5, true},
+		"java-3.9":            {java(t, "clients-3.9", "Smoke"), nil, 5, true},
+		"java-4.4":            {java(t, "kafka", "Smoke"), nil, 5, true},
+		"java-4.4-consumer":   {java(t, "kafka", "Smoke"), consumer, 5, true},
+		"spring":              {java(t, "spring", "Spring"), nil, 5, true},
+		"librdkafka":          {python("librdkafka"), nil, 5, true},
+		"librdkafka-consumer": {python("librdkafka"), consumer, 5, true},
+		"kafka-python":        {python("kafka-python"), nil, 5, true},
+		"aiokafka":            {python("aiokafka"), nil, 5, true},
+		"kafkajs":             {[]string{"node", folder + "/node/kafkajs.mjs"}, nil, 2, true},
+		"platformatic":        {[]string{"node", folder + "/node/platformatic.mjs"}, nil, 4, false},
+		"franz-go":            {[]string{folder + "/smoke-go", "franz-go"}, nil, 5, true},
+		"sarama":              {[]string{folder + "/smoke-go", "sarama"}, nil, 5, false},
+		"kafka-go":            {[]string{folder + "/smoke-go", "kafka-go"}, nil, 5, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			client.smoke(t, startBroker(t))
+		})
+	}
+}
+
+// smoke produces, consumes in a group, rebalances, has the broker killed, and seeks. Every value
+// has to come exactly as often as expected.
+func (c smokeClient) smoke(t *testing.T, b *broker) {
+	admin := newClient(t, b)
+	createTopic(t, admin, "smoke", 4)
+	command := func(verb string) []string {
+		return slices.Concat(c.command, []string{verb, b.kafka}, c.settings)
+	}
+	run(t, command("produce")...)
+	var want []string
+	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"}[:c.codecs] {
+		for i := range 100 {
+			want = append(want, fmt.Sprint(codec, "-", i))
+		}
+	}
+	members := []*program{launch(t, command("consume")...)}
+	expect := func(what string, more ...string) {
+		t.Helper()
+		want = append(want, more...)
+		var got []string
+		eventually(t, what, func() bool {
+			got = nil
+			for _, m := range members {
+				got = append(got, m.printed()...)
+			}
+			return len(got) >= len(want)
+		})
+		slices.Sort(got)
+		if slices.Sort(want); !slices.Equal(got, want) {
+			t.Fatalf("%s: got %d values, want %d:\n%s", what, len(got), len(want), got)
+		}
+	}
+	expect("what was produced")
+	awaitCommitted(t, admin, "smoke", "smoke", len(want))
+	members = append(members, launch(t, command("consume")...))
+	awaitMembers(t, admin, "smoke", 2)
+	expect("after the rebalance", spread(t, b, "smoke", "a", "b", "c", "d")...)
+	if got := members[1].printed(); len(got) != 2 {
+		t.Fatalf("the second member has read %s", got)
+	}
+	awaitCommitted(t, admin, "smoke", "smoke", len(want))
+	b.restart()
+	expect("after the restart", spread(t, b, "smoke", "e", "f", "g", "h")...)
+	awaitCommitted(t, admin, "smoke", "smoke", len(want))
+	if c.seeks {
+		awaitMembers(t, admin, "smoke", 2)
+		spread(t, b, "smoke", "rewind")
+		expect("after the seek", append(read(t, b, "smoke", atStart, len(want)/4+1), "rewind")...)
+	}
+}
