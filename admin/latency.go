@@ -2,6 +2,7 @@ package admin
 
 import (
 	"math"
+	"strconv"
 	"sync"
 	"time"
 
@@ -56,6 +57,25 @@ func (l *latencies) write(p *page, stage string, now time.Time,
 	}
 	f.add("_sum", total.Mean()*float64(total.TotalCount())/1e9, at)
 	f.add("_count", float64(total.TotalCount()), at)
+	writeBuckets(p, at, total)
+}
+
+// bucketBounds are in seconds.
+var bucketBounds = []float64{0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1,
+	0.2, 0.5, 1, 2, 5, 10, 30, math.Inf(1)}
+
+// writeBuckets adds a stage's histogram, which unlike quantiles can be added up over brokers.
+func writeBuckets(p *page, at label, total *hdrhistogram.Histogram) {
+	f := p.family("pulsemq_stage_seconds", histogram, "Time that requests spend in a stage.")
+	bars, count := total.Distribution(), int64(0)
+	for _, bound := range bucketBounds {
+		for ; len(bars) > 0 && float64(bars[0].From) <= bound*1e9; bars = bars[1:] {
+			count += bars[0].Count
+		}
+		f.add("_bucket", float64(count), at, label{"le", strconv.FormatFloat(bound, 'f', -1, 64)})
+	}
+	f.add("_sum", total.Mean()*float64(count)/1e9, at)
+	f.add("_count", float64(count), at)
 }
 
 // recent is what total counts beyond the older picture.

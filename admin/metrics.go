@@ -54,17 +54,7 @@ func (m *Metrics) Write(w io.Writer) error {
 	start := time.Now()
 	p := newPage()
 	defer p.release()
-	p.gauge("pulsemq_info", "The build that runs.", 1, label{"version", core.Version})
-	p.counter("pulsemq_heap_objects_total",
-		"Objects put on the Go heap by the whole process. Requests of producers and consumers put none there.",
-		heapObjects())
-	if m.options.Server != nil {
-		m.server(p, start)
-	}
-	m.shards(p, start)
-	if m.options.Node != nil {
-		m.node(p)
-	}
+	m.fill(p, start)
 	buffered := bufio.NewWriterSize(w, 64<<10)
 	if err := p.write(buffered); err != nil {
 		return err
@@ -76,6 +66,20 @@ func (m *Metrics) Write(w io.Writer) error {
 	return buffered.Flush()
 }
 
+func (m *Metrics) fill(p *page, now time.Time) {
+	p.gauge("pulsemq_info", "The build that runs.", 1, label{"version", core.Version})
+	p.counter("pulsemq_heap_objects_total",
+		"Objects put on the Go heap by the whole process. Requests of producers and consumers put none there.",
+		heapObjects())
+	if m.options.Server != nil {
+		m.server(p, now)
+	}
+	m.shards(p, now)
+	if m.options.Node != nil {
+		m.node(p)
+	}
+}
+
 // server writes what the reactors count.
 func (m *Metrics) server(p *page, now time.Time) {
 	var sum samples
@@ -84,6 +88,9 @@ func (m *Metrics) server(p *page, now time.Time) {
 	for i, s := range m.options.Server.Stats() {
 		p.gauge("pulsemq_reactor_connections", "Client connections by reactor.",
 			float64(s.Connections), label{"reactor", strconv.Itoa(i)})
+		p.counter("pulsemq_reactor_busy_seconds_total",
+			"Time in which the reactor's thread worked on what it had read and on answers.",
+			float64(s.BusyNanos)/1e9, label{"reactor", strconv.Itoa(i)})
 		sum.add(s, ofProcess)
 		for code, n := range s.Failures {
 			failures[code] += n
@@ -127,6 +134,11 @@ func (m *Metrics) shards(p *page, now time.Time) {
 			append(sync, s.Sync.Histogram), append(total, s.Total.Histogram)
 		partitions = append(partitions, s.Partitions...)
 		groups.add(s.Snapshot)
+		if p.readers != nil {
+			for reader, lag := range s.Readers {
+				p.readers[reader] += lag
+			}
+		}
 	}
 	m.latencies.write(p, "ring", now, ring...)
 	m.latencies.write(p, "write", now, write...)

@@ -38,6 +38,9 @@ func topics(p *page, partitions []shard.PartitionSnapshot) {
 			topics++
 			sum = &topicSum{}
 			for i := range own[:min(n, max(0, partitionSeriesMax-left))] {
+				if p.values != nil {
+					break // partitions have no history
+				}
 				p.declared(&own[i], ofPartition, label{"topic", own[i].Topic},
 					label{"partition", strconv.FormatUint(uint64(own[i].Number), 10)})
 			}

@@ -2,21 +2,27 @@ package admin
 
 import (
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/valyala/bytebufferpool"
+
+	"github.com/pulsemq/pulsemq/admin/history"
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/shard/group"
 )
 
 // kind is the type of a metric family in the text format.
 type kind string
 
 const (
-	counter kind = "counter"
-	gauge   kind = "gauge"
-	summary kind = "summary"
+	counter   kind = "counter"
+	gauge     kind = "gauge"
+	summary   kind = "summary"
+	histogram kind = "histogram"
 )
 
 // page gathers series into families: the text format wants all series of a
@@ -25,13 +31,18 @@ const (
 // why its buffers are pooled.
 type page struct {
 	families map[string]*family
+
+	// A page for the history has numbers in place of text, and who reads which topic; nil else.
+	values  map[history.Key]float64
+	readers map[group.Reader]int64
 }
 
 type family struct {
-	name  string
-	kind  kind
-	help  string
-	lines *bytebufferpool.ByteBuffer
+	name   string
+	kind   kind
+	help   string
+	lines  *bytebufferpool.ByteBuffer
+	values map[history.Key]float64 // the page's
 }
 
 func newPage() *page { return &page{families: make(map[string]*family)} }
@@ -40,7 +51,7 @@ func newPage() *page { return &page{families: make(map[string]*family)} }
 func (p *page) family(name string, k kind, help string) *family {
 	f := p.families[name]
 	if f == nil {
-		f = &family{name: name, kind: k, help: help, lines: bytebufferpool.Get()}
+		f = &family{name: name, kind: k, help: help, lines: bytebufferpool.Get(), values: p.values}
 		p.families[name] = f
 	}
 	return f
@@ -51,6 +62,10 @@ type label struct{ name, value string }
 
 // add writes one series of a family; suffix is empty but for parts of a summary.
 func (f *family) add(suffix string, value float64, labels ...label) {
+	if f.values != nil {
+		f.collect(suffix, value, labels)
+		return
+	}
 	b := append(f.lines.B, f.name...)
 	b = append(b, suffix...)
 	if len(labels) > 0 {
@@ -71,6 +86,23 @@ func (f *family) add(suffix string, value float64, labels ...label) {
 		b = strconv.AppendFloat(b, value, 'g', -1, 64)
 	}
 	f.lines.B = append(b, '\n')
+}
+
+// collect keeps a series as a number. Shards are combined, but for how busy each is.
+func (f *family) collect(suffix string, value float64, labels []label) {
+	key := history.Key{Metric: f.name + suffix}
+	for _, l := range labels {
+		switch {
+		case l.name == "shard" && f.name != "pulsemq_shard_busy_seconds_total":
+		case key.Subject == "":
+			key.Subject = l.value
+		default:
+			key.Subject += "/" + l.value
+		}
+	}
+	if !math.IsNaN(value) {
+		f.values[key] = report.Combine(key.Metric, f.values[key], value)
+	}
 }
 
 // appendLabelValue escapes what the text format escapes and replaces what is not

@@ -1,6 +1,9 @@
 package admin
 
-import "github.com/pulsemq/pulsemq/shard"
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard"
+)
 
 // ShardSource hands over pictures of one shard. It is called by the admin port's
 // goroutines and must not make the shard's thread wait: it returns the newest
@@ -13,7 +16,9 @@ type ShardSource interface {
 // ShardSample is a picture of one shard, and how it reaches its disk.
 type ShardSample struct {
 	*shard.Snapshot
-	Uring bool `metric:"pulsemq_disk_io_uring 1 with io_uring, 0 with worker threads and ordinary system calls."`
+	Uring        bool `metric:"pulsemq_disk_io_uring 1 with io_uring, 0 with worker threads and ordinary system calls."`
+	UringRefused bool `metric:"pulsemq_disk_io_uring_refused 1 when io_uring was wanted and Linux refuses it."`
+	ScrubLate    bool `metric:"pulsemq_scrub_late 1 while stored records have not been read again for twice storage.scrub-interval."`
 }
 
 // NodeSource tells about the process and its machine.
@@ -23,10 +28,12 @@ type NodeSource interface {
 
 // NodeSample is a picture of the process.
 type NodeSample struct {
-	MemoryLimitBytes   int64 `metric:"pulsemq_memory_limit_bytes Memory that the broker may use (memory.limit)."`
-	ArenaReservedBytes int64 `metric:"pulsemq_arena_reserved_bytes Budget of the arenas for payload."`
-	ArenaInUseBytes    int64 `metric:"pulsemq_arena_in_use_bytes Payload memory that is in use."`
-	ArenaTouchedBytes  int64 `metric:"pulsemq_arena_touched_bytes Payload memory that may be resident."`
-	DiskTotalBytes     int64 `metric:"pulsemq_disk_total_bytes Size of the data folder's file system."`
-	DiskFreeBytes      int64 `metric:"pulsemq_disk_free_bytes Free bytes of the data folder's file system."`
+	MemoryLimitBytes   int64      `metric:"pulsemq_memory_limit_bytes Memory that the broker may use (memory.limit)."`
+	ArenaReservedBytes int64      `metric:"pulsemq_arena_reserved_bytes Budget of the arenas for payload."`
+	ArenaInUseBytes    int64      `metric:"pulsemq_arena_in_use_bytes Payload memory that is in use."`
+	ArenaTouchedBytes  int64      `metric:"pulsemq_arena_touched_bytes Payload memory that may be resident."`
+	Level              core.Level `metric:"pulsemq_feature_level The feature level that is finalized."`
+	LevelsAhead        core.Level `metric:"pulsemq_feature_levels_ahead Feature levels that this build has and that are not finalized."`
+	DiskTotalBytes     int64      `metric:"pulsemq_disk_total_bytes Size of the data folder's file system."`
+	DiskFreeBytes      int64      `metric:"pulsemq_disk_free_bytes Free bytes of the data folder's file system."`
 }

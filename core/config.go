@@ -85,6 +85,8 @@ type AdminConfig struct {
 	Host  string
 	Port  int // 0 takes any free port
 	Pprof bool
+
+	SampleInterval time.Duration
 }
 
 // StorageConfig is the data folder and how it is written, read and kept.

@@ -187,6 +187,10 @@ var keys = []Key{
 	{"admin.pprof", "false", Domain{Kind: KindBool},
 		"Whether the HTTP listener serves `/debug/pprof`. Profiles show the broker's inside to whoever reaches the port.",
 		func(c *Config) any { return &c.Admin.Pprof }},
+	{"admin.sample-interval", "10s", Domain{Kind: KindDuration, Min: int64(time.Second),
+		Max: int64(time.Hour)},
+		"How often figures are taken for the history that alarms and charts are made of, while nobody looks. Each time a shard goes through its partitions, as for `/metrics`.",
+		func(c *Config) any { return &c.Admin.SampleInterval }},
 
 	{"storage.data-dir", "./data", pathDomain,
 		"Folder of everything that the broker keeps. One broker per folder.",

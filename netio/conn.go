@@ -30,6 +30,8 @@ type Conn struct {
 	Address Address
 	// Principal is on whose behalf requests are made. A login replaces it.
 	Principal *Principal
+	// Client is filled in by the session.
+	Client Client
 
 	state      connState
 	halfClosed bool // the client has been told that no more bytes come
@@ -39,6 +41,9 @@ type Conn struct {
 
 	heard int64 // Awake when the last byte arrived
 	ended int64 // when connEnding began
+
+	opened   int64 // Now at that moment
+	received int64 // bytes
 
 	room    []byte // where the next bytes are best read to; set by Ingest
 	touched uint64 // bit per shard that has been sent something about this connection

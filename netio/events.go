@@ -12,6 +12,7 @@ func (c *Conn) Receive(b []byte) {
 	r.begin()
 	c.heard = r.awake
 	r.Stats.BytesReceived += uint64(len(b))
+	c.received += int64(len(b))
 	if c.state == connOpen {
 		c.session.Receive(b)
 	}

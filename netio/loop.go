@@ -67,3 +67,8 @@ func (l *loop) later(wait int64) {
 		l.timer.Reset(time.Duration(wait))
 	}
 }
+
+// busySince counts the time of an event that ends now.
+func (l *loop) busySince(began int64) {
+	l.reactor.Stats.BusyNanos += l.reactor.clock.Monotonic() - began
+}

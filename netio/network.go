@@ -102,10 +102,13 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 	case *loop:
 		_, _ = c.Discard(-1)
 		at.turn()
+		at.busySince(at.turned.Load())
 	case *socket:
+		began := at.loop.reactor.clock.Monotonic()
 		b, _ := c.Next(-1) // without an error: all that there is
 		at.stream.received(b)
 		at.loop.later(at.loop.reactor.Flush())
+		at.loop.busySince(began)
 		if at.closed {
 			return gnet.Close
 		}

@@ -49,6 +49,7 @@ type Reactor struct {
 	// Stats are counted by the reactor and its sessions. Other threads see Snapshot.
 	Stats Stats
 	page  published
+	tasks chan func() // of other goroutines
 }
 
 // Phase is how far a reactor is on its way to the end.
@@ -99,6 +100,7 @@ func NewReactor(o ReactorOptions) *Reactor {
 		links:       o.Links,
 		backlogs:    make([]core.Queue[mail.Request], len(o.Links)),
 		unpublished: make([]bool, len(o.Links)),
+		tasks:       make(chan func(), tasksMax),
 		packs:       make(packs, len(o.Links)),
 	}
 	r.Stats.init()
@@ -164,6 +166,7 @@ func (r *Reactor) Open(socket core.Conn, kind Kind, address Address) *Conn {
 		Address:   address,
 		Principal: Anonymous,
 		heard:     r.awake,
+		opened:    r.now,
 	}
 	place.conn = c
 	r.Stats.ConnectionsOpened++

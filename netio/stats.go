@@ -32,6 +32,9 @@ type Stats struct {
 	WritesFailed       uint64 `metric:"pulsemq_writes_failed_total Writes to clients that failed."`
 	WindowBytesGranted int64  `metric:"pulsemq_window_bytes Windows granted to connections."`
 
+	// BusyNanos is the time spent on events of sockets and on turns.
+	BusyNanos int64
+
 	// Failures are the errors sent, by code; those above the table are counted as INTERNAL.
 	Failures [failureCodes]uint64
 

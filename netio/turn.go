@@ -83,6 +83,7 @@ func (r *Reactor) Turn() (wait int64) {
 	}
 	r.unblock()
 	r.resume()
+	r.runTasks()
 	wait = r.Flush()
 	r.page.publish(&r.Stats)
 	return wait

@@ -4,39 +4,41 @@ package proto
 
 // The commands by number.
 const (
-	CommandHello          Command = 0
-	CommandAuth           Command = 1
-	CommandPing           Command = 2
-	CommandCredit         Command = 3
-	CommandMetadata       Command = 4
-	CommandCreateTopic    Command = 5
-	CommandDeleteTopic    Command = 6
-	CommandAlterTopic     Command = 7
-	CommandDescribeTopic  Command = 8
-	CommandInitProducer   Command = 9
-	CommandProduce        Command = 10
-	CommandFetch          Command = 11
-	CommandSubscribe      Command = 12
-	CommandDeliver        Command = 13
-	CommandListOffsets    Command = 14
-	CommandDeleteRecords  Command = 15
-	CommandVerifyTopic    Command = 16
-	CommandJoinGroup      Command = 20
-	CommandHeartbeat      Command = 21
-	CommandLeaveGroup     Command = 22
-	CommandCommitOffset   Command = 23
-	CommandFetchOffsets   Command = 24
-	CommandFenceGroup     Command = 25
-	CommandListGroups     Command = 26
-	CommandDescribeGroup  Command = 27
-	CommandDeleteGroup    Command = 28
-	CommandLease          Command = 30
-	CommandLeased         Command = 31
-	CommandSettle         Command = 32
-	CommandDescribeQueue  Command = 33
-	CommandAlterAccess    Command = 60
-	CommandDescribeAccess Command = 61
-	CommandError          Command = 127
+	CommandHello           Command = 0
+	CommandAuth            Command = 1
+	CommandPing            Command = 2
+	CommandCredit          Command = 3
+	CommandMetadata        Command = 4
+	CommandCreateTopic     Command = 5
+	CommandDeleteTopic     Command = 6
+	CommandAlterTopic      Command = 7
+	CommandDescribeTopic   Command = 8
+	CommandInitProducer    Command = 9
+	CommandProduce         Command = 10
+	CommandFetch           Command = 11
+	CommandSubscribe       Command = 12
+	CommandDeliver         Command = 13
+	CommandListOffsets     Command = 14
+	CommandDeleteRecords   Command = 15
+	CommandVerifyTopic     Command = 16
+	CommandJoinGroup       Command = 20
+	CommandHeartbeat       Command = 21
+	CommandLeaveGroup      Command = 22
+	CommandCommitOffset    Command = 23
+	CommandFetchOffsets    Command = 24
+	CommandFenceGroup      Command = 25
+	CommandListGroups      Command = 26
+	CommandDescribeGroup   Command = 27
+	CommandDeleteGroup     Command = 28
+	CommandLease           Command = 30
+	CommandLeased          Command = 31
+	CommandSettle          Command = 32
+	CommandDescribeQueue   Command = 33
+	CommandAlterAccess     Command = 60
+	CommandDescribeAccess  Command = 61
+	CommandDescribeBroker  Command = 70
+	CommandCloseConnection Command = 71
+	CommandError           Command = 127
 )
 
 // commandInfos lists the commands that have a layout, in the order of their numbers.
@@ -73,6 +75,8 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandDescribeQueue, Name: "DESCRIBE_QUEUE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterAccess, Name: "ALTER_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
 	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
+	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandCloseConnection, Name: "CLOSE_CONNECTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandError, Name: "ERROR", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
 }
 
@@ -142,6 +146,10 @@ func commandName(c Command) string {
 		return "ALTER_ACCESS"
 	case CommandDescribeAccess:
 		return "DESCRIBE_ACCESS"
+	case CommandDescribeBroker:
+		return "DESCRIBE_BROKER"
+	case CommandCloseConnection:
+		return "CLOSE_CONNECTION"
 	case CommandError:
 		return "ERROR"
 	}
@@ -211,6 +219,10 @@ func NewRequest(c Command) Message {
 		return new(AlterAccessRequest)
 	case CommandDescribeAccess:
 		return new(DescribeAccessRequest)
+	case CommandDescribeBroker:
+		return new(DescribeBrokerRequest)
+	case CommandCloseConnection:
+		return new(CloseConnectionRequest)
 	}
 	return nil
 }
@@ -276,6 +288,10 @@ func NewResponse(c Command) Message {
 		return new(AlterAccessResponse)
 	case CommandDescribeAccess:
 		return new(DescribeAccessResponse)
+	case CommandDescribeBroker:
+		return new(DescribeBrokerResponse)
+	case CommandCloseConnection:
+		return new(CloseConnectionResponse)
 	case CommandError:
 		return new(Error)
 	}

@@ -49,6 +49,9 @@ type Snapshot struct {
 	Queues      []group.GroupQueue // the queue groups among those in Lags
 	QueueOthers group.GroupQueue   // and those among the others, together
 
+	Readers   map[group.Reader]int64 // who reads which topic, and how many records behind
+	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time in which the shard's thread worked, without spinning."`
+
 	MemoryPending int64 `metric:"pulsemq_shard_pending_bytes Batches that wait for their acknowledgement."`
 	MemoryAnswers int64 `metric:"pulsemq_shard_parcel_bytes Answers that have not left for their sockets."`
 	MemoryLimit   int64 `metric:"pulsemq_shard_memory_limit_bytes What batches and answers of the shard may hold together."`
@@ -100,6 +103,7 @@ func (m *Machine) Snapshot() *Snapshot {
 	}
 	s.Members = group.GroupMembers(coordinators)
 	s.Lags, s.LagOthers = m.groups.Lags()
+	s.Readers = m.groups.Lag.DoneReaders
 	s.Queues, s.QueueOthers = m.groups.Lag.DoneQueues, m.groups.Lag.DoneQueueOthers
 	return s
 }

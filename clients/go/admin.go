@@ -251,6 +251,7 @@ func (a *Admin) Brokers(ctx context.Context) ([]Broker, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.client.cluster.Learn(answer)
 	var brokers []Broker
 	for _, b := range answer.Brokers {
 		brokers = append(brokers, Broker{NodeID: b.NodeID, Host: b.Host, Port: b.Port})

@@ -20,6 +20,7 @@ const (
 	exitOK = iota
 	exitFailure
 	exitUsage
+	exitFindings
 )
 
 // brokersEnv names the brokers when --brokers is not given.
@@ -58,6 +59,9 @@ func execute(ctx context.Context, s streams, args []string) int {
 	if err == nil {
 		return exitOK
 	}
+	if errors.Is(err, errFindings) {
+		return exitFindings
+	}
 	fmt.Fprintf(s.err, "pulsectl: %s%s\n", call.tell(err), call.suggest(ctx, cmd, err))
 	if usage := (usageError{}); errors.As(err, &usage) || !call.started {
 		fmt.Fprintf(s.err, "%s --help shows how it is used.\n", cmd.CommandPath())
@@ -75,7 +79,7 @@ func newRoot(call *session) *cobra.Command {
 It speaks to the brokers named by --brokers, or by the environment variable
 ` + brokersEnv + `, or to ` + brokersDefault + `.
 
-Exit codes: 0 all went well, 1 something failed, 2 the call was wrong.`,
+Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check says no.`,
 		Example: `  pulsectl topic create orders --partitions 4
   echo hello | pulsectl produce orders
   pulsectl consume orders
@@ -112,6 +116,7 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong.`,
 	root.AddCommand(newTopic(call), newProduce(call), newConsume(call), newGroup(call),
 		newQueue(call), newDLQ(call), newScrub(call), newCluster(call), newDebug(call))
 	root.SetFlagErrorFunc(flagFault)
+	root.AddCommand(newHealth(call), newConnections(call), newEvents(call))
 	call.watch(root)
 	return root
 }

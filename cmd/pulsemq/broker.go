@@ -40,12 +40,15 @@ type broker struct {
 	kafka    []netio.Listener // one, or none when its clients are not served
 	server   *netio.Server
 	admin    *admin.Port
+
+	operators operators
 }
 
 // run recovers the data folder, serves until ctx ends, and stops cleanly. An
 // error means that it could not start, or had to end.
 func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
-	b := &broker{config: &cfg, log: log}
+	b := &broker{config: &cfg}
+	log = b.keepEvents(log)
 	// Payload memory lies outside of the Go heap; what it leaves of the limit is the heap's.
 	debug.SetMemoryLimit(reactor.HeapBytes(&cfg))
 	limit, err := descriptorLimit()
@@ -127,6 +130,7 @@ func (b *broker) start(ctx context.Context) error {
 	b.node = node
 	windows := int64(b.config.Memory.Limit) / windowShare / int64(len(node.Links))
 	listeners := []netio.Listener{native.NewListener(b.config, windows, b.log)}
+	listeners[0] = native.WithOperator(listeners[0], b.operators.monitor)
 	if cluster == nil {
 		if _, err := b.bindKafka(); err != nil {
 			return err
@@ -149,7 +153,8 @@ func (b *broker) start(ctx context.Context) error {
 		b.log.Warn("network.advertised-host is not set: clients are told the address at which they reach the broker, which is wrong behind a mapped port",
 			"host", b.config.Network.Host)
 	}
-	metrics.show(b.metrics())
+	metrics.show(b.metrics(b.config.Metrics.PerTopic))
+	b.serveOperators(time.Since(began))
 	b.progress.ready(b.partitions)
 	if b.config.Log.Format == core.LogText && forPeople(os.Stderr, core.LogAuto) {
 		text := newGreeting(b.config, addressOf(server.Addresses()), admin.Address().String(),
@@ -190,14 +195,14 @@ func (b *broker) alive() error {
 	return errors.Join(b.node.Err(), b.server.Alive())
 }
 
-func (b *broker) metrics() *admin.Metrics {
+func (b *broker) metrics(perTopic bool) *admin.Metrics {
 	var shards []admin.ShardSource
 	for i := range b.config.Broker.Shards {
-		shards = append(shards, shardSamples{node: b.node, shard: i, choice: b.folder.Choice(),
-			clock: b.clock})
+		shards = append(shards, &shardSamples{node: b.node, shard: i, choice: b.folder.Choice(),
+			clock: b.clock, scrub: b.config.Storage.ScrubInterval})
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
-		Server: b.server, Shards: shards, PerTopic: b.config.Metrics.PerTopic,
+		Server: b.server, Shards: shards, PerTopic: perTopic,
 		Node: nodeSamples{config: b.config, node: b.node, files: b.folder.FS()},
 	})
 }
@@ -219,6 +224,7 @@ func (b *broker) stop() error {
 	if failed {
 		cancel()
 	}
+	b.operators.stop()
 	if b.server != nil {
 		if !failed && !b.node.HandOver(min(handOverMax, timeout/3)) {
 			b.log.Warn("not all leaders were handed over to other nodes")

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin"
@@ -16,11 +18,13 @@ type shardSamples struct {
 	shard  int
 	choice disk.Choice
 	clock  core.Clock
+	scrub  time.Duration                  // storage.scrub-interval
+	last   atomic.Pointer[shard.Snapshot] // that this reader was given
 }
 
 const (
 	// sampleFresh is the age up to which a snapshot is shown as it is; a shard
-	// makes no more than one in that time.
+	// makes one in that time for the page, and one for the history.
 	sampleFresh = time.Second
 
 	// sampleWait is how long a page waits for a newer one. A shard leaves it at the
@@ -32,27 +36,30 @@ const (
 
 // newest asks the shard for a snapshot and waits a moment for it: else each page
 // would show what was true when the page before it was read.
-func (s shardSamples) newest() *shard.Snapshot {
-	old := s.node.Snapshot(s.shard)
-	if old != nil && s.clock.Monotonic()-old.Taken < int64(sampleFresh) {
-		return old
+func (s *shardSamples) newest() *shard.Snapshot {
+	asked := s.clock.Monotonic()
+	if last := s.last.Load(); last != nil && asked-last.Taken < int64(sampleFresh) {
+		return last
 	}
-	for began := time.Now(); time.Since(began) < sampleWait; {
-		time.Sleep(samplePoll)
-		if newer := s.node.Snapshot(s.shard); newer != old {
-			return newer
+	for began, pause := time.Now(), samplePoll; ; pause *= 2 {
+		snapshot, fresh := s.node.SnapshotSince(s.shard, asked)
+		if fresh || time.Since(began) > sampleWait {
+			s.last.Store(snapshot)
+			return snapshot
 		}
+		time.Sleep(pause)
 	}
-	return old
 }
 
 // ShardSample is nil while the shard has left no snapshot.
-func (s shardSamples) ShardSample() *admin.ShardSample {
+func (s *shardSamples) ShardSample() *admin.ShardSample {
 	snapshot := s.newest()
 	if snapshot == nil {
 		return nil
 	}
-	return &admin.ShardSample{Snapshot: snapshot, Uring: s.choice.Driver == core.DiskUring}
+	return &admin.ShardSample{Snapshot: snapshot, Uring: s.choice.Driver == core.DiskUring,
+		UringRefused: s.choice.Refused != nil && runtime.GOOS == "linux",
+		ScrubLate:    snapshot.ScrubAgeNanos/2 > int64(s.scrub)}
 }
 
 // nodeSamples tells about the process.
@@ -71,6 +78,8 @@ func (s nodeSamples) NodeSample() admin.NodeSample {
 		ArenaReservedBytes: gauges.ReservedBytes, ArenaInUseBytes: gauges.InUseBytes,
 		ArenaTouchedBytes: gauges.TouchedBytes,
 	}
+	sample.Level = s.node.Views.Load().Level()
+	sample.LevelsAhead = core.LevelNewest - sample.Level
 	if total, free, err := s.files.Space(); err == nil {
 		sample.DiskTotalBytes, sample.DiskFreeBytes = total, free
 	}

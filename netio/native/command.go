@@ -25,6 +25,10 @@ func (s *session) handle(p []byte) {
 		s.describeTopic(h.RequestID, p)
 	case proto.CommandVerifyTopic:
 		s.verifyTopic(h.RequestID, p)
+	case proto.CommandDescribeBroker:
+		s.operate(h.RequestID, &proto.DescribeBrokerRequest{}, p)
+	case proto.CommandCloseConnection:
+		s.operate(h.RequestID, &proto.CloseConnectionRequest{}, p)
 	case proto.CommandSubscribe:
 		s.subscribe(h.RequestID, p)
 	case proto.CommandDeleteRecords:

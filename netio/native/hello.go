@@ -36,6 +36,7 @@ func (s *session) hello(id uint64, p []byte) {
 		s.window.granted = r.windows.enter()
 		s.window.enforced = s.window.granted
 		r.countWindows()
+		s.conn.Client.Name, s.conn.Client.Version = m.ClientName, m.ClientVersion
 		s.clientName = m.ClientName
 		s.state = stateOpen
 		r.Stats.Handshakes++

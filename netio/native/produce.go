@@ -96,6 +96,7 @@ func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest)
 	to.Request, to.Version = s.in.header.RequestID, s.in.header.Version
 	to.LeaderEpoch, to.Acks = core.LeaderEpoch(head.LeaderEpoch), head.Acks
 	to.Wait = s.wait(head.TimeoutMs)
+	s.conn.Client.Produced(topic.Name)
 	return nil
 }
 

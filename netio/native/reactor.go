@@ -15,6 +15,9 @@ type reactor struct {
 	windows  windowBudget
 	results  int // of all requests that are being gathered
 	encode   encodeScratch
+
+	operator   Operator // nil: none
+	operations int      // that it has
 }
 
 // encodeScratch holds the messages that are encoded or decoded again and again,

@@ -145,6 +145,7 @@ func (s *session) refuse(id uint64, e *proto.Error) {
 
 // fail sends an error for a request that is not among the unanswered ones any more.
 func (s *session) fail(id uint64, e *proto.Error) {
+	s.conn.Client.Failed(e.Code)
 	s.reactor.Stats.Fail(e.Code)
 	s.push(id, e)
 }

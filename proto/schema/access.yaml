@@ -33,3 +33,5 @@ access:
   - {command: DELETE_GROUP, group: manage}
   - {command: ALTER_ACCESS, cluster: secure}
   - {command: DESCRIBE_ACCESS, login: true, doc: 'Other principals than the caller''s own need secure.'}
+  - {command: DESCRIBE_BROKER, cluster: operate}
+  - {command: CLOSE_CONNECTION, cluster: manage}

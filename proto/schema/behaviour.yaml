@@ -9,6 +9,7 @@ brokers:
   - {broker: any; where it does not lead a partition it says so in that partition's item, commands: [DESCRIBE_TOPIC, VERIFY_TOPIC]}
   - {broker: any, commands: [METADATA, INIT_PRODUCER, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC]}
   - {broker: the one at the other end, commands: [HELLO, PING, CREDIT]}
+  - {broker: the one that it is about, commands: [DESCRIBE_BROKER, CLOSE_CONNECTION]}
 refusals:
   - name: produce
     commands: [PRODUCE]

@@ -22,6 +22,9 @@ type Lag struct {
 	Nanos      int64 `group:"pulsemq_group_lag_seconds How long ago the oldest record was stored that a group has not committed; the greatest of its partitions."`
 }
 
+// Reader is a group with a topic that it reads.
+type Reader struct{ Group, Topic string }
+
 func (g *Lag) Add(o *Lag) {
 	g.Partitions += o.Partitions
 	g.Records += o.Records
@@ -32,6 +35,9 @@ const (
 	// shownMax bounds the groups that a snapshot shows one by one: the first by name,
 	// so that they stay the same.
 	shownMax = 1_000
+
+	// readersMax bounds the pairs of group and topic that it shows.
+	readersMax = 10_000
 
 	// lagEntriesNow bounds the offsets that a snapshot looks at before it is handed out,
 	// LagEntriesMax those of a step between two turns.
@@ -59,6 +65,8 @@ type lagPass struct {
 	Done       []Lag // of the last whole pass, in the order of names; never changed
 	doneOthers Lag
 
+	readers, DoneReaders map[Reader]int64 // records behind
+
 	queues          queueSums
 	DoneQueues      []GroupQueue // likewise
 	DoneQueueOthers GroupQueue
@@ -82,6 +90,7 @@ func (m *Shard) Lags() (groups []Lag, others Lag) {
 	if !pass.running {
 		pass.shard, pass.running, pass.next = m, true, 0
 		pass.byName, pass.others = make(map[string]*Lag), Lag{}
+		pass.readers = make(map[Reader]int64)
 		pass.looks.begin()
 	}
 	pass.step(lagEntriesNow)
@@ -132,6 +141,10 @@ func (l *lagPass) look(p *Cursors, most int) (looked int) {
 		at := max(core.Offset(s.Offset), start) // with nothing committed, all is behind
 		l.sum(group).Add(&Lag{Partitions: 1, Records: max(0, int64(end-at))})
 		l.addQueue(p, group)
+		reader := Reader{group, p.Topic.Name}
+		if behind, known := l.readers[reader]; known || len(l.readers) < readersMax {
+			l.readers[reader] = behind + max(0, int64(end-at))
+		}
 		if at < end {
 			l.behind = append(l.behind, lagging{group, at})
 		}
@@ -184,7 +197,7 @@ func (l *lagPass) end() {
 	for i, sum := range l.sums {
 		l.Done[i] = *sum
 	}
-	l.doneOthers = l.others
+	l.doneOthers, l.DoneReaders = l.others, l.readers
 	l.DoneQueues, l.DoneQueueOthers, l.queues = l.queues.shown(l.sums), l.queues.others, queueSums{}
 	l.sums, l.byName, l.behind = nil, nil, nil
 	l.looks.end()

@@ -74,6 +74,8 @@ type Loop struct {
 	wanted      atomic.Bool // somebody asked for a snapshot
 	page        atomic.Pointer[shard.Snapshot]
 	snapshotted int64
+	urgent      atomic.Bool // and cannot do with one that is less than snapshotEvery old
+	busy        int64       // nanoseconds
 }
 
 // outlet is the machine's way out. Answers are staged and shown to each reactor
@@ -177,6 +179,7 @@ func (o *outlet) flushNodes() {
 func (l *Loop) run() error {
 	for {
 		idle, ended, err := l.step()
+		l.busy += l.clock.Monotonic() - l.machine.Now // which the turn began with
 		if err != nil || ended {
 			return err
 		}
@@ -416,10 +419,14 @@ func (l *Loop) publishSnapshot() {
 	if !l.wanted.Load() {
 		return
 	}
-	if now := l.clock.Monotonic(); now-l.snapshotted >= snapshotEvery || l.page.Load() == nil {
+	if now := l.clock.Monotonic(); now-l.snapshotted >= snapshotEvery || l.page.Load() == nil ||
+		l.urgent.Load() {
 		l.snapshotted = now
 		l.wanted.Store(false)
-		l.page.Store(l.machine.Snapshot())
+		l.urgent.Store(false)
+		snapshot := l.machine.Snapshot()
+		snapshot.BusyNanos = l.busy
+		l.page.Store(snapshot)
 	}
 }
 

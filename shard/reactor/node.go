@@ -125,6 +125,19 @@ type waker interface {
 // first. It asks for fresh ones, for the next call.
 func (n *Node) Snapshot(shard int) *shard.Snapshot { return n.loops[shard].Snapshot() }
 
+// SnapshotSince is the newest counters too. When they were taken before a moment of the monotonic
+// clock, the shard's next turn takes new ones.
+func (n *Node) SnapshotSince(shard int, since int64) (s *shard.Snapshot, fresh bool) {
+	l := n.loops[shard]
+	if s = l.page.Load(); s != nil && s.Taken >= since {
+		return s, true
+	}
+	l.urgent.Store(true)
+	l.wanted.Store(true)
+	l.waker.Kick()
+	return s, false
+}
+
 // Memory adds up the arenas of all threads.
 func (n *Node) Memory() arena.Gauges {
 	n.mu.Lock()

@@ -2,6 +2,7 @@
 import { readAlterAccessRequest, readAlterAccessResponse, writeAlterAccessRequest, writeAlterAccessResponse } from './alter-access.js';
 import { readAlterTopicRequest, readAlterTopicResponse, writeAlterTopicRequest, writeAlterTopicResponse } from './alter-topic.js';
 import { readAuthRequest, readAuthResponse, writeAuthRequest, writeAuthResponse } from './auth.js';
+import { readCloseConnectionRequest, readCloseConnectionResponse, writeCloseConnectionRequest, writeCloseConnectionResponse } from './close-connection.js';
 import { readCommitOffsetRequest, readCommitOffsetResponse, writeCommitOffsetRequest, writeCommitOffsetResponse } from './commit-offset.js';
 import { readCreateTopicRequest, readCreateTopicResponse, writeCreateTopicRequest, writeCreateTopicResponse } from './create-topic.js';
 import { readCreditPush, readCreditRequest, writeCreditPush, writeCreditRequest } from './credit.js';
@@ -10,6 +11,7 @@ import { readDeleteRecordsRequest, readDeleteRecordsResponse, writeDeleteRecords
 import { readDeleteTopicRequest, readDeleteTopicResponse, writeDeleteTopicRequest, writeDeleteTopicResponse } from './delete-topic.js';
 import { readDeliverPush, writeDeliverPush } from './deliver.js';
 import { readDescribeAccessRequest, readDescribeAccessResponse, writeDescribeAccessRequest, writeDescribeAccessResponse } from './describe-access.js';
+import { readDescribeBrokerRequest, readDescribeBrokerResponse, writeDescribeBrokerRequest, writeDescribeBrokerResponse } from './describe-broker.js';
 import { readDescribeGroupRequest, readDescribeGroupResponse, writeDescribeGroupRequest, writeDescribeGroupResponse } from './describe-group.js';
 import { readDescribeQueueRequest, readDescribeQueueResponse, writeDescribeQueueRequest, writeDescribeQueueResponse } from './describe-queue.js';
 import { readDescribeTopicRequest, readDescribeTopicResponse, writeDescribeTopicRequest, writeDescribeTopicResponse } from './describe-topic.js';
@@ -67,6 +69,8 @@ export const commands = {
   DESCRIBE_QUEUE: { number: 33, versionMin: 1, versionMax: 1, served: true },
   ALTER_ACCESS: { number: 60, versionMin: 1, versionMax: 1, served: false },
   DESCRIBE_ACCESS: { number: 61, versionMin: 1, versionMax: 1, served: false },
+  DESCRIBE_BROKER: { number: 70, versionMin: 1, versionMax: 1, served: true },
+  CLOSE_CONNECTION: { number: 71, versionMin: 1, versionMax: 1, served: true },
   ERROR: { number: 127, versionMin: 1, versionMax: 1, served: true },
 } as const;
 
@@ -282,6 +286,10 @@ export const messages = {
   alter_access_response: { read: readAlterAccessResponse, write: writeAlterAccessResponse },
   describe_access_request: { read: readDescribeAccessRequest, write: writeDescribeAccessRequest },
   describe_access_response: { read: readDescribeAccessResponse, write: writeDescribeAccessResponse },
+  describe_broker_request: { read: readDescribeBrokerRequest, write: writeDescribeBrokerRequest },
+  describe_broker_response: { read: readDescribeBrokerResponse, write: writeDescribeBrokerResponse },
+  close_connection_request: { read: readCloseConnectionRequest, write: writeCloseConnectionRequest },
+  close_connection_response: { read: readCloseConnectionResponse, write: writeCloseConnectionResponse },
   error_response: { read: readFailure, write: writeFailure },
 } as const;
 
@@ -316,4 +324,6 @@ export const calls = {
   describeQueue: { command: 33, version: 1, write: writeDescribeQueueRequest, read: readDescribeQueueResponse },
   alterAccess: { command: 60, version: 1, write: writeAlterAccessRequest, read: readAlterAccessResponse },
   describeAccess: { command: 61, version: 1, write: writeDescribeAccessRequest, read: readDescribeAccessResponse },
+  describeBroker: { command: 70, version: 1, write: writeDescribeBrokerRequest, read: readDescribeBrokerResponse },
+  closeConnection: { command: 71, version: 1, write: writeCloseConnectionRequest, read: readCloseConnectionResponse },
 } as const;

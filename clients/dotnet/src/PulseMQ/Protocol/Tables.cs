@@ -328,6 +328,8 @@ public static class Tables
         new("DESCRIBE_QUEUE", 33, 1, 1, true),
         new("ALTER_ACCESS", 60, 1, 1, false),
         new("DESCRIBE_ACCESS", 61, 1, 1, false),
+        new("DESCRIBE_BROKER", 70, 1, 1, true),
+        new("CLOSE_CONNECTION", 71, 1, 1, true),
         new("ERROR", 127, 1, 1, true),
     ];
 
@@ -412,6 +414,10 @@ public static class Tables
         "alter_access_response" => Reader.Recode<AlterAccessResponse>(payload),
         "describe_access_request" => Reader.Recode<DescribeAccessRequest>(payload),
         "describe_access_response" => Reader.Recode<DescribeAccessResponse>(payload),
+        "describe_broker_request" => Reader.Recode<DescribeBrokerRequest>(payload),
+        "describe_broker_response" => Reader.Recode<DescribeBrokerResponse>(payload),
+        "close_connection_request" => Reader.Recode<CloseConnectionRequest>(payload),
+        "close_connection_response" => Reader.Recode<CloseConnectionResponse>(payload),
         "error_response" => Reader.Recode<Failure>(payload),
         _ => throw new ArgumentException($"no message {message}", nameof(message)),
     };

@@ -4,6 +4,7 @@ from __future__ import annotations
 from pulsemq._protocol.alter_access import AlterAccessRequest, AlterAccessResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
+from pulsemq._protocol.close_connection import CloseConnectionRequest, CloseConnectionResponse
 from pulsemq._protocol.commit_offset import CommitOffsetRequest, CommitOffsetResponse
 from pulsemq._protocol.create_topic import CreateTopicRequest, CreateTopicResponse
 from pulsemq._protocol.credit import CreditPush, CreditRequest
@@ -12,6 +13,7 @@ from pulsemq._protocol.delete_records import DeleteRecordsRequest, DeleteRecords
 from pulsemq._protocol.delete_topic import DeleteTopicRequest, DeleteTopicResponse
 from pulsemq._protocol.deliver import DeliverPush
 from pulsemq._protocol.describe_access import DescribeAccessRequest, DescribeAccessResponse
+from pulsemq._protocol.describe_broker import DescribeBrokerRequest, DescribeBrokerResponse
 from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroupResponse
 from pulsemq._protocol.describe_queue import DescribeQueueRequest, DescribeQueueResponse
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
@@ -72,6 +74,8 @@ class Command:
     DESCRIBE_QUEUE = 33
     ALTER_ACCESS = 60
     DESCRIBE_ACCESS = 61
+    DESCRIBE_BROKER = 70
+    CLOSE_CONNECTION = 71
     ERROR = 127
 
 
@@ -328,6 +332,8 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (31, 1, 1),
     (32, 1, 1),
     (33, 1, 1),
+    (70, 1, 1),
+    (71, 1, 1),
     (127, 1, 1),
 )
 
@@ -395,5 +401,9 @@ MESSAGES: dict[str, type[Message]] = {
     "alter_access_response": AlterAccessResponse,
     "describe_access_request": DescribeAccessRequest,
     "describe_access_response": DescribeAccessResponse,
+    "describe_broker_request": DescribeBrokerRequest,
+    "describe_broker_response": DescribeBrokerResponse,
+    "close_connection_request": CloseConnectionRequest,
+    "close_connection_response": CloseConnectionResponse,
     "error_response": Failure,
 }

@@ -51,6 +51,8 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "DESCRIBE_QUEUE", number: 33, version_min: 1, version_max: 1, served: true },
     Command { name: "ALTER_ACCESS", number: 60, version_min: 1, version_max: 1, served: false },
     Command { name: "DESCRIBE_ACCESS", number: 61, version_min: 1, version_max: 1, served: false },
+    Command { name: "DESCRIBE_BROKER", number: 70, version_min: 1, version_max: 1, served: true },
+    Command { name: "CLOSE_CONNECTION", number: 71, version_min: 1, version_max: 1, served: true },
     Command { name: "ERROR", number: 127, version_min: 1, version_max: 1, served: true },
 ];
 
@@ -325,6 +327,10 @@ pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, 
         "alter_access_response" => recode_as::<AlterAccessResponse>(payload),
         "describe_access_request" => recode_as::<DescribeAccessRequest>(payload),
         "describe_access_response" => recode_as::<DescribeAccessResponse>(payload),
+        "describe_broker_request" => recode_as::<DescribeBrokerRequest>(payload),
+        "describe_broker_response" => recode_as::<DescribeBrokerResponse>(payload),
+        "close_connection_request" => recode_as::<CloseConnectionRequest>(payload),
+        "close_connection_response" => recode_as::<CloseConnectionResponse>(payload),
         "error_response" => recode_as::<Failure>(payload),
         _ => return None,
     })

@@ -35,6 +35,8 @@ public enum Command {
   DESCRIBE_QUEUE(33, 1, 1, true),
   ALTER_ACCESS(60, 1, 1, false),
   DESCRIBE_ACCESS(61, 1, 1, false),
+  DESCRIBE_BROKER(70, 1, 1, true),
+  CLOSE_CONNECTION(71, 1, 1, true),
   ERROR(127, 1, 1, true);
 
   /** Its number on the wire, without the answer bit. */

@@ -1,0 +1,154 @@
+// Package alarm is the one list of what needs an operator. It feeds pulsectl health, the API and
+// the console, the rules for Prometheus and the table in the manual.
+//
+// Each broker measures signals in its own history. Who asks judges them, over all brokers: a
+// group's members and its lag are known to different ones.
+package alarm
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/admin/report"
+)
+
+// Severity says how soon somebody has to look.
+type Severity string
+
+// The severities. They sort by urgency.
+const (
+	Act   Severity = "act"
+	Watch Severity = "watch"
+)
+
+// Scope says what an alarm is about.
+type Scope string
+
+// The scopes.
+const (
+	Node  Scope = "node"
+	Topic Scope = "topic"
+	Group Scope = "group"
+)
+
+// ReplayGroupPrefix begins the names of the groups that keep how far a replay of dead letters has
+// come. They never have members, and raise no alarm.
+const ReplayGroupPrefix = "dlq-replay."
+
+// Alarm is one kind of trouble.
+type Alarm struct {
+	Name     string
+	Severity Severity
+	Scope    Scope
+	Summary  string // %s is the node, topic or group
+	Meaning  string // when it fires, in words
+	Next     string // what to do
+	Page     string // below docs/
+
+	when   []condition            // all must hold; the first one never holds for 0
+	detail func([]float64) string // of the conditions' values; nil: the Meaning
+}
+
+// Finding is an alarm that fires.
+type Finding struct {
+	Alarm    string   `json:"alarm"`
+	Severity Severity `json:"severity" enum:"act,watch"`
+	Scope    Scope    `json:"scope" enum:"node,topic,group"`
+	Subject  string   `json:"subject"`
+	Summary  string   `json:"summary"`
+	Detail   string   `json:"detail"`
+	Next     string   `json:"next" doc:"What to do."`
+	Page     string   `json:"page" doc:"The page of the manual that says more."`
+}
+
+// Judge returns the findings of a cluster, the urgent ones first.
+func Judge(brokers []report.Status) []Finding {
+	findings := []Finding{}
+	for _, s := range brokers {
+		if s.Broker.Error != "" {
+			findings = append(findings, down.finding(fmt.Sprint(s.Broker.Node), s.Broker.Error))
+		}
+	}
+	for _, a := range Table {
+		if a.when != nil {
+			findings = append(findings, a.judge(brokers)...)
+		}
+	}
+	slices.SortStableFunc(findings, func(a, b Finding) int {
+		return cmp.Compare(a.Severity, b.Severity)
+	})
+	return findings
+}
+
+// Urgent says whether any finding wants action now.
+func Urgent(findings []Finding) bool {
+	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Severity == Act })
+}
+
+func (a *Alarm) judge(brokers []report.Status) (findings []Finding) {
+	values := map[string][]float64{} // by subject, then by condition
+	for i, c := range a.when {
+		for _, s := range brokers {
+			for subject, value := range s.Signals[c.signal()] {
+				if a.Scope == Node {
+					subject = fmt.Sprint(s.Broker.Node)
+				}
+				if values[subject] == nil {
+					values[subject] = make([]float64, len(a.when))
+				}
+				values[subject][i] = report.Combine(c.key().Metric, values[subject][i], value)
+			}
+		}
+	}
+	for _, subject := range slices.Sorted(maps.Keys(values)) {
+		if a.Scope == Group && strings.HasPrefix(subject, ReplayGroupPrefix) ||
+			!slices.EqualFunc(a.when, values[subject], condition.holds) {
+			continue
+		}
+		detail := a.Meaning
+		if a.detail != nil {
+			detail = a.detail(values[subject])
+		}
+		findings = append(findings, a.finding(subject, detail))
+	}
+	return findings
+}
+
+func (a *Alarm) finding(subject, detail string) Finding {
+	return Finding{Alarm: a.Name, Severity: a.Severity, Scope: a.Scope, Subject: subject,
+		Summary: fmt.Sprintf(a.Summary, subject), Detail: detail, Next: a.Next,
+		Page: "docs/" + a.Page}
+}
+
+// Label is the label of Prometheus that names the alarm's subject.
+func (a *Alarm) Label() string {
+	if a.Scope == Node {
+		return "instance"
+	}
+	return string(a.Scope)
+}
+
+// PromQL is the alarm as an expression. One job of Prometheus is one cluster.
+func (a *Alarm) PromQL() string {
+	if a == down {
+		return "max by (job, instance) (max_over_time(up[1m])) == 0\n" +
+			"and max by (job, instance) (last_over_time(pulsemq_info[1d]))"
+	}
+	var parts []string
+	for i, c := range a.when {
+		combine := "sum"
+		if report.IsAge(c.key().Metric) {
+			combine = "max"
+		}
+		if a.Scope == Group && i == 0 {
+			c.series += fmt.Sprintf(`{group!~%q}`, regexp.QuoteMeta(ReplayGroupPrefix)+".*")
+		}
+		parts = append(parts, fmt.Sprintf("%s by (job, %s) (%s) %s %v", combine, a.Label(),
+			c.signal(), c.operator, c.threshold))
+	}
+	return strings.Join(parts, "\nand ")
+}

@@ -1,0 +1,125 @@
+package alarm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/history"
+	"github.com/pulsemq/pulsemq/admin/report"
+)
+
+// function is how a signal is made of a metric's history; it has PromQL's name.
+type function string
+
+const (
+	last     function = ""
+	increase function = "increase"
+	delta    function = "delta"
+	lowest   function = "min_over_time"
+	highest  function = "max_over_time"
+	// forecast is the value after forecastWindows more changes like that of the last window.
+	forecast function = "forecast"
+
+	forecastWindows = 8
+)
+
+// condition compares a signal with a threshold. It is stated once and read twice: by Measure and
+// Judge, and as PromQL.
+type condition struct {
+	function  function
+	series    string // a metric, perhaps with one label: a_total{code="OVERLOADED"}
+	minutes   int    // of the window
+	operator  string // ">", "<" or "=="
+	threshold float64
+}
+
+// signal is the PromQL of what is compared, before shards and brokers are added up.
+func (c condition) signal() string {
+	switch c.function {
+	case last:
+		return c.series
+	case forecast:
+		return fmt.Sprintf("%s + %d * delta(%[1]s[%[3]dm])", c.series, forecastWindows, c.minutes)
+	}
+	return fmt.Sprintf("%s(%s[%dm])", c.function, c.series, c.minutes)
+}
+
+func (c condition) key() history.Key {
+	metric, label, _ := strings.Cut(c.series, "{")
+	_, value, _ := strings.Cut(strings.TrimSuffix(label, `"}`), `="`)
+	return history.Key{Metric: metric, Subject: value}
+}
+
+func (c condition) measure(h *history.Store, key history.Key) float64 {
+	window := time.Duration(c.minutes) * time.Minute
+	values, _ := h.Window(key, window)
+	change, _ := h.Delta(key, window)
+	switch {
+	case c.function == increase:
+		sum, _ := h.Increase(key, window)
+		return sum
+	case c.function == delta:
+		return change
+	case c.function == forecast:
+		return h.Last(key) + forecastWindows*change
+	case c.function == lowest && len(values) > 0:
+		return float64(slices.Min(values))
+	case c.function == highest && len(values) > 0:
+		return float64(slices.Max(values))
+	}
+	return h.Last(key)
+}
+
+func (c condition) holds(value float64) bool {
+	switch c.operator {
+	case ">":
+		return value > c.threshold
+	case "<":
+		return value < c.threshold
+	}
+	return value == c.threshold
+}
+
+// NeedsHistory says whether an alarm looks at earlier values of a series.
+func NeedsHistory(key history.Key) bool {
+	return windowed()[key] || windowed()[history.Key{Metric: key.Metric}]
+}
+
+var windowed = sync.OnceValue(func() map[history.Key]bool {
+	keys := map[history.Key]bool{}
+	for _, a := range Table {
+		for _, c := range a.when {
+			keys[c.key()] = keys[c.key()] || c.function != last
+		}
+	}
+	return keys
+})
+
+// Measure computes one broker's signals. Those that are 0 are left out.
+func Measure(h *history.Store) report.Signals {
+	signals := report.Signals{}
+	for _, a := range Table {
+		for _, c := range a.when {
+			key, values := c.key(), map[string]float64{}
+			for _, subject := range h.Subjects(key.Metric) {
+				if key.Subject != "" && subject != key.Subject {
+					continue
+				}
+				value := c.measure(h, history.Key{Metric: key.Metric, Subject: subject})
+				if a.Scope == Node {
+					subject = ""
+				}
+				if value != 0 {
+					values[subject] += value
+				}
+			}
+			if len(values) > 0 {
+				signals[c.signal()] = values
+			}
+		}
+	}
+	return signals
+}

@@ -1,0 +1,167 @@
+// Package history keeps the recent past of some metrics in memory of a bounded size. It is lost
+// with the process: long memory is Prometheus's job.
+package history
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Key names a series: a metric, and the values of its labels with slashes between them.
+type Key struct{ Metric, Subject string }
+
+// Resolution is how many values are kept, and how far apart.
+type Resolution struct {
+	Step   time.Duration
+	Points int
+}
+
+// How long series are kept, the finest resolution first.
+var (
+	Day     = []Resolution{{2 * time.Second, 300}, {10 * time.Second, 360}, {time.Minute, 1440}}
+	Hour    = []Resolution{{10 * time.Second, 360}}
+	Minutes = []Resolution{{10 * time.Second, 31}} // enough for alarms on topics and groups
+)
+
+const (
+	// longSeriesMax bounds the series that are kept for an Hour, seriesMax all: with 150 series
+	// for a Day the values take 5 MB at most.
+	longSeriesMax = 1_600
+	seriesMax     = 10_000
+)
+
+// Store is the history. It is not safe for use by several goroutines.
+type Store struct {
+	keep   func(Key) []Resolution
+	series map[Key]*series
+	long   int           // series that are kept for an Hour
+	now    time.Duration // of the newest sample, since the counters were 0
+	newest map[Key]float64
+}
+
+// series has a ring for each resolution. Of a counter they hold its growth per second.
+type series struct {
+	since time.Duration
+	rings []ring
+	long  bool
+}
+
+// New returns an empty store. keep says for how long a series is kept; with nil only its newest
+// value is.
+func New(keep func(Key) []Resolution) *Store {
+	return &Store{keep: keep, series: map[Key]*series{}}
+}
+
+// Add takes the values of all series, later than the last ones. Series without one are forgotten.
+func (s *Store) Add(now time.Duration, values map[Key]float64) {
+	if now <= s.now {
+		return
+	}
+	for key, one := range s.series {
+		if _, there := values[key]; !there {
+			delete(s.series, key)
+			if one.long {
+				s.long--
+			}
+		}
+	}
+	for key, value := range values {
+		counter := strings.HasSuffix(key.Metric, "_total") || strings.HasSuffix(key.Metric, "_bucket")
+		one := s.series[key]
+		if one == nil {
+			if one = s.begin(key); one == nil {
+				continue
+			}
+			one.since = now // a gauge says nothing of the time before; a counter was 0 then
+			if counter {
+				one.since = s.now + 1
+			}
+		}
+		if counter {
+			if before := s.newest[key]; value >= before { // else it has begun anew
+				value -= before
+			}
+			value /= (now - s.now).Seconds()
+		}
+		for i := range one.rings {
+			one.rings[i].fill(s.now, now, value, counter)
+		}
+	}
+	s.now, s.newest = now, values
+}
+
+func (s *Store) begin(key Key) *series {
+	resolutions := s.keep(key)
+	if resolutions == nil || len(s.series) >= seriesMax && !slices.Equal(resolutions, Day) {
+		return nil
+	}
+	one := &series{}
+	if slices.Equal(resolutions, Hour) {
+		if one.long = s.long < longSeriesMax; one.long {
+			s.long++
+		} else {
+			resolutions = Minutes
+		}
+	}
+	for _, r := range resolutions {
+		one.rings = append(one.rings, ring{r.Step, make([]float32, r.Points)})
+	}
+	s.series[key] = one
+	return one
+}
+
+// Subjects are those of a metric's series, sorted.
+func (s *Store) Subjects(metric string) (subjects []string) {
+	for key := range s.newest {
+		if key.Metric == metric {
+			subjects = append(subjects, key.Subject)
+		}
+	}
+	slices.Sort(subjects)
+	return subjects
+}
+
+// Last is a series' newest value, 0 when it has none.
+func (s *Store) Last(key Key) float64 { return s.newest[key] }
+
+// Window is a series' values in the last span, oldest first, as fine as they are kept for so long.
+func (s *Store) Window(key Key, span time.Duration) (values []float32, step time.Duration) {
+	one := s.series[key]
+	if one == nil {
+		return nil, 0
+	}
+	rings := one.rings
+	for len(rings) > 1 && rings[0].span() < span {
+		rings = rings[1:]
+	}
+	return rings[0].read(max(one.since, s.now-span+1), s.now), rings[0].step
+}
+
+// Increase is by how much a counter has grown in about the last span, and in what time exactly.
+func (s *Store) Increase(key Key, span time.Duration) (sum float64, in time.Duration) {
+	values, step := s.Window(key, span)
+	for i, v := range values {
+		if i == len(values)-1 {
+			step = (s.now-1)%step + 1
+		}
+		sum += float64(v) * step.Seconds()
+		in += step
+	}
+	return sum, in
+}
+
+// Delta is by how much a gauge has changed in about the last span, and in what time exactly.
+func (s *Store) Delta(key Key, span time.Duration) (change float64, in time.Duration) {
+	values, step := s.Window(key, span)
+	if len(values) < 2 {
+		return 0, 0
+	}
+	return float64(values[len(values)-1] - values[0]),
+		time.Duration(len(values)-2)*step + (s.now-1)%step + 1
+}
+
+// PerSecond makes a rate of what Increase or Delta return.
+func PerSecond(amount float64, in time.Duration) float64 {
+	return amount / max(in.Seconds(), 1)
+}

@@ -1,0 +1,56 @@
+package history
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestCountersBecomeRatesHoweverSamplesFall(t *testing.T) {
+	s, key := New(func(Key) []Resolution { return Day }), Key{Metric: "a_total"}
+	for _, ms := range []int{700, 2000, 2100, 13_000, 23_500, 9_000_000, 9_000_900} {
+		s.Add(time.Duration(ms)*time.Millisecond, map[Key]float64{key: float64(ms)})
+		for _, span := range []time.Duration{10 * time.Second, time.Hour, 24 * time.Hour} {
+			values, _ := s.Window(key, span)
+			if slices.Min(values) < 999.9 || slices.Max(values) > 1000.1 {
+				t.Fatalf("at %d ms the last %v are %v", ms, span, values)
+			}
+		}
+		if sum, _ := s.Increase(key, 24*time.Hour); math.Abs(sum-float64(ms)) > 1 {
+			t.Fatalf("at %d ms it has grown by %v", ms, sum)
+		}
+	}
+}
+
+func TestAGaugeHasNoValuesFromBeforeItWasThere(t *testing.T) {
+	s, key := New(func(Key) []Resolution { return Hour }), Key{"lag", "billing"}
+	s.Add(time.Minute, nil)
+	s.Add(70*time.Second, map[Key]float64{key: 50})
+	s.Add(80*time.Second, map[Key]float64{key: 80})
+	if values, _ := s.Window(key, time.Hour); !slices.Equal(values, []float32{50, 80}) {
+		t.Errorf("values are %v", values)
+	}
+	if got := PerSecond(s.Delta(key, time.Hour)); got != 3 {
+		t.Errorf("it grows by %v a second", got)
+	}
+}
+
+func TestMemoryIsBoundedWhileSeriesComeAndGo(t *testing.T) {
+	s := New(func(Key) []Resolution { return Hour })
+	for round := 1; round <= 3; round++ {
+		values := map[Key]float64{}
+		for i := range 2 * seriesMax {
+			values[Key{"lag", fmt.Sprint(round, i)}] = 1
+		}
+		s.Add(time.Duration(round)*time.Minute, values)
+		points := 0
+		for _, one := range s.series {
+			points += len(one.rings[0].values)
+		}
+		if want := longSeriesMax*360 + (seriesMax-longSeriesMax)*31; points != want {
+			t.Fatalf("round %d keeps %d points, want %d", round, points, want)
+		}
+	}
+}

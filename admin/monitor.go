@@ -1,0 +1,185 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/history"
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/group"
+)
+
+const (
+	// sampleAgeMax is how old the figures of a report may be. All who look share the samples.
+	sampleAgeMax = time.Second
+
+	// reactorWait bounds the wait for a reactor.
+	reactorWait = 5 * time.Second
+)
+
+// Monitor keeps the broker's history and answers the operators' commands of the protocol.
+type Monitor struct {
+	ready chan struct{} // closed when Run has its sources
+	MonitorSources
+	began time.Time
+
+	mu          sync.Mutex
+	history     *history.Store
+	sampled     time.Time
+	readers     map[group.Reader]int64
+	connections connectionList
+}
+
+// MonitorSources is what a Monitor looks at.
+type MonitorSources struct {
+	Config    *core.Config
+	Metrics   *Metrics // its own, with series per topic
+	Server    *netio.Server
+	Events    *Events
+	StartTime time.Duration // that the start took
+}
+
+// NewMonitor returns one whose answers wait for Run.
+func NewMonitor() *Monitor {
+	return &Monitor{ready: make(chan struct{}), history: history.New(keep), began: time.Now()}
+}
+
+// Run takes samples until the context ends.
+func (m *Monitor) Run(ctx context.Context, sources MonitorSources) {
+	m.MonitorSources = sources
+	close(m.ready)
+	ticker := time.NewTicker(m.Config.Admin.SampleInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			m.mu.Lock()
+			m.sample()
+			m.mu.Unlock()
+		}
+	}
+}
+
+// sample adds the metrics' values to the history, unless that has just been done.
+func (m *Monitor) sample() {
+	if time.Since(m.sampled) < sampleAgeMax {
+		return
+	}
+	p := newPage()
+	defer p.release()
+	p.values, p.readers = map[history.Key]float64{}, map[group.Reader]int64{}
+	m.Metrics.fill(p, time.Now())
+	m.sampled, m.readers = time.Now(), p.readers
+	m.history.Add(m.sampled.Sub(m.began), p.values)
+}
+
+// keep says for how long a series is kept.
+func keep(key history.Key) []history.Resolution {
+	switch strings.TrimPrefix(key.Metric, "pulsemq_") {
+	case "messages_produced_total", "messages_consumed_total", "bytes_produced_total",
+		"bytes_consumed_total", "connections", "disk_free_bytes", "arena_in_use_bytes":
+		return history.Day
+	case "stage_seconds_bucket":
+		if strings.HasPrefix(key.Subject, "produce/") || strings.HasPrefix(key.Subject, "sync/") {
+			return history.Day
+		}
+	case "topic_messages_produced_total", "topic_messages_consumed_total", "group_lag_records",
+		"group_lag_seconds":
+		return history.Hour
+	case "topic_bytes_produced_total", "topic_bytes_consumed_total", "shard_busy_seconds_total",
+		"reactor_busy_seconds_total":
+		return history.Minutes
+	}
+	switch {
+	case !alarm.NeedsHistory(key):
+		return nil
+	case strings.HasPrefix(key.Metric, "pulsemq_group_"),
+		strings.HasPrefix(key.Metric, "pulsemq_topic_"):
+		return history.Minutes
+	}
+	return history.Day
+}
+
+// Operate answers DESCRIBE_BROKER and CLOSE_CONNECTION.
+func (m *Monitor) Operate(request proto.Message) (proto.Message, error) {
+	<-m.ready
+	ctx, cancel := context.WithTimeout(context.Background(), reactorWait)
+	defer cancel()
+	if r, ok := request.(*proto.CloseConnectionRequest); ok {
+		closed, err := m.closeConnection(ctx, r.Connection)
+		return &proto.CloseConnectionResponse{Closed: closed}, err
+	}
+	document, err := m.describe(ctx, request.(*proto.DescribeBrokerRequest))
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := json.Marshal(document)
+	return &proto.DescribeBrokerResponse{Document: encoded}, err
+}
+
+func (m *Monitor) describe(ctx context.Context, r *proto.DescribeBrokerRequest) (any, error) {
+	var query struct {
+		report.HistoryQuery
+		report.ConnectionQuery
+	}
+	if err := json.Unmarshal(r.Query, &query); err != nil && len(r.Query) > 0 {
+		return nil, proto.CodeInvalidRequest.Errorf("the query is no JSON object of its kind")
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch r.Report {
+	case report.OfStatus:
+		m.sample()
+		return m.status(), nil
+	case report.OfHistory:
+		m.sample()
+		return m.past(query.HistoryQuery)
+	case report.OfConnections:
+		return m.listConnections(ctx, query.ConnectionQuery)
+	case report.OfEvents:
+		return m.Events.list(), nil
+	case report.OfSettings:
+		return m.settings(), nil
+	}
+	return nil, proto.CodeInvalidRequest.Errorf(
+		"report %.40q: there are status, history, connections, events and settings", r.Report)
+}
+
+func (m *Monitor) past(q report.HistoryQuery) (h report.History, err error) {
+	const day = 24 * 60 * 60
+	if len(q.Series) > report.SeriesMax || q.Seconds < 1 || q.Seconds > day {
+		return h, proto.CodeInvalidRequest.Errorf(
+			"%d series for %d seconds: allowed are %d series for 1 to %d seconds",
+			len(q.Series), q.Seconds, report.SeriesMax, day)
+	}
+	for _, name := range q.Series {
+		var key history.Key
+		if key.Metric, key.Subject, _ = strings.Cut(name, ":"); keep(key) == nil {
+			return h, proto.CodeInvalidRequest.Errorf("series %.100q has no history", name)
+		}
+		values, step := m.history.Window(key, time.Duration(q.Seconds)*time.Second)
+		h.Series = append(h.Series, report.Series{StepSeconds: int(step.Seconds()), Values: values})
+	}
+	return h, nil
+}
+
+func (m *Monitor) settings() (list []report.Setting) {
+	values := map[string]string{}
+	for _, v := range m.Config.List(nil) {
+		values[v.Name] = v.Value
+	}
+	for _, key := range core.Keys() {
+		list = append(list, report.Setting{Key: key.Name, Value: values[key.Name],
+			Default: key.Default, Doc: key.Doc})
+	}
+	return list
+}

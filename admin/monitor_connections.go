@@ -1,0 +1,81 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/history"
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// connectionID is node, reactor, slot and serial.
+const connectionID = "%d.%d.%d.%d"
+
+// connectionList has two earlier looks at the connections; rates are since the older one.
+type connectionList struct {
+	older, newer map[netio.ConnID]connectionCount
+	taken        time.Time // of newer
+}
+
+type connectionCount struct {
+	age            time.Duration
+	received, sent int64
+}
+
+func (l *connectionList) note(infos []netio.ConnInfo) {
+	if time.Since(l.taken) < rateWindow/2 {
+		return
+	}
+	l.older, l.newer, l.taken = l.newer, map[netio.ConnID]connectionCount{}, time.Now()
+	for _, c := range infos {
+		l.newer[c.ID] = connectionCount{c.Age, c.BytesReceived, c.BytesSent}
+	}
+}
+
+func (m *Monitor) listConnections(ctx context.Context,
+	q report.ConnectionQuery) (list report.Connections, err error) {
+	infos, err := m.Server.Connections(ctx)
+	if err != nil {
+		return list, err
+	}
+	m.connections.note(infos)
+	for _, info := range infos {
+		id, before := info.ID, m.connections.older[info.ID]
+		in := info.Age - before.age
+		c := report.Connection{
+			ID:   fmt.Sprintf(connectionID, m.Config.Broker.NodeID, id.Reactor, id.Slot, id.Serial),
+			Name: info.Name, Version: info.Version, User: info.Principal, Address: info.Remote,
+			AgeSeconds: info.Age.Seconds(), IdleSeconds: info.Idle.Seconds(),
+			BlockedSeconds: info.Blocked.Seconds(),
+			BytesIn:        history.PerSecond(float64(info.BytesReceived-before.received), in),
+			BytesOut:       history.PerSecond(float64(info.BytesSent-before.sent), in),
+			BytesReceived:  info.BytesReceived, BytesSent: info.BytesSent,
+			BytesWaiting: info.BytesWaiting, Failures: info.Failures, Writes: info.Writes,
+		}
+		if info.Failures > 0 {
+			c.LastFailure = info.LastFailure.String()
+		}
+		if q.Matches(&c) {
+			list.Items = append(list.Items, c)
+		}
+	}
+	list.Total = len(list.Items)
+	list.KeepBusiest(cmp.Or(q.Limit, report.ConnectionsMax))
+	return list, nil
+}
+
+func (m *Monitor) closeConnection(ctx context.Context, text string) (bool, error) {
+	var node core.NodeID
+	var id netio.ConnID
+	_, err := fmt.Sscanf(text, connectionID+"\n", &node, &id.Reactor, &id.Slot, &id.Serial)
+	if err != nil || node != m.Config.Broker.NodeID {
+		return false, proto.CodeInvalidRequest.Errorf(
+			"connection %.40q: ids of this broker look like %d.0.7.1", text, m.Config.Broker.NodeID)
+	}
+	return m.Server.CloseConnection(ctx, id)
+}

@@ -1,0 +1,117 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/history"
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// The windows of the figures in a status.
+const (
+	rateWindow        = 10 * time.Second
+	trendWindow       = time.Minute
+	forecastWindow    = 30 * time.Minute
+	forecastWindowMin = 5 * time.Minute
+)
+
+// stages are those of latency, in the order in which people read them.
+var stages = []string{"produce", "ring", "write", "sync", "shard", "fetch", "other"}
+
+func (m *Monitor) status() report.Status {
+	s := report.Status{Broker: m.broker(), Groups: m.groups(), Signals: alarm.Measure(m.history)}
+	for _, name := range m.history.Subjects("pulsemq_topic_partitions") {
+		s.Topics = append(s.Topics, report.TopicActivity{Name: name,
+			Traffic:    m.traffic("topic_", name),
+			Partitions: int(m.last("topic_partitions", name)),
+			SizeBytes:  int64(m.last("topic_size_bytes", name))})
+	}
+	return s
+}
+
+func (m *Monitor) broker() report.Broker {
+	b := report.Broker{
+		Traffic: m.traffic("", ""), Node: uint32(m.Config.Broker.NodeID), Version: core.Version,
+		Level:            int(m.last("feature_level", "")),
+		UptimeSeconds:    time.Since(m.began).Seconds(),
+		StartSeconds:     m.StartTime.Seconds(),
+		Connections:      int(m.last("connections", "")),
+		Partitions:       int(m.last("partitions", "")),
+		GroupsMoving:     int(m.last("groups_moving", "")),
+		MemoryLimitBytes: int64(m.last("memory_limit_bytes", "")),
+		PayloadBytes:     int64(m.last("arena_in_use_bytes", "")),
+		DiskTotalBytes:   int64(m.last("disk_total_bytes", "")),
+		DiskFreeBytes:    int64(m.last("disk_free_bytes", "")),
+		AtRiskBytes:      int64(m.last("at_risk_bytes", "")),
+		Uring:            m.last("disk_io_uring", "") > 0,
+		Stages:           []report.Stage{},
+		Threads:          []report.Thread{},
+	}
+	change, in := m.history.Delta(seriesKey("disk_free_bytes", ""), forecastWindow)
+	if change < 0 && in >= forecastWindowMin {
+		b.DiskSecondsLeft = float64(b.DiskFreeBytes) / history.PerSecond(-change, in)
+	}
+	for _, name := range stages {
+		at := func(quantile string) float64 { return m.last("latency_seconds", name+"/"+quantile) }
+		if at("0.5") > 0 {
+			b.Stages = append(b.Stages,
+				report.Stage{Name: name, P50: at("0.5"), P99: at("0.99"), P999: at("0.999")})
+		}
+	}
+	for _, kind := range []string{"shard", "reactor"} {
+		metric := kind + "_busy_seconds_total"
+		for i := range len(m.history.Subjects("pulsemq_" + metric)) {
+			b.Threads = append(b.Threads, report.Thread{Name: fmt.Sprint(kind, " ", i),
+				Busy: min(1, m.rate(metric, strconv.Itoa(i), rateWindow))})
+		}
+	}
+	return b
+}
+
+func (m *Monitor) groups() (list []report.GroupActivity) {
+	queues := m.history.Subjects("pulsemq_group_queue_window_records")
+	names := m.history.Subjects("pulsemq_group_size")
+	for _, name := range names {
+		_, queue := slices.BinarySearch(queues, name)
+		list = append(list, report.GroupActivity{Name: name, Queue: queue,
+			Members:    int(m.last("group_size", name)),
+			Lag:        int64(m.last("group_lag_records", name)),
+			LagSeconds: m.last("group_lag_seconds", name),
+			Growth: history.PerSecond(
+				m.history.Delta(seriesKey("group_lag_records", name), trendWindow)),
+			Topics: map[string]int64{}})
+	}
+	for reader, lag := range m.readers {
+		if i, found := slices.BinarySearch(names, reader.Group); found {
+			list[i].Topics[reader.Topic] = lag
+			list[i].Arrivals += m.rate("topic_messages_produced_total", reader.Topic, trendWindow)
+		}
+	}
+	return list
+}
+
+func (m *Monitor) traffic(prefix, subject string) report.Traffic {
+	return report.Traffic{
+		MessagesIn:  m.rate(prefix+"messages_produced_total", subject, rateWindow),
+		MessagesOut: m.rate(prefix+"messages_consumed_total", subject, rateWindow),
+		BytesIn:     m.rate(prefix+"bytes_produced_total", subject, rateWindow),
+		BytesOut:    m.rate(prefix+"bytes_consumed_total", subject, rateWindow),
+	}
+}
+
+func (m *Monitor) last(metric, subject string) float64 {
+	return m.history.Last(seriesKey(metric, subject))
+}
+
+func (m *Monitor) rate(metric, subject string, window time.Duration) float64 {
+	return history.PerSecond(m.history.Increase(seriesKey(metric, subject), window))
+}
+
+func seriesKey(metric, subject string) history.Key {
+	return history.Key{Metric: "pulsemq_" + metric, Subject: subject}
+}

@@ -1,0 +1,158 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/report"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// stragglerWait is how long the other brokers are waited for once one has answered.
+const stragglerWait = 3 * time.Second
+
+// answer is one broker's report, or why there is none.
+type answer[T any] struct {
+	pulsemq.Broker
+	document T
+	err      error
+}
+
+// askAll asks every broker for a report. It fails when none gives it.
+func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any) ([]answer[T],
+	error) {
+	brokers, err := a.Brokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	encoded, err := json.Marshal(query)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make([]answer[T], len(brokers))
+	var asking sync.WaitGroup
+	for i, b := range brokers {
+		asking.Go(func() {
+			document, err := a.DescribeBroker(ctx, b.NodeID, name, encoded)
+			if !errors.Is(err, pulsemq.ErrUnreachable) {
+				time.AfterFunc(stragglerWait, cancel)
+			}
+			if err == nil {
+				err = json.Unmarshal(document, &answers[i].document)
+			}
+			answers[i].Broker, answers[i].err = b, err
+		})
+	}
+	asking.Wait()
+	if !slices.ContainsFunc(answers, func(one answer[T]) bool { return one.err == nil }) {
+		err = pulsemq.ErrUnreachable
+		for _, one := range answers {
+			if _, refusal := proto.CodeOf(err); !refusal {
+				err = one.err
+			}
+		}
+		return nil, err
+	}
+	for i := range answers {
+		if errors.Is(answers[i].err, context.Canceled) {
+			answers[i].err = fmt.Errorf("no answer within %v of the others", stragglerWait)
+		}
+	}
+	return answers, nil
+}
+
+// GetHistory adds up the history of the brokers that answer, or of one node; 0 is all.
+func GetHistory(ctx context.Context, a *pulsemq.Admin, node uint32,
+	q report.HistoryQuery) (report.History, error) {
+	answers, err := askAll[report.History](ctx, a, report.OfHistory, q)
+	sum := report.History{Series: make([]report.Series, len(q.Series))}
+	for i, name := range q.Series {
+		metric, _, _ := strings.Cut(name, ":")
+		long := report.Series{Values: []float32{}}
+		for _, one := range answers {
+			if i >= len(one.document.Series) || node != 0 && node != one.NodeID {
+				continue
+			}
+			short := one.document.Series[i]
+			if len(short.Values) > len(long.Values) {
+				short, long = long, short
+			}
+			newest := long.Values[len(long.Values)-len(short.Values):] // both end now
+			for n, value := range short.Values {
+				newest[n] = report.Combine(metric, newest[n], value)
+			}
+		}
+		sum.Series[i] = long
+	}
+	return sum, err
+}
+
+// ListEvents returns the events of the brokers that answer, the newest first.
+func ListEvents(ctx context.Context, a *pulsemq.Admin) (events []report.Event, err error) {
+	answers, err := askAll[[]report.Event](ctx, a, report.OfEvents, nil)
+	for _, one := range answers {
+		for _, event := range one.document {
+			event.Node = one.NodeID
+			events = append(events, event)
+		}
+	}
+	slices.SortStableFunc(events, func(a, b report.Event) int { return b.Time.Compare(a.Time) })
+	return events, err
+}
+
+// ListSettings returns the settings of the brokers that answer, by node.
+func ListSettings(ctx context.Context, a *pulsemq.Admin) (map[uint32][]report.Setting, error) {
+	answers, err := askAll[[]report.Setting](ctx, a, report.OfSettings, nil)
+	settings := map[uint32][]report.Setting{}
+	for _, one := range answers {
+		if one.err == nil {
+			settings[one.NodeID] = one.document
+		}
+	}
+	return settings, err
+}
+
+// ListConnections returns the busiest connections of the brokers that answer.
+func ListConnections(ctx context.Context, a *pulsemq.Admin,
+	q report.ConnectionQuery) (report.Connections, error) {
+	answers, err := askAll[report.Connections](ctx, a, report.OfConnections, q)
+	list := report.Connections{Items: []report.Connection{}}
+	for _, one := range answers {
+		list.Items = append(list.Items, one.document.Items...)
+		list.Total += one.document.Total
+	}
+	list.KeepBusiest(q.Limit)
+	return list, err
+}
+
+// ErrNoConnection says that a connection is not open.
+var ErrNoConnection = errors.New("there is no such connection")
+
+// CloseConnection finds a connection, and closes it when execute is set.
+func CloseConnection(ctx context.Context, a *pulsemq.Admin, id string,
+	execute bool) (report.Connection, error) {
+	answers, err := askAll[report.Connections](ctx, a, report.OfConnections,
+		report.ConnectionQuery{Text: id})
+	for _, one := range answers {
+		for _, c := range one.document.Items {
+			if c.ID != id {
+				continue
+			}
+			if execute {
+				_, err = a.CloseConnection(ctx, one.NodeID, id)
+			}
+			return c, err
+		}
+	}
+	return report.Connection{}, cmp.Or(err, fmt.Errorf("%.40q: %w", id, ErrNoConnection))
+}

@@ -1,0 +1,92 @@
+// Package operate is what operators do, as functions on the Go client. The command line and the
+// admin API both call them, so that the two cannot differ.
+package operate
+
+import (
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/report"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// Overview is how a cluster is now.
+type Overview struct {
+	report.Traffic
+	Time     time.Time              `json:"time"`
+	Findings []alarm.Finding        `json:"findings" doc:"The urgent ones first."`
+	Brokers  []report.Broker        `json:"brokers"`
+	Topics   []report.TopicActivity `json:"topics" doc:"The first 1,000 by name; the rest is (others)."`
+	Groups   []report.GroupActivity `json:"groups" doc:"The first 1,000 by name; the rest is (others)."`
+}
+
+// GetOverview asks every broker, adds their figures up and judges them.
+func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
+	answers, err := askAll[report.Status](ctx, a, report.OfStatus, nil)
+	if err != nil {
+		return Overview{}, err
+	}
+	var all []report.Status
+	for _, one := range answers {
+		b := &one.document.Broker
+		if one.err != nil {
+			*b = report.Broker{Node: one.NodeID, Stages: []report.Stage{}, Threads: []report.Thread{},
+				Error: strings.ReplaceAll(one.err.Error(), "pulsemq: ", "")}
+		}
+		b.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
+		all = append(all, one.document)
+	}
+	return merge(all), nil
+}
+
+func merge(all []report.Status) Overview {
+	o := Overview{Time: time.Now().UTC(), Findings: alarm.Judge(all)}
+	topics, groups := map[string]report.TopicActivity{}, map[string]report.GroupActivity{}
+	for _, s := range all {
+		o.Brokers = append(o.Brokers, s.Broker)
+		o.Add(s.Broker.Traffic)
+		for _, t := range s.Topics {
+			others := topics[t.Name]
+			t.Add(others.Traffic)
+			t.Partitions += others.Partitions
+			t.SizeBytes += others.SizeBytes
+			if !Internal(t.Name) {
+				topics[t.Name] = t
+			}
+		}
+		for _, g := range s.Groups {
+			others := groups[g.Name]
+			g.Queue = g.Queue || others.Queue
+			g.Members += others.Members
+			g.Lag += others.Lag
+			g.LagSeconds = max(g.LagSeconds, others.LagSeconds)
+			g.Growth += others.Growth
+			g.Arrivals += others.Arrivals
+			for topic, lag := range others.Topics {
+				g.Topics[topic] += lag
+			}
+			if !strings.HasPrefix(g.Name, alarm.ReplayGroupPrefix) {
+				groups[g.Name] = g
+			}
+		}
+	}
+	o.Topics, o.Groups = byName(topics), byName(groups)
+	return o
+}
+
+// Internal says whether a topic is one of the broker's own.
+func Internal(topic string) bool { return strings.HasPrefix(topic, "__") }
+
+func byName[T any](m map[string]T) []T {
+	list := make([]T, 0, len(m))
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		list = append(list, m[name])
+	}
+	return list
+}

@@ -1,0 +1,63 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// ConnectionsMax bounds the connections of one report.
+const ConnectionsMax = 1000
+
+// ConnectionQuery chooses connections.
+type ConnectionQuery struct {
+	Text  string `json:"text"`  // part of the id, name, user or address
+	Topic string `json:"topic"` // that it has produced to
+	Limit int    `json:"limit"`
+}
+
+// Matches says whether a connection is one of those asked for.
+func (q *ConnectionQuery) Matches(c *Connection) bool {
+	return (q.Topic == "" || slices.Contains(c.Writes, q.Topic)) &&
+		slices.ContainsFunc([]string{c.ID, c.Name, c.User, c.Address}, func(s string) bool {
+			return strings.Contains(s, q.Text)
+		})
+}
+
+// Connections are those that match a query.
+type Connections struct {
+	Items []Connection `json:"items" doc:"The busiest first."`
+	Total int          `json:"total" doc:"How many match, also beyond the limit."`
+}
+
+// KeepBusiest sorts the items and drops those beyond a limit.
+func (l *Connections) KeepBusiest(limit int) {
+	slices.SortFunc(l.Items, func(a, b Connection) int {
+		return cmp.Or(cmp.Compare(b.BytesIn+b.BytesOut, a.BytesIn+a.BytesOut),
+			cmp.Compare(a.ID, b.ID))
+	})
+	l.Items = l.Items[:min(len(l.Items), max(limit, 0), ConnectionsMax)]
+}
+
+// Connection is a client's connection to a broker.
+type Connection struct {
+	ID      string `json:"id" doc:"Begins with the broker's number and a dot."`
+	Name    string `json:"name" doc:"As the client calls itself."`
+	Version string `json:"version"`
+	User    string `json:"user"`
+	Address string `json:"address"`
+
+	AgeSeconds     float64 `json:"age_seconds"`
+	IdleSeconds    float64 `json:"idle_seconds"`
+	BlockedSeconds float64 `json:"blocked_seconds" doc:"For how long it has not read what waits."`
+
+	BytesIn       float64 `json:"bytes_in" doc:"Per second, since the last report or since it connected."`
+	BytesOut      float64 `json:"bytes_out"`
+	BytesReceived int64   `json:"bytes_received"`
+	BytesSent     int64   `json:"bytes_sent"`
+	BytesWaiting  int     `json:"bytes_waiting"`
+
+	Failures    uint32   `json:"failures"`
+	LastFailure string   `json:"last_failure,omitempty"`
+	Writes      []string `json:"writes,omitempty" doc:"The first eight topics that it has produced to."`
+}

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func newEvents(s *session) *cobra.Command {
+	var count uint
+	cmd := &cobra.Command{
+		Use:   "events",
+		Short: "Show what was changed and what went wrong lately",
+		Long: `Shows the newest lines of all brokers' logs, in the order of time. Each broker keeps 1,000 of
+them in memory, since its start.`,
+		Example: "  pulsectl events\n  pulsectl events -n 500 -o json",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				events, err := operate.ListEvents(ctx, a)
+				if err != nil {
+					return err
+				}
+				events = events[:min(uint(len(events)), count)]
+				slices.Reverse(events)
+				if s.output == outputJSON {
+					return printJSON(s, events...)
+				}
+				var rows [][]string
+				for _, e := range events {
+					text := e.Message
+					for _, key := range slices.Sorted(maps.Keys(e.Fields)) {
+						text += " " + key + "=" + e.Fields[key]
+					}
+					rows = append(rows, []string{e.Time.Format(time.RFC3339), fmt.Sprint(e.Node),
+						e.Level, printable(text)})
+				}
+				return s.table([]string{"TIME", "NODE", "LEVEL", "EVENT"}, rows)
+			})
+		},
+	}
+	cmd.Flags().UintVarP(&count, "count", "n", 50, "how many to show")
+	return cmd
+}

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// errFindings ends a command whose answer is no. It has said why.
+var errFindings = errors.New("something needs an operator")
+
+// healthReport is the JSON output of health.
+type healthReport struct {
+	Healthy  bool            `json:"healthy"`
+	Findings []alarm.Finding `json:"findings"`
+}
+
+func newHealth(s *session) *cobra.Command {
+	var watch, untilHealthy, strict bool
+	var every time.Duration
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Say what needs an operator, and what to do about it",
+		Long: `Asks every broker and lists the alarms that fire: "act" needs somebody now, "watch" soon.
+It exits with 3 when there is something to act on, with 0 when there is not, and with 1 when
+no broker can be asked.`,
+		Example: "  pulsectl health\n  pulsectl health --strict -o json",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if every <= 0 {
+				return usagef("--every %v: it is more than 0", every)
+			}
+			for ctx := cmd.Context(); ; {
+				err := s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+					return s.health(ctx, a, strict)
+				})
+				switch {
+				case !watch && !untilHealthy, untilHealthy && err == nil:
+					return err
+				case err == nil, errors.Is(err, errFindings), ctx.Err() != nil:
+				case pulsemq.Retriable(err), errors.Is(err, context.DeadlineExceeded):
+					fmt.Fprintf(s.err, "pulsectl: %s\n", s.tell(err))
+				default:
+					return err
+				}
+				select {
+				case <-time.After(every):
+				case <-ctx.Done():
+					if untilHealthy {
+						return ctx.Err()
+					}
+					return nil
+				}
+			}
+		},
+	}
+	flags := cmd.Flags()
+	flags.BoolVar(&strict, "strict", false, "what is to be watched counts as unhealthy too")
+	flags.BoolVar(&watch, "watch", false, "say it again and again")
+	flags.BoolVar(&untilHealthy, "exit-when-healthy", false, "watch until it is healthy")
+	flags.DurationVar(&every, "every", 2*time.Second, "while watching, how long to wait between")
+	return cmd
+}
+
+func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) error {
+	o, err := operate.GetOverview(ctx, a)
+	if err != nil {
+		return err
+	}
+	healthy := len(o.Findings) == 0 || !strict && !alarm.Urgent(o.Findings)
+	switch {
+	case s.output == outputJSON:
+		err = printJSON(s, healthReport{healthy, o.Findings})
+	case len(o.Findings) == 0:
+		_, err = fmt.Fprintf(s.out, "All is well: %s, %s, %s.\n", counted(len(o.Brokers), "node"),
+			counted(len(o.Topics), "topic"), counted(len(o.Groups), "group"))
+	default:
+		for _, f := range o.Findings {
+			fmt.Fprintf(s.out, "%-5s  %s: %s\n       %s (%s)\n", f.Severity, printable(f.Summary),
+				printable(f.Detail), f.Next, f.Page)
+		}
+	}
+	if err == nil && !healthy {
+		return errFindings
+	}
+	return err
+}
+
+// printable keeps what clients have named from steering a terminal.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, text)
+}
