@@ -20,10 +20,12 @@ func TestRealBrokerGroupCommitOffset(t *testing.T) {
 	groupTopic(t, client, "t", 1, 20)
 	a := openApp(t, client, "g", "t", pulsemq.GroupAutoCommit(0),
 		pulsemq.GroupConsumerOptions(pulsemq.ConsumerPollRecords(10)))
-	for range 2 {
-		if _, err := a.Poll(within(t)); err != nil {
+	for returned := 0; returned < 20; { // how many a Poll returns depends on the producer's batches
+		records, err := a.Poll(within(t))
+		if err != nil {
 			t.Fatal(err)
 		}
+		returned += len(records)
 	}
 	for _, c := range []struct {
 		offset, committed int64
