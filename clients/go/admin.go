@@ -15,8 +15,9 @@ import (
 
 // Admin creates, changes and looks at topics. It has no state of its own and is safe for use by
 // many goroutines. Its calls connect when there is no connection, for as long as their context
-// allows. They do not repeat a request that may have been carried out: Retriable tells whether
-// trying again makes sense.
+// allows. In a cluster those that need a partition's leader wait for one, as long as the request
+// timeout at most. They do not repeat a change of a topic that may have been carried out: Retriable
+// tells whether trying again makes sense.
 type Admin struct{ client *Client }
 
 // TopicCreated is what CreateTopic made.
@@ -80,8 +81,28 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange)
 }
 
 // DescribeTopic asks every leader of the topic for its partitions. Those whose leader does not
-// answer have their Err set.
+// answer have their Err set, and in a cluster the leader 0, after an election has had its time.
 func (a *Admin) DescribeTopic(ctx context.Context, name string) (TopicDescription, error) {
+	election, cancel := context.WithTimeout(ctx, electionWait)
+	defer cancel()
+	for r := (failover{client: a.client}); ; {
+		d, err := a.describeTopic(ctx, name)
+		var missing error
+		for i := range d.Partitions {
+			p := &d.Partitions[i]
+			if leaderless(p.Err) && len(p.Replicas) > 1 {
+				p.Leader, missing = 0, p.Err
+			} else if errors.Is(p.Err, ErrUnreachable) {
+				p.Leader = 0
+			}
+		}
+		if !r.again(election, missing, name) {
+			return d, err
+		}
+	}
+}
+
+func (a *Admin) describeTopic(ctx context.Context, name string) (TopicDescription, error) {
 	answer, err := ask[proto.DescribeTopicResponse](ctx, a, &proto.DescribeTopicRequest{Name: name})
 	if err != nil {
 		return TopicDescription{}, err
@@ -280,32 +301,29 @@ func (a *Admin) DeleteRecords(ctx context.Context, topic string, partition uint3
 	return logStart, err
 }
 
-// withLeader calls f with a connection to a partition's leader. When the leader has changed it is
-// called once more.
+// withLeader calls f with a connection to a partition's leader, and again when that changes.
 func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32,
 	f func(*conn.Conn, *cluster.Topic) error) error {
 	c := a.client.cluster
-	t, err := c.Refresh(ctx, topic)
-	for again := true; err == nil; {
+	for r := (failover{client: a.client}); ; {
+		t, err := c.Refresh(ctx, topic)
+		if err != nil {
+			return err
+		}
 		if int(partition) >= len(t.Partitions) {
 			return partitionError(topic, partition, len(t.Partitions))
 		}
-		leader := t.Partitions[partition].Leader
-		if leader == 0 {
-			return ErrPartitionUnavailable.Errorf("topic %q partition %d has no leader now", topic,
-				partition)
-		}
 		var live *conn.Conn
-		if live, err = c.Link(cluster.RoleProduce, leader).Get(ctx); err != nil {
+		if leader := t.Partitions[partition].Leader; leader == 0 {
+			err = ErrPartitionUnavailable.Errorf("topic %q partition %d has no leader now", topic,
+				partition)
+		} else if live, err = c.Leader(ctx, cluster.RoleProduce, leader); err == nil {
+			err = a.client.answeredBy(leader, f(live, t))
+		}
+		if !r.again(ctx, err) {
 			return err
 		}
-		if err = f(live, t); err == nil || !again || !staleMetadata(err) {
-			return err
-		}
-		again = false
-		t, err = c.Refresh(ctx, topic)
 	}
-	return err
 }
 
 // staleMetadata reports whether an error says that the metadata used is out of date.
@@ -343,13 +361,21 @@ type answerMessage[R any] interface {
 // ends: that a broker was started again since the last call is not the caller's concern.
 func ask[R any, P answerMessage[R]](ctx context.Context, a *Admin, request proto.Message) (*R,
 	error) {
-	for again := readOnly(request.Command()); ; again = false {
+	for r := (failover{client: a.client}); ; {
 		live, err := a.client.cluster.Any(ctx)
 		if err != nil {
 			return nil, err
 		}
 		answer, err := conn.Call[R, P](ctx, live, request)
-		if !again || !errors.Is(err, ErrDisconnected) {
+		if m, ok := any(answer).(*proto.MetadataResponse); ok && err == nil {
+			a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
+				ClusterID: m.ClusterID, Brokers: m.Brokers})
+		}
+		harmless := errors.Is(err, ErrShuttingDown) // as a refusal: nothing was done
+		if errors.Is(err, ErrDisconnected) {
+			harmless = readOnly(request.Command())
+		}
+		if !harmless || !r.again(ctx, a.client.answeredBy(live.Hello.NodeID, err)) {
 			return answer, err
 		}
 	}
@@ -363,7 +389,7 @@ func readOnly(command proto.Command) bool {
 // askNode calls one broker.
 func askNode[R any, P answerMessage[R]](ctx context.Context, a *Admin, node uint32,
 	request proto.Message) (*R, error) {
-	live, err := a.client.cluster.Link(cluster.RoleProduce, node).Get(ctx)
+	live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, node)
 	if err != nil {
 		return nil, err
 	}

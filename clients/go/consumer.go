@@ -213,7 +213,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 		for i, place := range left {
 			ask[i] = numbers[place]
 		}
-		results, err := listOffsets(ctx, k.client.cluster, cluster.RoleConsume, topic, spec, ask)
+		results, err := listOffsets(ctx, k.client, cluster.RoleConsume, topic, spec, ask)
 		var again, missing []int
 		for i, r := range results {
 			place := left[i]

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -88,23 +89,17 @@ func (o GroupOffset) Lag() int64 {
 	return max(0, o.HighWatermark-max(o.Committed, o.LogStartOffset))
 }
 
-// askCoordinator calls the broker that keeps a group, and once more when that has changed.
+// askCoordinator calls the broker that keeps a group, and again when that has changed.
 func askCoordinator[R any, P answerMessage[R]](ctx context.Context, c *Client, group string,
 	request proto.Message) (*R, error) {
-	for again := true; ; again = false {
+	return retried(ctx, c, func() (*R, error) {
 		live, err := c.coordinator(ctx, group)
 		if err != nil {
 			return nil, err
 		}
 		answer, err := conn.Call[R, P](ctx, live, request)
-		if err == nil || !again || !staleMetadata(err) && !errors.Is(err, ErrDisconnected) {
-			return answer, err
-		}
-		if _, err := c.cluster.Refresh(ctx, groupsTopic); err != nil &&
-			!errors.Is(err, ErrUnknownTopic) {
-			return nil, err
-		}
-	}
+		return answer, c.answeredBy(live.Hello.NodeID, err)
+	}, groupsTopic)
 }
 
 // coordinator connects to the broker that keeps a group; any, before there are groups.
@@ -121,38 +116,51 @@ func (c *Client) coordinator(ctx context.Context, group string) (*conn.Conn, err
 		return nil, ErrPartitionUnavailable.Errorf("the coordinator of group %q has no leader now",
 			group)
 	}
-	return c.cluster.Link(cluster.RoleProduce, leader).Get(ctx)
+	return c.cluster.Leader(ctx, cluster.RoleProduce, leader)
 }
 
 // ListGroups lists the groups of the cluster, page by page. The loop gets an error as its last
 // element when it could not go on.
 func (a *Admin) ListGroups(ctx context.Context) iter.Seq2[GroupListing, error] {
 	return func(yield func(GroupListing, error) bool) {
-		nodes, err := a.groupNodes(ctx)
-		if err != nil {
-			yield(GroupListing{}, err)
-			return
-		}
-		for _, node := range nodes {
-			for cursor := []byte(nil); ; {
-				answer, err := askNode[proto.ListGroupsResponse](ctx, a, node,
-					&proto.ListGroupsRequest{Cursor: cursor})
+		seen := map[string]bool{} // after a failover the list is read anew
+		for r := (failover{client: a.client}); ; {
+			err := a.listGroups(ctx, func(g GroupListing) bool {
+				known := seen[g.Group]
+				seen[g.Group] = true
+				return known || yield(g, nil)
+			})
+			if !r.again(ctx, err) {
 				if err != nil {
 					yield(GroupListing{}, err)
-					return
 				}
-				for _, g := range answer.Groups {
-					if !yield(GroupListing{Group: g.Group, Kind: g.Kind, State: g.State,
-						Epoch: g.Epoch, Members: int(g.Members)}, nil) {
-						return
-					}
-				}
-				if cursor = answer.Cursor; len(cursor) == 0 {
-					break
-				}
+				return
 			}
 		}
 	}
+}
+
+func (a *Admin) listGroups(ctx context.Context, each func(GroupListing) bool) error {
+	nodes, err := a.groupNodes(ctx)
+	for _, node := range nodes {
+		for cursor := []byte(nil); ; {
+			answer, err := askNode[proto.ListGroupsResponse](ctx, a, node,
+				&proto.ListGroupsRequest{Cursor: cursor})
+			if err != nil {
+				return a.client.answeredBy(node, err)
+			}
+			for _, g := range answer.Groups {
+				if !each(GroupListing{Group: g.Group, Kind: g.Kind, State: g.State, Epoch: g.Epoch,
+					Members: int(g.Members)}) {
+					return nil
+				}
+			}
+			if cursor = answer.Cursor; len(cursor) == 0 {
+				break
+			}
+		}
+	}
+	return err
 }
 
 // groupNodes are the brokers that keep groups.
@@ -234,6 +242,10 @@ func (a *Admin) leaders(ctx context.Context) (names map[TopicID]string, leaders 
 // GroupOffsets is how far a group has come in every partition that it has ever owned or committed
 // to, by topic.
 func (a *Admin) GroupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {
+	return retried(ctx, a.client, func() ([]GroupOffset, error) { return a.groupOffsets(ctx, group) })
+}
+
+func (a *Admin) groupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {
 	names, leaders, err := a.leaders(ctx)
 	if err != nil {
 		return nil, err
@@ -333,8 +345,32 @@ func byLeader[T any](ctx context.Context, c *Client, list []T, key func(T) partK
 	return found
 }
 
-// commitOffsets commits at every leader at the same time.
+// commitOffsets commits, and in a cluster waits for leaders that are missing.
 func (c *Client) commitOffsets(ctx context.Context, group string, commits []commit,
+	seek bool) (results []committed) {
+	for r := (failover{client: c}); ; {
+		var waiting []committed
+		var topics []string
+		round := c.commitOnce(ctx, group, commits, seek)
+		commits = nil
+		for _, one := range round {
+			if !leaderless(one.err) || !c.cluster.Several() {
+				results = append(results, one)
+				continue
+			}
+			waiting, commits = append(waiting, one), append(commits, one.commit)
+			if !slices.Contains(topics, one.key.topic) {
+				topics = append(topics, one.key.topic)
+			}
+		}
+		if len(waiting) == 0 || !r.again(ctx, waiting[0].err, topics...) {
+			return append(results, waiting...)
+		}
+	}
+}
+
+// commitOnce commits at every leader at the same time.
+func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 	seek bool) []committed {
 	var mu sync.Mutex
 	var results []committed
@@ -358,7 +394,7 @@ func (c *Client) commitOffsets(ctx context.Context, group string, commits []comm
 					proto.CommitOffsetItem{TopicID: t.ID, Partition: k.key.number,
 						OwnerEpoch: k.owner, Offset: k.offset, LastEpoch: k.epoch})
 			}
-			live, err := c.cluster.Link(cluster.RoleProduce, leader).Get(ctx)
+			live, err := c.cluster.Leader(ctx, cluster.RoleProduce, leader)
 			var answer *proto.CommitOffsetResponse
 			if err == nil {
 				answer, err = conn.Call[proto.CommitOffsetResponse](ctx, live, request)
@@ -371,7 +407,8 @@ func (c *Client) commitOffsets(ctx context.Context, group string, commits []comm
 					fail(k, ErrInternal.Errorf("the broker answered %d of %d commits",
 						len(answer.Items), len(list)))
 				default:
-					done(k, answer.Items[i].Committed, answer.Items[i].Error.Err())
+					done(k, answer.Items[i].Committed,
+						c.answeredBy(leader, answer.Items[i].Error.Err()))
 				}
 			}
 		})

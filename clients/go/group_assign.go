@@ -229,7 +229,7 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 				for i, t := range theirs {
 					refusal := err
 					if err == nil {
-						refusal = answer.Items[i].Error.Err()
+						refusal = g.client.answeredBy(leader, answer.Items[i].Error.Err())
 					}
 					switch owned, again := g.taken(t, refusal); {
 					case owned:
@@ -282,7 +282,7 @@ func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 		request.Items = append(request.Items,
 			proto.FetchOffsetsItem{TopicID: topic.ID, Partition: t.key.number, OwnerEpoch: t.owner})
 	}
-	live, err := g.client.cluster.Link(cluster.RoleProduce, leader).Get(ctx)
+	live, err := g.client.cluster.Leader(ctx, cluster.RoleProduce, leader)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package pulsemq
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,12 +16,13 @@ import (
 // request as a whole.
 func (a *Admin) ListOffsets(ctx context.Context, topic string, spec OffsetSpec,
 	partitions ...uint32) ([]PartitionOffset, error) {
-	return listOffsets(ctx, a.client.cluster, cluster.RoleProduce, topic, spec, partitions)
+	return listOffsets(ctx, a.client, cluster.RoleProduce, topic, spec, partitions)
 }
 
-// listOffsets asks each leader once for all of its partitions, and those that have moved once more.
-func listOffsets(ctx context.Context, c *cluster.Cluster, role cluster.Role, topic string,
+// listOffsets asks each leader once for all of its partitions, and those that have moved again.
+func listOffsets(ctx context.Context, client *Client, role cluster.Role, topic string,
 	spec OffsetSpec, partitions []uint32) ([]PartitionOffset, error) {
+	c := client.cluster
 	t, err := c.Refresh(ctx, topic)
 	if err != nil {
 		return nil, err
@@ -38,24 +40,19 @@ func listOffsets(ctx context.Context, c *cluster.Cluster, role cluster.Role, top
 		}
 		results[i].Partition, ask[i] = p, i
 	}
-	for round := range 2 {
-		if round > 0 {
-			if t, err = c.Refresh(ctx, topic); err != nil {
-				return nil, err
-			}
-		}
+	for r := (failover{client: client}); ; {
 		listOffsetsOnce(ctx, c, role, t, spec, results, ask)
-		var again []int
-		for _, i := range ask {
-			if results[i].Err != nil && staleMetadata(results[i].Err) {
-				again = append(again, i)
-			}
+		ask = slices.DeleteFunc(ask, func(i int) bool {
+			number, err := int(results[i].Partition), results[i].Err
+			return !staleMetadata(err) && (!leaderless(err) || len(t.Partitions[number].Replicas) < 2)
+		})
+		if len(ask) == 0 || !r.again(ctx, results[ask[0]].Err) {
+			return results, nil
 		}
-		if ask = again; len(ask) == 0 {
-			break
+		if t, err = c.Refresh(ctx, topic); err != nil {
+			return nil, err
 		}
 	}
-	return results, nil
 }
 
 // listOffsetsOnce fills in the results at the places of ask, all leaders at the same time.
@@ -87,14 +84,16 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role,
 						LeaderEpoch: t.Partitions[number].LeaderEpoch, Kind: spec.kind,
 						TimestampMs: spec.ms})
 			}
-			answer, err := listOffsetsOf(ctx, c.Link(role, leader), request)
+			answer, err := listOffsetsOf(ctx, c, role, leader, request)
 			for n, i := range places {
 				if err != nil {
 					results[i].Err = err
 					continue
 				}
 				found := &answer.Items[n]
-				results[i].Err = found.Error.Err()
+				if results[i].Err = found.Error.Err(); leaderless(results[i].Err) {
+					c.Suspect(leader)
+				}
 				if results[i].Err == nil {
 					results[i].Offset, results[i].LeaderEpoch = found.Offset, found.LeaderEpoch
 					if found.TimestampMs >= 0 {
@@ -107,9 +106,9 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role,
 	leaders.Wait()
 }
 
-func listOffsetsOf(ctx context.Context, l *cluster.Link,
+func listOffsetsOf(ctx context.Context, c *cluster.Cluster, role cluster.Role, leader uint32,
 	request *proto.ListOffsetsRequest) (*proto.ListOffsetsResponse, error) {
-	live, err := l.Get(ctx)
+	live, err := c.Leader(ctx, role, leader)
 	if err != nil {
 		return nil, err
 	}

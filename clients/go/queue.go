@@ -403,12 +403,7 @@ func (q *queue) finish(b *batch, err error) {
 func (q *queue) retryLater(now time.Time, err error) {
 	q.failures++
 	q.lastErr = err
-	wait := q.producer.backoff.After(q.failures)
-	var refusal *proto.Error
-	if errors.As(err, &refusal) {
-		wait = max(wait, time.Duration(refusal.WaitMs)*time.Millisecond)
-	}
-	q.notBefore = now.Add(wait)
+	q.notBefore = now.Add(retryWait(q.producer.backoff, q.failures, err))
 }
 
 // failAll gives up everything.

@@ -3,7 +3,6 @@ package pulsemq
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -68,6 +67,12 @@ type QueueBlocker struct {
 // DescribeQueue tells how a queue group stands in every partition that it has begun in, by topic
 // and number.
 func (a *Admin) DescribeQueue(ctx context.Context, group string) ([]QueuePartition, error) {
+	return retried(ctx, a.client, func() ([]QueuePartition, error) {
+		return a.describeQueue(ctx, group)
+	})
+}
+
+func (a *Admin) describeQueue(ctx context.Context, group string) ([]QueuePartition, error) {
 	names, leaders, err := a.leaders(ctx)
 	if err != nil {
 		return nil, err
@@ -119,15 +124,9 @@ func (a *Admin) DiscardDead(ctx context.Context, group, topic string, partition 
 	if base < 0 || next <= base {
 		return 0, ErrInvalidRequest.Errorf("offsets %d up to %d: none are between", base, next)
 	}
-	for again := true; ; again = false {
-		n, err := a.discardDead(ctx, group, topic, partition, base, next)
-		if err == nil || !again || !staleMetadata(err) && !errors.Is(err, ErrDisconnected) {
-			return n, err
-		}
-		if _, err := a.client.cluster.Refresh(ctx, topic); err != nil {
-			return 0, err
-		}
-	}
+	return retried(ctx, a.client, func() (int, error) {
+		return a.discardDead(ctx, group, topic, partition, base, next)
+	}, topic)
 }
 
 func (a *Admin) discardDead(ctx context.Context, group, topic string, partition uint32, base,
@@ -139,7 +138,7 @@ func (a *Admin) discardDead(ctx context.Context, group, topic string, partition 
 	if int(partition) >= len(t.Partitions) {
 		return 0, partitionError(topic, partition, len(t.Partitions))
 	}
-	live, err := a.client.cluster.Link(cluster.RoleProduce, t.Partitions[partition].Leader).Get(ctx)
+	live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, t.Partitions[partition].Leader)
 	if err != nil {
 		return 0, err
 	}

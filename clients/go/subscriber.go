@@ -106,12 +106,7 @@ func (r *subscriber) leader(p readPartition, now time.Time) (*conn.Conn, cluster
 func (r *subscriber) retryLater(p readPartition, now time.Time, err error) {
 	b := p.base()
 	b.failures++
-	wait := r.backoff.After(b.failures)
-	var refusal *proto.Error
-	if errors.As(err, &refusal) {
-		wait = max(wait, time.Duration(refusal.WaitMs)*time.Millisecond)
-	}
-	b.notBefore = now.Add(wait)
+	b.notBefore = now.Add(retryWait(r.backoff, b.failures, err))
 	r.scheduler.look(p)
 }
 

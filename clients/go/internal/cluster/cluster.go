@@ -46,6 +46,8 @@ type Cluster struct {
 	lookups  map[string]*lookup
 	watchers map[int]func(*Topic)
 	watchID  int
+	suspects map[uint32]time.Time // with their last sign of trouble
+	moved    chan struct{}        // closed and made anew when a leader changes
 }
 
 // linkKey is a broker by its id, or a seed by its address, in a role.
@@ -60,7 +62,7 @@ type linkKey struct {
 func New(seeds []string, backoff conn.Backoff, metadataAge time.Duration, o *conn.Options,
 	hook func(Event)) *Cluster {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Cluster{
+	c := &Cluster{
 		options:     o,
 		hook:        hook,
 		seeds:       seeds,
@@ -75,7 +77,11 @@ func New(seeds []string, backoff conn.Backoff, metadataAge time.Duration, o *con
 		topics:      map[string]*Topic{},
 		lookups:     map[string]*lookup{},
 		watchers:    map[int]func(*Topic){},
+		suspects:    map[uint32]time.Time{},
+		moved:       make(chan struct{}),
 	}
+	o.Failover = c
+	return c
 }
 
 // Close ends every connection and waits for everything that runs. It must not be called from a
@@ -168,7 +174,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	}
 	if l.node != 0 && l.node != hello.NodeID {
 		c.mu.Unlock()
-		return fmt.Errorf("%s is broker %d and not %d", new.Address, hello.NodeID, l.node)
+		return &otherBroker{new.Address, hello.NodeID, l.node}
 	}
 	c.id = hello.ClusterID
 	c.limits = &hello.Limits
@@ -186,10 +192,8 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 	var lastErr error
 	for {
 		links := c.candidates()
-		for _, l := range links {
-			if live := l.Current(); live != nil {
-				return live, nil
-			}
+		if live := c.trusted(links); live != nil {
+			return live, nil
 		}
 		live, err := first(ctx, links)
 		if err == nil {
@@ -206,6 +210,24 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 		}
 		lastErr = err
 	}
+}
+
+// trusted is a connection that there is, to a broker that is not suspected if possible; nil: there
+// is none, or only stalled ones.
+func (c *Cluster) trusted(links []*Link) (found *conn.Conn) {
+	for _, l := range links {
+		live := l.Current()
+		if live == nil || live.Stalled() {
+			continue
+		}
+		c.mu.Lock()
+		_, suspected := c.suspects[live.Hello.NodeID]
+		c.mu.Unlock()
+		if found = live; !suspected {
+			break
+		}
+	}
+	return found
 }
 
 // candidates are the links that Any may use: connected ones first, then brokers and seeds in random

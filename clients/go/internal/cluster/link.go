@@ -42,6 +42,7 @@ type Link struct {
 // attempt is one try to connect, that any number of callers wait for.
 type attempt struct {
 	done chan struct{}
+	wake context.CancelFunc // ends its back-off
 	conn *conn.Conn
 	err  error
 }
@@ -61,7 +62,25 @@ func (l *Link) currentLocked() *conn.Conn {
 }
 
 // Get is the connection, after at most one attempt to make it. The attempt goes on when ctx ends.
-func (l *Link) Get(ctx context.Context) (*conn.Conn, error) {
+func (l *Link) Get(ctx context.Context) (*conn.Conn, error) { return l.get(ctx, nil) }
+
+// Probe is Get without the back-off, for who wants to know whether the broker is there now.
+func (l *Link) Probe(ctx context.Context) (*conn.Conn, error) {
+	l.hurry()
+	return l.Get(ctx)
+}
+
+// hurry ends the back-off, also of an attempt that is waiting for it.
+func (l *Link) hurry() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.notUntil = time.Time{}
+	if l.attempt != nil && l.attempt.wake != nil {
+		l.attempt.wake()
+	}
+}
+
+func (l *Link) get(ctx context.Context, moved <-chan struct{}) (*conn.Conn, error) {
 	l.mu.Lock()
 	if c := l.currentLocked(); c != nil {
 		l.mu.Unlock()
@@ -76,6 +95,8 @@ func (l *Link) Get(ctx context.Context) (*conn.Conn, error) {
 	select {
 	case <-a.done:
 		return a.conn, a.err
+	case <-moved:
+		return nil, errMoved
 	case <-ctx.Done():
 		if lastErr != nil {
 			return nil, fmt.Errorf("%w: %w: %w", ErrUnreachable, ctx.Err(), lastErr)
@@ -85,8 +106,9 @@ func (l *Link) Get(ctx context.Context) (*conn.Conn, error) {
 }
 
 // Want starts an attempt when there is no connection and none runs; notify is called when there is
-// an outcome.
+// an outcome, or without an error when leaders have changed.
 func (l *Link) Want(notify func(error)) {
+	moved := l.cluster.Moved()
 	l.mu.Lock()
 	a, err := l.attemptLocked()
 	l.mu.Unlock()
@@ -95,8 +117,12 @@ func (l *Link) Want(notify func(error)) {
 		return
 	}
 	go func() {
-		<-a.done
-		notify(a.err)
+		select {
+		case <-a.done:
+			notify(a.err)
+		case <-moved:
+			notify(nil)
+		}
 	}()
 }
 
@@ -117,11 +143,19 @@ func (l *Link) attemptLocked() (*attempt, error) {
 func (l *Link) try(ctx context.Context, a *attempt) {
 	l.mu.Lock()
 	wait := time.Until(l.notUntil)
+	resting, wake := context.WithCancel(ctx)
+	defer wake()
+	a.wake = wake
 	l.mu.Unlock()
 	var c *conn.Conn
-	err := sleep(ctx, wait)
+	_ = sleep(resting, wait)
+	err := ctx.Err()
 	if err == nil {
+		slow := time.AfterFunc(anyStagger, func() { l.cluster.Suspect(l.node) })
 		c, err = l.dial(ctx)
+		if slow.Stop(); err != nil {
+			l.cluster.Suspect(l.node)
+		}
 	}
 	if err != nil && ctx.Err() != nil {
 		err = conn.ErrClosed
@@ -157,7 +191,12 @@ func (l *Link) dial(ctx context.Context) (*conn.Conn, error) {
 		return l.dialAt(ctx, advertised)
 	}
 	if answered == "" {
-		c, err := l.dialAt(ctx, advertised)
+		var c *conn.Conn
+		if balancer := l.cluster.balancer(); balancer != "" {
+			c, err = l.dialEither(ctx, advertised, balancer)
+		} else {
+			c, err = l.dialAt(ctx, advertised)
+		}
 		if err != nil {
 			err = fmt.Errorf("broker %d tells clients to connect to %s and has not answered there yet; network.advertised-host and network.advertised-port in its configuration set this address: %w",
 				l.node, advertised, err)
@@ -217,13 +256,7 @@ func (l *Link) dialEither(ctx context.Context, first, second string) (*conn.Conn
 
 func (l *Link) dialAt(ctx context.Context, address string) (*conn.Conn, error) {
 	log := l.cluster.options.Logger
-	c, err := conn.Dial(ctx, address, l.cluster.options)
-	if err == nil {
-		err = l.cluster.connected(l, c)
-		if err != nil {
-			c.Close()
-		}
-	}
+	c, err := l.dialThrough(ctx, address)
 	if err != nil {
 		log.Debug("could not connect", "broker", address, "error", err)
 		if ctx.Err() == nil { // else nobody wants it any more

@@ -170,9 +170,11 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 	now := time.Now()
 	c.mu.Lock()
 	var news []*Topic
+	moved := false
 	if c.id == "" || c.id == m.ClusterID {
 		if m.MetadataEpoch >= c.epoch {
 			c.epoch = m.MetadataEpoch
+			clear(c.brokers)
 			for _, b := range m.Brokers {
 				c.brokers[b.NodeID] = b
 			}
@@ -187,12 +189,16 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 			case !t.Error.Failed():
 				fresh := newTopic(t, m.MetadataEpoch, now)
 				if old != nil && old.ID == fresh.ID {
-					fresh.keepNewerLeaders(old)
+					moved = fresh.keepNewerLeaders(old) || moved
 				}
 				c.topics[t.Name] = fresh
 				news = append(news, fresh)
 			}
 		}
+	}
+	if moved {
+		close(c.moved)
+		c.moved = make(chan struct{})
 	}
 	watchers := make([]func(*Topic), 0, len(c.watchers))
 	for _, w := range c.watchers {
@@ -206,26 +212,31 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 	}
 }
 
-// keepNewerLeaders keeps what a refusal has said since the metadata was made.
-func (t *Topic) keepNewerLeaders(old *Topic) {
+// keepNewerLeaders keeps what a refusal has said since the metadata was made, and says whether a
+// leader has changed.
+func (t *Topic) keepNewerLeaders(old *Topic) (moved bool) {
 	for i := range min(len(t.Partitions), len(old.Partitions)) {
-		if old.Partitions[i].LeaderEpoch > t.Partitions[i].LeaderEpoch {
+		// Newer metadata without an epoch are of a partition that has become its leader's alone.
+		if epoch := t.Partitions[i].LeaderEpoch; old.Partitions[i].LeaderEpoch > epoch &&
+			(epoch >= 0 || t.Epoch == old.Epoch) {
 			t.Partitions[i] = old.Partitions[i]
 		}
+		moved = moved || t.Partitions[i].Leader != old.Partitions[i].Leader
 	}
+	return moved
 }
 
 // LearnLeader takes in the leader that a refusal names; false when it names none that is news.
 func (c *Cluster) LearnLeader(topic string, id [16]byte, partition uint32,
 	hint *proto.LeaderHint) bool {
-	if hint == nil || hint.NodeID == 0 {
-		return false
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.topics[topic]
-	if t == nil || t.ID != id || int(partition) >= len(t.Partitions) ||
-		t.Partitions[partition].LeaderEpoch >= hint.LeaderEpoch {
+	if t == nil || t.ID != id || int(partition) >= len(t.Partitions) {
+		return false
+	}
+	if hint == nil || hint.NodeID == 0 || t.Partitions[partition].LeaderEpoch >= hint.LeaderEpoch {
+		c.suspectLocked(t.Partitions[partition].Leader)
 		return false
 	}
 	if host, port, err := net.SplitHostPort(hint.Address); err == nil {

@@ -23,7 +23,8 @@ type Conn struct {
 	options  *Options
 	versions versions
 
-	alive atomic.Bool // something was heard, or moved, since the watch looked last
+	alive   atomic.Bool // something was heard, or moved, since the watch looked last
+	stalled atomic.Bool
 
 	mu      sync.Mutex
 	waiting []*Request          // in order, not yet in the window

@@ -76,6 +76,7 @@ func (c *Conn) watch() {
 			if c.alive.Swap(false) {
 				silent = 0
 			}
+			c.noteSilence(silent, now)
 			keepalive := c.options.Patience.Keepalive()
 			if silent > silentKeepalives*keepalive {
 				c.fail(c.disconnected(fmt.Errorf("nothing was heard for %v",

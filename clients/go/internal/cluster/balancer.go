@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+)
+
+// redialsPerBroker bounds the tries to meet one broker behind a load balancer that chooses at
+// random: with 4 for each broker, 1 attempt in 50 fails at most, and is repeated.
+const redialsPerBroker = 4
+
+// otherBroker is a connection that has led to another broker of the cluster than it was meant to.
+type otherBroker struct {
+	address    string
+	is, wanted uint32
+}
+
+func (e *otherBroker) Error() string {
+	return fmt.Sprintf("%s is broker %d and not %d", e.address, e.is, e.wanted)
+}
+
+// dialThrough connects to the link's broker at an address that may be a load balancer's: it tries
+// again while other brokers answer there.
+func (l *Link) dialThrough(ctx context.Context, address string) (*conn.Conn, error) {
+	met := map[uint32]bool{}
+	for try := 1; ; try++ {
+		c, err := conn.Dial(ctx, address, l.cluster.options)
+		if err != nil {
+			return nil, err
+		}
+		if err = l.cluster.connected(l, c); err == nil {
+			return c, nil
+		}
+		c.Close()
+		met[c.Hello.NodeID] = true
+		var other *otherBroker
+		if !errors.As(err, &other) || try >= l.cluster.triesAt(address, met) {
+			return nil, err
+		}
+	}
+}
+
+// triesAt is 1 for an address that is not known to stand for several brokers. met are those that
+// have just answered there.
+func (c *Cluster) triesAt(address string, met map[uint32]bool) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	behind := 0
+	for node, b := range c.brokers {
+		if met[node] || c.answered[node] == address ||
+			net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) == address {
+			behind++
+		}
+	}
+	if behind < 2 {
+		return 1
+	}
+	return redialsPerBroker * len(c.brokers)
+}
+
+// balancer is the only seed if that is no broker's own address; else empty. Brokers that cannot be
+// reached where they say may be reached through it.
+func (c *Cluster) balancer() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.seeds) != 1 || len(c.brokers) < 2 {
+		return ""
+	}
+	for _, b := range c.brokers {
+		if net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) == c.seeds[0] {
+			return ""
+		}
+	}
+	return c.seeds[0]
+}
