@@ -147,9 +147,10 @@ func (m *Metadata) Appointment(id core.PartitionID) (Appointment, bool) {
 // Appointments calls each for every partition, until it returns false. The appointment is good for
 // the call alone.
 func (m *Metadata) Appointments(each func(*core.Topic, core.PartitionID, *Appointment) bool) {
+	var a Appointment
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		for i := range topic.Partitions {
-			a := m.appointment(&topic.Partitions[i])
+			a = m.appointment(&topic.Partitions[i])
 			if !each(topic, topic.Partitions[i].ID, &a) {
 				return false
 			}

@@ -32,6 +32,9 @@ const (
 	kindPartitionsAppoint = 14
 	kindPartitionsActive  = 15
 	kindPartitionsPlan    = 16
+	kindNodeDecommission  = 20
+	kindFactorSet         = 21
+	kindBalanceSet        = 22
 
 	// FeatureFinalize above LevelFirst. Release 0.1 would pass over any level of the kind that it
 	// knows; this one stops its start.
@@ -135,6 +138,12 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(NodeStart)
 	case kindNodeDrain:
 		c = new(NodeDrain)
+	case kindNodeDecommission:
+		c = new(NodeDecommission)
+	case kindFactorSet:
+		c = new(FactorSet)
+	case kindBalanceSet:
+		c = new(BalanceSet)
 	case kindNodeRemove:
 		c = new(NodeRemove)
 	case kindNodeReplace:

@@ -36,7 +36,9 @@
 //   - new partitions are placed by whoever plans the command, and the placement is written out in
 //     it (placement.go);
 //   - partitions have appointments (appointment.go). An epoch begins with PartitionsAppoint and is
-//     active when its leader has reported that a majority of the voters holds its first entry.
+//     active when its leader has reported that a majority of the voters holds its first entry;
+//   - operators say what they want (operation.go), and what has to move follows from the state
+//     (moves.go, balance.go).
 //
 // # Snapshot
 //
@@ -48,7 +50,8 @@
 //
 // From core.LevelCluster on the version is 2, and there follow
 //
-//	| of each node, in the same order: its NodeStart, draining u8, replacement 16
+//	| of each node, in the same order: its NodeStart, draining u8, decommissioning u8, replacement 16
+//	| balancing u8 | retired data folders: count, (incarnation 16)...
 //	| has defaults u8 (, settings)
 //	| replicas: count, (partition u64, epoch u32, voters, base, target)...
 //

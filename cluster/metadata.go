@@ -17,9 +17,6 @@ type Options struct {
 	ClusterID string
 	// Defaults hold for topics that do not say otherwise.
 	Defaults core.TopicConfig
-	// ReplicasMax is how many replicas of a partition this node places at most; 0:
-	// core.ReplicasMax.
-	ReplicasMax int
 }
 
 // Metadata is the state that the commands make. It is not safe for concurrent
@@ -43,6 +40,8 @@ type Metadata struct {
 	producerNext  core.ProducerID
 	nodes         []Node // ascending ids; copied on change
 	featureLevel  core.Level
+	retired       [][16]byte // data folders, the oldest first; copied on change
+	balancing     bool
 
 	view   *view
 	faults core.Faults
@@ -176,6 +175,12 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		err = m.nodeStart(c)
 	case *NodeDrain:
 		err = m.nodeDrain(c)
+	case *NodeDecommission:
+		err = m.nodeDecommission(c)
+	case *FactorSet:
+		err = m.factorSet(c)
+	case *BalanceSet:
+		m.balancing = c.On
 	case *NodeRemove:
 		err = m.nodeRemove(c)
 	case *NodeReplace:

@@ -398,7 +398,13 @@ func drawCommand(t *rapid.T) Command {
 	partition := core.PartitionIDFirst + core.PartitionID(rapid.IntRange(0, 9).Draw(t, "partition"))
 	epoch := core.LeaderEpoch(rapid.Int32Range(1, 4).Draw(t, "epoch"))
 	incarnation := [16]byte{rapid.ByteRange(1, 6).Draw(t, "folder")}
-	switch rapid.IntRange(1, 16).Draw(t, "kind") {
+	switch rapid.IntRange(1, kindBalanceSet).Draw(t, "kind") {
+	case kindNodeDecommission:
+		return &NodeDecommission{node}
+	case kindFactorSet:
+		return &FactorSet{id.Draw(t, "topic"), rapid.Uint16Range(1, 3).Draw(t, "factor")}
+	case kindBalanceSet:
+		return &BalanceSet{rapid.Bool().Draw(t, "on")}
 	case kindNodeStart:
 		return &NodeStart{node, incarnation, rapid.Uint64Range(1, 5).Draw(t, "start"),
 			core.Level(rapid.Uint16Range(1, 5).Draw(t, "reads")),

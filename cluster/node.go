@@ -25,6 +25,8 @@ type Node struct {
 	ReplicasMax uint32
 	// Draining nodes get no new replicas and give up what they have.
 	Draining bool
+	// Decommissioning nodes are draining, and are removed when they have nothing left.
+	Decommissioning bool
 	// Replacement is the data folder that will be the node's once nothing counts on the former
 	// one; zero: none.
 	Replacement [16]byte
@@ -178,7 +180,7 @@ func (m *Metadata) nodeChange(id core.NodeID) (*Node, *proto.Error) {
 
 func (m *Metadata) nodeRegister(c *NodeRegister) *proto.Error {
 	at, known := m.nodeAt(c.Node)
-	if known && m.nodes[at].Incarnation == c.Incarnation {
+	if known && (m.nodes[at].Incarnation == c.Incarnation || m.nodes[at].Vacant()) {
 		return nil
 	}
 	if err := m.nodeAllowed(c.Node, c.Incarnation); err != nil {
@@ -226,6 +228,12 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 			"the data folder of node %d says that this is its start number %d, and number %d was seen: it is an older copy, which lacks what was acknowledged since; start the node with its newest folder",
 			c.Node, c.Start, n.Start)
 	}
+	if n.Vacant() {
+		n.Incarnation, n.Replacement = c.Incarnation, [16]byte{}
+	}
+	if n.Start == 0 || n.Rack != c.Rack {
+		m.balancing = m.partitions > 0
+	}
 	n.Start, n.Level, n.ReplicasMax = c.Start, c.Level, c.ReplicasMax
 	n.Rack, n.Listeners, n.Shards = c.Rack, c.Listeners, c.Shards
 	return nil
@@ -233,10 +241,14 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 
 func (m *Metadata) nodeDrain(c *NodeDrain) *proto.Error {
 	n, err := m.nodeChange(c.Node)
-	if err == nil {
-		n.Draining = c.Drain
+	if err != nil {
+		return err
 	}
-	return err
+	if n.Draining && !c.Drain {
+		n.Decommissioning, m.balancing = false, true
+	}
+	n.Draining = c.Drain
+	return nil
 }
 
 func (m *Metadata) nodeRemove(c *NodeRemove) *proto.Error {
@@ -249,6 +261,7 @@ func (m *Metadata) nodeRemove(c *NodeRemove) *proto.Error {
 			"node %d cannot be removed: %d partitions have a replica there; move them to other nodes first (pulsectl cluster drain %d), and delete the topics that have no other one",
 			n.ID, n.Replicas, n.ID)
 	}
+	m.retire(n.Incarnation)
 	m.nodes = slices.DeleteFunc(m.nodes, func(n Node) bool { return n.ID == c.Node })
 	return nil
 }
@@ -259,7 +272,7 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 		return err
 	}
 	for _, other := range m.nodes {
-		if other.Incarnation == c.Incarnation {
+		if other.Incarnation == c.Incarnation && !other.Vacant() {
 			return proto.CodeInvalidRequest.Errorf("data folder %x belongs to node %d already",
 				c.Incarnation, other.ID)
 		}
@@ -278,7 +291,10 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 			"data folder %x cannot be bound to node %d yet: %d partitions count on the former one",
 			c.Incarnation, c.Node, votes)
 	default:
-		n.Incarnation, n.Start, n.Replacement = c.Incarnation, 0, [16]byte{}
+		m.retire(n.Incarnation)
+		if n.Incarnation, n.Start = c.Incarnation, 0; !n.Vacant() {
+			n.Replacement = [16]byte{}
+		}
 	}
 	return nil
 }

@@ -37,50 +37,24 @@ func (r *reader) placement() Placement {
 	return p
 }
 
-// GroupsReplicas is how many replicas the topic that keeps the groups wishes for, whatever the
-// default: with one of them lost the groups' members would stand still.
-const GroupsReplicas = 3
-
-// ReplicasWished is how many replicas a topic's partitions are to have as soon as there are enough
-// nodes.
-func (m *Metadata) ReplicasWished(topic *core.Topic) int {
-	if topic.Name == core.GroupsTopic {
-		return GroupsReplicas
-	}
-	return max(1, topic.Replicas)
-}
-
-// nodesTaking is how many nodes may get new replicas.
-func (m *Metadata) nodesTaking() (nodes int) {
-	for i := range m.nodes {
-		if !m.nodes[i].Draining {
-			nodes++
-		}
-	}
-	return min(nodes, m.replicasMax())
-}
-
-// replicasMax is how many replicas of a partition this node places.
-func (m *Metadata) replicasMax() int {
-	if m.options.ReplicasMax > 0 {
-		return m.options.ReplicasMax
-	}
-	return core.ReplicasMax
-}
-
 // place is Place where placements may be written, and there is something to place.
-func (m *Metadata) place(partitions, replicas int) (Placement, *proto.Error) {
+func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placement, *proto.Error) {
 	if !m.Clustered() || partitions == 0 {
 		return nil, nil
 	}
-	return m.Place(partitions, min(replicas, m.replicasMax()))
+	return m.Place(partitions, m.ReplicasWished(topic), rules.Up)
 }
 
 // Place chooses nodes for a number of new partitions: the least loaded first, one replica in each
 // rack while racks last, and as leader the one that leads least. Where there are fewer nodes than
-// replicas are wished, each gets one.
-func (m *Metadata) Place(partitions, replicas int) (Placement, *proto.Error) {
-	nodes := slices.Clone(m.nodes)
+// replicas are wished, each gets one. Nodes that are down or drained get only what the others
+// cannot take: two replicas of three go on without either, two of two would not.
+func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (Placement,
+	*proto.Error) {
+	nodes, reserve := m.planner(up).nodes, slices.Clone(m.nodes)
+	for i := range reserve {
+		reserve[i].Draining = reserve[i].Decommissioning
+	}
 	placed := make(Placement, partitions)
 	for i := range placed {
 		chosen := choose(nodes, nil, replicas)
@@ -92,9 +66,10 @@ func (m *Metadata) Place(partitions, replicas int) (Placement, *proto.Error) {
 			return nil, err
 		}
 		leader := chosen[0]
-		for _, at := range chosen {
+		for _, at := range choose(reserve, chosen, replicas) {
 			nodes[at].Replicas++
-			if nodes[at].Leaders < nodes[leader].Leaders {
+			reserve[at].Replicas++
+			if !nodes[at].Draining && nodes[at].Leaders < nodes[leader].Leaders {
 				leader = at
 			}
 			placed[i].Voters = append(placed[i].Voters, nodes[at].ID)
@@ -104,30 +79,6 @@ func (m *Metadata) Place(partitions, replicas int) (Placement, *proto.Error) {
 		slices.Sort(placed[i].Voters)
 	}
 	return placed, nil
-}
-
-// Improve says which voters a partition is to have: those that stay, and others until there are as
-// many as are wished. Nodes that are drained or replaced do not stay, and only those that fit says
-// may come. nil: it is well as it is, or nothing better can be had at the moment.
-func (m *Metadata) Improve(a *Appointment, wished int, fit func(core.NodeID) bool) []core.NodeID {
-	nodes := slices.Clone(m.nodes)
-	var stay []int
-	for at := range nodes {
-		n := &nodes[at]
-		leaves := n.Draining || n.Replacement != [16]byte{}
-		if slices.Contains(a.Voters, n.ID) && !leaves {
-			stay = append(stay, at)
-		}
-		n.Draining = leaves || !fit(n.ID)
-	}
-	var target []core.NodeID
-	for _, at := range choose(nodes, stay, min(wished, core.ReplicasMax)) {
-		target = append(target, nodes[at].ID)
-	}
-	if len(target) < len(a.Voters) || slices.Equal(target, a.Voters) {
-		return nil
-	}
-	return target
 }
 
 // choose adds nodes to those that have a replica until there are enough, and returns their places
@@ -169,7 +120,7 @@ func rackTaken(nodes []Node, chosen []int, at int) bool {
 
 // takes says whether the node may get another replica.
 func (n *Node) takes() bool {
-	return !n.Draining && n.Replacement == [16]byte{} && n.Replicas < n.replicasMax()
+	return !n.Leaves() && n.Replicas < n.replicasMax()
 }
 
 func (n *Node) replicasMax() int {

@@ -20,6 +20,7 @@ func TestPlacement(t *testing.T) {
 			n := &m.nodes[i]
 			n.Rack = rapid.SampledFrom([]string{"", "a", "b", "c"}).Draw(t, "rack")
 			n.Draining = rapid.IntRange(0, 5).Draw(t, "draining") == 0
+			n.Decommissioning = n.Draining
 			n.Replicas = rapid.IntRange(0, 20).Draw(t, "replicas")
 			n.Leaders = rapid.IntRange(0, n.Replicas).Draw(t, "leaders")
 			n.ReplicasMax = rapid.Uint32Range(1, 60).Draw(t, "most")
@@ -27,7 +28,7 @@ func TestPlacement(t *testing.T) {
 		replicas := rapid.IntRange(1, 5).Draw(t, "wished")
 		partitions := rapid.IntRange(1, 30).Draw(t, "partitions")
 		load := slices.Clone(m.nodes)
-		placed, err := m.Place(partitions, replicas)
+		placed, err := m.Place(partitions, replicas, Rules{}.Up)
 		for i := range partitions {
 			var free []*Node
 			racks := map[string]bool{}
@@ -45,7 +46,7 @@ func TestPlacement(t *testing.T) {
 			}
 			if err != nil {
 				if err.Limit > uint64(i) { // more could be placed before it ended
-					placed, _ = m.Place(int(err.Limit), replicas)
+					placed, _ = m.Place(int(err.Limit), replicas, Rules{}.Up)
 				} else {
 					t.Fatalf("room for partition %d, and the answer is %v", i, err)
 				}

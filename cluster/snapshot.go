@@ -47,7 +47,11 @@ func (m *Metadata) appendCluster(b []byte) []byte {
 		n := &m.nodes[i]
 		b = (&NodeStart{n.ID, n.Incarnation, n.Start, n.Level, n.ReplicasMax, n.Rack,
 			n.Listeners, n.Shards}).append(b)
-		b = append(appendBool(b, n.Draining), n.Replacement[:]...)
+		b = append(appendBool(appendBool(b, n.Draining), n.Decommissioning), n.Replacement[:]...)
+	}
+	b = binary.BigEndian.AppendUint32(appendBool(b, m.balancing), uint32(len(m.retired)))
+	for _, folder := range m.retired {
+		b = append(b, folder[:]...)
 	}
 	b = appendBool(b, m.defaults != nil)
 	if m.defaults != nil {
@@ -133,7 +137,11 @@ func (m *Metadata) restoreCluster(r *reader) error {
 		c.decode(r)
 		n.Start, n.Level, n.ReplicasMax = c.Start, c.Level, c.ReplicasMax
 		n.Rack, n.Listeners, n.Shards = c.Rack, c.Listeners, c.Shards
-		n.Draining, n.Replacement = r.bool(), r.id()
+		n.Draining, n.Decommissioning, n.Replacement = r.bool(), r.bool(), r.id()
+	}
+	m.balancing = r.bool()
+	for range r.count(16) {
+		m.retired = append(m.retired, r.id())
 	}
 	if r.bool() {
 		m.defaults = m.readDefaults(r.settings())

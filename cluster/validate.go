@@ -15,8 +15,13 @@ type Rules struct {
 	Node core.NodeID
 	// PartitionsDefault and ReplicasDefault stand for a count of 0.
 	PartitionsDefault uint32
-	ReplicasDefault   uint16
+	ReplicasDefault   uint16 // 0 is auto
+	// Down says that another node is not heard; nil: all are.
+	Down func(core.NodeID) bool
 }
+
+// Up says whether a node lives, as far as this one knows.
+func (r Rules) Up(node core.NodeID) bool { return node == r.Node || r.Down == nil || !r.Down(node) }
 
 // PlanCreate checks a request against the state and returns the command that
 // carries it out. Everything that is wrong in the settings is reported at once.
@@ -35,30 +40,16 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	if err := m.partitionsAllowed(r.Name, partitions, 0, nil); err != nil {
 		return nil, err
 	}
-	replicas := r.Replicas
-	if replicas == 0 {
-		replicas = rules.ReplicasDefault
-	}
-	if most := m.options.ReplicasMax; most > 0 && int(r.Replicas) > most {
-		err := proto.CodeInvalidReplicationFactor.Errorf(
-			"topic %s asks for %d replicas of each partition: this release keeps %d, on one of the nodes",
-			core.Quote(r.Name), r.Replicas, most)
-		err.Limit = uint64(most)
-		return nil, err
-	}
 	// A default is a wish, which the topic keeps while there are fewer brokers.
-	if nodes := m.nodesTaking(); int(r.Replicas) > nodes {
-		err := proto.CodeInvalidReplicationFactor.Errorf(
-			"topic %s asks for %d replicas of each partition, and each needs a broker of its own: allowed is 1 to %d, the number of brokers",
-			core.Quote(r.Name), replicas, nodes)
-		err.Limit = uint64(nodes)
+	if err := m.factorAllowed(r.Name, r.Replicas); err != nil {
 		return nil, err
 	}
+	replicas := cmp.Or(r.Replicas, m.factorDefault(rules))
 	given, faults := gather(r.Configs, nil)
 	if err := m.configAllowed(r.Name, given, core.TopicConfig{}, faults); err != nil {
 		return nil, err
 	}
-	placement, err := m.place(int(partitions), int(replicas))
+	placement, err := m.place(int(partitions), &core.Topic{Replicas: int(replicas)}, rules)
 	if err != nil {
 		return nil, err
 	}
@@ -77,13 +68,13 @@ func (m *Metadata) PlanGroups(id core.TopicID, rules Rules) (*TopicCreate, *prot
 	if err := m.partitionsAllowed(core.GroupsTopic, core.GroupsPartitions, 0, nil); err != nil {
 		return nil, err
 	}
-	placement, err := m.place(core.GroupsPartitions, GroupsReplicas)
+	placement, err := m.place(core.GroupsPartitions, &core.Topic{Name: core.GroupsTopic}, rules)
 	if err != nil {
 		return nil, err
 	}
 	return &TopicCreate{
 		Topic: id, Name: core.GroupsTopic, Partitions: core.GroupsPartitions,
-		Replicas: rules.ReplicasDefault, Leader: rules.Node,
+		Replicas: m.factorDefault(rules), Leader: rules.Node,
 		Overrides: []Setting{{"durability", "sync"}, {"retention.ms", "unlimited"},
 			{"segment.bytes", "4MB"}},
 		Placement: placement,
@@ -133,7 +124,7 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 		return nil, nil, err
 	}
 	added := max(0, int(r.Partitions)-len(topic.Partitions))
-	placement, err := m.place(added, m.ReplicasWished(topic))
+	placement, err := m.place(added, topic, rules)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -160,7 +151,7 @@ func (m *Metadata) PlanRegister(node core.NodeID, incarnation [16]byte) (*NodeRe
 // nodeAllowed refuses two folders under one id and two ids for one folder.
 func (m *Metadata) nodeAllowed(node core.NodeID, incarnation [16]byte) *proto.Error {
 	for _, n := range m.nodes {
-		if n.ID == node && n.Incarnation != incarnation {
+		if n.ID == node && n.Incarnation != incarnation && !n.Vacant() {
 			return proto.CodeInvalidRequest.Errorf(
 				"node id %d is registered with data folder %x, this one is %x: start it with its own folder, or add it under a new id",
 				node, n.Incarnation, incarnation)
@@ -171,7 +162,7 @@ func (m *Metadata) nodeAllowed(node core.NodeID, incarnation [16]byte) *proto.Er
 				incarnation, n.ID, node, n.ID)
 		}
 	}
-	return nil
+	return m.Retired(node, incarnation)
 }
 
 // topicFree refuses a name that is taken.

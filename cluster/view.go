@@ -24,7 +24,7 @@ func (m *Metadata) View() core.View {
 		for _, n := range m.nodes {
 			v.brokers = append(v.brokers, core.Broker{ID: n.ID, Rack: n.Rack,
 				Listeners: n.Listeners, Shards: int(n.Shards), Incarnation: n.Incarnation,
-				Start: n.Start, Leaders: n.Leaders})
+				Start: n.Start, Vacant: n.Vacant(), Leaders: n.Leaders})
 		}
 		m.view = v
 	}

@@ -34,6 +34,7 @@ type Config struct {
 // BrokerConfig is the process and its threads.
 type BrokerConfig struct {
 	NodeID          NodeID
+	Rack            string // empty: a rack of its own
 	Shards          int
 	Reactors        int
 	PinThreads      bool
@@ -121,7 +122,7 @@ type PartitionsConfig struct {
 
 // ReplicationConfig is the default number of copies.
 type ReplicationConfig struct {
-	Factor int
+	Factor int // 0 stays auto: it follows the number of nodes
 }
 
 // ClusterConfig is how nodes reach each other. Without an address to listen on and without seeds

@@ -35,6 +35,8 @@ type Broker struct {
 	// Incarnation names its data folder, and Start counts the starts of it.
 	Incarnation [16]byte
 	Start       uint64
+	// Vacant says that its data folder was given up, and that the next one takes its place.
+	Vacant bool
 }
 
 // The names of the listeners that nodes of a cluster tell each other.
@@ -63,13 +65,30 @@ type Listener struct {
 type Topic struct {
 	ID   TopicID
 	Name string
-	// Replicas is the replication factor.
+	// Replicas is the replication factor; 0 is auto. See Factor.
 	Replicas int
 	// Partitions is indexed by partition number.
 	Partitions []TopicPartition
 	Config     TopicConfig
 	// Overrides are the settings given for this topic, as given; the rest are defaults.
 	Overrides map[string]string
+}
+
+// FactorAuto is the smallest replication factor that survives the loss of a node.
+const FactorAuto = 3
+
+// Factor is how many replicas the topic wishes for in a cluster of so many nodes. Auto leaves out
+// two, which need both nodes for every write. The groups' topic takes what it can get.
+func (t *Topic) Factor(nodes int) int {
+	switch {
+	case t.Name == GroupsTopic:
+		return min(FactorAuto, nodes)
+	case t.Replicas > 0:
+		return t.Replicas
+	case nodes >= FactorAuto:
+		return FactorAuto
+	}
+	return 1
 }
 
 // TopicPartition is what the metadata knows of a partition.
@@ -81,4 +100,20 @@ type TopicPartition struct {
 	LeaderEpoch LeaderEpoch
 	// Voters are the nodes with a replica that counts, ascending; nil: the leader alone.
 	Voters []NodeID
+}
+
+// AppendReplicas appends the nodes with a replica that counts, as the wire has them.
+func (p *TopicPartition) AppendReplicas(ids []uint32) []uint32 {
+	if p.Voters == nil {
+		return append(ids, uint32(p.Leader))
+	}
+	return AppendNodeIDs(ids, p.Voters)
+}
+
+// AppendNodeIDs appends nodes as the wire has them.
+func AppendNodeIDs(ids []uint32, nodes []NodeID) []uint32 {
+	for _, node := range nodes {
+		ids = append(ids, uint32(node))
+	}
+	return ids
 }

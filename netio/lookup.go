@@ -32,7 +32,7 @@ func (r *Reactor) Leads(p *core.TopicPartition) *proto.Error {
 	return &proto.Error{
 		Code: proto.CodeNotLeader,
 		Text: fmt.Sprintf("node %d leads the partition", p.Leader),
-		Leader: &proto.LeaderHint{NodeID: uint32(p.Leader), LeaderEpoch: int32(KnownEpoch(p)),
+		Leader: &proto.LeaderHint{NodeID: uint32(p.Leader), LeaderEpoch: int32(p.LeaderEpoch),
 			Address: r.addressOf(p.Leader)},
 	}
 }
@@ -45,15 +45,6 @@ func (r *Reactor) addressOf(node core.NodeID) string {
 		}
 	}
 	return ""
-}
-
-// KnownEpoch is the leader epoch as far as the metadata know it. A leader without other voters
-// raises it by itself, so only its answers tell: -1.
-func KnownEpoch(p *core.TopicPartition) core.LeaderEpoch {
-	if len(p.Voters) < 2 {
-		return -1
-	}
-	return p.LeaderEpoch
 }
 
 // Topic finds a topic by its name or its id, of which exactly one is given.

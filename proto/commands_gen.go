@@ -4,41 +4,44 @@ package proto
 
 // The commands by number.
 const (
-	CommandHello           Command = 0
-	CommandAuth            Command = 1
-	CommandPing            Command = 2
-	CommandCredit          Command = 3
-	CommandMetadata        Command = 4
-	CommandCreateTopic     Command = 5
-	CommandDeleteTopic     Command = 6
-	CommandAlterTopic      Command = 7
-	CommandDescribeTopic   Command = 8
-	CommandInitProducer    Command = 9
-	CommandProduce         Command = 10
-	CommandFetch           Command = 11
-	CommandSubscribe       Command = 12
-	CommandDeliver         Command = 13
-	CommandListOffsets     Command = 14
-	CommandDeleteRecords   Command = 15
-	CommandVerifyTopic     Command = 16
-	CommandJoinGroup       Command = 20
-	CommandHeartbeat       Command = 21
-	CommandLeaveGroup      Command = 22
-	CommandCommitOffset    Command = 23
-	CommandFetchOffsets    Command = 24
-	CommandFenceGroup      Command = 25
-	CommandListGroups      Command = 26
-	CommandDescribeGroup   Command = 27
-	CommandDeleteGroup     Command = 28
-	CommandLease           Command = 30
-	CommandLeased          Command = 31
-	CommandSettle          Command = 32
-	CommandDescribeQueue   Command = 33
-	CommandAlterAccess     Command = 60
-	CommandDescribeAccess  Command = 61
-	CommandDescribeBroker  Command = 70
-	CommandCloseConnection Command = 71
-	CommandError           Command = 127
+	CommandHello            Command = 0
+	CommandAuth             Command = 1
+	CommandPing             Command = 2
+	CommandCredit           Command = 3
+	CommandMetadata         Command = 4
+	CommandCreateTopic      Command = 5
+	CommandDeleteTopic      Command = 6
+	CommandAlterTopic       Command = 7
+	CommandDescribeTopic    Command = 8
+	CommandInitProducer     Command = 9
+	CommandProduce          Command = 10
+	CommandFetch            Command = 11
+	CommandSubscribe        Command = 12
+	CommandDeliver          Command = 13
+	CommandListOffsets      Command = 14
+	CommandDeleteRecords    Command = 15
+	CommandVerifyTopic      Command = 16
+	CommandJoinGroup        Command = 20
+	CommandHeartbeat        Command = 21
+	CommandLeaveGroup       Command = 22
+	CommandCommitOffset     Command = 23
+	CommandFetchOffsets     Command = 24
+	CommandFenceGroup       Command = 25
+	CommandListGroups       Command = 26
+	CommandDescribeGroup    Command = 27
+	CommandDeleteGroup      Command = 28
+	CommandLease            Command = 30
+	CommandLeased           Command = 31
+	CommandSettle           Command = 32
+	CommandDescribeQueue    Command = 33
+	CommandDescribeCluster  Command = 40
+	CommandDescribeReplicas Command = 41
+	CommandAlterCluster     Command = 42
+	CommandAlterAccess      Command = 60
+	CommandDescribeAccess   Command = 61
+	CommandDescribeBroker   Command = 70
+	CommandCloseConnection  Command = 71
+	CommandError            Command = 127
 )
 
 // commandInfos lists the commands that have a layout, in the order of their numbers.
@@ -73,6 +76,9 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandLeased, Name: "LEASED", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
 	{Command: CommandSettle, Name: "SETTLE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeQueue, Name: "DESCRIBE_QUEUE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDescribeCluster, Name: "DESCRIBE_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDescribeReplicas, Name: "DESCRIBE_REPLICAS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandAlterCluster, Name: "ALTER_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterAccess, Name: "ALTER_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
 	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
 	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -142,6 +148,12 @@ func commandName(c Command) string {
 		return "SETTLE"
 	case CommandDescribeQueue:
 		return "DESCRIBE_QUEUE"
+	case CommandDescribeCluster:
+		return "DESCRIBE_CLUSTER"
+	case CommandDescribeReplicas:
+		return "DESCRIBE_REPLICAS"
+	case CommandAlterCluster:
+		return "ALTER_CLUSTER"
 	case CommandAlterAccess:
 		return "ALTER_ACCESS"
 	case CommandDescribeAccess:
@@ -215,6 +227,12 @@ func NewRequest(c Command) Message {
 		return new(SettleRequest)
 	case CommandDescribeQueue:
 		return new(DescribeQueueRequest)
+	case CommandDescribeCluster:
+		return new(DescribeClusterRequest)
+	case CommandDescribeReplicas:
+		return new(DescribeReplicasRequest)
+	case CommandAlterCluster:
+		return new(AlterClusterRequest)
 	case CommandAlterAccess:
 		return new(AlterAccessRequest)
 	case CommandDescribeAccess:
@@ -284,6 +302,12 @@ func NewResponse(c Command) Message {
 		return new(SettleResponse)
 	case CommandDescribeQueue:
 		return new(DescribeQueueResponse)
+	case CommandDescribeCluster:
+		return new(DescribeClusterResponse)
+	case CommandDescribeReplicas:
+		return new(DescribeReplicasResponse)
+	case CommandAlterCluster:
+		return new(AlterClusterResponse)
 	case CommandAlterAccess:
 		return new(AlterAccessResponse)
 	case CommandDescribeAccess:

@@ -179,7 +179,7 @@ type PartitionDescription struct {
 	Leader uint32
 	// Epoch of that leader; -1 when unknown.
 	LeaderEpoch int32
-	// Node ids of the replicas, preferred leader first.
+	// Node ids of the replicas, ascending.
 	Replicas []uint32
 	// Offset of the first record still kept.
 	LogStartOffset int64

@@ -221,12 +221,20 @@ type MetadataBroker struct {
 	Host string
 	// TCP port.
 	Port uint16
+	// Its broker.rack; absent when it has none. (Tag 0; left out when it is empty.)
+	Rack string
 }
 
 // size is the number of bytes that append writes.
 func (m *MetadataBroker) size() int {
-	n := 7 // fixed fields and the count of tags
+	n := 6 // fixed fields
 	n += sizeBytes(len(m.Host))
+	tags := uint64(0)
+	if len(m.Rack) > 0 {
+		tags++
+		n += sizeTag(0, sizeBytes(len(m.Rack)))
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -235,7 +243,16 @@ func (m *MetadataBroker) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.NodeID))
 	b = appendBytes(b, m.Host)
 	b = binary.BigEndian.AppendUint16(b, uint16(m.Port))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.Rack) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.Rack) > 0 {
+		b = appendTag(b, 0, sizeBytes(len(m.Rack)))
+		b = appendBytes(b, m.Rack)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -243,7 +260,16 @@ func (m *MetadataBroker) decode(r *reader) {
 	m.NodeID = r.u32("metadata_broker.node_id")
 	m.Host = r.string("metadata_broker.host")
 	m.Port = r.u16("metadata_broker.port")
-	r.skipTags("metadata_broker")
+	m.Rack = ""
+	tags := r.tags("metadata_broker")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Rack = r.string("metadata_broker.rack")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // MetadataTopic is a topic with its partitions.
@@ -301,10 +327,10 @@ func (m *MetadataTopic) decode(r *reader) {
 type MetadataPartition struct {
 	// Node id of the leader; 0 when there is none now.
 	Leader uint32
-	// Epoch of that leader; rises with each new leader. -1 when the broker does not say, as in this release: then
+	// Epoch of that leader; rises with each new leader. -1 when the broker does not say, as one that is alone: then
 	// send -1, or the epoch that an answer of the leader has named.
 	LeaderEpoch int32
-	// Node ids of the replicas, preferred leader first.
+	// Node ids of the replicas, ascending.
 	Replicas []uint32
 }
 

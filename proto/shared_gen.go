@@ -517,3 +517,70 @@ func (m *AssignedPartition) decode(r *reader) {
 	m.OwnerEpoch = int64(r.u64("assigned_partition.owner_epoch"))
 	r.skipTags("assigned_partition")
 }
+
+// PartitionMove is a partition that gets other replicas, or another leader.
+type PartitionMove struct {
+	// The topic's name.
+	Topic string
+	// The partition's number.
+	Partition uint32
+	// The node that leads it now.
+	Leader uint32
+	// The node that is to lead it; 0 when replicas move.
+	NextLeader uint32
+	// The nodes that have it now, ascending.
+	Replicas []uint32
+	// The nodes that are to have it, ascending.
+	NextReplicas []uint32
+}
+
+// size is the number of bytes that append writes.
+func (m *PartitionMove) size() int {
+	n := 13 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Topic))
+	n += sizeUvarint(uint64(len(m.Replicas)))
+	n += 4 * len(m.Replicas)
+	n += sizeUvarint(uint64(len(m.NextReplicas)))
+	n += 4 * len(m.NextReplicas)
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *PartitionMove) append(b []byte) []byte {
+	b = appendBytes(b, m.Topic)
+	b = binary.BigEndian.AppendUint32(b, uint32(m.Partition))
+	b = binary.BigEndian.AppendUint32(b, uint32(m.Leader))
+	b = binary.BigEndian.AppendUint32(b, uint32(m.NextLeader))
+	b = binary.AppendUvarint(b, uint64(len(m.Replicas)))
+	for i := range m.Replicas {
+		b = binary.BigEndian.AppendUint32(b, uint32(m.Replicas[i]))
+	}
+	b = binary.AppendUvarint(b, uint64(len(m.NextReplicas)))
+	for i := range m.NextReplicas {
+		b = binary.BigEndian.AppendUint32(b, uint32(m.NextReplicas[i]))
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *PartitionMove) decode(r *reader) {
+	m.Topic = r.string("partition_move.topic")
+	m.Partition = r.u32("partition_move.partition")
+	m.Leader = r.u32("partition_move.leader")
+	m.NextLeader = r.u32("partition_move.next_leader")
+	m.Replicas = grow(m.Replicas, r.count("partition_move.replicas", 4))
+	for i := range m.Replicas {
+		m.Replicas[i] = r.u32("partition_move.replicas")
+		if r.failed() {
+			return
+		}
+	}
+	m.NextReplicas = grow(m.NextReplicas, r.count("partition_move.next_replicas", 4))
+	for i := range m.NextReplicas {
+		m.NextReplicas[i] = r.u32("partition_move.next_replicas")
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("partition_move")
+}

@@ -146,6 +146,10 @@ func (m *Machine) receiveAdmin(r *mail.Request) {
 		m.Refuse(r, port.ErrShuttingDown)
 		return
 	}
+	if body, ok := r.Body.(*proto.DescribeClusterRequest); ok {
+		a.describeCluster(r, body)
+		return
+	}
 	if _, producer := r.Body.(*proto.InitProducerRequest); a.member != nil && !producer {
 		a.member.confirm(r)
 		return
@@ -164,6 +168,8 @@ func (a *admin) receive(r *mail.Request) {
 		err = a.delete(r, body)
 	case *proto.AlterTopicRequest:
 		err = a.alter(r, body)
+	case *proto.AlterClusterRequest:
+		err = a.alterCluster(r, body)
 	case *proto.InitProducerRequest:
 		err = a.initProducer(r)
 	case *proto.MetadataRequest:
@@ -183,8 +189,9 @@ func (a *admin) create(r *mail.Request, body *proto.CreateTopicRequest) *proto.E
 	if err != nil {
 		return err
 	}
+	topic := core.Topic{Replicas: int(command.Replicas)}
 	response := &proto.CreateTopicResponse{Partitions: command.Partitions,
-		Replicas: command.Replicas}
+		Replicas: uint16(topic.Factor(a.metadata.NodesStaying()))}
 	if body.ValidateOnly {
 		a.machine.Reply(r, response)
 		return nil

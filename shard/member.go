@@ -86,6 +86,7 @@ func (m *member) open() error {
 	m.proposed, m.heard = make(map[consensus.Token]*change), make(map[core.NodeID]int64)
 	m.hears, m.gone = make(map[core.NodeID][]core.NodeID), make(map[core.NodeID]bool)
 	m.start++
+	options.Rules.Down = m.down
 	switch {
 	case m.kept.Snapshot.Index > 0:
 		m.begin(m.kept)
@@ -196,9 +197,14 @@ func (m *member) register() {
 	}
 	m.registerAt = machine.Now + int64(registerEvery)
 	options := &machine.Options
+	if err := m.admin.metadata.Retired(options.Rules.Node, options.Incarnation); err != nil {
+		machine.fatal = errors.New(err.Text)
+		return
+	}
 	command := &cluster.NodeStart{Node: options.Rules.Node, Incarnation: options.Incarnation,
 		Start: m.start, Level: core.LevelNewest, ReplicasMax: core.PartitionsPerNodeMax,
-		Listeners: options.Cluster.Listeners, Shards: uint16(options.Shards)}
+		Listeners: options.Cluster.Listeners, Shards: uint16(options.Shards),
+		Rack: options.Cluster.Rack}
 	if m.group != nil && m.group.Status().Leader != 0 {
 		m.propose(&change{admin: m.admin, command: command, answered: true})
 		return
@@ -230,7 +236,8 @@ func (m *member) receive(r *mail.Message) {
 	case mail.MessageNodeStart:
 		command, err := cluster.ParseCommand(r.Body)
 		if start, ok := command.(*cluster.NodeStart); err == nil && ok && m.group != nil &&
-			start.Node == r.From.Node {
+			start.Node == r.From.Node &&
+			m.admin.metadata.Retired(start.Node, start.Incarnation) == nil {
 			if n := m.admin.metadata.Node(start.Node); n == nil || n.Start < start.Start {
 				_, _ = m.group.Propose(r.Body) // it says so again until it is known
 			}

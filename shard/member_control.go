@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/consensus"
@@ -16,8 +15,9 @@ import (
 // The controller runs beside the leader of the metadata group. Every member notes who lives, so
 // that a new leader can appoint at once.
 
-// membersEvery is the pause between two looks at who belongs to the group.
-const membersEvery = time.Second
+// membersEvery is the pause between two looks at who belongs to the group. It is short, since a
+// new cluster depends on its founder until the others vote.
+const membersEvery = memberTick
 
 // control is a member's part in deciding who leads partitions.
 type control struct {

@@ -89,6 +89,9 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	case mail.RequestDescribe, mail.RequestVerify:
 		describe(&p.Partition, r)
 		return nil
+	case mail.RequestReplicas:
+		p.describeReplicas(r)
+		return nil
 	case mail.RequestTrim:
 		return p.trims.trim(r)
 	}

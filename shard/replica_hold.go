@@ -46,6 +46,7 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 	streams := q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
 		q.Kind == mail.RequestLease
 	switch {
+	case q.Kind == mail.RequestReplicas: // asks how things stand now
 	case !streams && (r.held.Len() > 0 || r.pauses()):
 		return r.hold(&r.held, q, 0)
 	case r.needsConfirmation(q):

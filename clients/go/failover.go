@@ -86,8 +86,8 @@ func retried[R any](ctx context.Context, c *Client, call func() (R, error), topi
 	}
 }
 
-// answeredBy returns a broker's error. One that does not lead may be cut off and know nothing of its
-// successor, so the others are asked.
+// answeredBy returns a broker's error. One that does not lead may be cut off and know nothing of
+// its successor, so the others are asked.
 func (c *Client) answeredBy(node uint32, err error) error {
 	if leaderless(err) {
 		c.cluster.Suspect(node)

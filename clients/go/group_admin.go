@@ -242,7 +242,9 @@ func (a *Admin) leaders(ctx context.Context) (names map[TopicID]string, leaders 
 // GroupOffsets is how far a group has come in every partition that it has ever owned or committed
 // to, by topic.
 func (a *Admin) GroupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {
-	return retried(ctx, a.client, func() ([]GroupOffset, error) { return a.groupOffsets(ctx, group) })
+	return retried(ctx, a.client, func() ([]GroupOffset, error) {
+		return a.groupOffsets(ctx, group)
+	})
 }
 
 func (a *Admin) groupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {

@@ -44,7 +44,8 @@ func listOffsets(ctx context.Context, client *Client, role cluster.Role, topic s
 		listOffsetsOnce(ctx, c, role, t, spec, results, ask)
 		ask = slices.DeleteFunc(ask, func(i int) bool {
 			number, err := int(results[i].Partition), results[i].Err
-			return !staleMetadata(err) && (!leaderless(err) || len(t.Partitions[number].Replicas) < 2)
+			return !staleMetadata(err) && (!leaderless(err) ||
+				len(t.Partitions[number].Replicas) < 2)
 		})
 		if len(ask) == 0 || !r.again(ctx, results[ask[0]].Err) {
 			return results, nil

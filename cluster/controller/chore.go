@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -8,11 +9,12 @@ import (
 )
 
 const (
-	// copiesMax bounds the replicas that a node receives at a time, and those that it sends.
-	copiesMax = 2
+	// copiesMax bounds the replicas that a node receives at a time, and those that it sends. The
+	// links bound the bytes; a copy takes a second or two however small it is.
+	copiesMax = 32
 
 	// yieldsMax bounds the leaders that move at a time without need.
-	yieldsMax = 10
+	yieldsMax = 256
 
 	// yieldWait is after which time a leader that was asked to let another one lead is asked anew.
 	yieldWait = int64(10e9)
@@ -43,11 +45,14 @@ func (c *Controller) fill(now int64, m *cluster.Metadata, appoint *appointments)
 		next.Voters = a.Target
 		leader := a.Leader
 		if !slices.Contains(a.Target, leader) {
-			leader = c.heir(now, m, &next, anyNode)
+			leader = c.heir(now, m, &next)
 		}
 		if leader != 0 && c.may(leader, &next, now) {
 			appoint.add(cluster.Appoint{Partition: f.Partition, Epoch: f.Epoch + 1, Leader: leader,
 				Voters: a.Target})
+			if len(a.Target) > len(a.Voters) {
+				c.evenAt = c.began // there are more to share the leading
+			}
 		}
 	}
 	c.filled = nil
@@ -60,13 +65,12 @@ func follows(a *cluster.Appointment, epoch core.LeaderEpoch) bool {
 }
 
 // heir is the voter that leads least of those that are able to and fit; 0: there is none.
-func (c *Controller) heir(now int64, m *cluster.Metadata, a *cluster.Appointment,
-	fit func(*cluster.Node) bool) (heir core.NodeID) {
+func (c *Controller) heir(now int64, m *cluster.Metadata,
+	a *cluster.Appointment) (heir core.NodeID) {
 	least := 0
 	for _, id := range a.Voters {
 		n := m.Node(id)
-		if n == nil || id == a.Leader || n.Draining || !c.may(id, a, now) || c.nodes[id].Unfit ||
-			!fit(n) {
+		if n == nil || id == a.Leader || n.Draining || !c.may(id, a, now) || c.nodes[id].Unfit {
 			continue
 		}
 		if heir == 0 || n.Leaders < least {
@@ -76,14 +80,12 @@ func (c *Controller) heir(now int64, m *cluster.Metadata, a *cluster.Appointment
 	return heir
 }
 
-func anyNode(*cluster.Node) bool { return true }
-
 // replace takes nodes whose data folder is gone out of the voters, and binds the new folder when
 // nothing counts on the old one.
 func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointments,
 	o *Orders) {
 	for _, n := range m.Nodes() {
-		if n.Replacement == [16]byte{} {
+		if n.Replacement == [16]byte{} || n.Vacant() {
 			continue
 		}
 		votes := false
@@ -98,7 +100,7 @@ func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointmen
 				func(id core.NodeID) bool { return id == n.ID })
 			leader := a.Leader
 			if leader == n.ID {
-				leader = c.heir(now, m, &next, anyNode)
+				leader = c.heir(now, m, &next)
 			}
 			if leader != 0 && c.may(leader, &next, now) {
 				appoint.add(cluster.Appoint{Partition: id, Epoch: a.Epoch + 1, Leader: leader,
@@ -113,106 +115,96 @@ func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointmen
 	}
 }
 
-// plan gives partitions the replicas that they lack: those of drained nodes go elsewhere, and
-// topics that wished for more than there were nodes get them as nodes join. A few copies run at a
-// time.
-func (c *Controller) plan(now int64, m *cluster.Metadata, o *Orders) {
+// remove forgets decommissioned nodes on which nothing counts any more.
+func (c *Controller) remove(m *cluster.Metadata, o *Orders) {
+	for _, n := range m.Nodes() {
+		if n.Decommissioning && n.Replicas == 0 && n.ID != c.own && c.voting != nil &&
+			!slices.Contains(c.voting, n.ID) {
+			o.Commands = append(o.Commands, &cluster.NodeRemove{Node: n.ID})
+		}
+	}
+}
+
+// fit says whether a node can be given work. One that has not spoken yet keeps its plans.
+func (c *Controller) fit(id core.NodeID, now int64) bool {
+	return !c.dead(id, now) && (c.nodes[id] == nil || !c.nodes[id].Unfit)
+}
+
+// plan begins the moves of replicas that the metadata call for, some at a time. It says whether
+// there are any.
+func (c *Controller) plan(now int64, m *cluster.Metadata, o *Orders) bool {
+	moves := m.Moves(func(id core.NodeID) bool { return c.fit(id, now) })
 	in, out := map[core.NodeID]int{}, map[core.NodeID]int{}
-	begin := func(a *cluster.Appointment, target []core.NodeID) {
-		out[a.Leader]++
+	count := func(move *cluster.Move, target []core.NodeID) {
 		for _, id := range target {
-			if !slices.Contains(a.Voters, id) {
+			if !slices.Contains(move.Voters, id) {
 				in[id]++
+				out[move.Leader]++
 			}
 		}
 	}
-	m.Appointments(func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
-		if a.Target != nil {
-			begin(a, a.Target)
-		}
-		return true
-	})
-	fit := func(id core.NodeID) bool {
-		return c.alive(id, now) && !c.nodes[id].Unfit && in[id] < copiesMax
+	for i := range moves {
+		count(&moves[i], moves[i].Target)
 	}
 	command := &cluster.PartitionsPlan{}
-	m.Appointments(func(topic *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
-		if !a.Active || a.Target != nil && c.feasible(now, m, a.Target) ||
-			out[a.Leader] >= copiesMax || !c.alive(a.Leader, now) {
-			return true
+	for _, move := range moves[:min(len(moves), itemsMax)] {
+		if !move.Active || slices.Equal(move.To, move.Target) || !c.alive(move.Leader, now) {
+			continue
 		}
-		target := m.Improve(a, max(m.ReplicasWished(topic), len(a.Voters)), fit)
-		if target == nil && a.Target == nil {
-			return true
+		if slices.ContainsFunc(move.To, func(id core.NodeID) bool {
+			return !slices.Contains(move.Voters, id) &&
+				(!c.alive(id, now) || in[id] >= copiesMax || out[move.Leader] >= copiesMax)
+		}) {
+			if move.Target == nil {
+				continue
+			}
+			move.To = nil // a plan that leads nowhere must not keep its place
 		}
-		begin(a, target)
-		command.Items = append(command.Items, cluster.Plan{Partition: id, Target: target})
-		return true
-	})
+		count(&move, move.To)
+		command.Items = append(command.Items,
+			cluster.Plan{Partition: move.Partition(), Target: move.To})
+	}
 	if len(command.Items) > 0 {
 		o.Commands = append(o.Commands, command)
 	}
+	return len(moves) > 0
 }
 
-// feasible says whether a plan can still be carried out.
-func (c *Controller) feasible(now int64, m *cluster.Metadata, target []core.NodeID) bool {
-	return !slices.ContainsFunc(target, func(id core.NodeID) bool {
-		n := m.Node(id)
-		return n == nil || n.Draining || n.Replacement != [16]byte{} || c.dead(id, now)
+// balance moves leaders: from drained nodes, while the cluster is balancing, and once, a while
+// after an election or the return of a node. Between these they stay where an operator has put
+// them. moving says that replicas are on their way.
+func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Orders) {
+	maps.DeleteFunc(c.yielding, func(_ core.PartitionID, since int64) bool {
+		return now-since >= yieldWait
 	})
-}
-
-// balance moves leaders from drained nodes, and from those that lead many to healthy ones that lead
-// few, some at a time.
-func (c *Controller) balance(now int64, m *cluster.Metadata, o *Orders) {
-	for id, since := range c.yielding {
-		if now-since >= yieldWait {
-			delete(c.yielding, id)
-		}
-	}
-	share := c.share(now, m)
-	surplus, moves := map[core.NodeID]int{}, false
+	drains, returned, awaited := false, c.evenAt < c.evenDue && c.evenDue <= now, false
 	for _, n := range m.Nodes() {
-		if n.Draining {
-			surplus[n.ID] = n.Leaders
-		} else if n.Leaders > share+max(1, share/20) { // less is not worth a move
-			surplus[n.ID] = n.Leaders - share
-		}
-		moves = moves || surplus[n.ID] > 0
+		drains = drains || n.Draining && n.Leaders > 0
+		returned = returned ||
+			c.healthy(n.ID, now) && c.nodes[n.ID].since+int64(healthyAfter) > c.evenAt
+		awaited = awaited || !n.Leaves() && !c.alive(n.ID, now) && !c.deadForLong(n.ID, now)
 	}
-	if !moves {
-		return
+	var moves []cluster.Move
+	if drains || m.Balancing() {
+		moves = m.Transfers(func(id core.NodeID) bool { return c.fit(id, now) },
+			m.Balancing() && !moving)
 	}
-	gets := map[core.NodeID]int{}
-	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
-		if surplus[a.Leader] == 0 || !a.Active || a.Target != nil || c.yielding[id] != 0 {
-			return true
-		}
-		fit := anyNode
-		if !m.Node(a.Leader).Draining {
-			fit = func(n *cluster.Node) bool {
-				return c.healthy(n.ID, now) && n.Leaders+gets[n.ID] < share
-			}
-		}
-		heir := c.heir(now, m, a, fit)
-		if heir == 0 {
-			return true
-		}
-		surplus[a.Leader]--
-		gets[heir]++
-		c.yielding[id] = now
-		o.Yields = append(o.Yields, Yield{Epoch{Partition: id, Epoch: a.Epoch}, heir})
-		return len(o.Yields) < yieldsMax
-	})
-}
-
-// share is how many partitions each healthy node would lead if all led alike.
-func (c *Controller) share(now int64, m *cluster.Metadata) int {
-	leaders, healthy := 0, 0
-	for _, n := range m.Nodes() {
-		if leaders += n.Leaders; !n.Draining && c.healthy(n.ID, now) {
-			healthy++
+	if returned && len(moves) == 0 {
+		moves = m.Transfers(func(id core.NodeID) bool { return c.healthy(id, now) }, true)
+	}
+	if len(moves) == 0 && !moving {
+		c.evenAt = now
+		if m.Balancing() && !awaited {
+			o.Commands = append(o.Commands, &cluster.BalanceSet{})
 		}
 	}
-	return (leaders + max(1, healthy) - 1) / max(1, healthy)
+	for _, move := range moves {
+		id := move.Partition()
+		if move.Active && c.yielding[id] == 0 && len(o.Yields) < yieldsMax &&
+			c.may(move.Successor, &move.Appointment, now) {
+			c.yielding[id] = now
+			o.Yields = append(o.Yields, Yield{Epoch{Partition: id, Epoch: move.Epoch},
+				move.Successor})
+		}
+	}
 }

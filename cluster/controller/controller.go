@@ -74,6 +74,7 @@ type Controller struct {
 	nodes map[core.NodeID]*node
 	// members of the metadata group, voters and learners; nil: not heard of yet.
 	members []core.NodeID
+	voting  []core.NodeID // of these
 
 	// What leaders have said since the last Step.
 	active   []Epoch
@@ -83,6 +84,8 @@ type Controller struct {
 
 	election *election
 	chores   int64 // when they were done last
+	evenAt   int64 // when leaders were last found as even as they can be
+	evenDue  int64 // when they are to be looked at again, after an election
 	yielding map[core.PartitionID]int64
 
 	// inactive are the epochs that were not active at the last look, which was at inactiveAt.
@@ -123,15 +126,17 @@ func (c *Controller) Resigned(epochs []Epoch) {
 func (c *Controller) Step(now int64, m *cluster.Metadata) (o Orders) {
 	appoint := &appointments{decided: map[core.PartitionID]bool{}}
 	c.settle(&o, m)
-	c.elect(now, m, appoint, &o)
+	if c.elect(now, m, appoint, &o); len(appoint.items) > 0 {
+		c.evenDue = now + int64(healthyAfter)
+	}
 	c.yield(now, m, appoint)
 	c.fill(now, m, appoint)
 	c.evacuate(now, m, &o)
 	if len(appoint.items) == 0 && now-c.chores >= int64(chorePause) {
 		c.chores = now
 		c.replace(now, m, appoint, &o)
-		c.plan(now, m, &o)
-		c.balance(now, m, &o)
+		c.remove(m, &o)
+		c.balance(now, m, c.plan(now, m, &o), &o)
 	}
 	for items := appoint.items; len(items) > 0; {
 		n := min(itemsMax, len(items))

@@ -39,12 +39,14 @@ func TestControllerHistories(t *testing.T) {
 						len(a.Voters) >= w.m.ReplicasWished(topic)
 				})
 			w.until(2000, "leaders are spread",
-				func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
-					share := w.c.share(w.now, w.m)
-					return w.m.Node(a.Leader).Leaders <= share+1 ||
-						!slices.ContainsFunc(a.Voters, func(id core.NodeID) bool {
-							return w.m.Node(id).Leaders < share
-						})
+				func(topic *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+					leads := map[core.NodeID]int{}
+					for _, p := range topic.Partitions {
+						leads[p.Leader]++
+					}
+					return !slices.ContainsFunc(a.Voters, func(id core.NodeID) bool {
+						return leads[a.Leader]-leads[id] > 1
+					})
 				})
 			if w.copiesTop > copiesMax {
 				t.Errorf("a node was to receive %d replicas at a time", w.copiesTop)
@@ -259,6 +261,20 @@ func TestDrainedNodeEnds(t *testing.T) {
 			return w.m.Node(2).Replicas == 0
 		})
 	w.apply(&cluster.NodeRemove{Node: 2})
+}
+
+func TestDecommissionedVoterIsRemoved(t *testing.T) {
+	w := newWorld(t, 1, 4)
+	w.topic("orders", 400, 3)
+	w.until(10, "every partition is led", w.served)
+	w.apply(&cluster.NodeDecommission{Node: 2})
+	w.until(2000, "node 2 is gone",
+		func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+			return w.m.Node(2) == nil && len(a.Voters) == 3
+		})
+	if fmt.Sprint(w.voters) != "[1 3 4]" || w.copiesTop > copiesMax {
+		t.Errorf("voters %v, %d copies at a time", w.voters, w.copiesTop)
+	}
 }
 
 // The groups' topic was made by a node alone; where others have joined, one of them may be lost.

@@ -13,6 +13,6 @@
 // but not while commands of the last Step are under way. What nodes say they say again
 // until the metadata have changed, so nothing is lost with a message or a leader.
 //
-// Members says who is to vote in the metadata group itself and who is to learn; its owner asks once
-// a second and hands the answer to consensus.Group.ChangeMembers.
+// Members says who is to vote in the metadata group itself and who is to learn; its owner asks with
+// every beat and hands the answer to consensus.Group.ChangeMembers.
 package controller

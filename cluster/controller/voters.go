@@ -13,7 +13,7 @@ import (
 // them before they come back with nothing.
 func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []core.NodeID) (
 	vote, learn []core.NodeID) {
-	c.members = slices.Concat(voters, learners)
+	c.members, c.voting = slices.Concat(voters, learners), slices.Clone(voters)
 	vote = c.voters(now, m, voters)
 	for _, n := range m.Nodes() {
 		if !slices.Contains(vote, n.ID) && n.Replacement == [16]byte{} {
@@ -29,9 +29,9 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 	nodes := m.Nodes()
 	wished := 1
 	switch {
-	case len(nodes) >= 7:
+	case m.NodesStaying() >= 7:
 		wished = 5
-	case len(nodes) >= 3:
+	case m.NodesStaying() >= 3:
 		wished = 3
 	}
 	voters := slices.Clone(present)
@@ -54,14 +54,14 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 		var next *cluster.Node
 		for i := range nodes {
 			n := &nodes[i]
-			if !slices.Contains(voters, n.ID) && !leaves(n) && c.alive(n.ID, now) &&
+			if !slices.Contains(voters, n.ID) && !n.Leaves() && c.alive(n.ID, now) &&
 				(next == nil || racks(n.Rack) < racks(next.Rack)) {
 				next = n
 			}
 		}
 		gone := slices.IndexFunc(voters, func(id core.NodeID) bool {
 			n := m.Node(id)
-			return n == nil || leaves(n) || c.deadForLong(id, now)
+			return n == nil || n.Leaves() || c.deadForLong(id, now)
 		})
 		switch {
 		case len(voters) > wished && gone < 0:
@@ -85,8 +85,6 @@ func (c *Controller) spare(voters []core.NodeID) int {
 	}
 	return len(voters) - 2
 }
-
-func leaves(n *cluster.Node) bool { return n.Draining || n.Replacement != [16]byte{} }
 
 // deadForLong says whether a node has been away for longer than a start takes.
 func (c *Controller) deadForLong(id core.NodeID, now int64) bool {

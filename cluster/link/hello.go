@@ -132,8 +132,8 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 		return nil // it was replaced while this node was away, and may be the one to tell it so
 	case peer.Incarnation != known.Incarnation:
 		return no(ReasonIncarnation,
-			"node %d comes with the data folder %v, the cluster knows it with %v: start it with its own folder, or as a new node with another broker.node-id",
-			peer.Node, peer.Incarnation, known.Incarnation)
+			"node %d comes with the data folder %v, the cluster knows it with %v: start it with its own folder; if that is lost, run pulsectl cluster replace %d and start it again",
+			peer.Node, peer.Incarnation, known.Incarnation, peer.Node)
 	case peer.Start < known.Start:
 		return no(ReasonStart,
 			"the data folder of node %d is an old copy: it counts %d starts, the cluster %d; what it has acknowledged since is not in it: start it with the newest folder, or as a new node with an empty one and another broker.node-id",

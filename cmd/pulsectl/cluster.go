@@ -1,14 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"log/slog"
-	"net"
 	"strconv"
-	"sync"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,182 +13,202 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// nodeAnswerMax is how long a node may take to answer before it counts as down.
-const nodeAnswerMax = 3 * time.Second
-
-// errUnhealthy ends cluster health with an exit code of 1.
-var errUnhealthy = errors.New("the cluster is not healthy")
-
 func newCluster(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Look at the brokers of a cluster",
+		Short: "Look at the nodes of a cluster, move partitions, take nodes out",
 		Long: `Brokers that share topics are the nodes of a cluster; a broker that is alone is its only
-node. Each node is asked whether it answers at the address that clients are given.`,
+node. Commands that look work while any node answers; those that change need a majority.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newClusterInfo(s), newClusterNodes(s), newClusterHealth(s))
+	cmd.AddCommand(newClusterInfo(s), newClusterHealth(s), newClusterNodes(s),
+		newClusterPartitions(s), newClusterMove(s), newClusterTransferLeader(s),
+		newClusterBalance(s), newClusterDrain(s), newClusterDecommission(s), newClusterReplace(s))
 	return cmd
 }
 
-// clusterNode is a node in JSON output.
-type clusterNode struct {
-	Node    uint32 `json:"node"`
-	Address string `json:"address"`
-	Up      bool   `json:"up"`
-	Leads   int    `json:"leads"` // partitions
+// clusterState is one look at a cluster.
+type clusterState struct {
+	pulsemq.ClusterDescription
+	partitions []pulsemq.PartitionReplicas
+	places     map[partitionName]int // in partitions
 }
 
-// clusterInfo is a cluster in JSON output.
-type clusterInfo struct {
-	Cluster    string `json:"cluster"`
-	Nodes      int    `json:"nodes"`
-	Up         int    `json:"up"`
-	Topics     int    `json:"topics"`
-	Partitions int    `json:"partitions"`
-	// Unavailable partitions have no leader that answers.
-	Unavailable int `json:"unavailable"`
+type partitionName struct {
+	topic  string
+	number uint32
 }
 
-// lookAtCluster asks any node about the cluster, and then each whether it is there.
-func (s *session) lookAtCluster(ctx context.Context) (info clusterInfo, nodes []clusterNode,
-	err error) {
-	client, err := s.connect(ctx)
-	if err != nil {
-		return info, nil, err
-	}
-	defer client.Close()
-	within, cancel := context.WithTimeout(ctx, s.timeout)
+// lookAtCluster asks all nodes, within the timeout.
+func (s *session) lookAtCluster(ctx context.Context, a *pulsemq.Admin) (*clusterState, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	brokers, err := client.Admin().Brokers(within)
-	if err != nil {
-		return info, nil, err
+	c := &clusterState{places: map[partitionName]int{}}
+	var err error
+	if c.ClusterDescription, err = a.DescribeCluster(ctx); err != nil {
+		return nil, err
 	}
-	leads := map[uint32]int{}
-	for topic, err := range client.Admin().Topics(within) {
-		if err != nil {
-			return info, nil, err
-		}
-		info.Topics++
-		info.Partitions += len(topic.Partitions)
-		for _, p := range topic.Partitions {
-			leads[p.Leader]++
-		}
+	if c.partitions, err = a.DescribeReplicas(ctx); err != nil {
+		return nil, err
 	}
-	nodes = make([]clusterNode, len(brokers))
-	var all sync.WaitGroup
-	for i, b := range brokers {
-		all.Go(func() {
-			address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-			nodes[i] = clusterNode{b.NodeID, address, s.answers(ctx, address), leads[b.NodeID]}
+	for i, p := range c.partitions {
+		c.places[partitionName{p.Topic, p.Partition}] = i
+	}
+	return c, nil
+}
+
+// showCluster is a command that looks once.
+func (s *session) showCluster(show func(*clusterState) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+			s.outage.mute()
+			c, err := s.lookAtCluster(ctx, a)
+			if err != nil {
+				return err
+			}
+			return show(c)
 		})
 	}
-	all.Wait()
-	info.Cluster, info.Nodes, info.Unavailable = client.ClusterID(), len(nodes), info.Partitions
-	for _, n := range nodes {
-		if n.Up {
-			info.Up++
-			info.Unavailable -= n.Leads
-		}
-	}
-	return info, nodes, nil
 }
 
-// answers says whether a broker answers at an address.
-func (s *session) answers(ctx context.Context, address string) bool {
-	ctx, cancel := context.WithTimeout(ctx, min(s.timeout, nodeAnswerMax))
-	defer cancel()
-	client, err := pulsemq.Connect(ctx, address, pulsemq.ClientName("pulsectl"),
-		pulsemq.ClientVersion(core.Version),
-		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
-	if err != nil {
-		return false
+// partition is empty when there is no such partition.
+func (c *clusterState) partition(topic string, number uint32) *pulsemq.PartitionReplicas {
+	if i, ok := c.places[partitionName{topic, number}]; ok {
+		return &c.partitions[i]
 	}
-	client.Close()
-	return true
+	return &pulsemq.PartitionReplicas{}
+}
+
+// node has the id 0 when there is no such node.
+func (c *clusterState) node(id uint32) pulsemq.Node {
+	for _, n := range c.Nodes {
+		if n.ID == id {
+			return n
+		}
+	}
+	return pulsemq.Node{}
+}
+
+// clusterInfo is a cluster in JSON output. Partitions include those that keep the groups.
+type clusterInfo struct {
+	Cluster         string `json:"cluster"`
+	Nodes           int    `json:"nodes"`
+	Up              int    `json:"up"`
+	Topics          int    `json:"topics"`
+	Partitions      int    `json:"partitions"`
+	Unavailable     int    `json:"unavailable"`      // without a leader
+	UnderReplicated int    `json:"under_replicated"` // with one
+	Moving          int    `json:"moving"`
+	Controller      uint32 `json:"controller"`
+	Level           uint16 `json:"level"`
+}
+
+func (c *clusterState) info() clusterInfo {
+	info := clusterInfo{Cluster: c.ID, Nodes: len(c.Nodes), Partitions: len(c.partitions),
+		Moving: len(c.Moves), Controller: c.Controller, Level: c.Level}
+	for _, n := range c.Nodes {
+		if n.Up {
+			info.Up++
+		}
+	}
+	for _, p := range c.partitions {
+		if p.Partition == 0 && !core.TopicReserved(p.Topic) {
+			info.Topics++
+		}
+		if p.Leader == 0 {
+			info.Unavailable++
+		} else if p.UnderReplicated() {
+			info.UnderReplicated++
+		}
+	}
+	return info
 }
 
 func newClusterInfo(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "info",
-		Short:   "Show the cluster's id and size",
+		Short:   "Show the cluster's id, size and controller",
 		Example: "  pulsectl cluster info\n  pulsectl cluster info -o json",
 		Args:    noArgument,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			info, _, err := s.lookAtCluster(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: s.showCluster(func(c *clusterState) error {
+			info := c.info()
 			if s.output == outputJSON {
 				return printJSON(s, info)
 			}
-			_, err = fmt.Fprintf(s.out, "cluster %s: %s, %s, %s\n", info.Cluster,
-				counted(info.Nodes, "node"), counted(info.Topics, "topic"),
-				counted(info.Partitions, "partition"))
+			_, err := fmt.Fprintf(s.out,
+				"cluster %s: %s, %s, %s\ncontroller: %s, feature level: %d, moving: %s\n",
+				info.Cluster, counted(info.Nodes, "node"), counted(info.Topics, "topic"),
+				counted(info.Partitions, "partition"), nodeList(info.Controller), info.Level,
+				counted(info.Moving, "partition"))
 			return err
-		},
+		}),
 	}
+}
+
+// clusterNode is a node in JSON output.
+type clusterNode struct {
+	Node     uint32 `json:"node"`
+	Address  string `json:"address"`
+	Up       bool   `json:"up"`
+	Leads    int    `json:"leads"`
+	Replicas int    `json:"replicas"`
+	State    string `json:"state"`
+	Role     string `json:"role"`
+	Rack     string `json:"rack"`
 }
 
 func newClusterNodes(s *session) *cobra.Command {
 	return &cobra.Command{
-		Use:     "nodes",
-		Short:   "List the nodes, whether they answer and how many partitions they lead",
+		Use:   "nodes",
+		Short: "List the nodes, whether they are up, and what they lead and keep",
+		Long: `A node is up when it answers here and the controller hears it. ROLE is its part in the
+metadata: a majority of the voters, the controller among them, has to be up for any change.`,
 		Example: "  pulsectl cluster nodes\n  pulsectl cluster nodes -o json",
 		Args:    noArgument,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, nodes, err := s.lookAtCluster(cmd.Context())
-			if err != nil {
-				return err
+		RunE: s.showCluster(func(c *clusterState) error {
+			var nodes []clusterNode
+			var rows [][]string
+			for _, n := range c.Nodes {
+				role := "learner"
+				if n.ID == c.Controller {
+					role = "controller"
+				} else if n.Voter {
+					role = "voter"
+				}
+				nodes = append(nodes, clusterNode{n.ID, n.Address, n.Up, n.Leaders, n.Replicas,
+					n.State.String(), role, n.Rack})
+				rows = append(rows, []string{nodeList(n.ID), n.Address, nodeStateText(&n),
+					strconv.Itoa(n.Leaders), strconv.Itoa(n.Replicas), role, cmp.Or(n.Rack, "-")})
 			}
 			if s.output == outputJSON {
 				return printJSON(s, nodes...)
 			}
-			var rows [][]string
-			for _, n := range nodes {
-				state := "up"
-				if !n.Up {
-					state = "down"
-				}
-				rows = append(rows, []string{strconv.Itoa(int(n.Node)), n.Address, state,
-					strconv.Itoa(n.Leads)})
-			}
-			return s.table([]string{"NODE", "ADDRESS", "STATE", "LEADS"}, rows)
-		},
+			return s.table([]string{"NODE", "ADDRESS", "STATE", "LEADS", "REPLICAS", "ROLE",
+				"RACK"},
+				rows)
+		}),
 	}
 }
 
-func newClusterHealth(s *session) *cobra.Command {
-	return &cobra.Command{
-		Use:   "health",
-		Short: "Say whether all nodes answer; exits with 1 when one does not",
-		Long: `Partitions have one replica: while a node is down, nobody can write to the partitions that it
-leads or read them. Their messages are there again when it returns.`,
-		Example: "  pulsectl cluster health\n  pulsectl cluster health -o json",
-		Args:    noArgument,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			info, nodes, err := s.lookAtCluster(cmd.Context())
-			if err != nil {
-				return err
-			}
-			if s.output == outputJSON {
-				err = printJSON(s, info)
-			} else {
-				_, err = fmt.Fprintf(s.out, "%d of %s up, %d of %s available\n", info.Up,
-					counted(info.Nodes, "node"), info.Partitions-info.Unavailable,
-					counted(info.Partitions, "partition"))
-				for _, n := range nodes {
-					if !n.Up && err == nil {
-						_, err = fmt.Fprintf(s.out, "node %d does not answer at %s\n", n.Node,
-							n.Address)
-					}
-				}
-			}
-			if err == nil && info.Up < info.Nodes {
-				err = errUnhealthy
-			}
-			return err
-		},
+func nodeStateText(n *pulsemq.Node) string {
+	text := "down"
+	if n.Up {
+		text = "up"
 	}
+	if n.State != pulsemq.NodeActive {
+		text += "," + n.State.String()
+	}
+	return text
+}
+
+// nodeList is "1,2,3", or "-" for nobody.
+func nodeList(nodes ...uint32) string {
+	var words []string
+	for _, node := range nodes {
+		if node != 0 {
+			words = append(words, strconv.FormatUint(uint64(node), 10))
+		}
+	}
+	return cmp.Or(strings.Join(words, ","), "-")
 }

@@ -19,6 +19,7 @@ type outage struct {
 	session *session
 
 	mu      sync.Mutex
+	muted   bool
 	reached bool            // a broker was
 	gone    map[string]bool // addresses that cannot be reached; true: that was told
 }
@@ -32,9 +33,19 @@ func (o *outage) dial(ctx context.Context, network, address string) (net.Conn, e
 	return c, err
 }
 
+// mute is for commands whose output says which brokers are away.
+func (o *outage) mute() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.muted = true
+}
+
 func (o *outage) note(address string, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.muted {
+		return
+	}
 	if err == nil {
 		if o.gone[address] {
 			fmt.Fprintf(o.session.err, "pulsectl: %s can be reached again\n", address)

@@ -116,7 +116,7 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 	root.AddCommand(newTopic(call), newProduce(call), newConsume(call), newGroup(call),
 		newQueue(call), newDLQ(call), newScrub(call), newCluster(call), newDebug(call))
 	root.SetFlagErrorFunc(flagFault)
-	root.AddCommand(newHealth(call), newConnections(call), newEvents(call))
+	root.AddCommand(newHealth(call), newConnections(call), newEvents(call), newUpgrade(call))
 	call.watch(root)
 	return root
 }

@@ -68,6 +68,8 @@ func TestScripts(t *testing.T) {
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"broker":  cmdBroker,
+			"nodes":   cmdNodes,
+			"soon":    cmdSoon,
 			"lines":   cmdLines,
 			"bytes":   cmdBytes,
 			"same":    cmdSame,
@@ -120,6 +122,7 @@ type brokerKey struct{}
 type scriptBroker struct {
 	program, data string
 	process       *process.Process // nil while there is none
+	cluster       *process.Cluster
 }
 
 // log is the file that a broker's present life logs to.

@@ -58,6 +58,7 @@ Names have 1 to 249 of the characters A-Z a-z 0-9 . _ -
 				if err != nil {
 					return err
 				}
+				s.warnOfTwoReplicas(spec.Replicas)
 				if s.output == outputJSON {
 					return printJSON(s, topicSummary{Topic: created.Name,
 						ID: topicIDText(created.ID), Partitions: int(created.Partitions),
@@ -135,62 +136,4 @@ func summarize(t pulsemq.Topic) topicSummary {
 		summary.Replicas = len(t.Partitions[0].Replicas)
 	}
 	return summary
-}
-
-func newTopicAlter(s *session) *cobra.Command {
-	var change pulsemq.TopicChange
-	var config []string
-	cmd := &cobra.Command{
-		Use:   "alter NAME",
-		Short: "Change a topic's settings or add partitions",
-		Long: `Changes settings of a topic; those that are not named stay. --unset puts one back to
-the broker's default. Partitions can be added, never taken away; keys of old records
-stay where they are.
-
-` + topicSettingsHelp(),
-		Example: `  pulsectl topic alter orders --config retention.ms=7d --config retention.bytes=10GB
-  pulsectl topic alter orders --unset retention.bytes
-  pulsectl topic alter orders --partitions 16`,
-		Args:              oneArgument("NAME"),
-		ValidArgsFunction: s.topicNames,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if change.Set, err = settings(config); err != nil {
-				return err
-			}
-			if cmd.Flags().Changed("partitions") && change.Partitions == 0 {
-				return usagef("--partitions 0: a topic has at least one")
-			}
-			if len(change.Set) == 0 && len(change.Unset) == 0 && change.Partitions == 0 {
-				return usagef("topic alter: say what to change with --config, --unset or --partitions")
-			}
-			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				partitions, err := a.AlterTopic(ctx, args[0], change)
-				if err != nil {
-					return err
-				}
-				if s.output == outputJSON {
-					return printJSON(s, struct {
-						Topic      string `json:"topic"`
-						Partitions uint32 `json:"partitions"`
-					}{args[0], partitions})
-				}
-				verb := "altered"
-				if change.ValidateOnly {
-					verb = "could be altered"
-				}
-				_, err = fmt.Fprintf(s.out, "topic %s %s: %s\n", args[0], verb,
-					counted(partitions, "partition"))
-				return err
-			})
-		},
-	}
-	flags := cmd.Flags()
-	flags.StringArrayVar(&config, "config", nil, "setting to change, KEY=VALUE; repeatable")
-	flags.StringArrayVar(&change.Unset, "unset", nil,
-		"setting to put back to the broker's default; repeatable")
-	flags.Uint32Var(&change.Partitions, "partitions", 0, "new number of partitions, more than now")
-	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "check everything and change nothing")
-	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
-	_ = cmd.RegisterFlagCompletionFunc("unset", completeSettingKey)
-	return cmd
 }

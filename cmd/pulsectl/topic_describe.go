@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -99,6 +100,13 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, explain bool) er
 	fmt.Fprintf(s.out, "topic %s, id %s, %s, %s\n\n", d.Name, d.ID,
 		counted(len(d.Partitions), "partition"), counted(d.Replicas, "replica"))
 	rows := make([][]string, 0, len(d.Partitions))
+	header := []string{"PARTITION", "LEADER", "EPOCH", "LOG START", "HIGH WATERMARK", "LOG END",
+		"BYTES"}
+	replicated := slices.ContainsFunc(d.Partitions,
+		func(p pulsemq.PartitionDescription) bool { return len(p.Replicas) > 1 })
+	if replicated {
+		header = append(header, "REPLICAS")
+	}
 	for _, p := range d.Partitions {
 		row := []string{
 			strconv.FormatUint(uint64(p.Number), 10), strconv.FormatUint(uint64(p.Leader), 10),
@@ -107,14 +115,15 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, explain bool) er
 			strconv.FormatInt(p.LogEndOffset, 10),
 			strconv.FormatUint(p.SizeBytes, 10),
 		}
+		if replicated {
+			row = append(row, nodeList(p.Replicas...))
+		}
 		if p.Err != nil {
 			row = append(row, p.Err.Error())
 		}
 		rows = append(rows, row)
 	}
-	err := s.table([]string{"PARTITION", "LEADER", "EPOCH", "LOG START", "HIGH WATERMARK",
-		"LOG END", "BYTES"}, rows)
-	if err != nil {
+	if err := s.table(header, rows); err != nil {
 		return err
 	}
 	fmt.Fprintln(s.out)
@@ -135,7 +144,7 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, explain bool) er
 		}
 		rows = append(rows, row)
 	}
-	header := []string{"SETTING", "VALUE", "FROM"}
+	header = []string{"SETTING", "VALUE", "FROM"}
 	if explain {
 		header = append(header, "MEANING")
 	}

@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -13,7 +12,7 @@ import (
 // Metadata, and wait for it to catch up. So where the metadata do not know the epoch, because a
 // leader without other voters raises it by itself, it is -1 everywhere: a broker without epochs.
 func toldEpoch(p *core.TopicPartition, epoch core.LeaderEpoch) int32 {
-	if netio.KnownEpoch(p) < 0 {
+	if p.LeaderEpoch < 0 {
 		return -1
 	}
 	return int32(epoch)

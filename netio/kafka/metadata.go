@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -116,7 +115,7 @@ func describe(t *core.Topic, brokers []kmsg.MetadataResponseBroker) kmsg.Metadat
 	for i := range t.Partitions {
 		p, ours := &topic.Partitions[i], &t.Partitions[i]
 		p.Partition, p.Leader, p.LeaderEpoch = int32(i), int32(ours.Leader),
-			int32(netio.KnownEpoch(ours))
+			int32(ours.LeaderEpoch)
 		// Kafka's tools take the first replica for the one that should lead.
 		if ours.Leader != 0 {
 			p.Replicas = []int32{p.Leader}

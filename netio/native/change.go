@@ -31,6 +31,13 @@ func (s *session) topicChange(m proto.Message) *change {
 			return &change{"a topic was altered",
 				shapeOf(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
 		}
+	case *proto.AlterClusterRequest:
+		if !m.ValidateOnly {
+			return &change{"the cluster was altered", []any{"action", m.Action.String(),
+				"node", m.NodeID, "topic", m.Topic, "partition", m.Partition,
+				"replicas", m.Replicas[:min(len(m.Replicas), core.ReplicasMax)], "factor", m.Factor,
+				"feature_level", m.Level}}
+		}
 	case *proto.DeleteTopicRequest:
 		return &change{"a topic was deleted", []any{"topic", s.topicText(m.Name, m.TopicID)}}
 	}

@@ -29,6 +29,10 @@ func (s *session) handle(p []byte) {
 		s.operate(h.RequestID, &proto.DescribeBrokerRequest{}, p)
 	case proto.CommandCloseConnection:
 		s.operate(h.RequestID, &proto.CloseConnectionRequest{}, p)
+	case proto.CommandDescribeReplicas:
+		s.describeReplicas(h.RequestID, p)
+	case proto.CommandDescribeCluster, proto.CommandAlterCluster:
+		s.admin(h.RequestID, h.Command, p)
 	case proto.CommandSubscribe:
 		s.subscribe(h.RequestID, p)
 	case proto.CommandDeleteRecords:

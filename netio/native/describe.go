@@ -29,7 +29,7 @@ func (s *session) describeTopic(id uint64, p []byte) {
 	parts.response = proto.DescribeTopicResponse{
 		TopicID:    topic.ID,
 		Name:       topic.Name,
-		Replicas:   uint16(topic.Replicas),
+		Replicas:   uint16(topic.Factor(len(s.reactor.View().Brokers()))),
 		Partitions: make([]proto.PartitionDescription, len(topic.Partitions)),
 		Configs:    topicConfigs(topic),
 	}
@@ -70,7 +70,7 @@ func (d *describeParts) failed(i int, e *proto.Error) {
 		Error:          *e,
 		Leader:         uint32(leader.Leader),
 		LeaderEpoch:    int32(leader.LeaderEpoch),
-		Replicas:       []uint32{uint32(leader.Leader)},
+		Replicas:       leader.AppendReplicas(nil),
 		LogStartOffset: -1,
 		HighWatermark:  -1,
 		LogEndOffset:   -1,
@@ -82,7 +82,7 @@ func (d *describeParts) answered(i int, a *mail.Answer) {
 	d.response.Partitions[i] = proto.PartitionDescription{
 		Leader:         leader,
 		LeaderEpoch:    int32(a.LeaderEpoch),
-		Replicas:       []uint32{leader},
+		Replicas:       d.topic.Partitions[i].AppendReplicas(nil),
 		LogStartOffset: int64(a.LogStartOffset),
 		HighWatermark:  int64(a.HighWatermark),
 		LogEndOffset:   int64(a.LogEndOffset),

@@ -209,14 +209,14 @@ func (p *metadataPage) add(t *core.Topic) {
 		Partitions: make([]proto.MetadataPartition, len(t.Partitions)),
 	}
 	// The replicas of all partitions share one array.
-	replicas := make([]uint32, len(t.Partitions))
+	replicas := make([]uint32, 0, len(t.Partitions))
 	for i := range t.Partitions {
-		leader := uint32(t.Partitions[i].Leader)
-		replicas[i] = leader
+		first := len(replicas)
+		replicas = t.Partitions[i].AppendReplicas(replicas)
 		topic.Partitions[i] = proto.MetadataPartition{
-			Leader:      leader,
-			LeaderEpoch: int32(netio.KnownEpoch(&t.Partitions[i])),
-			Replicas:    replicas[i : i+1 : i+1],
+			Leader:      uint32(t.Partitions[i].Leader),
+			LeaderEpoch: int32(t.Partitions[i].LeaderEpoch),
+			Replicas:    replicas[first:],
 		}
 	}
 	p.topics = append(p.topics, topic)
@@ -233,6 +233,7 @@ func (s *session) brokers() []proto.MetadataBroker {
 				NodeID: uint32(b.ID),
 				Host:   s.conn.Address.Host,
 				Port:   uint16(s.conn.Address.Port),
+				Rack:   b.Rack,
 			})
 			continue
 		}
@@ -240,7 +241,7 @@ func (s *session) brokers() []proto.MetadataBroker {
 		number, _ := strconv.ParseUint(port, 10, 16)
 		if err == nil {
 			list = append(list, proto.MetadataBroker{NodeID: uint32(b.ID), Host: host,
-				Port: uint16(number)})
+				Port: uint16(number), Rack: b.Rack})
 		}
 	}
 	return list

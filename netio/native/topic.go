@@ -16,6 +16,11 @@ func (s *session) admin(id uint64, command proto.Command, p []byte) {
 	case proto.CommandCreateTopic:
 		request := &proto.CreateTopicRequest{}
 		m, timeout = request, &request.TimeoutMs
+	case proto.CommandAlterCluster:
+		request := &proto.AlterClusterRequest{}
+		m, timeout = request, &request.TimeoutMs
+	case proto.CommandDescribeCluster:
+		m, timeout = &proto.DescribeClusterRequest{}, new(uint32)
 	case proto.CommandDeleteTopic:
 		request := &proto.DeleteTopicRequest{}
 		m, timeout = request, &request.TimeoutMs

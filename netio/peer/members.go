@@ -134,7 +134,7 @@ func (r *Router) address(id core.NodeID) string {
 
 func (r *Router) registered(node core.NodeID) (link.Registration, bool) {
 	b := r.broker(node)
-	if b == nil {
+	if b == nil || b.Vacant {
 		return link.Registration{}, false
 	}
 	return link.Registration{Incarnation: b.Incarnation, Start: b.Start, Epoch: r.view.Epoch()}, true

@@ -35,3 +35,6 @@ access:
   - {command: DESCRIBE_ACCESS, login: true, doc: 'Other principals than the caller''s own need secure.'}
   - {command: DESCRIBE_BROKER, cluster: operate}
   - {command: CLOSE_CONNECTION, cluster: manage}
+  - {command: DESCRIBE_CLUSTER, cluster: operate}
+  - {command: DESCRIBE_REPLICAS, cluster: operate}
+  - {command: ALTER_CLUSTER, cluster: manage}

@@ -33,7 +33,7 @@ structs:
       - {name: error, type: error, doc: 'Why the offsets are not known here; code NONE when they are, else they are -1 and the size is 0.'}
       - {name: leader, type: u32, doc: 'Node id of the leader; 0 when there is none now.'}
       - {name: leader_epoch, type: i32, doc: 'Epoch of that leader; -1 when unknown.'}
-      - {name: replicas, type: '[]u32', doc: 'Node ids of the replicas, preferred leader first.'}
+      - {name: replicas, type: '[]u32', doc: 'Node ids of the replicas, ascending.'}
       - {name: log_start_offset, type: i64, doc: 'Offset of the first record still kept.'}
       - {name: high_watermark, type: i64, doc: 'One more than the last offset that consumers may see.'}
       - {name: log_end_offset, type: i64, doc: 'The next offset to be given out.'}

@@ -40,6 +40,8 @@ structs:
       - {name: node_id, type: u32, doc: 'The broker''s node id.'}
       - {name: host, type: string, doc: 'Host name or IP address without brackets.'}
       - {name: port, type: u16, doc: 'TCP port.'}
+    tagged:
+      - {tag: 0, name: rack, type: string, doc: 'Its broker.rack; absent when it has none.'}
   - name: metadata_topic
     doc: A topic with its partitions.
     fields:
@@ -51,5 +53,5 @@ structs:
     doc: Says who leads a partition. Its number is its place in the list.
     fields:
       - {name: leader, type: u32, doc: 'Node id of the leader; 0 when there is none now.'}
-      - {name: leader_epoch, type: i32, doc: 'Epoch of that leader; rises with each new leader. -1 when the broker does not say, as in this release: then send -1, or the epoch that an answer of the leader has named.'}
-      - {name: replicas, type: '[]u32', doc: 'Node ids of the replicas, preferred leader first.'}
+      - {name: leader_epoch, type: i32, doc: 'Epoch of that leader; rises with each new leader. -1 when the broker does not say, as one that is alone: then send -1, or the epoch that an answer of the leader has named.'}
+      - {name: replicas, type: '[]u32', doc: 'Node ids of the replicas, ascending.'}

@@ -73,3 +73,12 @@ structs:
     fields:
       - {name: partition, type: u32, doc: 'The partition''s number.'}
       - {name: owner_epoch, type: i64, doc: 'The epoch under which the member has it, for FETCH_OFFSETS and COMMIT_OFFSET. Whoever gets it later has a higher one.'}
+  - name: partition_move
+    doc: A partition that gets other replicas, or another leader.
+    fields:
+      - {name: topic, type: string, doc: 'The topic''s name.'}
+      - {name: partition, type: u32, doc: 'The partition''s number.'}
+      - {name: leader, type: u32, doc: 'The node that leads it now.'}
+      - {name: next_leader, type: u32, doc: 'The node that is to lead it; 0 when replicas move.'}
+      - {name: replicas, type: '[]u32', doc: 'The nodes that have it now, ascending.'}
+      - {name: next_replicas, type: '[]u32', doc: 'The nodes that are to have it, ascending.'}

@@ -27,6 +27,8 @@ const (
 	// RequestVerify has everything sealed of a partition read again, and asks as RequestDescribe
 	// does.
 	RequestVerify
+	// RequestReplicas asks a leader how far its followers are.
+	RequestReplicas
 	// RequestTrim deletes records before Offset (-1: the high watermark).
 	RequestTrim
 	// RequestAdmin carries a decoded command of proto for the shard that owns the

@@ -51,6 +51,7 @@ type Options struct {
 type Cluster struct {
 	// Seeds says that there are others to ask before an empty node founds a cluster.
 	Seeds     bool
+	Rack      string
 	Listeners []core.Listener // in ascending order of names
 }
 

@@ -165,7 +165,8 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		Metadata: cluster.Options{ClusterID: n.folder.ClusterID, Defaults: c.TopicDefaults()},
 	}
 	if joined := n.options.Cluster; joined != nil {
-		o.Cluster = &port.Cluster{Seeds: c.Cluster.Seeds != "", Listeners: joined.Listeners}
+		o.Cluster = &port.Cluster{Seeds: c.Cluster.Seeds != "", Listeners: joined.Listeners,
+			Rack: c.Broker.Rack}
 	}
 	return o
 }

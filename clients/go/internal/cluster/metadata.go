@@ -216,9 +216,7 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 // leader has changed.
 func (t *Topic) keepNewerLeaders(old *Topic) (moved bool) {
 	for i := range min(len(t.Partitions), len(old.Partitions)) {
-		// Newer metadata without an epoch are of a partition that has become its leader's alone.
-		if epoch := t.Partitions[i].LeaderEpoch; old.Partitions[i].LeaderEpoch > epoch &&
-			(epoch >= 0 || t.Epoch == old.Epoch) {
+		if old.Partitions[i].LeaderEpoch > t.Partitions[i].LeaderEpoch {
 			t.Partitions[i] = old.Partitions[i]
 		}
 		moved = moved || t.Partitions[i].Leader != old.Partitions[i].Leader

@@ -83,7 +83,7 @@ export interface PartitionDescription {
   leader: number;
   /** Epoch of that leader; -1 when unknown. */
   leaderEpoch: number;
-  /** Node ids of the replicas, preferred leader first. */
+  /** Node ids of the replicas, ascending. */
   replicas: number[];
   /** Offset of the first record still kept. */
   logStartOffset: bigint;

@@ -394,3 +394,46 @@ export function writeAssignedPartition(w: Writer, m: AssignedPartition): void {
   w.i64(m.ownerEpoch);
   w.noTags();
 }
+
+/** A partition that gets other replicas, or another leader. */
+export interface PartitionMove {
+  /** The topic's name. */
+  topic: string;
+  /** The partition's number. */
+  partition: number;
+  /** The node that leads it now. */
+  leader: number;
+  /** The node that is to lead it; 0 when replicas move. */
+  nextLeader: number;
+  /** The nodes that have it now, ascending. */
+  replicas: number[];
+  /** The nodes that are to have it, ascending. */
+  nextReplicas: number[];
+}
+
+export function readPartitionMove(r: Reader): PartitionMove {
+  const m: PartitionMove = {
+    topic: r.string('partition_move.topic'),
+    partition: r.u32('partition_move.partition'),
+    leader: r.u32('partition_move.leader'),
+    nextLeader: r.u32('partition_move.next_leader'),
+    replicas: r.list('partition_move.replicas', 4, () => r.u32('partition_move.replicas')),
+    nextReplicas: r.list('partition_move.next_replicas', 4, () => r.u32('partition_move.next_replicas')),
+  };
+  r.skipTags('partition_move');
+  return m;
+}
+
+export function writePartitionMove(w: Writer, m: PartitionMove): void {
+  w.string(m.topic);
+  w.u32(m.partition);
+  w.u32(m.leader);
+  w.u32(m.nextLeader);
+  w.list(m.replicas, (x) => {
+    w.u32(x);
+  });
+  w.list(m.nextReplicas, (x) => {
+    w.u32(x);
+  });
+  w.noTags();
+}

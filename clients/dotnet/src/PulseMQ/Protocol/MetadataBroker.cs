@@ -16,6 +16,9 @@ public sealed record MetadataBroker : IStructure<MetadataBroker>
     /// <summary>TCP port.</summary>
     public required ushort Port { get; init; }
 
+    /// <summary>Its broker.rack; absent when it has none.</summary>
+    public string Rack { get; set; } = "";
+
     /// <inheritdoc/>
     public static MetadataBroker Read(Reader r)
     {
@@ -25,7 +28,18 @@ public sealed record MetadataBroker : IStructure<MetadataBroker>
             Host = r.Text("metadata_broker.host"),
             Port = r.U16("metadata_broker.port"),
         };
-        r.SkipTags("metadata_broker");
+        foreach (var tag in r.Tags("metadata_broker"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Rack = r.Text("metadata_broker.rack");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -35,6 +49,11 @@ public sealed record MetadataBroker : IStructure<MetadataBroker>
         w.U32(NodeId);
         w.Text(Host);
         w.U16(Port);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Rack.Length > 0)
+        {
+            tags.Add(0, t => t.Text(Rack));
+        }
+        w.Tags(tags);
     }
 }

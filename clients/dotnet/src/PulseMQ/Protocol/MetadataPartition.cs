@@ -11,12 +11,12 @@ public sealed record MetadataPartition : IStructure<MetadataPartition>
     public required uint Leader { get; init; }
 
     /// <summary>
-    /// Epoch of that leader; rises with each new leader. -1 when the broker does not say, as in
-    /// this release: then send -1, or the epoch that an answer of the leader has named.
+    /// Epoch of that leader; rises with each new leader. -1 when the broker does not say, as one
+    /// that is alone: then send -1, or the epoch that an answer of the leader has named.
     /// </summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>Node ids of the replicas, preferred leader first.</summary>
+    /// <summary>Node ids of the replicas, ascending.</summary>
     public required IReadOnlyList<uint> Replicas { get; init; }
 
     /// <inheritdoc/>

@@ -19,7 +19,7 @@ public sealed record PartitionDescription : IStructure<PartitionDescription>
     /// <summary>Epoch of that leader; -1 when unknown.</summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>Node ids of the replicas, preferred leader first.</summary>
+    /// <summary>Node ids of the replicas, ascending.</summary>
     public required IReadOnlyList<uint> Replicas { get; init; }
 
     /// <summary>Offset of the first record still kept.</summary>

@@ -135,7 +135,7 @@ class PartitionDescription(Structure):
         and the size is 0.
     leader: Node id of the leader; 0 when there is none now.
     leader_epoch: Epoch of that leader; -1 when unknown.
-    replicas: Node ids of the replicas, preferred leader first.
+    replicas: Node ids of the replicas, ascending.
     log_start_offset: Offset of the first record still kept.
     high_watermark: One more than the last offset that consumers may see.
     log_end_offset: The next offset to be given out.

@@ -4,7 +4,7 @@ from __future__ import annotations
 from struct import Struct
 
 from pulsemq._protocol.shared import Failure
-from pulsemq._wire import Data, Message, Reader, Structure, put_bytes, put_uvarint
+from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">B")
 _L1 = Struct(">16s")
@@ -166,12 +166,14 @@ class MetadataBroker(Structure):
     node_id: The broker's node id.
     host: Host name or IP address without brackets.
     port: TCP port.
+    rack: Its broker.rack; absent when it has none.
     """
 
     __slots__ = (
         "node_id",
         "host",
         "port",
+        "rack",
     )
 
     def __init__(
@@ -179,24 +181,41 @@ class MetadataBroker(Structure):
         node_id: int,
         host: str,
         port: int,
+        rack: str = "",
     ) -> None:
         self.node_id = node_id
         self.host = host
         self.port = port
+        self.rack = rack
 
     @classmethod
     def read(cls, r: Reader) -> MetadataBroker:
         node_id = r.one(_L2, "metadata_broker.node_id")
         host = r.text("metadata_broker.host")
         port = r.one(_L4, "metadata_broker.port")
-        r.skip_tags("metadata_broker")
-        return cls(node_id, host, port)
+        rack: str = ""
+        for tag in r.tags("metadata_broker"):
+            if tag == 0:
+                rack = r.text("metadata_broker.rack")
+            else:
+                r.skip_value()
+        return cls(
+            node_id,
+            host,
+            port,
+            rack,
+        )
 
     def write(self, b: bytearray) -> None:
         b += _L2.pack(self.node_id)
         put_bytes(b, self.host.encode())
         b += _L4.pack(self.port)
-        b.append(0)
+        tags = TagWriter()
+        if self.rack:
+            value = bytearray()
+            put_bytes(value, self.rack.encode())
+            tags.add(0, value)
+        tags.end(b)
 
 
 class MetadataTopic(Structure):
@@ -257,9 +276,9 @@ class MetadataPartition(Structure):
 
     leader: Node id of the leader; 0 when there is none now.
     leader_epoch: Epoch of that leader; rises with each new leader. -1 when the broker
-        does not say, as in this release: then send -1, or the epoch that an answer of the
+        does not say, as one that is alone: then send -1, or the epoch that an answer of the
         leader has named.
-    replicas: Node ids of the replicas, preferred leader first.
+    replicas: Node ids of the replicas, ascending.
     """
 
     __slots__ = (

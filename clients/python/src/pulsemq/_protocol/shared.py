@@ -16,6 +16,7 @@ _L7 = Struct(">16sI")
 _L8 = Struct(">q")
 _L9 = Struct(">16s")
 _L10 = Struct(">Iq")
+_L11 = Struct(">III")
 
 
 class Failure(Message):
@@ -522,4 +523,68 @@ class AssignedPartition(Structure):
 
     def write(self, b: bytearray) -> None:
         b += _L10.pack(self.partition, self.owner_epoch)
+        b.append(0)
+
+
+class PartitionMove(Structure):
+    """A partition that gets other replicas, or another leader.
+
+    topic: The topic's name.
+    partition: The partition's number.
+    leader: The node that leads it now.
+    next_leader: The node that is to lead it; 0 when replicas move.
+    replicas: The nodes that have it now, ascending.
+    next_replicas: The nodes that are to have it, ascending.
+    """
+
+    __slots__ = (
+        "topic",
+        "partition",
+        "leader",
+        "next_leader",
+        "replicas",
+        "next_replicas",
+    )
+
+    def __init__(
+        self,
+        topic: str,
+        partition: int,
+        leader: int,
+        next_leader: int,
+        replicas: list[int],
+        next_replicas: list[int],
+    ) -> None:
+        self.topic = topic
+        self.partition = partition
+        self.leader = leader
+        self.next_leader = next_leader
+        self.replicas = replicas
+        self.next_replicas = next_replicas
+
+    @classmethod
+    def read(cls, r: Reader) -> PartitionMove:
+        topic = r.text("partition_move.topic")
+        partition, leader, next_leader = r.unpack(_L11, "partition_move.partition")
+        replicas = [r.one(_L1, "partition_move.replicas") for _ in range(r.count("partition_move.replicas", 4))]
+        next_replicas = [r.one(_L1, "partition_move.next_replicas") for _ in range(r.count("partition_move.next_replicas", 4))]
+        r.skip_tags("partition_move")
+        return cls(
+            topic,
+            partition,
+            leader,
+            next_leader,
+            replicas,
+            next_replicas,
+        )
+
+    def write(self, b: bytearray) -> None:
+        put_bytes(b, self.topic.encode())
+        b += _L11.pack(self.partition, self.leader, self.next_leader)
+        put_uvarint(b, len(self.replicas))
+        for a_replicas in self.replicas:
+            b += _L1.pack(a_replicas)
+        put_uvarint(b, len(self.next_replicas))
+        for a_next_replicas in self.next_replicas:
+            b += _L1.pack(a_next_replicas)
         b.append(0)

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 from pulsemq._protocol.alter_access import AlterAccessRequest, AlterAccessResponse
+from pulsemq._protocol.alter_cluster import AlterClusterRequest, AlterClusterResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
 from pulsemq._protocol.close_connection import CloseConnectionRequest, CloseConnectionResponse
@@ -14,8 +15,10 @@ from pulsemq._protocol.delete_topic import DeleteTopicRequest, DeleteTopicRespon
 from pulsemq._protocol.deliver import DeliverPush
 from pulsemq._protocol.describe_access import DescribeAccessRequest, DescribeAccessResponse
 from pulsemq._protocol.describe_broker import DescribeBrokerRequest, DescribeBrokerResponse
+from pulsemq._protocol.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroupResponse
 from pulsemq._protocol.describe_queue import DescribeQueueRequest, DescribeQueueResponse
+from pulsemq._protocol.describe_replicas import DescribeReplicasRequest, DescribeReplicasResponse
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
 from pulsemq._protocol.fetch import FetchRequest, FetchResponse
@@ -72,6 +75,9 @@ class Command:
     LEASED = 31
     SETTLE = 32
     DESCRIBE_QUEUE = 33
+    DESCRIBE_CLUSTER = 40
+    DESCRIBE_REPLICAS = 41
+    ALTER_CLUSTER = 42
     ALTER_ACCESS = 60
     DESCRIBE_ACCESS = 61
     DESCRIBE_BROKER = 70
@@ -332,6 +338,9 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (31, 1, 1),
     (32, 1, 1),
     (33, 1, 1),
+    (40, 1, 1),
+    (41, 1, 1),
+    (42, 1, 1),
     (70, 1, 1),
     (71, 1, 1),
     (127, 1, 1),
@@ -397,6 +406,12 @@ MESSAGES: dict[str, type[Message]] = {
     "settle_response": SettleResponse,
     "describe_queue_request": DescribeQueueRequest,
     "describe_queue_response": DescribeQueueResponse,
+    "describe_cluster_request": DescribeClusterRequest,
+    "describe_cluster_response": DescribeClusterResponse,
+    "describe_replicas_request": DescribeReplicasRequest,
+    "describe_replicas_response": DescribeReplicasResponse,
+    "alter_cluster_request": AlterClusterRequest,
+    "alter_cluster_response": AlterClusterResponse,
     "alter_access_request": AlterAccessRequest,
     "alter_access_response": AlterAccessResponse,
     "describe_access_request": DescribeAccessRequest,

@@ -107,7 +107,7 @@ pub struct PartitionDescription {
     pub leader: u32,
     /// Epoch of that leader; -1 when unknown.
     pub leader_epoch: i32,
-    /// Node ids of the replicas, preferred leader first.
+    /// Node ids of the replicas, ascending.
     pub replicas: Vec<u32>,
     /// Offset of the first record still kept.
     pub log_start_offset: i64,

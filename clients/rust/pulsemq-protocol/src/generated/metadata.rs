@@ -123,16 +123,25 @@ pub struct MetadataBroker {
     pub host: String,
     /// TCP port.
     pub port: u16,
+    /// Its broker.rack; absent when it has none.
+    pub rack: String,
 }
 
 impl Structure for MetadataBroker {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             node_id: r.u32("metadata_broker.node_id")?,
             host: r.string("metadata_broker.host")?,
             port: r.u16("metadata_broker.port")?,
+            ..Self::default()
         };
-        r.skip_tags("metadata_broker")?;
+        r.tags("metadata_broker", |tag, r| {
+            match tag {
+                0 => m.rack = r.string("metadata_broker.rack")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -140,7 +149,11 @@ impl Structure for MetadataBroker {
         b.put_number(self.node_id);
         b.put_sized(self.host.as_bytes());
         b.put_number(self.port);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if !self.rack.is_empty() {
+            tags.add(0, |b| b.put_sized(self.rack.as_bytes()));
+        }
+        b.put_tags(&tags);
     }
 }
 
@@ -184,10 +197,10 @@ impl Structure for MetadataTopic {
 pub struct MetadataPartition {
     /// Node id of the leader; 0 when there is none now.
     pub leader: u32,
-    /// Epoch of that leader; rises with each new leader. -1 when the broker does not say, as in
-    /// this release: then send -1, or the epoch that an answer of the leader has named.
+    /// Epoch of that leader; rises with each new leader. -1 when the broker does not say, as one
+    /// that is alone: then send -1, or the epoch that an answer of the leader has named.
     pub leader_epoch: i32,
-    /// Node ids of the replicas, preferred leader first.
+    /// Node ids of the replicas, ascending.
     pub replicas: Vec<u32>,
 }
 

@@ -387,3 +387,45 @@ impl Structure for AssignedPartition {
         b.put_no_tags();
     }
 }
+
+/// A partition that gets other replicas, or another leader.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PartitionMove {
+    /// The topic's name.
+    pub topic: String,
+    /// The partition's number.
+    pub partition: u32,
+    /// The node that leads it now.
+    pub leader: u32,
+    /// The node that is to lead it; 0 when replicas move.
+    pub next_leader: u32,
+    /// The nodes that have it now, ascending.
+    pub replicas: Vec<u32>,
+    /// The nodes that are to have it, ascending.
+    pub next_replicas: Vec<u32>,
+}
+
+impl Structure for PartitionMove {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            topic: r.string("partition_move.topic")?,
+            partition: r.u32("partition_move.partition")?,
+            leader: r.u32("partition_move.leader")?,
+            next_leader: r.u32("partition_move.next_leader")?,
+            replicas: r.list("partition_move.replicas", 4, |r| r.u32("partition_move.replicas"))?,
+            next_replicas: r.list("partition_move.next_replicas", 4, |r| r.u32("partition_move.next_replicas"))?,
+        };
+        r.skip_tags("partition_move")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_sized(self.topic.as_bytes());
+        b.put_number(self.partition);
+        b.put_number(self.leader);
+        b.put_number(self.next_leader);
+        b.put_list(&self.replicas, |b, x| b.put_number(*x));
+        b.put_list(&self.next_replicas, |b, x| b.put_number(*x));
+        b.put_no_tags();
+    }
+}

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
@@ -10,18 +11,26 @@ import io.pulsemq.wire.Writer;
  * @param nodeId The broker's node id.
  * @param host Host name or IP address without brackets.
  * @param port TCP port.
+ * @param rack Its broker.rack; absent when it has none.
  */
 public record MetadataBroker(
     long nodeId,
     String host,
-    int port) {
+    int port,
+    String rack) {
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static MetadataBroker read(Reader r) {
     long nodeId = r.u32("metadata_broker.node_id");
     String host = r.string("metadata_broker.host");
     int port = r.u16("metadata_broker.port");
-    r.skipTags("metadata_broker");
-    return new MetadataBroker(nodeId, host, port);
+    String rack = "";
+    for (Reader.TaggedFields tags = r.tags("metadata_broker"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> rack = r.string("metadata_broker.rack");
+        default -> tags.skip();
+      }
+    }
+    return new MetadataBroker(nodeId, host, port, rack);
   }
 
   /** Writes the structure. */
@@ -29,6 +38,10 @@ public record MetadataBroker(
     w.u32(nodeId);
     w.string(host);
     w.u16(port);
-    w.noTags();
+    Tags tags = new Tags();
+    if (!rack.isEmpty()) {
+      tags.add(0, t -> t.string(rack));
+    }
+    w.tags(tags);
   }
 }

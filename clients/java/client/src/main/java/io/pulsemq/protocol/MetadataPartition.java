@@ -10,9 +10,9 @@ import java.util.List;
  *
  * @param leader Node id of the leader; 0 when there is none now.
  * @param leaderEpoch Epoch of that leader; rises with each new leader. -1 when the broker
- *     does not say, as in this release: then send -1, or the epoch that an answer of the leader
- *     has named.
- * @param replicas Node ids of the replicas, preferred leader first.
+ *     does not say, as one that is alone: then send -1, or the epoch that an answer of the
+ *     leader has named.
+ * @param replicas Node ids of the replicas, ascending.
  */
 public record MetadataPartition(
     long leader,

@@ -13,7 +13,7 @@ import java.util.List;
  *     and the size is 0.
  * @param leader Node id of the leader; 0 when there is none now.
  * @param leaderEpoch Epoch of that leader; -1 when unknown.
- * @param replicas Node ids of the replicas, preferred leader first.
+ * @param replicas Node ids of the replicas, ascending.
  * @param logStartOffset Offset of the first record still kept.
  * @param highWatermark One more than the last offset that consumers may see.
  * @param logEndOffset The next offset to be given out.

@@ -1,0 +1,134 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// BalanceSet begins to spread replicas and leaders evenly, or says that they are. Replicas move for
+// balance only in between, so that what an operator has placed stays until a node joins.
+type BalanceSet struct {
+	On bool
+}
+
+func (*BalanceSet) kind() uint8              { return kindBalanceSet }
+func (c *BalanceSet) append(b []byte) []byte { return appendBool(b, c.On) }
+func (c *BalanceSet) decode(r *reader)       { c.On = r.bool() }
+
+// Balancing says whether replicas and leaders are being spread.
+func (m *Metadata) Balancing() bool { return m.balancing }
+
+// gain is how much more the node that gives has than the one that takes: of one topic, and of all.
+// A topic is evened out first, since topics differ in load and their partitions mostly do not.
+type gain struct{ racks, topic, total int }
+
+// worthwhile says whether a move makes things more even. None undoes another, so balancing ends.
+func (g gain) worthwhile(totals bool) bool {
+	return g.racks > 0 || g.racks == 0 && (g.topic > 1 || totals && g.topic == 1 && g.total > 1)
+}
+
+func (g gain) exceeds(other gain) bool {
+	return cmp.Or(g.racks-other.racks, g.topic-other.topic, g.total-other.total) > 0
+}
+
+// spreadReplicas moves at most one replica of each partition.
+func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
+	counts := make([]int, len(p.nodes))
+	for i := range topic.Partitions {
+		voters := p.m.appointment(&topic.Partitions[i]).Voters
+		if at, moved := p.moved[topic.Partitions[i].ID]; moved {
+			voters = p.moves[at].To
+		}
+		for _, node := range voters {
+			counts[p.at(node)]++
+		}
+	}
+	var has []int
+	for i := range topic.Partitions {
+		if _, moved := p.moved[topic.Partitions[i].ID]; moved {
+			continue
+		}
+		a := p.m.appointment(&topic.Partitions[i])
+		has = has[:0]
+		for _, node := range a.Voters {
+			has = append(has, p.at(node))
+		}
+		if from, to, g := p.bestMove(has, counts); g.worthwhile(totals) {
+			counts[from]--
+			counts[to]++
+			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), Appointment: a,
+				To: p.ids(append(without(has, from), to))})
+		}
+	}
+}
+
+// bestMove is the exchange of one replica that gains most.
+func (p *planner) bestMove(has, counts []int) (giver, taker int, best gain) {
+	for _, from := range has {
+		if !p.fit(p.nodes[from].ID) {
+			return 0, 0, gain{} // it lacks a replica as it is
+		}
+		rest := without(has, from)
+		for to := range p.nodes {
+			if !p.nodes[to].takes() || slices.Contains(has, to) {
+				continue
+			}
+			g := gain{0, counts[from] - counts[to], p.nodes[from].Replicas - p.nodes[to].Replicas}
+			if rackTaken(p.nodes, rest, from) {
+				g.racks++
+			}
+			if rackTaken(p.nodes, rest, to) {
+				g.racks--
+			}
+			if g.exceeds(best) {
+				giver, taker, best = from, to, g
+			}
+		}
+	}
+	return giver, taker, best
+}
+
+// Transfers lists the leaders that are to change: those on drained nodes, and with even those that
+// spread leaders evenly. Only nodes that are fit get any.
+func (m *Metadata) Transfers(fit func(core.NodeID) bool, even bool) []Move {
+	p := m.planner(fit)
+	p.topics(func(t *core.Topic) { p.spreadLeaders(t, even, false) })
+	if even {
+		p.topics(func(t *core.Topic) { p.spreadLeaders(t, true, true) })
+	}
+	return p.moves
+}
+
+func (p *planner) spreadLeaders(topic *core.Topic, even, totals bool) {
+	counts := make([]int, len(p.nodes))
+	for _, partition := range topic.Partitions {
+		if at, moved := p.moved[partition.ID]; moved {
+			partition.Leader = p.moves[at].Successor
+		}
+		counts[p.at(partition.Leader)]++
+	}
+	for i := range topic.Partitions {
+		a := p.m.appointment(&topic.Partitions[i])
+		if _, moved := p.moved[topic.Partitions[i].ID]; moved || a.Target != nil {
+			continue
+		}
+		from, taker, best := p.at(a.Leader), -1, gain{}
+		for _, node := range a.Voters {
+			to := p.at(node)
+			g := gain{0, counts[from] - counts[to], p.nodes[from].Leaders - p.nodes[to].Leaders}
+			if to != from && !p.nodes[to].Draining && (taker < 0 || g.exceeds(best)) {
+				taker, best = to, g
+			}
+		}
+		if taker >= 0 && (p.m.nodes[from].Draining || even && best.worthwhile(totals)) {
+			counts[from]--
+			counts[taker]++
+			p.nodes[from].Leaders--
+			p.nodes[taker].Leaders++
+			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), Appointment: a, To: a.Voters,
+				Successor: p.nodes[taker].ID})
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// retiredMax bounds the data folders that are remembered as given up; the oldest are forgotten.
+const retiredMax = 1024
+
+// NextFolder in a NodeReplace stands for whichever empty data folder starts next under the id.
+var NextFolder = [16]byte(bytes.Repeat([]byte{0xff}, 16))
+
+// NodeDecommission drains a node, and has the controller remove it when it holds nothing.
+type NodeDecommission struct {
+	Node core.NodeID
+}
+
+func (*NodeDecommission) kind() uint8 { return kindNodeDecommission }
+
+func (c *NodeDecommission) append(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(b, uint32(c.Node))
+}
+
+func (c *NodeDecommission) decode(r *reader) { c.Node = core.NodeID(r.u32()) }
+
+// nodeDecommission never costs a topic a replica: that is for an operator to say. Only the groups'
+// topic, which nobody can alter, follows the number of nodes.
+func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
+	n, err := m.nodeChange(c.Node)
+	if err != nil || n.Decommissioning {
+		return err
+	}
+	left := m.NodesStaying() - 1
+	if left == 0 {
+		return proto.CodeInvalidRequest.Errorf("node %d is the last one of its cluster", c.Node)
+	}
+	m.byName.all(func(name string, topic *core.Topic) bool {
+		if wished := m.ReplicasWished(topic); wished > left && name != core.GroupsTopic {
+			err = proto.CodeInvalidReplicationFactor.Errorf(
+				"without node %d there are %d nodes, and topic %s has %d replicas: add a node first, or lower the number (pulsectl topic alter %s --replicas %d)",
+				c.Node, left, core.Quote(name), wished, name, left)
+			err.Limit = uint64(left)
+		}
+		return err == nil
+	})
+	if err == nil {
+		n.Draining, n.Decommissioning = true, true
+	}
+	return err
+}
+
+// Leaves says whether the node gives up what it has.
+func (n *Node) Leaves() bool { return n.Draining || n.Replacement != [16]byte{} }
+
+// Vacant says that nothing counts on the node any more, and that it waits for a new data folder.
+func (n *Node) Vacant() bool { return n.Incarnation == NextFolder }
+
+// retire keeps a data folder from joining again: its process may still run, or be started by habit.
+func (m *Metadata) retire(incarnation [16]byte) {
+	if incarnation != NextFolder {
+		m.retired = append(slices.Clone(m.retired[max(0, len(m.retired)+1-retiredMax):]),
+			incarnation)
+	}
+}
+
+// Retired refuses the data folder of a node that was decommissioned or replaced.
+func (m *Metadata) Retired(node core.NodeID, incarnation [16]byte) *proto.Error {
+	if !slices.Contains(m.retired, incarnation) {
+		return nil
+	}
+	return proto.CodeInvalidRequest.Errorf(
+		"node %d was decommissioned or replaced, and the cluster has no use for its data folder any more: to join again, start it with an empty one",
+		node)
+}

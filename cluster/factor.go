@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// FactorSet changes how many replicas a topic wishes for. The controller adds and drops them.
+type FactorSet struct {
+	Topic    core.TopicID
+	Replicas uint16
+}
+
+func (*FactorSet) kind() uint8 { return kindFactorSet }
+
+func (c *FactorSet) append(b []byte) []byte {
+	return binary.BigEndian.AppendUint16(append(b, c.Topic[:]...), c.Replicas)
+}
+
+func (c *FactorSet) decode(r *reader) { c.Topic, c.Replicas = r.id(), r.u16() }
+
+func (m *Metadata) factorSet(c *FactorSet) *proto.Error {
+	before, ok := m.byID.get(c.Topic)
+	if !ok {
+		return topicUnknown("", c.Topic)
+	}
+	topic := *before
+	topic.Replicas = int(c.Replicas)
+	m.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
+	return nil
+}
+
+// ReplicasWished is how many replicas a topic's partitions are to have with the nodes that stay.
+func (m *Metadata) ReplicasWished(topic *core.Topic) int {
+	nodes := m.NodesStaying()
+	return max(1, min(topic.Factor(nodes), nodes, core.ReplicasMax))
+}
+
+// NodesStaying is how many nodes there are when those that are decommissioned have gone.
+func (m *Metadata) NodesStaying() (nodes int) {
+	for i := range m.nodes {
+		if !m.nodes[i].Decommissioning {
+			nodes++
+		}
+	}
+	return nodes
+}
+
+// factorDefault is what a topic wishes for that was not told. Release 0.1 knows no auto.
+func (m *Metadata) factorDefault(rules Rules) uint16 {
+	if m.featureLevel < core.LevelCluster {
+		return max(1, rules.ReplicasDefault)
+	}
+	return rules.ReplicasDefault
+}
+
+// factorAllowed refuses more replicas than there are nodes.
+func (m *Metadata) factorAllowed(name string, replicas uint16) *proto.Error {
+	most, why := m.NodesStaying(), "the number of brokers"
+	if most > core.ReplicasMax {
+		most, why = core.ReplicasMax, "the most that a partition can have"
+	}
+	if int(replicas) <= most {
+		return nil
+	}
+	err := proto.CodeInvalidReplicationFactor.Errorf(
+		"topic %s asks for %d replicas of each partition, and each needs a broker of its own: allowed is 1 to %d, %s",
+		core.Quote(name), replicas, most, why)
+	err.Limit = uint64(most)
+	return err
+}

@@ -1,0 +1,174 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Move is a partition that is to get other voters, or another leader.
+type Move struct {
+	Topic  *core.Topic
+	Number core.PartitionNumber
+	Appointment
+	// To are the voters that it is to have. The present ones give a plan up.
+	To []core.NodeID
+	// Successor is the voter that is to lead; 0: it is replicas that move.
+	Successor core.NodeID
+}
+
+// Partition is the id of the partition.
+func (m *Move) Partition() core.PartitionID { return m.Topic.Partitions[m.Number].ID }
+
+// planner works out moves from the state alone, so that a dry run shows what the controller will
+// do, and the next controller goes on where the last one has stopped.
+type planner struct {
+	m     *Metadata
+	fit   func(core.NodeID) bool
+	nodes []Node // with their load after the moves so far; Draining: it gets nothing
+	moves []Move
+	moved map[core.PartitionID]int // places in moves
+}
+
+func (m *Metadata) planner(fit func(core.NodeID) bool) *planner {
+	p := &planner{m: m, fit: fit, nodes: slices.Clone(m.nodes), moved: map[core.PartitionID]int{}}
+	for i := range p.nodes {
+		p.nodes[i].Draining = p.nodes[i].Leaves() || !fit(p.nodes[i].ID)
+	}
+	return p
+}
+
+// Moves lists the replicas that are to move, whether they have begun or not: what partitions lack
+// or have too many, what nodes give up, and while the cluster is Balancing what evens it out. Only
+// nodes that are fit get any.
+func (m *Metadata) Moves(fit func(core.NodeID) bool) []Move {
+	p := m.planner(fit)
+	m.unsettled.all(func(id core.PartitionID, _ unsettled) bool {
+		a, _ := m.Appointment(id)
+		a.holders(func(node core.NodeID) { p.load(-1, node) })
+		p.load(1, a.planned()...)
+		return true
+	})
+	p.topics(p.repair)
+	if m.balancing {
+		p.topics(func(t *core.Topic) { p.spreadReplicas(t, false) })
+		p.topics(func(t *core.Topic) { p.spreadReplicas(t, true) })
+	}
+	return p.moves
+}
+
+// planned are the voters that a partition will have.
+func (a *Appointment) planned() []core.NodeID {
+	if a.Target != nil {
+		return a.Target
+	}
+	return a.Voters
+}
+
+func (p *planner) topics(each func(*core.Topic)) {
+	p.m.byName.all(func(_ string, topic *core.Topic) bool {
+		each(topic)
+		return true
+	})
+}
+
+// at is the place of a node that has replicas, and is therefore registered.
+func (p *planner) at(node core.NodeID) int {
+	at, known := p.m.nodeAt(node)
+	core.Assert(known, "a node is removed only without replicas")
+	return at
+}
+
+func (p *planner) load(by int, nodes ...core.NodeID) {
+	for _, node := range nodes {
+		p.nodes[p.at(node)].Replicas += by
+	}
+}
+
+func (p *planner) add(move Move) {
+	p.load(-1, move.planned()...)
+	p.load(1, move.To...)
+	p.moved[move.Partition()] = len(p.moves)
+	p.moves = append(p.moves, move)
+}
+
+// repair gives each partition as many replicas as its topic wishes, on nodes that stay.
+func (p *planner) repair(topic *core.Topic) {
+	wished := p.m.ReplicasWished(topic)
+	leaves := func(node core.NodeID) bool { return p.m.Node(node).Leaves() }
+	for i := range topic.Partitions {
+		a := p.m.appointment(&topic.Partitions[i])
+		if a.Target == nil && len(a.Voters) == wished && !slices.ContainsFunc(a.Voters, leaves) {
+			continue
+		}
+		to := a.Target
+		if !p.feasible(&a, wished) {
+			to = p.improve(&a, wished)
+		}
+		if a.Target != nil || !slices.Equal(to, a.Voters) {
+			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), Appointment: a, To: to})
+		}
+	}
+}
+
+// feasible says whether a partition has a plan that is still wanted and can be carried out.
+func (p *planner) feasible(a *Appointment, wished int) bool {
+	return min(wished, len(a.Voters)) <= len(a.Target) && len(a.Target) <= wished &&
+		!slices.ContainsFunc(a.Target, func(node core.NodeID) bool {
+			return p.nodes[p.at(node)].Draining &&
+				(!slices.Contains(a.Voters, node) || len(a.Target) < len(a.Voters) && !p.fit(node))
+		})
+}
+
+// improve chooses the best voters that can be had now. A node that is drained keeps a replica that
+// no other one can take.
+func (p *planner) improve(a *Appointment, wished int) []core.NodeID {
+	var stay, leave []int
+	for _, node := range a.Voters {
+		if at := p.at(node); p.m.nodes[at].Leaves() {
+			leave = append(leave, at)
+		} else {
+			stay = append(stay, at)
+		}
+	}
+	for len(stay) > wished {
+		stay = without(stay, p.spare(stay, a.Leader))
+	}
+	chosen := choose(p.nodes, stay, wished)
+	for len(leave) > wished-len(chosen) {
+		leave = without(leave, p.spare(leave, a.Leader))
+	}
+	return p.ids(append(chosen, leave...))
+}
+
+// spare is the replica that is missed least.
+func (p *planner) spare(among []int, leader core.NodeID) int {
+	rank := func(at int) int {
+		switch n := &p.nodes[at]; {
+		case n.Decommissioning || !p.fit(n.ID):
+			return 3
+		case n.ID == leader:
+			return 0
+		case rackTaken(p.nodes, without(among, at), at):
+			return 2
+		}
+		return 1
+	}
+	return slices.MaxFunc(among, func(a, b int) int {
+		return cmp.Or(rank(a)-rank(b), p.nodes[a].Replicas-p.nodes[b].Replicas)
+	})
+}
+
+// ids are the nodes at places of the list, ascending.
+func (p *planner) ids(places []int) (ids []core.NodeID) {
+	for _, at := range places {
+		ids = append(ids, p.nodes[at].ID)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func without(places []int, at int) []int {
+	return slices.DeleteFunc(slices.Clone(places), func(other int) bool { return other == at })
+}

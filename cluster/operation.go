@@ -1,0 +1,188 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// PlanOperation checks what an operator asks for. It returns the command that carries it out and
+// the moves that are to be expected then. There is no command when nothing has to be done, and for
+// the transfer of a leader, which is the one move and a matter of the partition's leader.
+func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) (Command, []Move,
+	*proto.Error) {
+	if r.Action == proto.ClusterActionTransferLeader {
+		moves, err := m.planTransfer(r, rules)
+		return nil, moves, err
+	}
+	command, err := m.planOperation(r, rules)
+	if command == nil || err != nil {
+		return nil, nil, err
+	}
+	after := m.Clone()
+	if _, err := after.Apply(command); err != nil {
+		return nil, nil, err
+	}
+	return command, after.Pending(rules.Up), nil
+}
+
+// Pending lists the moves of replicas and of leaders that operators' orders still call for.
+func (m *Metadata) Pending(fit func(core.NodeID) bool) []Move {
+	return append(m.Moves(fit), m.Transfers(fit, m.balancing)...)
+}
+
+func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Command,
+	*proto.Error) {
+	node := core.NodeID(r.NodeID)
+	switch r.Action {
+	case proto.ClusterActionFinalizeLevel:
+		return m.planFinalize(core.Level(r.Level))
+	case proto.ClusterActionSetFactor:
+		return m.planFactor(r)
+	case proto.ClusterActionMoveReplicas:
+		return m.planMove(r, rules)
+	}
+	if !m.Clustered() && r.Action.Valid() {
+		return nil, proto.CodeInvalidRequest.Errorf(
+			"this broker is alone, and %v needs a cluster: see cluster.listen", r.Action)
+	}
+	switch r.Action {
+	case proto.ClusterActionBalance:
+		return &BalanceSet{On: true}, nil
+	case proto.ClusterActionDrain, proto.ClusterActionUndrain:
+		return &NodeDrain{Node: node, Drain: r.Action == proto.ClusterActionDrain}, nil
+	case proto.ClusterActionDecommission:
+		return &NodeDecommission{Node: node}, m.dispensable(node, rules)
+	case proto.ClusterActionReplace:
+		if m.Node(node) != nil && rules.Up(node) {
+			return nil, proto.CodeInvalidRequest.Errorf(
+				"node %d is up: only a node that is down can be replaced; stop it first", node)
+		}
+		return &NodeReplace{Node: node, Incarnation: NextFolder}, m.dispensable(node, rules)
+	}
+	return nil, proto.CodeInvalidRequest.Errorf("action %d: allowed are 0 to %d", uint8(r.Action),
+		uint8(proto.ClusterActionFinalizeLevel))
+}
+
+// dispensable refuses to give up a node without which a partition has no majority.
+func (m *Metadata) dispensable(node core.NodeID, rules Rules) (err *proto.Error) {
+	m.Appointments(func(topic *core.Topic, _ core.PartitionID, a *Appointment) bool {
+		if !slices.Contains(a.Voters, node) {
+			return true
+		}
+		if down := slices.DeleteFunc(slices.Clone(a.Voters),
+			rules.Up); 2*len(down) >= len(a.Voters) {
+			err = proto.CodeInvalidRequest.Errorf(
+				"node %d cannot be given up: a partition of topic %s is on nodes %v, and with %v down it has no majority that could be copied; start them with their data, or delete the topic",
+				node, core.Quote(topic.Name), a.Voters, down)
+		}
+		return err == nil
+	})
+	return err
+}
+
+func (m *Metadata) planFinalize(level core.Level) (Command, *proto.Error) {
+	switch finalized := m.FeatureLevel(); {
+	case level == finalized:
+		return nil, nil
+	case level < finalized || level > core.LevelNewest:
+		return nil, proto.CodeInvalidRequest.Errorf(
+			"feature level %d: allowed is %d, which is finalized, to %d, the newest that this broker reads",
+			level, finalized, core.LevelNewest)
+	}
+	return &FeatureFinalize{Level: level}, nil
+}
+
+func (m *Metadata) planFactor(r *proto.AlterClusterRequest) (Command, *proto.Error) {
+	topic, err := m.topicNamed(r.Topic, core.TopicID{})
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Factor == 0:
+		return nil, proto.CodeInvalidReplicationFactor.Errorf("0 replicas: a topic has at least one")
+	case int(r.Factor) == topic.Replicas && !m.Clustered():
+		return nil, nil
+	}
+	return &FactorSet{Topic: topic.ID, Replicas: r.Factor}, m.factorAllowed(topic.Name, r.Factor)
+}
+
+func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command, *proto.Error) {
+	move, err := m.partitionNamed(r)
+	if err != nil {
+		return nil, err
+	}
+	if wished := m.ReplicasWished(move.Topic); len(r.Replicas) != wished {
+		return nil, proto.CodeInvalidReplicationFactor.Errorf(
+			"%d nodes are given, and topic %s has %d replicas: name as many (pulsectl topic alter --replicas changes the number)",
+			len(r.Replicas), core.Quote(r.Topic), wished)
+	}
+	var target []core.NodeID
+	for _, id := range r.Replicas {
+		node := core.NodeID(id)
+		if slices.Contains(target, node) {
+			return nil, proto.CodeInvalidRequest.Errorf(
+				"node %d is given twice: each replica needs a node of its own", node)
+		}
+		if target = append(target, node); slices.Contains(move.Voters, node) {
+			continue
+		}
+		if err := m.available(node, rules); err != nil {
+			return nil, err
+		}
+		if n := m.Node(node); !n.takes() {
+			return nil, proto.CodeInvalidRequest.Errorf("node %d has %d replicas and takes no more",
+				node, n.Replicas)
+		}
+	}
+	if slices.Sort(target); move.Target == nil && slices.Equal(target, move.Voters) {
+		return nil, nil
+	}
+	return &PartitionsPlan{Items: []Plan{{move.Partition(), target}}}, nil
+}
+
+func (m *Metadata) planTransfer(r *proto.AlterClusterRequest, rules Rules) ([]Move, *proto.Error) {
+	move, err := m.partitionNamed(r)
+	move.To, move.Successor = move.Voters, core.NodeID(r.NodeID)
+	switch {
+	case err != nil || move.Successor == move.Leader:
+		return nil, err
+	case !slices.Contains(move.Voters, move.Successor):
+		return nil, proto.CodeInvalidRequest.Errorf(
+			"node %d has no replica of partition %d of topic %s: one of %v can lead it",
+			r.NodeID, r.Partition, core.Quote(r.Topic), move.Voters)
+	}
+	return []Move{move}, m.available(move.Successor, rules)
+}
+
+// partitionNamed finds the partition of a request, also of the broker's own topics.
+func (m *Metadata) partitionNamed(r *proto.AlterClusterRequest) (Move, *proto.Error) {
+	topic, ok := m.byName.get(r.Topic)
+	if !ok {
+		return Move{}, topicUnknown(r.Topic, core.TopicID{})
+	}
+	if count := uint64(len(topic.Partitions)); uint64(r.Partition) >= count {
+		err := proto.CodeInvalidPartition.Errorf(
+			"partition %d of topic %s: it has the partitions 0 to %d", r.Partition,
+			core.Quote(r.Topic), count-1)
+		err.Limit = count
+		return Move{}, err
+	}
+	return Move{Topic: topic, Number: core.PartitionNumber(r.Partition),
+		Appointment: m.appointment(&topic.Partitions[r.Partition])}, nil
+}
+
+// available refuses a node that cannot be given work.
+func (m *Metadata) available(node core.NodeID, rules Rules) *proto.Error {
+	switch n := m.Node(node); {
+	case n == nil:
+		return proto.CodeInvalidRequest.Errorf("there is no node with id %d", node)
+	case !rules.Up(node):
+		return proto.CodeInvalidRequest.Errorf("node %d is down: start it, or name another", node)
+	case n.Leaves():
+		return proto.CodeInvalidRequest.Errorf(
+			"node %d is being drained: end that (pulsectl cluster drain %d --undo), or name another",
+			node, node)
+	}
+	return nil
+}

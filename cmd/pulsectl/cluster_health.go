@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// lookEvery is the pause between two looks at a cluster that is watched.
+const lookEvery = 250 * time.Millisecond
+
+// clusterHealth is a verdict in JSON output.
+type clusterHealth struct {
+	Healthy bool `json:"healthy"`
+	clusterInfo
+	Problems []string `json:"problems"`
+}
+
+func (c *clusterState) health() clusterHealth {
+	h := clusterHealth{clusterInfo: c.info(), Problems: []string{}}
+	problem := func(format string, args ...any) {
+		h.Problems = append(h.Problems, fmt.Sprintf(format, args...))
+	}
+	if c.Controller == 0 {
+		problem("there is no controller: until most voters are up and reach each other, no leader is replaced and no topic changed")
+	}
+	voters, staying := 0, 0
+	for _, n := range c.Nodes {
+		if n.Voter {
+			voters++
+		}
+		if n.State == pulsemq.NodeActive {
+			staying++
+		}
+		switch {
+		case n.State == pulsemq.NodeVacant:
+			problem("node %d waits to be started with an empty data folder", n.ID)
+		case n.Err != nil:
+			problem("node %d does not answer at %s", n.ID, n.Address)
+		case !n.Up:
+			problem("node %d answers here, and the controller does not hear it: look at the network between them",
+				n.ID)
+		}
+	}
+	if staying >= 3 && voters < 3 {
+		problem("the metadata have %s of 3 so far", counted(voters, "voter"))
+	}
+	if h.Unavailable > 0 {
+		problem("no leader: %s (pulsectl cluster partitions --unhealthy)",
+			counted(h.Unavailable, "partition"))
+	}
+	if h.UnderReplicated > 0 {
+		problem("under-replicated: %s (pulsectl cluster partitions --unhealthy)",
+			counted(h.UnderReplicated, "partition"))
+	}
+	h.Healthy = len(h.Problems) == 0
+	return h
+}
+
+func newClusterHealth(s *session) *cobra.Command {
+	var watch, untilHealthy bool
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Say whether every node is there and every partition has its replicas",
+		Long: `Exits with 0 when every node is up and every partition has a leader and all of its replicas
+in sync; else with 3, also when no node answers. Wait for it between the steps of a rolling restart.`,
+		Example: `  pulsectl cluster health
+  pulsectl cluster health --watch -o json
+  pulsectl cluster health --exit-when-healthy`,
+		Args: noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.watchHealth(cmd.Context(), func(healthy bool) bool {
+				return untilHealthy && healthy || !untilHealthy && !watch
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&watch, "watch", false, "go on until interrupted, and print each change")
+	cmd.Flags().BoolVar(&untilHealthy, "exit-when-healthy", false, "watch until it is healthy")
+	return cmd
+}
+
+// watchHealth prints each verdict that differs from the one before, until one is enough.
+func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) bool) error {
+	var client *pulsemq.Client
+	defer func() {
+		if client != nil {
+			client.Close()
+		}
+	}()
+	look := func() (c *clusterState, err error) {
+		if client == nil {
+			if client, err = s.connect(ctx); err != nil {
+				return nil, err
+			}
+			s.outage.mute()
+		}
+		return s.lookAtCluster(ctx, client.Admin())
+	}
+	var last clusterHealth
+	for over := false; !over; over = enough(last.Healthy) || !pause(ctx, lookEvery) {
+		h := last
+		switch c, err := look(); {
+		case ctx.Err() != nil:
+		case err == nil:
+			h = c.health()
+		case passing(err):
+			h = clusterHealth{Problems: []string{"no node answers at " + s.brokers}}
+		default:
+			return err
+		}
+		if !reflect.DeepEqual(h, last) {
+			if err := s.printHealth(&h); err != nil {
+				return err
+			}
+		}
+		last = h
+	}
+	if !last.Healthy {
+		return errFindings
+	}
+	return nil
+}
+
+func (s *session) printHealth(h *clusterHealth) error {
+	if s.output == outputJSON {
+		return printJSON(s, h)
+	}
+	var lines []string
+	if h.Nodes > 0 {
+		lines = append(lines, fmt.Sprintf("%d of %s up, %d of %s available", h.Up,
+			counted(h.Nodes, "node"), h.Partitions-h.Unavailable,
+			counted(h.Partitions, "partition")))
+	}
+	_, err := fmt.Fprintln(s.out, strings.Join(append(lines, h.Problems...), "\n"))
+	return err
+}
+
+// passing says whether the next look at a cluster may go better.
+func passing(err error) bool {
+	return pulsemq.Retriable(err) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// pause is false when ctx has ended first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

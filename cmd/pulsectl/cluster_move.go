@@ -1,0 +1,156 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// transferLookEvery is the pause between two looks at a leader that is being transferred.
+const transferLookEvery = 50 * time.Millisecond
+
+// partitionArguments reads TOPIC PARTITION.
+func partitionArguments(args []string) (partitionName, error) {
+	if len(args) != 2 {
+		return partitionName{}, usagef("name a TOPIC and a PARTITION; given are %q", args)
+	}
+	number, err := strconv.ParseUint(args[1], 10, 32)
+	if err != nil {
+		return partitionName{}, usagef("PARTITION %q: wants a whole number, 0 or more", args[1])
+	}
+	return partitionName{args[0], uint32(number)}, nil
+}
+
+func newClusterMove(s *session) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "move TOPIC PARTITION --to NODE,...",
+		Short: "Move a partition's replicas to other nodes",
+		Long: `Copies a partition to the new nodes while it is written and read, then drops it from the
+others. Naming the nodes that have it calls a move off. It stays there until the next balance.`,
+		Example:           "  pulsectl cluster move orders 3 --to 1,2,4 --execute",
+		ValidArgsFunction: s.topicNames,
+	}
+	to := cmd.Flags().StringSlice("to", nil, "all nodes that are to have it, one for each replica")
+	_ = cmd.MarkFlagRequired("to")
+	return s.ordering(cmd, func(args []string) (*clusterOrder, error) {
+		p, err := partitionArguments(args)
+		nodes := make([]uint32, len(*to))
+		for i := 0; i < len(nodes) && err == nil; i++ {
+			nodes[i], err = nodeArgument((*to)[i])
+		}
+		slices.Sort(nodes)
+		return &clusterOrder{
+			change:   pulsemq.MovePartition(p.topic, p.number, nodes),
+			concerns: func(m pulsemq.Move) bool { return p == partitionName{m.Topic, m.Partition} },
+			outcome: func(c *clusterState) (string, error) {
+				now := c.partition(p.topic, p.number)
+				text := fmt.Sprintf("partition %d of %s is on nodes %s", p.number, p.topic,
+					nodeList(now.Replicas...))
+				switch {
+				case now.Topic != "" && now.Leader == 0:
+					return "", nil
+				case !slices.Equal(now.Replicas, nodes):
+					return "", fmt.Errorf("the move was called off, or a node went down: %s", text)
+				}
+				return text, nil
+			},
+		}, err
+	})
+}
+
+func newClusterBalance(s *session) *cobra.Command {
+	return s.ordering(&cobra.Command{
+		Use:   "balance",
+		Short: "Spread replicas and leaders evenly over the nodes",
+		Long: `Evens out how many replicas and leaders each node has, of each topic and of all, and puts
+the replicas of a partition into different racks. The cluster does so by itself when a node joins.`,
+		Example: "  pulsectl cluster balance\n  pulsectl cluster balance --execute",
+		Args:    noArgument,
+	}, func([]string) (*clusterOrder, error) { return balanceOrder(pulsemq.Balance()), nil })
+}
+
+func balanceOrder(change pulsemq.ClusterChange) *clusterOrder {
+	return &clusterOrder{change: change, outcome: func(c *clusterState) (string, error) {
+		if c.Balancing {
+			return "", nil
+		}
+		return "replicas and leaders are spread evenly", nil
+	}}
+}
+
+// replicasOrder gives each partition of a topic so many replicas.
+func replicasOrder(topic string, replicas uint16) *clusterOrder {
+	return &clusterOrder{
+		change:   pulsemq.SetReplicas(topic, replicas),
+		concerns: func(m pulsemq.Move) bool { return m.Topic == topic },
+		outcome: func(c *clusterState) (string, error) {
+			if slices.ContainsFunc(c.partitions, func(p pulsemq.PartitionReplicas) bool {
+				return p.Topic == topic && (len(p.Replicas) != p.Factor || p.Leader == 0)
+			}) {
+				return "", nil
+			}
+			return "each partition has " + counted(c.partition(topic, 0).Factor, "replica"), nil
+		},
+	}
+}
+
+// warnOfTwoReplicas says what few expect.
+func (s *session) warnOfTwoReplicas(replicas uint16) {
+	if replicas == 2 {
+		fmt.Fprintln(s.err,
+			"pulsectl: 2 replicas have no failover: a partition stands still while either node is down; 3 go on")
+	}
+}
+
+func newClusterTransferLeader(s *session) *cobra.Command {
+	var to uint32
+	cmd := &cobra.Command{
+		Use:   "transfer-leader TOPIC PARTITION --to NODE",
+		Short: "Let another replica lead a partition",
+		Long: `The leader waits until the other replica has everything, and hands over. No data moves,
+and clients follow by themselves. Leaders are spread anew when a node joins or comes back.`,
+		Example:           "  pulsectl cluster transfer-leader orders 3 --to 2",
+		ValidArgsFunction: s.topicNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := partitionArguments(args)
+			if err != nil {
+				return err
+			}
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				if err := transferLeader(ctx, a, p, to); err != nil {
+					return err
+				}
+				if s.output == outputJSON {
+					return printJSON(s, map[string]any{"topic": p.topic, "partition": p.number,
+						"leader": to})
+				}
+				_, err := fmt.Fprintf(s.out, "node %d leads partition %d of %s\n", to, p.number,
+					p.topic)
+				return err
+			})
+		},
+	}
+	cmd.Flags().Uint32Var(&to, "to", 0, "the node that is to lead; it has a replica")
+	_ = cmd.MarkFlagRequired("to")
+	return cmd
+}
+
+// transferLeader asks until there is nothing left to do: the cluster does not remember the order.
+func transferLeader(ctx context.Context, a *pulsemq.Admin, p partitionName, to uint32) error {
+	for wait := transferLookEvery; ; wait *= 2 {
+		moves, err := a.AlterCluster(ctx, pulsemq.TransferLeader(p.topic, p.number, to))
+		if len(moves) == 0 {
+			return err
+		}
+		if !pause(ctx, wait) {
+			return fmt.Errorf("node %d still leads; pulsectl cluster partitions shows whether node %d is in sync: %w",
+				moves[0].Leader, to, ctx.Err())
+		}
+	}
+}

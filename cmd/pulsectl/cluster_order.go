@@ -1,0 +1,206 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// orderHelp is for the help of commands that move data.
+const orderHelp = `Without --execute it only shows what would move. With it, it waits until that is done and
+shows the bytes and time left. The cluster goes on by itself when the command is interrupted.`
+
+// progressLineEvery is how often progress is told where no line can be written anew.
+const progressLineEvery = 5 * time.Second
+
+// clusterOrder is a change that the cluster carries out by itself, and how to tell when it has.
+type clusterOrder struct {
+	change pulsemq.ClusterChange
+	// concerns says whether a move is part of this order; nil: all are.
+	concerns func(pulsemq.Move) bool
+	// outcome is asked when nothing moves any more. It says what was reached; "": not yet.
+	outcome func(*clusterState) (string, error)
+
+	dryRun, noWait bool
+}
+
+// ordering makes cmd a command that gives the order of its arguments.
+func (s *session) ordering(cmd *cobra.Command,
+	order func(args []string) (*clusterOrder, error)) *cobra.Command {
+	var doing change
+	noWait := cmd.Flags().Bool("no-wait", false, "return as soon as the cluster has the order")
+	cmd.Long += "\n\n" + orderHelp
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		o, err := order(args)
+		if err != nil {
+			return err
+		}
+		o.dryRun, o.noWait = doing.dryRun, *noWait
+		return s.admin(cmd.Context(), func(_ context.Context, a *pulsemq.Admin) error {
+			result, err := s.give(cmd.Context(), a, o)
+			if err != nil {
+				return err
+			}
+			if s.output == outputJSON {
+				return printJSON(s, result)
+			}
+			if o.dryRun {
+				result.Result += "; --execute does it"
+			}
+			_, err = fmt.Fprintln(s.out, result.Result)
+			return err
+		})
+	}
+	doing.flags(cmd)
+	return cmd
+}
+
+// orderResult is an order in JSON output.
+type orderResult struct {
+	Executed bool          `json:"executed"`
+	Done     bool          `json:"done"`
+	Result   string        `json:"result"`
+	Bytes    uint64        `json:"bytes"` // to be copied
+	Moves    []plannedMove `json:"moves"`
+}
+
+type plannedMove struct {
+	Topic        string   `json:"topic"`
+	Partition    uint32   `json:"partition"`
+	Leader       uint32   `json:"leader"`
+	NextLeader   uint32   `json:"next_leader,omitempty"`
+	Replicas     []uint32 `json:"replicas"`
+	NextReplicas []uint32 `json:"next_replicas"`
+	Bytes        uint64   `json:"bytes"`
+}
+
+// give gives an order, shows what moves unless the output is JSON, and waits for the outcome.
+func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (*orderResult,
+	error) {
+	s.outage.mute()
+	c, err := s.lookAtCluster(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	call := a.AlterCluster
+	if o.dryRun {
+		call = a.PlanCluster
+	}
+	within, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	if c.Moves, err = call(within, o.change); err != nil {
+		return nil, err
+	}
+	r := &orderResult{Executed: !o.dryRun}
+	if r.Moves, r.Bytes = o.left(c); s.output != outputJSON {
+		err = s.printMoves(r)
+	}
+	switch {
+	case err != nil:
+	case o.dryRun:
+		r.Result = "nothing was changed"
+	case o.noWait:
+		r.Result = "the cluster has the order; pulsectl cluster partitions --moving shows what is left"
+	default:
+		r.Result, err = s.await(ctx, a, o)
+		r.Done = true
+	}
+	return r, err
+}
+
+// left are the order's moves, with what their new replicas still lack.
+func (o *clusterOrder) left(c *clusterState) (moves []plannedMove, total uint64) {
+	moves = []plannedMove{}
+	for _, m := range c.Moves {
+		if o.concerns != nil && !o.concerns(m) {
+			continue
+		}
+		p, bytes := c.partition(m.Topic, m.Partition), uint64(0)
+		for _, node := range m.NextReplicas {
+			at := slices.IndexFunc(p.Followers, func(f pulsemq.Follower) bool {
+				return f.Node == node
+			})
+			switch {
+			case slices.Contains(m.Replicas, node):
+			case at >= 0:
+				bytes += min(p.Followers[at].LagBytes, p.SizeBytes)
+			default:
+				bytes += p.SizeBytes
+			}
+		}
+		total += bytes
+		moves = append(moves, plannedMove{m.Topic, m.Partition, m.Leader, m.NextLeader, m.Replicas,
+			m.NextReplicas, bytes})
+	}
+	return moves, total
+}
+
+func (s *session) printMoves(r *orderResult) error {
+	var rows [][]string
+	for _, m := range r.Moves {
+		what := fmt.Sprintf("replicas %s -> %s", nodeList(m.Replicas...),
+			nodeList(m.NextReplicas...))
+		if m.NextLeader != 0 {
+			what = fmt.Sprintf("leader %d -> %d", m.Leader, m.NextLeader)
+		}
+		rows = append(rows, []string{m.Topic, strconv.Itoa(int(m.Partition)), what,
+			strconv.FormatUint(m.Bytes, 10)})
+	}
+	if len(rows) > 0 {
+		if err := s.table([]string{"TOPIC", "PARTITION", "MOVE", "BYTES"}, rows); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprintln(s.out, movesLeft(len(rows), r.Bytes, 0, 0))
+	return err
+}
+
+// await looks at the cluster until an order has its outcome, through failovers too.
+func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (string, error) {
+	defer s.err.hide()
+	began, told, most := time.Now(), time.Now(), uint64(0)
+	for pause(ctx, lookEvery) {
+		c, err := s.lookAtCluster(ctx, a)
+		text := "waiting for the cluster to have a controller"
+		switch {
+		case err != nil && !passing(err) && ctx.Err() == nil:
+			return "", err
+		case err == nil && c.Controller != 0:
+			moves, bytes := o.left(c)
+			if len(moves) == 0 {
+				if result, err := o.outcome(c); result != "" || err != nil {
+					return result, err
+				}
+			}
+			most = max(most, bytes)
+			text = movesLeft(len(moves), bytes, most-bytes, time.Since(began))
+			if info := c.info(); info.Up < info.Nodes {
+				text += fmt.Sprintf(" (%s down)", counted(info.Nodes-info.Up, "node"))
+			}
+		}
+		if s.err.terminal {
+			s.err.show(text)
+		} else if time.Since(told) >= progressLineEvery {
+			told = time.Now()
+			fmt.Fprintln(s.err, text)
+		}
+	}
+	return "", fmt.Errorf("%w; the cluster goes on by itself", ctx.Err())
+}
+
+// movesLeft tells progress. The time is what the rest takes at the rate so far.
+func movesLeft(moves int, bytes, copied uint64, took time.Duration) string {
+	text := fmt.Sprintf("%s, %.1f MB to copy", counted(moves, "move"), float64(bytes)/1e6)
+	if copied == 0 || bytes == 0 {
+		return text
+	}
+	rate := float64(copied) / took.Seconds()
+	return fmt.Sprintf("%s at %.1f MB/s, about %v left", text, rate/1e6,
+		time.Duration(min(float64(bytes)/rate, 1e9))*time.Second)
+}

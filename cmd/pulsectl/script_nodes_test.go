@@ -1,0 +1,70 @@
+package main
+
+import (
+	"os"
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+// What scripts have for a cluster of real processes:
+//
+//	nodes found COUNT         start so many, which are each other's seeds; the first has the data
+//	                          folder of the script's broker. Sets PULSECTL_BROKERS to all
+//	nodes start ID [FLAG...]  start one again, or the next one; with ! it has to fail, and stderr
+//	                          is its log
+//	nodes stop|kill|wipe ID   SIGTERM, SIGKILL, remove its data folder
+//	soon PATTERN ARG...       run pulsectl until its output matches
+
+// soonWait is generous: the machine may be busy with other things.
+const soonWait = 90 * time.Second
+
+func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
+	b := ts.Value(brokerKey{}).(*scriptBroker)
+	number, err := strconv.Atoi(args[1])
+	ts.Check(err)
+	if args[0] == "found" {
+		b.cluster, err = process.NewCluster(b.program, ts.MkAbs("."), number, process.Small...)
+		ts.Check(err)
+		ts.Defer(b.cluster.Destroy)
+		b.cluster.Nodes[0].Data = b.data
+		ts.Check(b.cluster.Start())
+	} else if number > len(b.cluster.Nodes) {
+		_, err = b.cluster.Add()
+		ts.Check(err)
+	}
+	ts.Setenv(brokersEnv, b.cluster.Brokers())
+	switch n := b.cluster.Nodes[number-1]; args[0] {
+	case "found":
+	case "start":
+		n.Arguments = append(n.Arguments, args[2:]...)
+		if err := b.cluster.Start(n); neg != (err != nil) {
+			ts.Fatalf("start node %d: %v", number, err)
+		} else if neg {
+			_, _ = ts.Stderr().Write([]byte(n.Said()))
+		}
+	case "stop":
+		ts.Check(n.Terminate())
+	case "kill":
+		n.Destroy()
+	case "wipe":
+		ts.Check(os.RemoveAll(n.Data))
+	default:
+		ts.Fatalf("usage: nodes found|start|stop|kill|wipe NUMBER")
+	}
+}
+
+func cmdSoon(ts *testscript.TestScript, _ bool, args []string) {
+	pattern := regexp.MustCompile("(?m)" + args[0])
+	for deadline := time.Now().Add(soonWait); time.Now().Before(deadline); time.Sleep(lookEvery) {
+		_ = ts.Exec("pulsectl", args[1:]...) // its output says more
+		if pattern.MatchString(ts.ReadFile("stdout")) {
+			return
+		}
+	}
+	ts.Fatalf("no match for %s\n%s", args[0], ts.Value(brokerKey{}).(*scriptBroker).cluster.Said())
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func newTopicAlter(s *session) *cobra.Command {
+	var change pulsemq.TopicChange
+	var config []string
+	var replicas uint16
+	var wait bool
+	cmd := &cobra.Command{
+		Use:   "alter NAME",
+		Short: "Change a topic's settings or replicas, or add partitions",
+		Long: `Changes settings of a topic; those that are not named stay. --unset puts one back to
+the broker's default. Partitions can be added, never taken away; keys of old records
+stay where they are. --replicas adds or drops copies while the topic is in use.
+
+` + topicSettingsHelp(),
+		Example: `  pulsectl topic alter orders --config retention.ms=7d --config retention.bytes=10GB
+  pulsectl topic alter orders --unset retention.bytes
+  pulsectl topic alter orders --partitions 16
+  pulsectl topic alter orders --replicas 3 --wait`,
+		Args:              oneArgument("NAME"),
+		ValidArgsFunction: s.topicNames,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if change.Set, err = settings(config); err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("partitions") && change.Partitions == 0 {
+				return usagef("--partitions 0: a topic has at least one")
+			}
+			if cmd.Flags().Changed("replicas") && replicas == 0 {
+				return usagef("--replicas 0: a topic has at least one")
+			}
+			if len(change.Set)+len(change.Unset) == 0 && change.Partitions == 0 && replicas == 0 {
+				return usagef("topic alter: say what to change with --config, --unset or --partitions, or --replicas")
+			}
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				result := alteredTopic{Topic: args[0], Replicas: replicas}
+				order := replicasOrder(args[0], replicas)
+				order.dryRun, order.noWait = change.ValidateOnly, !wait
+				if replicas > 0 { // checked first, so that a refusal of either part changes nothing
+					_, err = a.PlanCluster(ctx, order.change)
+				}
+				if err == nil {
+					result.Partitions, err = a.AlterTopic(ctx, args[0], change)
+				}
+				if err == nil && replicas > 0 {
+					s.warnOfTwoReplicas(replicas)
+					result.orderResult, err = s.give(cmd.Context(), a, order)
+				}
+				if err != nil {
+					return err
+				}
+				return s.printAltered(&result, change.ValidateOnly)
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&config, "config", nil, "setting to change, KEY=VALUE; repeatable")
+	flags.StringArrayVar(&change.Unset, "unset", nil,
+		"setting to put back to the broker's default; repeatable")
+	flags.Uint32Var(&change.Partitions, "partitions", 0, "new number of partitions, more than now")
+	flags.Uint16Var(&replicas, "replicas", 0,
+		"new number of copies of each partition, more or fewer")
+	flags.BoolVar(&wait, "wait", false, "wait until the copies are made, and show the progress")
+	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "check everything and change nothing")
+	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
+	_ = cmd.RegisterFlagCompletionFunc("unset", completeSettingKey)
+	return cmd
+}
+
+// alteredTopic is a change in JSON output.
+type alteredTopic struct {
+	Topic      string `json:"topic"`
+	Partitions uint32 `json:"partitions"`
+	Replicas   uint16 `json:"replicas,omitempty"`
+	*orderResult
+}
+
+func (s *session) printAltered(t *alteredTopic, dryRun bool) error {
+	if s.output == outputJSON {
+		return printJSON(s, t)
+	}
+	verb, shape := "altered", counted(t.Partitions, "partition")
+	if dryRun {
+		verb = "could be altered"
+	}
+	if t.orderResult != nil {
+		shape += ", " + counted(t.Replicas, "replica") + "\n" + t.Result
+	}
+	_, err := fmt.Fprintf(s.out, "topic %s %s: %s\n", t.Topic, verb, shape)
+	return err
+}

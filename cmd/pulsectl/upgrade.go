@@ -1,0 +1,140 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func newUpgrade(s *session) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "upgrade",
+		Short: "See how far an upgrade is, and make it final",
+		Long: `A feature level stands for all that a release may write and older ones cannot read. A new
+release writes only what the finalized level allows: you can go back until you finalize.`,
+		Args: noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newUpgradeStatus(s), newUpgradeFinalize(s))
+	return cmd
+}
+
+// upgradeStatus is the levels of a cluster in JSON output.
+type upgradeStatus struct {
+	Finalized uint16        `json:"finalized"`
+	Ready     uint16        `json:"ready"`  // the newest that all nodes read
+	Newest    uint16        `json:"newest"` // that any node reads
+	Nodes     []upgradeNode `json:"nodes"`
+}
+
+type upgradeNode struct {
+	Node     uint32 `json:"node"`
+	Up       bool   `json:"up"`
+	Version  string `json:"version"`
+	LevelMax uint16 `json:"level_max"`
+}
+
+func (s *session) upgradeStatus(ctx context.Context, a *pulsemq.Admin) (*upgradeStatus, error) {
+	s.outage.mute()
+	d, err := a.DescribeCluster(ctx)
+	u := &upgradeStatus{Finalized: d.Level}
+	for _, n := range d.Nodes {
+		u.Ready, u.Newest = min(cmp.Or(u.Ready, n.LevelMax), n.LevelMax), max(u.Newest, n.LevelMax)
+		u.Nodes = append(u.Nodes, upgradeNode{n.ID, n.Up, n.Version, n.LevelMax})
+	}
+	return u, err
+}
+
+// obstacle is what keeps the newest level from being finalized. A node that is down may be on its
+// way back to the older release.
+func (u *upgradeStatus) obstacle() error {
+	for _, n := range u.Nodes {
+		switch {
+		case u.Newest == u.Finalized:
+		case n.LevelMax < u.Newest:
+			return fmt.Errorf("level %d cannot be finalized: node %d reads levels up to %d; upgrade it first",
+				u.Newest, n.Node, n.LevelMax)
+		case !n.Up:
+			return fmt.Errorf("level %d cannot be finalized: node %d is down; start it first",
+				u.Newest, n.Node)
+		}
+	}
+	return nil
+}
+
+func newUpgradeStatus(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:     "status",
+		Short:   "Show the finalized feature level, and each node's version",
+		Example: "  pulsectl upgrade status\n  pulsectl upgrade status -o json",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				u, err := s.upgradeStatus(ctx, a)
+				if err != nil {
+					return err
+				}
+				if s.output == outputJSON {
+					return printJSON(s, u)
+				}
+				fmt.Fprintf(s.out, "finalized: %v\n", core.Level(u.Finalized))
+				if err := u.obstacle(); err != nil {
+					fmt.Fprintln(s.out, err)
+				} else if u.Ready > u.Finalized {
+					fmt.Fprintf(s.out, "ready: %v; pulsectl upgrade finalize turns it on\n",
+						core.Level(u.Ready))
+				}
+				var rows [][]string
+				for _, n := range u.Nodes {
+					rows = append(rows, []string{nodeList(n.Node), cmp.Or(n.Version, "down"),
+						strconv.Itoa(int(n.LevelMax))})
+				}
+				return s.table([]string{"NODE", "VERSION", "READS LEVEL"}, rows)
+			})
+		},
+	}
+}
+
+func newUpgradeFinalize(s *session) *cobra.Command {
+	var doing change
+	cmd := &cobra.Command{
+		Use:   "finalize",
+		Short: "Turn on what the new release brings; there is no way back",
+		Long: `Finalizes the newest feature level, when every node is up and reads it. Older releases
+refuse the data from then on. Without --execute it only checks.`,
+		Example: "  pulsectl upgrade finalize\n  pulsectl upgrade finalize --execute",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				u, err := s.upgradeStatus(ctx, a)
+				if err = cmp.Or(err, u.obstacle()); err != nil {
+					return err
+				}
+				call, text := a.AlterCluster, "finalized: %v\n"
+				if u.Newest == u.Finalized {
+					text = "finalized already: %v\n"
+				} else if doing.dryRun {
+					call = a.PlanCluster
+					text = "ready: %v\nnothing was changed; --execute does it, and older releases refuse the data from then on\n"
+				}
+				if _, err := call(ctx, pulsemq.FinalizeLevel(u.Newest)); err != nil {
+					return err
+				}
+				if s.output == outputJSON {
+					return printJSON(s, map[string]any{"before": u.Finalized, "level": u.Newest,
+						"executed": !doing.dryRun})
+				}
+				_, err = fmt.Fprintf(s.out, text, core.Level(u.Newest))
+				return err
+			})
+		},
+	}
+	doing.flags(cmd)
+	return cmd
+}

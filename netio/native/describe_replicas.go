@@ -1,0 +1,73 @@
+package native
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// describeReplicas answers DESCRIBE_REPLICAS: a partition that this node leads is a part.
+func (s *session) describeReplicas(id uint64, p []byte) {
+	var m proto.DescribeReplicasRequest
+	if err := m.Decode(p); err != nil {
+		s.refuse(id, proto.AsError(err))
+		return
+	}
+	parts := &replicaParts{reactor: s.reactor}
+	view, listed := s.reactor.View(), 0
+	view.TopicsAfter(m.AfterTopic, func(t *core.Topic) bool {
+		listed += len(t.Partitions)
+		if parts.response.More = listed > scatterPartsMax; !parts.response.More {
+			parts.add(t, len(view.Brokers()))
+		}
+		return !parts.response.More
+	})
+	if sc := s.gather(id, len(parts.led), parts); sc != nil {
+		sc.advance()
+	}
+}
+
+type replicaParts struct {
+	reactor  *reactor
+	led      []ledPartition
+	response proto.DescribeReplicasResponse
+}
+
+type ledPartition struct {
+	id    core.PartitionID
+	entry *proto.PartitionReplicas // in the response
+}
+
+func (d *replicaParts) add(t *core.Topic, nodes int) {
+	entries := make([]proto.PartitionReplicas, len(t.Partitions))
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		entries[i] = proto.PartitionReplicas{LeaderEpoch: int32(p.LeaderEpoch),
+			Replicas: p.AppendReplicas(nil)}
+		if p.Leader == d.reactor.settings.NodeID {
+			d.led = append(d.led, ledPartition{p.ID, &entries[i]})
+		}
+	}
+	d.response.Topics = append(d.response.Topics, proto.TopicReplicas{Name: t.Name,
+		Factor: uint16(min(t.Factor(nodes), nodes)), Partitions: entries})
+}
+
+func (d *replicaParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
+	q.Kind, q.Partition, q.LeaderEpoch = mail.RequestReplicas, d.led[i].id, -1
+	q.Wait = d.reactor.settings.RequestTimeout
+	return d.reactor.Shard(q.Partition), nil
+}
+
+func (d *replicaParts) sent(int, *mail.Request, core.ShardID) {}
+
+// failed leaves the partition as one that is not served here.
+func (d *replicaParts) failed(int, *proto.Error) {}
+
+func (d *replicaParts) answered(i int, a *mail.Answer) {
+	told, ok := a.Body.(*proto.PartitionReplicas)
+	core.Assert(ok, "a leader describes its replicas")
+	told.Replicas = d.led[i].entry.Replicas
+	*d.led[i].entry = *told
+}
+
+func (d *replicaParts) finish() proto.Message { return &d.response }

@@ -1,0 +1,157 @@
+package process
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Small are the arguments of a broker that shares its machine with many others.
+var Small = []string{"--set", "broker.shards=1", "--set", "broker.reactors=1",
+	"--set", "broker.pin-threads=false", "--set", "memory.limit=256MiB",
+	"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB",
+	"--set", "storage.min-free=1MiB"}
+
+// Node is a member of a cluster through all its starts. Its fields may be changed between two.
+type Node struct {
+	*Process // of its last start; nil before the first
+
+	ID        int
+	Program   string
+	Wrapper   []string // a command that becomes the program, such as nsenter
+	Data, Log string
+	// Clients, Peers and Operators are where it listens.
+	Clients, Peers, Operators string
+	Arguments                 []string
+}
+
+// Cluster is brokers that are each other's seeds.
+type Cluster struct {
+	Nodes []*Node // by id, from 1 on
+
+	program, folder string
+	arguments       []string
+	founders        int
+}
+
+// NewCluster lays out nodes on free ports of the loopback, with data and logs in a folder. None is
+// started yet.
+func NewCluster(program, folder string, nodes int, arguments ...string) (*Cluster, error) {
+	c := &Cluster{program: program, folder: folder, arguments: arguments, founders: nodes}
+	for range nodes {
+		if _, err := c.Add(); err != nil {
+			return nil, err
+		}
+	}
+	return c, os.MkdirAll(folder, 0o750)
+}
+
+// Add lays out one more node.
+func (c *Cluster) Add() (*Node, error) {
+	id := len(c.Nodes) + 1
+	data := filepath.Join(c.folder, fmt.Sprint("node-", id))
+	n := &Node{ID: id, Program: c.program, Data: data, Log: data + ".log",
+		Operators: "127.0.0.1:0", Arguments: slices.Clone(c.arguments)}
+	var clients, peers error
+	n.Clients, clients = FreeAddress()
+	n.Peers, peers = FreeAddress()
+	c.Nodes = append(c.Nodes, n)
+	return n, errors.Join(clients, peers)
+}
+
+// Start starts nodes, all when none is named, and returns when they serve. They start together,
+// since each may wait for the others.
+func (c *Cluster) Start(nodes ...*Node) error {
+	if len(nodes) == 0 {
+		nodes = c.Nodes
+	}
+	for _, n := range nodes {
+		if err := c.Launch(n); err != nil {
+			return err
+		}
+	}
+	outcomes := make(chan error, len(nodes))
+	for _, n := range nodes {
+		go func(p *Process) { outcomes <- p.Ready(readyWait) }(n.Process)
+	}
+	for range nodes {
+		if err := <-outcomes; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Launch starts a node and returns at once.
+func (c *Cluster) Launch(n *Node) (err error) {
+	var seeds []string
+	for _, founder := range c.Nodes[:c.founders] {
+		seeds = append(seeds, founder.Peers)
+	}
+	if c.founders == 1 && n.ID == 1 {
+		seeds = []string{"auto"} // it founds the cluster with whatever data it has
+	}
+	command := slices.Concat(n.Wrapper, []string{n.Program, "--data-dir", n.Data,
+		"--listen", n.Clients, "--admin", n.Operators, "--set", "kafka.port=off",
+		"--set", fmt.Sprint("broker.node-id=", n.ID), "--set", "cluster.listen=" + n.Peers,
+		"--set", "cluster.seeds=" + strings.Join(seeds, ",")}, n.Arguments)
+	n.Process, err = Launch(command[0], n.Log, command[1:]...)
+	return err
+}
+
+// Brokers are the addresses for clients, with commas between them.
+func (c *Cluster) Brokers() string {
+	var addresses []string
+	for _, n := range c.Nodes {
+		addresses = append(addresses, n.Clients)
+	}
+	return strings.Join(addresses, ",")
+}
+
+// Destroy makes sure that all processes are gone.
+func (c *Cluster) Destroy() {
+	for _, n := range c.Nodes {
+		if n.Process != nil {
+			n.Destroy()
+		}
+	}
+}
+
+// Said is the end of every node's log.
+func (c *Cluster) Said() string {
+	var b strings.Builder
+	for _, n := range c.Nodes {
+		if n.Process != nil {
+			fmt.Fprintf(&b, "=== node %d\n%s", n.ID, n.Said())
+		}
+	}
+	return b.String()
+}
+
+// FreeAddress is a port of the loopback for a server that has to be known before it starts, and
+// again after a restart. It lies below those that systems give to outgoing connections, and the UDP
+// port of the same number is held as a claim against other callers until this process ends.
+func FreeAddress() (address string, err error) {
+	for range 100 {
+		address = fmt.Sprint("127.0.0.1:", 12000+rand.IntN(20000))
+		var claim net.PacketConn
+		if claim, err = net.ListenPacket("udp", address); err != nil {
+			continue
+		}
+		claims.Store(address, claim)
+		var l net.Listener
+		if l, err = net.Listen("tcp", address); err == nil {
+			return address, l.Close()
+		}
+	}
+	return "", fmt.Errorf("find a free port: %w", err)
+}
+
+// claims keeps the sockets of FreeAddress from the garbage collector.
+var claims sync.Map
