@@ -124,6 +124,7 @@ OUT  ?= bench/results
 # How often each is taken, and how many seeds are simulated.
 bench bench-peers: RUNS ?= 5
 sim: RUNS ?= 200
+sim: NODES ?= 1
 
 .PHONY: bench
 bench: build ## Measure the speed table: make bench RUNS=3 ROWS=batch-sync,single-sync DIR=/mnt/nvme OUT=results
@@ -135,8 +136,8 @@ bench-peers: build ## Measure PulseMQ beside other brokers: make bench-peers RUN
 	@cd "$(ROOT)" && bin/peers -programs bin -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)"
 
 .PHONY: sim
-sim: ## Simulate brokers, clients, faults from seeds: make sim SEED=7 RUNS=1
-	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 GOGC=400 go run ./tools/sim -seed $(SEED) -runs $(RUNS)
+sim: ## Simulate brokers, clients, faults from seeds: make sim NODES=3 SEED=7 RUNS=1
+	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 GOGC=400 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS)
 
 .PHONY: clean
 clean: ## Remove what was built; data folders stay

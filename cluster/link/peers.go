@@ -83,8 +83,8 @@ func (p *Peers) Redial(dial func(*Link)) {
 	}
 }
 
-// hurry has the next Redial look at the links to a node.
-func (p *Peers) hurry(node core.NodeID) {
+// Hurry has the next Redial look at the links to a node.
+func (p *Peers) Hurry(node core.NodeID) {
 	for _, l := range p.links {
 		if l.Node == node {
 			l.urgent, p.urgent = true, true
@@ -127,7 +127,7 @@ func (p *Peers) Tick(now int64, dial func(*Link)) {
 // than this one whether it still stands, and must not have the credit twice.
 func (p *Peers) Opened(s *Session) {
 	if !s.dialed {
-		p.hurry(s.peer.Node)
+		p.Hurry(s.peer.Node)
 		for _, older := range p.accepted {
 			if older != s && older.Open() && older.peer.Node == s.peer.Node &&
 				older.shard == s.shard {
@@ -151,7 +151,7 @@ func (p *Peers) Pinged(s *Session, ping *Ping) {
 // and connecting anew does not.
 func (p *Peers) Closed(s *Session, err error) {
 	if errors.Is(err, ErrLost) && s.peer.Node != 0 {
-		p.hurry(s.peer.Node)
+		p.Hurry(s.peer.Node)
 	}
 	silent := false
 	if why := (*Refusal)(nil); errors.As(err, &why) {

@@ -20,17 +20,25 @@ func (n *Node) HandOver(limit time.Duration) bool {
 		return true
 	}
 	deadline := n.options.Clock.Monotonic() + int64(limit)
-	for slices.ContainsFunc(n.loops, func(l *Loop) bool { return !l.handOver.done.Load() }) {
+	for !n.AskHandOver() {
 		if n.options.Clock.Monotonic() > deadline || n.Err() != nil {
 			return false
-		}
-		for _, l := range n.loops {
-			l.handOver.asked.Store(true)
-			l.waker.Kick()
 		}
 		time.Sleep(handOverPoll)
 	}
 	return true
+}
+
+// AskHandOver is one step of HandOver, and says whether that is done.
+func (n *Node) AskHandOver() bool {
+	if !slices.ContainsFunc(n.loops, func(l *Loop) bool { return !l.handOver.done.Load() }) {
+		return true
+	}
+	for _, l := range n.loops {
+		l.handOver.asked.Store(true)
+		l.waker.Kick()
+	}
+	return false
 }
 
 // answerHandOver runs on the shard's thread.

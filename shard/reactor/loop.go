@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
@@ -293,11 +292,7 @@ func (l *Loop) receiveNodes() bool {
 		message, _ := peers.rings.In.Pop()
 		l.machine.Message(&message)
 	}
-	r := l.machine.Replicator()
-	if r == nil {
-		r = replica.NewReplicator(peers.self.Node, replica.Ports{Links: peers})
-	}
-	return peers.receive(r) || count > 0
+	return peers.receive(l.machine.Replicator()) || count > 0
 }
 
 // waiting reports whether a turn would find work in a ring.

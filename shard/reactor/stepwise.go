@@ -29,12 +29,17 @@ type StepOptions struct {
 	IngestBytes, LocalBytes                 int64
 	HoldBytes, CacheBytes                   int64
 	Credit                                  uint32 // of a link
+	// Unspoiled saves the time for overwriting memory that is given back.
+	Unspoiled bool
 }
 
 // Stepwise is a node without threads: the caller gives each shard its turns and
 // runs the workers' jobs, all on one goroutine. It walks the same way as Start,
 // with the loops' own turns, so that a simulation tests what a broker does.
-type Stepwise struct{ *Node }
+type Stepwise struct {
+	*Node
+	unspoiled bool
+}
 
 // StartStepwise recovers the data folder as Start does and begins to serve; the
 // node is Ready after a few turns. When it fails, the node is abandoned.
@@ -56,7 +61,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 		return nil, err
 	}
 	shards := o.Config.Broker.Shards
-	s := &Stepwise{n}
+	s := &Stepwise{n, o.Unspoiled}
 	n.intercept = o.Intercept
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
@@ -65,7 +70,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	err := n.wire()
 	if err == nil {
 		for _, a := range n.arenas {
-			spoil(a)
+			s.spoil(a)
 		}
 		err = s.bringUp()
 	}
@@ -86,7 +91,7 @@ func (s *Stepwise) bringUp() error {
 			return err
 		}
 		for _, memory := range loop.memory {
-			spoil(memory)
+			s.spoil(memory)
 		}
 		n.loops[i] = loop
 	}
@@ -112,8 +117,8 @@ func (s *Stepwise) bringUp() error {
 }
 
 // spoil has memory overwritten that is given back, so that a use after that is seen.
-func spoil(m memory) {
-	if m, ok := m.(interface{ Spoil() }); ok {
+func (s *Stepwise) spoil(m memory) {
+	if m, ok := m.(interface{ Spoil() }); ok && !s.unspoiled {
 		m.Spoil()
 	}
 }

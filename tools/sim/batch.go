@@ -47,6 +47,9 @@ func (w *world) forge(l *plog, client int64) *attempt {
 	case 3:
 		records, size = 1, 66<<10+w.random.IntN(100<<10) // goes straight to its segment
 	}
+	if w.plan.light && records*size > 2<<10 && !w.chance(10) {
+		records, size = 1, 200
+	}
 	codec := proto.CodecNone
 	if w.random.IntN(5) == 0 {
 		codec = proto.Codec(1 + w.random.IntN(4))

@@ -4,6 +4,7 @@ package main
 type event struct {
 	at    int64
 	order uint64 // events of one time happen in the order in which they were made
+	of    *node  // whose process does it; nil: nobody who can be paused
 	do    func()
 }
 
@@ -18,9 +19,9 @@ func (a *agenda) before(i, j int) bool {
 		a.heap[i].at == a.heap[j].at && a.heap[i].order < a.heap[j].order
 }
 
-func (a *agenda) add(at int64, do func()) {
+func (a *agenda) add(at int64, of *node, do func()) {
 	a.made++
-	a.heap = append(a.heap, event{at, a.made, do})
+	a.heap = append(a.heap, event{at, a.made, of, do})
 	for i := len(a.heap) - 1; i > 0; {
 		parent := (i - 1) / 2
 		if !a.before(i, parent) {

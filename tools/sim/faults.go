@@ -148,9 +148,13 @@ func (f *faults) breakDisk() {
 	case 2:
 		fault.Kind, fault.Action, fault.Bytes = core.DiskWrite, mem.FaultTear, w.random.IntN(8192)
 	}
-	w.note("disk fault", int64(fault.Kind), int64(fault.Action), int64(fault.Skip))
+	w.note("disk fault "+fault.Path, int64(n.id), int64(fault.Kind), int64(fault.Action), int64(fault.Skip))
+	f.inject(n, fault)
+}
+
+func (f *faults) inject(n *node, fault *mem.Fault) {
 	n.files.Inject(fault)
-	f.rules = append(f.rules, fault)
+	f.rules, n.rules = append(f.rules, fault), append(n.rules, fault)
 }
 
 func (f *faults) fillDisk() {
@@ -159,7 +163,7 @@ func (f *faults) fillDisk() {
 	total, free, _ := n.files.Space()
 	used := total - free
 	room := w.random.Int64N(2 << 20)
-	w.note("disk full", used, room)
+	w.note("disk full", int64(n.id), used, room)
 	n.files.SetCapacity(used + room)
 	f.injected.full++
 	w.after(w.between(100e6, 700e6), func() {
@@ -178,7 +182,7 @@ func (f *faults) afterEnd(n *node, err error) {
 
 // arm puts the rules that have hits left on the disk of the next process.
 func (f *faults) arm(n *node) {
-	for _, rule := range f.rules {
+	for _, rule := range n.rules {
 		n.files.Inject(rule)
 	}
 }
@@ -208,6 +212,7 @@ func (f *faults) heal() {
 	f.on = false
 	f.count()
 	for _, n := range f.world.nodes {
+		n.rules = nil
 		n.files.ClearFaults()
 		n.files.SetCapacity(1 << 50)
 	}

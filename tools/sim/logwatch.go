@@ -11,7 +11,9 @@ import (
 const refusedPartition = "a partition cannot serve"
 
 // logWatch is the nodes' log: a part of the trace, and where faults surface.
-type logWatch struct{ world *world }
+type logWatch struct{ *node }
+
+func (n *node) log() *slog.Logger { return slog.New(&logWatch{n}) }
 
 // Enabled leaves debugging out.
 func (l *logWatch) Enabled(_ context.Context, level slog.Level) bool {
@@ -24,11 +26,13 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		l.world.faults.injected.surfaced++
 	}
 	if r.Message == refusedPartition {
-		l.world.refused = l.world.nodes[0].life
+		l.refused = l.life
 	}
-	l.world.note(r.Message)
+	l.world.note(r.Message, int64(l.id))
 	if l.world.trace.loud {
-		r.Attrs(func(a slog.Attr) bool { fmt.Println("            ", a); return true })
+		fmt.Print("             ")
+		r.Attrs(func(a slog.Attr) bool { fmt.Print(" ", a); return true })
+		fmt.Println()
 	}
 	return nil
 }

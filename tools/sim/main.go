@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
+	"strings"
 )
 
 func main() {
@@ -19,7 +21,25 @@ func main() {
 		"every run has queue groups, not only one in three; other runs than without it")
 	cut := flag.Bool("messages", false,
 		"messages between the shards of a node are lost, doubled and delayed, and every run has more shards than one")
+	nodes := flag.Int("nodes", 1, "1, or 3 to 7 for a cluster, whose runs go one at a time")
+	var kinds, only []string
+	for _, f := range clusterFaults {
+		kinds = append(kinds, f.name)
+	}
+	flag.Func("faults", "of a cluster, some of "+strings.Join(kinds, ","), func(list string) error {
+		only = strings.Split(list, ",")
+		for _, name := range only {
+			if !slices.Contains(kinds, name) {
+				return fmt.Errorf("there is no fault %q", name)
+			}
+		}
+		return nil
+	})
 	flag.Parse()
+	if *nodes != 1 && (*nodes < 3 || *nodes > 7) {
+		fmt.Fprintf(os.Stderr, "-nodes is %d: allowed are 1 and 3 to 7\n", *nodes)
+		os.Exit(2)
+	}
 	first := *seed
 	for first == 0 {
 		first = rand.Uint64() >> 16
@@ -38,8 +58,15 @@ func main() {
 	if *cut {
 		report.how += " -messages"
 	}
-	r := runner{options: options{*loud, *grouped, *queued, *cut}, first: first, runs: *runs,
-		workers: *workers, keepOn: *keepOn, each: report.add}
+	if *nodes > 1 {
+		*workers = 1
+		report.how += fmt.Sprint(" -nodes ", *nodes)
+	}
+	if only != nil {
+		report.how += " -faults " + strings.Join(only, ",")
+	}
+	r := runner{options: options{*loud, *grouped, *queued, *cut, *nodes, only}, first: first,
+		runs: *runs, workers: *workers, keepOn: *keepOn, each: report.add}
 	r.run()
 	report.end()
 	if report.failed > 0 {

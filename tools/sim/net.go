@@ -72,7 +72,7 @@ func (w *world) dial(n *node, e end) *wire {
 
 func (w *world) habit() habit {
 	h := habit{delayMin: 10e3, delayMax: 300e3, piecesMax: 64 << 10, socketBytes: 64 << 10}
-	if w.healed {
+	if w.healed || w.cluster != nil && !w.chance(8) { // small pieces are most of the events
 		return h
 	}
 	switch w.random.IntN(6) {
@@ -102,7 +102,7 @@ func (c *wire) moveUp() {
 		return
 	}
 	c.upMoving = true
-	c.world.after(c.world.between(c.habit.delayMin, c.habit.delayMax), c.arriveUp)
+	c.node.at(c.node.Monotonic()+c.world.between(c.habit.delayMin, c.habit.delayMax), c.arriveUp)
 }
 
 // arriveUp hands a piece to the session, as the broker's event loop does.

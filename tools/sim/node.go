@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -21,6 +22,10 @@ const (
 	nodeDraining
 	nodeStopping
 )
+
+func (s nodeState) String() string {
+	return [...]string{"down", "starting", "up", "draining", "stopping"}[s]
+}
 
 // node is one broker: its disk stays, its process comes and goes. A life is one process.
 type node struct {
@@ -43,7 +48,11 @@ type node struct {
 	kicked     []bool // reactors
 	jobDue     bool
 
-	failures int // starts that failed in a row
+	failures int          // starts that failed in a row
+	refused  int          // the life whose start last refused a partition
+	rules    []*mem.Fault // of its disk
+
+	membership
 }
 
 // kicker wakes a reactor.
@@ -84,6 +93,7 @@ func (n *node) start() {
 	n.life++
 	n.state = nodeStarting
 	n.config = p.config(n.id)
+	n.config.Broker.Shards = cmp.Or(n.shards, p.shards)
 	w.groups.configure(&n.config)
 	shards, reactors := n.config.Broker.Shards, n.config.Broker.Reactors
 	n.drivers, n.reactors, n.wires = nil, nil, nil
@@ -91,8 +101,8 @@ func (n *node) start() {
 	n.reactorDue, n.kicked, n.jobDue = make([]int64, reactors), make([]bool, reactors), false
 	w.note("start", int64(n.id), int64(n.life), int64(shards), int64(reactors))
 	life := n.life
-	step, err := reactor.StartStepwise(reactor.StepOptions{
-		Options: reactor.Options{Config: &n.config, Disks: disks{n}, Clock: w.clock, Log: w.log},
+	options := reactor.StepOptions{
+		Options: reactor.Options{Config: &n.config, Disks: disks{n}, Clock: n, Log: n.log()},
 		Random:  w.source(), Kicked: func(id core.ShardID) {
 			if n.life == life {
 				n.turnAt(id, w.clock.monotonic+w.between(500, 20e3))
@@ -102,10 +112,12 @@ func (n *node) start() {
 		RequestSlots: p.requestSlots, AnswerSlots: p.answerSlots, MessageSlots: p.messageSlots,
 		JobsMax:     p.jobsMax,
 		IngestBytes: p.ingestBytes, LocalBytes: p.localBytes, HoldBytes: p.holdBytes,
-		CacheBytes: p.cacheBytes,
-	})
+		CacheBytes: p.cacheBytes, Unspoiled: p.light,
+	}
+	n.join(&options)
+	step, err := reactor.StartStepwise(options)
 	if err != nil {
-		w.note("start failed", int64(n.id), int64(n.life))
+		w.note("start failed: "+err.Error(), int64(n.id), int64(n.life))
 		n.startFailed(err)
 		return
 	}
@@ -132,11 +144,11 @@ func (n *node) startFailed(err error) {
 	if w.failed != nil {
 		return
 	}
-	if n.failures > 20 {
+	if n.failures > 20 && w.cluster == nil { // a cluster has its own deadline
 		w.fail("node %d does not start: %v", n.id, err)
 		return
 	}
-	w.after(w.between(10e6, 100e6), n.start)
+	n.restart(w.between(10e6, 100e6))
 }
 
 // turnAt has a shard take its turn at a time, or before when it is due earlier.
@@ -146,7 +158,7 @@ func (n *node) turnAt(id core.ShardID, at int64) {
 	}
 	n.shardDue[id] = at
 	life := n.life
-	n.world.at(at, func() {
+	n.at(at, func() {
 		if n.life == life && n.shardDue[id] == at {
 			n.shardDue[id] = 0
 			n.turn(id)
@@ -163,6 +175,7 @@ func (n *node) turn(id core.ShardID) {
 		return
 	}
 	n.work()
+	n.watchView()
 	if ended {
 		n.stopped[id] = true
 		w.note("shard stopped", int64(n.id), int64(id))
@@ -174,6 +187,9 @@ func (n *node) turn(id core.ShardID) {
 	}
 	at := w.clock.monotonic + w.between(500, 10e3)
 	if sleep > 0 {
+		if w.plan.light {
+			sleep = max(sleep, 20e6) // timers are late, and most idle turns saved
+		}
 		at = w.clock.monotonic + sleep
 		if due, pending := n.drivers[id].Due(); pending {
 			at = min(at, max(due, w.clock.monotonic+500))
@@ -207,7 +223,7 @@ func (n *node) ready() {
 	n.kinds = nil
 	for i, links := range n.step.Links {
 		r := netio.NewReactor(netio.ReactorOptions{
-			Index: i, Settings: netio.NewSettings(&n.config), Clock: w.clock, Views: n.step.Views,
+			Index: i, Settings: netio.NewSettings(&n.config), Clock: n, Views: n.step.Views,
 			Links: links,
 		})
 		n.reactors = append(n.reactors, r)
@@ -230,7 +246,7 @@ func (n *node) tick(life int) {
 			return
 		}
 	}
-	n.world.after(100e6, func() { n.tick(life) })
+	n.at(n.Monotonic()+100e6, func() { n.tick(life) })
 }
 
 // later gives a reactor a turn after a time, when it wants one.
@@ -244,7 +260,7 @@ func (n *node) later(i int, wait int64) {
 	}
 	n.reactorDue[i] = at
 	life := n.life
-	n.world.at(at, func() {
+	n.at(at, func() {
 		if n.life != life || n.reactorDue[i] != at {
 			return
 		}
@@ -282,14 +298,14 @@ func (n *node) forget(c *wire) {
 // died is the end of a process whose shard met a fatal error.
 func (n *node) died(err error) {
 	w := n.world
-	w.note("died", int64(n.id), int64(n.life))
+	w.note("died: "+err.Error(), int64(n.id), int64(n.life))
 	w.faults.injected.deaths++
 	w.ledger.diskFailed()
 	w.ledger.processEnded()
 	n.end(func() { n.files = n.files.Kill(w.random.Uint64()) })
 	w.faults.afterEnd(n, err)
 	if w.failed == nil {
-		w.after(w.between(10e6, 200e6), n.start)
+		n.restart(w.between(10e6, 200e6))
 	}
 }
 
@@ -303,7 +319,7 @@ func (n *node) kill() {
 	w.faults.injected.kills++
 	w.ledger.processEnded()
 	n.end(func() { n.files = n.files.Kill(w.random.Uint64()) })
-	w.after(w.between(10e6, 200e6), n.start)
+	n.restart(w.between(10e6, 200e6))
 }
 
 // powerCut forgets what was not synced. It may find the node down.
@@ -322,7 +338,7 @@ func (n *node) powerCut() {
 	w.ledger.powerCut()
 	n.end(func() { n.files = n.files.Crash(w.random.Uint64(), options) })
 	if !wasDown {
-		w.after(w.between(10e6, 200e6), n.start)
+		n.restart(w.between(10e6, 200e6))
 	}
 }
 
@@ -427,6 +443,9 @@ func (n *node) ending() {
 		}
 	}
 	w.note("stopped", int64(n.id), int64(n.life))
+	if n.router != nil {
+		n.router.Send()
+	}
 	w.stoppedClean(n)
 	if err := n.step.End(); err != nil {
 		w.fail("node %d: close the disks after a clean stop: %v", n.id, err)
@@ -436,7 +455,7 @@ func (n *node) ending() {
 	n.step = nil
 	w.ledger.stoppedClean()
 	w.faults.arm(n)
-	w.after(w.between(10e6, 200e6), n.start)
+	n.restart(w.between(10e6, 200e6))
 }
 
 // answersUnderWay empties the rings of a shard that has stopped, and says how many

@@ -12,9 +12,11 @@ import (
 // options are what is said of runs beside their seeds.
 type options struct {
 	loud    bool
-	grouped bool // every run has groups
-	queued  bool // and queue groups
-	faulty  bool // messages between shards are lost, doubled and delayed
+	grouped bool     // every run has groups
+	queued  bool     // and queue groups
+	faulty  bool     // messages between shards are lost, doubled and delayed
+	nodes   int      // more than one are a cluster
+	only    []string // the kinds of faults that it may have; nil: all
 }
 
 // runner runs worlds, each on one goroutine, some at a time.

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -20,7 +19,7 @@ type world struct {
 	clock  *clock
 	agenda agenda
 	trace  trace
-	log    *slog.Logger
+	only   []string // the kinds of faults that a cluster may have; nil: all
 
 	nodes     []*node
 	peers     []*peer
@@ -33,6 +32,7 @@ type world struct {
 	groups    *groups   // nil: the seed has none
 	queues    *queues   // the same
 	messages  *messages // nil: those between shards arrive
+	cluster   *cluster  // nil: there is one node
 
 	builder  proto.BatchBuilder
 	attempts int64
@@ -41,7 +41,6 @@ type world struct {
 	counts   counts
 	errors   [128]int // by code
 	healed   bool
-	refused  int // the life of the node whose start last refused a partition
 	failed   error
 }
 
@@ -56,7 +55,6 @@ func newWorld(seed uint64, o options) *world {
 	w := &world{seed: seed, random: rand.New(rand.NewPCG(seed, 0x73696d)), clock: newClock(),
 		ids: map[int64]bool{}}
 	w.trace.loud = o.loud
-	w.log = slog.New(&logWatch{world: w})
 	w.plan = newPlan(w.random)
 	if w.plan.clockWrong {
 		w.clock.wrong = clockErrors[w.random.IntN(len(clockErrors))]
@@ -69,11 +67,14 @@ func newWorld(seed uint64, o options) *world {
 		w.messages = newMessages(w, seed)
 	}
 	w.nodes = []*node{{world: w, id: core.NodeID(1), files: mem.New()}}
+	if o.nodes > 1 {
+		w.only, w.cluster = o.only, w.newCluster(o.nodes)
+	}
 	return w
 }
 
-func (w *world) at(at int64, do func())      { w.agenda.add(at, do) }
-func (w *world) after(wait int64, do func()) { w.agenda.add(w.clock.monotonic+wait, do) }
+func (w *world) at(at int64, do func())      { w.agenda.add(at, nil, do) }
+func (w *world) after(wait int64, do func()) { w.agenda.add(w.clock.monotonic+wait, nil, do) }
 func (w *world) between(least, most int64) int64 {
 	return least + w.random.Int64N(max(1, most-least))
 }
@@ -105,7 +106,7 @@ func (s *source) Read(p []byte) (int, error) {
 }
 
 // eventsMax bounds a run: one that goes round in circles is a failure.
-const eventsMax = 20_000_000
+const eventsMax, clusterEventsMax = 20_000_000, 1_000_000
 
 // until lets things happen until a time, or until something is true.
 func (w *world) until(at int64, enough func() bool) bool {
@@ -117,12 +118,17 @@ func (w *world) until(at int64, enough func() bool) bool {
 			w.clock.monotonic = at
 			return false
 		}
-		if w.counts.turns++; w.counts.turns > eventsMax {
+		if w.counts.turns++; w.counts.turns > eventsMax ||
+			w.cluster != nil && w.counts.turns > clusterEventsMax {
 			w.fail("the run goes on and on")
 			return false
 		}
 		e := w.agenda.next()
 		w.clock.monotonic = max(w.clock.monotonic, e.at)
+		if e.of != nil && e.of.pausedUntil > w.clock.monotonic {
+			e.of.at(e.of.pausedUntil+w.between(0, 1e6), e.do) // its threads wake in any order
+			continue
+		}
 		e.do()
 	}
 	return false
@@ -130,6 +136,17 @@ func (w *world) until(at int64, enough func() bool) bool {
 
 // run is the whole life of a world.
 func (w *world) run() (failed error) {
+	defer func() {
+		for _, n := range w.nodes {
+			if n.step != nil {
+				n.step.Abandon()
+			}
+		}
+	}()
+	if w.cluster != nil {
+		w.cluster.run()
+		return w.failed
+	}
 	w.nodes[0].start()
 	w.admin = w.newAdmin()
 	for range w.plan.topics {
@@ -151,17 +168,12 @@ func (w *world) run() (failed error) {
 	if w.failed == nil {
 		w.finale()
 	}
-	for _, n := range w.nodes {
-		if n.step != nil {
-			n.step.Abandon()
-		}
-	}
 	return w.failed
 }
 
 // sawError takes every error that a client is told.
 func (w *world) sawError(p *peer, e *proto.Error) {
-	w.note("error", int64(e.Code))
+	w.note("error", int64(e.Code), int64(p.node.id))
 	if int(e.Code) < len(w.errors) {
 		w.errors[e.Code]++
 	}
@@ -197,7 +209,8 @@ func (w *world) tookProducerID(id int64) {
 func (w *world) stoppedClean(n *node) {
 	for i, s := range n.step.Snapshots() {
 		under := n.answersUnderWay(i)
-		making := w.queues != nil && (s.MemoryAnswers-under)%core.AnswerChunkBytesMax == 0
+		making := (w.queues != nil || w.cluster != nil) &&
+			(s.MemoryAnswers-under)%core.AnswerChunkBytesMax == 0
 		if s.MemoryPending != 0 || s.MemoryAnswers != under && s.Store.ReadsUnderWay == 0 &&
 			!making {
 			w.fail("shard %d of %v holds %d bytes of batches and %d of answers after its stop, %d of them are in a ring",

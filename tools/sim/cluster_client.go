@@ -1,0 +1,151 @@
+package main
+
+import (
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// requestTime is after how long a client gives up a connection that does not answer.
+const requestTime = 3e9
+
+const groupsTopic = "__groups"
+
+// client has a connection to each node that it has needed, and its own idea of who leads.
+type client struct {
+	*cluster
+	name    string
+	peers   []*peer // by node
+	leaders map[string][]proto.MetadataPartition
+	askAt   int64 // not before then are the metadata asked for again
+	leased  func(p *peer, id uint64, m *proto.LeasedPush)
+	pushed  func(p *peer, id uint64, m *proto.DeliverPush)
+}
+
+func (c *cluster) newClient(name string) *client {
+	k := &client{cluster: c, name: name, leaders: map[string][]proto.MetadataPartition{}}
+	c.every(500e6, func() bool {
+		for _, p := range k.peers {
+			if p != nil && len(p.asked) > 0 && c.clock.monotonic-p.asked[0].sentAt > requestTime {
+				p.abandon()
+			}
+		}
+		return true
+	})
+	return k
+}
+
+// abandon gives the connection up. What was sent on it may still arrive.
+func (p *peer) abandon() {
+	if p.wire != nil {
+		p.wire.hangUp(false)
+		p.lost()
+	}
+}
+
+// to is the connection to a node if that takes a request now, else nil.
+func (k *client) to(n *node) *peer {
+	for len(k.peers) <= int(n.id) {
+		k.peers = append(k.peers, nil)
+	}
+	p := k.peers[n.id]
+	if p == nil {
+		p = k.peer(k.name, n)
+		p.leased = func(id uint64, m *proto.LeasedPush) { k.leased(p, id, m) }
+		p.pushed = func(id uint64, m *proto.DeliverPush) { k.pushed(p, id, m) }
+		p.connect(0)
+		k.peers[n.id] = p
+	}
+	if !p.room(4096) {
+		return nil
+	}
+	return p
+}
+
+func (k *client) anyNode() *peer { return k.to(pick(k.world, k.nodes...)) }
+
+// refresh asks some node who leads, and believes it, however far behind it is.
+func (k *client) refresh(topic string) {
+	if k.clock.monotonic < k.askAt {
+		return
+	}
+	p := k.anyNode()
+	if p == nil {
+		return
+	}
+	k.askAt = k.clock.monotonic + 50e6
+	names := []string{groupsTopic}
+	for _, t := range k.topics {
+		if _, known := k.leaders[t.name]; known || t.name == topic {
+			names = append(names, t.name)
+		}
+	}
+	p.ask(&proto.MetadataRequest{Selection: proto.TopicSelectionNames, Names: names},
+		func(m proto.Message, _ *proto.Error) {
+			if r, ok := m.(*proto.MetadataResponse); ok {
+				for i, t := range r.Topics {
+					k.leaders[names[i]] = t.Partitions
+				}
+			}
+		})
+}
+
+// leader is the connection to a partition's leader, or nil for now.
+func (k *client) leader(topic string, number uint32) *peer {
+	if !k.healed && k.chance(10) {
+		return k.anyNode() // as on the word of old metadata
+	}
+	list := k.leaders[topic]
+	if int(number) < len(list) && list[number].Leader != 0 {
+		if p := k.to(k.nodes[list[number].Leader-1]); p != nil {
+			return p
+		}
+	}
+	k.leaders[topic] = list
+	k.refresh(topic)
+	return nil
+}
+
+func (k *client) leaderOf(h *history) *peer { return k.leader(h.topic.name, h.number) }
+
+func (k *client) coordinator(group string) *peer {
+	if n := len(k.leaders[groupsTopic]); n > 0 {
+		return k.leader(groupsTopic, proto.PartitionForKey([]byte(group), uint32(n)))
+	}
+	k.refresh(groupsTopic)
+	return k.anyNode()
+}
+
+// missed takes that a partition has not served a request.
+func (k *client) missed(h *history, what string, e *proto.Error) {
+	k.refresh(h.topic.name)
+	if e == nil {
+		return
+	}
+	h.lastError = e
+	// A node that is behind has not heard of the topic.
+	if !passing(e) && e.Code != proto.CodeUnknownTopic && !h.topic.deleted {
+		h.fail("%s is told %v", what, e)
+	}
+}
+
+// insist sends a request to any node until done is content with the reply.
+func (k *client) insist(m proto.Message, done func(proto.Message, *proto.Error) bool) {
+	k.changes++
+	busy, over := false, false
+	k.every(50e6, func() bool {
+		if over {
+			k.changes--
+		} else if p := k.anyNode(); p != nil && !busy {
+			busy = true
+			p.ask(m, func(m proto.Message, e *proto.Error) { busy, over = false, done(m, e) })
+		}
+		return !over
+	})
+}
+
+// itemError is the error of an answer's item; nil for none.
+func itemError(e *proto.Error) *proto.Error {
+	if e.Failed() {
+		return e
+	}
+	return nil
+}

@@ -1,0 +1,177 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+)
+
+// clusterFault is a kind of thing that happens to a node, or begins there.
+type clusterFault struct {
+	name string
+	do   func(*cluster, *node)
+}
+
+var clusterFaults = []clusterFault{
+	{"kill", func(c *cluster, n *node) { c.end(n, n.kill) }},
+	{"stop", func(c *cluster, n *node) { c.end(n, n.handOver) }},
+	{"power", (*cluster).cutPower},
+	{"blackout", (*cluster).blackout},
+	{"split", (*cluster).split},
+	{"cut", (*cluster).cutWays},
+	{"reset", (*cluster).resetSockets},
+	{"delay", (*cluster).delay},
+	{"pause", (*cluster).pause},
+	{"clock", (*cluster).setClock},
+	{"stuck", (*cluster).stallDisk},
+	{"disk", func(c *cluster, _ *node) { c.plan.diskFaults = true; c.faults.breakDisk() }},
+	{"full", func(c *cluster, _ *node) { c.plan.fullDisk = true; c.faults.fillDisk() }},
+}
+
+// beginFaults gives a run a few kinds of faults: with all of them at once little would be written
+// that could be lost.
+func (c *cluster) beginFaults() {
+	c.faults.on = true
+	allowed := slices.DeleteFunc(slices.Clone(clusterFaults), func(f clusterFault) bool {
+		return c.only != nil && !slices.Contains(c.only, f.name)
+	})
+	for range 1 + c.random.IntN(5) {
+		c.kinds = append(c.kinds, pick(c.world, allowed...))
+	}
+	c.faults.later(10e6, pick[int64](c.world, 600e6, 1500e6, 3e9), c.strike)
+	if c.plan.resets {
+		c.faults.later(100e6, 600e6, c.faults.resetWire)
+	}
+}
+
+// strike is one fault. Mostly it waits for a node that is down: without a majority nothing happens.
+func (c *cluster) strike() {
+	if !c.faults.on || c.allServe() != "" && !c.chance(3) {
+		return
+	}
+	f, n := pick(c.world, c.kinds...), pick(c.world, c.nodes...)
+	c.note("fault: "+f.name, int64(n.id))
+	f.do(c, n)
+}
+
+// outageMax is the longest that a fault lasts.
+const outageMax = 4e9
+
+// outage is how long one lasts: less than the time-outs, about as long, or longer.
+func (c *cluster) outage() int64 {
+	return c.between(10e6, pick[int64](c.world, 300e6, 2e9, outageMax, outageMax))
+}
+
+// end ends a process. The next one may have another number of shards.
+func (c *cluster) end(n *node, how func()) {
+	n.downUntil = c.clock.monotonic + c.outage()
+	if c.chance(8) {
+		n.shards = 1 + c.random.IntN(3)
+	}
+	how()
+}
+
+func (c *cluster) cutPower(n *node) {
+	c.losses++
+	n.boots++
+	n.dark = true
+	c.end(n, n.powerCut)
+}
+
+func (c *cluster) blackout(*node) {
+	for _, n := range c.nodes {
+		c.cutPower(n)
+		n.downUntil = c.clock.monotonic + c.between(0, 500e6)
+	}
+}
+
+func (c *cluster) cut(from, to *node, lasts int64) {
+	way, cuts := [2]*node{from, to}, c.network.cuts // healing replaces the map
+	c.note("cut, for ms", int64(from.id), int64(to.id), lasts/1e6)
+	c.faults.injected.cuts++
+	cuts[way]++
+	c.after(lasts, func() { cuts[way]-- })
+}
+
+// split parts a node, or two, from the others: both ways, or so that they only hear or are heard.
+func (c *cluster) split(n *node) {
+	side, ways, lasts := []*node{n, pick(c.world, c.nodes...)}, c.random.IntN(4), c.outage()
+	for _, in := range slices.Compact(side) {
+		for _, out := range c.nodes {
+			if slices.Contains(side, out) {
+				continue
+			}
+			if ways != 0 {
+				c.cut(in, out, lasts)
+			}
+			if ways != 1 {
+				c.cut(out, in, lasts)
+			}
+		}
+	}
+}
+
+// cutWays parts two nodes, which all others still reach.
+func (c *cluster) cutWays(n *node) {
+	other, lasts := c.other(n), c.outage()
+	if c.cut(n, other, lasts); c.chance(2) {
+		c.cut(other, n, lasts)
+	}
+}
+
+func (c *cluster) other(n *node) *node {
+	return c.nodes[(int(n.id)+c.random.IntN(len(c.nodes)-1))%len(c.nodes)]
+}
+
+func (c *cluster) resetSockets(n *node) {
+	for _, s := range n.sockets {
+		if c.chance(2) {
+			c.faults.injected.resets++
+			s.reset()
+		}
+	}
+}
+
+func (c *cluster) delay(n *node) {
+	c.network.slow = n
+	c.after(c.outage(), func() { c.network.slow = nil })
+}
+
+func (c *cluster) pause(n *node) {
+	if n.state != nodeDown {
+		c.faults.injected.pauses++
+		n.pausedUntil = max(n.pausedUntil, c.clock.monotonic+c.outage())
+	}
+}
+
+// setClock stays within what a producer's timestamps may be off by.
+func (c *cluster) setClock(n *node) {
+	c.faults.injected.jumps++
+	most := pick[int64](c.world, 1e9, 30e9, 600e9)
+	n.skew = c.between(-most, most)
+}
+
+// stallDisk has some writes or syncs take seconds.
+func (c *cluster) stallDisk(n *node) {
+	c.faults.inject(n, &mem.Fault{Kind: pick(c.world, core.DiskWrite, core.DiskSync),
+		Path: pick(c.world, "*", "*.jnl", "*.log"), Count: 1 + c.random.IntN(3),
+		Action: mem.FaultDelay, Delay: c.outage()})
+}
+
+// heal ends all faults. Clocks stay as they are.
+func (c *cluster) heal() {
+	c.note("heal")
+	c.faults.heal()
+	c.healed, c.plan.diskLatencyMax, c.plan.jobDelayMax = true, 200e3, 5e6
+	c.network.cuts, c.network.slow = map[[2]*node]int{}, nil
+	for _, n := range c.nodes {
+		n.downUntil = 0
+		for _, wire := range n.wires {
+			wire.habit, wire.resetUpAfter = c.habit(), -1
+		}
+		if n.refused == n.life { // another start is the way out
+			n.kill()
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/inspect"
+)
+
+const (
+	// clusterHealTime is how long a cluster without faults may take for anything.
+	clusterHealTime = 40e9
+	// failoverTime is how long a majority may take to serve without the rest.
+	failoverTime = 10e9
+)
+
+// finale heals the cluster and holds it to every promise. Each step does nothing after a failure.
+func (c *cluster) finale() {
+	c.heal()
+	c.await(clusterHealTime, c.allServe)
+	c.await(clusterHealTime, c.changed)
+	c.awaitWrites(clusterHealTime, 1)
+	c.await(clusterHealTime, c.settled)
+	c.lastingFault()
+	c.calm = true
+	c.await(clusterHealTime, c.written)
+	c.auditLogs()
+	c.await(clusterHealTime, c.consumed)
+	var letters []*reader
+	for _, g := range c.queues {
+		letters = append(letters, g.letterReader())
+	}
+	c.readAll(letters)
+	for _, g := range c.queues {
+		g.auditTasks()
+	}
+	c.shutDown()
+	c.verifyFolders()
+}
+
+// awaitWrites wants a new batch acknowledged by every partition that has so many replicas.
+func (c *cluster) awaitWrites(limit int64, factor int) {
+	c.writeAfter = c.clock.monotonic
+	c.await(limit, func() string {
+		for _, h := range c.histories() {
+			if h.topic.factor >= factor && h.ackedFrom <= c.writeAfter {
+				return fmt.Sprintf("%v takes no batch; last error: %v", h, h.lastError)
+			}
+		}
+		return ""
+	})
+}
+
+// settled wants every replica in sync, as the metrics tell it.
+func (c *cluster) settled() string {
+	for _, n := range c.nodes {
+		if n.state != nodeUp {
+			continue
+		}
+		for _, s := range n.step.Snapshots() {
+			if r := s.Replication; r.UnderReplicated+r.Leaderless+r.Suspects > 0 || r.LagRecords > 0 {
+				c.until(c.clock.monotonic+200e6, nil) // snapshots are dear
+				return fmt.Sprintf("the replicas of %v are %+v", n, r)
+			}
+		}
+	}
+	return ""
+}
+
+// lastingFault takes a node or one way between two for as long as the others need to serve without
+// it. That also shows what former followers hold.
+func (c *cluster) lastingFault() {
+	if c.failed != nil {
+		return
+	}
+	n := pick(c.world, c.nodes...)
+	c.note("lasting fault", int64(n.id))
+	if c.chance(3) {
+		c.cut(n, c.other(n), 2*failoverTime)
+	} else {
+		n.held, n.dark = true, c.chance(3)
+		n.kill()
+	}
+	c.awaitWrites(failoverTime, 3)
+	n.held = false
+	c.heal()
+	c.await(clusterHealTime, c.allServe)
+	c.awaitWrites(clusterHealTime, 1)
+}
+
+func (c *cluster) written() string {
+	for _, w := range c.writers {
+		if !w.done() {
+			return fmt.Sprintf("%v of %v is not acknowledged; last error: %v", w.waiting[0], w.history,
+				w.history.lastError)
+		}
+	}
+	return ""
+}
+
+func (c *cluster) consumed() (missing string) {
+	for _, r := range c.readers {
+		if h := r.history; !h.topic.deleted && h.strict() && r.next < h.end {
+			missing = fmt.Sprintf("a consumer of %v is at %d of %d; last error: %v", h, r.next, h.end,
+				h.lastError)
+		}
+	}
+	for _, g := range c.streams {
+		missing = cmp.Or(missing, g.missing())
+	}
+	for _, g := range c.queues {
+		missing = cmp.Or(missing, g.missing())
+	}
+	return missing
+}
+
+func (c *cluster) auditLogs() {
+	list := c.histories()
+	readers, records := make([]*reader, len(list)), make([][]record, len(list))
+	for i, h := range list {
+		readers[i] = c.newReader(h)
+		readers[i].take = func(b proto.Batch) { records[i] = append(records[i], h.shown(b)...) }
+	}
+	if c.readAll(readers); c.failed != nil {
+		return
+	}
+	for i, h := range list {
+		h.audit(readers[i].start, records[i])
+	}
+}
+
+func (c *cluster) readAll(readers []*reader) {
+	c.await(clusterHealTime, func() (missing string) {
+		for _, r := range readers {
+			if !r.atEnd {
+				r.fetch()
+				missing = fmt.Sprintf("%v is read up to %d; last error: %v", r.history, r.next,
+					r.history.lastError)
+			}
+		}
+		return missing
+	})
+}
+
+// shutDown stops all nodes at once: none may wait for another.
+func (c *cluster) shutDown() {
+	c.await(clusterHealTime, func() (missing string) {
+		for _, p := range c.peers {
+			p.close()
+		}
+		for _, n := range c.nodes {
+			if n.held = true; n.state != nodeDown {
+				n.stop()
+				missing = n.String() + " does not stop"
+			}
+		}
+		return missing
+	})
+}
+
+// verifyFolders reads every disk as "pulsectl debug verify" does: followers have no readers.
+func (c *cluster) verifyFolders() {
+	for _, n := range c.nodes {
+		if c.failed != nil || c.plan.diskFaults {
+			return
+		}
+		var report strings.Builder
+		if sum, err := inspect.Verify(n.files, inspect.NewReport(&report, false)); err != nil ||
+			!sum.Sound() {
+			c.fail("the data folder of %v is not sound (%v): %s", n, err, &report)
+		}
+	}
+}

@@ -1,0 +1,183 @@
+package main
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// history is what clients have been told of one partition, by whichever node. It has to be the
+// history of one log; its failures are named as in Jepsen's workload for Kafka.
+type history struct {
+	cluster *cluster
+	topic   *clusterTopic
+	number  uint32
+
+	at                  map[int64]*sentBatch // by the offset of each record
+	end                 int64                // everything below is committed
+	trimAsked, trimDone int64
+	ackedFrom           int64        // when the newest acknowledged batch was made
+	lastError           *proto.Error // for the report of a run that is stuck
+}
+
+// sentBatch is a batch and where it was said to be.
+type sentBatch struct {
+	*attempt
+	history *history
+	base    int64 // -1: nowhere yet
+	doubted bool  // some send of it may have been stored
+}
+
+// record is one that a consumer was shown.
+type record struct {
+	offset int64
+	key    string
+	batch  *sentBatch
+}
+
+func (h *history) String() string {
+	return fmt.Sprintf("%s/%d (%v, factor %d)", h.topic.name, h.number, h.topic.level, h.topic.factor)
+}
+
+func (h *history) fail(format string, args ...any) {
+	h.cluster.fail("%v: %s", h, fmt.Sprintf(format, args...))
+}
+
+// note puts what a node has said of the partition into the trace.
+func (h *history) note(what string, by *peer, args ...int64) {
+	h.cluster.note(h.topic.name+"/"+string(rune('0'+h.number))+" "+what,
+		append([]int64{int64(by.node.id)}, args...)...)
+}
+
+// strict says that nothing committed may have been lost. Without syncs a majority bears one disk
+// that forgets.
+func (h *history) strict() bool {
+	c, t := h.cluster, h.topic
+	return t.level == proto.DurabilitySync || !c.plan.diskFaults && !c.plan.fullDisk &&
+		(c.losses == 0 || c.losses == 1 && t.factor >= 3)
+}
+
+// place takes that a batch is committed at an offset.
+func (h *history) place(b *sentBatch, base int64) {
+	if b.refused {
+		h.fail("aborted read: %v was refused as not stored, and is at %d", b, base)
+	}
+	if !h.strict() || b.base == base {
+		return
+	}
+	if b.base >= 0 {
+		h.fail("duplicate: %v is at %d and at %d", b, b.base, base)
+	}
+	for offset := base; offset < base+b.span; offset++ {
+		if other := h.at[offset]; other != nil {
+			h.fail("inconsistent offsets: %d holds %v and held %v", offset, b, other)
+		}
+		h.at[offset] = b
+	}
+	b.base, h.end = base, max(h.end, base+b.span)
+}
+
+// latest takes where a node says that the log ends, when known was committed before it was asked.
+func (h *history) latest(n *node, offset, known int64) {
+	if offset < known && h.strict() {
+		h.fail("stale read: %v says that it ends at %d, and %d was committed before", n, offset, known)
+	}
+	h.end = max(h.end, offset)
+}
+
+// starts takes where a node says that the log starts.
+func (h *history) starts(offset int64) {
+	if offset > h.trimAsked && !h.topic.forgets && !h.topic.compacted {
+		h.fail("lost: it starts at %d, and trims asked for %d at most", offset, h.trimAsked)
+	}
+}
+
+// eachBatch takes the bytes of an answer apart.
+func (h *history) eachBatch(b []byte, do func(proto.Batch)) {
+	for len(b) > 0 && h.cluster.failed == nil {
+		batch, rest, err := proto.NextBatch(b)
+		if err == nil {
+			err = batch.ValidateCRC()
+		}
+		if err != nil {
+			h.fail("a consumer is given bytes that are no batch: %v", err)
+			return
+		}
+		do(batch)
+		b = rest
+	}
+}
+
+func (h *history) eachRecord(batch proto.Batch, do func(*proto.Record)) {
+	it := &h.cluster.iterator
+	err := it.Reset(batch, 64<<20)
+	for err == nil && it.Next() {
+		do(it.Record())
+	}
+	if err != nil || it.Err() != nil {
+		h.fail("the batch at %d cannot be opened: %v %v", batch.BaseOffset(), err, it.Err())
+	}
+}
+
+// shown takes a batch that a consumer was given. Compaction and leases leave records out.
+func (h *history) shown(batch proto.Batch) (records []record) {
+	h.cluster.counts.shown++
+	var b *sentBatch
+	h.eachRecord(batch, func(r *proto.Record) {
+		b = h.cluster.batches[int64(binary.BigEndian.Uint64(r.Value))]
+		records = append(records, record{r.Offset, string(r.Key), b})
+	})
+	switch {
+	case len(records) == 0:
+	case b == nil || b.history != h || int64(len(records)) == b.span && !b.same(batch):
+		h.fail("the batch at %d was never sent to it", batch.BaseOffset())
+	default:
+		h.place(b, batch.BaseOffset())
+	}
+	return records
+}
+
+// audit compares a reading of the whole log, which begins at start, with what was said before.
+func (h *history) audit(start int64, records []record) {
+	type source struct {
+		producer int64
+		wire     *wire // without a producer id, order is kept on each connection
+	}
+	last, newest := map[source]record{}, map[string]int64{}
+	times := map[*sentBatch]int64{}
+	for _, r := range records {
+		from := source{producer: r.batch.producer}
+		if from.producer < 0 {
+			from.wire = r.batch.wire
+		}
+		if times[r.batch]++; times[r.batch] > r.batch.span {
+			h.fail("duplicate: %v comes again at %d", r.batch, r.offset)
+		}
+		if before, ok := last[from]; ok && r.batch.number < before.batch.number {
+			h.fail("reordered: %v at %d was sent before %v at %d", r.batch, r.offset, before.batch,
+				before.offset)
+		}
+		last[from], newest[r.key] = r, r.offset+1
+	}
+	if !h.strict() {
+		return
+	}
+	if start < h.trimDone {
+		h.fail("it starts at %d, and a trim to %d was acknowledged", start, h.trimDone)
+	}
+	for _, offset := range slices.Sorted(maps.Keys(h.at)) {
+		switch b := h.at[offset]; {
+		case h.topic.compacted && offset == b.base:
+			h.eachRecord(b.batch, func(r *proto.Record) {
+				if at := b.base + r.Offset - b.batch.BaseOffset(); newest[string(r.Key)] <= at {
+					h.fail("lost: record %d, and no later one has its key", at)
+				}
+			})
+		case !h.topic.compacted && offset >= start && times[b] == 0:
+			h.fail("lost: %v at %d", b, offset)
+		}
+	}
+}

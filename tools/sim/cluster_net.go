@@ -1,0 +1,151 @@
+package main
+
+import (
+	"slices"
+	"syscall"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+)
+
+// retransmitTime is after how long TCP sends again what did not arrive.
+const retransmitTime = 200e6
+
+// network is what lies between the nodes. Clients reach every node whatever is cut, so that a
+// deposed leader is still asked.
+type network struct {
+	*world
+	cuts     map[[2]*node]int // from, to: how many faults keep bytes from arriving
+	delayMax int64
+	slow     *node // whose bytes take much longer
+}
+
+func (w *network) passes(from, to *node) bool { return w.cuts[[2]*node{from, to}] == 0 && !to.dark }
+
+func (w *network) delay(from *node) int64 {
+	if from == w.slow {
+		return w.between(20e6, 400e6)
+	}
+	return w.between(20e3, w.delayMax)
+}
+
+// socket is one end of a connection between nodes. Its bytes arrive in order, in pieces and late;
+// those of different connections overtake each other.
+type socket struct {
+	node    *node
+	other   *socket
+	session *link.Session
+	out     []byte
+	arrived int // of out
+	moving  bool
+	closed  bool
+}
+
+// dial connects a link, or tells why not.
+func (n *node) dial(l *link.Link) {
+	w, address := &n.world.cluster.network, l.Address()
+	to := w.nodes[slices.IndexFunc(w.nodes, func(o *node) bool { return o.address() == address })]
+	n.route(w.delay(n), func() {
+		switch {
+		case !w.passes(n, to) || !w.passes(to, n):
+			n.route(int64(link.SilenceMax), func() { n.router.Peers.Failed(l, syscall.ETIMEDOUT) })
+		case to.router == nil:
+			n.router.Peers.Failed(l, syscall.ECONNREFUSED)
+		default:
+			near, far := n.newSocket(), to.newSocket()
+			near.other, far.other = far, near
+			far.session = to.router.Peers.Accept(far)
+			if near.session = n.router.Peers.Dialed(l, near); near.session == nil {
+				near.Close()
+			}
+		}
+	})
+}
+
+func (n *node) newSocket() *socket {
+	s := &socket{node: n}
+	n.sockets = append(slices.DeleteFunc(n.sockets, func(s *socket) bool { return s.closed }), s)
+	return s
+}
+
+// Write queues p.
+func (s *socket) Write(p []byte) error {
+	if !s.closed {
+		s.out = append(s.out, p...)
+		s.move()
+	}
+	return nil
+}
+
+// Writev queues the slices.
+func (s *socket) Writev(ps [][]byte) error {
+	for _, p := range ps {
+		_ = s.Write(p)
+	}
+	return nil
+}
+
+// Buffered is what the kernel would not have taken.
+func (s *socket) Buffered() int { return max(0, len(s.out)-s.arrived-64<<10) }
+
+// Remote is the other node's address.
+func (s *socket) Remote() string { return s.other.node.address() }
+
+// Close has the other end hear of it behind the last byte.
+func (s *socket) Close() {
+	s.closed = true
+	s.move()
+}
+
+// abort loses some of what is under way. Of a silent end the other one hears when it sends.
+func (s *socket) abort(silent bool) {
+	s.out, s.closed = s.out[:s.arrived+s.node.world.random.IntN(len(s.out)-s.arrived+1)], true
+	if !silent {
+		s.move()
+	}
+}
+
+// reset breaks the connection under a living process.
+func (s *socket) reset() {
+	if !s.closed {
+		s.abort(false)
+		s.node.route(0, s.session.Lost)
+	}
+}
+
+func (s *socket) move() {
+	if !s.moving {
+		s.moveAfter(s.node.world.cluster.network.delay(s.node))
+	}
+}
+
+func (s *socket) moveAfter(wait int64) {
+	s.moving = true
+	s.other.node.at(s.node.Monotonic()+wait, s.arrive)
+}
+
+func (s *socket) arrive() {
+	s.moving = false
+	w, to, rest := &s.node.world.cluster.network, s.other, s.out[s.arrived:]
+	switch {
+	case s.closed && (to.closed || s.node.dark):
+	case !w.passes(s.node, to.node):
+		s.moveAfter(retransmitTime)
+	case to.closed:
+		to.move() // the end comes back
+	case len(rest) == 0:
+		to.reset()
+	default:
+		if w.chance(8) {
+			rest = rest[:1+w.random.IntN(len(rest))]
+		}
+		to.session.Receive(rest)
+		to.session.Flush()
+		to.node.routed()
+		if s.arrived += len(rest); s.arrived == len(s.out) {
+			s.out, s.arrived = s.out[:0], 0
+		}
+		if len(s.out) > 0 || s.closed {
+			s.move()
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	nodes "github.com/pulsemq/pulsemq/netio/peer"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/reactor"
+)
+
+// membership is what a node of a cluster has beyond a single one.
+type membership struct {
+	shards int
+	skew   int64 // of its wall clock
+	boots  int   // of its machine
+
+	pausedUntil int64
+	downUntil   int64 // it is not started before
+	held        bool  // nor while this is set
+	dark        bool  // its machine is off, and refuses no connection
+
+	router       *nodes.Router // nil without a process
+	routerKicked bool
+	sockets      []*socket
+	members      *mail.Views
+	view         core.View // the last one seen
+}
+
+// Now and Monotonic are the node's clocks.
+func (n *node) Now() int64       { return n.world.clock.Now() + n.skew }
+func (n *node) Monotonic() int64 { return n.world.clock.monotonic }
+
+func (n *node) address() string { return fmt.Sprintf("node%d:9091", n.id) }
+
+// join makes the next process a node of the cluster, if there is one.
+func (n *node) join(o *reactor.StepOptions) {
+	c := n.world.cluster
+	if c == nil {
+		return
+	}
+	var seeds []string
+	for _, seed := range c.nodes[:c.size] {
+		seeds = append(seeds, seed.address())
+	}
+	n.dark = false
+	n.config.Cluster.Listen, n.config.Cluster.Seeds = n.address(), strings.Join(seeds, ",")
+	n.config.Storage.CompactionInterval = 10 * retentionInterval
+	o.Credit, o.BootID = c.credit, fmt.Sprint("boot ", n.boots)
+	o.Cluster = &reactor.Cluster{Connect: n.connect, Listeners: []core.Listener{
+		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.id)},
+		{Name: core.ListenerNodes, Address: n.address()}}}
+}
+
+// connect stands for the thread of netio/peer.
+func (n *node) connect(started *reactor.Node, between *mail.Nodes) error {
+	n.router = nodes.NewRouter(nodes.NodesOptions{Node: n.id, Incarnation: started.Incarnation,
+		Start: started.Starts, Seeds: n.config.Cluster.SeedList(), Mail: between, Clock: n,
+		Log: n.log()})
+	between.Kicker, n.routerKicked, n.members = n, false, &between.Members
+	var tick func()
+	tick = func() {
+		n.router.Tick()
+		n.router.Peers.Tick(n.Monotonic(), n.dial)
+		n.route(int64(link.PingInterval), tick)
+	}
+	n.route(int64(link.PingInterval), tick)
+	return nil
+}
+
+// watchView looks whether a turn has changed the metadata.
+func (n *node) watchView() {
+	if n.members != nil && n.members.Load() != n.view {
+		n.view = n.members.Load()
+		n.world.cluster.sawView(n, n.view)
+	}
+}
+
+// Kick has the router send soon.
+func (n *node) Kick() {
+	if !n.routerKicked {
+		n.routerKicked = true
+		n.route(n.world.between(1e3, 30e3), func() {
+			n.routerKicked = false
+			n.router.Send()
+		})
+	}
+}
+
+// route is an event of the router's thread, unless the process has ended by then.
+func (n *node) route(wait int64, do func()) {
+	router := n.router
+	n.at(n.Monotonic()+wait, func() {
+		if router != nil && n.router == router {
+			do()
+			n.routed()
+		}
+	})
+}
+
+func (n *node) routed() {
+	n.router.Flush()
+	n.router.Peers.Redial(n.dial)
+}
+
+// at is an event of the node's process, which waits while that is paused.
+func (n *node) at(at int64, do func()) { n.world.agenda.add(at, n, do) }
+
+// restart starts the next process after a while.
+func (n *node) restart(wait int64) {
+	for _, s := range n.sockets {
+		s.abort(n.dark)
+	}
+	n.router, n.sockets, n.pausedUntil = nil, nil, 0
+	n.world.after(wait, func() {
+		if n.held || n.Monotonic() < n.downUntil {
+			n.restart(50e6)
+		} else {
+			n.start()
+		}
+	})
+}
+
+// handOver is SIGTERM: the node stops when others lead in its place, or have had their time.
+func (n *node) handOver() {
+	life, deadline := n.life, n.Monotonic()+2e9
+	n.world.cluster.every(5e6, func() bool {
+		if n.life != life || n.state != nodeUp {
+			return false
+		}
+		if n.step.AskHandOver() || n.Monotonic() > deadline {
+			n.stop()
+		}
+		return true
+	})
+}

@@ -1,0 +1,125 @@
+package main
+
+import "github.com/pulsemq/pulsemq/proto"
+
+// reader reads one partition from whoever leads it.
+type reader struct {
+	*client
+	history *history
+	start   int64 // the log start that it was last sent to
+	next    int64
+	epoch   int32 // of the last batch
+	busy    bool
+	atEnd   bool
+	take    func(proto.Batch)
+}
+
+func (c *cluster) newReader(h *history) *reader { return c.newClient("consumer").reader(h) }
+
+func (k *client) reader(h *history) *reader {
+	return &reader{client: k, history: h, epoch: -1, take: func(b proto.Batch) { h.shown(b) }}
+}
+
+// follow reads along until the finale, by FETCH or by SUBSCRIBE, and has to get to the end.
+func (r *reader) follow() {
+	r.readers = append(r.readers, r)
+	read := pick(r.world, r.fetch, r.subscribe)
+	r.every(pick[int64](r.world, 20e6, 200e6), func() bool {
+		read()
+		return !r.history.topic.deleted
+	})
+}
+
+func (r *reader) fetch() {
+	h := r.history
+	if r.busy {
+		return
+	}
+	p := r.leaderOf(h)
+	if p == nil {
+		return
+	}
+	r.busy = true
+	p.ask(&proto.FetchRequest{TopicID: h.topic.id, Partition: h.number, LeaderEpoch: -1,
+		Offset: r.next, LastEpoch: r.epoch, MinBytes: 1, MaxWaitMs: uint32(r.random.IntN(300)),
+		MaxBytes: pick[uint32](r.world, 1000, 512<<10, 512<<10)},
+		func(m proto.Message, e *proto.Error) {
+			answer, ok := m.(*proto.FetchResponse)
+			if r.busy = ok && answer.More; !ok {
+				r.refused(p, e)
+				return
+			}
+			r.read(p, answer.Batches, answer.HighWatermark)
+			r.atEnd = !answer.More && r.next >= answer.LogEndOffset
+		})
+}
+
+func (r *reader) subscribe() {
+	h := r.history
+	if r.busy {
+		return
+	}
+	p := r.leaderOf(h)
+	if p == nil {
+		return
+	}
+	end := func(e *proto.Error) {
+		r.refused(p, e)
+		p.abandon()
+	}
+	r.busy, p.gone = true, func() { r.busy, p.gone = false, nil }
+	r.pushed = func(_ *peer, _ uint64, m *proto.DeliverPush) {
+		if m.Error != nil {
+			end(m.Error)
+		} else {
+			r.read(p, m.Batches, m.HighWatermark)
+		}
+	}
+	p.ask(&proto.SubscribeRequest{CreditBytes: 1 << 30, Add: []proto.SubscribePartition{{
+		TopicID: h.topic.id, Partition: h.number, LeaderEpoch: -1, Offset: r.next,
+		LastEpoch: r.epoch}}}, func(m proto.Message, e *proto.Error) {
+		if answer, ok := m.(*proto.SubscribeResponse); !ok {
+			end(e)
+		} else if len(answer.Errors) > 0 {
+			end(&answer.Errors[0].Error)
+		}
+	})
+}
+
+func (r *reader) read(p *peer, batches []byte, highWatermark int64) {
+	h, from := r.history, r.next
+	h.eachBatch(batches, func(b proto.Batch) {
+		if b.BaseOffset() > r.next && !h.topic.compacted || b.NextOffset() <= r.next ||
+			b.NextOffset() > highWatermark || b.LeaderEpoch() < r.epoch {
+			h.fail("a consumer at %d of epoch %d is given [%d, %d) of epoch %d by %v, whose high watermark is %d",
+				r.next, r.epoch, b.BaseOffset(), b.NextOffset(), b.LeaderEpoch(), p.node, highWatermark)
+		}
+		r.take(b)
+		r.next, r.epoch = b.NextOffset(), b.LeaderEpoch()
+	})
+	if r.next > from {
+		h.note("read", p, from, r.next)
+	}
+}
+
+// refused goes where an error says, as a client's reset policy would.
+func (r *reader) refused(p *peer, e *proto.Error) {
+	h := r.history
+	switch {
+	case e != nil && e.Code == proto.CodeCorruptRecord && r.plan.diskFaults: // a failed read
+		h.lastError = e
+	case e == nil || e.Offsets == nil && e.Truncation == nil:
+		r.missed(h, "a consumer", e)
+	case e.Offsets != nil && r.next < e.Offsets.Earliest:
+		h.starts(e.Offsets.Earliest)
+		r.start, r.next, r.epoch = e.Offsets.Earliest, e.Offsets.Earliest, -1
+	case h.strict():
+		h.fail("%v sends a consumer back that has read up to %d in epoch %d: %v", p.node, r.next,
+			r.epoch, e)
+	case e.Truncation != nil:
+		r.counts.truncations++
+		r.next, r.epoch = e.Truncation.EndOffset, -1
+	default:
+		r.next, r.epoch = e.Offsets.Latest, -1
+	}
+}

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// writer produces to one partition. An idempotent one sends what was not acknowledged again, in
+// order, to whoever leads; another sends each batch once.
+type writer struct {
+	*client
+	history    *history
+	idempotent bool
+	window     int
+
+	id       *proto.InitProducerResponse
+	sequence int32
+
+	waiting []*sentBatch // not acknowledged, in order
+	flying  int          // requests without a reply
+	on      *peer        // where they are
+	broken  bool         // one of them has failed: all are sent again when the last one is back
+}
+
+func (c *cluster) newWriter(h *history) {
+	w := &writer{client: c.newClient("producer"), history: h, idempotent: !c.chance(4),
+		window: 1 + c.random.IntN(5)}
+	c.writers = append(c.writers, w)
+	c.every(pick[int64](c.world, 20e6, 100e6, 100e6, 200e6, 600e6), func() bool {
+		for w.send() && c.chance(2) {
+		}
+		return !w.done()
+	})
+}
+
+func (w *writer) done() bool { return w.history.topic.deleted || w.calm && len(w.waiting) == 0 }
+
+// send sends one batch, if it may.
+func (w *writer) send() bool {
+	h := w.history
+	if w.flying == 0 {
+		w.on, w.broken = w.leaderOf(h), false
+	}
+	if w.on == nil || w.broken {
+		return false
+	}
+	if w.idempotent && w.id == nil {
+		w.askForID()
+		return false
+	}
+	if w.flying == len(w.waiting) {
+		if w.calm || w.flying == w.window || w.healed && h.ackedFrom > w.writeAfter {
+			return false
+		}
+		w.waiting = append(w.waiting, w.next())
+	}
+	b, p := w.waiting[w.flying], w.on
+	if !p.room(len(b.batch) + 64) {
+		return false
+	}
+	w.flying++
+	b.sends, b.wire = b.sends+1, p.wire
+	p.ask(&proto.ProduceRequest{TopicID: h.topic.id, Partition: h.number, LeaderEpoch: -1,
+		Acks: proto.AcksDurable, Batch: b.batch}, func(m proto.Message, e *proto.Error) {
+		w.flying--
+		if r, ok := m.(*proto.ProduceResponse); ok {
+			h.note("acked", p, r.BaseOffset, b.number)
+			w.acked(b, r)
+		} else {
+			w.failedWith(b, e)
+		}
+	})
+	return true
+}
+
+func (w *writer) askForID() {
+	w.flying, w.broken = 1, true
+	w.on.ask(&proto.InitProducerRequest{}, func(m proto.Message, e *proto.Error) {
+		w.flying, w.sequence = 0, 0
+		if w.id, _ = m.(*proto.InitProducerResponse); w.id != nil {
+			w.tookProducerID(w.id.ProducerID)
+		} else {
+			w.missed(w.history, "who asks for a producer id", e)
+		}
+	})
+}
+
+func (w *writer) next() *sentBatch {
+	b := &sentBatch{attempt: w.forge(nil, 0), history: w.history, base: -1}
+	if w.idempotent {
+		b.producer, b.sequence = w.id.ProducerID, w.sequence
+		b.batch.SetProducer(b.producer, w.id.ProducerEpoch, b.sequence)
+		w.sequence = proto.SequenceAdd(w.sequence, int32(b.span))
+	}
+	w.batches[b.number] = b
+	return b
+}
+
+func (w *writer) drop(b *sentBatch) {
+	w.waiting = slices.DeleteFunc(w.waiting, func(other *sentBatch) bool { return other == b })
+}
+
+func (w *writer) acked(b *sentBatch, r *proto.ProduceResponse) {
+	h := w.history
+	w.counts.acks++
+	h.ackedFrom = max(h.ackedFrom, b.made)
+	if r.Duplicate && !b.doubted {
+		h.fail("aborted read: %v is a duplicate at %d, and was never said to be stored", b, r.BaseOffset)
+	}
+	if h.topic.level != proto.DurabilityNone {
+		h.place(b, r.BaseOffset)
+	}
+	if b.doubted = true; !w.idempotent || len(w.waiting) > 0 && w.waiting[0] == b {
+		w.drop(b)
+	} else {
+		w.broken = true // it stays in the window, which is all that a partition remembers
+	}
+}
+
+func (w *writer) failedWith(b *sentBatch, e *proto.Error) {
+	h, first := w.history, !w.broken && len(w.waiting) > 0 && w.waiting[0] == b
+	w.broken, b.doubted = true, b.doubted || !nothingStored(e)
+	if !w.idempotent {
+		w.drop(b)
+		if b.refused = !b.doubted; b.refused && b.base >= 0 {
+			h.fail("aborted read: %v is at %d, and its producer is told %v", b, b.base, e)
+		}
+	}
+	switch {
+	case e == nil || e.Code != proto.CodeOutOfOrderSequence && e.Code != proto.CodeUnknownProducer:
+		w.missed(h, "a producer", e)
+	case !first:
+	case h.strict() && h.topic.level != proto.DurabilityNone:
+		h.fail("%v is refused by %v although every batch before it was acknowledged: %v", b,
+			w.on.node, e)
+	default:
+		w.waiting, w.id = nil, nil
+	}
+}
+
+// nothingStored says whether clients take an error for the promise that the batch is not stored.
+func nothingStored(e *proto.Error) bool {
+	return e != nil && slices.Contains([]proto.Code{proto.CodeNotLeader, proto.CodeFencedLeaderEpoch,
+		proto.CodeOverloaded, proto.CodeStorageFull, proto.CodeOutOfOrderSequence}, e.Code)
+}
