@@ -73,7 +73,8 @@ func (r *Router) follow() {
 	joined := id != r.cluster
 	r.cluster, self.Hello.Cluster = id, id
 	for _, c := range slices.Clone(r.open) {
-		if joined { // who is connected has heard that this node belongs to none
+		// Who looks for a cluster here has heard that this node belongs to none.
+		if joined && !c.Dialed() && c.Peer().Cluster == (link.ClusterID{}) {
 			c.Close(&link.Refusal{Reason: link.ReasonReplaced,
 				Text: "the node belongs to a cluster now; connect anew"})
 		} else if why := self.Check(c.Peer()); why != nil {
@@ -96,6 +97,12 @@ func (r *Router) follow() {
 			r.connect(core.ShardID(shard), b.ID)
 		}
 	}
+	if len(r.links) > 0 {
+		for _, s := range r.seeds { // one may lead to the same node as a link
+			r.Peers.Remove(s.link)
+		}
+		r.seeds = nil
+	}
 }
 
 // connect makes a link, unless it is there.
@@ -105,12 +112,19 @@ func (r *Router) connect(shard core.ShardID, node core.NodeID) {
 	}) {
 		return
 	}
-	for _, s := range r.seeds { // one may lead to the same node
-		r.Peers.Remove(s.link)
+	// A seed's connection goes on: the node is about to serve, and what it sends must not be lost.
+	var l *link.Link
+	if i := slices.IndexFunc(r.seeds, func(s *seed) bool {
+		return s.link.Session() != nil && s.link.Session().Peer().Node == node
+	}); i >= 0 && shard == link.Control {
+		l = r.seeds[i].link
+		r.seeds = slices.Delete(r.seeds, i, i+1)
+	} else {
+		l = r.Peers.Add(shard, node)
 	}
-	l := r.Peers.Add(shard, node)
-	l.Address = func() string { return r.address(node) }
-	r.seeds, r.links = nil, append(r.links, l)
+	l.Node, l.Address = node, func() string { return r.address(node) }
+	r.links = append(r.links, l)
+	r.Peers.Hurry(node)
 }
 
 // broker is what the metadata hold of a node, or nil.

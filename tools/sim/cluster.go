@@ -93,7 +93,7 @@ func (c *cluster) run() {
 	for range 1 + c.random.IntN(3) {
 		c.addTopic()
 	}
-	c.await(clusterHealTime, c.changed)
+	c.await(4e9, c.changed) // without faults no request waits for a time-out
 	c.beginFaults()
 	c.faults.later(50e6, 600e6, c.change)
 	c.faults.later(10e6, 100e6, c.probe)
