@@ -128,7 +128,12 @@ func (r *Replicator) catchUp(id ReadID, p *partition, frames []byte, slab *core.
 			k.notes = append(k.notes, note{id.slot, id.other, id.stream, h.Index,
 				format.NextOffsetOf(frames[at:])})
 		} else if !r.pack(id.slot, p, int(id.other), before, h.Index, frames[at:at+bytes], slab) {
-			break
+			if at > 0 || id.node.paused {
+				break
+			}
+			// there is credit and no slab to gather in: they go from where they lie
+			together = false
+			continue
 		}
 		f.first, f.next = false, h.Index+1
 		before, at = Position{h.Term, h.Index}, at+bytes

@@ -151,7 +151,8 @@ func (r *Router) registered(node core.NodeID) (link.Registration, bool) {
 	if b == nil || b.Vacant {
 		return link.Registration{}, false
 	}
-	return link.Registration{Incarnation: b.Incarnation, Start: b.Start, Epoch: r.view.Epoch()}, true
+	return link.Registration{Incarnation: b.Incarnation, Start: b.Start,
+		Epoch: r.view.Epoch()}, true
 }
 
 // bound says whether the metadata know a node with its data folder.

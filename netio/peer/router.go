@@ -49,7 +49,8 @@ type connection struct {
 func NewRouter(o NodesOptions) *Router {
 	shards := len(o.Mail.Shards)
 	r := &Router{options: o, shards: o.Mail.Shards, log: o.Log,
-		home: core.ShardOf(core.MetadataPartition, shards), intake: make([]core.Queue[taken], shards),
+		home:      core.ShardOf(core.MetadataPartition, shards),
+		intake:    make([]core.Queue[taken], shards),
 		bySession: make(map[*link.Session]*connection), byID: make(map[uint64]*connection)}
 	r.Peers = link.NewPeers(link.Self{
 		Hello: link.Hello{Node: o.Node, Incarnation: o.Incarnation, Start: o.Start,

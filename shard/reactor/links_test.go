@@ -25,8 +25,9 @@ type membersView struct {
 func members(n int) *membersView {
 	v := &membersView{}
 	for id := 1; id <= n; id++ {
-		v.brokers = append(v.brokers, core.Broker{ID: core.NodeID(id), Incarnation: [16]byte{byte(id)},
-			Listeners: []core.Listener{{Name: core.ListenerNodes, Address: "there"}}})
+		v.brokers = append(v.brokers, core.Broker{ID: core.NodeID(id),
+			Incarnation: [16]byte{byte(id)},
+			Listeners:   []core.Listener{{Name: core.ListenerNodes, Address: "there"}}})
 	}
 	return v
 }
@@ -134,7 +135,8 @@ func (p *linkPair) tick(times int) {
 			e.router.Tick()
 			e.router.Peers.Tick(p.now, func(l *link.Link) {
 				there, back := &pipe{}, &pipe{}
-				there.to, back.to = p.ends[1-i].router.Peers.Accept(back), e.router.Peers.Dialed(l, there)
+				there.to, back.to = p.ends[1-i].router.Peers.Accept(back),
+					e.router.Peers.Dialed(l, there)
 				p.pipes = append(p.pipes, there, back)
 			})
 		}

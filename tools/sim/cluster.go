@@ -53,11 +53,10 @@ func (w *world) newCluster(size int) *cluster {
 	p := &w.plan
 	p.requestSlots, p.answerSlots = cmp.Or(p.requestSlots, 64), cmp.Or(p.answerSlots, 64)
 	p.messageSlots = 8 * cmp.Or(p.messageSlots, 8) // the pings of all nodes have to fit
-	if p.light = !w.chance(6); p.light {
-		p.segmentBytes = 256 << 10
-	}
+	p.light, p.segmentBytes = !w.chance(6), 1<<20  // the least that metadata take
 	c.credit = pick[uint32](w, 256<<10, 4<<20, 4<<20)
-	c.network = network{world: w, cuts: map[[2]*node]int{}, delayMax: pick[int64](w, 100e3, 1e6, 10e6)}
+	c.network = network{world: w, cuts: map[[2]*node]int{},
+		delayMax: pick[int64](w, 100e3, 1e6, 10e6)}
 	for range size {
 		c.addNode()
 	}

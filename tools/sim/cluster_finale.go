@@ -60,7 +60,8 @@ func (c *cluster) settled() string {
 			continue
 		}
 		for _, s := range n.step.Snapshots() {
-			if r := s.Replication; r.UnderReplicated+r.Leaderless+r.Suspects > 0 || r.LagRecords > 0 {
+			if r := s.Replication; r.UnderReplicated+r.Leaderless+r.Suspects > 0 ||
+				r.LagRecords > 0 {
 				c.until(c.clock.monotonic+200e6, nil) // snapshots are dear
 				return fmt.Sprintf("the replicas of %v are %+v", n, r)
 			}
@@ -93,7 +94,8 @@ func (c *cluster) lastingFault() {
 func (c *cluster) written() string {
 	for _, w := range c.writers {
 		if !w.done() {
-			return fmt.Sprintf("%v of %v is not acknowledged; last error: %v", w.waiting[0], w.history,
+			return fmt.Sprintf("%v of %v is not acknowledged; last error: %v", w.waiting[0],
+				w.history,
 				w.history.lastError)
 		}
 	}
@@ -103,7 +105,8 @@ func (c *cluster) written() string {
 func (c *cluster) consumed() (missing string) {
 	for _, r := range c.readers {
 		if h := r.history; !h.topic.deleted && h.strict() && r.next < h.end {
-			missing = fmt.Sprintf("a consumer of %v is at %d of %d; last error: %v", h, r.next, h.end,
+			missing = fmt.Sprintf("a consumer of %v is at %d of %d; last error: %v", h, r.next,
+				h.end,
 				h.lastError)
 		}
 	}

@@ -39,7 +39,8 @@ type record struct {
 }
 
 func (h *history) String() string {
-	return fmt.Sprintf("%s/%d (%v, factor %d)", h.topic.name, h.number, h.topic.level, h.topic.factor)
+	return fmt.Sprintf("%s/%d (%v, factor %d)", h.topic.name, h.number, h.topic.level,
+		h.topic.factor)
 }
 
 func (h *history) fail(format string, args ...any) {
@@ -83,7 +84,8 @@ func (h *history) place(b *sentBatch, base int64) {
 // latest takes where a node says that the log ends, when known was committed before it was asked.
 func (h *history) latest(n *node, offset, known int64) {
 	if offset < known && h.strict() {
-		h.fail("stale read: %v says that it ends at %d, and %d was committed before", n, offset, known)
+		h.fail("stale read: %v says that it ends at %d, and %d was committed before", n, offset,
+			known)
 	}
 	h.end = max(h.end, offset)
 }

@@ -15,15 +15,24 @@ func TestHistoryNamesAnomalies(t *testing.T) {
 	}
 	// Before each case the first batch of a producer is at offset 0.
 	for want, then := range map[string]func(h *history, first, second *sentBatch){
-		"":                     func(h *history, a, b *sentBatch) { h.place(b, 1); h.audit(0, read(a, b)) },
-		"lost":                 func(h *history, a, b *sentBatch) { h.place(b, 1); h.audit(0, read(a)) },
+		"": func(h *history, a, b *sentBatch) {
+			h.place(b, 1)
+			h.audit(0, read(a, b))
+		},
+		"lost": func(h *history, a, b *sentBatch) {
+			h.place(b, 1)
+			h.audit(0, read(a))
+		},
 		"lost: it starts":      func(h *history, _, _ *sentBatch) { h.starts(1) },
 		"duplicate":            func(h *history, a, _ *sentBatch) { h.place(a, 1) },
 		"comes again":          func(h *history, a, _ *sentBatch) { h.audit(0, read(a, a)) },
 		"reordered":            func(h *history, a, b *sentBatch) { h.audit(0, read(b, a)) },
 		"inconsistent offsets": func(h *history, _, b *sentBatch) { h.place(b, 0) },
-		"aborted read":         func(h *history, _, b *sentBatch) { b.refused = true; h.place(b, 1) },
-		"stale read":           func(h *history, _, _ *sentBatch) { h.latest(&node{}, 0, h.end) },
+		"aborted read": func(h *history, _, b *sentBatch) {
+			b.refused = true
+			h.place(b, 1)
+		},
+		"stale read": func(h *history, _, _ *sentBatch) { h.latest(&node{}, 0, h.end) },
 	} {
 		c := newWorld(1, options{nodes: 3}).cluster
 		h := c.newTopic().partitions[0]
@@ -33,7 +42,8 @@ func TestHistoryNamesAnomalies(t *testing.T) {
 		first := batch(1)
 		h.place(first, 0)
 		then(h, first, batch(2))
-		if (c.failed == nil) != (want == "") || want != "" && !strings.Contains(c.failed.Error(), want) {
+		if (c.failed == nil) != (want == "") ||
+			want != "" && !strings.Contains(c.failed.Error(), want) {
 			t.Errorf("%q is reported as: %v", want, c.failed)
 		}
 	}

@@ -33,8 +33,10 @@ func (c *cluster) populate(t *clusterTopic, kind proto.GroupKind, work func(*gro
 	spawn := func(sessionMs uint32) *groupMember {
 		count++
 		m := &groupMember{client: c.newClient("member"), topic: t, version: -1,
-			join: proto.JoinGroupRequest{Group: t.group(), Kind: kind, MemberID: fmt.Sprint("m", count),
-				SessionTimeoutMs: sessionMs, RebalanceTimeoutMs: sessionMs, Topics: []string{t.name}}}
+			join: proto.JoinGroupRequest{Group: t.group(), Kind: kind,
+				MemberID:         fmt.Sprint("m", count),
+				SessionTimeoutMs: sessionMs, RebalanceTimeoutMs: sessionMs,
+				Topics: []string{t.name}}}
 		step := work(m)
 		c.every(60e6, func() bool {
 			m.beat()
@@ -110,6 +112,7 @@ func (m *groupMember) told(p *peer, a *proto.GroupAssignment) {
 			epochs[p.Partition] = p.OwnerEpoch
 		}
 	}
-	m.note(fmt.Sprint(m.join.Group, " ", m.join.MemberID, " has ", epochs), int64(p.node.id), a.Version)
+	m.note(fmt.Sprint(m.join.Group, " ", m.join.MemberID, " has ", epochs), int64(p.node.id),
+		a.Version)
 	m.assigned(epochs)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
@@ -48,6 +49,7 @@ func (n *node) join(o *reactor.StepOptions) {
 	n.dark = false
 	n.config.Cluster.Listen, n.config.Cluster.Seeds = n.address(), strings.Join(seeds, ",")
 	n.config.Storage.CompactionInterval = 10 * retentionInterval
+	n.config.Storage.SegmentTime = pick(n.world, time.Second, time.Hour)
 	o.Credit, o.BootID = c.credit, fmt.Sprint("boot ", n.boots)
 	o.Cluster = &reactor.Cluster{Connect: n.connect, Listeners: []core.Listener{
 		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.id)},

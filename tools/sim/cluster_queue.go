@@ -146,8 +146,9 @@ func (w *worker) take(p *peer, _ uint64, m *proto.LeasedPush) {
 		if w.chance(4) {
 			outcome = pick(w.world, proto.SettlementNack, proto.SettlementReject)
 		}
-		w.work = append(w.work, proto.SettledRange{BaseOffset: r.BaseOffset, NextOffset: r.NextOffset,
-			Attempt: r.Attempt, Outcome: outcome})
+		w.work = append(w.work, proto.SettledRange{BaseOffset: r.BaseOffset,
+			NextOffset: r.NextOffset,
+			Attempt:    r.Attempt, Outcome: outcome})
 	}
 }
 
@@ -159,7 +160,8 @@ func (w *worker) settle() {
 		if p == nil {
 			return
 		}
-		for offset := r.BaseOffset; offset < r.NextOffset && r.Outcome == proto.SettlementAck; offset++ {
+		for offset := r.BaseOffset; offset < r.NextOffset &&
+			r.Outcome == proto.SettlementAck; offset++ {
 			g.task(offset).ackSent = true
 		}
 		p.ask(&proto.SettleRequest{Group: g.topic.group(), MemberID: w.member.join.MemberID,
@@ -207,7 +209,8 @@ func (g *workGroup) describe(k *client) {
 // missing says what the group has not done yet.
 func (g *workGroup) missing() string {
 	if g.low < g.end {
-		return fmt.Sprintf("the queue group of %v has settled %d of %d: %s; last error: %v", g.history,
+		return fmt.Sprintf("the queue group of %v has settled %d of %d: %s; last error: %v",
+			g.history,
 			g.low, g.end, g.state, g.lastError)
 	}
 	return ""

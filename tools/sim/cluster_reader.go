@@ -92,7 +92,8 @@ func (r *reader) read(p *peer, batches []byte, highWatermark int64) {
 		if b.BaseOffset() > r.next && !h.topic.compacted || b.NextOffset() <= r.next ||
 			b.NextOffset() > highWatermark || b.LeaderEpoch() < r.epoch {
 			h.fail("a consumer at %d of epoch %d is given [%d, %d) of epoch %d by %v, whose high watermark is %d",
-				r.next, r.epoch, b.BaseOffset(), b.NextOffset(), b.LeaderEpoch(), p.node, highWatermark)
+				r.next, r.epoch, b.BaseOffset(), b.NextOffset(), b.LeaderEpoch(), p.node,
+				highWatermark)
 		}
 		r.take(b)
 		r.next, r.epoch = b.NextOffset(), b.LeaderEpoch()

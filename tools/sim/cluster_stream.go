@@ -67,7 +67,8 @@ func (g *streamGroup) give(m *groupMember, epoch int64) *ownership {
 }
 
 // ask fetches the committed offset; with an owner epoch it takes the partition over.
-func (g *streamGroup) ask(p *peer, owner int64, done func(*proto.FetchOffsetsResult, *proto.Error)) {
+func (g *streamGroup) ask(p *peer, owner int64,
+	done func(*proto.FetchOffsetsResult, *proto.Error)) {
 	committed, fence := g.committed, g.fence
 	p.ask(&proto.FetchOffsetsRequest{Group: g.topic.group(), Items: []proto.FetchOffsetsItem{{
 		TopicID: g.topic.id, Partition: g.number, OwnerEpoch: owner}}},

@@ -63,6 +63,7 @@ func (c *cluster) addTopic() {
 	case 4:
 		t.compacted = true
 		t.set("cleanup.policy", "compact")
+		t.set("segment.ms", 1000)
 	case 5, 6, 7:
 		t.grouped = true
 		c.create(t, func() { begin(); c.newStreamGroup(t) })
@@ -89,7 +90,8 @@ func (c *cluster) create(t *clusterTopic, then func()) {
 		return t.made
 	}
 	c.admin.insist(&proto.CreateTopicRequest{Name: t.name, Partitions: uint32(len(t.partitions)),
-		Replicas: uint16(t.factor), Configs: t.configs}, func(m proto.Message, e *proto.Error) bool {
+		Replicas: uint16(t.factor), Configs: t.configs}, func(m proto.Message,
+		e *proto.Error) bool {
 		if m == nil && (e == nil || e.Code != proto.CodeTopicExists) {
 			c.unexpected("who creates "+t.name, e)
 			return false

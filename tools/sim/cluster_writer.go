@@ -106,7 +106,8 @@ func (w *writer) acked(b *sentBatch, r *proto.ProduceResponse) {
 	w.counts.acks++
 	h.ackedFrom = max(h.ackedFrom, b.made)
 	if r.Duplicate && !b.doubted {
-		h.fail("aborted read: %v is a duplicate at %d, and was never said to be stored", b, r.BaseOffset)
+		h.fail("aborted read: %v is a duplicate at %d, and was never said to be stored", b,
+			r.BaseOffset)
 	}
 	if h.topic.level != proto.DurabilityNone {
 		h.place(b, r.BaseOffset)
@@ -141,6 +142,7 @@ func (w *writer) failedWith(b *sentBatch, e *proto.Error) {
 
 // nothingStored says whether clients take an error for the promise that the batch is not stored.
 func nothingStored(e *proto.Error) bool {
-	return e != nil && slices.Contains([]proto.Code{proto.CodeNotLeader, proto.CodeFencedLeaderEpoch,
+	return e != nil && slices.Contains([]proto.Code{proto.CodeNotLeader,
+		proto.CodeFencedLeaderEpoch,
 		proto.CodeOverloaded, proto.CodeStorageFull, proto.CodeOutOfOrderSequence}, e.Code)
 }

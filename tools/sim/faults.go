@@ -148,7 +148,8 @@ func (f *faults) breakDisk() {
 	case 2:
 		fault.Kind, fault.Action, fault.Bytes = core.DiskWrite, mem.FaultTear, w.random.IntN(8192)
 	}
-	w.note("disk fault "+fault.Path, int64(n.id), int64(fault.Kind), int64(fault.Action), int64(fault.Skip))
+	w.note("disk fault "+fault.Path, int64(n.id), int64(fault.Kind), int64(fault.Action),
+		int64(fault.Skip))
 	f.inject(n, fault)
 }
 

@@ -15,9 +15,10 @@ type plan struct {
 	consumers        int
 	time             int64 // of the faults; then everything heals
 	reorder          bool
-	light            bool // few large batches, and memory is not spoiled: bytes are most of what a run costs
-	diskLatencyMax   int64
-	jobDelayMax      int64
+	// few large batches, and memory is not spoiled: bytes are most of what a run costs
+	light          bool
+	diskLatencyMax int64
+	jobDelayMax    int64
 
 	requestSlots, answerSlots, messageSlots, jobsMax int
 	ingestBytes, localBytes, holdBytes, cacheBytes   int64
