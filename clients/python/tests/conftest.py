@@ -7,13 +7,26 @@ import os
 import socket
 import subprocess
 import threading
+import uuid
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
 import pytest
 
+import pulsemq
+
 ROOT = Path(__file__).parents[3]
+
+SMALL = [
+    "--set=broker.shards=1",
+    "--set=broker.reactors=1",
+    "--set=broker.pin-threads=false",
+    "--set=kafka.port=off",
+    "--set=memory.limit=256MiB",
+    "--set=storage.journal-size=16MiB",
+    "--set=storage.journal-file-size=4MiB",
+]
 
 
 class Broker:
@@ -28,7 +41,7 @@ class Broker:
         # The broker takes PULSEMQ_ variables for settings.
         environment = {k: v for k, v in os.environ.items() if not k.startswith("PULSEMQ_")}
         self._process = subprocess.Popen(
-            [str(self._program), "--data-dir", str(self._data), *listen],
+            [str(self._program), "--data-dir", str(self._data), *listen, *SMALL],
             stderr=subprocess.PIPE,
             env=environment,
         )
@@ -63,6 +76,27 @@ def broker(program: Path, tmp_path: Path) -> Iterator[Broker]:
     running = Broker(program, tmp_path / "data")
     yield running
     running.kill()
+
+
+@pytest.fixture(scope="session")
+def shared_broker(program: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Broker]:
+    running = Broker(program, tmp_path_factory.mktemp("data"))
+    yield running
+    running.kill()
+
+
+@pytest.fixture
+async def client(shared_broker: Broker) -> AsyncIterator[pulsemq.Client]:
+    async with await pulsemq.connect(shared_broker.address) as client:
+        yield client
+
+
+@pytest.fixture
+async def topic(client: pulsemq.Client) -> str:
+    """Give a new topic with one partition. Its name does for a group, too."""
+    name = uuid.uuid4().hex
+    await client.admin.create_topic(name, 1, config={"queue.backoff.ms": "1"})
+    return name
 
 
 @pytest.fixture

@@ -19,6 +19,13 @@ def batches(name: str) -> list[Any]:
     return [pytest.param(vector, id=vector["name"]) for vector in found]
 
 
+def build(records: list[Any], codec: str, producer: tuple[int, int, int] = (-1, -1, -1)) -> bytes:
+    builder = _batch.Builder()
+    for timestamp, key, value, headers in records:
+        builder.add(timestamp, key, value, headers, 1 << 30)
+    return builder.build(codec, producer)
+
+
 def unhex(text: str | None) -> bytes | None:
     return None if text is None else bytes.fromhex(text)
 
@@ -57,20 +64,20 @@ def test_build(vector: dict[str, Any]) -> None:
         pytest.skip("only a broker, or this very compressor, makes these bytes")
     records = [(r.timestamp, r.key, r.value, r.headers) for r in golden(vector)]
     producer = (int(fields["producer_id"]), fields["producer_epoch"], fields["base_sequence"])
-    assert _batch.build(records, "none", producer).hex() == vector["batch"]
+    assert build(records, "none", producer).hex() == vector["batch"]
 
 
-@pytest.mark.parametrize("codec", ["none", "gzip", "lz4", "zstd"])
+@pytest.mark.parametrize("codec", ["none", "gzip", "snappy", "lz4", "zstd"])
 def test_codecs(codec: str) -> None:
     records = [(1_700_000_000_000 + i, b"k", b"v" * 100, ()) for i in range(1000)]
-    built = _batch.build(records, codec)
+    built = build(records, codec)
     assert (len(built) < 20_000) == (codec != "none")
     (batch,) = _batch.split(built)
     assert [(r.timestamp, r.key, r.value, r.headers) for r in batch.records("t", 0)] == records
 
 
 def test_damage_is_found() -> None:
-    built = bytearray(_batch.build([(0, b"key", b"value", ())], "none"))
+    built = bytearray(build([(0, b"key", b"value", ())], "none"))
     for at in range(17, len(built)):  # what is before is not in the checksum
         built[at] ^= 1
         with pytest.raises(Malformed):

@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 import pytest
 
 import pulsemq
-from pulsemq import _batch
-from pulsemq._cluster import Cluster, Topic
-from pulsemq._protocol.fetch import FetchResponse
-from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
-from pulsemq._protocol.metadata import MetadataPartition, MetadataTopic
-from pulsemq._protocol.produce import ProduceResponse
-from pulsemq._protocol.shared import DamagedRange, Failure, OffsetRange, Truncation
+from pulsemq._connection import Connection
+from pulsemq._protocol.shared import Truncation
+from pulsemq._protocol.tables import Command
 from pulsemq._wire import Message
 
 PAGE = Path(__file__).parents[3] / "docs" / "protocol" / "behaviour.md"
@@ -31,106 +28,72 @@ def rows(table: int) -> list[tuple[str, int]]:
     return found
 
 
-class Broker:
-    """A cluster of one broker that refuses the first requests, one with each code."""
+class Refusals:
+    """Answers the next requests for records in the broker's place, one with each code."""
 
-    def __init__(self, *codes: int) -> None:
-        self.refusals, self.asked, self.ids = list(codes), 0, 0
-        self.metadata_age = 60.0
-        found = MetadataTopic(
-            Failure(0, ""), "t", bytes(15) + b"1", [MetadataPartition(1, -1, [1])]
-        )
-        self.found = Topic(found, 0)
+    def __init__(self, patch: pytest.MonkeyPatch) -> None:
+        self.codes: list[int] = []
+        self.asked: Counter[int] = Counter()
+        real = Connection.ask
 
-    def check(self) -> None: ...
+        def ask(live: Connection, request: Message, *more: Any) -> asyncio.Future[Any]:
+            self.asked[request.COMMAND] += 1
+            if not self.codes or request.COMMAND not in (Command.PRODUCE, Command.FETCH):
+                return real(live, request, *more)
+            refusal = pulsemq.Refused.of(self.codes.pop(0), "")
+            if refusal.code == pulsemq.Code.LOG_TRUNCATED:
+                refusal.details.truncation = Truncation(0, 1)
+            answer: asyncio.Future[Any] = asyncio.Future()
+            answer.set_exception(refusal)
+            return answer
 
-    def known(self, name: str) -> None: ...
-
-    def fresh(self, name: str) -> None: ...
-
-    async def topic(self, name: str, refresh: bool = False) -> Topic:
-        return self.found
-
-    insist = topic
-
-    async def any(self, *_: object) -> Broker:
-        return self
-
-    leader = any
-
-    async def ask_one(self, request: Message, kind: type[Message]) -> Message:
-        if isinstance(request, InitProducerRequest):
-            self.ids += 1
-            return InitProducerResponse(self.ids, 0)
-        self.refuse()
-        return ProduceResponse(7, -1, 0, 2, False)
-
-    async def ask(self, request: Message, kind: type[Message], wait: float) -> list[Message]:
-        self.refuse()
-        if self.asked > 10:
-            await asyncio.Event().wait()
-        return [FetchResponse(0, 1, 0, 1, False, _batch.build([(0, None, b"v", ())], "none"))]
-
-    def refuse(self) -> None:
-        self.asked += 1
-        if self.refusals:
-            raise pulsemq.Refused(
-                Failure(
-                    self.refusals.pop(0),
-                    "",
-                    offsets=OffsetRange(0, 1),
-                    truncation=Truncation(0, 1),
-                    damage=DamagedRange(0, 1),
-                )
-            )
-
-
-async def send(*codes: int) -> tuple[Broker, pulsemq.Result | pulsemq.Refused]:
-    broker = Broker(*codes)
-    producer = pulsemq.Producer(cast(Cluster, broker), "none", 1000, 10, 1000, 30)
-    try:
-        return broker, await producer.send("t", b"v")
-    except pulsemq.Refused as e:
-        return broker, e
+        patch.setattr(Connection, "ask", ask)
 
 
 @pytest.mark.parametrize(("action", "code"), rows(0))
-async def test_produce(action: str, code: int) -> None:
-    broker, outcome = await send(code)
+async def test_produce(
+    client: pulsemq.Client, topic: str, monkeypatch: pytest.MonkeyPatch, action: str, code: int
+) -> None:
+    refusals = Refusals(monkeypatch)
+
+    async def send(*codes: int) -> tuple[int, int, int | None]:
+        """Give the numbers of attempts and of producer ids, and the code that it failed with."""
+        refusals.codes, refusals.asked, failure = list(codes), Counter(), None
+        try:
+            await client.producer().send(topic, b"v")
+        except pulsemq.Refused as e:
+            failure = e.code
+        return refusals.asked[Command.PRODUCE], refusals.asked[Command.INIT_PRODUCER], failure
+
     forgotten = pulsemq.Code.UNKNOWN_PRODUCER
     match action:
         case "again" | "again, unsure":
-            assert (broker.asked, broker.ids, outcome) == (2, 1, ("t", 0, 7, "sync"))
+            assert await send(code) == (2, 1, None)
             # A broker that has forgotten the producer shows what it thinks of the record.
-            broker, outcome = await send(code, forgotten)
-            assert isinstance(outcome, pulsemq.Refused) == (action != "again")
+            assert (await send(code, forgotten))[2] == (None if action == "again" else forgotten)
         case "again 3 times":
-            assert (broker.asked, outcome) == (2, ("t", 0, 7, "sync"))
-            broker, outcome = await send(*[code] * 9)
-            assert isinstance(outcome, pulsemq.Refused)
-            assert broker.asked == 4
+            assert await send(*[code] * 3) == (4, 1, None)
+            assert await send(*[code] * 9) == (4, 1, code)
         case "number anew" | "number anew, if sure":
-            assert (broker.asked, broker.ids, outcome) == (2, 2, ("t", 0, 7, "sync"))
+            assert await send(code) == (2, 2, None)
         case "done":
-            assert (broker.asked, outcome) == (1, ("t", 0, None, "none"))
-        case _:  # a single record that is to blame, or a topic that is the same, fails
-            assert isinstance(outcome, pulsemq.Refused)
-            assert (broker.asked, outcome.code) == (1, code)
+            assert await send(code) == (1, 1, None)
+        case "look up the topic":
+            assert await send(*[code] * 9) == (2, 1, code)
+        case _:  # also a single record that is to blame
+            assert await send(code) == (1, 1, code)
 
 
 @pytest.mark.parametrize(("action", "code"), rows(1))
-async def test_read(action: str, code: int) -> None:
-    broker: Any = Broker(code)
-    async with pulsemq.Consumer(broker, ("t",), "earliest", "stop", False, 10, 100) as consumer:
-        consumer._find = lambda *_: asyncio.sleep(0, 0)  # type: ignore[method-assign]
-        if action == "reset":
-            await consumer.seek("t", 0, 0)  # it was the application's choice
-            broker.refusals = [code]
-        if action in ("again", "look up the topic", "go back"):
-            assert (await anext(consumer)).value == b"v"
-            return
-        with pytest.raises(pulsemq.PartitionError) as told:
-            await anext(consumer)
-        assert told.value.stopped
-        assert isinstance(told.value.__cause__, pulsemq.Refused)
-        assert told.value.__cause__.code == code
+async def test_read(
+    client: pulsemq.Client, topic: str, monkeypatch: pytest.MonkeyPatch, action: str, code: int
+) -> None:
+    await client.producer().send(topic, b"v")
+    Refusals(monkeypatch).codes = [code]
+    consumer = client.consumer(topic)
+    if action in ("again", "look up the topic", "go back"):
+        assert (await anext(consumer)).value == b"v"
+        return
+    with pytest.raises(pulsemq.PartitionError) as told:
+        await anext(consumer)
+    assert (told.value.stopped, told.value.code) == (True, code)

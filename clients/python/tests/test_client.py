@@ -27,7 +27,7 @@ async def read(consumer: pulsemq.Consumer, count: int) -> list[pulsemq.Record]:
 
 
 async def test_send_and_read(client: pulsemq.Client) -> None:
-    await client.create_topic("orders", 3)
+    await client.admin.create_topic("orders", 3)
     async with client.producer() as producer:
         results = [
             await producer.submit("orders", f"{i}", key=f"customer {i % 7}", headers={"n": b"1"})
@@ -54,18 +54,9 @@ async def test_send_and_read(client: pulsemq.Client) -> None:
     assert places[2, single.offset].timestamp == 5
 
 
-@pytest.mark.parametrize("compression", ["gzip", "lz4", "zstd"])
-async def test_compression(client: pulsemq.Client, compression: pulsemq.Compression) -> None:
-    await client.create_topic("packed")
-    async with client.producer(compression=compression) as producer:
-        await asyncio.gather(*[await producer.submit("packed", b"a" * 1000) for _ in range(500)])
-    async with client.consumer("packed") as consumer:
-        assert {r.value for r in await read(consumer, 500)} == {b"a" * 1000}
-
-
 async def test_broker_dies(broker: Broker, client: pulsemq.Client) -> None:
     """Each record is there once, in order, whatever was unanswered when the broker was killed."""
-    await client.create_topic("log")
+    await client.admin.create_topic("log", 1)
     producer = client.producer(batch_records=10)
     consumer = client.consumer("log")
     results = []
@@ -83,9 +74,9 @@ async def test_broker_dies(broker: Broker, client: pulsemq.Client) -> None:
 
 
 async def test_refusals(client: pulsemq.Client) -> None:
-    await client.create_topic("small", config={"max.message.bytes": "2000"})
+    await client.admin.create_topic("small", 1, config={"max.message.bytes": "2000"})
     with pytest.raises(pulsemq.Refused) as exists:
-        await client.create_topic("small")
+        await client.admin.create_topic("small", 1)
     assert exists.value.code == pulsemq.Code.TOPIC_EXISTS
     async with client.producer() as producer:
         with pytest.raises(pulsemq.Refused, match="UNKNOWN_TOPIC"):
@@ -110,7 +101,7 @@ async def test_refusals(client: pulsemq.Client) -> None:
 
 
 async def test_places(client: pulsemq.Client) -> None:
-    await client.create_topic("times")
+    await client.admin.create_topic("times", 1)
     async with client.producer() as producer:
         for i in range(10):
             await producer.send("times", str(i), timestamp=1_700_000_000_000 + i * 1000)
@@ -140,23 +131,23 @@ async def test_places(client: pulsemq.Client) -> None:
 
 
 async def test_topics(client: pulsemq.Client) -> None:
-    await client.create_topic("a", 2, config={"retention.ms": "1000"})
-    await client.create_topic("b")
-    await client.alter_topic("a", partitions=3, config={"retention.ms": None})
-    assert await client.topics() == {"a": 3, "b": 1}
-    await client.delete_topic("a")
-    assert await client.topics() == {"b": 1}
+    await client.admin.create_topic("a", 2, config={"retention.ms": "1000"})
+    await client.admin.create_topic("b", 1)
+    await client.admin.alter_topic("a", partitions=3, config={"retention.ms": None})
+    assert await client.admin.topics() == {"a": 3, "b": 1}
+    await client.admin.delete_topic("a")
+    assert await client.admin.topics() == {"b": 1}
     with pytest.raises(pulsemq.Refused, match="UNKNOWN_TOPIC"):
-        await client.delete_topic("a")
+        await client.admin.delete_topic("a")
 
 
 async def test_more_partitions(broker: Broker) -> None:
     """Every record of a partition that comes later is read, also by who began at the latest."""
     async with await pulsemq.connect(broker.address, metadata_age=0.1) as client:
-        await client.create_topic("grows")
+        await client.admin.create_topic("grows", 1)
         consumer = client.consumer("grows", start="latest")
         await consumer.begin()
-        await client.alter_topic("grows", partitions=2)
+        await client.admin.alter_topic("grows", partitions=2)
         async with (
             await pulsemq.connect(broker.address) as other,  # which knows no older state
             other.producer() as producer,
@@ -167,16 +158,16 @@ async def test_more_partitions(broker: Broker) -> None:
 
 async def test_nobody_there(nobody: str) -> None:
     with pytest.raises(pulsemq.Unreachable, match=nobody):
-        await pulsemq.connect(nobody, timeout=0.2)
+        await pulsemq.connect(nobody, timeout=0.5)
 
 
 async def test_close(broker: Broker, client: pulsemq.Client) -> None:
-    await client.create_topic("end")
+    await client.admin.create_topic("end", 1)
     producer, consumer = client.producer(), client.consumer("end")
     await producer.send("end", b"1")
     broker.kill()
     lost = await producer.submit("end", b"2")
-    await producer.close(0.1)
+    assert await producer.close(0.1) == 1
     await producer.close()
     with pytest.raises(pulsemq.Closed):
         await lost

@@ -16,7 +16,7 @@ LONG = 60  # seconds that are only reached when something is broken
 @pytest.fixture
 async def client(broker: Broker) -> AsyncIterator[pulsemq.Client]:
     async with await pulsemq.connect(broker.address) as client:
-        await client.create_topic("orders", 4)
+        await client.admin.create_topic("orders", 4)
         yield client
 
 
@@ -134,8 +134,8 @@ async def test_stuck_application_leaves(client: pulsemq.Client) -> None:
     stuck = client.group_consumer(
         "billing",
         "orders",
-        session_timeout=2,
-        poll_interval=0.5,
+        session_timeout=5,
+        poll_interval=1,
         on_assigned=lambda _: told.append("assigned"),
         on_lost=lambda _: told.append("lost"),
     )
@@ -169,7 +169,7 @@ async def test_removed_member_joins_anew(client: pulsemq.Client) -> None:
     log = Log()
     member = Member(client, log)
     await member.until_owned(4)
-    await member.consumer._leave()  # as the coordinator would end it when it hears nothing
+    await client.admin.seek_group("billing", "orders", {}, force=True)
     await log.until(lambda: member.told == [("assigned", 4), ("lost", 4), ("assigned", 4)])
     await fill(client, 0, 100)
     await log.until_seen(100)

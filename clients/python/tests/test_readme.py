@@ -1,4 +1,4 @@
-"""The README's programs run."""
+"""The README's programs and the examples run, with the package that is installed."""
 
 from __future__ import annotations
 
@@ -11,24 +11,24 @@ from conftest import Broker
 FOLDER = Path(__file__).parents[1]
 
 
+def run(*arguments: str) -> str:
+    command = [sys.executable, *arguments]
+    done = subprocess.run(command, cwd=FOLDER, capture_output=True, text=True, timeout=120)
+    assert (done.stderr, done.returncode) == ("", 0)
+    return done.stdout
+
+
 def test_readme(broker: Broker) -> None:
-    programs = (FOLDER / "README.md").read_text().split("```python\n")[1:]
-    printed = []
-    for program in programs:
-        done = subprocess.run(
-            [
-                sys.executable,
-                "-c",
-                program.split("```")[0].replace("localhost:9090", broker.address),
-            ],
-            env={"PYTHONPATH": str(FOLDER / "src")},
-            capture_output=True,
-            text=True,
-            timeout=60,
-            check=False,
-        )
-        assert done.stderr == ""
-        printed.append(done.stdout)
-    first, second = "stored at offset 0\nb'anna' b'two chairs'\n", "b'anna' b'a table'\n"
-    group = "bill b'anna' for b'two chairs'\n"
-    assert printed == [first, group, first.replace("offset 0", "offset 1") + second]
+    text = (FOLDER / "README.md").read_text().replace("localhost:9090", broker.address)
+    printed = [run("-c", block.split("```")[0]) for block in text.split("```python\n")[1:]]
+    assert printed == ["b'anna' b'two chairs'\n", "bill b'anna'\nmail b'anna' 1\n"]
+
+
+def test_shop(broker: Broker) -> None:
+    assert run("examples/shop.py", broker.address).splitlines() == [
+        "billed anna for two chairs",
+        "billed bert for a table",
+        "mailed anna in attempt 2",
+        "replayed the mail to bert",
+        "mailed bert in attempt 1",
+    ]

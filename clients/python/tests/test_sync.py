@@ -13,7 +13,7 @@ import pulsemq.sync
 
 def test_send_and_read(broker: Broker) -> None:
     with pulsemq.sync.connect(broker.address) as client:
-        assert client.create_topic("orders", 2) == 2
+        assert client.admin.create_topic("orders", 2) == 2
         with client.producer(compression="gzip") as producer:
             stored = [producer.submit("orders", str(i), partition=1) for i in range(100)]
             assert [s.result().offset for s in stored] == list(range(100))
@@ -33,9 +33,32 @@ def test_send_and_read(broker: Broker) -> None:
             assert rest == []
     client.close()
     with pytest.raises(pulsemq.Closed):
-        client.create_topic("late")
+        client.admin.create_topic("late", 1)
 
 
 def test_nobody_there(nobody: str) -> None:
     with pytest.raises(pulsemq.Unreachable, match=nobody):
         pulsemq.sync.connect(nobody, timeout=0.1)
+
+
+def test_group_and_queue(broker: Broker) -> None:
+    """The record at which a loop is left comes again, and a callback may call the consumer."""
+    with pulsemq.sync.connect(broker.address) as client:
+        client.admin.create_topic("jobs", 1, config={"queue.backoff.ms": "1"})
+        client.producer().send_all("jobs", [(None, str(i)) for i in range(3)])
+
+        def skip(_: object) -> None:
+            group.seek("jobs", 0, 1)
+
+        with client.group_consumer("g", "jobs", on_assigned=skip) as group:
+            assert [next(group).value for _ in range(2)] == [b"1", b"2"]
+        assert client.admin.group_offsets("g") == {("jobs", 0): (2, 1)}
+        with client.queue_consumer("q", "jobs") as queue:
+            for message in queue:
+                if message.value == b"2":
+                    break
+            again = queue.poll(60)
+            assert again
+            assert (again.value, again.attempt) == (b"2", 2)
+            again.ack()
+            assert queue.poll(0.1) is None

@@ -8,9 +8,12 @@ async with await pulsemq.connect("mq://localhost:9090") as client:
 """
 
 from pulsemq._codec import Compression
+from pulsemq.admin import Admin, GroupOffset
 from pulsemq.client import Client, connect
 from pulsemq.consumer import Consumer
+from pulsemq.delivery import Delivery
 from pulsemq.errors import (
+    BufferFull,
     Closed,
     Code,
     DeliveryTimeout,
@@ -21,21 +24,32 @@ from pulsemq.errors import (
     Unreachable,
 )
 from pulsemq.group import GroupConsumer
+from pulsemq.interceptor import Interceptor
 from pulsemq.producer import Producer
-from pulsemq.record import Record, Result
+from pulsemq.queue import QueueConsumer
+from pulsemq.queue_message import QueueMessage
+from pulsemq.record import Header, Record, Result
 
 __all__ = [
+    "Admin",
+    "BufferFull",
     "Client",
     "Closed",
     "Code",
     "Compression",
     "Consumer",
+    "Delivery",
     "DeliveryTimeout",
     "Disconnected",
     "Error",
     "GroupConsumer",
+    "GroupOffset",
+    "Header",
+    "Interceptor",
     "PartitionError",
     "Producer",
+    "QueueConsumer",
+    "QueueMessage",
     "Record",
     "Refused",
     "Result",

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ipaddress
 
 PORT_DEFAULT = 9090
-_SCHEME = "mq://"
 _NEVER = frozenset(" \t\r\n/@?#[]")
 
 Address = tuple[str, int]
@@ -15,9 +14,9 @@ def parse(text: str) -> list[Address]:
     """Read mq://host:port,host:port, or the list without the scheme."""
     rest = text
     if "://" in text:
-        if not text.lower().startswith(_SCHEME):
-            raise ValueError(f"broker list {text!r}: the scheme is mq://, or none")
-        rest = text[len(_SCHEME) :].removesuffix("/")
+        scheme, _, rest = text.removesuffix("/").partition("://")
+        if scheme.lower() not in ("mq", "mqs"):
+            raise ValueError(f"broker list {text!r}: the scheme is mq://, mqs://, or none")
     addresses: list[Address] = []
     for part in rest.split(","):
         try:

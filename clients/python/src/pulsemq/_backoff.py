@@ -4,6 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import random
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+from pulsemq.errors import Error, Refused, Unreachable
+
+T = TypeVar("T")
 
 
 class Backoff:
@@ -22,5 +28,28 @@ class Backoff:
         self._failures += 1
         return random.uniform(wait / 2, wait)
 
-    async def wait(self, least: float = 0) -> None:
-        await asyncio.sleep(max(self.next(), least))
+    async def wait(self, cause: Exception | None = None) -> None:
+        if not isinstance(cause, Refused):
+            await asyncio.sleep(self.next())
+        elif not cause.redirected:
+            await asyncio.sleep(max(self.next(), cause.details.wait_ms / 1000))
+
+
+async def retry(
+    attempt: Callable[[], Awaitable[T]], seconds: float | None = None, who: str = "the broker"
+) -> T:
+    """Repeat an attempt while that may help. When the time is over, raise the last cause."""
+    backoff, cause = Backoff(), None
+    try:
+        async with asyncio.timeout(seconds):
+            while True:
+                try:
+                    return await attempt()
+                except Error as e:
+                    if not e.retriable:
+                        raise
+                    cause = e
+                await backoff.wait(cause)
+    except TimeoutError:
+        pass
+    raise cause or Unreachable(f"{who} has not answered within {seconds:.3g} s")

@@ -33,9 +33,6 @@ _CRC_FROM = 21
 _LENGTH_FROM = 12
 _APPEND_TIME = 8
 
-# What a sender gives: timestamp, key, value, headers.
-Unsent = tuple[int, bytes | None, bytes | None, Sequence[Header]]
-
 
 def _encode_varint(n: int) -> bytes:
     n = n << 1 ^ n >> 63
@@ -60,28 +57,63 @@ def _sized(data: bytes | None) -> bytes:
     return _VARINTS[-1] if data is None else _varint(len(data)) + data
 
 
-def build(
-    records: Sequence[Unsent], compression: str, producer: tuple[int, int, int] = (-1, -1, -1)
-) -> bytes:
-    """Make a batch. producer is its id, its epoch, and the sequence of the first record."""
-    base = records[0][0]
-    area = bytearray()
-    for i, (timestamp, key, value, headers) in enumerate(records):
-        body = b"\0" + _varint(timestamp - base) + _varint(i) + _sized(key) + _sized(value)
-        body += _varint(len(headers))
-        for name, content in headers:
-            body += _sized(name.encode()) + _sized(content)
-        area += _varint(len(body)) + body
-    packed = bytes(area)
-    codec = 0
-    if compression != "none":
-        smaller = _codec.compress(compression, packed)
-        if len(smaller) < len(packed):
+class Builder:
+    """Gathers records as the bytes of a batch."""
+
+    def __init__(self) -> None:
+        self.area = bytearray()
+        self.count = self._base_time = self._latest = 0
+
+    def add(
+        self,
+        timestamp: int,
+        key: bytes | None,
+        value: bytes | None,
+        headers: Sequence[Header],
+        bytes_max: int,
+    ) -> int:
+        """Add a record and return its size; 0 when it does not fit. The first one always does."""
+        count, tail = self.count, b"\0"
+        if not count:
+            self._base_time = self._latest = timestamp
+        if headers:
+            pairs = [_sized(name.encode()) + _sized(content) for name, content in headers]
+            tail = _varint(len(pairs)) + b"".join(pairs)
+        # Calls are what costs here, so the usual numbers are looked up in place.
+        delta, size = timestamp - self._base_time, -1 if value is None else len(value)
+        body = b"".join(
+            (
+                b"\0",
+                _VARINTS[delta] if 0 <= delta < _SMALL else _varint(delta),
+                _VARINTS[count] if count < _SMALL else _varint(count),
+                b"\1" if key is None else _sized(key),
+                _VARINTS[size] if size < _SMALL else _varint(size),
+                value or b"",
+                tail,
+            )
+        )
+        size = len(body)
+        body = (_VARINTS[size] if size < _SMALL else _varint(size)) + body
+        if count and HEADER_BYTES + len(self.area) + len(body) > bytes_max:
+            return 0
+        self.area += body
+        self.count = count + 1
+        if timestamp > self._latest:
+            self._latest = timestamp
+        return len(body)
+
+    def build(self, compression: str, producer: tuple[int, int, int] = (-1, -1, -1)) -> bytes:
+        """Make the batch. producer is its id, its epoch, and the sequence of the first record."""
+        packed, codec = bytes(self.area), 0
+        if len(smaller := _codec.compress(compression, packed)) < len(packed):
             packed, codec = smaller, _codec.NUMBERS[compression]
-    latest = max(record[0] for record in records)
-    tail = _BODY.pack(codec, len(records) - 1, base, latest, *producer, len(records)) + packed
-    length = len(tail) + _CRC_FROM - _LENGTH_FROM
-    return _HEAD.pack(0, length, -1, 2, crc32c(tail)) + tail
+        times = self._base_time, self._latest
+        body = _BODY.pack(codec, self.count - 1, *times, *producer, self.count)
+        length = HEADER_BYTES + len(packed) - _LENGTH_FROM
+        return _HEAD.pack(0, length, -1, 2, crc32c(packed, crc32c(body))) + body + packed
+
+    def records(self) -> list[Record]:
+        return Batch(memoryview(self.build("none"))).records("", 0)
 
 
 class Batch:
@@ -110,35 +142,42 @@ class Batch:
         self.next = self.base + last + 1
         self._records = data[HEADER_BYTES:]
 
-    def records(self, topic: str, partition: int) -> Iterator[Record]:
+    def records(self, topic: str, partition: int) -> list[Record]:
         """Unpack the records, in the order of their offsets."""
         area = _codec.decompress(self._attributes & 7, self._records)
-        fixed_time = self._times if self._attributes & _APPEND_TIME else None
-        at = 0
+        base, time, scale = self.base, self._base_time, 1
+        if self._attributes & _APPEND_TIME:
+            time, scale = self._times, 0
+        records, new, at = [], tuple.__new__, 0
         try:
             for _ in range(self._count):
                 size, at = _read_varint(area, at)
                 end = at + size
                 delta, at = _read_varint(area, at + 1)  # behind the attributes
                 offset, at = _read_varint(area, at)
-                key, at = _read_sized(area, at)
+                key, at = (None, at + 1) if area[at] == 1 else _read_sized(area, at)
                 value, at = _read_sized(area, at)
-                count, at = _read_varint(area, at)
-                headers: list[Header] = []
-                for _ in range(count):
-                    name, at = _read_sized(area, at)
-                    content, at = _read_sized(area, at)
-                    headers.append(((name or b"").decode(errors="replace"), content))
+                headers, at = _read_headers(area, at) if area[at] else ((), at + 1)
                 if at != end:
-                    raise Malformed(f"a record of the batch at offset {self.base} breaks off")
-                timestamp = self._base_time + delta if fixed_time is None else fixed_time
-                yield Record(
-                    topic, partition, self.base + offset, timestamp, key, value, tuple(headers)
-                )
+                    raise Malformed(f"a record of the batch at offset {base} breaks off")
+                stamp = time + delta * scale
+                fields = (topic, partition, base + offset, stamp, key, value, headers)
+                records.append(new(Record, fields))
         except IndexError as e:
-            raise Malformed(f"the batch at offset {self.base} ends too early") from e
+            raise Malformed(f"the batch at offset {base} ends too early") from e
         if at != len(area):
-            raise Malformed(f"the batch at offset {self.base} has bytes behind its last record")
+            raise Malformed(f"the batch at offset {base} has bytes behind its last record")
+        return records
+
+
+def _read_headers(area: bytes, at: int) -> tuple[tuple[Header, ...], int]:
+    count, at = _read_varint(area, at)
+    headers = []
+    for _ in range(count):
+        name, at = _read_sized(area, at)
+        content, at = _read_sized(area, at)
+        headers.append(((name or b"").decode(errors="replace"), content))
+    return tuple(headers), at
 
 
 def _read_varint(area: bytes, at: int) -> tuple[int, int]:

@@ -1,182 +1,188 @@
-"""Brokers, the connections to them, and topics."""
+"""Brokers and topics, and which broker a request goes to."""
 
 from __future__ import annotations
 
 import asyncio
-import math
+import contextlib
 import os
-import random
-from typing import Literal
+from collections.abc import AsyncIterator
+from datetime import datetime
+from time import monotonic
+from typing import NamedTuple
 
+from pulsemq import _address
 from pulsemq._address import Address
-from pulsemq._backoff import Backoff
-from pulsemq._connection import Connection, M, Timeouts
+from pulsemq._connection import Connection, M
+from pulsemq._dialer import Dialer, Role, Settings
 from pulsemq._partitioner import partition_for
+from pulsemq._protocol.hello import Limits
+from pulsemq._protocol.list_offsets import (
+    ListOffsetsItem,
+    ListOffsetsRequest,
+    ListOffsetsResponse,
+    OffsetKind,
+)
 from pulsemq._protocol.metadata import (
     MetadataRequest,
     MetadataResponse,
     MetadataTopic,
     TopicSelection,
 )
-from pulsemq._protocol.tables import Code
-from pulsemq._wire import Malformed, Message
-from pulsemq.errors import Closed, Error, Refused, Unreachable
-
-# A fetched megabyte must not stand in front of acknowledgements.
-Role = Literal["produce", "consume"]
+from pulsemq._tasks import Closing, shared
+from pulsemq._wire import Message
+from pulsemq.errors import Closed, Code, Error, Refused, Unreachable
+from pulsemq.options import Start
 
 # The topic whose partitions keep the groups. It is made with the first group.
-_GROUPS = "__groups"
+GROUPS = "__groups"
 
-# Refusals after which the leader may be another.
-_MOVED = {
-    Code.NOT_LEADER,
-    Code.FENCED_LEADER_EPOCH,
-    Code.UNKNOWN_LEADER_EPOCH,
-    Code.PARTITION_UNAVAILABLE,
-    Code.SHUTTING_DOWN,
-}
+TOPIC_GONE = (Code.UNKNOWN_TOPIC, Code.INVALID_PARTITION)
+
+
+class Place(NamedTuple):
+    """A partition. The id tells its topic from a namesake."""
+
+    topic: str
+    topic_id: bytes
+    number: int
 
 
 class Topic:
     """A topic as METADATA has shown it. leaders has the broker of each partition; 0 is none."""
 
-    def __init__(self, found: MetadataTopic, now: float) -> None:
-        self.name, self.id = found.name, found.topic_id
+    def __init__(self, found: MetadataTopic, fresh_until: float) -> None:
+        self.id, self.fresh_until = bytes(found.topic_id), fresh_until
         self.leaders = [partition.leader for partition in found.partitions]
-        self.asked = now
+        self.epochs = [partition.leader_epoch for partition in found.partitions]
+        self.places = [Place(found.name, self.id, n) for n in range(len(self.leaders))]
 
 
 class Cluster:
-    def __init__(self, seeds: list[Address], name: str, timeouts: Timeouts) -> None:
-        self._seeds, self._name, self._timeouts = seeds, name, timeouts
+    limits: Limits  # once a broker has answered
+
+    def __init__(self, seeds: list[Address], settings: Settings) -> None:
+        self._seeds, self.settings, self.dialer = seeds, settings, Dialer(settings)
         self._brokers: dict[int, Address] = {}
-        self._connections: dict[tuple[Role, Address], Connection] = {}
-        self._opening: dict[tuple[Role, Address], asyncio.Lock] = {}
-        self._topics: dict[str, Topic] = {}
-        self._epoch = 0
-        self.metadata_age = timeouts.metadata_age
+        self._lookups: dict[str, asyncio.Task[Topic]] = {}
         self._process = os.getpid()
-        self.closed = False
+        self.topics: dict[str, Topic] = {}
+        self.users: set[Closing] = set()  # producers and consumers that are open
 
     def check(self) -> None:
         """Refuse what would hang: a closed client, or one that a fork has copied."""
-        if self.closed:
+        if self.dialer.closed:
             raise Closed("the client is closed")
         if os.getpid() != self._process:
             raise Closed("the client was made before this process was forked: make another")
 
-    async def _connect(self, role: Role, address: Address) -> Connection:
+    async def any(self, role: Role = "produce") -> Connection:
+        """Give a connection to the broker that answers first."""
         self.check()
-        key = (role, address)
-        async with self._opening.setdefault(key, asyncio.Lock()):
-            live = self._connections.get(key)
-            if live is None or live.failure:
-                try:
-                    live = await Connection.open(address, self._name, self._timeouts)
-                except (OSError, EOFError, TimeoutError, Malformed, Refused) as e:
-                    reason = str(e) or type(e).__name__
-                    raise Unreachable(f"{address[0]}:{address[1]}: {reason}") from e
-                if self.closed:
-                    await live.close(Closed("the client is closed"))
-                    self.check()
-                self._connections[key] = live
+        for live in self.dialer.connections(role):
             return live
-
-    async def any(self) -> Connection:
-        """Give a connection to some broker, after one attempt at each."""
-        self.check()
-        for (role, _), live in self._connections.items():
-            if role == "produce" and not live.failure:
-                return live
-        addresses = list(dict.fromkeys([*self._brokers.values(), *self._seeds]))
-        random.shuffle(addresses)
         failures = []
-        for address in addresses:
+        addresses = {*self._brokers.values(), *self._seeds}
+        attempts = [shared(self.dialer.connect(role, address)) for address in addresses]
+        for attempt in asyncio.as_completed(attempts):
             try:
-                return await self._connect("produce", address)
+                return await attempt
             except Unreachable as e:
                 failures.append(str(e))
         raise Unreachable("no broker could be reached: " + "; ".join(failures))
 
-    async def leader(self, role: Role, topic: Topic, partition: int) -> Connection:
-        node = topic.leaders[partition]
-        if node not in self._brokers:
-            raise Refused.of(
-                Code.PARTITION_UNAVAILABLE,
-                f"topic {topic.name!r} partition {partition} has no leader now",
-            )
-        return await self._connect(role, self._brokers[node])
-
-    def fresh(self, name: str) -> Topic | None:
-        """Give what is known of a topic, unless it is old."""
+    async def node(self, role: Role, node: int) -> Connection:
         self.check()
-        known = self._topics.get(name)
-        if known and asyncio.get_running_loop().time() - known.asked < self.metadata_age:
-            return known
-        return None
+        if node not in self._brokers:
+            raise Refused.of(Code.PARTITION_UNAVAILABLE, "the partition has no leader now")
+        try:
+            return await self.dialer.connect(role, self._brokers[node])
+        except Unreachable:
+            before = self.dialer.answered.get(node, self._brokers[node])
+            if before == self._brokers[node]:
+                raise
+        live = await self.dialer.connect(role, before)
+        self._brokers[node] = before
+        return live
+
+    async def metadata(self, request: MetadataRequest) -> MetadataResponse:
+        live = await self.any()
+        answer = await live.ask(request, MetadataResponse)
+        self.limits = live.hello.limits
+        self._brokers.update({b.node_id: (b.host, b.port) for b in answer.brokers})
+        return answer
 
     async def topic(self, name: str, refresh: bool = False) -> Topic:
-        """Ask a broker for a topic, unless it is known and not old."""
-        if not refresh and (known := self.fresh(name)):
+        """Ask a broker for a topic, unless it is known and not old. Callers share the request."""
+        known = self.topics.get(name)
+        if known and not refresh and monotonic() < known.fresh_until:
             return known
-        now = asyncio.get_running_loop().time()
-        live = await self.any()
-        answer = await live.ask_one(
-            MetadataRequest(TopicSelection.NAMES, [name], [], b"", 0), MetadataResponse
-        )
-        found = answer.topics[0]
-        if answer.metadata_epoch >= self._epoch:
-            self._epoch = answer.metadata_epoch
-            self._brokers = {b.node_id: (b.host, b.port) for b in answer.brokers}
-        if found.error.code != Code.NONE:
-            self._topics.pop(name, None)
-            raise Refused(found.error)
-        self._topics[name] = Topic(found, now)
-        return self._topics[name]
+        if name not in self._lookups:
+            self._lookups[name] = shared(self._look_up(name))
+        return await asyncio.shield(self._lookups[name])
 
-    def known(self, name: str) -> Topic | None:
-        return self._topics.get(name)
+    async def _look_up(self, name: str) -> Topic:
+        try:
+            answer = await self.metadata(MetadataRequest(TopicSelection.NAMES, [name], [], b"", 0))
+        finally:
+            del self._lookups[name]
+        self.topics.pop(name, None)
+        Refused.check(answer.topics[0].error)
+        self.topics[name] = Topic(answer.topics[0], monotonic() + self.settings.metadata_age)
+        return self.topics[name]
 
-    async def insist(self, name: str, refresh: bool = False) -> Topic:
-        """Ask for a topic until a broker answers: the caller has a deadline."""
-        backoff = Backoff()
-        while True:
-            try:
-                return await self.topic(name, refresh)
-            except Error as e:
-                if not e.retriable:
-                    raise
-            await backoff.wait()
+    @contextlib.asynccontextmanager
+    async def leader(self, role: Role, place: Place) -> AsyncIterator[Connection]:
+        """Give the connection to a partition's leader, and learn from what fails with it."""
+        topic = await self.topic(place.topic)
+        try:
+            if topic.id != place.topic_id:
+                raise Refused.of(Code.UNKNOWN_TOPIC, f"topic {place.topic!r} is another one by now")
+            if not 0 <= place.number < len(topic.leaders):
+                raise Refused.of(Code.INVALID_PARTITION, f"it has {len(topic.leaders)} partitions")
+            yield await self.node(role, topic.leaders[place.number])
+        except Error as e:
+            self._learn(place, e)
+            raise
+
+    def _learn(self, place: Place, e: Error) -> None:
+        topic = self.topics.get(place.topic)
+        if not topic or e.code == Code.OVERLOADED or not (e.retriable or e.code in TOPIC_GONE):
+            return
+        hint = e.details.leader if isinstance(e, Refused) and place in topic.places else None
+        if not hint or not hint.node_id or hint.leader_epoch <= topic.epochs[place.number]:
+            topic.fresh_until = 0
+            return
+        with contextlib.suppress(ValueError):  # without an address that of METADATA holds
+            self._brokers[hint.node_id] = _address.parse(hint.address)[0]
+        topic.leaders[place.number], topic.epochs[place.number] = hint.node_id, hint.leader_epoch
+        e.redirected = True
 
     async def ask_coordinator(
         self, group: str, request: Message, kind: type[M], wait: float = 0
     ) -> M:
         """Ask the broker that keeps a group, once."""
-        groups = None
         try:
-            try:
-                groups = await self.topic(_GROUPS)
-            except Refused as e:
-                if e.code != Code.UNKNOWN_TOPIC:
-                    raise
-                live = await self.any()
-            else:
-                number = partition_for(group.encode(), len(groups.leaders))
-                live = await self.leader("produce", groups, number)
-            return (await live.ask(request, kind, wait))[0]
-        except Error as e:
-            if groups:
-                self.learn(groups, e)
-            raise
+            places = (await self.topic(GROUPS)).places
+        except Refused as e:
+            if e.code != Code.UNKNOWN_TOPIC:
+                raise
+            return await (await self.any("coordinate")).ask(request, kind, wait)
+        place = places[partition_for(group.encode(), len(places))]
+        async with self.leader("coordinate", place) as live:
+            return await live.ask(request, kind, wait)
 
-    def learn(self, topic: Topic, failure: Exception) -> None:
-        """Have the topic asked for again if its leader may have changed."""
-        if not isinstance(failure, Refused) or failure.code in _MOVED:
-            topic.asked = -math.inf
-
-    async def close(self) -> None:
-        self.closed = True
-        failure = Closed("the client is closed")
-        live, self._connections = list(self._connections.values()), {}
-        await asyncio.gather(*(connection.close(failure) for connection in live))
+    async def offset(self, place: Place, at: Start) -> int:
+        """Ask where a start is, once. A time behind all records is the latest offset."""
+        kind, time = OffsetKind.LATEST if at == "latest" else OffsetKind.EARLIEST, 0
+        if isinstance(at, datetime):
+            kind, time = OffsetKind.TIMESTAMP, round(at.timestamp() * 1000)
+        # The end is asked first, so that no record can come between the two answers unseen.
+        items = [
+            ListOffsetsItem(place.topic_id, place.number, -1, OffsetKind.LATEST, 0),
+            ListOffsetsItem(place.topic_id, place.number, -1, kind, time),
+        ]
+        async with self.leader("consume", place) as live:
+            end, found = (await live.ask(ListOffsetsRequest(items), ListOffsetsResponse)).items
+            Refused.check(end.error)
+            Refused.check(found.error)
+        return end.offset if found.offset < 0 else found.offset

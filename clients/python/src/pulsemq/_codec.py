@@ -10,7 +10,7 @@ from pulsemq._wire import Data, Malformed
 
 T = TypeVar("T", bytes, bytearray)
 
-Compression = Literal["none", "gzip", "lz4", "zstd"]
+Compression = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 
 NAMES = ("none", "gzip", "snappy", "lz4", "zstd")
 NUMBERS: dict[str, int] = {name: number for number, name in enumerate(NAMES)}
@@ -19,6 +19,7 @@ NUMBERS: dict[str, int] = {name: number for number, name in enumerate(NAMES)}
 _DECOMPRESSED_MAX = 128 << 20
 
 _XERIAL = b"\x82SNAPPY\x00"
+_XERIAL_BLOCK_BYTES = 32 << 10
 
 
 def _library(codec: str, module: str, package: str) -> Any:
@@ -30,18 +31,22 @@ def _library(codec: str, module: str, package: str) -> Any:
 
 def require(codec: str) -> None:
     """Refuse a codec that cannot be written, before records wait for it."""
-    if codec not in ("none", "gzip", "lz4", "zstd"):
-        raise ValueError(f"compression {codec!r}: none, gzip, lz4 and zstd can be written")
-    if codec == "lz4":
-        _library(codec, "lz4.frame", "lz4")
-    if codec == "zstd":
-        _library(codec, "zstandard", "zstandard")
+    if codec not in NAMES:
+        raise ValueError(f"compression {codec!r}: it is one of {', '.join(NAMES)}")
+    compress(codec, b"")
 
 
 def compress(codec: str, data: bytes) -> bytes:
     if codec == "gzip":
         c = zlib.compressobj(wbits=31)
         return c.compress(data) + c.flush()
+    if codec == "snappy":
+        snappy = _library(codec, "cramjam", "cramjam").snappy
+        out = bytearray(_XERIAL + b"\0\0\0\1" * 2)
+        for at in range(0, len(data), _XERIAL_BLOCK_BYTES):
+            block = bytes(snappy.compress_raw(data[at : at + _XERIAL_BLOCK_BYTES]))
+            out += len(block).to_bytes(4, "big") + block
+        return bytes(out)
     if codec == "lz4":
         lz4 = _library(codec, "lz4.frame", "lz4")
         return bytes(

@@ -3,238 +3,212 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
 from struct import Struct
-from typing import NamedTuple, TypeVar
+from typing import Any, TypeVar, cast
 
-from pulsemq._address import Address
 from pulsemq._protocol.credit import CreditPush
+from pulsemq._protocol.fetch import FetchResponse
 from pulsemq._protocol.hello import CommandRange, HelloRequest, HelloResponse
 from pulsemq._protocol.ping import PingRequest, PingResponse
 from pulsemq._protocol.shared import Failure
 from pulsemq._protocol.tables import SERVED, Code, Command
-from pulsemq._wire import Malformed, Message
-from pulsemq.errors import Disconnected, Refused
+from pulsemq._tasks import fail
+from pulsemq._wire import Data, Malformed, Message
+from pulsemq.errors import Disconnected, Error, Refused
 
-MAGIC = 0x504D5131
+VERSION = "0.1.0"
+
+_MAGIC = 0x504D5131
 _HEADER = Struct(">IBBQ")
 _LENGTH_MIN = 10
 _ANSWER = 0x80
+_FRAME_BYTES_MAX = 64 << 20  # no broker sends more in one frame
 
-# No broker sends more in one frame.
-_FRAME_BYTES_MAX = 64 << 20
-
-_READ_BUFFER_BYTES = 1 << 20
+_ENDS_CONNECTION = {
+    Code.FRAME_TOO_LARGE,
+    Code.HANDSHAKE_REQUIRED,
+    Code.WINDOW_EXCEEDED,
+    Code.TOO_MANY_CONNECTIONS,
+    Code.CONNECTION_IDLE,
+    Code.SLOW_CONSUMER,
+    Code.LOGIN_ENDED,
+}
 
 M = TypeVar("M", bound=Message)
 
 
-class Timeouts(NamedTuple):
-    """What a client waits for, in seconds."""
-
-    connect: float = 5.0
-    request: float = 30.0
-    keepalive: float = 3.0
-    metadata_age: float = 60.0
-
-
-class _Pending(NamedTuple):
-    answer: asyncio.Future[list[Message]]
+@dataclass(slots=True)
+class _Call:
+    answer: asyncio.Future[Any]
     kind: type[Message]
-    frames: list[Message]
-    size: int
+    size: int  # of the payload
+    seconds_left: float
+    chunks: list[Data] = field(default_factory=list)  # of an answer in several frames
 
 
-class Connection:
-    """A connection that has shaken hands. It ends once, and tells every request why."""
+class Connection(asyncio.Protocol):
+    """Sends requests in the order of their asking. It ends once, and tells every request why."""
 
-    def __init__(
-        self,
-        address: Address,
-        streams: tuple[asyncio.StreamReader, asyncio.StreamWriter],
-        hello: HelloResponse,
-        timeouts: Timeouts,
-    ) -> None:
-        self.address, self.hello, self._timeouts = address, hello, timeouts
-        self._reader, self._writer = streams
-        self._versions = {c.command: (c.version_min, c.version_max) for c in hello.commands}
-        self._pending: dict[int, _Pending] = {}
-        self._window = (hello.window_bytes, hello.window_requests)
-        self._unanswered = 0  # bytes of payload
-        self._waiting: deque[asyncio.Future[None]] = deque()
-        self._next_id = 2  # HELLO had 1
-        self._heard = asyncio.get_running_loop().time()
-        self.failure: Exception | None = None
-        self._tasks = [asyncio.create_task(self._read()), asyncio.create_task(self._watch())]
+    hello: HelloResponse
+    _transport: asyncio.Transport
 
-    @classmethod
-    async def open(cls, address: Address, name: str, timeouts: Timeouts) -> Connection:
-        async with asyncio.timeout(timeouts.connect):
-            reader, writer = await asyncio.open_connection(*address, limit=_READ_BUFFER_BYTES)
-            try:
-                commands = [CommandRange(*served) for served in SERVED]
-                writer.write(_frame(1, HelloRequest(MAGIC, name, "", commands)))
-                length, _, command, _ = _HEADER.unpack(await reader.readexactly(_HEADER.size))
-                if not _LENGTH_MIN <= length <= _READ_BUFFER_BYTES:
-                    raise Malformed("is this a PulseMQ broker? its answer has no frame")
-                payload = await reader.readexactly(length - _LENGTH_MIN)
-                if command == Command.ERROR | _ANSWER:
-                    raise Refused(Failure.decode(payload))
-                hello = HelloResponse.decode(payload)
-                if hello.magic != MAGIC:
-                    raise Malformed(f"is this a PulseMQ broker? its marker is {hello.magic:#x}")
-            except BaseException:
-                writer.close()
-                raise
-        return cls(address, (reader, writer), hello, timeouts)
+    def __init__(self, peer: str, keepalive: float, request_timeout: float) -> None:
+        self._peer, self._keepalive, self._request_timeout = peer, keepalive, request_timeout
+        self._loop = asyncio.get_running_loop()
+        self._calls: dict[int, _Call] = {}
+        self._backlog: deque[tuple[int, bytearray, _Call]] = deque()  # waits for the window
+        self._window_bytes, self._window_requests, self._unanswered_bytes = 0, 1, 0
+        self._request_bytes_max = _FRAME_BYTES_MAX
+        self._input = bytearray()
+        self._silence = 0.0
+        self.last_id = 0
+        self.failure: Error | None = None
+        # Who takes the pushes of a subscription, and at last why the connection has ended.
+        self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
 
-    async def ask(self, request: Message, kind: type[M], wait: float = 0) -> list[M]:
-        """Send a request and wait for all frames of its answer.
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        self._watch()
+
+    async def greet(self, name: str) -> None:
+        commands = [CommandRange(*served) for served in SERVED]
+        self.hello = await self.ask(HelloRequest(_MAGIC, name, VERSION, commands), HelloResponse)
+        if self.hello.magic != _MAGIC:
+            raise Malformed(f"is this a PulseMQ broker? its marker is {self.hello.magic:#x}")
+
+    def ask(self, request: Message, kind: type[M], wait: float = 0) -> asyncio.Future[M]:
+        """Send a request as soon as the window has room, whether its answer is awaited or not.
 
         wait is what the broker may take on top of the request timeout, as a long poll does.
         """
-        served = self._versions.get(request.COMMAND, (1, 0))
-        if not served[0] <= request.VERSION <= served[1]:
-            raise Disconnected(f"{self.address[0]} does not serve command {request.COMMAND}")
-        payload = bytearray()
-        request.write(payload)
-        most = self.hello.limits.frame_bytes_max - _LENGTH_MIN
-        if len(payload) > most:
-            raise Refused.of(Code.FRAME_TOO_LARGE, f"{len(payload)} bytes: {most} are allowed")
-        await self._admit(len(payload))
+        answer: asyncio.Future[M] = self._loop.create_future()
+        self.last_id += 1
+        frame, most = _frame(self.last_id, request), self._request_bytes_max
         if self.failure:
-            raise self.failure
-        request_id = self._next_id
-        self._next_id += 1
-        answer: asyncio.Future[list[Message]] = asyncio.get_running_loop().create_future()
-        self._pending[request_id] = _Pending(answer, kind, [], len(payload))
-        self._unanswered += len(payload)
-        self._writer.write(
-            _HEADER.pack(len(payload) + _LENGTH_MIN, request.VERSION, request.COMMAND, request_id)
-        )
-        self._writer.write(payload)
-        # A caller that goes away leaves the request: the broker carries it out all the same.
-        late = asyncio.get_running_loop().call_later(
-            self._timeouts.request + wait, self._late, request_id
-        )
+            fail(answer, self.failure)
+        elif len(frame) - 4 > most:
+            code = Code.BATCH_TOO_LARGE if kind.COMMAND == Command.PRODUCE else Code.FRAME_TOO_LARGE
+            fail(answer, Refused.of(code, f"{len(frame)} bytes: {most} are allowed"))
+        else:
+            call = _Call(answer, kind, len(frame) - _HEADER.size, self._request_timeout + wait)
+            self._backlog.append((self.last_id, frame, call))
+            self._flush()
+        return answer
+
+    def tell(self, request: Message) -> None:
+        """Send what is outside of the window, and ignore any answer."""
+        if not self.failure:
+            self.last_id += 1
+            self._transport.write(_frame(self.last_id, request))
+
+    def _flush(self) -> None:
+        while self._backlog and not self._transport.is_closing():
+            request_id, frame, call = self._backlog[0]
+            full = self._unanswered_bytes + call.size > self._window_bytes
+            if self._calls and (full or len(self._calls) >= self._window_requests):
+                return  # a request alone may be larger than the window
+            self._backlog.popleft()
+            self._calls[request_id] = call
+            self._unanswered_bytes += call.size
+            self._transport.write(frame)
+
+    def data_received(self, data: bytes) -> None:
+        self._silence = 0
+        self._input += data
         try:
-            return await answer  # type: ignore[return-value]
-        finally:
-            late.cancel()
-
-    async def ask_one(self, request: Message, kind: type[M]) -> M:
-        return (await self.ask(request, kind))[0]
-
-    async def _admit(self, size: int) -> None:
-        """Wait for room in the window. A request alone may be larger than it."""
-        while not self.failure and (
-            len(self._pending) >= self._window[1]
-            or (self._pending and self._unanswered + size > self._window[0])
-        ):
-            turn = asyncio.get_running_loop().create_future()
-            self._waiting.append(turn)
-            await turn
-
-    def _wake(self) -> None:
-        while self._waiting:
-            turn = self._waiting.popleft()
-            if not turn.done():
-                turn.set_result(None)
-
-    def _late(self, request_id: int) -> None:
-        if request_id in self._pending:
-            self.end(Disconnected(f"{self.address[0]} has not answered in time"))
-
-    async def _read(self) -> None:
-        try:
-            while True:
-                head = await self._reader.readexactly(_HEADER.size)
-                length, version, command, request_id = _HEADER.unpack(head)
+            while len(self._input) >= _HEADER.size and not self.failure:
+                length, _, command, request_id = _HEADER.unpack_from(self._input)
                 if not _LENGTH_MIN <= length <= _FRAME_BYTES_MAX:
-                    raise Malformed(f"a frame of {length} bytes")
-                payload = await self._reader.readexactly(length - _LENGTH_MIN)
-                self._heard = asyncio.get_running_loop().time()
-                self._take(command, version, request_id, payload)
-        except (OSError, EOFError, Malformed, Refused) as e:
-            failure = Disconnected(f"the connection to {self.address[0]} has ended: {e}")
-            failure.__cause__ = e
-            self.end(failure)
+                    raise Malformed(f"is this a PulseMQ broker? a frame claims {length} bytes")
+                if len(self._input) < length + 4:
+                    break
+                payload = bytes(memoryview(self._input)[_HEADER.size : length + 4])
+                del self._input[: length + 4]
+                self._receive(command, request_id, payload)
+        except (Malformed, Refused) as e:
+            self.connection_lost(e)
+        self._flush()
 
-    def _take(self, command: int, version: int, request_id: int, payload: bytes) -> None:
-        if not command & _ANSWER:
-            if command == Command.PING:
-                answer = PingResponse(PingRequest.decode(payload).opaque)
-                self._writer.write(_frame(request_id, answer))
-            elif command == Command.CREDIT:
-                credit = CreditPush.decode(payload)
-                self._window = (credit.window_bytes, credit.window_requests)
-                self._wake()
-            return
-        if command == Command.ERROR | _ANSWER:
+    def _receive(self, command: int, request_id: int, payload: bytes) -> None:
+        if command == Command.PING:
+            pong = PingResponse(PingRequest.decode(payload).opaque)
+            self._transport.write(_frame(request_id, pong))
+        elif command == Command.CREDIT:
+            self._resize(CreditPush.decode(payload))
+        elif command in (Command.DELIVER | _ANSWER, Command.LEASED | _ANSWER):
+            if listener := self.listeners.get(request_id):
+                listener(payload)
+        elif command == Command.ERROR | _ANSWER:
             refusal = Refused(Failure.decode(payload))
-            if request_id == 0:
+            if request_id == 0 or refusal.code in _ENDS_CONNECTION:
                 raise refusal
-            pending = self._settle(request_id)
-            if pending and not pending.answer.done():
-                pending.answer.set_exception(refusal)
-            return
-        pending = self._pending.get(request_id)
-        if pending is None:
-            return  # to a PING
-        if (command & ~_ANSWER, version) != (pending.kind.COMMAND, pending.kind.VERSION):
-            raise Malformed(f"an answer of command {command & ~_ANSWER}, version {version}")
-        message = pending.kind.decode(payload)
-        pending.frames.append(message)
-        if getattr(message, "more", False):
-            return
-        self._settle(request_id)
-        if not pending.answer.done():
-            pending.answer.set_result(pending.frames)
+            if request_id in self._calls:
+                fail(self._finish(request_id), refusal)
+        elif call := self._calls.get(request_id):
+            if command != call.kind.COMMAND | _ANSWER:
+                raise Malformed(f"command {call.kind.COMMAND} is answered with {command}")
+            self._answered(request_id, call, call.kind.decode(payload))
 
-    def _settle(self, request_id: int) -> _Pending | None:
-        pending = self._pending.pop(request_id, None)
-        if pending:
-            self._unanswered -= pending.size
-            self._wake()
-        return pending
+    def _answered(self, request_id: int, call: _Call, message: Message) -> None:
+        if isinstance(message, HelloResponse):  # here, since a CREDIT may be the next frame
+            self._resize(message)
+            self._request_bytes_max = message.limits.frame_bytes_max
+        elif isinstance(message, FetchResponse) and (message.more or call.chunks):
+            call.chunks.append(message.batches)
+            if message.more:
+                return
+            message.batches = b"".join(call.chunks)
+        if not self._finish(request_id).done():
+            call.answer.set_result(message)
 
-    async def _watch(self) -> None:
-        """Ask a silent broker for a sign of life, and give it up after three times as long."""
-        keepalive = self._timeouts.keepalive
-        while True:
-            await asyncio.sleep(keepalive / 2)
-            silent = asyncio.get_running_loop().time() - self._heard
-            if silent > 3 * keepalive:
-                self.end(Disconnected(f"nothing was heard from {self.address[0]}"))
-            elif silent > keepalive:
-                self._writer.write(_frame(self._next_id, PingRequest(0)))
-                self._next_id += 1
+    def _resize(self, given: HelloResponse | CreditPush) -> None:
+        self._window_bytes, self._window_requests = given.window_bytes, given.window_requests
 
-    def end(self, failure: Exception) -> None:
+    def _finish(self, request_id: int) -> asyncio.Future[Any]:
+        call = self._calls.pop(request_id)
+        self._unanswered_bytes -= call.size
+        return call.answer
+
+    def _watch(self) -> None:
+        # Time is counted in steps: an event loop that was blocked is not the broker's fault.
+        step = self._keepalive / 4
+        if self._silence >= 3 * self._keepalive:
+            self.end(Disconnected(f"nothing was heard from {self._peer}"))
+        elif any(call.seconds_left < 0 for call in self._calls.values()):
+            self.end(Disconnected(f"{self._peer} has not answered in time"))
+        elif self._silence >= self._keepalive:
+            self.tell(PingRequest(0))
+        self._silence += step
+        for call in self._calls.values():
+            call.seconds_left -= step
+        if not self.failure:
+            self._loop.call_later(step, self._watch)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        failure = Disconnected(f"the connection to {self._peer} has ended: {exc or 'it closed'}")
+        failure.__cause__ = exc
+        self.end(failure)
+
+    def end(self, failure: Error) -> None:
         """End the connection; the first cause stays."""
         if self.failure:
             return
         self.failure = failure
-        self._writer.close()
-        for pending in self._pending.values():
-            if not pending.answer.done():
-                pending.answer.set_exception(failure)
-        self._pending.clear()
-        self._wake()
-        for task in self._tasks:
-            if task is not asyncio.current_task():
-                task.cancel()
-
-    async def close(self, failure: Exception) -> None:
-        self.end(failure)
-        await asyncio.gather(*self._tasks, return_exceptions=True)
-        with contextlib.suppress(OSError):
-            await self._writer.wait_closed()
+        self._transport.abort()
+        for call in [*self._calls.values(), *(waiting[2] for waiting in self._backlog)]:
+            fail(call.answer, failure)
+        self._calls.clear()
+        self._backlog.clear()
+        while self.listeners:
+            self.listeners.popitem()[1](failure)
 
 
-def _frame(request_id: int, message: Message) -> bytes:
-    payload = bytearray()
-    message.write(payload)
+def _frame(request_id: int, message: Message) -> bytearray:
+    frame = bytearray(_HEADER.size)
+    message.write(frame)
     command = message.COMMAND | (_ANSWER if message.ANSWER else 0)
-    return _HEADER.pack(len(payload) + _LENGTH_MIN, message.VERSION, command, request_id) + payload
+    _HEADER.pack_into(frame, 0, len(frame) - 4, message.VERSION, command, request_id)
+    return frame

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from struct import unpack_from
+
 _SEED = 0x9747B28C
 _FACTOR = 0x5BD1E995
 _MASK = 0xFFFFFFFF
@@ -10,8 +12,8 @@ _MASK = 0xFFFFFFFF
 def murmur2(key: bytes) -> int:
     h = _SEED ^ len(key)
     whole = len(key) & ~3
-    for at in range(0, whole, 4):
-        k = int.from_bytes(key[at : at + 4], "little") * _FACTOR & _MASK
+    for word in unpack_from(f"<{whole // 4}I", key):
+        k = word * _FACTOR & _MASK
         k = (k ^ k >> 24) * _FACTOR & _MASK
         h = h * _FACTOR & _MASK ^ k
     if whole < len(key):

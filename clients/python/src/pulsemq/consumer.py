@@ -1,13 +1,18 @@
-"""Reading all partitions of some topics."""
+"""Reading partitions without a group."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+from functools import partial
 
-from pulsemq._cluster import Cluster, Topic
-from pulsemq._reading import Partition, Reading, Reset, Start
+from pulsemq._backoff import retry
+from pulsemq._cluster import Cluster
+from pulsemq._fetcher import Partition
+from pulsemq._reading import Reading
+from pulsemq._tasks import spawn
 from pulsemq.errors import Error
+from pulsemq.options import ConsumerOptions
 
 
 class Consumer(Reading):
@@ -17,19 +22,10 @@ class Consumer(Reading):
     program that wants to go on after a restart stores offsets with its results, and seeks.
     """
 
-    def __init__(
-        self,
-        cluster: Cluster,
-        topics: tuple[str, ...],
-        start: Start,
-        reset: Reset,
-        skip_damaged: bool,
-        fetch_bytes: int,
-        buffer_bytes: int,
-    ) -> None:
+    def __init__(self, cluster: Cluster, topics: tuple[str, ...], options: ConsumerOptions) -> None:
         if not topics:
             raise ValueError("no topic was named")
-        super().__init__(cluster, start, reset, skip_damaged, fetch_bytes, buffer_bytes)
+        super().__init__(cluster, None, options)
         self._topics = topics
         self._starting = asyncio.Lock()
         self._growing: asyncio.Task[None] | None = None
@@ -40,35 +36,32 @@ class Consumer(Reading):
             if self._begun:
                 return
             for name in self._topics:
-                topic = await self._cluster.insist(name)
-                for number in range(len(topic.leaders)):
-                    if (name, number) not in self._partitions:
-                        await self._add(topic, number, self._start)
-            self._growing = asyncio.create_task(self._grow())
-            self._begun = True
+                await retry(partial(self._add, name), self._cluster.settings.request_timeout)
+            self._begun, self._growing = True, spawn(self._grow())
 
-    async def _add(self, topic: Topic, number: int, start: Start) -> None:
-        at = await self._find(topic, number, start)
-        partition = Partition(topic.name, topic.id, number, at, at)
-        partition.begun = start != "earliest"
-        self._partitions[topic.name, number] = partition
-        partition.task = asyncio.create_task(self._read(partition))
+    async def _add(self, name: str) -> None:
+        for place in (await self._cluster.topic(name, refresh=True)).places:
+            if (name, place.number) in self._partitions:
+                continue
+            p = Partition(place)
+            if self._begun:  # the topic has gained it: all of its records are new
+                p.move(0)
+                p.from_earliest = True
+            await self._locate(p)
+            if not self._closed:
+                self._partitions[name, place.number] = p
+                self._fetcher.start(p)
 
     async def _grow(self) -> None:
-        """Find the partitions that topics gain: all of their records are new."""
-        while True:
-            await asyncio.sleep(self._cluster.metadata_age)
+        while not self._closed:
+            await asyncio.sleep(self._cluster.settings.metadata_age)
             for name in self._topics:
                 with contextlib.suppress(Error):  # the partitions that are read tell it
-                    topic = await self._cluster.insist(name)
-                    for number in range(len(topic.leaders)):
-                        first = self._partitions[name, 0]
-                        if (name, number) not in self._partitions and topic.id == first.topic_id:
-                            await self._add(topic, number, "earliest")
+                    await self._add(name)
 
-    async def close(self) -> None:
-        """Stop reading; a loop over the consumer ends. It may be called twice."""
+    async def close(self, timeout: float = 0) -> None:
+        """Stop reading; a loop over the consumer ends. There is nothing to wait for."""
         if self._growing:
             self._growing.cancel()
-            await asyncio.gather(self._growing, return_exceptions=True)
-        await super().close()
+        self._stop_reading()
+        self._cluster.users.discard(self)

@@ -6,6 +6,7 @@ from pulsemq._protocol.shared import Failure
 from pulsemq._protocol.tables import CODES, Code
 
 __all__ = [
+    "BufferFull",
     "Closed",
     "Code",
     "DeliveryTimeout",
@@ -18,9 +19,16 @@ __all__ = [
 
 
 class Error(Exception):
-    """The root of all errors here. It says whether the same call may succeed later."""
+    """The root of all errors here.
 
+    code: one of Code when a broker has refused.
+    retriable: the same call may succeed later.
+    redirected: the refusal has named a new leader, which the next call goes to.
+    """
+
+    code: int | None = None
     retriable = False
+    redirected = False
 
 
 class Refused(Error):
@@ -35,6 +43,12 @@ class Refused(Error):
     @classmethod
     def of(cls, code: int, text: str) -> Refused:
         return cls(Failure(code, text))
+
+    @classmethod
+    def check(cls, item: Failure) -> None:
+        """Raise the error that an item of an answer has."""
+        if item.code != Code.NONE:
+            raise cls(item)
 
 
 class Disconnected(Error):
@@ -55,6 +69,12 @@ class DeliveryTimeout(Error):
     retriable = True
 
 
+class BufferFull(Error):
+    """The producer has no room for the record, and was told not to wait."""
+
+    retriable = True
+
+
 class Closed(Error):
     """The client, producer or consumer has been closed."""
 
@@ -71,4 +91,5 @@ class PartitionError(Error):
         fate = "it is read no more until it is sought" if stopped else f"it goes on at {offset}"
         super().__init__(f"topic {topic!r} partition {partition}: {cause}; {fate}")
         self.topic, self.partition, self.offset, self.stopped = topic, partition, offset, stopped
+        self.code = cause.code if isinstance(cause, Error) else None
         self.__cause__ = cause

@@ -3,113 +3,68 @@
 from __future__ import annotations
 
 import asyncio
-import itertools
 import random
-import time
-from collections import deque
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
-from types import TracebackType
-from typing import Self
+from collections.abc import Iterable, Mapping, Sequence
+from time import monotonic, time_ns
+from typing import Literal
 
-from pulsemq import _batch, _codec
-from pulsemq._backoff import Backoff
+from pulsemq import _codec
+from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster, Topic
 from pulsemq._partitioner import partition_for
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
-from pulsemq._protocol.produce import Acks, ProduceRequest, ProduceResponse
-from pulsemq._protocol.tables import Code
-from pulsemq.errors import Closed, DeliveryTimeout, Error, Refused
+from pulsemq._sender import Batch, Sender
+from pulsemq._tasks import Closing, Signal, within
+from pulsemq.delivery import Delivery, Outcome
+from pulsemq.errors import BufferFull, Closed, Code, DeliveryTimeout, Error, Refused
+from pulsemq.options import require_one_of, require_positive
 from pulsemq.record import Header, Result
 
-_DURABILITY = ("none", "batch", "sync")
+Headers = Mapping[str, bytes | None] | Iterable[Header]
 
-# What a record takes beside its key, value and headers, at most.
-_RECORD_EXTRA_BYTES = 40
+# The records of a batch share the first one's deadline, so it takes others only for so long.
+_OPEN_MAX = 0.1
 
-_DAMAGED_RETRIES = 3
-
-# Refusals with which a broker gives its word that it has stored nothing.
-_NOTHING_STORED = {
-    Code.OVERLOADED,
-    Code.NOT_LEADER,
-    Code.FENCED_LEADER_EPOCH,
-    Code.UNKNOWN_LEADER_EPOCH,
-    Code.STORAGE_FULL,
-}
+# A loop that only submits lets the event loop run after so many seconds.
+_TURN_MAX = 0.002
 
 
-@dataclass(slots=True, eq=False)
-class _Item:
-    """A record on its way."""
-
-    record: _batch.Unsent
-    size: int
-    deadline: float
-    result: asyncio.Future[Result]
-
-
-@dataclass(slots=True, eq=False)
-class _Batch:
-    items: list[_Item]
-    attempts: int = 0
-    damaged: int = 0
-    maybe_stored: bool = False
-    number: tuple[int, int, int] | None = None  # producer id, epoch, sequence of the first record
-
-
-class _Identity:
-    """A producer id. A partition is numbered once under it: who begins anew needs another."""
-
-    def __init__(self, given: InitProducerResponse) -> None:
-        self.id, self.epoch = given.producer_id, given.producer_epoch
-        self.used: set[tuple[str, int]] = set()
-
-
-@dataclass(slots=True, eq=False)
-class _Partition:
-    """The records of one partition, in order. One batch is unanswered at a time."""
-
-    topic: str
-    number: int
-    waiting: deque[_Batch | _Item] = field(default_factory=deque)
-    task: asyncio.Task[None] | None = None
-    topic_id: bytes = b""  # that the numbers belong to
-    identity: _Identity | None = None
-    sequence: int = 0
-
-
-class Producer:
-    """Sends records. Those of a partition are stored in the order in which they were sent."""
+class Producer(Closing):
+    """Sends records. Those of a partition are stored once, in the order in which they were sent."""
 
     def __init__(
         self,
         cluster: Cluster,
-        compression: str,
-        batch_bytes: int,
-        batch_records: int,
-        buffer_bytes: int,
-        delivery_timeout: float,
+        *,
+        compression: _codec.Compression = "none",
+        linger: float = 0.001,
+        batch_bytes: int = 256 << 10,
+        batch_records: int = 8192,
+        buffer_bytes: int = 64 << 20,
+        when_full: Literal["wait", "refuse"] = "wait",
+        delivery_timeout: float = 30.0,
     ) -> None:
+        cluster.check()
         _codec.require(compression)
-        for name, value in (
-            ("batch_bytes", batch_bytes),
-            ("batch_records", batch_records),
-            ("buffer_bytes", buffer_bytes),
-            ("delivery_timeout", delivery_timeout),
-        ):
-            if value <= 0:
-                raise ValueError(f"{name} is {value}: it has to be above 0")
-        self._cluster, self._compression = cluster, compression
-        self._batch_bytes, self._batch_records = batch_bytes, batch_records
-        self._buffer_bytes, self._delivery_timeout = buffer_bytes, delivery_timeout
-        self._partitions: dict[tuple[str, int], _Partition] = {}
-        self._sticky: dict[str, int] = {}
-        self._identity: _Identity | None = None
-        self._identifying = asyncio.Lock()
+        require_one_of("when_full", when_full, "wait", "refuse")
+        require_positive(batch_bytes=batch_bytes, batch_records=batch_records)
+        require_positive(buffer_bytes=buffer_bytes, delivery_timeout=delivery_timeout)
+        self._cluster, self._compression, self._linger = cluster, compression, linger
+        self._batch_bytes = min(batch_bytes, cluster.limits.batch_bytes_max)
+        self._batch_records = min(batch_records, cluster.limits.batch_records_max)
+        self._buffer_bytes, self._when_full = buffer_bytes, when_full
+        self._delivery_timeout, self._interceptors = delivery_timeout, cluster.settings.interceptors
+        self._senders: dict[tuple[str, int], Sender] = {}
+        self._sticky: dict[str, Sender] = {}  # where records without a key go
+        self._identity: InitProducerResponse | None = None
+        self._identifying, self._admission = asyncio.Lock(), asyncio.Lock()
+        self._queued = 0  # records that wait for admission
         self._held = 0  # bytes without a result
-        self._room = asyncio.Event()
+        self._failed = 0  # records, since the last flush
+        self._changed = Signal()
+        self._turn_ends = 0.0
         self._closed = False
+        cluster.users.add(self)
 
     async def send(
         self,
@@ -117,7 +72,7 @@ class Producer:
         value: bytes | str | None,
         *,
         key: bytes | str | None = None,
-        headers: Mapping[str, bytes | None] | Iterable[Header] = (),
+        headers: Headers = (),
         partition: int | None = None,
         timestamp: int | None = None,
     ) -> Result:
@@ -134,263 +89,135 @@ class Producer:
         value: bytes | str | None,
         *,
         key: bytes | str | None = None,
-        headers: Mapping[str, bytes | None] | Iterable[Header] = (),
+        headers: Headers = (),
         partition: int | None = None,
         timestamp: int | None = None,
-    ) -> asyncio.Future[Result]:
+    ) -> Delivery:
         """Take a record to be sent, and return its result to come.
 
         It waits only while the topic is not known or the buffer is full. Records with one key go to
         one partition. The time is in Unix milliseconds, now by default.
         """
-        deadline = asyncio.get_running_loop().time() + self._delivery_timeout
-        found = self._cluster.fresh(topic) or await self._lookup(topic, deadline)
-        raw_key = key.encode() if isinstance(key, str) else key
-        raw_value = value.encode() if isinstance(value, str) else value
-        listed = tuple(headers.items() if isinstance(headers, Mapping) else headers)
-        size = _RECORD_EXTRA_BYTES + len(raw_key or b"") + len(raw_value or b"")
-        size += sum(len(name) * 4 + len(content or b"") + 10 for name, content in listed)
-        while self._held > 0 and self._held + size > self._buffer_bytes:
-            self._room.clear()
-            await self._room.wait()
-        if self._closed:
-            raise Closed("the producer is closed")
-        if partition is None:
-            partition = self._choose(found, raw_key)
-        elif not 0 <= partition < len(found.leaders):
-            raise Refused.of(
-                Code.INVALID_PARTITION,
-                f"topic {topic!r} has {len(found.leaders)} partitions, {partition} is none of them",
-            )
-        moment = time.time_ns() // 1_000_000 if timestamp is None else timestamp
-        item = _Item(
-            (moment, raw_key, raw_value, listed),
-            size,
-            deadline,
-            asyncio.get_running_loop().create_future(),
-        )
-        self._held += size
-        place = self._partitions.get((topic, partition))
-        if place is None:
-            place = self._partitions[topic, partition] = _Partition(topic, partition)
-        place.waiting.append(item)
-        if place.task is None:
-            place.task = asyncio.create_task(self._run(place))
-        return item.result
+        found, now = self._cluster.topics.get(topic), monotonic()
+        if (
+            found is None
+            or self._queued
+            or self._closed
+            or self._held >= self._buffer_bytes
+            or now > self._turn_ends
+            or (partition is not None and not 0 <= partition < len(found.leaders))
+        ):
+            found, now = await self._admit(topic, partition), monotonic()
+        if isinstance(key, str):
+            key = key.encode()
+        if isinstance(value, str):
+            value = value.encode()
+        sender = self._sticky.get(topic) if key is None and partition is None else None
+        if sender is None or sender.open is None:
+            sender = self._choose(topic, found, key, partition)
+        if timestamp is None:
+            timestamp = time_ns() // 1_000_000
+        elif not 0 <= timestamp < 1 << 62:
+            raise ValueError(f"timestamp is {timestamp}: it is in Unix milliseconds")
+        if not headers and not self._interceptors:
+            return self._append(sender, now, timestamp, key, value, ())
+        listed: list[Header] = list(headers.items() if isinstance(headers, Mapping) else headers)
+        callbacks = [interceptor.on_send(topic, listed) for interceptor in self._interceptors]
+        delivery = self._append(sender, now, timestamp, key, value, listed)
+        for callback in filter(None, callbacks):
+            delivery.when_done(callback)
+        return delivery
 
-    async def _lookup(self, name: str, deadline: float) -> Topic:
+    async def _admit(self, name: str, partition: int | None) -> Topic:
+        """Wait for the topic and for room, in the order of the calls."""
         self._cluster.check()
-        if self._closed:
-            raise Closed("the producer is closed")
+        self._queued += 1
+        deadline = monotonic() + self._delivery_timeout
         try:
-            async with asyncio.timeout_at(deadline):
-                return await self._cluster.insist(name)
-        except TimeoutError as e:
-            raise DeliveryTimeout(f"nobody has told of topic {name!r} in time") from e
-
-    def _choose(self, topic: Topic, key: bytes | None) -> int:
-        count = len(topic.leaders)
-        if key is not None:
-            return partition_for(key, count)
-        chosen = self._sticky.get(topic.name, -1)
-        if not 0 <= chosen < count:
-            chosen = self._sticky[topic.name] = random.randrange(count)
-        return chosen
-
-    async def _run(self, place: _Partition) -> None:
-        """Send what waits, batch by batch."""
-        try:
-            while place.waiting:
-                batch = self._gather(place)
-                self._sticky.pop(place.topic, None)  # the next ones without a key go elsewhere
-                try:
-                    await self._store(place, batch)
-                except asyncio.CancelledError:
-                    self._fail(batch, Closed("the producer was closed before it was acknowledged"))
-                    raise
-                except Exception as e:  # a bug here must not leave anybody waiting
-                    self._fail(batch, e)
-                    place.identity = None
+            async with self._admission:
+                if monotonic() > self._turn_ends and self._held:
+                    await asyncio.sleep(0)
+                self._turn_ends = monotonic() + _TURN_MAX
+                topic = self._cluster.topics.get(name)
+                if not self._closed and (not topic or (partition or 0) >= len(topic.leaders)):
+                    topic = await self._look_up(name, deadline - monotonic())
+                while self._held >= self._buffer_bytes and not self._closed:
+                    if self._when_full == "refuse":
+                        raise BufferFull(f"{self._held} bytes wait for their results")
+                    await self._changed.wait()
         finally:
-            place.task = None
+            self._queued -= 1
+        if self._closed or not topic:
+            raise Closed("the producer is closed")
+        if not 0 <= (partition or 0) < len(topic.leaders):
+            text = f"topic {name!r} has {len(topic.leaders)} partitions, {partition} is none"
+            raise Refused.of(Code.INVALID_PARTITION, text)
+        return topic
 
-    def _gather(self, place: _Partition) -> _Batch:
-        first = place.waiting[0]
-        if isinstance(first, _Batch):
-            place.waiting.popleft()
-            return first
-        items: list[_Item] = []
-        size = 0
-        while place.waiting and len(items) < self._batch_records:
-            item = place.waiting[0]
-            if isinstance(item, _Batch) or (items and size + item.size > self._batch_bytes):
-                break
-            place.waiting.popleft()
-            items.append(item)
-            size += item.size
-        return _Batch(items)
+    async def _look_up(self, name: str, seconds: float) -> Topic:
+        try:
+            return await retry(lambda: self._cluster.topic(name, refresh=True), seconds)
+        except Error as e:
+            if e.retriable:
+                raise DeliveryTimeout(f"nobody has told of topic {name!r} in time: {e}") from e
+            raise
 
-    async def _store(self, place: _Partition, batch: _Batch) -> None:
-        """Send a batch until it is stored, refused for good or out of time."""
-        backoff = Backoff()
-        cause: Exception | None = None
-        deadline = batch.items[0].deadline
-        while True:
-            try:
-                async with asyncio.timeout_at(deadline):
-                    if cause:
-                        await backoff.wait(_wait_asked(cause))
-                    answer = await self._attempt(place, batch)
-            except TimeoutError:
-                state = "it was never sent"
-                if batch.attempts:
-                    state = f"it was sent {batch.attempts} times and may be stored"
-                late = DeliveryTimeout(f"not acknowledged in time: {state}: {cause}")
-                late.__cause__ = cause
-                self._fail(batch, late)
-                place.identity = None
-                return
-            except Error as e:
-                cause = e
-                if not await self._refused(place, batch, e):
-                    return
-                continue
-            self._done(place, batch, answer.base_offset, _DURABILITY[answer.durability])
-            return
+    def _choose(self, name: str, topic: Topic, key: bytes | None, number: int | None) -> Sender:
+        if number is None and key is not None:
+            number = partition_for(key, len(topic.leaders))
+        if number is None:
+            led = [n for n, leader in enumerate(topic.leaders) if leader] or [0]
+            self._sticky[name] = self._choose(name, topic, None, random.choice(led))
+            return self._sticky[name]
+        sender = self._senders.get((name, number))
+        if sender is None:
+            sender = self._senders[name, number] = Sender(self, topic.places[number])
+        return sender
 
-    async def _attempt(self, place: _Partition, batch: _Batch) -> ProduceResponse:
-        topic = await self._cluster.insist(place.topic)
-        if topic.id != place.topic_id:  # a namesake knows none of the numbers
-            place.topic_id, place.identity, batch.number = topic.id, None, None
-        if place.number >= len(topic.leaders):
-            raise Refused.of(Code.INVALID_PARTITION, f"it has {len(topic.leaders)} partitions")
-        live = await self._cluster.leader("produce", topic, place.number)
-        if batch.number is None:
-            if place.identity is None:
-                place.identity = await self._identify((place.topic, place.number))
-                place.sequence = 0
-            batch.number = (place.identity.id, place.identity.epoch, place.sequence)
-            place.sequence = (place.sequence + len(batch.items)) % 2**31
-        packed = _batch.build([i.record for i in batch.items], self._compression, batch.number)
-        batch.attempts += 1
-        request = ProduceRequest(topic.id, place.number, -1, Acks.DURABLE, 0, packed)
-        return await live.ask_one(request, ProduceResponse)
+    def _append(
+        self,
+        sender: Sender,
+        now: float,
+        timestamp: int,
+        key: bytes | None,
+        value: bytes | None,
+        headers: Sequence[Header],
+    ) -> Delivery:
+        batch, size = sender.open, 0
+        if batch and batch.count < self._batch_records and now - batch.opened < _OPEN_MAX:
+            size = batch.add(timestamp, key, value, headers, sender.bytes_max)
+        if not batch or not size:
+            if batch:  # it is full: the next records without a key go elsewhere
+                self._sticky.pop(sender.place.topic, None)
+            batch = Batch(Outcome(), 0, now)
+            size = batch.add(timestamp, key, value, headers, sender.bytes_max)
+            sender.enqueue(batch)
+        self._held += size
+        return Delivery(batch.outcome, batch.count - 1)
 
-    async def _identify(self, place: tuple[str, int]) -> _Identity:
+    async def _identify(self, used: InitProducerResponse | None) -> InitProducerResponse:
+        """Give a producer id other than the one under which a partition was numbered."""
         async with self._identifying:
-            if self._identity is None or place in self._identity.used:
+            if self._identity is None or self._identity is used:
                 live = await self._cluster.any()
-                given = await live.ask_one(InitProducerRequest(), InitProducerResponse)
-                self._identity = _Identity(given)
-            self._identity.used.add(place)
+                self._identity = await live.ask(InitProducerRequest(), InitProducerResponse)
             return self._identity
 
-    async def _refused(self, place: _Partition, batch: _Batch, e: Error) -> bool:
-        """Do what docs/protocol/behaviour.md says; True to send the batch again."""
-        code = e.code if isinstance(e, Refused) else None
-        match code:
-            case Code.DUPLICATE_SEQUENCE:
-                self._done(place, batch, None, "none")
-                return False
-            case Code.CORRUPT_BATCH if batch.damaged < _DAMAGED_RETRIES:
-                batch.damaged += 1
-                return True
-            case Code.OUT_OF_ORDER_SEQUENCE:
-                batch.maybe_stored = False
-                place.identity = batch.number = None
-                return True
-            case Code.UNKNOWN_PRODUCER if not batch.maybe_stored:
-                place.identity = batch.number = None
-                return True
-            case Code.UNKNOWN_TOPIC:
-                known = place.topic_id
-                try:
-                    if (await self._cluster.topic(place.topic, refresh=True)).id != known:
-                        return True
-                except Error as unanswered:
-                    if unanswered.retriable:
-                        return True
-                    e = unanswered
-            case Code.BATCH_TOO_LARGE | Code.INVALID_TIMESTAMP | Code.INVALID_REQUEST:
-                if len(batch.items) > 1:
-                    self._halve(place, batch, code)
-                    return False
-            case _ if e.retriable:
-                batch.maybe_stored |= batch.attempts > 0 and code not in _NOTHING_STORED
-                if topic := self._cluster.known(place.topic):
-                    self._cluster.learn(topic, e)
-                return True
-        self._fail(batch, e)
-        place.identity = None  # the sequences that it had are not used again
-        return False
+    async def flush(self) -> int:
+        """Wait for the results of all records so far; say how many failed since the last flush."""
+        began = monotonic()
+        for sender in list(self._senders.values()):
+            while sender.batches and sender.batches[0].opened <= began:
+                await self._changed.wait()
+        failed, self._failed = self._failed, 0
+        return failed
 
-    def _halve(self, place: _Partition, batch: _Batch, code: int) -> None:
-        """Find out which record is to blame, or make batches that are small enough."""
-        half = len(batch.items) // 2
-        place.waiting.appendleft(_Batch(batch.items[half:]))
-        place.waiting.appendleft(_Batch(batch.items[:half]))
-        place.identity = None
-        if code == Code.BATCH_TOO_LARGE:
-            self._batch_bytes = max(self._batch_bytes // 2, 1)
-
-    def _done(self, place: _Partition, batch: _Batch, base: int | None, durability: str) -> None:
-        for i, item in enumerate(batch.items):
-            offset = None if base is None else base + i
-            if not item.result.done():
-                item.result.set_result(Result(place.topic, place.number, offset, durability))
-        self._release(batch)
-
-    def _fail(self, batch: _Batch, error: Exception) -> None:
-        for item in batch.items:
-            if not item.result.done():
-                item.result.set_exception(error)
-                item.result.exception()  # whoever does not ask for it is not warned at exit
-        self._release(batch)
-
-    def _release(self, batch: _Batch) -> None:
-        self._held -= sum(item.size for item in batch.items)
-        self._room.set()
-
-    async def flush(self) -> None:
-        """Wait until every record that was taken has its result."""
-        while running := [place.task for place in self._partitions.values() if place.task]:
-            await asyncio.wait(running)
-
-    async def close(self, timeout: float = 30.0) -> None:
-        """Take no more records, and wait until those taken have their results.
-
-        What has none after so many seconds fails with Closed. It may be called twice.
-        """
+    async def close(self, timeout: float = 30.0) -> int:
+        """Take no more records, and flush. What has no result in time fails with Closed."""
         self._closed = True
-        self._room.set()
-        try:
-            async with asyncio.timeout(timeout):
-                await self.flush()
-        except TimeoutError:
-            pass
-        left = Closed("the producer was closed before the record was acknowledged")
-        tasks = [place.task for place in self._partitions.values() if place.task]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
-        for place in self._partitions.values():
-            place.task = None  # one that never ran has not said so itself
-            waiting = [e.items if isinstance(e, _Batch) else [e] for e in place.waiting]
-            place.waiting.clear()
-            if items := list(itertools.chain(*waiting)):
-                self._fail(_Batch(items), left)
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
-        await self.close()
-
-
-def _wait_asked(cause: Exception) -> float:
-    return cause.details.wait_ms / 1000 if isinstance(cause, Refused) else 0
+        self._changed.notify()
+        await within(timeout, self._changed.until(lambda: self._held == 0))
+        for sender in self._senders.values():
+            sender.fail_all(Closed("the producer was closed before the record was acknowledged"))
+        self._cluster.users.discard(self)
+        return await self.flush()

@@ -1,247 +1,258 @@
 """The same client for programs without an event loop: every call waits for its outcome.
 
 The connections live on a thread of their own, so that a program that is busy does not lose them.
-Clients and producers may be used by any threads; a consumer belongs to one, and only its close may
-be called by another.
+Each call is handed to that thread: who needs speed takes many records at a time, with send_all and
+poll. Clients, producers and queue consumers may be used by any threads; other consumers belong to
+one, and only their close may be called by another.
 """
 
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
 import threading
-from collections import deque
-from collections.abc import Coroutine, Iterable, Iterator, Mapping
-from types import TracebackType
-from typing import Any, Self, TypedDict, TypeVar, Unpack
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from concurrent.futures import Future
+from functools import partial
+from typing import ParamSpec, Self, TypeVar, Unpack
 
 import pulsemq
-from pulsemq._reading import Reset, Start
-from pulsemq.errors import Closed
-from pulsemq.record import Header, Record, Result
+from pulsemq._loop import Loop
+from pulsemq._protocol.settle import Settlement
+from pulsemq._reading import Reading
+from pulsemq._tasks import Closing
+from pulsemq.options import (
+    Callback,
+    ConnectOptions,
+    ConsumerOptions,
+    GroupOptions,
+    ProducerOptions,
+    QueueOptions,
+)
+from pulsemq.record import Record, Result
 
+P = ParamSpec("P")
 T = TypeVar("T")
-
-
-class ConnectOptions(TypedDict, total=False):
-    """Those of pulsemq.connect."""
-
-    name: str
-    timeout: float
-    connect_timeout: float
-    request_timeout: float
-    keepalive: float
-    metadata_age: float
-
-
-class ProducerOptions(TypedDict, total=False):
-    """Those of pulsemq.Client.producer."""
-
-    compression: pulsemq.Compression
-    batch_bytes: int
-    batch_records: int
-    buffer_bytes: int
-    delivery_timeout: float
-
-
-class ConsumerOptions(TypedDict, total=False):
-    """Those of pulsemq.Client.consumer."""
-
-    start: Start
-    reset: Reset
-    skip_damaged: bool
-    fetch_bytes: int
-    buffer_bytes: int
-
-
-class _Loop:
-    """An event loop on a thread of its own."""
-
-    def __init__(self) -> None:
-        self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._loop.run_forever, name="pulsemq", daemon=True)
-        self._thread.start()
-
-    def call(self, work: Coroutine[Any, Any, T]) -> T:
-        if self._loop.is_closed():
-            work.close()
-            raise Closed("the client is closed")
-        outcome = asyncio.run_coroutine_threadsafe(work, self._loop)
-        try:
-            return outcome.result()
-        except BaseException:  # also when the program is interrupted while it waits
-            outcome.cancel()
-            raise
-
-    def end(self) -> None:
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join()
-        self._loop.close()
 
 
 class _Closing:
     """What ends with its with statement."""
 
-    def close(self) -> None:
-        raise NotImplementedError
+    def __init__(self, loop: Loop, inner: Closing) -> None:
+        self._loop, self._inner = loop, inner
+
+    def close(self, timeout: float = 30.0) -> None:
+        """Close as the asynchronous one does. It may be called twice."""
+        if not self._loop.ended:
+            self._loop.wait(lambda: self._inner.close(timeout))
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.close()
+
+
+async def _or_none(work: Awaitable[T], timeout: float | None) -> T | None:
+    try:
+        async with asyncio.timeout(timeout):
+            return await work
+    except TimeoutError:
+        return None
+
+
+def _with_future(
+    submit: Callable[P, Awaitable[pulsemq.Delivery]],
+) -> Callable[P, Awaitable[Future[Result]]]:
+    async def take(*arguments: P.args, **keywords: P.kwargs) -> Future[Result]:
+        """Take a record to be sent, and return its result to come."""
+        future: Future[Result] = Future()
+        future.set_running_or_notify_cancel()  # it is on its way: nobody can cancel it
+        (await submit(*arguments, **keywords)).when_done(
+            lambda r: future.set_exception(r) if isinstance(r, Exception) else future.set_result(r)
+        )
+        return future
+
+    return take
 
 
 class Producer(_Closing):
     """Sends records: see pulsemq.Producer."""
 
-    def __init__(self, loop: _Loop, producer: pulsemq.Producer) -> None:
-        self._loop, self._producer = loop, producer
+    def __init__(self, loop: Loop, producer: pulsemq.Producer) -> None:
+        super().__init__(loop, producer)
+        self._producer = producer
+        self.send = loop.blocking(producer.send)
+        self.submit = loop.blocking(_with_future(producer.submit))
+        self.flush = loop.blocking(producer.flush)
 
-    def send(
-        self,
-        topic: str,
-        value: bytes | str | None,
-        *,
-        key: bytes | str | None = None,
-        headers: Mapping[str, bytes | None] | Iterable[Header] = (),
-        partition: int | None = None,
-        timestamp: int | None = None,
-    ) -> Result:
-        """Send a record and wait until it is stored."""
-        return self.submit(
-            topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp
-        ).result()
+    def send_all(
+        self, topic: str, records: Iterable[tuple[bytes | str | None, bytes | str | None]]
+    ) -> list[Result]:
+        """Send pairs of key and value, and wait until all are stored or one has failed."""
+        pairs = list(records)
 
-    def submit(
-        self,
-        topic: str,
-        value: bytes | str | None,
-        *,
-        key: bytes | str | None = None,
-        headers: Mapping[str, bytes | None] | Iterable[Header] = (),
-        partition: int | None = None,
-        timestamp: int | None = None,
-    ) -> concurrent.futures.Future[Result]:
-        """Take a record to be sent, and return its result to come."""
+        async def send() -> list[Result]:
+            taken = [await self._producer.submit(topic, value, key=key) for key, value in pairs]
+            return [await delivery for delivery in taken]
 
-        async def take() -> concurrent.futures.Future[Result]:
-            stored = await self._producer.submit(
-                topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp
-            )
-            outcome: concurrent.futures.Future[Result] = concurrent.futures.Future()
-            outcome.set_running_or_notify_cancel()  # it is on its way: nobody can cancel it
-
-            def tell(done: asyncio.Future[Result]) -> None:
-                if error := done.exception():
-                    outcome.set_exception(error)
-                else:
-                    outcome.set_result(done.result())
-
-            stored.add_done_callback(tell)
-            return outcome
-
-        return self._loop.call(take())
-
-    def flush(self) -> None:
-        """Wait until every record that was taken has its result."""
-        self._loop.call(self._producer.flush())
-
-    def close(self, timeout: float = 30.0) -> None:
-        """Take no more records, and wait until those taken have their results."""
-        self._loop.call(self._producer.close(timeout))
+        return self._loop.wait(send)
 
 
 class Consumer(_Closing):
     """Reads records: see pulsemq.Consumer. for record in consumer."""
 
-    def __init__(self, loop: _Loop, consumer: pulsemq.Consumer) -> None:
-        self._loop, self._consumer = loop, consumer
-        self._left: deque[Record] = deque()  # of one partition, on their way to the loop
-        self._lock = threading.Lock()
+    def __init__(self, loop: Loop, consumer: Reading) -> None:
+        super().__init__(loop, consumer)
+        self._consumer = consumer
+        self._reader: threading.Thread | None = None
+        self.begin = loop.blocking(consumer.begin)
+        self.seek = loop.blocking(consumer.seek)
+        self.pause = loop.blocking(consumer.pause)
+        self.resume = loop.blocking(consumer.resume)
 
     def __iter__(self) -> Iterator[Record]:
         return self
 
     def __next__(self) -> Record:
-        """Wait for the next record. It raises what pulsemq.Consumer does."""
-        with self._lock:
-            if not self._left:
-                self._left.extend(self._loop.call(self._consumer.poll()))
-            if not self._left:
-                raise StopIteration
-            return self._left.popleft()
+        for record in self.poll(1):
+            return record
+        raise StopIteration
 
-    def seek(self, topic: str, partition: int, offset: int) -> None:
-        """Go on at another offset, also after the partition has stopped."""
-        with self._lock:
-            self._loop.call(self._consumer.seek(topic, partition, offset))
-            if self._left and (self._left[0].topic, self._left[0].partition) == (topic, partition):
-                self._left.clear()
+    def poll(self, most: int = 8192, timeout: float | None = None) -> list[Record]:
+        """Wait for records; none come after so many seconds, or when the consumer is closed."""
+        self._reader = threading.current_thread()
+        return self._loop.wait(lambda: _or_none(self._consumer.poll(most), timeout)) or []
 
     def positions(self) -> dict[tuple[str, int], int]:
         """Give the offset of the next record of each partition, by topic and number."""
-        with self._lock:
-            positions = self._consumer.positions()
-            if self._left:
-                positions[self._left[0].topic, self._left[0].partition] = self._left[0].offset
-            return positions
+        return self._loop.call(self._consumer.positions)
 
-    def close(self) -> None:
-        """Stop reading; a loop over the consumer ends behind what it has been given."""
-        self._loop.call(self._consumer.close())
+
+class GroupConsumer(Consumer):
+    """A member of a group: see pulsemq.GroupConsumer. Callbacks run on threads of their own."""
+
+    def __init__(self, loop: Loop, consumer: pulsemq.GroupConsumer) -> None:
+        super().__init__(loop, consumer)
+        self._member = consumer
+        self.commit = loop.blocking(consumer.commit)
+
+    def close(self, timeout: float = 30.0) -> None:
+        """Commit and leave. Another thread than the reader's waits for the record at hand."""
+        reader = self._reader
+        if not reader or reader is threading.current_thread() or not reader.is_alive():
+            self._loop.post(self._member._abandon)
+        if not self._loop.ended:
+            self._loop.wait(lambda: self._member._close(timeout))
+
+
+class QueueMessage:
+    """A leased message: see pulsemq.QueueMessage. Settling it waits for the broker's answer."""
+
+    def __init__(self, loop: Loop, message: pulsemq.QueueMessage) -> None:
+        self._message = message
+        self.record, self.key, self.value = message.record, message.key, message.value
+        self.attempt, self.last = message.attempt, message.last
+        self.ack = loop.blocking(message.ack)
+        self.nack = loop.blocking(message.nack)
+        self.reject = loop.blocking(message.reject)
+        self.release = loop.blocking(message.release)
+        self.extend = loop.blocking(message.extend)
+
+
+class QueueConsumer(_Closing):
+    """A member of a queue group: see pulsemq.QueueConsumer. Each thread may have its own loop."""
+
+    def __init__(self, loop: Loop, consumer: pulsemq.QueueConsumer) -> None:
+        super().__init__(loop, consumer)
+        self._consumer = consumer
+
+    def poll(self, timeout: float | None = None) -> QueueMessage | None:
+        """Wait for a message, which the caller has to settle."""
+        message = self._loop.wait(lambda: _or_none(self._consumer.poll(), timeout))
+        return QueueMessage(self._loop, message) if message else None
+
+    def __iter__(self) -> Iterator[QueueMessage]:
+        while message := self.poll():
+            how = Settlement.NACK
+            try:
+                yield message
+                how = Settlement.ACK
+            finally:
+                self._loop.post(partial(message._message._settle, how, self._consumer._report))
+
+
+class Admin:
+    """Topics and groups: see pulsemq.Admin."""
+
+    def __init__(self, loop: Loop, admin: pulsemq.Admin) -> None:
+        self.create_topic = loop.blocking(admin.create_topic)
+        self.alter_topic = loop.blocking(admin.alter_topic)
+        self.delete_topic = loop.blocking(admin.delete_topic)
+        self.describe_topic = loop.blocking(admin.describe_topic)
+        self.topics = loop.blocking(admin.topics)
+        self.offsets = loop.blocking(admin.offsets)
+        self.delete_records = loop.blocking(admin.delete_records)
+        self.groups = loop.blocking(admin.groups)
+        self.describe_group = loop.blocking(admin.describe_group)
+        self.group_offsets = loop.blocking(admin.group_offsets)
+        self.describe_queue = loop.blocking(admin.describe_queue)
+        self.seek_group = loop.blocking(admin.seek_group)
+        self.delete_group = loop.blocking(admin.delete_group)
+
+
+def _on_thread(callback: Callback | None) -> Callback | None:
+    if callback is None:
+        return None
+
+    async def call(partitions: list[tuple[str, int]]) -> None:
+        await asyncio.to_thread(callback, partitions)
+
+    return call
 
 
 class Client(_Closing):
     """Knows a cluster: see pulsemq.Client, whose producers and consumers take the same options."""
 
-    def __init__(self, loop: _Loop, client: pulsemq.Client) -> None:
-        self._loop, self._client = loop, client
-        self._closed = False
+    def __init__(self, loop: Loop, client: pulsemq.Client) -> None:
+        super().__init__(loop, client)
+        self._client = client
+        self.admin = Admin(loop, client.admin)
 
     def producer(self, **options: Unpack[ProducerOptions]) -> Producer:
-        async def make() -> pulsemq.Producer:
-            return self._client.producer(**options)
-
-        return Producer(self._loop, self._loop.call(make()))
+        return Producer(self._loop, self._loop.call(lambda: self._client.producer(**options)))
 
     def consumer(self, *topics: str, **options: Unpack[ConsumerOptions]) -> Consumer:
-        async def make() -> pulsemq.Consumer:
-            return self._client.consumer(*topics, **options)
+        made = self._loop.call(lambda: self._client.consumer(*topics, **options))
+        return Consumer(self._loop, made)
 
-        return Consumer(self._loop, self._loop.call(make()))
+    def group_consumer(
+        self, group: str, *topics: str, **options: Unpack[GroupOptions]
+    ) -> GroupConsumer:
+        options["on_assigned"] = _on_thread(options.get("on_assigned"))
+        options["on_revoked"] = _on_thread(options.get("on_revoked"))
+        options["on_lost"] = _on_thread(options.get("on_lost"))
+        made = self._loop.call(lambda: self._client.group_consumer(group, *topics, **options))
+        return GroupConsumer(self._loop, made)
 
-    def create_topic(
-        self,
-        name: str,
-        partitions: int = 1,
-        *,
-        replicas: int = 0,
-        config: Mapping[str, str] | None = None,
-    ) -> int:
-        """Create a topic and return its number of partitions. When it returns, the topic serves."""
-        return self._loop.call(
-            self._client.create_topic(name, partitions, replicas=replicas, config=config)
-        )
+    def queue_consumer(
+        self, group: str, *topics: str, **options: Unpack[QueueOptions]
+    ) -> QueueConsumer:
+        made = self._loop.call(lambda: self._client.queue_consumer(group, *topics, **options))
+        return QueueConsumer(self._loop, made)
 
-    def close(self) -> None:
+    def close(self, timeout: float = 30.0) -> None:
         """Close every producer and consumer, and all connections. It may be called twice."""
-        if not self._closed:
-            self._closed = True
-            self._loop.call(self._client.close())
-            self._loop.end()
+        super().close(timeout)
+        self._loop.end()
 
 
 def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
     """Connect to a cluster, with the options of pulsemq.connect."""
-    loop = _Loop()
+    if callable(token := options.get("token")):  # it may wait for its issuer
+        options["token"] = lambda: asyncio.to_thread(lambda: str(token()))
+    loop = Loop()
     try:
-        return Client(loop, loop.call(pulsemq.connect(brokers, **options)))
+        return Client(loop, loop.wait(lambda: pulsemq.connect(brokers, **options)))
     except BaseException:
         loop.end()
         raise

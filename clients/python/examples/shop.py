@@ -1,0 +1,56 @@
+"""A small shop: orders, a billing group, a mail queue with retries and replayed dead letters.
+
+python examples/shop.py mq://localhost:9090
+"""
+
+import asyncio
+import sys
+
+import pulsemq
+
+ORDERS = {"anna": "two chairs", "bert": "a table"}
+
+
+async def bill(client: pulsemq.Client, producer: pulsemq.Producer) -> None:
+    async with client.group_consumer("billing", "orders") as billing:
+        for _ in ORDERS:  # a service would say: async for order in billing
+            order = await anext(billing)
+            print("billed", (order.key or b"").decode(), "for", (order.value or b"").decode())
+            await producer.send("mails", order.key)
+        await billing.commit()
+
+
+async def mail(client: pulsemq.Client, known: set[str], deliveries: int) -> None:
+    async with client.queue_consumer("mailers", "mails") as mails:
+        async for message in mails:
+            customer = (message.value or b"").decode()
+            if customer not in known:
+                await message.reject("no such address")
+            elif customer == "anna" and message.attempt == 1:
+                await message.nack(0.1, "her server is busy")
+            else:
+                print("mailed", customer, "in attempt", message.attempt)
+                await message.ack()
+            if not (deliveries := deliveries - 1):
+                break
+
+
+async def main(brokers: str) -> None:
+    async with await pulsemq.connect(brokers) as client:
+        await client.admin.create_topic("orders", 1)
+        await client.admin.create_topic("mails.dead", 1)
+        await client.admin.create_topic("mails", 1, config={"dead.letter.topic": "mails.dead"})
+        producer = client.producer()
+        for customer, goods in ORDERS.items():
+            await producer.send("orders", goods, key=customer)
+        await bill(client, producer)
+        await mail(client, {"anna"}, deliveries=3)
+
+        letter = await anext(client.consumer("mails.dead"))
+        await producer.send("mails", letter.value)
+        print("replayed the mail to", (letter.value or b"").decode())
+        await mail(client, {"anna", "bert"}, deliveries=1)
+
+
+if __name__ == "__main__":
+    asyncio.run(main(sys.argv[1]))

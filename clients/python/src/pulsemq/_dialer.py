@@ -1,0 +1,109 @@
+"""Making connections, and making them again."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from time import monotonic
+from typing import Literal
+
+from pulsemq import _login
+from pulsemq._address import Address
+from pulsemq._backoff import Backoff
+from pulsemq._connection import Connection
+from pulsemq._tasks import shared
+from pulsemq._wire import Malformed
+from pulsemq.errors import Closed, Code, Error, Unreachable
+from pulsemq.interceptor import Interceptor
+from pulsemq.options import Token
+
+# A fetched megabyte must not stand in front of acknowledgements, nor a batch before a heartbeat.
+Role = Literal["produce", "consume", "coordinate"]
+
+
+@dataclass(repr=False)  # it has secrets
+class Settings:
+    """ConnectOptions with their defaults."""
+
+    name: str = "pulsemq-python"
+    timeout: float = 10.0
+    connect_timeout: float = 5.0
+    request_timeout: float = 30.0
+    keepalive: float = 3.0
+    metadata_age: float = 60.0
+    tls: ssl.SSLContext | None = None
+    credentials: tuple[str, str] | None = None
+    token: Token | None = None
+    interceptors: Sequence[Interceptor] = ()
+
+
+@dataclass
+class _Link:
+    live: Connection | None = None
+    attempt: asyncio.Task[Connection] | None = None  # the last one, which all callers share
+    retry_at: float = 0
+    backoff: Backoff = field(default_factory=lambda: Backoff(0.05, 2.0))
+
+
+class Dialer:
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+        self._links: dict[tuple[Role, Address], _Link] = {}
+        self.answered: dict[int, Address] = {}  # where each node was found last
+        self.closed = False
+
+    def connections(self, role: Role | None = None) -> list[Connection]:
+        links = (link for (its, _), link in self._links.items() if role in (its, None))
+        return [link.live for link in links if link.live and not link.live.failure]
+
+    async def connect(self, role: Role, address: Address) -> Connection:
+        """Give the connection. After a failure, and until its back-off is over, raise that."""
+        link = self._links.get((role, address)) or self._links.setdefault((role, address), _Link())
+        if link.live and not link.live.failure:
+            return link.live
+        if not link.attempt or (link.attempt.done() and monotonic() >= link.retry_at):
+            link.attempt = shared(self._attempt(link, address))
+        return await asyncio.shield(link.attempt)
+
+    async def _attempt(self, link: _Link, address: Address) -> Connection:
+        peer = f"{address[0]}:{address[1]}"
+        try:
+            async with asyncio.timeout(self._settings.connect_timeout):
+                link.live = await self._open(peer, address)
+        except (OSError, ValueError, Malformed, Error) as e:
+            link.retry_at = monotonic() + link.backoff.next()
+            if isinstance(e, Error) and (self.closed or e.code == Code.UNAUTHENTICATED):
+                raise
+            plain = isinstance(e, ssl.SSLError) and e.reason == "WRONG_VERSION_NUMBER"
+            hint = "; it does not speak TLS: try mq://" if plain else ""
+            raise Unreachable(f"{peer}: {str(e) or type(e).__name__}{hint}") from e
+        link.backoff.reset()
+        self.answered[link.live.hello.node_id] = address
+        return link.live
+
+    async def _open(self, peer: str, address: Address) -> Connection:
+        s = self._settings
+        _, live = await asyncio.get_running_loop().create_connection(
+            lambda: Connection(peer, s.keepalive, s.request_timeout), *address, ssl=s.tls
+        )
+        try:
+            await live.greet(s.name)
+            if any(c.hello.cluster_id != live.hello.cluster_id for c in self.connections()):
+                raise Unreachable(f"it belongs to another cluster, {live.hello.cluster_id}")
+            if live.hello.mechanisms and s.credentials:
+                await _login.with_secret(live, *s.credentials)
+            elif live.hello.mechanisms and s.token:
+                await _login.with_token(live, s.token)
+            if self.closed:
+                raise Closed("the client is closed")
+        except BaseException:
+            live.end(Closed("the attempt to connect was given up"))
+            raise
+        return live
+
+    def close(self) -> None:
+        self.closed = True
+        for live in self.connections():
+            live.end(Closed("the client is closed"))

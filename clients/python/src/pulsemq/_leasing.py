@@ -1,0 +1,182 @@
+"""Being leased the records of partitions: "Queue groups" in docs/protocol/behaviour.md."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any
+
+from pulsemq import _batch
+from pulsemq._backoff import Backoff
+from pulsemq._cluster import TOPIC_GONE, Place
+from pulsemq._connection import Connection
+from pulsemq._protocol.lease import LeasePartition, LeaseRequest, LeaseResponse
+from pulsemq._protocol.leased import LeasedPush
+from pulsemq._protocol.settle import Settlement
+from pulsemq._protocol.shared import TopicPartition
+from pulsemq._settler import Outcome, Settler
+from pulsemq._subscription import Subscription
+from pulsemq._tasks import spawn
+from pulsemq._wire import Malformed
+from pulsemq.errors import Code, Error, PartitionError, Refused
+from pulsemq.queue_message import QueueMessage
+
+if TYPE_CHECKING:
+    from pulsemq.queue import QueueConsumer
+
+# After these the next assignment or heartbeat tells what has become of the partition.
+_WAIT = {*TOPIC_GONE, Code.STALE_EPOCH, Code.UNKNOWN_GROUP}
+
+
+def _ignore(_: Error | None) -> None:
+    """An outcome without which the record merely comes again."""
+
+
+def give_back(messages: Iterable[QueueMessage]) -> None:
+    """Release those that the application has not been given."""
+    for message in [m for m in messages if m._begun is None]:
+        message._settle(Settlement.RELEASE, _ignore)
+
+
+class LeasedPartition:
+    """One partition under one membership. Once stopped it lives on until all is settled."""
+
+    def __init__(self, queue: QueueConsumer, place: Place, owner_epoch: int) -> None:
+        self._queue, self.place, self.owner_epoch = queue, place, owner_epoch
+        self.member = queue._member.id
+        self.settler = Settler(queue._cluster, queue._group, self.member, place, queue._idle)
+        self.held: dict[QueueMessage, None] = {}  # leased and not settled, in order
+        self.subscription: Leasing | None = None  # the last one that it was added to
+        self.attached = False  # it is there, and has taken up what an earlier connection left
+        self.stopped = False
+        self._task = spawn(self._run())
+
+    @property
+    def busy(self) -> bool:
+        return bool(self.held) or self.settler.busy
+
+    async def _run(self) -> None:
+        backoff, new = Backoff(0.05, 2.0), False
+        while True:
+            try:
+                await self._lease(new, backoff)
+            except Error as e:
+                self.attached = False
+                if e.code == Code.OFFSET_OUT_OF_RANGE and not new:
+                    new = True  # the group has not begun in the partition
+                elif e.retriable or e.code in _WAIT or e.code == Code.OFFSET_OUT_OF_RANGE:
+                    await backoff.wait(e)
+                else:
+                    self._queue._raise_later(
+                        PartitionError(self.place.topic, self.place.number, -1, True, e)
+                    )
+                    self.stop()
+                    return
+
+    async def _lease(self, new: bool, backoff: Backoff) -> None:
+        queue, key = self._queue, self.place[1:]
+        start = await queue._cluster.offset(self.place, queue._start) if new else -1
+        async with queue._cluster.leader("consume", self.place) as live:
+            subscription = self.subscription = queue._subscription(live, self.member)
+            subscription.partitions[key] = self
+            request = subscription.request()
+            request.add = [LeasePartition(*key, -1, self.owner_epoch, start)]
+            request.ack_timeout_ms, request.workers = queue._ack_timeout_ms, queue._concurrency
+            ended = await subscription.add(self, request)
+            for message in self.held:
+                message._keep()
+            await queue._idle.until(lambda: not self.settler.busy)
+            self.attached = True
+            backoff.reset()
+            queue._grant_soon()
+            await ended
+
+    def receive(self, push: LeasedPush) -> None:
+        topic, _, number = self.place
+        absent, reason, records = Settlement.ACK, "", {}  # compaction has taken it out
+        try:
+            batches = _batch.split(push.batches)
+            records = {r.offset: r for batch in batches for r in batch.records(topic, number)}
+        except (Malformed, ImportError) as e:  # the attempts count, so that it ends as dead
+            absent, reason = Settlement.NACK, f"it cannot be read: {e}"[:256]
+            self._queue._report(Error(f"topic {topic!r} partition {number}: {reason}"))
+        for lease in push.leases:
+            for offset in range(lease.base_offset, lease.next_offset):
+                if record := records.get(offset):
+                    message = QueueMessage(self, record, lease, push.timeout_ms / 1000)
+                    self.held[message] = None
+                    self._queue._ready[message] = None
+                else:
+                    self.settler.add(Outcome(offset, (lease.attempt, absent, 0, reason), _ignore))
+        if self.stopped:
+            give_back(self.held)
+        self._queue._arrived.notify()
+
+    def forget(self, message: QueueMessage) -> None:
+        self.held.pop(message, None)
+        self._queue._forget(message)
+
+    def tick(self, now: float) -> None:
+        """See to the leases of which half has passed."""
+        for message in [m for m in self.held if m._extend_at <= now and not m._extending]:
+            if message._begun is None:
+                give_back([message])
+            elif now - message._begun > self._queue._handle_timeout:
+                message._lose()
+            elif self.attached or self.stopped:
+                message._keep()
+
+    def stop(self) -> None:
+        if self.stopped:
+            return
+        self.stopped = True
+        self._task.cancel()
+        if self.subscription:
+            request = self.subscription.request()
+            request.remove = [TopicPartition(*self.place[1:])]
+            # Before that is done, what is released would be leased to this member again.
+            self.settler.after = self.subscription.change(request)
+            self.subscription.end(self, Error("the partition is given up"))
+        give_back(self.held)
+
+
+class Leasing(Subscription[LeasedPartition]):
+    """The subscription of one membership with one broker."""
+
+    def __init__(self, live: Connection, group: str, member: str) -> None:
+        super().__init__(live, LeaseRequest(0, group, member, [], [], 0, 0, False), LeaseResponse)
+        self.key = (live.hello.node_id, member)
+        self.partitions: dict[tuple[bytes, int], LeasedPartition] = {}
+        self._credit = 0  # granted and not used yet
+
+    def request(self) -> LeaseRequest:
+        return LeaseRequest(self.id, "", "", [], [], 0, 0, False)
+
+    def grant(self, room: int) -> None:
+        """Let the broker lease so many more than are here."""
+        request = self.request()
+        request.credit_records = more = room - self._credit
+        if more > 0:
+            self._credit = room
+
+            def answered(answer: asyncio.Future[Any]) -> None:
+                self._credit -= more if answer.exception() else 0
+
+            self.change(request).add_done_callback(answered)
+
+    def receive(self, payload: bytes) -> None:
+        push = LeasedPush.decode(payload)
+        count = sum(max(lease.next_offset - lease.base_offset, 0) for lease in push.leases)
+        if count > self._credit:
+            raise Malformed(f"{count} records are leased on a credit of {self._credit}")
+        self._credit -= count
+        if partition := self.partitions.get((bytes(push.topic_id), push.partition)):
+            partition.receive(push)
+            if push.error:
+                self.end(partition, Refused(push.error))
+
+    def close(self) -> None:
+        request = self.request()
+        request.close = True
+        self.live.listeners.pop(self.id, None)
+        self.change(request)

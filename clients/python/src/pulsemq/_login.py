@@ -1,0 +1,59 @@
+"""Logging in: docs/protocol/auth.md."""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+import inspect
+import re
+import secrets
+from base64 import b64decode, b64encode
+
+from pulsemq._connection import Connection
+from pulsemq._protocol.auth import AuthRequest, AuthResponse
+from pulsemq.errors import Code, Refused, Unreachable
+from pulsemq.options import Token
+
+_ITERATIONS = range(4096, 65536 + 1)
+_CHALLENGE = re.compile(rb"r=([^,]+),s=([A-Za-z0-9+/]+=*),i=(\d{1,9})(?:,.*)?")
+
+
+class Scram:
+    """The client's side of one exchange of SCRAM-SHA-256 (RFC 5802, RFC 7677)."""
+
+    def __init__(self, user: str, secret: str, nonce: str) -> None:
+        self._secret, self._nonce = secret.encode(), nonce.encode()
+        self._bare = f"n={user.replace('=', '=3D').replace(',', '=2C')},r={nonce}".encode()
+        self.first = b"n,," + self._bare
+
+    def answer(self, challenge: bytes) -> tuple[bytes, bytes]:
+        """Give the final message, and what a broker that knows the secret answers to it."""
+        found = _CHALLENGE.fullmatch(challenge)
+        if not found or not found[1].startswith(self._nonce) or int(found[3]) not in _ITERATIONS:
+            raise Refused.of(Code.UNAUTHENTICATED, "the broker's SCRAM challenge is not safe")
+        salted = hashlib.pbkdf2_hmac("sha256", self._secret, b64decode(found[2]), int(found[3]))
+        final = b"c=biws,r=" + found[1]
+        signed = b",".join((self._bare, challenge, final))
+        key = hmac.digest(salted, b"Client Key", "sha256")
+        signature = hmac.digest(hashlib.sha256(key).digest(), signed, "sha256")
+        proof = bytes(a ^ b for a, b in zip(key, signature, strict=True))
+        expected = hmac.digest(hmac.digest(salted, b"Server Key", "sha256"), signed, "sha256")
+        return final + b",p=" + b64encode(proof), b"v=" + b64encode(expected)
+
+
+async def with_secret(live: Connection, user: str, secret: str) -> None:
+    scram = Scram(user, secret, secrets.token_hex(16))
+    challenge = await live.ask(AuthRequest("SCRAM-SHA-256", scram.first), AuthResponse)
+    final, expected = scram.answer(bytes(challenge.data))
+    last = await live.ask(AuthRequest("", final), AuthResponse)
+    if not last.done or not hmac.compare_digest(last.data, expected):
+        raise Refused.of(Code.UNAUTHENTICATED, "the broker has not proved that it knows the secret")
+
+
+async def with_token(live: Connection, token: Token) -> None:
+    try:
+        given = token if isinstance(token, str) else token()
+        text = await given if inspect.isawaitable(given) else given
+    except Exception as e:  # its issuer may be back at the next attempt
+        raise Unreachable(f"the function for tokens has failed: {e}") from e
+    await live.ask(AuthRequest("BEARER", text.encode()), AuthResponse)

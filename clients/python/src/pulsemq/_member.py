@@ -1,0 +1,147 @@
+"""Belonging to a group of either kind: "The member's loop" in docs/protocol/behaviour.md."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import uuid
+from time import monotonic
+from typing import Protocol
+
+from pulsemq._backoff import Backoff, retry
+from pulsemq._cluster import Cluster, Place
+from pulsemq._connection import M
+from pulsemq._protocol.heartbeat import HeartbeatRequest, HeartbeatResponse
+from pulsemq._protocol.join_group import JoinGroupRequest, JoinGroupResponse
+from pulsemq._protocol.leave_group import LeaveGroupRequest, LeaveGroupResponse
+from pulsemq._protocol.shared import GroupAssignment
+from pulsemq._tasks import Signal, shared, spawn, within
+from pulsemq._wire import Message
+from pulsemq.errors import Code, Error
+from pulsemq.options import require_positive
+
+# A member that does not leave keeps its partitions from others for a session time-out: it has so
+# many seconds for its last outcomes, and again for leaving, whatever its deadline is.
+CLOSE_LEAST = 1.0
+
+
+def time_to_close(deadline: float) -> float:
+    return max(deadline - monotonic(), CLOSE_LEAST)
+
+
+class Owner(Protocol):
+    """The consumer for which a member belongs to the group."""
+
+    async def _apply(self, given: dict[Place, int]) -> None:
+        """Give up all but these partitions, and take them with their owner epochs."""
+
+    async def _lose_all(self, failure: Error | None) -> None:
+        """Stop at once; with a failure, for good."""
+
+    def _stuck(self) -> bool:
+        """Say whether the application has asked for nothing for too long."""
+
+
+class Member:
+    def __init__(
+        self,
+        cluster: Cluster,
+        owner: Owner,
+        group: str,
+        kind: int,
+        topics: tuple[str, ...],
+        pattern: str,
+        instance: str,
+        session: float,
+        rebalance: float,
+    ) -> None:
+        if not topics and not pattern:
+            raise ValueError("neither a topic nor a pattern was named")
+        require_positive(session_timeout=session, rebalance_timeout=rebalance)
+        self._cluster, self._owner, self._session = cluster, owner, session
+        self.group, self._instance, self.id = group, instance, ""
+        timeouts = round(session * 1000), round(rebalance * 1000)
+        self._join = JoinGroupRequest(
+            group, kind, "", instance, cluster.settings.name, *timeouts, list(topics), pattern
+        )
+        self._joining: asyncio.Task[JoinGroupResponse] | None = None  # until it is removed
+        self._task: asyncio.Task[None] | None = None
+        self._newest, self._applied = GroupAssignment(-1, False, []), -1
+        self._changed = Signal()
+
+    def start(self) -> None:
+        self._task = self._task or spawn(self._belong())
+
+    async def _ask(self, request: Message, kind: type[M], wait: float = 0) -> M:
+        return await self._cluster.ask_coordinator(self.group, request, kind, wait)
+
+    async def _belong(self) -> None:
+        failure = None
+        while not failure:
+            # A join that nobody answered may have been heard: it is repeated under the same id.
+            self.id = self._join.member_id = uuid.uuid4().hex
+            self._joining = shared(retry(lambda: self._ask(self._join, JoinGroupResponse)))
+            try:
+                await self._live(await asyncio.shield(self._joining))
+            except Error as e:
+                if not e.retriable:
+                    self._joining = None
+                    failure = None if e.code in (Code.UNKNOWN_MEMBER, Code.UNKNOWN_GROUP) else e
+            await self._owner._lose_all(failure)
+            await within(self._session, self._leave(returning=False))
+            backoff = Backoff()
+            await backoff.wait()
+            while not failure and self._owner._stuck():
+                await backoff.wait()
+
+    async def _live(self, joined: JoinGroupResponse) -> None:
+        """Send signs of life, and have assignments applied, until the membership is over."""
+        self._newest, self._applied = joined.assignment, -1
+        applier = spawn(self._apply_all())
+        try:
+            while not self._owner._stuck():
+                await self._beat(joined.member_epoch)
+        finally:
+            applier.cancel()
+
+    async def _beat(self, epoch: int) -> None:
+        usual = min(self._session / 4, 5.0)
+        # Until the newest assignment is applied the broker would answer at once.
+        await within(usual, self._changed.until(lambda: self._applied == self._newest.version))
+        waits = iter([round(usual * 1000)])  # and 0 after one that had no answer
+
+        async def attempt() -> HeartbeatResponse:
+            who = (self.group, self.id, self._instance, epoch)
+            request = HeartbeatRequest(*who, self._applied, next(waits, 0))
+            return await self._ask(request, HeartbeatResponse, usual)
+
+        # After a session without an answer others may have everything.
+        self._newest = (await retry(attempt, self._session)).assignment or self._newest
+        self._changed.notify()
+
+    async def _apply_all(self) -> None:
+        while True:
+            await self._changed.until(lambda: self._applied != self._newest.version)
+            assignment = self._newest
+            await self._owner._apply(
+                {
+                    Place(topic.name, bytes(topic.topic_id), p.partition): p.owner_epoch
+                    for topic in assignment.topics
+                    for p in topic.partitions
+                }
+            )
+            self._applied = assignment.version
+            self._changed.notify()
+
+    async def _leave(self, returning: bool) -> None:
+        with contextlib.suppress(Error):  # its session ends by itself
+            if self._joining and not self._joining.cancelled():
+                epoch = (await self._joining).member_epoch
+                request = LeaveGroupRequest(self.group, self.id, self._instance, epoch, returning)
+                await self._ask(request, LeaveGroupResponse)
+        self._joining = None
+
+    async def close(self, deadline: float) -> None:
+        if self._task:
+            self._task.cancel()
+        await within(time_to_close(deadline), self._leave(returning=True))

@@ -1,0 +1,81 @@
+"""Waiting, and work in the background."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, Self, TypeVar
+
+T = TypeVar("T")
+
+log = logging.getLogger("pulsemq")
+
+_running: set[asyncio.Task[Any]] = set()  # the event loop keeps only weak references
+
+
+def spawn(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    task = asyncio.create_task(work)
+    _running.add(task)
+    task.add_done_callback(_running.discard)
+    return task
+
+
+def shared(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    """Spawn what many may wait for, behind a shield, or nobody any more when it fails."""
+    task = spawn(work)
+    task.add_done_callback(lambda _: task.cancelled() or task.exception())
+    return task
+
+
+def fail(future: asyncio.Future[Any], error: Exception) -> None:
+    """Fail a future that nobody has to look at."""
+    if not future.done():
+        future.set_exception(error)
+        future.exception()
+
+
+async def within(seconds: float | None, work: Awaitable[object]) -> None:
+    """Wait for something, but no longer than that."""
+    try:
+        async with asyncio.timeout(seconds):
+            await work
+    except TimeoutError:
+        pass
+
+
+class Signal:
+    """Wakes those who wait for a state to change."""
+
+    def __init__(self) -> None:
+        self.waiting: list[asyncio.Future[None]] = []
+
+    def notify(self) -> None:
+        for future in self.waiting:
+            if not future.done():
+                future.set_result(None)
+
+    async def wait(self) -> None:
+        future = asyncio.get_running_loop().create_future()
+        self.waiting.append(future)
+        try:
+            await future
+        finally:
+            self.waiting.remove(future)
+
+    async def until(self, holds: Callable[[], object]) -> None:
+        while not holds():
+            await self.wait()
+
+
+class Closing:
+    """What ends with its async with statement."""
+
+    async def close(self, timeout: float = 0) -> object:
+        raise NotImplementedError
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()

@@ -1,0 +1,202 @@
+"""Administration of topics and groups."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
+from typing import NamedTuple, TypeVar
+
+from pulsemq._backoff import retry
+from pulsemq._cluster import GROUPS, Cluster, Place
+from pulsemq._connection import M
+from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
+from pulsemq._protocol.commit_offset import (
+    CommitOffsetItem,
+    CommitOffsetRequest,
+    CommitOffsetResponse,
+)
+from pulsemq._protocol.create_topic import CreateTopicRequest, CreateTopicResponse
+from pulsemq._protocol.delete_group import DeleteGroupRequest, DeleteGroupResponse
+from pulsemq._protocol.delete_records import DeleteRecordsRequest, DeleteRecordsResponse
+from pulsemq._protocol.delete_topic import DeleteTopicRequest, DeleteTopicResponse
+from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroupResponse
+from pulsemq._protocol.describe_queue import (
+    DescribeQueueRequest,
+    DescribeQueueResponse,
+    QueuePartition,
+)
+from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
+from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
+from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsResponse
+from pulsemq._protocol.list_groups import ListedGroup, ListGroupsRequest, ListGroupsResponse
+from pulsemq._protocol.metadata import MetadataRequest, MetadataTopic, TopicSelection
+from pulsemq._protocol.shared import TopicConfig
+from pulsemq._wire import Message
+from pulsemq.errors import Code, Error, Refused
+from pulsemq.options import Start, require_start
+
+T = TypeVar("T")
+
+_BY_NAME = bytes(16)
+
+
+class GroupOffset(NamedTuple):
+    """How far a group has come in a partition. committed is -1 when it only owns it."""
+
+    committed: int
+    lag: int
+
+
+class Admin:
+    """Questions are repeated until the request timeout; changes are sent once."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+
+    async def _retry(self, attempt: Callable[[], Awaitable[T]]) -> T:
+        return await retry(attempt, self._cluster.settings.request_timeout)
+
+    async def _ask(self, request: Message, kind: type[M], node: int | None = None) -> M:
+        reach = self._cluster.any if node is None else partial(self._cluster.node, "produce", node)
+        return await (await reach()).ask(request, kind)
+
+    async def _change_topic(self, name: str, request: Message, kind: type[M]) -> M:
+        answer = await (await self._retry(self._cluster.any)).ask(request, kind)
+        self._cluster.topics.pop(name, None)
+        return answer
+
+    async def create_topic(
+        self,
+        name: str,
+        partitions: int = 0,
+        *,
+        replicas: int = 0,
+        config: Mapping[str, str] | None = None,
+    ) -> int:
+        """Create a topic and return its number of partitions. 0 takes the broker's default."""
+        settings = [TopicConfig(key, value) for key, value in (config or {}).items()]
+        request = CreateTopicRequest(name, partitions, replicas, settings, False, 0)
+        return (await self._change_topic(name, request, CreateTopicResponse)).partitions
+
+    async def alter_topic(
+        self, name: str, *, partitions: int = 0, config: Mapping[str, str | None] | None = None
+    ) -> None:
+        """Give a topic more partitions, or other settings; None sets one back to the default."""
+        changes = (config or {}).items()
+        settings = [TopicConfig(key, value) for key, value in changes if value is not None]
+        unset = [key for key, value in changes if value is None]
+        request = AlterTopicRequest(name, _BY_NAME, settings, unset, False, 0, partitions)
+        await self._change_topic(name, request, AlterTopicResponse)
+
+    async def delete_topic(self, name: str) -> None:
+        """Delete a topic with all of its records."""
+        await self._change_topic(name, DeleteTopicRequest(name, _BY_NAME, 0), DeleteTopicResponse)
+
+    async def describe_topic(self, name: str) -> DescribeTopicResponse:
+        """Give a topic's settings, and its partitions as their leaders see them."""
+        ask = partial(self._ask, DescribeTopicRequest(name, _BY_NAME), DescribeTopicResponse)
+        found = await self._retry(ask)
+        for node in {p.leader for p in found.partitions if p.leader and p.error.code}:
+            with contextlib.suppress(Error):  # its partitions keep their errors
+                for n, p in enumerate((await ask(node)).partitions[: len(found.partitions)]):
+                    if p.leader == node:
+                        found.partitions[n] = p
+        return found
+
+    async def topics(self) -> dict[str, int]:
+        """List all topics with their numbers of partitions."""
+        return {topic.name: len(topic.partitions) for topic in await self._retry(self._topics)}
+
+    async def _topics(self) -> list[MetadataTopic]:
+        topics, request = [], MetadataRequest(TopicSelection.ALL, [], [], b"", 0)
+        while True:
+            page = await self._cluster.metadata(request)
+            topics += page.topics
+            request.cursor = page.cursor
+            if not page.cursor:
+                return topics
+
+    async def _places(self, topic: str) -> list[Place]:
+        return (await self._retry(lambda: self._cluster.topic(topic, refresh=True))).places
+
+    async def offsets(self, topic: str, at: Start = "latest") -> list[int]:
+        """Give the offset at which a consumer would start, for each partition."""
+        require_start(at)
+        places = await self._places(topic)
+        return [await self._retry(partial(self._cluster.offset, place, at)) for place in places]
+
+    async def delete_records(self, topic: str, partition: int, before: int) -> int:
+        """Drop the records before an offset, and return the first offset that is left."""
+        place = (await self._places(topic))[0]._replace(number=partition)
+        async with self._cluster.leader("produce", place) as live:
+            request = DeleteRecordsRequest(place.topic_id, partition, -1, before, 0)
+            return (await live.ask(request, DeleteRecordsResponse)).log_start_offset
+
+    async def groups(self) -> list[ListedGroup]:
+        """List all groups, by their names."""
+        try:
+            return sorted(await self._retry(self._groups), key=lambda found: found.group)
+        except Refused as e:
+            if e.code != Code.UNKNOWN_TOPIC:
+                raise
+            return []  # there has never been one
+
+    async def _groups(self) -> list[ListedGroup]:
+        groups = []
+        for node in set((await self._cluster.topic(GROUPS, refresh=True)).leaders):
+            page = await self._ask(ListGroupsRequest(b"", 0), ListGroupsResponse, node)
+            groups += page.groups
+            while page.cursor:
+                page = await self._ask(ListGroupsRequest(page.cursor, 0), ListGroupsResponse, node)
+                groups += page.groups
+        return groups
+
+    async def describe_group(self, group: str) -> DescribeGroupResponse:
+        """Give a group's state, and its members with their partitions."""
+        ask = partial(self._cluster.ask_coordinator, group, DescribeGroupRequest(group))
+        return await self._retry(lambda: ask(DescribeGroupResponse))
+
+    async def _ask_leaders(
+        self, request: Message, kind: type[M]
+    ) -> tuple[dict[bytes, str], list[M]]:
+        """Give the names of all topics, and the answer of each broker that leads something."""
+        topics = await self._topics()
+        nodes = {p.leader for topic in topics for p in topic.partitions if p.leader}
+        names = {bytes(topic.topic_id): topic.name for topic in topics}
+        return names, [await self._ask(request, kind, node) for node in nodes]
+
+    async def group_offsets(self, group: str) -> dict[tuple[str, int], GroupOffset]:
+        """Say how far a group has come, by topic and partition."""
+        request = FetchOffsetsRequest(group, True, [])
+        names, answers = await self._retry(lambda: self._ask_leaders(request, FetchOffsetsResponse))
+        return {
+            (names.get(bytes(p.topic_id), ""), p.partition): GroupOffset(
+                p.committed, max(p.high_watermark - max(p.committed, p.log_start_offset), 0)
+            )
+            for answer in answers
+            for p in answer.items
+        }
+
+    async def describe_queue(self, group: str) -> dict[tuple[str, int], QueuePartition]:
+        """Count what a queue group has available, leased and dead, by topic and partition."""
+        request = DescribeQueueRequest(group, True, [])
+        names, found = await self._retry(lambda: self._ask_leaders(request, DescribeQueueResponse))
+        return {(names.get(bytes(p.topic_id), ""), p.partition): p for a in found for p in a.items}
+
+    async def seek_group(
+        self, group: str, topic: str, offsets: Mapping[int, int], *, force: bool = False
+    ) -> None:
+        """Set where a group goes on, by partition. It has no members, or force removes them."""
+        first = (await self._places(topic))[0]
+        ask = partial(self._cluster.ask_coordinator, group, FenceGroupRequest(group, force))
+        fence = await self._retry(lambda: ask(FenceGroupResponse))  # twice does no harm
+        for number, offset in offsets.items():
+            async with self._cluster.leader("produce", first._replace(number=number)) as live:
+                item = CommitOffsetItem(first.topic_id, number, fence.epoch, offset, -1, "")
+                request = CommitOffsetRequest(group, True, [item])
+                Refused.check((await live.ask(request, CommitOffsetResponse)).items[0].error)
+
+    async def delete_group(self, group: str) -> None:
+        """Delete a group without members, and what it has committed."""
+        await self._cluster.ask_coordinator(group, DeleteGroupRequest(group), DeleteGroupResponse)

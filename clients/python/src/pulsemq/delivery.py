@@ -1,0 +1,60 @@
+"""The result of a record that is on its way."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Generator
+from typing import Any
+
+from pulsemq._tasks import Signal
+from pulsemq.record import Result
+
+
+class Outcome:
+    """What became of the records of one batch. They share it: a future each would cost too much."""
+
+    def __init__(self) -> None:
+        # By the index of their first record; there are several when the batch was split.
+        self._parts: list[tuple[range, Result | Exception]] = []
+        self.callbacks: list[tuple[int, Callable[[Result | Exception], None]]] = []
+        self.changed = Signal()
+
+    def set(self, indexes: range, first: Result | Exception) -> None:
+        self._parts.append((indexes, first))
+        self.changed.notify()
+        for index, callback in self.callbacks:
+            if index in indexes and (result := self.get(index)):
+                asyncio.get_running_loop().call_soon(callback, result)
+
+    def get(self, index: int) -> Result | Exception | None:
+        for indexes, first in self._parts:
+            if index not in indexes:
+                continue
+            if isinstance(first, Exception) or first.offset is None:
+                return first
+            offset = first.offset + index - indexes.start
+            return Result(first.topic, first.partition, offset, first.durability)
+        return None
+
+
+class Delivery:
+    """A record that a producer has taken. Await it for its Result; it is sent either way."""
+
+    __slots__ = ("_index", "_outcome")
+
+    def __init__(self, outcome: Outcome, index: int) -> None:
+        self._outcome, self._index = outcome, index
+
+    def __await__(self) -> Generator[Any, None, Result]:
+        while (result := self._outcome.get(self._index)) is None:
+            yield from self._outcome.changed.wait().__await__()
+        if isinstance(result, Exception):
+            raise result.with_traceback(None)
+        return result
+
+    def when_done(self, callback: Callable[[Result | Exception], None]) -> None:
+        """Have a function called with the result or the error."""
+        if result := self._outcome.get(self._index):
+            callback(result)
+        else:
+            self._outcome.callbacks.append((self._index, callback))

@@ -1,0 +1,57 @@
+"""Spans for OpenTelemetry: connect(..., interceptors=[Tracing()]). It needs the extra otel."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from opentelemetry import propagate, trace
+from opentelemetry.context import Context
+
+from pulsemq.interceptor import Interceptor
+from pulsemq.record import Header, Record, Result
+
+
+def context_of(record: Record) -> Context:
+    """Give the context in which a record was sent, as the parent of the application's spans."""
+    return propagate.extract({k: v.decode(errors="replace") for k, v in record.headers if v})
+
+
+class Tracing(Interceptor):
+    """Makes a span for each record that is sent or received, and carries it in the headers."""
+
+    def __init__(self, provider: trace.TracerProvider | None = None) -> None:
+        self._tracer = trace.get_tracer("pulsemq", tracer_provider=provider)
+
+    def on_send(self, topic: str, headers: list[Header]) -> Callable[[Result | Exception], None]:
+        span = self._start("send", topic, trace.SpanKind.PRODUCER)
+        carrier: dict[str, str] = {}
+        propagate.inject(carrier, trace.set_span_in_context(span))
+        headers.extend((name, value.encode()) for name, value in carrier.items())
+
+        def end(result: Result | Exception) -> None:
+            if isinstance(result, Exception):
+                span.set_attribute("error.type", type(result).__name__)
+                span.set_status(trace.StatusCode.ERROR, str(result))
+            else:
+                span.set_attribute("messaging.destination.partition.id", str(result.partition))
+            span.end()
+
+        return end
+
+    def on_receive(self, record: Record, group: str | None) -> None:
+        span = self._start("receive", record.topic, trace.SpanKind.CONSUMER, context_of(record))
+        span.set_attribute("messaging.destination.partition.id", str(record.partition))
+        if group:
+            span.set_attribute("messaging.consumer.group.name", group)
+        span.end()
+
+    def _start(
+        self, operation: str, topic: str, kind: trace.SpanKind, parent: Context | None = None
+    ) -> trace.Span:
+        attributes = {
+            "messaging.system": "pulsemq",
+            "messaging.operation.name": operation,
+            "messaging.operation.type": operation,
+            "messaging.destination.name": topic,
+        }
+        return self._tracer.start_span(f"{operation} {topic}", parent, kind, attributes)

@@ -1,0 +1,214 @@
+"""Working on messages as a member of a queue group, where each one is settled on its own."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import OrderedDict, deque
+from collections.abc import AsyncIterator, Awaitable, Callable
+from time import monotonic
+
+from pulsemq._cluster import Cluster, Place
+from pulsemq._connection import Connection
+from pulsemq._leasing import LeasedPartition, Leasing, give_back
+from pulsemq._member import Member, time_to_close
+from pulsemq._protocol.join_group import GroupKind
+from pulsemq._protocol.settle import Settlement
+from pulsemq._tasks import Closing, Signal, log, spawn, within
+from pulsemq.errors import Error
+from pulsemq.interceptor import notify_received
+from pulsemq.options import Start, require_positive, require_start
+from pulsemq.queue_message import QueueMessage
+
+# As many messages are leased ahead as were handled in the last four ticks.
+_TICK = 0.025
+_AHEAD_MAX, _AHEAD_BYTES_MAX = 8192, 32 << 20
+
+# So many come one by one first: one that kills the process then takes few others along.
+_FIRST_ALONE = 32
+
+
+class QueueConsumer(Closing):
+    """Is leased messages: async for message in consumer, or handle, or poll.
+
+    In a loop a message is acknowledged when the next one is asked for, unless it was settled.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        group: str,
+        topics: tuple[str, ...],
+        *,
+        pattern: str = "",
+        instance: str = "",
+        session_timeout: float = 30.0,
+        start: Start = "earliest",
+        concurrency: int = 1,
+        prefetch: int = 0,
+        ack_timeout: float = 0,
+        handle_timeout: float = 3600.0,
+        on_error: Callable[[Error], None] = lambda e: log.warning("queue consumer: %s", e),
+    ) -> None:
+        cluster.check()
+        require_start(start)
+        require_positive(concurrency=concurrency, handle_timeout=handle_timeout)
+        require_positive(prefetch=prefetch or 1, ack_timeout=ack_timeout or 1)
+        self._member = Member(
+            cluster, self, group, GroupKind.QUEUE, topics, pattern, instance, session_timeout, 60
+        )
+        self._cluster, self._group, self._start, self._on_error = cluster, group, start, on_error
+        self._concurrency, self._prefetch = concurrency, prefetch
+        self._ack_timeout_ms, self._handle_timeout = round(ack_timeout * 1000), handle_timeout
+        self._partitions: list[LeasedPartition] = []
+        self._subscriptions: dict[tuple[int, str], Leasing] = {}  # by node and member id
+        self._ready: OrderedDict[QueueMessage, None] = OrderedDict()
+        self._errors: deque[Error] = deque()  # to be raised once each
+        self._failure: Error | None = None  # to be raised from now on
+        self._arrived, self._idle = Signal(), Signal()
+        self._handled, self._recent = 0, deque([0], maxlen=4)  # in all, and in each tick
+        self._message_bytes = 1.0  # a moving average
+        self._granting = False
+        self._ticker: asyncio.Task[None] | None = None
+        self._ending: asyncio.Task[None] | None = None
+        cluster.users.add(self)
+
+    async def poll(self) -> QueueMessage | None:
+        """Wait for a message, which the caller has to settle; None when the consumer is closed."""
+        await asyncio.sleep(0)  # for outcomes and heartbeats, if the application never waits
+        while not self._ending:
+            self._cluster.check()
+            self._member.start()
+            self._ticker = self._ticker or spawn(self._tick())
+            if self._errors:
+                raise self._errors.popleft()
+            if self._failure:
+                raise self._failure
+            if self._ready:
+                message, _ = self._ready.popitem(last=False)
+                message._begun = monotonic()
+                notify_received(self._cluster.settings.interceptors, message.record, self._group)
+                return message
+            await self._arrived.wait()
+        return None
+
+    async def __aiter__(self) -> AsyncIterator[QueueMessage]:
+        """Loop over messages. The one at which a loop is left comes again."""
+        while message := await self.poll():
+            try:
+                yield message
+                message._settle(Settlement.ACK, self._report)
+            finally:
+                message._settle(Settlement.NACK, self._report, 0, "the loop was left")
+
+    async def handle(self, handler: Callable[[QueueMessage], Awaitable[object]]) -> None:
+        """Call a function for each message, concurrency at a time, until the consumer is closed.
+
+        A message that it does not settle is acknowledged when it returns, and comes again when it
+        raises.
+        """
+
+        async def work() -> None:
+            async for message in self:
+                try:
+                    await handler(message)
+                except Exception as e:
+                    log.warning("the handler of group %r has raised", self._group, exc_info=True)
+                    message._settle(Settlement.NACK, self._report, 0, repr(e))
+
+        workers = [spawn(work()) for _ in range(self._concurrency)]
+        try:
+            await asyncio.gather(*workers)
+        finally:
+            for worker in workers:
+                worker.cancel()
+
+    def _report(self, error: Error | None) -> None:
+        if error:
+            asyncio.get_running_loop().call_soon(self._on_error, error)
+
+    def _raise_later(self, error: Error) -> None:
+        self._errors.append(error)
+        self._arrived.notify()
+
+    def _stuck(self) -> bool:
+        return False  # it keeps nothing from others but what it works on
+
+    async def _apply(self, given: dict[Place, int]) -> None:
+        for p in self._partitions:
+            if given.get(p.place) != p.owner_epoch:
+                p.stop()
+        if not self._ending:
+            new = given.keys() - {p.place for p in self._partitions if not p.stopped}
+            self._partitions += [LeasedPartition(self, place, given[place]) for place in new]
+
+    async def _lose_all(self, failure: Error | None) -> None:
+        await self._apply({})
+        self._failure = failure
+        self._arrived.notify()
+
+    def _subscription(self, live: Connection, member: str) -> Leasing:
+        found = self._subscriptions.get((live.hello.node_id, member))
+        if not found or found.broken:
+            found = Leasing(live, self._group, member)
+            self._subscriptions[found.key] = found
+        return found
+
+    def _forget(self, message: QueueMessage) -> None:
+        if message._begun is None:
+            self._ready.pop(message, None)
+            return
+        self._handled += 1
+        self._recent[-1] += self._handled > _FIRST_ALONE
+        self._message_bytes += (len(message.value or b"") + 1 - self._message_bytes) / 8
+        self._grant_soon()
+
+    def _grant_soon(self) -> None:
+        # Credit goes in portions: not while more than half of it still waits here.
+        if not self._granting and len(self._ready) <= self._wanted() // 2:
+            self._granting = True
+            asyncio.get_running_loop().call_soon(self._grant)
+
+    def _wanted(self) -> int:
+        ahead = min(sum(self._recent), _AHEAD_MAX, int(_AHEAD_BYTES_MAX / self._message_bytes))
+        return self._prefetch or self._concurrency + ahead
+
+    def _grant(self) -> None:
+        self._granting = False
+        for key, subscription in list(self._subscriptions.items()):
+            its = [p for p in self._partitions if p.subscription and p.subscription.key == key]
+            active = [p for p in its if not p.stopped]
+            room = self._wanted() - sum(len(p.held) for p in its)
+            if not its:
+                self._subscriptions.pop(key).close()
+            elif room < 0 and not any(self._recent):  # it has become slow; others may be idle
+                give_back(m for p in its for m in p.held)
+            elif any(p.attached for p in active) and all(p.attached or not p.busy for p in active):
+                subscription.grant(room)
+
+    async def _tick(self) -> None:
+        while True:
+            await asyncio.sleep(_TICK)
+            self._partitions = [p for p in self._partitions if not p.stopped or p.busy]
+            for p in self._partitions:
+                p.tick(monotonic())
+            self._grant()
+            self._recent.append(0)
+            self._idle.notify()
+
+    async def close(self, timeout: float = 30.0) -> None:
+        """Give back what was not begun, wait until what is worked on is settled, and leave."""
+        self._ending = self._ending or spawn(self._end(monotonic() + timeout))
+        await asyncio.shield(self._ending)
+
+    async def _end(self, deadline: float) -> None:
+        await self._lose_all(None)
+        worked = self._idle.until(lambda: not any(p.held for p in self._partitions))
+        await within(deadline - monotonic(), worked)
+        told = self._idle.until(lambda: not any(p.settler.busy for p in self._partitions))
+        await within(time_to_close(deadline), told)
+        if self._ticker:
+            self._ticker.cancel()
+        self._partitions.clear()
+        self._grant()  # which closes subscriptions without partitions
+        await self._member.close(deadline)
+        self._cluster.users.discard(self)

@@ -1,0 +1,213 @@
+"""The adapter for the conformance kit: clients/conformance/README.md."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+import ssl
+import sys
+from collections import Counter
+from collections.abc import Iterable
+from datetime import UTC, datetime
+from typing import Any
+
+import pulsemq
+
+Fields = dict[str, Any]
+
+TIMES = ("timeout", "interval", "keepalive", "delay")
+NUMBERS = ("bytes", "records", "partition", "partitions", "offset", "timestamp", "before", "fetch")
+CODES = {number: name for name, number in vars(pulsemq.Code).items() if name.isupper()}
+ERRORS: dict[type[Exception], str] = {
+    NotImplementedError: "UNSUPPORTED",
+    StopAsyncIteration: "CLOSED",
+    pulsemq.Closed: "CLOSED",
+    pulsemq.BufferFull: "BUFFER_FULL",
+    pulsemq.DeliveryTimeout: "DELIVERY_TIMEOUT",
+    pulsemq.Unreachable: "UNREACHABLE",
+}
+
+objects: dict[str, Any] = {}
+
+
+def parse(name: str, text: str) -> Any:
+    if name.endswith(TIMES):
+        return int(text) / 1000
+    if name == "start" and text.startswith("time:"):
+        return datetime.fromtimestamp(int(text[5:]) / 1000, UTC)
+    if name in ("config", "headers"):
+        return [pair.split(":") for pair in text.split(",")]
+    return int(text) if name.endswith(NUMBERS) else text
+
+
+def decode(text: str) -> bytes | None:
+    return None if text == "null" else bytes.fromhex(text[1:])
+
+
+def encode(data: bytes | None) -> str:
+    return "null" if data is None else "x" + data.hex()
+
+
+def join(items: Iterable[object]) -> str:
+    return ",".join(map(str, items))
+
+
+def error_name(e: Exception) -> str:
+    return ERRORS.get(type(e)) or CODES.get(getattr(e, "code", None), "OTHER")
+
+
+def record(r: pulsemq.Record) -> Fields:
+    headers = join(f"{encode(name.encode())}:{encode(value)}" for name, value in r.headers)
+    return r._asdict() | {"key": encode(r.key), "value": encode(r.value), "headers": headers}
+
+
+class Producer:
+    def __init__(self, client: pulsemq.Client, f: Fields) -> None:
+        self.sdk = client.producer(when_full=f.pop("full", "wait"), **f)
+        self.results: list[asyncio.Future[pulsemq.Result | Exception]] = []
+
+    async def call(self, verb: str, topic: str, _: str, f: Fields) -> Fields | None:
+        if verb == "results":
+            results, self.results = await asyncio.gather(*self.results), []
+            return {"results": join(map(self.show, results))}
+        f["key"] = decode(f.get("key", "null"))
+        f["headers"] = [((decode(k) or b"").decode(), decode(v)) for k, v in f.get("headers", ())]
+        for value in f.pop("values").split(","):
+            self.results.append(result := asyncio.Future[pulsemq.Result | Exception]())
+            try:
+                (await self.sdk.submit(topic, decode(value), **f)).when_done(result.set_result)
+            except pulsemq.Error as e:
+                result.set_result(e)
+        return None
+
+    @staticmethod
+    def show(r: pulsemq.Result | Exception) -> str:
+        if isinstance(r, Exception):
+            return error_name(r)
+        return f"{r.partition}:{-1 if r.offset is None else r.offset}:{r.durability}"
+
+
+class Consumer:
+    def __init__(self, sdk: pulsemq.Consumer | pulsemq.GroupConsumer, told: Counter[str]) -> None:
+        self.sdk, self.told = sdk, told
+
+    async def call(self, verb: str, topic: str, _: str, f: Fields) -> Fields | None:
+        if verb == "next":
+            return record(await anext(self.sdk))
+        if verb == "assignment":
+            revoked, lost = self.told["on_revoked"], self.told["on_lost"]
+            owned = self.told["on_assigned"] - revoked - lost
+            return {"owned": owned, "revoked": revoked, "lost": lost}
+        await getattr(self.sdk, verb)(*([] if verb == "commit" else [topic]), **f)
+        return None
+
+
+class Queue:
+    def __init__(self, sdk: pulsemq.QueueConsumer) -> None:
+        self.sdk, self.loop = sdk, aiter(sdk)
+
+    async def call(self, verb: str, _topic: str, _group: str, f: Fields) -> Fields | None:
+        if verb == "next":
+            self.last = await anext(self.loop)
+            return record(self.last.record) | {"attempt": self.last.attempt}
+        how = f.pop("as")
+        await (self.last.extend(f["delay"]) if how == "extend" else getattr(self.last, how)(**f))
+        return None
+
+
+class Client:
+    def __init__(self, sdk: pulsemq.Client) -> None:
+        self.sdk = sdk
+
+    async def call(self, verb: str, topic: str, group: str, f: Fields) -> Fields | None:
+        admin = self.sdk.admin
+        match verb:
+            case "create_topic" | "alter_topic":
+                await getattr(admin, verb)(topic, config=dict(f.pop("config", ())), **f)
+            case "delete_topic" | "delete_records":
+                await getattr(admin, verb)(topic, **f)
+            case "describe_topic":
+                found = await admin.describe_topic(topic)
+                setting = join(c.value for c in found.configs if c.key == f["setting"])
+                return {"partitions": len(found.partitions), "setting": setting}
+            case "topics":
+                return {"names": join(await admin.topics())}
+            case "groups":
+                return {"names": join(g.group for g in await admin.groups())}
+            case "offsets":
+                return {"offsets": join(await admin.offsets(topic, f["at"]))}
+            case "describe_group":
+                return {"members": len((await admin.describe_group(group)).members)}
+            case "group_offsets":
+                offsets = await admin.group_offsets(group)
+                return {"offsets": join(offsets[key].committed for key in sorted(offsets))}
+            case "seek_group":
+                await admin.seek_group(group, topic, {f["partition"]: f["offset"]})
+            case "delete_group":
+                await admin.delete_group(group)
+            case "describe_queue":
+                parts = (await admin.describe_queue(group)).values()
+                return {n: sum(getattr(p, n) for p in parts) for n in ("available", "leased")}
+            case _:
+                raise NotImplementedError(verb)
+        return None
+
+
+async def connect(f: Fields) -> Client:
+    if "ca" in f:
+        f["tls"] = ssl.create_default_context(cafile=f.pop("ca"))
+    if "cert" in f:
+        f["tls"].load_cert_chain(f.pop("cert"), f.pop("cert_key"))
+    if "user" in f:
+        f["credentials"] = (f.pop("user"), f.pop("secret"))
+    return Client(await pulsemq.connect(**f))
+
+
+async def call(name: str, verb: str, f: Fields) -> Fields | None:
+    topic, group = f.pop("topic", ""), f.pop("group", "")
+    client: Any = objects[f.pop("client")].sdk if "client" in f else None
+    told: Counter[str] = Counter()
+    match verb:
+        case "connect":
+            objects[name] = await connect(f)
+        case "producer":
+            objects[name] = Producer(client, f)
+        case "consumer":
+            objects[name] = Consumer(client.consumer(topic, **f), told)
+            await objects[name].sdk.begin()
+        case "group":
+            for event in ("on_assigned", "on_revoked", "on_lost"):
+                f[event] = lambda places, event=event: told.update({event: len(places)})
+            objects[name] = Consumer(client.group_consumer(group, topic, **f), told)
+        case "queue":
+            objects[name] = Queue(client.queue_consumer(group, topic, **f))
+        case "close":
+            await objects[name].sdk.close(**f)
+        case _:
+            answer: Fields | None = await objects[name].call(verb, topic, group, f)
+            return answer
+    return None
+
+
+async def serve(line: str) -> None:
+    number, name, verb, *pairs = line.split()
+    try:
+        fields = {k: parse(k, v) for k, v in (pair.split("=", 1) for pair in pairs)}
+        answer = await call(name, verb, fields) or {}
+    except Exception as e:
+        flags = {n: str(getattr(e, n)).lower() for n in ("retriable", "stopped") if hasattr(e, n)}
+        answer = {"error": error_name(e), **flags, "text": repr(e)}
+    print(number, *(f"{k}={v}" for k, v in answer.items()), flush=True)
+
+
+async def main() -> None:
+    logging.getLogger("pulsemq").setLevel(logging.ERROR)  # scenarios make records fail
+    async with asyncio.TaskGroup() as requests:
+        while line := await asyncio.to_thread(sys.stdin.readline):
+            requests.create_task(serve(line))
+        os._exit(0)
+
+
+if __name__ == "__main__":
+    asyncio.run(main())

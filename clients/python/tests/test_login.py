@@ -1,0 +1,25 @@
+"""SCRAM against the exchange of RFC 7677, which the golden frames of AUTH have."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from test_vectors import VECTORS
+
+import pulsemq
+from pulsemq._login import Scram
+
+FRAMES = json.loads((VECTORS / "auth.json").read_text())["frames"]
+FIRST, CHALLENGE, FINAL, SIGNATURE = (bytes.fromhex(f["fields"]["data"]) for f in FRAMES[:4])
+SCRAM = Scram("user", "pencil", "rOprNGfwEbeRWgbNEkqO")
+
+
+def test_exchange() -> None:
+    assert (SCRAM.first, *SCRAM.answer(CHALLENGE)) == (FIRST, FINAL, SIGNATURE)
+
+
+@pytest.mark.parametrize(("old", "new"), [(b"4096", b"4095"), (b"4096", b"65537"), (b"=rO", b"=x")])
+def test_unsafe_challenge(old: bytes, new: bytes) -> None:
+    with pytest.raises(pulsemq.Refused, match="not safe"):
+        SCRAM.answer(CHALLENGE.replace(old, new))

@@ -1,0 +1,39 @@
+"""What the conformance kit does not reach of queue consumers: handle, and leaving a loop."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pulsemq
+
+
+async def test_handle(client: pulsemq.Client, topic: str) -> None:
+    """Three are worked on at a time, and what a handler raises at comes again."""
+    async with client.producer() as producer:
+        for i in range(3):
+            await producer.submit(topic, str(i))
+    together, done = asyncio.Barrier(3), asyncio.Queue[tuple[bytes | None, int]]()
+
+    async def handler(message: pulsemq.QueueMessage) -> None:
+        if message.attempt == 1:
+            await together.wait()
+            if message.value == b"1":
+                raise OSError("busy")
+        done.put_nowait((message.value, message.attempt))
+
+    async with asyncio.timeout(60), client.queue_consumer(topic, topic, concurrency=3) as queue:
+        handling = asyncio.create_task(queue.handle(handler))
+        assert {await done.get() for _ in range(3)} == {(b"0", 1), (b"1", 2), (b"2", 1)}
+    await handling
+    assert (await client.admin.describe_queue(topic))[topic, 0].low_offset == 3
+
+
+async def test_loop_left(client: pulsemq.Client, topic: str) -> None:
+    await client.producer().send(topic, "one")
+    for attempt in (1, 2):
+        queue = client.queue_consumer(topic, topic)
+        async with asyncio.timeout(60):
+            async for message in queue:
+                assert message.attempt == attempt
+                break
+            await queue.close(600)
