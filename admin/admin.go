@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -30,7 +31,8 @@ type Port struct {
 	log      *slog.Logger
 	server   *http.Server
 	listener net.Listener
-	address  string // as configured
+	tls      *tls.Config // nil: plain
+	address  string      // as configured
 }
 
 // MetricsPage writes the page in the Prometheus text format.
@@ -47,6 +49,8 @@ type Options struct {
 
 	// Settings is the configuration in effect, for whoever has to say what a broker ran with.
 	Settings []core.ConfigValue
+	// Guard has the TLS and the logins of the port; nil leaves it plain and open.
+	Guard *Guard
 }
 
 // New prepares the port; Start opens it.
@@ -77,13 +81,16 @@ func New(o Options) *Port {
 		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	}
 	a.server = &http.Server{
-		Handler:           mux,
+		Handler:           o.Guard.routes(mux),
 		ReadHeaderTimeout: adminReadHeaderTime,
 		ReadTimeout:       adminReadTime,
 		WriteTimeout:      adminWriteTime,
 		IdleTimeout:       adminIdleTime,
 		MaxHeaderBytes:    adminHeaderBytesMax,
 		ErrorLog:          slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
+	}
+	if o.Guard != nil && o.Guard.TLS != nil {
+		a.tls = o.Guard.TLS.Server()
 	}
 	return a
 }
@@ -94,6 +101,9 @@ func (a *Port) Start() error {
 	if err != nil {
 		return fmt.Errorf("listen for operators on %s (admin.host, admin.port): %w; --admin HOST:PORT chooses another",
 			a.address, err)
+	}
+	if a.tls != nil {
+		l = tls.NewListener(l, a.tls)
 	}
 	a.listener = l
 	go func() {

@@ -37,6 +37,8 @@ type MetricsOptions struct {
 	Server ServerSource
 	Shards []ShardSource
 	Node   NodeSource
+
+	Security func() SecuritySample
 	// PerTopic adds series per topic and partition.
 	PerTopic bool
 }
@@ -75,6 +77,10 @@ func (m *Metrics) fill(p *page, now time.Time) {
 		m.server(p, now)
 	}
 	m.shards(p, now)
+	if m.options.Security != nil {
+		sample := m.options.Security()
+		p.declared(&sample, ofProcess)
+	}
 	if m.options.Node != nil {
 		m.node(p)
 	}

@@ -28,6 +28,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 			s.Queues = []group.GroupQueue{{Group: "g", Windows: 1}}
 		}),
 	}})
+	m.options.Security = func() SecuritySample { return SecuritySample{} }
 	var page bytes.Buffer
 	if err := m.Write(&page); err != nil {
 		t.Fatal(err)

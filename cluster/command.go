@@ -39,6 +39,8 @@ const (
 	// FeatureFinalize above LevelFirst. Release 0.1 would pass over any level of the kind that it
 	// knows; this one stops its start.
 	kindFeatureFinalizeLater = 23
+
+	kindAccessAlter = 32
 )
 
 var (
@@ -130,6 +132,8 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(TopicAlter)
 	case kindProducerReserve:
 		c = new(ProducerReserve)
+	case kindAccessAlter:
+		c = new(AccessAlter)
 	case kindNodeRegister:
 		c = new(NodeRegister)
 	case kindFeatureFinalize, kindFeatureFinalizeLater:

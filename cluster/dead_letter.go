@@ -48,7 +48,7 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 		next := topic.Config.Queue.DeadLetterTopic
 		if next == name {
 			return fault("its dead letters come back to %s by way of %s, and would be delivered again for ever; unset dead.letter.topic of %s, or name another topic",
-				name, topic.Name, topic.Name)
+				name, m.otherTopic(topic.Name), m.otherTopic(topic.Name))
 		}
 		if steps == deadLetterPathMax {
 			return fault("more than %d dead-letter topics follow one another from there; name a topic further on",
@@ -108,7 +108,7 @@ func (m *Metadata) deadLetterMoved(before, after string) {
 func (m *Metadata) deadLetterSources(name string) (sources string) {
 	m.byName.all(func(source string, topic *core.Topic) bool {
 		if topic.Config.Queue.DeadLetterTopic == name {
-			sources = core.Quote(source)
+			sources = m.otherTopic(core.Quote(source))
 		}
 		return sources == ""
 	})

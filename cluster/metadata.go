@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -35,6 +36,7 @@ type Metadata struct {
 	deadLetters   tree[string, int]                      // by name
 	unsettled     tree[core.PartitionID, unsettled]
 	defaults      *clusterDefaults // nil: each node has its own
+	access        *access.Policy
 	partitions    int
 	partitionNext core.PartitionID
 	producerNext  core.ProducerID
@@ -79,6 +81,7 @@ type Change struct {
 func NewMetadata(o Options) *Metadata {
 	return &Metadata{
 		options: o,
+		access:  access.Empty,
 		byName:  tree[string, *core.Topic]{compare: strings.Compare},
 		byID:    tree[core.TopicID, *core.Topic]{compare: compareTopicIDs},
 		ranges: tree[core.PartitionID,
@@ -167,6 +170,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 	case *ProducerReserve:
 		change.ProducerFirst, change.ProducerCount = m.producerNext, c.Count
 		m.producerNext += core.ProducerID(c.Count)
+	case *AccessAlter:
+		err = m.accessAlter(c)
 	case *NodeRegister:
 		err = m.nodeRegister(c)
 	case *FeatureFinalize:

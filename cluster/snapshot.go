@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -37,6 +38,7 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	})
 	if version == snapshotVersionCluster {
 		b = m.appendCluster(b)
+		b = appendText(b, string(m.access.Append(nil)))
 	}
 	return b
 }
@@ -119,6 +121,10 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	if version == snapshotVersionCluster {
 		if err := fresh.restoreCluster(&r); err != nil {
 			return err
+		}
+		var err error
+		if fresh.access, err = access.ParsePolicy([]byte(r.text())); err != nil {
+			return fmt.Errorf("metadata snapshot: %w", err)
 		}
 	}
 	if r.short || len(r.rest) != 0 {

@@ -1,12 +1,16 @@
 package cluster
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+)
 
 // view is a core.View: the trees of one moment. Trees are persistent, so it
 // shares all that did not change with the views before and after it.
 type view struct {
 	epoch     uint64
 	clusterID string
+	access    *access.Policy
 	level     core.Level
 	brokers   []core.Broker
 	byName    tree[string, *core.Topic]
@@ -26,6 +30,7 @@ func (m *Metadata) View() core.View {
 				Listeners: n.Listeners, Shards: int(n.Shards), Incarnation: n.Incarnation,
 				Start: n.Start, Vacant: n.Vacant(), Leaders: n.Leaders})
 		}
+		v.access = m.access
 		m.view = v
 	}
 	return m.view

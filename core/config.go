@@ -29,6 +29,10 @@ type Config struct {
 	Offsets     OffsetsConfig
 	Log         LogConfig
 	Metrics     MetricsConfig
+	TLS         TLSConfig
+	Security    SecurityConfig
+	OIDC        OIDCConfig
+	Audit       AuditConfig
 }
 
 // BrokerConfig is the process and its threads.
@@ -63,6 +67,7 @@ type NetworkConfig struct {
 	WindowRequests      int
 	SlowReaderTimeout   time.Duration
 	SendBufferMax       Size
+	Plaintext           bool
 }
 
 // KafkaConfig is the listener for clients of Kafka.

@@ -91,7 +91,7 @@ var (
 )
 
 // keys declares every key of the broker, in the order in which they are listed.
-var keys = []Key{
+var keys = append([]Key{
 	{"broker.node-id", "1", Domain{Kind: KindCount, Min: 1, Max: math.MaxInt32},
 		"This broker's number in its cluster. It is written into the data folder and cannot change afterwards.",
 		func(c *Config) any { return &c.Broker.NodeID }},
@@ -130,6 +130,9 @@ var keys = []Key{
 	{"network.advertised-port", "auto", Domain{Kind: KindCount, Min: 1, Max: 65535, Auto: true},
 		"Port that clients are told to connect to. `auto` is the port of the listener; a mapped one has to be set.",
 		func(c *Config) any { return &c.Network.AdvertisedPort }},
+	{"network.plaintext", "false", Domain{Kind: KindBool},
+		"Says that it is meant when others reach the broker without TLS, as behind a service mesh. It ends the warning, and lets secrets and tokens cross as they are.",
+		func(c *Config) any { return &c.Network.Plaintext }},
 	{"network.max-connections", "10000", Domain{Kind: KindCount, Min: 1, Max: 1_000_000},
 		"Client connections at one time; further ones are closed at once.",
 		func(c *Config) any { return &c.Network.MaxConnections }},
@@ -340,7 +343,7 @@ var keys = []Key{
 	{"metrics.per-topic", "true", Domain{Kind: KindBool},
 		"Whether the metrics page has series for each topic.",
 		func(c *Config) any { return &c.Metrics.PerTopic }},
-}
+}, securityKeys...)
 
 // Keys returns the declarations in the order in which they are listed.
 func Keys() []Key { return slices.Clone(keys) }

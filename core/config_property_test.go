@@ -36,6 +36,9 @@ func drawValue(t *rapid.T, name string, d Domain) string {
 		if d.Noun == deadLetterDomain.Noun {
 			return rapid.SampledFrom([]string{"", "orders.dead"}).Draw(t, name)
 		}
+		if d.Noun == urlDomain.Noun {
+			return "https://issuer.example"
+		}
 		if strings.Contains(d.Noun, addressDomain.Noun) {
 			return rapid.SampledFrom([]string{"localhost:1", "[::1]:9091"}).Draw(t, name)
 		}

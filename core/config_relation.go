@@ -14,7 +14,7 @@ type Relation struct {
 	problem func(*Config) string
 }
 
-var relations = []Relation{
+var relations = append([]Relation{
 	{"memory.limit", []string{"broker.shards", "broker.reactors"},
 		fmt.Sprintf("at least %v for the first shard and reactor, and %v for each further one.",
 			memoryLimitMin, memoryPerThreadMin),
@@ -115,7 +115,7 @@ var relations = []Relation{
 			return fmt.Sprintf("must hold at least %d files of storage.journal-file-size (%v each): raise it to %v, or lower the file size",
 				journalFilesMin, c.Storage.JournalFileSize, least)
 		}},
-}
+}, securityRelations...)
 
 // Relations returns the declarations in the order in which they are listed.
 func Relations() []Relation { return slices.Clone(relations) }

@@ -48,7 +48,9 @@ type Conn struct {
 	room    []byte // where the next bytes are best read to; set by Ingest
 	touched uint64 // bit per shard that has been sent something about this connection
 
-	out output
+	out      output
+	login    standing
+	throttle throttle
 }
 
 // Reactor is the one that serves the connection.
@@ -96,12 +98,3 @@ func (c *Conn) AwaitTurn() {
 		c.reactor.waiting = append(c.reactor.waiting, c)
 	}
 }
-
-// Principal is on whose behalf a connection acts. Until a login every connection
-// is Anonymous; what a principal may do is decided where a request is taken in.
-type Principal struct {
-	Name string
-}
-
-// Anonymous is the principal of a connection that has not logged in.
-var Anonymous = &Principal{Name: "anonymous"}

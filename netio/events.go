@@ -13,6 +13,7 @@ func (c *Conn) Receive(b []byte) {
 	c.heard = r.awake
 	r.Stats.BytesReceived += uint64(len(b))
 	c.received += int64(len(b))
+	c.admit()
 	if c.state == connOpen {
 		c.session.Receive(b)
 	}
@@ -32,6 +33,7 @@ func (c *Conn) Lost() {
 			c.Tell(core.ShardID(shard), &mail.Request{Kind: mail.RequestDisconnect})
 		}
 	}
+	c.reactor.gate.leave(c.Principal)
 	c.reactor.release(c)
 }
 
@@ -40,6 +42,8 @@ const restTime = int64(1e9)
 
 // tick looks after deadlines.
 func (c *Conn) tick() {
+	c.review()
+	c.unthrottle()
 	switch c.state {
 	case connOpen:
 		c.watch()

@@ -73,6 +73,11 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	if e := sizeAllowed(to.Topic, size); e != nil {
 		return e
 	}
+	if in.conn.Principal.quota.ProduceBytes != 0 {
+		if e := in.conn.chargeProduce(size); e != nil {
+			return e
+		}
+	}
 	if len(b) >= size && packable(b[:size]) {
 		return in.pack(to, b[:size], len(b))
 	}

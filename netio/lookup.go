@@ -14,6 +14,11 @@ func (r *Reactor) Partition(id [16]byte, number uint32) (*core.Topic, *core.Topi
 	if topic == nil {
 		return nil, nil, UnknownTopicID(core.TopicID(id))
 	}
+	return r.partitionOf(topic, number)
+}
+
+func (r *Reactor) partitionOf(topic *core.Topic, number uint32) (*core.Topic, *core.TopicPartition,
+	*proto.Error) {
 	if uint64(number) >= uint64(len(topic.Partitions)) {
 		return nil, nil, invalidPartition(topic, number)
 	}

@@ -12,6 +12,7 @@ type loop struct {
 	reactor *Reactor
 	kinds   []Kind // of the reactor's sessions, by listener
 	wake    *wake
+	tls     tlsBuffers
 	events  gnet.EventLoop
 	timer   *time.Timer // kicks when the reactor wants a turn later
 	cpu     int         // to run on, -1 for any

@@ -19,7 +19,6 @@ const readBufferBytes = 128 << 10
 type network struct {
 	gnet.BuiltinEventEngine
 	log    *slog.Logger
-	limits *connectionLimits
 	client *gnet.Client // nil before start
 }
 
@@ -60,11 +59,12 @@ func (n *network) stop() error {
 }
 
 // enroll gives an accepted connection to its loop, and returns when that has it.
-func (n *network) enroll(conn *net.TCPConn, s *socket) error {
+func (n *network) enroll(conn net.Conn, s *socket) error {
 	// gnet puts the zone of an address into a pool of byte slices when it closes a
 	// connection, as if it had allocated it; these strings are not its to reuse.
-	conn.LocalAddr().(*net.TCPAddr).Zone = ""
-	conn.RemoteAddr().(*net.TCPAddr).Zone = ""
+	if local, ok := conn.LocalAddr().(*net.TCPAddr); ok {
+		local.Zone, conn.RemoteAddr().(*net.TCPAddr).Zone = "", ""
+	}
 	done, err := s.loop.events.Enroll(gnet.NewContext(context.Background(), s), conn)
 	if err != nil {
 		return err
@@ -92,6 +92,7 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 	case *socket:
 		at.events = c
 		at.conn = at.loop.reactor.Open(at.stream, at.loop.kinds[at.listener], at.advertised)
+		at.conn.login.proof = at.proof
 	}
 	return nil, gnet.None
 }
@@ -123,7 +124,7 @@ func (n *network) OnClose(c gnet.Conn, err error) gnet.Action {
 		at.conn.Lost()
 		at.loop.later(at.loop.reactor.Flush())
 		at.loop.connections.Add(-1)
-		n.limits.leave(at.address)
+		at.limits.leave(at.address)
 	}
 	return gnet.None
 }

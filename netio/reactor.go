@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -22,6 +23,7 @@ type Reactor struct {
 	awake  int64     // now without that
 	view   core.View // the newest at the current event
 	phase  Phase
+	gate   gate
 
 	slots []slot
 	free  []uint32 // numbers of slots without a connection
@@ -85,6 +87,7 @@ type ReactorOptions struct {
 	Clock    core.Clock
 	Views    *mail.Views
 	Links    []*mail.Link // by shard
+	Security *Security    // nil: no logins
 }
 
 // NewReactor returns a reactor without connections.
@@ -103,6 +106,8 @@ func NewReactor(o ReactorOptions) *Reactor {
 		tasks:       make(chan func(), tasksMax),
 		packs:       make(packs, len(o.Links)),
 	}
+	r.gate = gate{Security: o.Security, policy: access.Empty,
+		principals: make(map[string]*Principal)}
 	r.Stats.init()
 	r.begin()
 	return r
@@ -113,6 +118,7 @@ func (r *Reactor) begin() {
 	r.now = r.clock.Monotonic()
 	r.awake = r.now - r.asleep
 	r.view = r.views.Load()
+	r.gate.follow(r.view)
 }
 
 // Now is the monotonic clock at the current event.
@@ -171,6 +177,7 @@ func (r *Reactor) Open(socket core.Conn, kind Kind, address Address) *Conn {
 	place.conn = c
 	r.Stats.ConnectionsOpened++
 	r.Stats.Connections++
+	c.expectLogin()
 	c.session = kind.Open(c)
 	return c
 }

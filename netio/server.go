@@ -46,6 +46,8 @@ type Server struct {
 	network network
 	accept  acceptor
 
+	handshakes *handshakes // nil without TLS
+
 	views   *mail.Views
 	started atomic.Bool
 	ticking sync.WaitGroup
@@ -62,6 +64,8 @@ type ServerOptions struct {
 	Log   *slog.Logger
 	// CPUs says on which processor each reactor runs; nil leaves it to the kernel.
 	CPUs []int
+	// Security is nil for plain listeners without logins.
+	Security *Security
 }
 
 // NewServer prepares the reactors. Nothing is opened to clients before Start.
@@ -75,9 +79,12 @@ func NewServer(o ServerOptions) (*Server, error) {
 		pin:       o.Config.Broker.PinThreads,
 		listeners: o.Listeners,
 		limits:    limits,
-		network:   network{log: o.Log, limits: limits},
+		network:   network{log: o.Log},
 		accept:    newAcceptor(o.Log),
 		views:     o.Views,
+	}
+	if o.Security != nil && o.Security.TLS != nil {
+		s.handshakes = newHandshakes(o.Security, o.Log)
 	}
 	settings := NewSettings(o.Config)
 	for i, links := range o.Links {
@@ -91,7 +98,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 		}
 		l := &loop{
 			reactor: NewReactor(ReactorOptions{Index: i, Settings: settings, Clock: o.Clock,
-				Views: o.Views, Links: links}),
+				Views: o.Views, Links: links, Security: o.Security}),
 			wake: w,
 			cpu:  -1,
 		}
@@ -156,6 +163,22 @@ func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 		enrolled()
 		return
 	}
+	c := s.newSocket(listener, remote.String(), s.limits, key)
+	c.advertised = s.listeners[listener].advertised(conn.LocalAddr().(*net.TCPAddr))
+	if s.handshakes != nil {
+		enrolled()
+		s.secure(conn, c)
+		return
+	}
+	go func() { // gnet answers after the loop has taken it
+		defer enrolled()
+		s.enroll(conn, c)
+	}()
+}
+
+// newSocket finds the loop for a connection that limits have counted.
+func (s *Server) newSocket(listener int, remote string, limits *connectionLimits,
+	key limitKey) *socket {
 	at := s.loops[0]
 	for _, l := range s.loops[1:] {
 		if l.connections.Load() < at.connections.Load() {
@@ -163,25 +186,38 @@ func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 		}
 	}
 	at.connections.Add(1)
-	c := &socket{loop: at, listener: listener, remote: remote.String(), address: key,
-		advertised: s.listeners[listener].advertised(conn.LocalAddr().(*net.TCPAddr))}
+	c := &socket{loop: at, listener: listener, remote: remote, limits: limits, address: key}
 	c.stream = c
-	go func() { // gnet answers after the loop has taken it
-		defer enrolled()
-		if err := s.network.enroll(conn, c); err != nil {
-			conn.Close()
-			at.connections.Add(-1)
-			s.limits.leave(key)
-			s.log.Warn("a connection was lost before it was served", "remote", c.remote, "error",
-				err)
-		}
-	}()
+	return c
 }
 
-// refuse tells a refused connection why, without waiting for it here.
+// enroll returns when the loop has the connection, or that is gone.
+func (s *Server) enroll(conn net.Conn, c *socket) {
+	if err := s.network.enroll(conn, c); err != nil {
+		conn.Close()
+		s.forget(c)
+		s.log.Warn("a connection was lost before it was served", "remote", c.remote, "error", err)
+	}
+}
+
+// forget stops counting a connection that no loop has got.
+func (s *Server) forget(c *socket) {
+	c.loop.connections.Add(-1)
+	c.limits.leave(c.address)
+}
+
+// refuse tells a refused connection why, unless it expects TLS.
 func (s *Server) refuse(conn *net.TCPConn, listener int, refusal *proto.Error) {
-	say := s.listeners[listener].Refuse
-	if say == nil || !s.limits.beginRefusal() {
+	if say := s.listeners[listener].Refuse; say != nil && s.handshakes == nil {
+		s.sendLast(conn, say(refusal))
+	} else {
+		conn.Close()
+	}
+}
+
+// sendLast closes a connection behind some bytes, without waiting for it here.
+func (s *Server) sendLast(conn *net.TCPConn, last []byte) {
+	if !s.limits.beginRefusal() {
 		conn.Close()
 		return
 	}
@@ -189,7 +225,7 @@ func (s *Server) refuse(conn *net.TCPConn, listener int, refusal *proto.Error) {
 		defer s.limits.endRefusal()
 		defer conn.Close()
 		_ = conn.SetDeadline(time.Now().Add(refusalTime))
-		if _, err := conn.Write(say(refusal)); err != nil {
+		if _, err := conn.Write(last); err != nil {
 			return
 		}
 		// Closing with unread bytes would reset the connection before the client has
@@ -233,6 +269,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	close(s.accept.stopping)
 	s.started.Store(false)
 	closeAll(s.sockets)
+	if s.handshakes != nil {
+		s.handshakes.stop()
+	}
 	s.accept.running.Wait()
 	s.ticking.Wait()
 	late := s.await(ctx, func(l *loop) { l.drainDue.Store(true) }, func(l *loop) bool {

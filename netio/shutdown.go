@@ -16,6 +16,7 @@ func (r *Reactor) enter(phase Phase) {
 	r.phase = phase
 	for i := range r.slots {
 		if c := r.slots[i].conn; c != nil && c.state == connOpen {
+			c.unthrottle()
 			c.session.Tick()
 		}
 	}

@@ -32,6 +32,8 @@ type socket struct {
 	conn       *Conn
 	remote     string
 	address    limitKey
+	limits     *connectionLimits // that count it
+	proof      proof
 	closed     bool
 }
 

@@ -35,6 +35,11 @@ type Stats struct {
 	// BusyNanos is the time spent on events of sockets and on turns.
 	BusyNanos int64
 
+	Logins       uint64 `metric:"pulsemq_logins_total Logins of connections that succeeded."`
+	LoginsFailed uint64 `metric:"pulsemq_login_failures_total Logins of connections that were refused."`
+	Denials      uint64 `metric:"pulsemq_denials_total Times that a principal lacked a right."`
+	Throttled    uint64 `metric:"pulsemq_quota_delays_total Times that a quota held back an acknowledgement or a reader, or refused a batch."`
+
 	// Failures are the errors sent, by code; those above the table are counted as INTERNAL.
 	Failures [failureCodes]uint64
 

@@ -113,6 +113,9 @@ func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
 		r.Return(shard, a.Batches)
 		return
 	}
+	if a.Kind == mail.AnswerProduce && c.holdAck(shard, a) {
+		return
+	}
 	c.session.Answer(shard, a)
 }
 

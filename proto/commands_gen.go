@@ -47,7 +47,7 @@ const (
 // commandInfos lists the commands that have a layout, in the order of their numbers.
 var commandInfos = [...]CommandInfo{
 	{Command: CommandHello, Name: "HELLO", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
-	{Command: CommandAuth, Name: "AUTH", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
+	{Command: CommandAuth, Name: "AUTH", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandPing, Name: "PING", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCredit, Name: "CREDIT", VersionMin: 1, VersionMax: 1, Request: true, Answered: false, Served: true},
 	{Command: CommandMetadata, Name: "METADATA", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
@@ -79,8 +79,8 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandDescribeCluster, Name: "DESCRIBE_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeReplicas, Name: "DESCRIBE_REPLICAS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterCluster, Name: "ALTER_CLUSTER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
-	{Command: CommandAlterAccess, Name: "ALTER_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
-	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: false},
+	{Command: CommandAlterAccess, Name: "ALTER_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCloseConnection, Name: "CLOSE_CONNECTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandError, Name: "ERROR", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -170,6 +171,8 @@ func (a *admin) receive(r *mail.Request) {
 		err = a.alter(r, body)
 	case *proto.AlterClusterRequest:
 		err = a.alterCluster(r, body)
+	case *access.Alteration:
+		err = a.alterAccess(r, body)
 	case *proto.InitProducerRequest:
 		err = a.initProducer(r)
 	case *proto.MetadataRequest:
@@ -307,10 +310,10 @@ func (a *admin) submit(c *change) *proto.Error {
 }
 
 // makesRoom says that a command is taken while the disk is full: deleting a topic and lowering its
-// retention are the ways out.
+// retention are the ways out, and a right must be revocable at any time.
 func makesRoom(command cluster.Command) bool {
 	switch command.(type) {
-	case *cluster.TopicDelete, *cluster.TopicAlter:
+	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter:
 		return true
 	}
 	return false

@@ -54,7 +54,7 @@ type Link struct {
 
 // Dial connects and shakes hands; ctx bounds both.
 func Dial(ctx context.Context, address, version string) (*Link, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -86,6 +86,9 @@ func Open(ctx context.Context, conn net.Conn, version string) (*Link, error) {
 	}
 	l.frameMax = l.hello.Limits.FrameBytesMax + frameBytesSlack
 	l.window.bytesMax, l.window.requestsMax = l.hello.WindowBytes, l.hello.WindowRequests
+	if err := l.logIn(ctx); err != nil {
+		return nil, err
+	}
 	return l, nil
 }
 

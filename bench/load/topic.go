@@ -108,6 +108,7 @@ func OpenTopic(ctx context.Context, brokers, version string, spec TopicSpec) (*T
 
 // dialAny connects to one of the brokers.
 func dialAny(ctx context.Context, brokers, version string) (*link.Link, error) {
+	brokers = strings.TrimPrefix(brokers, "mqs://") // link.Security has the TLS
 	addresses := strings.Split(strings.TrimPrefix(brokers, "mq://"), ",")
 	rand.Shuffle(len(addresses), func(i, j int) {
 		addresses[i], addresses[j] = addresses[j], addresses[i]

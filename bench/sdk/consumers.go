@@ -12,6 +12,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/pulsemq/pulsemq/bench/ledger"
+	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/bench/load"
 	"github.com/pulsemq/pulsemq/bench/payload"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -83,7 +84,7 @@ func OpenConsumers(ctx context.Context, spec ConsumersSpec) (_ *Consumers, err e
 		c.places[p].next = spec.From[p]
 	}
 	for i := range count {
-		client, err := pulsemq.Connect(ctx, spec.Brokers, pulsemq.ClientName("pulsebench"),
+		client, err := link.Connect(ctx, spec.Brokers, pulsemq.ClientName("pulsebench"),
 			pulsemq.ClientVersion(spec.Version))
 		if err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/ledger"
+	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/bench/load"
 	"github.com/pulsemq/pulsemq/bench/payload"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -57,7 +58,7 @@ type pending struct {
 
 // connectProducer connects a client of its own, so that producers do not share connections.
 func connectProducer(ctx context.Context, spec ProducerSpec) (*producer, error) {
-	client, err := pulsemq.Connect(ctx, spec.Brokers, pulsemq.ClientName("pulsebench"),
+	client, err := link.Connect(ctx, spec.Brokers, pulsemq.ClientName("pulsebench"),
 		pulsemq.ClientVersion(spec.Version))
 	if err != nil {
 		return nil, err

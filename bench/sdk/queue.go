@@ -12,6 +12,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/pulsemq/pulsemq/bench/ledger"
+	"github.com/pulsemq/pulsemq/bench/link"
 	"github.com/pulsemq/pulsemq/bench/load"
 	"github.com/pulsemq/pulsemq/bench/payload"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -78,7 +79,7 @@ func OpenQueue(ctx context.Context, spec QueueSpec) (_ *Queue, err error) {
 		q.records += max(spec.To[p]-spec.From[p], 0)
 	}
 	for i := range spec.Members {
-		client, err := pulsemq.Connect(ctx, spec.Brokers, pulsemq.ClientName("pulsebench"),
+		client, err := link.Connect(ctx, spec.Brokers, pulsemq.ClientName("pulsebench"),
 			pulsemq.ClientVersion(spec.Version))
 		if err != nil {
 			return nil, err

@@ -31,11 +31,12 @@ type user interface{ abandon() }
 // Connect finds the cluster. brokers is mq://host:port,host:port or the list alone; an IPv6 address
 // is written [::1]:9090; without a port it is 9090. Any broker of the cluster will do, the others
 // are learned from it. Names are resolved again for each attempt, and every address of a name is
-// tried.
+// tried. mqs:// speaks TLS. unix:PATH is the socket in a broker's data folder, which reaches that
+// broker alone and needs no login.
 //
 // Connect returns once a broker has answered, or when ctx ends, or the dial timeout for a ctx
 // without a deadline: the error is ErrUnreachable with what failed. With ClientLazy it returns at
-// once, and only its arguments can fail.
+// once, and only its arguments can fail. A refused login or certificate is not tried again.
 func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Client, error) {
 	config := clientConfigDefault()
 	for _, option := range options {
@@ -44,26 +45,27 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 	if err := config.validate(); err != nil {
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
-	seeds, err := conn.ParseAddresses(brokers)
+	patience := conn.NewPatience(config.keepalive, config.keepaliveFixed)
+	connOptions := &conn.Options{
+		ClientName:     config.name,
+		ClientVersion:  config.version,
+		DialTimeout:    config.dialTimeout,
+		RequestTimeout: config.requestTimeout,
+		Patience:       patience,
+		Dial:           config.dial,
+		Logger:         config.logger,
+	}
+	seeds, err := config.security.transport(brokers, connOptions)
 	if err != nil {
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
-	patience := conn.NewPatience(config.keepalive, config.keepaliveFixed)
 	c := &Client{
 		config:   config,
 		patience: patience,
 		ended:    make(chan struct{}),
 		users:    map[user]struct{}{},
 		cluster: cluster.New(seeds, conn.Backoff{Min: config.reconnectMin,
-			Max: config.reconnectMax}, config.metadataAge, &conn.Options{
-			ClientName:     config.name,
-			ClientVersion:  config.version,
-			DialTimeout:    config.dialTimeout,
-			RequestTimeout: config.requestTimeout,
-			Patience:       patience,
-			Dial:           config.dial,
-			Logger:         config.logger,
-		}, config.hook()),
+			Max: config.reconnectMax}, config.metadataAge, connOptions, config.hook()),
 	}
 	if config.lazy {
 		return c, nil

@@ -17,6 +17,7 @@ type clientConfig struct {
 	name           string
 	version        string
 	lazy           bool
+	security       clientSecurity
 	onConnection   func(ConnectionEvent) // nil for none
 	dialTimeout    time.Duration
 	requestTimeout time.Duration

@@ -83,7 +83,8 @@ Exit codes: 0 all went well, 1 something failed or did not verify, 2 the call wa
 		},
 		PersistentPreRun: func(*cobra.Command, []string) { call.started = true },
 	}
-	root.AddCommand(newProduce(call), newConsume(call), newEndToEnd(call), newSweep(call),
+	root.AddCommand(withLogin(newProduce(call)), withLogin(newConsume(call)),
+		withLogin(newEndToEnd(call)), withLogin(newSweep(call)),
 		newCeiling(call), newCompare(call), newTable(call), newEcho(call))
 	return root
 }

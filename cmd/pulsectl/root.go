@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cmd/internal/credentials"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -41,6 +43,8 @@ type session struct {
 	err     *console
 	outage  *outage
 	brokers string
+	login   credentials.Flags
+	profile string
 	output  string
 	timeout time.Duration
 	started bool // the arguments were right and a command runs
@@ -89,7 +93,7 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		PersistentPreRunE: func(*cobra.Command, []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			if call.output != outputTable && call.output != outputJSON {
 				return usagef("--output %q: allowed are %s and %s", call.output, outputTable,
 					outputJSON)
@@ -97,7 +101,7 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 			if call.timeout <= 0 {
 				return usagef("--timeout %v: it is more than 0", call.timeout)
 			}
-			return nil
+			return call.useProfile(cmd)
 		},
 	}
 	brokers := os.Getenv(brokersEnv)
@@ -106,7 +110,10 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&call.brokers, "brokers", brokers,
-		"brokers to ask first: HOST:PORT,HOST:PORT or mq://HOST:PORT,...")
+		"brokers to ask first: HOST:PORT,HOST:PORT or mq://HOST:PORT,...; mqs:// for TLS; unix:DATA/admin.sock")
+	call.login.Register(flags)
+	flags.StringVar(&call.profile, "profile", os.Getenv(profileEnv),
+		"take brokers and login from the profile of this `name`")
 	flags.StringVarP(&call.output, "output", "o", outputTable,
 		"how results are printed: table, or json for JSON lines")
 	flags.DurationVar(&call.timeout, "timeout", 15*time.Second, "how long one request may take")
@@ -115,6 +122,7 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 			cobra.ShellCompDirectiveNoFileComp))
 	root.AddCommand(newTopic(call), newProduce(call), newConsume(call), newGroup(call),
 		newQueue(call), newDLQ(call), newScrub(call), newCluster(call), newDebug(call))
+	root.AddCommand(securityCommands(call)...)
 	root.SetFlagErrorFunc(flagFault)
 	root.AddCommand(newHealth(call), newConnections(call), newEvents(call), newUpgrade(call))
 	call.watch(root)
@@ -140,10 +148,25 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	defer time.AfterFunc(silentMax, s.outage.silent).Stop()
-	return pulsemq.Connect(ctx, s.brokers, pulsemq.ClientName("pulsectl"),
+	return s.connectTo(ctx, s.brokers, pulsemq.ClientName("pulsectl"),
 		pulsemq.ClientVersion(core.Version),
 		pulsemq.ClientRequestTimeout(s.timeout), pulsemq.ClientDial(s.outage.dial),
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler))) // it tells in its own words
+}
+
+// connectTo is pulsemq.Connect with the TLS and the login of the call.
+func (s *session) connectTo(ctx context.Context, brokers string,
+	options ...pulsemq.ClientOption) (*pulsemq.Client, error) {
+	if err := s.login.Check(); err != nil {
+		return nil, usageError{err}
+	}
+	client, err := pulsemq.Connect(ctx, brokers, append(options, s.login.Options(s.brokers)...)...)
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		err = fmt.Errorf("%w (--ca names the authority)", err)
+	} else if errors.Is(err, pulsemq.ErrUnauthenticated) {
+		err = fmt.Errorf("%w (--user with --secret-file, --token-file, --cert)", err)
+	}
+	return client, err
 }
 
 // admin runs one administrative request, within the timeout.

@@ -39,6 +39,7 @@ type broker struct {
 	nodes    *peer.Nodes      // nil without a cluster
 	kafka    []netio.Listener // one, or none when its clients are not served
 	server   *netio.Server
+	security *security
 	admin    *admin.Port
 
 	operators operators
@@ -71,6 +72,10 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 			"data_dir", cfg.Storage.DataDir, "journal_size", cfg.Storage.JournalSize.String(),
 			"shards", cfg.Broker.Shards)
 	}
+	if b.security, err = openSecurity(b.config, log); err != nil {
+		return err
+	}
+	defer b.security.close()
 	if err := b.start(ctx); err != nil {
 		stopped := errors.Is(err, reactor.ErrStopped)
 		if stopped { // as it was told to
@@ -106,7 +111,7 @@ func (b *broker) start(ctx context.Context) error {
 	metrics := newMetricsPage()
 	b.progress = newStartProgress(health, b.log)
 	admin := admin.New(admin.Options{Config: b.config.Admin, Metrics: metrics, Health: health,
-		Log: b.log, Settings: b.config.List(nil)})
+		Log: b.log, Settings: b.config.List(nil), Guard: b.security.guard()})
 	if err := admin.Start(); err != nil {
 		return err
 	}
@@ -140,6 +145,7 @@ func (b *broker) start(ctx context.Context) error {
 	server, err := netio.NewServer(netio.ServerOptions{
 		Config:    b.config,
 		Listeners: listeners,
+		Security:  &b.security.Security,
 		Links:     node.Links, Views: node.Views, Clock: b.clock, Log: b.log, CPUs: reactorCPUs,
 	})
 	if err != nil {
@@ -149,6 +155,9 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	b.server = server
+	if err := b.security.serve(ctx, server, node.Views); err != nil {
+		return err
+	}
 	if b.config.Network.AdvertisedHost == "" {
 		b.log.Warn("network.advertised-host is not set: clients are told the address at which they reach the broker, which is wrong behind a mapped port",
 			"host", b.config.Network.Host)
@@ -202,7 +211,7 @@ func (b *broker) metrics(perTopic bool) *admin.Metrics {
 			clock: b.clock, scrub: b.config.Storage.ScrubInterval})
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
-		Server: b.server, Shards: shards, PerTopic: perTopic,
+		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample,
 		Node: nodeSamples{config: b.config, node: b.node, files: b.folder.FS()},
 	})
 }

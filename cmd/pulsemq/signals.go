@@ -29,7 +29,7 @@ func untilStopped(ctx context.Context, log *slog.Logger, onTerminal bool) (conte
 				hangUp()
 				continue
 			}
-			log.Info("SIGHUP changes nothing: settings are read when the broker starts, and SIGTERM stops it")
+			log.Info("SIGHUP changes nothing but the certificates: settings are read when the broker starts, and SIGTERM stops it")
 		}
 	}()
 	ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)

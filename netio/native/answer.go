@@ -74,6 +74,9 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	case mail.AnswerAdmin:
 		m, ok := a.Body.(proto.Message)
 		core.Assert(ok, "an admin answer holds a response")
+		if group, ok := m.(*proto.DescribeGroupResponse); ok {
+			s.hideTopics(group)
+		}
 		if list, ok := m.(*proto.ListGroupsResponse); ok {
 			s.listed(a.ID, list)
 		}

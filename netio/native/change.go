@@ -95,12 +95,16 @@ func (s *session) logChange(id uint64, err *proto.Error) {
 	switch {
 	case err == nil:
 		s.log(slog.LevelInfo, c.message, c.attrs)
+		s.audit(c, core.AuditOK)
 	case err.Code == proto.CodeTimedOut:
 		s.logUnanswered(c)
+	default:
+		s.audit(c, core.AuditFailed)
 	}
 }
 
 func (s *session) logUnanswered(c *change) {
+	s.audit(c, core.AuditUnknown)
 	s.log(slog.LevelInfo, "a change goes on whose client has not waited for it",
 		append([]any{"change", c.message}, c.attrs...))
 }

@@ -11,6 +11,12 @@ func (s *session) handle(p []byte) {
 	switch h.Command {
 	case proto.CommandHello:
 		s.hello(h.RequestID, p)
+	case proto.CommandAuth:
+		s.auth(h.RequestID, p)
+	case proto.CommandAlterAccess:
+		s.alterAccess(h.RequestID, p)
+	case proto.CommandDescribeAccess:
+		s.describeAccess(h.RequestID, p)
 	case proto.CommandPing:
 		s.ping(h.RequestID, p)
 	case proto.CommandCredit:

@@ -16,12 +16,12 @@ func (s *session) describeTopic(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	topic, e := s.reactor.Topic(m.Name, m.TopicID)
+	topic, e := s.scope().Topic(m.Name, m.TopicID)
 	if e != nil {
 		s.refuse(id, e)
 		return
 	}
-	parts := &describeParts{reactor: s.reactor, version: s.in.header.Version, topic: topic}
+	parts := &describeParts{reactor: s.scope(), version: s.in.header.Version, topic: topic}
 	sc := s.gather(id, len(topic.Partitions), parts)
 	if sc == nil {
 		return
@@ -41,7 +41,7 @@ func (s *session) describeTopic(id uint64, p []byte) {
 const describedDamagesMax = 1_000
 
 type describeParts struct {
-	reactor  *reactor
+	reactor  scope
 	version  uint8
 	topic    *core.Topic
 	damages  int // listed so far

@@ -15,7 +15,9 @@ func (s *session) describeQueue(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	if !s.cursorsAllowed(id, m.Group, len(m.Items)) {
+	topics, e := s.cursorScope(proto.CommandDescribeQueue, m.Group, len(m.Items))
+	if e != nil {
+		s.refuse(id, e)
 		return
 	}
 	if m.All {
@@ -25,13 +27,13 @@ func (s *session) describeQueue(id uint64, p []byte) {
 					len(m.Items)))
 			return
 		}
-		parts := &allQueueParts{reactor: s.reactor, group: m.Group}
+		parts := &allQueueParts{reactor: topics, group: m.Group}
 		if sc := s.gather(id, s.reactor.Shards(), parts); sc != nil {
 			sc.advance()
 		}
 		return
 	}
-	parts := &queueParts{reactor: s.reactor, request: m}
+	parts := &queueParts{reactor: topics, request: m}
 	if sc := s.gather(id, len(m.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.QueuePartition, len(m.Items))
 		sc.advance()
@@ -39,7 +41,7 @@ func (s *session) describeQueue(id uint64, p []byte) {
 }
 
 type queueParts struct {
-	reactor  *reactor
+	reactor  scope
 	request  proto.DescribeQueueRequest
 	response proto.DescribeQueueResponse
 }
@@ -104,7 +106,7 @@ const blockerBytes = 64
 
 // allQueueParts asks every shard how a group stands.
 type allQueueParts struct {
-	reactor *reactor
+	reactor scope
 	group   string
 	refusal *proto.Error
 	found   []proto.QueuePartition
@@ -131,6 +133,9 @@ func (o *allQueueParts) finish() proto.Message {
 	if o.refusal != nil {
 		return o.refusal
 	}
+	o.found = slices.DeleteFunc(o.found, func(p proto.QueuePartition) bool {
+		return o.reactor.hides(p.TopicID)
+	})
 	slices.SortFunc(o.found, func(a, b proto.QueuePartition) int {
 		if c := slices.Compare(a.TopicID[:], b.TopicID[:]); c != 0 {
 			return c

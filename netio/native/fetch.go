@@ -21,7 +21,7 @@ func (s *session) fetch(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	_, partition, e := r.Partition(m.TopicID, m.Partition)
+	_, partition, e := s.scope().Partition(m.TopicID, m.Partition)
 	if e == nil && m.Offset < 0 {
 		e = negativeOffset(m.Offset)
 	}
@@ -31,6 +31,9 @@ func (s *session) fetch(id uint64, p []byte) {
 	}
 	settings := &r.settings
 	bytesMax := bounded(m.MaxBytes, settings.FetchBytesMax)
+	if rate := s.conn.FetchQuota(); rate != 0 {
+		bytesMax = uint32(min(uint64(bytesMax), rate))
+	}
 	request := mail.Request{
 		Kind:        mail.RequestFetch,
 		Version:     s.in.header.Version,
@@ -70,6 +73,14 @@ func (s *session) sendDelayed() {
 		if !s.send(f.shard, &f.request) {
 			s.refuse(f.request.ID, netio.ErrOverloaded)
 		}
+	}
+}
+
+// expireDelayed refuses fetches that a quota has held for long, before their client gives up.
+func (s *session) expireDelayed() {
+	for s.delayed.Len() > 0 && s.conn.FetchQuota() != 0 &&
+		s.reactor.Now()-s.delayed.Front().request.Received > netio.QuotaDelayMax {
+		s.refuse(s.delayed.Pop().request.ID, netio.ErrQuota)
 	}
 }
 

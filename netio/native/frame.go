@@ -51,6 +51,8 @@ func (s *session) parseHeader(b []byte) []byte {
 	limit := uint32(lengthMax)
 	if s.state == stateHandshake {
 		limit = core.HandshakeFrameBytesMax
+	} else if !s.conn.LoggedIn() {
+		limit = netio.LoginBytesMax
 	}
 	header, ok, err := proto.DecodeFrameHeader(at, limit)
 	if err != nil {
@@ -99,7 +101,7 @@ var rules = func() (t [128]rule) {
 		}
 		window := true
 		switch info.Command {
-		case proto.CommandHello, proto.CommandPing, proto.CommandCredit:
+		case proto.CommandHello, proto.CommandAuth, proto.CommandPing, proto.CommandCredit:
 			window = false
 		}
 		t[info.Command] = rule{
@@ -155,10 +157,13 @@ func (s *session) beginFrame() {
 		})
 		s.in.skip()
 		return
-	case !rule.window:
+	}
+	if e := s.allowCommand(h.Command); e != nil {
+		s.fail(h.RequestID, e)
+		s.in.skip()
 		return
 	}
-	if !s.charge(h) {
+	if !rule.window || !s.charge(h) {
 		return
 	}
 	switch {

@@ -169,8 +169,6 @@ func TestWrongRequestsKeepTheConnection(t *testing.T) {
 	}{
 		{"unknown command", raw(proto.FrameHeader{Command: 99, Version: 1, RequestID: 5},
 			"whatever"), 5, proto.CodeUnknownCommand},
-		{"auth", raw(proto.FrameHeader{Command: proto.CommandAuth, Version: 1, RequestID: 5}, ""),
-			5, proto.CodeUnknownCommand},
 		{"a push of the broker", raw(proto.FrameHeader{Command: proto.CommandDeliver, Version: 1,
 			RequestID: 5}, "x"), 5, proto.CodeUnknownCommand},
 		{"unknown version", raw(proto.FrameHeader{Command: proto.CommandFetch, Version: 9,

@@ -27,6 +27,10 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 		s.refuse(id, proto.CodeInvalidName.Errorf("%s", problem))
 		return
 	}
+	if e := s.allowGroupCommand(m, name); e != nil {
+		s.refuse(id, e)
+		return
+	}
 	if join, ok := m.(*proto.JoinGroupRequest); ok {
 		if join.ClientName == "" { // what people are shown of a member
 			join.ClientName = s.clientName
@@ -71,14 +75,21 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 		s.refuse(id, e)
 		return
 	}
+	command := &mail.GroupCommand{Message: m, View: r.View(), Host: s.conn.Remote()}
+	if m.Command() == proto.CommandListGroups {
+		command.Visible = s.conn.Permissions().SeesGroup
+	}
 	request := mail.Request{
 		Kind: mail.RequestGroup, Version: 1, ID: id, Partition: partition.ID, LeaderEpoch: -1,
 		Wait: r.settings.RequestTimeout, Received: r.Now(),
-		Body: &mail.GroupCommand{Message: m, View: r.View(), Host: s.conn.Remote()},
+		Body: command,
 	}
 	if !s.send(r.Shard(partition.ID), &request) {
 		s.refuse(id, netio.ErrOverloaded)
 		return
+	}
+	if m, ok := m.(*proto.FenceGroupRequest); ok {
+		s.remember(id, &change{"a group was fenced, to move its offsets", []any{"group", m.Group}})
 	}
 	if m, ok := m.(*proto.DeleteGroupRequest); ok {
 		s.remember(id, &change{"a group was deleted", []any{"group", m.Group}})

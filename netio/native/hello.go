@@ -42,7 +42,7 @@ func (s *session) hello(id uint64, p []byte) {
 		r.Stats.Handshakes++
 	}
 	settings := &r.settings
-	s.push(id, &proto.HelloResponse{
+	s.push(id, s.withLogin(&proto.HelloResponse{
 		Magic:         proto.Magic,
 		ClusterID:     r.View().ClusterID(),
 		NodeID:        uint32(settings.NodeID),
@@ -63,7 +63,7 @@ func (s *session) hello(id uint64, p []byte) {
 		KeepaliveMs:    uint32(settings.Keepalive / 1e6),
 		WindowBytes:    uint64(s.window.granted),
 		WindowRequests: uint32(settings.WindowRequests),
-	})
+	}))
 }
 
 // endHello refuses a HELLO. Nothing can follow a bad first one; a later one is an

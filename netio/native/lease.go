@@ -14,7 +14,11 @@ func (s *session) lease(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	if e := leaseAllowed(m); e != nil {
+	e := leaseAllowed(m)
+	if e == nil && m.Group != "" { // later changes are of the same group
+		_, e = s.groupScope(proto.CommandLease, m.Group)
+	}
+	if e != nil {
 		s.refuse(id, e)
 		return
 	}

@@ -8,7 +8,7 @@ import (
 
 // listOffsets answers LIST_OFFSETS: an item of the request is a part.
 func (s *session) listOffsets(id uint64, p []byte) {
-	parts := &offsetParts{reactor: s.reactor, version: s.in.header.Version}
+	parts := &offsetParts{reactor: s.scope(), version: s.in.header.Version}
 	if err := parts.request.Decode(p); err != nil {
 		s.refuse(id, proto.AsError(err))
 		return
@@ -27,7 +27,7 @@ func (s *session) listOffsets(id uint64, p []byte) {
 }
 
 type offsetParts struct {
-	reactor  *reactor
+	reactor  scope
 	version  uint8
 	request  proto.ListOffsetsRequest
 	response proto.ListOffsetsResponse

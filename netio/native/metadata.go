@@ -49,7 +49,9 @@ func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
 	}
 	names := m.Names[first:]
 	for _, name := range names[:min(len(names), pageTopicsMax(m))] {
-		if s.reactor.View().TopicByName(name) == nil && core.TopicNameProblem(name) == "" {
+		if s.reactor.View().TopicByName(name) == nil && core.TopicNameProblem(name) == "" &&
+			s.conn.May(proto.ResourceTopic, name, proto.CommandCreateTopic.Need().Topic) {
+			s.conn.Audit(core.AuditChange, core.AuditUnknown, "topic:"+name, "topics.auto-create")
 			missing.Names = append(missing.Names, name)
 		}
 	}
@@ -118,12 +120,13 @@ func pageTopicsMax(m *proto.MetadataRequest) int {
 // metadataPage answers one page.
 func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 	view := s.reactor.View()
+	right := proto.CommandMetadata.Need().Topic
 	page := metadataPage{session: s, topicsMax: pageTopicsMax(m)}
 	switch m.Selection {
 	case proto.TopicSelectionAll:
 		last := string(m.Cursor)
 		view.TopicsAfter(last, func(t *core.Topic) bool {
-			if core.TopicReserved(t.Name) {
+			if core.TopicReserved(t.Name) || !s.conn.May(proto.ResourceTopic, t.Name, right) {
 				return true // the broker's own are shown to who asks by name
 			}
 			if page.full(t) {
@@ -136,7 +139,9 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 		})
 	case proto.TopicSelectionNames:
 		page.list(m, len(m.Names), func(i int) {
-			if t := view.TopicByName(m.Names[i]); t != nil {
+			if e := s.conn.Allow(proto.ResourceTopic, m.Names[i], right); e != nil {
+				page.unknown(proto.MetadataTopic{Name: m.Names[i], Error: *e})
+			} else if t := view.TopicByName(m.Names[i]); t != nil {
 				page.add(t)
 			} else {
 				page.unknown(proto.MetadataTopic{Name: m.Names[i],
@@ -145,11 +150,10 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 		})
 	case proto.TopicSelectionIDs:
 		page.list(m, len(m.IDs), func(i int) {
-			if t := view.TopicByID(core.TopicID(m.IDs[i])); t != nil {
+			if t, e := s.conn.AllowTopicID(m.IDs[i], right); e == nil {
 				page.add(t)
 			} else {
-				page.unknown(proto.MetadataTopic{TopicID: m.IDs[i],
-					Error: *netio.UnknownTopicID(core.TopicID(m.IDs[i]))})
+				page.unknown(proto.MetadataTopic{TopicID: m.IDs[i], Error: *e})
 			}
 		})
 	}

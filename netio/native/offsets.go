@@ -10,37 +10,38 @@ import (
 
 // commitOffset answers COMMIT_OFFSET: an item of the request is a part.
 func (s *session) commitOffset(id uint64, p []byte) {
-	parts := &commitParts{reactor: s.reactor}
+	parts := new(commitParts)
 	if err := parts.request.Decode(p); err != nil {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	if !s.cursorsAllowed(id, parts.request.Group, len(parts.request.Items)) {
+	topics, e := s.cursorScope(proto.CommandCommitOffset, parts.request.Group,
+		len(parts.request.Items))
+	if e != nil {
+		s.refuse(id, e)
 		return
 	}
+	parts.reactor = topics
 	if sc := s.gather(id, len(parts.request.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.CommitOffsetResult, len(parts.request.Items))
 		sc.advance()
 	}
 }
 
-// cursorsAllowed checks what both commands about offsets have.
-func (s *session) cursorsAllowed(id uint64, group string, items int) bool {
+// cursorScope checks what the commands about a group's offsets have in common.
+func (s *session) cursorScope(as proto.Command, group string, items int) (scope, *proto.Error) {
 	if problem := core.GroupNameProblem(group); problem != "" {
-		s.refuse(id, proto.CodeInvalidName.Errorf("%s", problem))
-		return false
+		return scope{}, proto.CodeInvalidName.Errorf("%s", problem)
 	}
 	if items > scatterPartsMax {
-		s.refuse(id,
-			proto.CodeInvalidRequest.Errorf("%d items: one request may have %d; ask in several",
-				items, scatterPartsMax))
-		return false
+		return scope{}, proto.CodeInvalidRequest.Errorf(
+			"%d items: one request may have %d; ask in several", items, scatterPartsMax)
 	}
-	return true
+	return s.groupScope(as, group)
 }
 
 type commitParts struct {
-	reactor  *reactor
+	reactor  scope
 	request  proto.CommitOffsetRequest
 	response proto.CommitOffsetResponse
 }
@@ -69,7 +70,7 @@ func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 }
 
 // cursorRequest fills the request for one partition.
-func (r *reactor) cursorRequest(q *mail.Request, topic [16]byte, number uint32,
+func (r scope) cursorRequest(q *mail.Request, topic [16]byte, number uint32,
 	body *mail.Cursor) (core.ShardID, *proto.Error) {
 	_, partition, e := r.Partition(topic, number)
 	if e != nil {
@@ -100,7 +101,15 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	if !s.cursorsAllowed(id, m.Group, len(m.Items)) {
+	as := proto.CommandFetchOffsets
+	for _, item := range m.Items {
+		if item.OwnerEpoch >= 0 { // it takes the partition from its owner
+			as = proto.CommandCommitOffset
+		}
+	}
+	topics, e := s.cursorScope(as, m.Group, len(m.Items))
+	if e != nil {
+		s.refuse(id, e)
 		return
 	}
 	if m.All {
@@ -110,13 +119,13 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 					len(m.Items)))
 			return
 		}
-		parts := &allOffsetParts{reactor: s.reactor, group: m.Group}
+		parts := &allOffsetParts{reactor: topics, group: m.Group}
 		if sc := s.gather(id, s.reactor.Shards(), parts); sc != nil {
 			sc.advance()
 		}
 		return
 	}
-	parts := &fetchOffsetParts{reactor: s.reactor, request: m}
+	parts := &fetchOffsetParts{reactor: topics, request: m}
 	if sc := s.gather(id, len(m.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.FetchOffsetsResult, len(m.Items))
 		sc.advance()
@@ -124,7 +133,7 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 }
 
 type fetchOffsetParts struct {
-	reactor  *reactor
+	reactor  scope
 	request  proto.FetchOffsetsRequest
 	response proto.FetchOffsetsResponse
 }
@@ -178,7 +187,7 @@ func offsetsOf(c *mail.CursorState) proto.FetchOffsetsResult {
 
 // allOffsetParts asks every shard for what a group has committed.
 type allOffsetParts struct {
-	reactor *reactor
+	reactor scope
 	group   string
 	refusal *proto.Error
 	found   []mail.CursorState
@@ -205,6 +214,9 @@ func (o *allOffsetParts) finish() proto.Message {
 	if o.refusal != nil {
 		return o.refusal
 	}
+	o.found = slices.DeleteFunc(o.found, func(c mail.CursorState) bool {
+		return o.reactor.hides(c.Topic)
+	})
 	slices.SortFunc(o.found, func(a, b mail.CursorState) int {
 		if c := slices.Compare(a.Topic[:], b.Topic[:]); c != 0 {
 			return c

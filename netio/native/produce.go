@@ -88,7 +88,7 @@ func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest)
 		return proto.CodeInvalidRequest.Errorf("acks %d: 0 (none) and 1 (durable) are allowed",
 			uint8(head.Acks))
 	}
-	topic, partition, e := s.reactor.Partition(head.TopicID, head.Partition)
+	topic, partition, e := s.scope().Partition(head.TopicID, head.Partition)
 	if e != nil {
 		return e
 	}

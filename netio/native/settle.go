@@ -18,7 +18,11 @@ func (s *session) settleLeases(id uint64, p []byte) {
 		s.refuse(id, e)
 		return
 	}
-	r := s.reactor
+	r, e := s.groupScope(proto.CommandSettle, m.Group)
+	if e != nil {
+		s.refuse(id, e)
+		return
+	}
 	_, partition, e := r.Partition(m.TopicID, m.Partition)
 	if e != nil {
 		s.refuse(id, e)

@@ -9,8 +9,9 @@ import (
 // subscriptionChange is one SUBSCRIBE or LEASE: it makes, changes or closes a subscription. Changes
 // of one subscription take effect one after the other. A partition to add is a part.
 type subscriptionChange struct {
-	sub *subscription
-	id  uint64
+	sub    *subscription
+	id     uint64
+	topics scope
 
 	subscription uint64 // 0 makes one
 	close        bool
@@ -37,6 +38,7 @@ type additions interface {
 // that it makes.
 func (c *subscriptionChange) begin(s *session, leases bool,
 	newCredit func(*subscription) credit) {
+	c.topics = s.scope()
 	if e := c.find(s, leases, newCredit); e != nil {
 		s.refuse(c.id, e)
 		return
@@ -115,7 +117,7 @@ func (c *subscriptionChange) apply() {
 
 func (c *subscriptionChange) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	topic, number, _ := c.additions.partition(i)
-	r := c.sub.session.reactor
+	r := c.topics
 	_, partition, e := r.Partition(topic, number)
 	if e == nil {
 		e = c.additions.build(c.sub, i, q)

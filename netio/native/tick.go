@@ -29,6 +29,7 @@ func (s *session) Tick() {
 	}
 	if s.state == stateOpen {
 		s.balanceWindow()
+		s.expireDelayed()
 	}
 	if s.conn.Silence() >= restTime {
 		s.rest()

@@ -35,6 +35,10 @@ func (s *session) admin(id uint64, command proto.Command, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
+	if e := s.allowTopicChange(m); e != nil {
+		s.refuse(id, e)
+		return
+	}
 	r := s.reactor
 	request := mail.Request{
 		Kind:      mail.RequestAdmin,
@@ -60,7 +64,7 @@ func (s *session) deleteRecords(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	topic, partition, e := r.Partition(m.TopicID, m.Partition)
+	topic, partition, e := s.scope().Partition(m.TopicID, m.Partition)
 	if e == nil && m.BeforeOffset < -1 {
 		e = proto.CodeInvalidRequest.Errorf("before_offset %d: an offset, or -1 for the high watermark",
 			m.BeforeOffset)

@@ -13,12 +13,12 @@ func (s *session) verifyTopic(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	topic, e := s.reactor.Topic(m.Name, m.TopicID)
+	topic, e := s.scope().Topic(m.Name, m.TopicID)
 	if e != nil {
 		s.refuse(id, e)
 		return
 	}
-	parts := &verifyParts{reactor: s.reactor, version: s.in.header.Version, topic: topic}
+	parts := &verifyParts{reactor: s.scope(), version: s.in.header.Version, topic: topic}
 	sc := s.gather(id, len(topic.Partitions), parts)
 	if sc == nil {
 		return
@@ -29,7 +29,7 @@ func (s *session) verifyTopic(id uint64, p []byte) {
 }
 
 type verifyParts struct {
-	reactor  *reactor
+	reactor  scope
 	version  uint8
 	topic    *core.Topic
 	response proto.VerifyTopicResponse

@@ -1,7 +1,6 @@
 command: ALTER_ACCESS
 number: 60
 version: 1
-unserved: true
 answered: true
 errors: [INVALID_NAME, INVALID_REQUEST, TIMED_OUT, STORAGE_ERROR]
 doc: |-

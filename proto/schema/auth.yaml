@@ -1,7 +1,6 @@
 command: AUTH
 number: 1
 version: 1
-unserved: true
 answered: true
 errors: [INVALID_REQUEST]
 examples: The SCRAM frames are the exchange of RFC 7677, section 3, with the name user and the secret pencil.

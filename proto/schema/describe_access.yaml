@@ -1,7 +1,6 @@
 command: DESCRIBE_ACCESS
 number: 61
 version: 1
-unserved: true
 answered: true
 errors: []
 doc: |-

@@ -16,6 +16,8 @@ type GroupCommand struct {
 	View core.View
 	// Host is the address that the client has connected from.
 	Host string
+	// Visible says which groups LIST_GROUPS may show; nil is all.
+	Visible func(group string) bool
 }
 
 // GroupsTopicWanted asks the shard of the metadata to make core.GroupsTopic.

@@ -42,7 +42,7 @@ func (c *Coordinator) Receive(r *mail.Request) {
 	case *proto.FenceGroupRequest:
 		err = c.fence(r, body)
 	case *proto.ListGroupsRequest:
-		err = c.listGroups(r, body)
+		err = c.listGroups(r, body, command.Visible)
 	case *proto.DescribeGroupRequest:
 		err = c.describe(r, body, command.View)
 	case *proto.DeleteGroupRequest:
@@ -273,7 +273,8 @@ func (e *coordinated) state() proto.GroupState {
 
 // listGroups answers a page: groups behind a name, in the order of names. The cursor is the
 // name of the last one; empty when there are no more here.
-func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest) *proto.Error {
+func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest,
+	visible func(string) bool) *proto.Error {
 	most := groupsPageMax
 	if b.PageGroupsMax > 0 {
 		most = int(min(b.PageGroupsMax, groupsPageMax))
@@ -284,6 +285,9 @@ func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest) *p
 		from++
 	}
 	for _, name := range c.sorted[from:] {
+		if visible != nil && !visible(name) {
+			continue
+		}
 		if len(response.Groups) == most {
 			response.Cursor = []byte(response.Groups[most-1].Group)
 			break

@@ -53,7 +53,7 @@ func TestEveryKeyIsUsed(t *testing.T) {
 	used := make(map[string]bool)
 	for _, name := range files(t, ".go") {
 		inCore := strings.HasPrefix(name, "core/")
-		if strings.HasSuffix(name, "_test.go") || inCore && name != "core/config.go" {
+		if strings.HasSuffix(name, "_test.go") || inCore && !strings.HasPrefix(name, "core/config") {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil,
@@ -62,9 +62,10 @@ func TestEveryKeyIsUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, declaration := range file.Decls {
-			// In core only the defaults of topics count: resolve reads fields to fill them.
+			// In core only what others ask counts: resolve reads fields to fill them.
 			if f, ok := declaration.(*ast.FuncDecl); inCore &&
-				(!ok || f.Name.Name != "TopicDefaults") {
+				(!ok || !slices.Contains([]string{"TopicDefaults", "Confidential", "AdminProtected"},
+					f.Name.Name)) {
 				continue
 			}
 			ast.Inspect(declaration, func(node ast.Node) bool {

@@ -15,6 +15,8 @@ import (
 const (
 	fileMode   fs.FileMode = 0o640
 	folderMode fs.FileMode = 0o750
+	// dataFolderMode closes a new data folder to all others: it holds the verifiers of secrets.
+	dataFolderMode fs.FileMode = 0o700
 )
 
 // FolderOptions says how a data folder is opened.
@@ -44,7 +46,7 @@ type Folder struct {
 // another process has it.
 func OpenFolder(dir string, options FolderOptions) (*Folder, error) {
 	if options.Create {
-		if err := os.MkdirAll(dir, folderMode); err != nil {
+		if err := os.MkdirAll(dir, dataFolderMode); err != nil {
 			return nil, fmt.Errorf("make the data folder: %w", err)
 		}
 		if err := syncAbove(dir); err != nil {

@@ -199,7 +199,7 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 		if err == nil {
 			return live, nil
 		}
-		if errors.Is(err, conn.ErrClosed) {
+		if errors.Is(err, conn.ErrClosed) || conn.Refused(err) {
 			return nil, err
 		}
 		if ctx.Err() != nil {

@@ -12,19 +12,30 @@ const (
 	// PortDefault is used where an address names no port.
 	PortDefault = 9090
 
-	scheme = "mq://"
+	// How a broker list may begin.
+	SchemePlain = "mq://"
+	SchemeTLS   = "mqs://"
+	SchemeUnix  = "unix:"
 
 	// hostNever are characters that no host name and no address has.
 	hostNever = " \t\r\n/@?#[]"
 )
+
+// Scheme is that of a broker list in lower case, with ://; "" when it has none.
+func Scheme(list string) string {
+	if name, _, ok := strings.Cut(list, "://"); ok {
+		return strings.ToLower(name) + "://"
+	}
+	return ""
+}
 
 // ParseAddresses reads mq://host:port,host:port, or the list without the scheme. The result has
 // host:port in each place, IPv6 hosts in brackets, no address twice.
 func ParseAddresses(list string) ([]string, error) {
 	rest := list
 	if i := strings.Index(list, "://"); i >= 0 {
-		if !strings.EqualFold(list[:i+3], scheme) {
-			return nil, fmt.Errorf("broker list %q: the scheme is mq://, or none", list)
+		if s := Scheme(list); s != SchemePlain && s != SchemeTLS {
+			return nil, fmt.Errorf("broker list %q: the scheme is mq://, mqs:// for TLS, or none", list)
 		}
 		rest = strings.TrimSuffix(list[i+3:], "/")
 	}

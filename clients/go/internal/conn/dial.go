@@ -2,6 +2,7 @@ package conn
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
 // helloBytesMax bounds the first answer, before the broker has said its limits.
@@ -25,6 +27,10 @@ type Options struct {
 	Failover       Failover // may be nil
 	Dial           func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger         *slog.Logger
+
+	Socket string                      // unix:PATH, which stands for every address; empty for TCP
+	TLS    func() (*tls.Config, error) // a new one for each connection; nil is plain
+	Login  sasl.Login                  // nil without credentials
 }
 
 // Dial connects to an address and shakes hands. The host is resolved anew, and each of its
@@ -32,7 +38,7 @@ type Options struct {
 func Dial(ctx context.Context, address string, o *Options) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.DialTimeout)
 	defer cancel()
-	nc, err := o.Dial(ctx, "tcp", address)
+	nc, err := o.connect(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
@@ -48,7 +54,12 @@ func Dial(ctx context.Context, address string, o *Options) (*Conn, error) {
 		}
 		return nil, fmt.Errorf("handshake with %s: %w", address, err)
 	}
-	return newConn(nc, address, hello, o), nil
+	c := newConn(nc, address, hello, o)
+	if err := c.logIn(ctx); err != nil {
+		c.Close()
+		return nil, fmt.Errorf("log in at %s: %w", address, err)
+	}
+	return c, nil
 }
 
 // handshake sends HELLO and reads its answer.

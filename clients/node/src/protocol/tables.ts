@@ -41,7 +41,7 @@ import { readVerifyTopicRequest, readVerifyTopicResponse, writeVerifyTopicReques
 /** The commands by number, with the lowest and highest version of the layouts here. */
 export const commands = {
   HELLO: { number: 0, versionMin: 1, versionMax: 1, served: true },
-  AUTH: { number: 1, versionMin: 1, versionMax: 1, served: false },
+  AUTH: { number: 1, versionMin: 1, versionMax: 1, served: true },
   PING: { number: 2, versionMin: 1, versionMax: 1, served: true },
   CREDIT: { number: 3, versionMin: 1, versionMax: 1, served: true },
   METADATA: { number: 4, versionMin: 1, versionMax: 1, served: true },
@@ -73,8 +73,8 @@ export const commands = {
   DESCRIBE_CLUSTER: { number: 40, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_REPLICAS: { number: 41, versionMin: 1, versionMax: 1, served: true },
   ALTER_CLUSTER: { number: 42, versionMin: 1, versionMax: 1, served: true },
-  ALTER_ACCESS: { number: 60, versionMin: 1, versionMax: 1, served: false },
-  DESCRIBE_ACCESS: { number: 61, versionMin: 1, versionMax: 1, served: false },
+  ALTER_ACCESS: { number: 60, versionMin: 1, versionMax: 1, served: true },
+  DESCRIBE_ACCESS: { number: 61, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_BROKER: { number: 70, versionMin: 1, versionMax: 1, served: true },
   CLOSE_CONNECTION: { number: 71, versionMin: 1, versionMax: 1, served: true },
   ERROR: { number: 127, versionMin: 1, versionMax: 1, served: true },

@@ -297,7 +297,7 @@ public static class Tables
     public static IReadOnlyList<CommandInfo> Commands { get; } =
     [
         new("HELLO", 0, 1, 1, true),
-        new("AUTH", 1, 1, 1, false),
+        new("AUTH", 1, 1, 1, true),
         new("PING", 2, 1, 1, true),
         new("CREDIT", 3, 1, 1, true),
         new("METADATA", 4, 1, 1, true),
@@ -329,8 +329,8 @@ public static class Tables
         new("DESCRIBE_CLUSTER", 40, 1, 1, true),
         new("DESCRIBE_REPLICAS", 41, 1, 1, true),
         new("ALTER_CLUSTER", 42, 1, 1, true),
-        new("ALTER_ACCESS", 60, 1, 1, false),
-        new("DESCRIBE_ACCESS", 61, 1, 1, false),
+        new("ALTER_ACCESS", 60, 1, 1, true),
+        new("DESCRIBE_ACCESS", 61, 1, 1, true),
         new("DESCRIBE_BROKER", 70, 1, 1, true),
         new("CLOSE_CONNECTION", 71, 1, 1, true),
         new("ERROR", 127, 1, 1, true),

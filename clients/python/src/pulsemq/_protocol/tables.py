@@ -310,6 +310,7 @@ CODES: dict[int, tuple[str, bool, str]] = {
 # The commands that brokers serve, with the lowest and highest version of the layouts here.
 SERVED: tuple[tuple[int, int, int], ...] = (
     (0, 1, 1),
+    (1, 1, 1),
     (2, 1, 1),
     (3, 1, 1),
     (4, 1, 1),
@@ -341,6 +342,8 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (40, 1, 1),
     (41, 1, 1),
     (42, 1, 1),
+    (60, 1, 1),
+    (61, 1, 1),
     (70, 1, 1),
     (71, 1, 1),
     (127, 1, 1),

@@ -20,7 +20,7 @@ pub struct Command {
 /// The commands in the order of their numbers.
 pub const COMMANDS: &[Command] = &[
     Command { name: "HELLO", number: 0, version_min: 1, version_max: 1, served: true },
-    Command { name: "AUTH", number: 1, version_min: 1, version_max: 1, served: false },
+    Command { name: "AUTH", number: 1, version_min: 1, version_max: 1, served: true },
     Command { name: "PING", number: 2, version_min: 1, version_max: 1, served: true },
     Command { name: "CREDIT", number: 3, version_min: 1, version_max: 1, served: true },
     Command { name: "METADATA", number: 4, version_min: 1, version_max: 1, served: true },
@@ -52,8 +52,8 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "DESCRIBE_CLUSTER", number: 40, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_REPLICAS", number: 41, version_min: 1, version_max: 1, served: true },
     Command { name: "ALTER_CLUSTER", number: 42, version_min: 1, version_max: 1, served: true },
-    Command { name: "ALTER_ACCESS", number: 60, version_min: 1, version_max: 1, served: false },
-    Command { name: "DESCRIBE_ACCESS", number: 61, version_min: 1, version_max: 1, served: false },
+    Command { name: "ALTER_ACCESS", number: 60, version_min: 1, version_max: 1, served: true },
+    Command { name: "DESCRIBE_ACCESS", number: 61, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_BROKER", number: 70, version_min: 1, version_max: 1, served: true },
     Command { name: "CLOSE_CONNECTION", number: 71, version_min: 1, version_max: 1, served: true },
     Command { name: "ERROR", number: 127, version_min: 1, version_max: 1, served: true },

@@ -4,7 +4,7 @@ package io.pulsemq.protocol;
 /** The commands by number, with the lowest and highest version of the layouts here. */
 public enum Command {
   HELLO(0, 1, 1, true),
-  AUTH(1, 1, 1, false),
+  AUTH(1, 1, 1, true),
   PING(2, 1, 1, true),
   CREDIT(3, 1, 1, true),
   METADATA(4, 1, 1, true),
@@ -36,8 +36,8 @@ public enum Command {
   DESCRIBE_CLUSTER(40, 1, 1, true),
   DESCRIBE_REPLICAS(41, 1, 1, true),
   ALTER_CLUSTER(42, 1, 1, true),
-  ALTER_ACCESS(60, 1, 1, false),
-  DESCRIBE_ACCESS(61, 1, 1, false),
+  ALTER_ACCESS(60, 1, 1, true),
+  DESCRIBE_ACCESS(61, 1, 1, true),
   DESCRIBE_BROKER(70, 1, 1, true),
   CLOSE_CONNECTION(71, 1, 1, true),
   ERROR(127, 1, 1, true);

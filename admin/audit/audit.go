@@ -1,0 +1,160 @@
+// Package audit writes the audit log: JSON lines that say who logged in, who was refused and who
+// changed what, in a bounded number of files.
+package audit
+
+import (
+	"encoding/json"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const (
+	// queueMax bounds the events that wait for the disk. Logins and uses of rights get half of it:
+	// strangers cause those, and must not crowd out the line of a change.
+	queueMax = 8192
+	// repeatsMax bounds the different denials that are counted instead of written.
+	repeatsMax = 4096
+	// textBytesMax bounds a text that a client has chosen.
+	textBytesMax = 1024
+
+	syncEvery    = time.Second
+	repeatsEvery = time.Minute
+)
+
+// line is an event as it is written.
+type line struct {
+	Time string      `json:"time"`
+	Seq  uint64      `json:"seq"` // from 1 at each start; a gap is what was dropped
+	Node core.NodeID `json:"node"`
+	core.AuditEvent
+	Repeats int `json:"repeats,omitempty"` // of a denial, since its own line
+}
+
+// Log is a core.Auditor. It makes its folder with the first event.
+type Log struct {
+	node    core.NodeID
+	log     *slog.Logger
+	queue   chan *line
+	done    chan struct{}
+	dropped atomic.Uint64
+
+	mu      sync.Mutex // never held while the disk is waited for
+	seq     uint64
+	repeats map[core.AuditEvent]int
+	closed  bool
+}
+
+// Open starts the goroutine that writes.
+func Open(c core.AuditConfig, node core.NodeID, log *slog.Logger) *Log {
+	l := &Log{node: node, log: log, queue: make(chan *line, queueMax), done: make(chan struct{}),
+		repeats: make(map[core.AuditEvent]int)}
+	go l.write(&files{audit: c})
+	return l
+}
+
+// Record queues an event. A denial like one of the same minute from the same host is only counted.
+func (l *Log) Record(e core.AuditEvent) {
+	e.Object, e.Detail = shorten(e.Object), shorten(e.Detail)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if e.Outcome == core.AuditDenied {
+		like := e
+		like.Conn = ""
+		like.Remote, _, _ = net.SplitHostPort(e.Remote)
+		if count, seen := l.repeats[like]; seen {
+			l.repeats[like] = count + 1
+			return
+		}
+		if len(l.repeats) < repeatsMax {
+			l.repeats[like] = 0
+		}
+	}
+	l.enqueue(e, 0)
+}
+
+func shorten(text string) string {
+	if len(text) > textBytesMax {
+		return text[:textBytesMax] + "..."
+	}
+	return text
+}
+
+// enqueue is called with the lock held.
+func (l *Log) enqueue(e core.AuditEvent, repeats int) {
+	l.seq++
+	room := queueMax
+	if e.Event == core.AuditLogin || e.Event == core.AuditAccess {
+		room /= 2
+	}
+	if l.closed || len(l.queue) >= room {
+		l.dropped.Add(1)
+		return
+	}
+	l.queue <- &line{time.Now().UTC().Format("2006-01-02T15:04:05.000Z"), l.seq, l.node, e, repeats}
+}
+
+func (l *Log) flushRepeats() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for e, count := range l.repeats {
+		if count > 0 {
+			l.enqueue(e, count)
+		}
+	}
+	clear(l.repeats)
+}
+
+func (l *Log) write(to *files) {
+	defer close(l.done)
+	repeats := time.NewTicker(repeatsEvery)
+	defer repeats.Stop()
+	var syncDue <-chan time.Time
+	var complained time.Time
+	check := func(err error) {
+		if err != nil && time.Since(complained) > time.Minute {
+			complained = time.Now()
+			l.log.Error("the audit log cannot be written", "error", err.Error())
+		}
+	}
+	for {
+		select {
+		case next, open := <-l.queue:
+			if !open {
+				check(to.close())
+				return
+			}
+			text, err := json.Marshal(next)
+			core.Assert(err == nil, "texts and numbers have a JSON encoding")
+			if err := to.append(append(text, '\n')); err != nil {
+				l.dropped.Add(1)
+				check(err)
+			}
+			if syncDue == nil {
+				syncDue = time.After(syncEvery)
+			}
+		case <-syncDue:
+			syncDue = nil
+			check(to.sync())
+		case <-repeats.C:
+			l.flushRepeats()
+		}
+	}
+}
+
+// Dropped counts the events that found the queue full or the disk failing.
+func (l *Log) Dropped() uint64 { return l.dropped.Load() }
+
+// Close writes what waits, and syncs.
+func (l *Log) Close() {
+	l.flushRepeats()
+	l.mu.Lock()
+	l.closed = true
+	close(l.queue)
+	l.mu.Unlock()
+	<-l.done
+}

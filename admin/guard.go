@@ -1,0 +1,202 @@
+package admin
+
+import (
+	"crypto/sha256"
+	"errors"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/login"
+	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	// provedTime is how long credentials are not checked again. Whether their user or secret has
+	// ended is looked at with every request.
+	provedTime = time.Minute
+	provedMax  = 1024
+	// checksPerHostMax bounds the checks under way for one address. A failed one takes
+	// login.FailureDelay, which bounds guesses.
+	checksPerHostMax = 4
+)
+
+// Guard holds requests of the HTTP port to the users and rights of the cluster. A nil Guard lets
+// all pass.
+type Guard struct {
+	Logins *login.Authenticator
+	TLS    *secure.Store // nil: the port is plain
+	Audit  core.Auditor
+	// Policy is nil until the metadata are recovered.
+	Policy func() *access.Policy
+
+	mu       sync.Mutex
+	proved   map[[sha256.Size]byte]*access.Identity // by the header Authorization
+	provedAt time.Time
+	checking map[string]int // by host
+}
+
+var (
+	errNoCredentials = errors.New("log in by Basic, Bearer or a client certificate")
+	errChecksFull    = errors.New("too many logins from this address are being checked")
+	errLoginFailed   = errors.New("the login has failed; the broker's audit log says why")
+)
+
+// Required says whether callers have to log in. During a start that is so unless it is ruled out.
+func (g *Guard) Required() bool { return g != nil && g.Logins.Required(g.Policy()) }
+
+// Require serves a route to those who have a right on the cluster.
+func (g *Guard) Require(right proto.Right, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !g.Required() || g.admit(w, r, right) {
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+// admit answers the request itself when it returns false.
+func (g *Guard) admit(w http.ResponseWriter, r *http.Request, right proto.Right) bool {
+	policy := g.Policy()
+	if policy == nil {
+		http.Error(w, "the broker starts, and does not know its users yet",
+			http.StatusServiceUnavailable)
+		return false
+	}
+	id, err := g.identify(r, policy)
+	switch {
+	case err == errChecksFull:
+		http.Error(w, err.Error(), http.StatusTooManyRequests)
+	case err != nil:
+		w.Header().Set("WWW-Authenticate", `Basic realm="PulseMQ"`)
+		http.Error(w, err.Error(), http.StatusUnauthorized)
+	case !policy.Permissions(id).On(proto.ResourceCluster, "").Has(right):
+		g.record(r, id, core.AuditAccess, core.AuditDenied, right.String())
+		http.Error(w, id.Name+" lacks the right "+right.String()+" on the cluster",
+			http.StatusForbidden)
+	default:
+		if right != proto.RightOperate { // scrapes would fill the log
+			g.record(r, id, core.AuditAccess, core.AuditOK, right.String())
+		}
+		return true
+	}
+	return false
+}
+
+func (g *Guard) identify(r *http.Request, policy *access.Policy) (*access.Identity, error) {
+	header := r.Header.Get("Authorization")
+	if header == "" {
+		return g.certificate(r, policy)
+	}
+	key := sha256.Sum256([]byte(header))
+	if id := g.recall(key); id != nil && policy.Ended(id, time.Now()) == "" {
+		return id, nil
+	}
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	defer g.count(host, -1)
+	if g.count(host, 1) > checksPerHostMax {
+		return nil, errChecksFull
+	}
+	_, data, _ := strings.Cut(header, " ")
+	mechanism, began := proto.MechanismBearer, time.Now()
+	if name, secret, basic := r.BasicAuth(); basic {
+		mechanism, data = proto.MechanismPlain, "\x00"+name+"\x00"+secret
+	}
+	exchange := g.Logins.Begin(mechanism)
+	_, id, err := exchange.Step(policy, []byte(data))
+	if err != nil {
+		g.record(r, &access.Identity{Name: exchange.Claimed}, core.AuditLogin, core.AuditDenied,
+			err.Error())
+		time.Sleep(login.FailureDelay - time.Since(began))
+		return nil, errLoginFailed
+	}
+	g.record(r, id, core.AuditLogin, core.AuditOK, "")
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.proved[key] = id
+	return id, nil
+}
+
+// certificate is asked with every request, because a connection outlives a revocation.
+func (g *Guard) certificate(r *http.Request, policy *access.Policy) (*access.Identity, error) {
+	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {
+		return nil, errNoCredentials
+	}
+	id, err := g.TLS.Current().Identity(r.TLS.VerifiedChains)
+	if err != nil {
+		g.record(r, &access.Identity{}, core.AuditLogin, core.AuditDenied, err.Error())
+		return nil, errLoginFailed
+	}
+	if why := policy.Ended(id, time.Now()); why != "" {
+		g.record(r, id, core.AuditLogin, core.AuditDenied, why)
+		return nil, errLoginFailed
+	}
+	return id, nil
+}
+
+func (g *Guard) recall(key [sha256.Size]byte) *access.Identity {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.provedAt) > provedTime || len(g.proved) >= provedMax {
+		g.proved, g.provedAt = make(map[[sha256.Size]byte]*access.Identity), time.Now()
+	}
+	return g.proved[key]
+}
+
+// count changes the number of checks under way for a host, and returns it.
+func (g *Guard) count(host string, by int) int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.checking == nil {
+		g.checking = make(map[string]int)
+	}
+	if g.checking[host] += by; g.checking[host] == 0 {
+		delete(g.checking, host)
+	}
+	return g.checking[host]
+}
+
+func (g *Guard) record(r *http.Request, id *access.Identity, event, outcome, detail string) {
+	g.Audit.Record(core.AuditEvent{Event: event, Outcome: outcome, Principal: id.Name, Via: id.Via,
+		Remote: r.RemoteAddr, Object: "http:" + r.URL.Path, Detail: detail})
+}
+
+// routes guards the whole port. A route that is not named here needs operate.
+func (g *Guard) routes(next http.Handler) http.Handler {
+	if g == nil {
+		return next
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", g.Require(proto.RightOperate, next))
+	mux.Handle("/debug/", g.Require(proto.RightSecure, next)) // profiles show memory
+	// These ask the broker as their caller, whose rights decide there.
+	mux.Handle("/api/", next)
+	mux.Handle("/console/", next)
+	probe := func(w http.ResponseWriter, r *http.Request) {
+		if g.Required() {
+			w = statusOnly{w}
+		}
+		next.ServeHTTP(w, r)
+	}
+	mux.HandleFunc("/healthz", probe)
+	mux.HandleFunc("/readyz", probe)
+	return mux
+}
+
+// statusOnly answers a probe without the details.
+type statusOnly struct{ http.ResponseWriter }
+
+func (statusOnly) Write(p []byte) (int, error) { return len(p), nil }
+
+// SecuritySample is what is counted outside of the reactors.
+type SecuritySample struct {
+	HandshakeFailures uint64 `metric:"pulsemq_tls_handshake_failures_total TLS handshakes of clients that failed."`
+	ReloadFailures    uint64 `metric:"pulsemq_certificate_reload_failures_total Times that the files of TLS were unusable; those before stay in use."`
+	CertificateLeft   int64  `metric:"pulsemq_certificate_expires_seconds Time until the first of the broker's certificates expires; 0 without TLS."`
+	AuditDropped      uint64 `metric:"pulsemq_audit_dropped_total Events that are missing in the audit log."`
+	Unprotected       int    `metric:"pulsemq_unprotected Protections (TLS, logins) that a broker which others can reach neither has nor has declined."`
+}

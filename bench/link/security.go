@@ -1,0 +1,60 @@
+package link
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/sasl"
+)
+
+// Security is how the connections of a run encrypt and log in. It travels in the run's context, as
+// credentials of a call do; the zero value is plain and anonymous.
+type Security struct {
+	TLS   *tls.Config
+	Login sasl.Login
+	// Client says the same to the Go client.
+	Client []pulsemq.ClientOption
+}
+
+type securityKey struct{}
+
+// WithSecurity has Dial and Connect use s.
+func WithSecurity(ctx context.Context, s Security) context.Context {
+	return context.WithValue(ctx, securityKey{}, s)
+}
+
+func securityOf(ctx context.Context) Security {
+	s, _ := ctx.Value(securityKey{}).(Security)
+	return s
+}
+
+// Connect is pulsemq.Connect with the security of the run.
+func Connect(ctx context.Context, brokers string, options ...pulsemq.ClientOption) (*pulsemq.Client,
+	error) {
+	return pulsemq.Connect(ctx, brokers, append(options, securityOf(ctx).Client...)...)
+}
+
+func dial(ctx context.Context, address string) (net.Conn, error) {
+	if config := securityOf(ctx).TLS; config != nil {
+		return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+func (l *Link) logIn(ctx context.Context) error {
+	login := securityOf(ctx).Login
+	if login == nil || len(l.hello.Mechanisms) == 0 {
+		return nil
+	}
+	last, err := login(ctx, func(m *proto.AuthRequest) (*proto.AuthResponse, error) {
+		answer := new(proto.AuthResponse)
+		return answer, l.Call(ctx, m, answer)
+	})
+	if err == nil {
+		l.hello.BrokerVersion = last.BrokerVersion
+	}
+	return err
+}

@@ -1,0 +1,77 @@
+package conn
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// socketPathBytesMax is what the address of a Unix socket holds on every system.
+const socketPathBytesMax = 103
+
+// connect makes the connection that HELLO is sent on.
+func (o *Options) connect(ctx context.Context, address string) (net.Conn, error) {
+	if o.Socket != "" {
+		return o.connectSocket(ctx, strings.TrimPrefix(o.Socket, SchemeUnix))
+	}
+	if o.TLS == nil {
+		return o.Dial(ctx, "tcp", address)
+	}
+	config, err := o.TLS()
+	if err != nil {
+		return nil, err
+	}
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address)
+	}
+	nc, err := o.Dial(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	secured := tls.Client(nc, config)
+	if err := secured.HandshakeContext(ctx); err != nil {
+		nc.Close()
+		if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
+			err = fmt.Errorf("this port does not speak TLS: use mq://, or give the broker tls.cert-file: %w",
+				err)
+		}
+		return nil, err
+	}
+	return tlsConn{secured}, nil
+}
+
+// tlsConn closes without the alert, whose write could wait seconds for a broker that does not read.
+// Frames have lengths, so an end within one is noticed anyway.
+type tlsConn struct{ *tls.Conn }
+
+func (c tlsConn) Close() error { return c.NetConn().Close() }
+
+func (o *Options) connectSocket(ctx context.Context, path string) (net.Conn, error) {
+	if len(path) > socketPathBytesMax { // Linux has a short name for every open folder
+		dir, err := os.Open(filepath.Dir(path))
+		if err != nil {
+			return nil, err
+		}
+		defer dir.Close()
+		path = fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path))
+	}
+	return o.Dial(ctx, "unix", path)
+}
+
+// Refused says whether an attempt to connect has failed for its scheme, certificates or login, so
+// that the next one would fail as well.
+func Refused(err error) bool {
+	_, plain := errors.AsType[tls.RecordHeaderError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	alert := op != nil && op.Op == "remote error" // how crypto/tls reports one
+	return plain || untrusted || alert || errors.Is(err, proto.CodeUnauthenticated) ||
+		errors.Is(err, proto.CodeHandshakeRequired)
+}

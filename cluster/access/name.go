@@ -1,0 +1,57 @@
+package access
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// The kinds of principals, as their names begin. They never mix: a certificate for "billing" is
+// not the user billing.
+const (
+	User  = "user:"
+	Cert  = "cert:"
+	Token = "token:"
+	Group = "group:"
+	Role  = "role:"
+)
+
+// nameBytesMax bounds the names of users and roles.
+const nameBytesMax = 128
+
+// Kind is how a principal's name begins, with the colon; "" when it has none.
+func Kind(principal string) string { return principal[:strings.IndexByte(principal, ':')+1] }
+
+// NameProblem says why a text is no name of a principal, or "". It does not repeat the text, which
+// may be a secret in the wrong place.
+func NameProblem(principal string) string {
+	kind := Kind(principal)
+	name := principal[len(kind):]
+	switch {
+	case strings.HasPrefix(name, proto.SecretPrefix):
+		return "a name does not begin with " + proto.SecretPrefix + ", as secrets do"
+	case kind == User || kind == Role:
+		if name == "" || len(name) > nameBytesMax || strings.ContainsFunc(name, notInName) {
+			return fmt.Sprintf("the name of a user or role has 1 to %d characters of A-Z a-z 0-9 . _ - @",
+				nameBytesMax)
+		}
+	case kind == Cert || kind == Token || kind == Group: // others choose these
+		if core.GroupNameProblem(name) != "" {
+			return fmt.Sprintf("the name has 1 to %d bytes of UTF-8 without control characters",
+				core.GroupNameBytesMax)
+		}
+	default:
+		return "a principal is user:NAME, cert:NAME, token:NAME, group:NAME or role:NAME"
+	}
+	return ""
+}
+
+func notInName(c rune) bool {
+	return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' ||
+		strings.ContainsRune("._-@", c))
+}
+
+// logsIn says whether connections can be a principal of this kind.
+func logsIn(kind string) bool { return kind == User || kind == Cert || kind == Token }

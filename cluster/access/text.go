@@ -1,0 +1,93 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Object names what a right is on, as in topic:orders.
+func Object(resource proto.Resource, name string) string {
+	if resource == proto.ResourceCluster {
+		return resource.String()
+	}
+	return resource.String() + ":" + name
+}
+
+// GrantText is a grant for people, as in "produce on topic:orders.*".
+func GrantText(g *Grant) string {
+	text := g.Right.String() + " on " + Object(g.Resource, g.Name)
+	switch {
+	case g.Prefix:
+		return text + "*"
+	case strings.HasSuffix(g.Name, "*"):
+		return text + " (exact)"
+	}
+	return text
+}
+
+// ParseGrant reads what GrantText writes.
+func ParseGrant(text string) (*Grant, error) {
+	right, object, ok := strings.Cut(text, " on ")
+	if !ok {
+		return nil, errors.New(`a grant reads like "produce on topic:orders.*" or "operate on cluster"`)
+	}
+	resource, name, _ := strings.Cut(object, ":")
+	name, exact := strings.CutSuffix(name, "* (exact)")
+	if exact {
+		name += "*"
+	}
+	return NewGrant(right, resource, name, exact)
+}
+
+// NewGrant makes a valid grant of words. A * at the end of the name makes a prefix, unless exact.
+func NewGrant(right, resource, name string, exact bool) (*Grant, error) {
+	g := &Grant{Name: name}
+	if !exact {
+		g.Name, g.Prefix = strings.CutSuffix(name, "*")
+	}
+	for g.Right.Valid() && g.Right.String() != right {
+		g.Right++
+	}
+	for g.Resource.Valid() && g.Resource.String() != resource {
+		g.Resource++
+	}
+	switch problem := GrantProblem(g); {
+	case !g.Right.Valid():
+		return nil, fmt.Errorf("%q is no right: there are see, produce, consume, manage, join, operate and secure",
+			right)
+	case !g.Resource.Valid():
+		return nil, fmt.Errorf("rights are on a topic, a group or the cluster, not on %q", resource)
+	case problem != "":
+		return nil, errors.New(problem)
+	}
+	return g, nil
+}
+
+// ChangeText says what a change does to its principal, without any part of a verifier.
+func ChangeText(c *proto.AccessChange) string {
+	text := c.Op.String()
+	switch c.Op {
+	case proto.AccessOpGrant, proto.AccessOpRevoke:
+		if c.Grant != nil {
+			text += " " + GrantText(c.Grant)
+		}
+	case proto.AccessOpAssign, proto.AccessOpUnassign:
+		text += " " + c.Role
+	case proto.AccessOpSetSecret:
+		if c.KeepOldMs > 0 {
+			text += ", keep the old one for " +
+				core.FormatDuration(time.Duration(c.KeepOldMs)*time.Millisecond)
+		}
+	case proto.AccessOpSetQuota:
+		if q := c.Quota; q != nil {
+			text += fmt.Sprintf(" produce=%d fetch=%d connections=%d", q.ProduceBytes, q.FetchBytes,
+				q.Connections)
+		}
+	}
+	return text
+}

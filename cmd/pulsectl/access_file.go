@@ -1,0 +1,192 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// declaration is a principal in a file, which maps names to them. It has no secrets, so it can lie
+// in Git.
+type declaration struct {
+	Disabled bool      `yaml:"disabled,omitempty" json:"disabled,omitempty"`
+	Roles    []string  `yaml:"roles,omitempty,flow" json:"roles,omitempty"`
+	Grants   []string  `yaml:"grants,omitempty" json:"grants,omitempty"`
+	Quota    quotaText `yaml:"quota,omitempty,flow" json:"quota,omitzero"`
+}
+
+func declare(e *access.Entry) declaration {
+	d := declaration{Disabled: e.Disabled, Quota: quotaTextOf(e.Quota)}
+	for _, role := range e.Roles {
+		d.Roles = append(d.Roles, role[len(access.Role):])
+	}
+	for i := range e.Grants {
+		d.Grants = append(d.Grants, access.GrantText(&e.Grants[i]))
+	}
+	slices.Sort(d.Grants)
+	return d
+}
+
+func (d declaration) entry(name string) (e *access.Entry, err error) {
+	if problem := access.NameProblem(name); problem != "" {
+		return nil, errors.New(problem)
+	}
+	e = &access.Entry{Name: name, Disabled: d.Disabled}
+	for _, role := range d.Roles {
+		e.Roles = append(e.Roles, principalOf(access.Role, role))
+	}
+	for _, text := range d.Grants {
+		g, err := access.ParseGrant(text)
+		if err != nil {
+			return nil, fmt.Errorf("grant %q: %w", text, err)
+		}
+		e.Grants = append(e.Grants, *g)
+	}
+	return e, d.Quota.applyTo(&e.Quota)
+}
+
+func newAccessExport(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:     "export",
+		Short:   "Print all principals as the YAML that apply reads, without secrets",
+		Example: "  pulsectl access export > access.yaml",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, err := s.wholePolicy(cmd.Context())
+			if err != nil {
+				return err
+			}
+			all := map[string]declaration{}
+			for _, e := range p.Entries() {
+				if !access.BuiltIn(e.Name) {
+					all[e.Name] = declare(e)
+				}
+			}
+			if s.output == outputJSON {
+				return printJSON(s, all)
+			}
+			out := yaml.NewEncoder(s.out)
+			out.SetIndent(2)
+			return errors.Join(out.Encode(all), out.Close())
+		},
+	}
+}
+
+// newAccessApply is the command apply, or diff, which only shows what that would do.
+func newAccessApply(s *session, verb string) *cobra.Command {
+	var file string
+	var prune bool
+	cmd := &cobra.Command{
+		Use:     verb,
+		Short:   "Make the principals of a YAML file what it says; new users need a user rotate",
+		Example: "  pulsectl access " + verb + " -f access.yaml",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			wanted, err := readDeclarations(file)
+			if err != nil {
+				return fmt.Errorf("%s: %w", file, err)
+			}
+			p, err := s.wholePolicy(cmd.Context())
+			if err != nil {
+				return err
+			}
+			changes := planAccess(p, wanted, prune)
+			if verb == "apply" {
+				return s.alterAccess(cmd.Context(), changes...)
+			}
+			if err := s.printChanges(changes); err != nil || len(changes) == 0 {
+				return err
+			}
+			return fmt.Errorf("the cluster differs from %s", file)
+		},
+	}
+	if verb == "diff" {
+		cmd.Short = "Show what apply would change, and fail if that is anything"
+	}
+	cmd.Flags().StringVarP(&file, "file", "f", "", "the YAML `file`, as export prints it")
+	_ = cmd.MarkFlagRequired("file")
+	cmd.Flags().BoolVar(&prune, "prune", false, "delete the principals that the file does not name")
+	return cmd
+}
+
+func readDeclarations(path string) (map[string]*access.Entry, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	in := yaml.NewDecoder(file)
+	in.KnownFields(true)
+	var all map[string]declaration
+	if err := in.Decode(&all); err != nil && err != io.EOF {
+		return nil, err
+	}
+	if len(all) == 0 || in.Decode(new(any)) != io.EOF { // --prune would delete who is not read
+		return nil, errors.New("it has to be one document that names at least one principal")
+	}
+	entries := map[string]*access.Entry{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if entries[name], err = all[name].entry(name); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return entries, nil
+}
+
+// planAccess lists the changes that lead to what is wanted. Roles are there before they are given.
+func planAccess(p *access.Policy, wanted map[string]*access.Entry, prune bool) []proto.AccessChange {
+	var first, rest []proto.AccessChange
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		has := p.Entry(name)
+		if has == nil && access.MustBeCreated(name) {
+			first = append(first, proto.AccessChange{Op: proto.AccessOpCreate, Principal: name})
+		}
+		rest = append(rest, planPrincipal(cmp.Or(has, new(access.Entry)), wanted[name])...)
+	}
+	for _, e := range p.Entries() {
+		if prune && wanted[e.Name] == nil && !access.BuiltIn(e.Name) {
+			rest = append(rest, proto.AccessChange{Op: proto.AccessOpDelete, Principal: e.Name})
+		}
+	}
+	return append(first, rest...)
+}
+
+func planPrincipal(has, wanted *access.Entry) (changes []proto.AccessChange) {
+	add := func(c proto.AccessChange) {
+		c.Principal = wanted.Name
+		changes = append(changes, c)
+	}
+	onlyIn := func(a, b *access.Entry, ofGrant, ofRole proto.AccessOp) {
+		for _, g := range a.Grants {
+			if access.IndexOfGrant(b.Grants, &g) < 0 {
+				add(proto.AccessChange{Op: ofGrant, Grant: &g})
+			}
+		}
+		for _, role := range a.Roles {
+			if !slices.Contains(b.Roles, role) {
+				add(proto.AccessChange{Op: ofRole, Role: role})
+			}
+		}
+	}
+	onlyIn(has, wanted, proto.AccessOpRevoke, proto.AccessOpUnassign)
+	onlyIn(wanted, has, proto.AccessOpGrant, proto.AccessOpAssign)
+	if has.Quota != wanted.Quota {
+		add(proto.AccessChange{Op: proto.AccessOpSetQuota, Quota: &wanted.Quota})
+	}
+	if wanted.Disabled && !has.Disabled {
+		add(proto.AccessChange{Op: proto.AccessOpDisable})
+	} else if has.Disabled && !wanted.Disabled {
+		add(proto.AccessChange{Op: proto.AccessOpEnable})
+	}
+	return changes
+}

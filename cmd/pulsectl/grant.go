@@ -1,0 +1,116 @@
+package main
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const rightsHelp = `Rights on a topic:    see, produce, consume, manage
+       on a group:    see, join, manage
+       on the cluster: operate, manage, secure
+A NAME that ends with * stands for all that begin with the rest. Principals are user:NAME (or
+NAME alone), cert:NAME, token:NAME, group:NAME (of a token) and role:NAME.`
+
+func newGrant(s *session) *cobra.Command {
+	cmd := newGrantChange(s, "to", proto.AccessOpGrant, proto.AccessOpAssign,
+		"Give rights or a role")
+	cmd.Example = `  pulsectl grant produce 'orders.*' --to shop
+  pulsectl grant consume 'orders.*' --as 'billing-*' --to billing
+  pulsectl grant manage 'billing-*' --on group --to cert:deploy
+  pulsectl grant role:operator --to group:platform-team`
+	return cmd
+}
+
+func newRevoke(s *session) *cobra.Command {
+	cmd := newGrantChange(s, "from", proto.AccessOpRevoke, proto.AccessOpUnassign,
+		"Take back what grant has given, in the same words")
+	cmd.Example = "  pulsectl revoke produce 'orders.*' --from shop"
+	return cmd
+}
+
+func newGrantChange(s *session, whom string, ofGrant, ofRole proto.AccessOp,
+	short string) *cobra.Command {
+	var principal, group string
+	var words grantWords
+	cmd := &cobra.Command{
+		Use:   ofGrant.String() + " RIGHT[,RIGHT] [NAME] | role:NAME",
+		Short: short,
+		Long:  short + ".\n\n" + rightsHelp,
+		Args:  cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			principal := principalOf(access.User, principal)
+			if access.Kind(args[0]) == access.Role {
+				if len(args) > 1 || group != "" || words != (grantWords{}) {
+					return usagef("a role is given as a whole, not on a name")
+				}
+				return s.alterAccess(cmd.Context(),
+					proto.AccessChange{Op: ofRole, Principal: principal, Role: args[0]})
+			}
+			grants, err := words.readAll(args[0], args[1:], group)
+			if err != nil {
+				return err
+			}
+			var changes []proto.AccessChange
+			for _, g := range grants {
+				changes = append(changes,
+					proto.AccessChange{Op: ofGrant, Principal: principal, Grant: g})
+			}
+			return s.alterAccess(cmd.Context(), changes...)
+		},
+	}
+	cmd.Flags().StringVar(&principal, whom, "", "the `principal`")
+	_ = cmd.MarkFlagRequired(whom)
+	cmd.Flags().StringVar(&group, "as", "", "also the right join on this `group`")
+	cmd.Flags().BoolVar(&words.exact, "exact", false, "a * at the end is a part of the name")
+	words.flags(cmd)
+	return cmd
+}
+
+// grantWords are the flags that say how RIGHT [NAME] is read.
+type grantWords struct {
+	on    string
+	exact bool
+}
+
+func (w *grantWords) flags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&w.on, "on", "",
+		"topic, group or cluster; by default a topic, unless topics have no such right")
+}
+
+func (w grantWords) readAll(rights string, name []string, group string) ([]*access.Grant, error) {
+	var grants []*access.Grant
+	for right := range strings.SplitSeq(rights, ",") {
+		g, err := w.read(right, name)
+		if err != nil {
+			return nil, err
+		}
+		grants = append(grants, g)
+	}
+	if group == "" {
+		return grants, nil
+	}
+	g, err := grantWords{exact: w.exact}.read("join", []string{group})
+	return append(grants, g), err
+}
+
+// read makes a grant of a right and at most one name.
+func (w grantWords) read(right string, name []string) (*access.Grant, error) {
+	switch {
+	case w.on != "":
+	case right == "join":
+		w.on = "group"
+	case right == "operate" || right == "secure":
+		w.on = "cluster"
+	default:
+		w.on = "topic"
+	}
+	g, err := access.NewGrant(right, w.on, strings.Join(name, ""), w.exact)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return g, nil
+}

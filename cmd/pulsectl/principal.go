@@ -1,0 +1,186 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// This is what the commands about users, roles, grants and quotas share.
+
+func securityCommands(s *session) []*cobra.Command {
+	return []*cobra.Command{newUser(s), newRole(s), newGrant(s), newRevoke(s), newAccess(s),
+		newQuota(s), newProfile(s), newTLS(s)}
+}
+
+// parentCommand only holds others.
+func parentCommand(use, short string, below ...*cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short, Example: below[0].Example, Args: noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	cmd.AddCommand(below...)
+	return cmd
+}
+
+// printList prints JSON lines or a table.
+func printList[T any](s *session, list []T, header []string, row func(T) []string) error {
+	if s.output == outputJSON {
+		return printJSON(s, list...)
+	}
+	var rows [][]string
+	for _, item := range list {
+		rows = append(rows, row(item))
+	}
+	return s.table(header, rows)
+}
+
+// principalOf gives a name without a kind the one that the command is about.
+func principalOf(kind, name string) string {
+	if access.Kind(name) == "" {
+		return kind + name
+	}
+	return name
+}
+
+// describeAccess also returns what it was told as a policy, to be asked.
+func (s *session) describeAccess(ctx context.Context) (told *pulsemq.Access, p *access.Policy,
+	err error) {
+	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) (err error) {
+		if told, err = a.DescribeAccess(ctx); err == nil {
+			p, err = access.NewPolicy(told.Principals)
+		}
+		return err
+	})
+	return told, p, err
+}
+
+// wholePolicy fails for who is shown only a part: a list must not look complete then.
+func (s *session) wholePolicy(ctx context.Context) (*access.Policy, error) {
+	told, p, err := s.describeAccess(ctx)
+	if err == nil && !told.Complete {
+		err = lacksSecure(told)
+	}
+	return p, err
+}
+
+func lacksSecure(told *pulsemq.Access) error {
+	return fmt.Errorf("%s lacks the right secure on the cluster: log in as an administrator, or use --brokers unix:DATA/admin.sock",
+		told.Caller)
+}
+
+// alterAccess makes changes and prints them.
+func (s *session) alterAccess(ctx context.Context, changes ...proto.AccessChange) error {
+	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+		for some := range slices.Chunk(changes, access.ChangesMax) {
+			if err := a.AlterAccess(ctx, some...); err != nil {
+				return err
+			}
+			if err := s.printChanges(some); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (s *session) printChanges(changes []proto.AccessChange) (err error) {
+	for i := 0; i < len(changes) && err == nil; i++ {
+		name, text := changes[i].Principal, access.ChangeText(&changes[i])
+		if s.output == outputJSON {
+			err = printJSON(s, map[string]string{"principal": name, "change": text})
+		} else {
+			_, err = fmt.Fprintf(s.out, "%s: %s\n", name, text)
+		}
+	}
+	return err
+}
+
+// newPrincipalChange is a command that needs a name and nothing else.
+func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string) *cobra.Command {
+	verb := strings.ReplaceAll(op.String(), "_", "-")
+	var c change
+	cmd := &cobra.Command{Use: verb + " NAME", Short: short, Args: oneArgument("NAME"),
+		Example: fmt.Sprintf("  pulsectl %s %s billing", strings.TrimSuffix(kind, ":"), verb),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			changes := []proto.AccessChange{{Op: op, Principal: principalOf(kind, args[0])}}
+			if c.dryRun {
+				fmt.Fprintln(s.err, "Nothing is changed; without --dry-run:")
+				return s.printChanges(changes)
+			}
+			if s.asks(&c) {
+				if err := s.confirm(cmd.Context(), "Delete "+changes[0].Principal); err != nil {
+					return err
+				}
+			}
+			return s.alterAccess(cmd.Context(), changes...)
+		}}
+	if op == proto.AccessOpDelete { // at once: who removes access must not believe so in vain
+		c.atOnce = true
+		c.flags(cmd)
+	}
+	return cmd
+}
+
+// principalLine is a principal as lists show it.
+type principalLine struct {
+	Name string `json:"name"`
+	declaration
+	SecretSince    time.Time `json:"secret_since,omitzero"`
+	OldSecretUntil time.Time `json:"old_secret_until,omitzero"`
+}
+
+func (s *session) printPrincipals(entries []*access.Entry) error {
+	var lines []principalLine
+	for _, e := range entries {
+		line := principalLine{Name: e.Name, declaration: declare(e)}
+		for i, secret := range e.Secrets {
+			if end := time.UnixMilli(int64(secret.ExpiresMs)); i == 0 {
+				line.SecretSince = time.UnixMilli(int64(secret.CreatedMs)).UTC()
+			} else if end.After(time.Now()) {
+				line.OldSecretUntil = end.UTC()
+			}
+		}
+		lines = append(lines, line)
+	}
+	return printList(s, lines, []string{"NAME", "STATE", "ROLES", "GRANTS"},
+		func(l principalLine) []string {
+			return []string{l.Name, l.state(), cmp.Or(strings.Join(l.Roles, ", "), "-"),
+				cmp.Or(strings.Join(l.Grants, ", "), "-")}
+		})
+}
+
+func (l *principalLine) state() string {
+	switch {
+	case l.Disabled:
+		return "disabled"
+	case access.Kind(l.Name) != access.User:
+		return "-"
+	case l.SecretSince.IsZero():
+		return "no secret"
+	case !l.OldSecretUntil.IsZero():
+		return "two secrets until " + l.OldSecretUntil.Format(time.RFC3339)
+	}
+	return "secret of " + l.SecretSince.Format(time.DateOnly)
+}
+
+// newPrincipalList lists those of a kind; all when that is empty.
+func newPrincipalList(s *session, parent, kind, short string) *cobra.Command {
+	return &cobra.Command{Use: "list", Short: short, Args: noArgument,
+		Example: "  pulsectl " + parent + " list",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, err := s.wholePolicy(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return s.printPrincipals(slices.DeleteFunc(slices.Clone(p.Entries()),
+				func(e *access.Entry) bool { return !strings.HasPrefix(e.Name, kind) }))
+		}}
+}

@@ -1,0 +1,174 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/pulsemq/pulsemq/cmd/internal/credentials"
+)
+
+const (
+	profileEnv  = "PULSECTL_PROFILE"
+	profilesEnv = "PULSECTL_PROFILES"
+)
+
+// profile is a cluster and how to log in there.
+type profile struct {
+	Brokers           string `yaml:"brokers" json:"brokers"`
+	credentials.Flags `yaml:",inline"`
+}
+
+// profiles is their file.
+type profiles struct {
+	Current  string             `yaml:"current"`
+	Profiles map[string]profile `yaml:"profiles"`
+	path     string
+}
+
+func readProfiles() (*profiles, error) {
+	p := &profiles{path: os.Getenv(profilesEnv)}
+	if folder, err := os.UserConfigDir(); p.path == "" && err == nil {
+		p.path = filepath.Join(folder, "pulsectl", "profiles.yaml")
+	}
+	text, err := os.ReadFile(p.path)
+	if err == nil {
+		err = yaml.Unmarshal(text, p)
+	}
+	// Another's home, as under sudo, is none.
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("the profiles in %s: %w", p.path, err)
+	}
+	if p.Profiles == nil {
+		p.Profiles = map[string]profile{}
+	}
+	return p, nil
+}
+
+func (p *profiles) write() error {
+	if p.path == "" {
+		return fmt.Errorf("there is no home folder for the profiles: name a file in %s", profilesEnv)
+	}
+	text, err := yaml.Marshal(p)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(p.path), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(p.path, text, 0o600)
+}
+
+func (p *profiles) find(name string) (profile, error) {
+	found, ok := p.Profiles[name]
+	if !ok {
+		return found, fmt.Errorf("there is no profile %q; pulsectl profile list shows them", name)
+	}
+	return found, nil
+}
+
+// useProfile fills in what the flags leave open. The current profile is not used for brokers that
+// are named otherwise: its token must not go to them.
+func (s *session) useProfile(cmd *cobra.Command) error {
+	given := cmd.Flags().Changed("brokers")
+	if s.profile == "" && (given || os.Getenv(brokersEnv) != "") {
+		return nil
+	}
+	all, err := readProfiles()
+	if err != nil || s.profile == "" && all.Current == "" {
+		return err
+	}
+	p, err := all.find(cmp.Or(s.profile, all.Current))
+	if !given {
+		s.brokers = p.Brokers
+	}
+	ca := cmp.Or(s.login.CA, p.CA)
+	if s.login == (credentials.Flags{CA: s.login.CA}) {
+		s.login = p.Flags
+	}
+	s.login.CA = ca
+	return err
+}
+
+func newProfile(s *session) *cobra.Command {
+	edit := func(verb, short string, do func(all *profiles, name string) error) *cobra.Command {
+		return &cobra.Command{Use: verb + " NAME", Short: short, Args: oneArgument("NAME"),
+			Example: "  pulsectl profile " + verb + " production",
+			RunE: func(_ *cobra.Command, args []string) error {
+				all, err := readProfiles()
+				if err != nil {
+					return err
+				}
+				if err := do(all, args[0]); err != nil {
+					return err
+				}
+				return all.write()
+			}}
+	}
+	cmd := parentCommand("profile", "Remember brokers and how to log in there",
+		edit("save", "Keep the flags of this call under a name, and use them from now on",
+			s.saveProfile),
+		edit("use", "Use another profile from now on", func(all *profiles, name string) error {
+			_, err := all.find(name)
+			all.Current = name
+			return err
+		}),
+		edit("delete", "Forget a profile", func(all *profiles, name string) error {
+			_, err := all.find(name)
+			if delete(all.Profiles, name); all.Current == name {
+				all.Current = ""
+			}
+			return err
+		}),
+		&cobra.Command{Use: "list", Short: "List the profiles", Args: noArgument,
+			Example: "  pulsectl profile list",
+			RunE:    func(*cobra.Command, []string) error { return s.listProfiles() }})
+	cmd.Long = `A profile keeps --brokers, --ca and the flags of a login. It names files and holds no secret.
+The current one is used unless --brokers or ` + brokersEnv + ` is given; --profile and
+` + profileEnv + ` choose another. They lie in pulsectl/profiles.yaml of the user's folder
+for settings, or in the file that ` + profilesEnv + ` names.`
+	return cmd
+}
+
+func (s *session) saveProfile(all *profiles, name string) (err error) {
+	p := profile{s.brokers, s.login}
+	if err := p.Check(); err != nil {
+		return usageError{err}
+	}
+	for _, file := range p.Files() {
+		if *file != "" && err == nil {
+			*file, err = filepath.Abs(*file)
+		}
+	}
+	all.Current, all.Profiles[name] = name, p
+	return err
+}
+
+func (s *session) listProfiles() error {
+	all, err := readProfiles()
+	if err != nil {
+		return err
+	}
+	type listed struct {
+		Name    string `json:"name"`
+		Current bool   `json:"current"`
+		profile
+	}
+	var list []listed
+	for _, name := range slices.Sorted(maps.Keys(all.Profiles)) {
+		list = append(list, listed{name, name == all.Current, all.Profiles[name]})
+	}
+	return printList(s, list, []string{"NAME", "CURRENT", "BROKERS", "LOGIN"},
+		func(p listed) []string {
+			return []string{p.Name, fmt.Sprint(p.Current), p.Brokers,
+				cmp.Or(p.User, p.TokenFile, p.Cert, "-")}
+		})
+}

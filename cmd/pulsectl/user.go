@@ -1,0 +1,157 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+func newUser(s *session) *cobra.Command {
+	return parentCommand("user", "Create users and change their secrets",
+		newUserCreate(s), newUserRotate(s),
+		newPrincipalList(s, "user", access.User, "List the users"),
+		newPrincipalChange(s, access.User, proto.AccessOpDropOldSecret,
+			"End the secret that rotate --keep-old has kept"),
+		newPrincipalChange(s, access.User, proto.AccessOpDisable,
+			"End and refuse the logins of a user, a cert:NAME or a token:NAME"),
+		newPrincipalChange(s, access.User, proto.AccessOpEnable, "Undo disable"),
+		newPrincipalChange(s, access.User, proto.AccessOpDelete,
+			"Delete a user with its grants, and close its connections"))
+}
+
+func newRole(s *session) *cobra.Command {
+	return parentCommand("role", "Name sets of grants",
+		newPrincipalChange(s, access.Role, proto.AccessOpCreate,
+			"Create a role; grant --to role:NAME fills it, grant role:NAME hands it out"),
+		newPrincipalList(s, "role", access.Role, "List the roles"),
+		newPrincipalChange(s, access.Role, proto.AccessOpDelete,
+			"Delete a role and take it from all who have it"))
+}
+
+func newUserCreate(s *session) *cobra.Command {
+	var secret newSecret
+	var roles []string
+	var administrator bool
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create a user and print its secret, once",
+		Long: `Create a user and print its secret, once: the broker gets only a verifier of it.
+
+The first user has to be an administrator, and is created through the socket in the data folder.
+From then on brokers require logins, unless they have security.login=none.`,
+		Example: `  pulsectl --brokers unix:data/admin.sock user create ops --admin --save ops.secret
+  pulsectl user create billing`,
+		Args: oneArgument("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if administrator {
+				roles = append(roles, access.RoleAdmin)
+			}
+			for i := range roles {
+				roles[i] = principalOf(access.Role, roles[i])
+			}
+			return secret.give(cmd.Context(), s, args[0],
+				func(ctx context.Context, a *pulsemq.Admin, user, secret string) error {
+					first, err := a.CreateUser(ctx, user, secret, roles...)
+					if first {
+						fmt.Fprintln(s.err,
+							"This is the first user: logins are required from now on, unless security.login is none.")
+					}
+					return err
+				})
+		},
+	}
+	cmd.Flags().BoolVar(&administrator, "admin", false, "with the role admin, which may everything")
+	cmd.Flags().StringSliceVar(&roles, "role", nil, "with this role; may be repeated")
+	secret.flags(cmd)
+	return cmd
+}
+
+func newUserRotate(s *session) *cobra.Command {
+	var secret newSecret
+	var keepOld string
+	cmd := &cobra.Command{
+		Use:     "rotate NAME",
+		Short:   "Give a user a new secret",
+		Example: "  pulsectl user rotate billing --keep-old 24h",
+		Args:    oneArgument("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			keep, err := core.ParseDuration(keepOld)
+			if err != nil {
+				return usagef("--keep-old %q: %w", keepOld, err)
+			}
+			return secret.give(cmd.Context(), s, args[0],
+				func(ctx context.Context, a *pulsemq.Admin, user, secret string) error {
+					return a.RotateSecret(ctx, user, secret, keep)
+				})
+		},
+	}
+	cmd.Flags().StringVar(&keepOld, "keep-old", "0s",
+		"how long the secret before stays valid; then its connections are closed")
+	secret.flags(cmd)
+	return cmd
+}
+
+// newSecret says where a secret comes from and where it goes.
+type newSecret struct{ from, save string }
+
+func (n *newSecret) flags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&n.from, "new-secret-file", "",
+		"take the secret from this `file`, at least 20 characters; without, one is made up")
+	cmd.Flags().StringVar(&n.save, "save", "",
+		"write the secret to this `file`, which only its owner can read, and do not print it")
+	cmd.MarkFlagsMutuallyExclusive("new-secret-file", "save")
+}
+
+// give has a secret set, and hands it out. Its file is written first, under another name: a secret
+// that cannot be kept is not set, and one that is refused replaces none.
+func (n *newSecret) give(ctx context.Context, s *session, user string,
+	set func(ctx context.Context, a *pulsemq.Admin, user, secret string) error) (err error) {
+	user = strings.TrimPrefix(user, access.User)
+	secret, draft := pulsemq.NewSecret(), ""
+	if n.from != "" {
+		secret, err = pulsemq.FromFile(n.from)(ctx)
+	} else if n.save != "" {
+		draft, err = writeSecret(n.save, secret)
+	}
+	if err == nil {
+		err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+			return set(ctx, a, user, secret)
+		})
+	}
+	switch {
+	case err != nil:
+		_ = os.Remove(draft)
+	case n.save != "":
+		err = os.Rename(draft, n.save)
+	case n.from != "":
+	case s.output == outputJSON:
+		err = printJSON(s, map[string]string{"user": user, "secret": secret})
+	default:
+		_, err = fmt.Fprintln(s.out, secret)
+	}
+	return err
+}
+
+func writeSecret(beside, secret string) (name string, err error) {
+	if info, err := os.Lstat(beside); err == nil && !info.Mode().IsRegular() {
+		return "", usagef("--save %s: that is no ordinary file", beside)
+	}
+	file, err := os.CreateTemp(filepath.Dir(beside), filepath.Base(beside)+".*")
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	if _, err = fmt.Fprintln(file, secret); err == nil {
+		err = file.Sync()
+	}
+	return file.Name(), err
+}

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/shard/reactor"
+)
+
+const (
+	reloadEvery = 10 * time.Second
+	// expiryWarning is from when on the log tells each day that a certificate expires.
+	expiryWarning = 14 * core.Day
+
+	// tlsConnectionBytes is the heap of a connection that has read a full record. All of them
+	// together get a part of the heap.
+	tlsConnectionBytes = 32 << 10
+	tlsHeapShare       = 4
+)
+
+// certificates keeps the files of TLS up to date while the broker runs.
+type certificates struct {
+	clients  *secure.Store // nil without TLS
+	watched  []*watchedStore
+	log      *slog.Logger
+	failures atomic.Uint64
+	stop     chan struct{}
+}
+
+type watchedStore struct {
+	*secure.Store
+	file    string
+	failure string    // the last one, which is logged once
+	warned  time.Time // of the expiry
+}
+
+func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err error) {
+	all := &certificates{log: log, stop: make(chan struct{})}
+	if tls := &c.TLS; tls.Enabled() {
+		all.clients, err = all.open(secure.Options{CertFile: tls.CertFile, KeyFile: tls.KeyFile,
+			CAFile: tls.ClientCAFile, CRLFile: tls.ClientCRLFile, MinVersion: tls.MinVersion,
+			Name: tls.ClientName, Mutual: c.Security.Login == core.LoginNone})
+		if err != nil {
+			return nil, fmt.Errorf("TLS for clients (tls.cert-file and the keys beside it): %w", err)
+		}
+		capTLSConnections(c, log)
+	}
+	return all, nil
+}
+
+func (c *certificates) open(o secure.Options) (*secure.Store, error) {
+	store, err := secure.Open(o)
+	c.watched = append(c.watched, &watchedStore{Store: store, file: o.CertFile})
+	return store, err
+}
+
+func capTLSConnections(c *core.Config, log *slog.Logger) {
+	most := int(reactor.HeapBytes(c) / tlsHeapShare / tlsConnectionBytes)
+	if most < c.Network.MaxConnections {
+		log.Info("fewer connections are served than network.max-connections allows: TLS needs a higher memory.limit",
+			"max_connections", c.Network.MaxConnections, "served", most)
+		c.Network.MaxConnections = most
+	}
+}
+
+// watch reloads the files from time to time and at SIGHUP.
+func (c *certificates) watch(audit core.Auditor) {
+	if len(c.watched) == 0 {
+		return
+	}
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	go func() {
+		defer signal.Stop(hangups)
+		for {
+			for _, w := range c.watched {
+				c.reload(w, audit)
+			}
+			select {
+			case <-c.stop:
+				return
+			case <-hangups:
+			case <-time.After(reloadEvery):
+			}
+		}
+	}()
+}
+
+func (c *certificates) close() { close(c.stop) }
+
+func (c *certificates) reload(w *watchedStore, audit core.Auditor) {
+	changed, err := w.Reload()
+	leaf := w.Current().Own.Leaf
+	event := core.AuditEvent{Event: core.AuditCertificate, Object: "file:" + w.file}
+	before := w.failure
+	w.failure = ""
+	if err != nil {
+		c.failures.Add(1)
+		w.failure = err.Error()
+	}
+	switch {
+	case changed:
+		c.log.Info("the files of TLS were read anew", "file", w.file, "expires", leaf.NotAfter)
+		event.Outcome, event.Detail = core.AuditOK, "serial "+leaf.SerialNumber.Text(16)
+		audit.Record(event)
+	case err != nil && w.failure != before:
+		c.log.Error("the files of TLS cannot be used; those before stay", "error", w.failure)
+		event.Outcome, event.Detail = core.AuditFailed, w.failure
+		audit.Record(event)
+	}
+	if time.Until(leaf.NotAfter) < expiryWarning && time.Since(w.warned) > core.Day {
+		w.warned = time.Now()
+		c.log.Warn("a certificate expires soon", "file", w.file, "expires", leaf.NotAfter)
+	}
+}
+
+// left is the time until the first certificate expires; 0 without any.
+func (c *certificates) left() (least time.Duration) {
+	for i, w := range c.watched {
+		if left := time.Until(w.Current().Own.Leaf.NotAfter); i == 0 || left < least {
+			least = left
+		}
+	}
+	return least
+}

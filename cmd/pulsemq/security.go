@@ -1,0 +1,188 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+
+	"github.com/pulsemq/pulsemq/admin"
+	"github.com/pulsemq/pulsemq/admin/audit"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/netio/login"
+	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// security is the broker's TLS, logins and audit log.
+type security struct {
+	netio.Security
+	config       *core.Config
+	log          *slog.Logger
+	audit        *audit.Log
+	certificates *certificates
+	views        atomic.Pointer[mail.Views] // nil during the recovery
+	server       *netio.Server
+}
+
+// openSecurity reads the files that the configuration names.
+func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
+	issuerCAs, err := secure.ReadPool(c.OIDC.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("oidc.ca-file: %w", err)
+	}
+	if _, err := secure.ReadPool(c.TLS.CAFile); err != nil {
+		return nil, fmt.Errorf("tls.ca-file: %w", err)
+	}
+	s := &security{config: c, log: log}
+	if s.certificates, err = openCertificates(c, log); err != nil {
+		return nil, err
+	}
+	files := c.Audit
+	if files.Dir == "" {
+		files.Dir = filepath.Join(c.Storage.DataDir, "audit")
+	}
+	s.audit = audit.Open(files, c.Broker.NodeID, log)
+	s.certificates.watch(s.audit)
+	s.Logins, s.Timeout = login.New(c, issuerCAs, log), c.Network.HandshakeTimeout
+	s.TLS, s.Audit = s.certificates.clients, s.audit
+	return s, nil
+}
+
+func (s *security) close() {
+	s.certificates.close()
+	s.audit.Close()
+}
+
+func (s *security) policy() *access.Policy {
+	if views := s.views.Load(); views != nil {
+		return access.Of(views.Load())
+	}
+	return nil
+}
+
+// guard is that of the operators' port; nil leaves it open.
+func (s *security) guard() *admin.Guard {
+	if !s.config.AdminProtected() {
+		return nil
+	}
+	return &admin.Guard{Logins: s.Logins, TLS: s.TLS, Audit: s.audit, Policy: s.policy}
+}
+
+// serve opens the socket in the data folder, and says how the broker is protected.
+func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.Views) error {
+	c := s.config
+	s.server = server
+	s.views.Store(views)
+	if err := server.ServeLocal(c.Storage.DataDir); err != nil {
+		s.log.Warn("the data folder has no socket, through which the first administrator is made",
+			"error", err.Error())
+	}
+	for _, gap := range s.gaps() {
+		s.log.Warn("others can reach this broker, and it is not protected", "problem", gap)
+	}
+	if s.Logins.Required(s.policy()) {
+		s.audit.Record(core.AuditEvent{Event: core.AuditStart, Outcome: core.AuditOK,
+			Object: "pulsemq:" + core.Version, Detail: s.settings()})
+	}
+	socket := "unix:" + filepath.Join(c.Storage.DataDir, netio.SocketName)
+	switch {
+	case s.policy().HasAdministrator():
+	case c.Security.AdminFile != "":
+		// Another node may have been quicker.
+		if err := s.createAdministrator(ctx, socket); err != nil && !s.policy().HasAdministrator() {
+			return fmt.Errorf("security.admin-file %s: %w", c.Security.AdminFile, err)
+		}
+	case s.Logins.Required(s.policy()):
+		s.log.Warn("logins are required, and there is no administrator", "make_one",
+			"pulsectl --brokers "+socket+" user create NAME --admin")
+	}
+	return nil
+}
+
+// settings are those that an auditor asks about.
+func (s *security) settings() string {
+	var list []string
+	for _, v := range s.config.List(nil) {
+		if area, _, _ := strings.Cut(v.Name, "."); v.Value != "auto" &&
+			(area == "tls" || area == "security" || area == "oidc") {
+			list = append(list, v.Name+"="+v.Value)
+		}
+	}
+	return strings.Join(list, " ")
+}
+
+func (s *security) createAdministrator(ctx context.Context, socket string) error {
+	text, err := os.ReadFile(s.config.Security.AdminFile)
+	if err != nil {
+		return err
+	}
+	name, secret, _ := strings.Cut(strings.TrimSpace(string(text)), ":")
+	if secret == "" {
+		return fmt.Errorf("it has to hold NAME:SECRET")
+	}
+	client, err := pulsemq.Connect(ctx, socket, pulsemq.ClientName("security.admin-file"))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	_, err = client.Admin().CreateUser(ctx, name, secret, access.RoleAdmin)
+	return err
+}
+
+// gaps are the protections that a broker which others can reach neither has nor has declined.
+func (s *security) gaps() (gaps []string) {
+	c := s.config
+	if !c.Confidential() {
+		gaps = append(gaps, "no TLS: set tls.cert-file and tls.key-file, or network.plaintext=true if that is meant")
+	}
+	if c.Reachable() && c.Security.Login != core.LoginNone && !s.Logins.Required(s.policy()) {
+		gaps = append(gaps, "no logins: create a user (docs/operations/security.md), or set security.login=none if that is meant")
+	}
+	return gaps
+}
+
+func (s *security) sample() admin.SecuritySample {
+	return admin.SecuritySample{HandshakeFailures: s.server.HandshakeFailures(),
+		ReloadFailures: s.certificates.failures.Load(), AuditDropped: s.audit.Dropped(),
+		CertificateLeft: int64(s.certificates.left()), Unprotected: len(s.gaps())}
+}
+
+// clientOptions let a client within this process reach the brokers at plain HOST:PORT addresses.
+// They hold no login.
+func (s *security) clientOptions() []pulsemq.ClientOption {
+	if s.TLS == nil {
+		return nil
+	}
+	return []pulsemq.ClientOption{pulsemq.ClientDial(
+		func(ctx context.Context, network, address string) (net.Conn, error) {
+			host, _, _ := net.SplitHostPort(address)
+			dialer := tls.Dialer{Config: &tls.Config{
+				InsecureSkipVerify: true, // verifyBroker does it
+				VerifyConnection: func(state tls.ConnectionState) error {
+					return s.verifyBroker(host, state.PeerCertificates)
+				}}}
+			return dialer.DialContext(ctx, network, address)
+		})}
+}
+
+// verifyBroker knows this broker's own certificate under any address, as on loopback.
+func (s *security) verifyBroker(host string, chain []*x509.Certificate) error {
+	if chain[0].Equal(s.TLS.Current().Own.Leaf) {
+		return nil
+	}
+	roots, err := secure.ReadPool(s.config.TLS.CAFile)
+	if err == nil {
+		_, err = secure.Verify(chain, roots, host)
+	}
+	return err
+}

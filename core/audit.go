@@ -1,0 +1,37 @@
+package core
+
+// AuditEvent is one line of the audit log. No field ever holds a secret or a record.
+type AuditEvent struct {
+	Event     string `json:"event"`
+	Outcome   string `json:"outcome"`
+	Principal string `json:"principal,omitempty"`
+	Via       string `json:"via,omitempty"`
+	Remote    string `json:"remote,omitempty"`
+	Conn      string `json:"conn,omitempty"`
+	Object    string `json:"object,omitempty"`
+	Detail    string `json:"detail,omitempty"`
+}
+
+// What the audit log tells of.
+const (
+	AuditLogin       = "login"
+	AuditAccess      = "access"      // a right was used for the first time, or was missing
+	AuditChange      = "change"      // of topics, groups, nodes
+	AuditPolicy      = "policy"      // a change of users, secrets, grants or quotas
+	AuditCertificate = "certificate" // files were read anew
+	AuditStart       = "start"
+)
+
+// What became of it.
+const (
+	AuditOK      = "ok"
+	AuditDenied  = "denied"
+	AuditFailed  = "failed"
+	AuditEnded   = "ended"
+	AuditUnknown = "unknown" // its client has not waited for the answer
+)
+
+// Auditor is the port to the audit log. Any thread may call Record, which never waits for the disk.
+type Auditor interface {
+	Record(AuditEvent)
+}

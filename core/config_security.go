@@ -1,0 +1,228 @@
+package core
+
+import (
+	"net/netip"
+	"net/url"
+	"strings"
+)
+
+// TLSConfig is the certificate of the broker, and whose certificates it trusts. No secret is ever
+// the value of a key, because values are printed: keys name files. An empty name is none.
+type TLSConfig struct {
+	CertFile, KeyFile string
+	CAFile            string
+	MinVersion        TLSVersion
+	ClientCAFile      string
+	ClientCRLFile     string
+	ClientName        CertificateName
+}
+
+// Enabled says whether the ports for clients speak TLS.
+func (c *TLSConfig) Enabled() bool { return c.CertFile != "" }
+
+// SecurityConfig says who has to log in.
+type SecurityConfig struct {
+	Login     LoginMode
+	AdminFile string
+	AdminPort AdminProtection
+}
+
+// OIDCConfig says which bearer tokens are logins. Without an issuer none is.
+type OIDCConfig struct {
+	Issuer, Audience       string
+	KeysURL, CAFile        string
+	NameClaim, GroupsClaim string
+}
+
+// AuditConfig is where the audit log lies and how much of it is kept.
+type AuditConfig struct {
+	Dir      string // empty is audit in the data folder
+	FileSize Size
+	Files    int
+}
+
+// The choices, each held as its place among the words of its key.
+type (
+	TLSVersion      = int
+	CertificateName = int
+	LoginMode       = int
+	AdminProtection = int
+)
+
+// The values of tls.min-version.
+const (
+	TLS12 TLSVersion = iota
+	TLS13
+)
+
+// The values of tls.client-name.
+const (
+	CertificateCN CertificateName = iota
+	CertificateDNS
+	CertificateURI
+)
+
+// The values of security.login.
+const (
+	LoginAuto LoginMode = iota
+	LoginRequired
+	LoginNone
+)
+
+// The values of security.admin-port.
+const (
+	AdminAuto AdminProtection = iota
+	AdminProtected
+	AdminOpen
+)
+
+// LoginMode is security.login, where auto counts as required once a way to log in is configured.
+// What is still auto then depends on whether there are users.
+func (c *Config) LoginMode() LoginMode {
+	if c.Security.Login == LoginAuto &&
+		(c.TLS.ClientCAFile != "" || c.OIDC.Issuer != "" || c.Security.AdminFile != "") {
+		return LoginRequired
+	}
+	return c.Security.Login
+}
+
+// AdminProtected says whether the operators' port has the TLS and the logins of the clients' port.
+func (c *Config) AdminProtected() bool {
+	return c.Security.AdminPort == AdminProtected ||
+		c.Security.AdminPort == AdminAuto && !HostIsLoopback(c.Admin.Host)
+}
+
+// Reachable says whether clients on other machines can connect.
+func (c *Config) Reachable() bool {
+	return !HostIsLoopback(c.Network.Host) ||
+		c.Kafka.Port != KafkaOff && !HostIsLoopback(c.Kafka.Host)
+}
+
+// Confidential says whether secrets and tokens may be sent as they are: under TLS, within one
+// machine, or on a network that the operator vouches for.
+func (c *Config) Confidential() bool {
+	return c.TLS.Enabled() || !c.Reachable() || c.Network.Plaintext
+}
+
+// HostIsLoopback reports whether only this machine reaches a listener on host.
+func HostIsLoopback(host string) bool {
+	addr, err := netip.ParseAddr(host)
+	return err == nil && addr.IsLoopback() || host == "localhost"
+}
+
+// IssuerURLProblem says why keys are not fetched from a URL, or "".
+func IssuerURLProblem(text string) string {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || u.User != nil ||
+		u.Scheme != "https" && (u.Scheme != "http" || !HostIsLoopback(u.Hostname())) {
+		return "wants a URL that begins with https://, or with http:// on loopback"
+	}
+	return ""
+}
+
+func textProblem(text string) string {
+	if text == "" || strings.ContainsAny(text, "\x00\n") {
+		return "wants one line that is not empty"
+	}
+	return ""
+}
+
+var (
+	fileDomain  = Domain{Kind: KindText, Noun: "path", Auto: true, Check: textProblem}
+	urlDomain   = Domain{Kind: KindText, Noun: "URL", Auto: true, Check: IssuerURLProblem}
+	claimDomain = Domain{Kind: KindText, Noun: "name", Check: textProblem}
+)
+
+func choiceOf(words ...string) Domain { return Domain{Kind: KindChoice, Choices: words} }
+
+var securityKeys = []Key{
+	{"tls.cert-file", "auto", fileDomain,
+		"PEM file with the broker's certificate and its chain. With it the ports for clients speak TLS only. All files of TLS are read anew every 10 s and at SIGHUP. `auto` is none.",
+		func(c *Config) any { return &c.TLS.CertFile }},
+	{"tls.key-file", "auto", fileDomain,
+		"PEM file with the private key of tls.cert-file. `auto` is none.",
+		func(c *Config) any { return &c.TLS.KeyFile }},
+	{"tls.ca-file", "auto", fileDomain,
+		"PEM file with the authorities of the other brokers' tls.cert-file, whose client the admin API is. `auto` is those of the system.",
+		func(c *Config) any { return &c.TLS.CAFile }},
+	{"tls.min-version", "1.2", choiceOf("1.2", "1.3"),
+		"Oldest version of TLS that is served.",
+		func(c *Config) any { return &c.TLS.MinVersion }},
+	{"tls.client-ca-file", "auto", fileDomain,
+		"PEM file with the authorities whose client certificates are logins, as cert:NAME. With security.login=none every client needs such a certificate. `auto` is none.",
+		func(c *Config) any { return &c.TLS.ClientCAFile }},
+	{"tls.client-crl-file", "auto", fileDomain,
+		"PEM file with revocation lists, each signed by an authority of tls.client-ca-file. `auto` is none.",
+		func(c *Config) any { return &c.TLS.ClientCRLFile }},
+	{"tls.client-name", "cn", choiceOf("cn", "dns", "uri"),
+		"What names a client certificate: its common name, or its only alternative name of the kind DNS or URI.",
+		func(c *Config) any { return &c.TLS.ClientName }},
+
+	{"security.login", "auto", choiceOf("auto", "required", "none"),
+		"Whether clients have to log in and need rights. `auto` is required from the first user on, and with tls.client-ca-file, oidc.issuer or security.admin-file. `none` says that an open broker is meant.",
+		func(c *Config) any { return &c.Security.Login }},
+	{"security.admin-file", "auto", fileDomain,
+		"File with NAME:SECRET of an administrator, who is created at a start that finds none. `auto` is no file.",
+		func(c *Config) any { return &c.Security.AdminFile }},
+	{"security.admin-port", "auto", choiceOf("auto", "protected", "open"),
+		"Whether the HTTP listener has the TLS and the logins that clients have. `auto` is protected unless admin.host is loopback.",
+		func(c *Config) any { return &c.Security.AdminPort }},
+
+	{"oidc.issuer", "auto", urlDomain,
+		"The OpenID Connect issuer whose tokens are logins, as their claim iss names it. `auto` is none.",
+		func(c *Config) any { return &c.OIDC.Issuer }},
+	{"oidc.audience", "auto", Domain{Kind: KindText, Noun: "name", Auto: true, Check: textProblem},
+		"What the claim aud of a token has to hold. `auto` is none.",
+		func(c *Config) any { return &c.OIDC.Audience }},
+	{"oidc.keys-url", "auto", urlDomain,
+		"Where the issuer's keys are. `auto` asks its discovery document, which has to name the issuer's own host.",
+		func(c *Config) any { return &c.OIDC.KeysURL }},
+	{"oidc.ca-file", "auto", fileDomain,
+		"PEM file with the authorities of the issuer's certificate. `auto` is those of the system.",
+		func(c *Config) any { return &c.OIDC.CAFile }},
+	{"oidc.name-claim", "sub", claimDomain,
+		"The claim that makes the principal token:NAME.",
+		func(c *Config) any { return &c.OIDC.NameClaim }},
+	{"oidc.groups-claim", "groups", claimDomain,
+		"The claim whose values make the principals group:NAME. Points lead into objects, as in realm_access.roles.",
+		func(c *Config) any { return &c.OIDC.GroupsClaim }},
+
+	{"audit.dir", "auto", Domain{Kind: KindText, Noun: "path", Auto: true, Check: pathProblem},
+		"Folder of the audit log. `auto` is audit in storage.data-dir.",
+		func(c *Config) any { return &c.Audit.Dir }},
+	{"audit.file-size", "64MiB", Domain{Kind: KindSize, Min: int64(64 * KiB), Max: int64(4 * GiB)},
+		"Size from which the audit log begins a new file.",
+		func(c *Config) any { return &c.Audit.FileSize }},
+	{"audit.files", "16", Domain{Kind: KindCount, Min: 2, Max: 10_000},
+		"How many files of the audit log are kept.",
+		func(c *Config) any { return &c.Audit.Files }},
+}
+
+var securityRelations = []Relation{
+	needs("tls.cert-file", "tls.key-file"),
+	needs("tls.key-file", "tls.cert-file"),
+	needs("tls.client-ca-file", "tls.cert-file"),
+	needs("tls.client-crl-file", "tls.client-ca-file"),
+	needs("oidc.issuer", "oidc.audience"),
+	needs("oidc.audience", "oidc.issuer"),
+	{"oidc.issuer", []string{"tls.cert-file", "network.host", "kafka.host", "network.plaintext"},
+		"only with TLS, on loopback or with network.plaintext: whoever reads a token can use it.",
+		func(c *Config) string {
+			if c.OIDC.Issuer == "" || c.Confidential() {
+				return ""
+			}
+			return "tokens would cross the network readable: set tls.cert-file, or network.plaintext=true if something else encrypts"
+		}},
+}
+
+// needs is the relation of a text that is of no use without another.
+func needs(name, other string) Relation {
+	return Relation{name, []string{other}, "only together with " + other + ".",
+		func(c *Config) string {
+			given := func(key string) bool { return load(keys[keyIndex(key)].field(c)).text != "" }
+			if given(name) && !given(other) {
+				return "set " + other + " too, or leave this out"
+			}
+			return ""
+		}}
+}

@@ -1,0 +1,186 @@
+package netio
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	// handshakesMax bounds the handshakes of TLS that are under way.
+	handshakesMax = 1024
+	// handshakesPerProcessor is how many are computed in a second, so that a flood of them leaves
+	// most of the machine to those who are connected.
+	handshakesPerProcessor = 200
+)
+
+var errSpeaksTLS = proto.CodeHandshakeRequired.Errorf("this port speaks TLS: use mqs://")
+
+// handshakes runs those of new connections, each in a goroutine.
+type handshakes struct {
+	security *Security
+	log      *slog.Logger
+	config   *tls.Config
+	tokens   chan struct{} // holds one for each that was computed within the last second
+	failures atomic.Uint64
+
+	mu      sync.Mutex
+	waiting map[limitKey][]*handshake // oldest first
+	count   int
+	stopped bool
+	logged  time.Time
+}
+
+// handshake is one that is under way.
+type handshake struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	from   limitKey
+}
+
+func newHandshakes(security *Security, log *slog.Logger) *handshakes {
+	h := &handshakes{security: security, log: log, waiting: make(map[limitKey][]*handshake),
+		tokens: make(chan struct{}, handshakesPerProcessor*runtime.GOMAXPROCS(0))}
+	h.config = &tls.Config{GetConfigForClient: h.awaitToken}
+	return h
+}
+
+// awaitToken is called behind the ClientHello, so silent sockets use up none.
+func (h *handshakes) awaitToken(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	select {
+	case h.tokens <- struct{}{}:
+		time.AfterFunc(time.Second, func() { <-h.tokens })
+		return h.security.TLS.Current().Server, nil
+	case <-hello.Context().Done():
+		return nil, hello.Context().Err()
+	}
+}
+
+// begin finds room for one more: the oldest of the address that has the most gives way.
+func (h *handshakes) begin(from limitKey) *handshake {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.count == handshakesMax {
+		var most []*handshake
+		for _, list := range h.waiting {
+			if len(list) > len(most) {
+				most = list
+			}
+		}
+		h.endLocked(most[0])
+	}
+	one := &handshake{from: from}
+	one.ctx, one.cancel = context.WithTimeout(context.Background(), h.security.Timeout)
+	h.waiting[from] = append(h.waiting[from], one)
+	h.count++
+	if h.stopped {
+		one.cancel()
+	}
+	return one
+}
+
+func (h *handshakes) end(one *handshake) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.endLocked(one)
+}
+
+func (h *handshakes) endLocked(one *handshake) {
+	one.cancel()
+	list := h.waiting[one.from]
+	if i := slices.Index(list, one); i >= 0 {
+		h.count--
+		if h.waiting[one.from] = slices.Delete(list, i, i+1); len(list) == 1 {
+			delete(h.waiting, one.from)
+		}
+	}
+}
+
+// stop ends all that are under way.
+func (h *handshakes) stop() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.stopped = true
+	for _, list := range h.waiting {
+		for _, one := range list {
+			one.cancel()
+		}
+	}
+}
+
+// run shakes hands, and puts TLS in front of the socket.
+func (h *handshakes) run(one *handshake, conn net.Conn, s *socket) error {
+	defer h.end(one)
+	began := time.Now()
+	secured, err := secure.Accept(one.ctx, conn, h.config)
+	if err == nil {
+		s.stream = &tlsStream{socket: s, tls: secured}
+		s.proof = proof{chains: secured.State().VerifiedChains, trust: h.security.TLS.Current(),
+			took: time.Since(began)}
+		s.proof.identity, err = s.proof.trust.Identity(s.proof.chains)
+	}
+	if err != nil && err != io.EOF { // which is a load balancer's probe
+		h.failed(s.remote, err)
+	}
+	return err
+}
+
+// failed counts. Strangers cause failures, so the log gets one line a minute.
+func (h *handshakes) failed(remote string, err error) {
+	total := h.failures.Add(1)
+	if _, refused := errors.AsType[*tls.CertificateVerificationError](err); refused {
+		h.security.Audit.Record(core.AuditEvent{Event: core.AuditLogin, Outcome: core.AuditDenied,
+			Via: "certificate", Remote: remote, Detail: err.Error()})
+	}
+	h.mu.Lock()
+	due := time.Since(h.logged) >= time.Minute && !h.stopped
+	if due {
+		h.logged = time.Now()
+	}
+	h.mu.Unlock()
+	if due {
+		h.log.Warn("a TLS handshake has failed; those of the next minute are only counted",
+			"remote", remote, "error", err.Error(), "total", total)
+	}
+}
+
+// secure gives a connection to its loop once it has shaken hands.
+func (s *Server) secure(conn *net.TCPConn, c *socket) {
+	one := s.handshakes.begin(c.address)
+	s.accept.running.Go(func() {
+		err := s.handshakes.run(one, conn, c)
+		if err == nil {
+			s.accept.enrolls <- struct{}{}
+			s.enroll(conn, c)
+			<-s.accept.enrolls
+			return
+		}
+		s.forget(c)
+		var last []byte // the alert has been written
+		header, plain := errors.AsType[tls.RecordHeaderError](err)
+		if say := s.listeners[c.listener].Refuse; plain && header.Conn != nil && say != nil {
+			last = say(errSpeaksTLS)
+		}
+		s.sendLast(conn, last)
+	})
+}
+
+// HandshakeFailures counts the handshakes of TLS that have failed.
+func (s *Server) HandshakeFailures() uint64 {
+	if s.handshakes == nil {
+		return 0
+	}
+	return s.handshakes.failures.Load()
+}

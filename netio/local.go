@@ -1,0 +1,87 @@
+package netio
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+)
+
+const (
+	// SocketName is the Unix socket in the data folder. Its clients may do everything without a
+	// login: they could read and write the folder anyway.
+	SocketName = "admin.sock"
+	viaSocket  = "socket"
+
+	// socketPathBytesMax is what the address of a Unix socket holds on every system.
+	socketPathBytesMax = 103
+	// localConnectionsMax is apart from the other limits, so that the owner gets in during a flood.
+	localConnectionsMax = 64
+)
+
+// ServeLocal serves the protocol of the first listener on SocketName in a folder, which the caller
+// has locked. It is called after Start.
+func (s *Server) ServeLocal(folder string) error {
+	path := filepath.Join(folder, SocketName)
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
+		_ = os.Remove(path) // of a broker that was killed
+	}
+	address := path
+	if len(path) > socketPathBytesMax { // Linux has a short name for every open folder
+		dir, err := os.Open(folder)
+		if err != nil {
+			return err
+		}
+		defer dir.Close()
+		address = fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), SocketName)
+	}
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: address})
+	if err != nil {
+		return err
+	}
+	l.SetUnlinkOnClose(false)
+	s.accept.running.Go(func() {
+		<-s.accept.stopping
+		l.Close()
+		_ = os.Remove(path)
+	})
+	s.accept.running.Go(func() { s.acceptLocal(l) })
+	return os.Chmod(path, 0o600)
+}
+
+func (s *Server) acceptLocal(l *net.UnixListener) {
+	limits := newConnectionLimits(localConnectionsMax, localConnectionsMax)
+	for {
+		conn, err := l.AcceptUnix()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			time.Sleep(acceptPauseMax)
+			continue
+		}
+		// The mode is set only after the socket is there, and not every file system honours it.
+		uid, ok := peerUID(conn)
+		if !ok || uid != 0 && int(uid) != os.Geteuid() || limits.enter(limitKey{}) != nil {
+			conn.Close()
+			continue
+		}
+		c := s.newSocket(0, SocketName, limits, limitKey{})
+		c.advertised = s.listeners[0].advertised(s.Addresses()[0].(*net.TCPAddr))
+		c.proof.identity = &access.Identity{Name: fmt.Sprintf("local:%d", uid), Via: viaSocket}
+		s.enroll(conn, c)
+	}
+}
+
+// peerUID is the user of the process at the other end.
+func peerUID(conn *net.UnixConn) (uid uint32, ok bool) {
+	if raw, err := conn.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { uid, ok = socketUID(int(fd)) })
+	}
+	return uid, ok
+}

@@ -1,0 +1,156 @@
+package netio
+
+import (
+	"bytes"
+	"errors"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/login"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	// LoginBytesMax bounds a frame of a connection that has to log in.
+	LoginBytesMax = login.DataBytesMax
+	// loginFailuresMax is after how many failed logins a connection is closed.
+	loginFailuresMax = 3
+	// loginStepsMax bounds the steps of all connections that are being checked.
+	loginStepsMax = 1024
+	// postPause is the wait for room among a reactor's tasks.
+	postPause = 10 * time.Millisecond
+)
+
+var (
+	// ErrLoginRequired answers a request before a login.
+	ErrLoginRequired = proto.CodeUnauthenticated.Errorf(
+		"this broker requires a login: give the client a user and its secret, a token or a certificate")
+	// errLoginFailed answers every failed login.
+	errLoginFailed = proto.CodeUnauthenticated.Errorf(
+		"the login has failed; the broker's audit log says why")
+)
+
+// LoginStep is the answer to one message of a login.
+type LoginStep struct {
+	Reply    []byte
+	Done     bool          // the connection is logged in
+	Lifetime time.Duration // of a token; 0 for a login without a known end
+	Err      *proto.Error
+}
+
+// LoggedIn says whether requests are served: there was a login, or none is required.
+func (c *Conn) LoggedIn() bool { return c.Principal != stranger }
+
+var nobody = &access.Identity{Name: Anonymous.Name}
+
+// Identity is who the connection has proved to be.
+func (c *Conn) Identity() *access.Identity {
+	if c.login.identity == nil {
+		return nobody
+	}
+	return c.login.identity
+}
+
+// Mechanisms are the ways to log in; nil where no login is required.
+func (c *Conn) Mechanisms() []string {
+	if g := &c.reactor.gate; g.required {
+		return g.Logins.Mechanisms()
+	}
+	return nil
+}
+
+// Login takes one message of a SASL mechanism; an empty mechanism goes on with the one before. done
+// is called on the reactor's thread, during this call or later, unless the connection ends first.
+func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
+	r, l := c.reactor, &c.login
+	security, policy := r.gate.Security, r.gate.policy
+	switch {
+	case !r.gate.required:
+		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("this broker asks for no login")})
+		return
+	case l.stepping:
+		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("the step before is not answered yet")})
+		return
+	case security.steps.Add(1) > loginStepsMax:
+		security.steps.Add(-1)
+		done(LoginStep{Err: ErrOverloaded})
+		return
+	case mechanism != "" || l.exchange == nil:
+		l.exchange = security.Logins.Begin(mechanism)
+	}
+	l.stepping = true
+	exchange, data := l.exchange, bytes.Clone(data)
+	go func() {
+		began := time.Now()
+		reply, id, err := exchange.Step(policy, data)
+		security.steps.Add(-1)
+		if err != nil {
+			time.Sleep(login.FailureDelay - time.Since(began))
+		}
+		finish := func() { c.finishStep(reply, id, err, done) }
+		for !r.Post(finish) && time.Since(began) < security.Timeout {
+			time.Sleep(postPause)
+		}
+	}()
+}
+
+func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done func(LoginStep)) {
+	l := &c.login
+	l.stepping = false
+	if id != nil && l.identity != l.proof.identity && id.Name != c.Identity().Name {
+		err = errors.New("the connection is logged in as another")
+	}
+	step := LoginStep{Reply: reply}
+	c.review()
+	switch {
+	case err != nil: // written down also when the client has not waited for the answer
+		step = LoginStep{Err: errLoginFailed}
+		c.refuseLogin(&access.Identity{Name: l.exchange.Claimed}, err.Error())
+	case id != nil && c.Open():
+		step.Err = c.become(id)
+		step.Done = step.Err == nil
+		if !id.Expires.IsZero() {
+			step.Lifetime = id.Expires.Sub(c.reactor.Wall())
+		}
+	}
+	if step.Done || step.Err != nil {
+		l.exchange = nil
+	}
+	if c.Open() {
+		done(step)
+	}
+	if l.failures >= loginFailuresMax {
+		c.dismiss(errLoginFailed)
+	}
+}
+
+func (c *Conn) refuseLogin(claimed *access.Identity, why string) {
+	c.login.failures++
+	c.reactor.Stats.LoginsFailed++
+	c.audit(claimed, core.AuditEvent{Event: core.AuditLogin, Outcome: core.AuditDenied, Detail: why})
+}
+
+// become has the connection act as an identity from now on.
+func (c *Conn) become(id *access.Identity) *proto.Error {
+	g, l := &c.reactor.gate, &c.login
+	if why := g.policy.Ended(id, c.reactor.Wall()); why != "" {
+		c.refuseLogin(id, why)
+		return errLoginFailed
+	}
+	before := c.Principal
+	p, connections := g.enter(id)
+	if most := int(p.quota.Connections); most > 0 && connections > most && p.Name != before.Name {
+		g.leave(p)
+		c.refuseLogin(id, "its quota of connections is used up")
+		return tooManyConnections(most, "the quota of "+id.Name)
+	}
+	g.leave(before)
+	c.Principal, l.identity, l.narrowed = p, id, p.narrowed
+	c.reactor.Stats.Logins++
+	c.Audit(core.AuditLogin, core.AuditOK, "", "")
+	if l.reads && !p.permissions.KeepsReading(before.permissions) { // a token with fewer groups
+		c.endLogin(rightTaken)
+	}
+	return nil
+}

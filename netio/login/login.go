@@ -1,0 +1,126 @@
+// Package login finds out who somebody is, by the mechanisms of SASL. It knows no wire protocol:
+// the native one, Kafka's and HTTP bring it the same bytes.
+//
+// A step may compute for a millisecond or wait for an issuer's keys, so reactors run it in a
+// goroutine. Its errors are for the audit log and repeat nothing that the client has sent. Clients
+// are all told the same, after FailureDelay.
+package login
+
+import (
+	"crypto/rand"
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/xdg-go/scram"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	// DataBytesMax bounds one message of a client.
+	DataBytesMax = 16 << 10
+	// FailureDelay is how long after its message a client hears that its login has failed. It hides
+	// how far the check has come, and slows guessing down.
+	FailureDelay = 200 * time.Millisecond
+)
+
+// Authenticator checks logins. Any goroutine may use it.
+type Authenticator struct {
+	mode       core.LoginMode
+	mechanisms []string
+	tokens     *tokens // nil without an issuer
+	// deriving is held while a key is derived from a secret, so that guesses get one processor.
+	deriving chan struct{}
+
+	// Tests replace these.
+	hash  scram.HashGeneratorFcn
+	nonce func() string
+	now   func() time.Time
+}
+
+// New returns the authenticator of a configuration. It asks the issuer nothing before the first
+// token comes. issuerCAs are the authorities of the issuer's certificate; nil is the system's.
+func New(c *core.Config, issuerCAs *x509.CertPool, log *slog.Logger) *Authenticator {
+	a := &Authenticator{mode: c.LoginMode(), mechanisms: []string{proto.MechanismSCRAM},
+		deriving: make(chan struct{}, 1), hash: scram.SHA256, nonce: rand.Text, now: time.Now}
+	if c.Confidential() {
+		a.mechanisms = append(a.mechanisms, proto.MechanismPlain)
+	}
+	if c.OIDC.Issuer != "" {
+		a.tokens = &tokens{oidc: c.OIDC, keys: newKeys(c.OIDC, issuerCAs, log)}
+		a.mechanisms = append(a.mechanisms, proto.MechanismBearer, proto.MechanismOAuthBearer)
+	}
+	return a
+}
+
+// Required says whether clients have to log in. A nil policy is one that is not known yet.
+func (a *Authenticator) Required(p *access.Policy) bool {
+	return a.mode == core.LoginRequired || a.mode == core.LoginAuto && (p == nil || p.HadUser())
+}
+
+// Mechanisms are those that are served. The slice is read-only.
+func (a *Authenticator) Mechanisms() []string { return a.mechanisms }
+
+// Exchange is one attempt to log in. One goroutine uses it at a time.
+type Exchange struct {
+	// Claimed is the user that the client wants to be, if there is such a user. Other names are not
+	// kept: people type their secret where the name belongs.
+	Claimed string
+
+	authenticator *Authenticator
+	mechanism     string
+	scram         *scramExchange // after its first step
+}
+
+// Begin starts an attempt. A mechanism that is not served fails at the first step.
+func (a *Authenticator) Begin(mechanism string) *Exchange {
+	return &Exchange{authenticator: a, mechanism: mechanism}
+}
+
+var errMalformed = errors.New("the message does not follow the mechanism")
+
+// Step takes a message of the client and returns the answer. With an identity or an error the
+// exchange is over.
+func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access.Identity,
+	err error) {
+	a := x.authenticator
+	switch {
+	case !slices.Contains(a.mechanisms, x.mechanism):
+		err = errors.New("the mechanism is not served")
+	case len(data) > DataBytesMax:
+		err = errors.New("the message is too long")
+	case x.mechanism == proto.MechanismSCRAM && x.scram == nil:
+		reply, err = x.scramFirst(p, string(data))
+	case x.mechanism == proto.MechanismSCRAM:
+		reply, id, err = x.scramFinal(string(data))
+	case x.mechanism == proto.MechanismPlain:
+		id, err = x.plain(p, string(data))
+	case x.mechanism == proto.MechanismBearer:
+		id, err = a.tokens.verify(string(data), a.now())
+	default:
+		id, err = a.tokens.verify(bearerOf(string(data)), a.now())
+	}
+	if id != nil {
+		x.Claimed = id.Name
+		if why := p.Ended(id, a.now()); why != "" {
+			return nil, nil, errors.New(why)
+		}
+	}
+	return reply, id, err
+}
+
+// bearerOf finds the token in a message of OAUTHBEARER (RFC 7628, section 3.1).
+func bearerOf(message string) string {
+	_, rest, _ := strings.Cut(message, "\x01auth=")
+	value, _, _ := strings.Cut(rest, "\x01")
+	if scheme, token, _ := strings.Cut(value, " "); strings.EqualFold(scheme, "Bearer") {
+		return token
+	}
+	return ""
+}

@@ -1,0 +1,142 @@
+package login
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/xdg-go/scram"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// deriveWaitMax is how long a secret waits for its turn.
+const deriveWaitMax = 2 * time.Second
+
+// verifiers are what a proof is held against. There are always as many, and every one is tried, so
+// that the work is the same for a user with two secrets, with one, and for a name that is nobody's.
+type verifiers [access.SecretsMax]scram.StoredCredentials
+
+// lookUp finds a user's verifiers, and makes up those that are missing. The salt of an unknown name
+// is the same at each attempt and on each node, as a user's is.
+func (x *Exchange) lookUp(p *access.Policy, name string) *verifiers {
+	key := p.Key()
+	mac := hmac.New(x.authenticator.hash, key[:])
+	mac.Write([]byte(name))
+	salt := mac.Sum(nil)[:proto.ScramSaltBytes]
+	var secrets []proto.AccessSecret
+	if e := p.Entry(access.User + name); e != nil {
+		x.Claimed, secrets = e.Name, e.Secrets
+	}
+	if len(secrets) > 0 {
+		salt = secrets[0].Salt
+	}
+	random := make([]byte, sha256.Size)
+	rand.Read(random)
+	v := new(verifiers)
+	for i := range v {
+		v[i] = scram.StoredCredentials{StoredKey: random, ServerKey: random,
+			KeyFactors: scram.KeyFactors{Salt: string(salt), Iters: proto.ScramIterations}}
+		if i < len(secrets) {
+			v[i].StoredKey, v[i].ServerKey = secrets[i].StoredKey, secrets[i].ServerKey
+		}
+	}
+	return v
+}
+
+// scramExchange is one conversation for each verifier. They share salt and nonce, so the client
+// sees one.
+type scramExchange struct {
+	verifiers     *verifiers
+	conversations [access.SecretsMax]*scram.ServerConversation
+}
+
+func (x *Exchange) scramFirst(p *access.Policy, message string) ([]byte, error) {
+	s, nonce, reply := new(scramExchange), x.authenticator.nonce(), ""
+	for i := range s.conversations {
+		server, err := x.authenticator.hash.NewServer(
+			func(name string) (scram.StoredCredentials, error) {
+				if s.verifiers == nil {
+					s.verifiers = x.lookUp(p, name)
+				}
+				return s.verifiers[i], nil
+			})
+		if err != nil {
+			return nil, err
+		}
+		c := server.WithNonceGenerator(func() string { return nonce }).NewConversation()
+		if reply, err = c.Step(message); err != nil {
+			return nil, errMalformed // the library's error quotes the message
+		}
+		if c.AuthzID() != "" && c.AuthzID() != c.Username() {
+			return nil, errOnBehalf
+		}
+		s.conversations[i] = c
+	}
+	x.scram = s
+	return []byte(reply), nil
+}
+
+var errOnBehalf = errors.New("nobody logs in on behalf of another")
+
+func (x *Exchange) scramFinal(message string) (reply []byte, id *access.Identity, err error) {
+	for i, c := range x.scram.conversations {
+		if signature, err := c.Step(message); err == nil && c.Valid() {
+			reply = []byte(signature)
+			id = &access.Identity{Name: x.Claimed, Via: "scram",
+				StoredKey: x.scram.verifiers[i].StoredKey}
+		}
+	}
+	if id == nil {
+		return nil, nil, x.mismatch()
+	}
+	return reply, id, nil
+}
+
+// plain checks a secret that is sent as it is (RFC 4616).
+func (x *Exchange) plain(p *access.Policy, message string) (id *access.Identity, err error) {
+	a := x.authenticator
+	parts := strings.SplitN(message, "\x00", 3)
+	if len(parts) != 3 {
+		return nil, errMalformed
+	}
+	onBehalf, name, secret := parts[0], parts[1], parts[2]
+	if onBehalf != "" && onBehalf != name {
+		return nil, errOnBehalf
+	}
+	select {
+	case a.deriving <- struct{}{}:
+		defer func() { <-a.deriving }()
+	case <-time.After(deriveWaitMax):
+		return nil, errors.New("too many secrets wait to be checked")
+	}
+	known := x.lookUp(p, name)
+	client, err := a.hash.NewClientUnprepped(name, secret, "")
+	if err != nil {
+		return nil, errMalformed
+	}
+	given, err := client.GetStoredCredentialsWithError(known[0].KeyFactors)
+	if err != nil {
+		return nil, errMalformed
+	}
+	for _, v := range known {
+		if hmac.Equal(v.StoredKey, given.StoredKey) {
+			id = &access.Identity{Name: x.Claimed, Via: "plain", StoredKey: v.StoredKey}
+		}
+	}
+	if id == nil {
+		return nil, x.mismatch()
+	}
+	return id, nil
+}
+
+func (x *Exchange) mismatch() error {
+	if x.Claimed == "" {
+		return errors.New("there is no such user")
+	}
+	return errors.New("the secret is wrong")
+}

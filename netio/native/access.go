@@ -1,0 +1,54 @@
+package native
+
+import (
+	"bytes"
+	"crypto/rand"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// alterAccess passes changes of users and grants to the shard of the metadata partition.
+func (s *session) alterAccess(id uint64, p []byte) {
+	var m proto.AlterAccessRequest
+	if err := m.Decode(bytes.Clone(p)); err != nil { // verifiers lie in the frame
+		s.refuse(id, proto.AsError(err))
+		return
+	}
+	r := s.reactor
+	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
+		Changes: m.Changes}
+	rand.Read(a.Key[:])
+	request := mail.Request{
+		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
+		Wait: s.wait(m.TimeoutMs), Received: r.Now(), Body: a,
+	}
+	if !s.send(r.Shard(core.MetadataPartition), &request) {
+		s.refuse(id, netio.ErrOverloaded)
+		return
+	}
+	s.remember(id, &change{"users or grants were changed",
+		[]any{"changes", accessChanges(m.Changes)}})
+}
+
+// describeAccess answers from the policy.
+func (s *session) describeAccess(id uint64, p []byte) {
+	var m proto.DescribeAccessRequest
+	if err := m.Decode(p); err != nil {
+		s.refuse(id, proto.AsError(err))
+		return
+	}
+	caller, policy := s.conn.Identity(), s.reactor.Policy()
+	answer := &proto.DescribeAccessResponse{Caller: caller.Name, CallerGroups: caller.Groups,
+		Complete: s.conn.May(proto.ResourceCluster, "", proto.RightSecure)}
+	entries := policy.Entries()
+	if !answer.Complete {
+		entries = policy.Sources(caller)
+	}
+	answer.Principals, answer.More = access.Page(entries, m.After)
+	s.endPending(id)
+	s.push(id, answer)
+}

@@ -1,0 +1,44 @@
+package native
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+var _ netio.Guarded = (*session)(nil)
+
+// auth takes one step of a login.
+func (s *session) auth(id uint64, p []byte) {
+	var m proto.AuthRequest
+	if err := m.Decode(p); err != nil {
+		s.fail(id, proto.AsError(err))
+		return
+	}
+	s.conn.Login(m.Mechanism, m.Data, func(step netio.LoginStep) {
+		if step.Err != nil {
+			s.fail(id, step.Err)
+			return
+		}
+		answer := &proto.AuthResponse{Done: step.Done, Data: step.Reply}
+		if step.Done {
+			answer.Principal, answer.BrokerVersion = s.conn.Principal.Name, core.Version
+			answer.LifetimeMs = uint64(max(0, step.Lifetime.Milliseconds()))
+		}
+		s.push(id, answer)
+	})
+}
+
+// withLogin says in the answer to HELLO how to log in. A stranger is not told the release.
+func (s *session) withLogin(m *proto.HelloResponse) *proto.HelloResponse {
+	m.Mechanisms = s.conn.Mechanisms()
+	if !s.conn.LoggedIn() {
+		m.BrokerVersion = ""
+	} else if m.Mechanisms != nil {
+		m.Principal = s.conn.Principal.Name
+	}
+	return m
+}
+
+// EndLogin tells the client why its connection is closed.
+func (s *session) EndLogin(why *proto.Error) { s.end(0, why) }

@@ -1,0 +1,130 @@
+package native
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Which rights a command needs stands in proto/schema/access.yaml. Those on the cluster are checked
+// from the frame's header; a handler gets at its topics and its group through a scope.
+
+// allowCommand judges a request by its command alone.
+func (s *session) allowCommand(command proto.Command) *proto.Error {
+	switch need := command.Need(); {
+	case need.Open:
+		return nil
+	case !s.conn.LoggedIn():
+		return netio.ErrLoginRequired
+	case !need.Listed:
+		return proto.CodeNotAllowed.Errorf("no right allows %v", command)
+	case need.Cluster != proto.RightNone:
+		return s.conn.Allow(proto.ResourceCluster, "", need.Cluster)
+	case need.AnyTopic != proto.RightNone:
+		return s.conn.AllowAnyTopic(need.AnyTopic)
+	}
+	return nil
+}
+
+// scope is the reactor as one request may use it: it finds only topics on which the connection has
+// the request's right.
+type scope struct {
+	*reactor
+	conn  *netio.Conn
+	right proto.Right
+}
+
+// scope is that of the request which is being handled.
+func (s *session) scope() scope {
+	return scope{s.reactor, s.conn, s.in.header.Command.Need().Topic}
+}
+
+// groupScope judges a group as a command needs it, and returns the scope for its topics.
+func (s *session) groupScope(command proto.Command, group string) (scope, *proto.Error) {
+	need := command.Need()
+	if need.Managers && s.conn.May(proto.ResourceGroup, group, proto.RightManage) {
+		need.Group, need.Topic = proto.RightManage, proto.RightSee
+	}
+	return scope{s.reactor, s.conn, need.Topic}, s.conn.Allow(proto.ResourceGroup, group, need.Group)
+}
+
+// Partition finds a partition that this node leads.
+func (s scope) Partition(id [16]byte, number uint32) (*core.Topic, *core.TopicPartition,
+	*proto.Error) {
+	return s.conn.AllowPartition(id, number, s.right)
+}
+
+// Topic finds a topic by its name or its id.
+func (s scope) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
+	if e := s.allow(name, id); e != nil {
+		return nil, e
+	}
+	return s.reactor.Topic(name, id)
+}
+
+// allow judges a topic that need not exist. Who gives both name and id is refused further on.
+func (s scope) allow(name string, id core.TopicID) *proto.Error {
+	if name != "" || id == (core.TopicID{}) || s.conn.Principal == netio.Anonymous {
+		return s.conn.Allow(proto.ResourceTopic, name, s.right)
+	}
+	_, e := s.conn.AllowTopicID(id, s.right)
+	return e
+}
+
+// hides says whether a topic is to be left out of an answer.
+func (s scope) hides(id core.TopicID) bool {
+	name := "" // of a deleted topic: only who sees all has a right on it
+	if t := s.View().TopicByID(id); t != nil {
+		name = t.Name
+	}
+	return !s.conn.May(proto.ResourceTopic, name, s.right)
+}
+
+// allowTopicChange judges CREATE_TOPIC, ALTER_TOPIC and DELETE_TOPIC.
+func (s *session) allowTopicChange(m proto.Message) (e *proto.Error) {
+	var settings []proto.TopicConfig
+	switch m := m.(type) {
+	case *proto.CreateTopicRequest:
+		e, settings = s.scope().allow(m.Name, core.TopicID{}), m.Configs
+	case *proto.AlterTopicRequest:
+		e, settings = s.scope().allow(m.Name, m.TopicID), m.Set
+	case *proto.DeleteTopicRequest:
+		e = s.scope().allow(m.Name, m.TopicID)
+	}
+	if e != nil {
+		return e
+	}
+	return s.conn.AllowSettings(settings)
+}
+
+// allowGroupCommand judges a command for a group's coordinator.
+func (s *session) allowGroupCommand(m proto.Message, group string) *proto.Error {
+	topics, e := s.groupScope(m.Command(), group)
+	join, ok := m.(*proto.JoinGroupRequest)
+	if e != nil || !ok {
+		return e
+	}
+	for _, name := range join.Topics {
+		if e := topics.allow(name, core.TopicID{}); e != nil {
+			return e
+		}
+	}
+	if join.Pattern != "" {
+		return s.conn.AllowPattern(join.Pattern, topics.right)
+	}
+	return nil
+}
+
+// hideTopics takes what the connection may not see out of a group's description.
+func (s *session) hideTopics(m *proto.DescribeGroupResponse) {
+	hidden := func(t proto.AssignedTopic) bool {
+		return !s.conn.May(proto.ResourceTopic, t.Name, proto.RightSee)
+	}
+	for i := range m.Members {
+		member := &m.Members[i]
+		member.Assignment.Topics = slices.DeleteFunc(member.Assignment.Topics, hidden)
+		member.Leaving = slices.DeleteFunc(member.Leaving, hidden)
+	}
+}

@@ -1,0 +1,90 @@
+package netio
+
+import (
+	"strings"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Principal is on whose behalf connections act. Those of one reactor with the same name and groups
+// share it.
+type Principal struct {
+	Name        string
+	permissions *access.Permissions
+
+	// The rest is zero without a login.
+	key         string
+	identity    *access.Identity // for its name and groups
+	connections int
+	policy      *access.Policy // that permissions and quota are from
+	narrowed    uint32         // counts the times that a right to read was lost
+	quota       proto.AccessQuota
+	meter       *meter
+
+	// The rights that have been used: they are still allowed, and stand in the audit log.
+	used       map[object]access.Rights
+	usedTopics map[core.PartitionID]access.Rights // by their first partitions, for speed
+}
+
+// object is what a right is on.
+type object struct {
+	resource proto.Resource
+	name     string
+}
+
+var (
+	// Anonymous is everybody where no login is required.
+	Anonymous = &Principal{Name: "anonymous", permissions: access.Unguarded}
+	// stranger is everybody who has yet to log in.
+	stranger = &Principal{Name: Anonymous.Name, permissions: new(access.Permissions)}
+)
+
+// enter counts a connection of an identity, and says how many it has on all reactors.
+func (g *gate) enter(id *access.Identity) (p *Principal, connections int) {
+	key := id.Name + "\n" + strings.Join(id.Groups, "\n")
+	if p = g.principals[key]; p == nil {
+		p = &Principal{Name: id.Name, permissions: stranger.permissions, key: key, identity: id,
+			used:       make(map[object]access.Rights),
+			usedTopics: make(map[core.PartitionID]access.Rights)}
+		g.principals[key] = p
+	}
+	p.connections++
+	p.follow(g.policy)
+	p.meter, connections = g.meters.enter(p.Name)
+	return p, connections
+}
+
+// leave undoes enter.
+func (g *gate) leave(p *Principal) {
+	if p.identity == nil {
+		return
+	}
+	g.meters.leave(p.Name, p.quota != proto.AccessQuota{})
+	if p.connections--; p.connections == 0 {
+		delete(g.principals, p.key)
+	}
+}
+
+// follow takes what a policy says of the principal.
+func (p *Principal) follow(policy *access.Policy) {
+	if p.policy == policy {
+		return
+	}
+	next := access.Everything
+	if p.identity.Via != viaSocket {
+		next = policy.Permissions(p.identity)
+	}
+	if !next.KeepsReading(p.permissions) {
+		p.narrowed++
+	}
+	p.policy, p.permissions, p.quota = policy, next, proto.AccessQuota{}
+	if e := policy.Entry(p.Name); e != nil {
+		p.quota = e.Quota
+	}
+	clear(p.usedTopics)
+	for o, rights := range p.used {
+		p.used[o] = rights & next.On(o.resource, o.name)
+	}
+}

@@ -1,0 +1,139 @@
+package netio
+
+import (
+	"strings"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Sessions ask here before they pass a request on; shards check nothing. The methods named Allow
+// are for what a client wants to do: they count and audit, and note that the connection reads. May
+// is for leaving things out of a list.
+
+// usedMax bounds what a principal remembers of its uses of rights; then it begins anew.
+const usedMax = 10_000
+
+// Permissions are those of the connection at this moment. They may go to another thread.
+func (c *Conn) Permissions() *access.Permissions { return c.Principal.permissions }
+
+// May says whether the connection has a right on a topic or group, or on the cluster, whose name is
+// empty.
+func (c *Conn) May(resource proto.Resource, name string, right proto.Right) bool {
+	return c.Permissions().On(resource, name).Has(right)
+}
+
+// Allow judges a name before it is looked up, so that a denial says nothing of what exists.
+func (c *Conn) Allow(resource proto.Resource, name string, right proto.Right) *proto.Error {
+	if !c.May(resource, name, right) {
+		return c.deny(resource, name, right)
+	}
+	c.use(right)
+	p, o := c.Principal, object{resource, name}
+	if p.identity != nil && right != proto.RightSee && len(name) <= core.GroupNameBytesMax &&
+		!p.used[o].Has(right) {
+		remember(p.used, object{resource, strings.Clone(name)}, right)
+		c.Audit(core.AuditAccess, core.AuditOK, access.Object(resource, name), right.String())
+	}
+	return nil
+}
+
+// AllowTopic is Allow for each batch and each fetch: it allocates nothing and reads no name.
+func (c *Conn) AllowTopic(t *core.Topic, right proto.Right) *proto.Error {
+	p := c.Principal
+	if p == Anonymous || p.usedTopics[t.Partitions[0].ID].Has(right) {
+		c.use(right)
+		return nil
+	}
+	e := c.Allow(proto.ResourceTopic, t.Name, right)
+	if e == nil && p.identity != nil {
+		remember(p.usedTopics, t.Partitions[0].ID, right)
+	}
+	return e
+}
+
+// AllowTopicID finds a topic by its id. One that the connection may not see does not exist.
+func (c *Conn) AllowTopicID(id core.TopicID, right proto.Right) (*core.Topic, *proto.Error) {
+	if t := c.reactor.view.TopicByID(id); t != nil {
+		e := c.AllowTopic(t, right)
+		if e == nil {
+			return t, nil
+		}
+		if c.May(proto.ResourceTopic, t.Name, proto.RightSee) {
+			return nil, e
+		}
+	}
+	return nil, UnknownTopicID(id)
+}
+
+// AllowPartition is Reactor.Partition for who has a right on the topic.
+func (c *Conn) AllowPartition(id core.TopicID, number uint32, right proto.Right) (*core.Topic,
+	*core.TopicPartition, *proto.Error) {
+	topic, e := c.AllowTopicID(id, right)
+	if e != nil {
+		return nil, nil, e
+	}
+	return c.reactor.partitionOf(topic, number)
+}
+
+// AllowAnyTopic wants a right on at least one topic.
+func (c *Conn) AllowAnyTopic(right proto.Right) *proto.Error {
+	if c.Permissions().OnAnyTopic().Has(right) {
+		return nil
+	}
+	return c.denial("topic:*", right, "any topic")
+}
+
+// AllowPattern wants a right on all topics that a regular expression can match, today or later.
+func (c *Conn) AllowPattern(pattern string, right proto.Right) *proto.Error {
+	if c.Principal == Anonymous || c.Permissions().OnPattern(pattern).Has(right) {
+		return nil
+	}
+	return c.denial("pattern:"+pattern, right, "all that the pattern "+core.Quote(pattern)+
+		` can match; begin it with a prefix that is granted, and write a point as \.`)
+}
+
+// AllowSettings wants produce on the dead-letter topic that settings of a topic name: else dead
+// records would be written where their owner may not write.
+func (c *Conn) AllowSettings(settings []proto.TopicConfig) *proto.Error {
+	for _, s := range settings {
+		if target := strings.TrimSpace(s.Value); s.Key == "dead.letter.topic" && target != "" {
+			if e := c.Allow(proto.ResourceTopic, target, proto.RightProduce); e != nil {
+				return e
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Conn) use(right proto.Right) {
+	if right == proto.RightConsume || right == proto.RightJoin {
+		c.login.reads = true
+	}
+}
+
+func remember[K comparable](used map[K]access.Rights, key K, right proto.Right) {
+	if len(used) >= usedMax {
+		clear(used)
+	}
+	used[key] |= 1 << right
+}
+
+func (c *Conn) deny(resource proto.Resource, name string, right proto.Right) *proto.Error {
+	on := resource.String() + " " + core.Quote(name)
+	if resource == proto.ResourceCluster {
+		on = "the cluster"
+	}
+	if c.Principal == Anonymous {
+		on += "; without logins use the socket in the data folder: pulsectl --brokers unix:DATA/" +
+			SocketName
+	}
+	return c.denial(access.Object(resource, name), right, on)
+}
+
+func (c *Conn) denial(object string, right proto.Right, on string) *proto.Error {
+	c.reactor.Stats.Denials++
+	c.Audit(core.AuditAccess, core.AuditDenied, object, right.String())
+	return proto.CodeNotAllowed.Errorf("%s lacks the right %v on %s", c.Principal.Name, right, on)
+}

@@ -1,0 +1,163 @@
+package secure
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Set is the contents of a Store's files at one time. It never changes.
+type Set struct {
+	Own    tls.Certificate
+	Server *tls.Config
+
+	name        core.CertificateName
+	authorities []*x509.Certificate
+	revoked     map[serial]bool
+}
+
+// serial names a certificate among all.
+type serial struct{ issuer, number string }
+
+// Chains lead from the other side's certificate to trusted authorities.
+type Chains = [][]*x509.Certificate
+
+// parseAll parses the PEM blocks of a type, of which there has to be one.
+func parseAll[T any](text []byte, kind string, parse func([]byte) (T, error)) ([]T, error) {
+	var all []T
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == kind {
+			parsed, err := parse(block.Bytes)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, parsed)
+		}
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("it holds no PEM block of the type %s", kind)
+	}
+	return all, nil
+}
+
+func (s *Set) readAuthorities(text []byte) (err error) {
+	s.authorities, err = parseAll(text, "CERTIFICATE", x509.ParseCertificate)
+	return err
+}
+
+func (s *Set) readRevocations(text []byte) error {
+	lists, err := parseAll(text, "X509 CRL", x509.ParseRevocationList)
+	s.revoked = make(map[serial]bool)
+	for _, list := range lists {
+		i := slices.IndexFunc(s.authorities, func(ca *x509.Certificate) bool {
+			return list.CheckSignatureFrom(ca) == nil
+		})
+		if i < 0 {
+			return fmt.Errorf("the list of %s is signed by none of the authorities", list.Issuer)
+		}
+		issuer := string(s.authorities[i].RawSubject)
+		for _, entry := range list.RevokedCertificateEntries {
+			s.revoked[serial{issuer, entry.SerialNumber.String()}] = true
+		}
+	}
+	return err
+}
+
+func (s *Set) configure(o *Options) {
+	s.Server = &tls.Config{
+		Certificates:                []tls.Certificate{s.Own},
+		MinVersion:                  tls.VersionTLS12,
+		DynamicRecordSizingDisabled: true,
+		SessionTicketsDisabled:      true, // a resumed session would not meet changed authorities
+	}
+	if o.MinVersion == core.TLS13 {
+		s.Server.MinVersion = tls.VersionTLS13
+	}
+	if len(s.authorities) == 0 {
+		return
+	}
+	s.Server.ClientCAs = x509.NewCertPool()
+	for _, ca := range s.authorities {
+		s.Server.ClientCAs.AddCert(ca)
+	}
+	s.Server.ClientAuth = tls.VerifyClientCertIfGiven
+	if o.Mutual {
+		s.Server.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	s.Server.VerifyConnection = func(state tls.ConnectionState) error {
+		if _, err := s.Identity(state.VerifiedChains); err != nil {
+			return &tls.CertificateVerificationError{Err: err}
+		}
+		return nil
+	}
+}
+
+// Trusts says whether chains that were verified once still lead to an authority, with nothing on
+// them revoked. It checks no signature, so a reactor can ask it for all its connections.
+func (s *Set) Trusts(chains Chains) bool {
+	rooted := false
+	for _, chain := range chains {
+		for _, c := range chain {
+			if s.revoked[serial{string(c.RawIssuer), c.SerialNumber.String()}] {
+				return false
+			}
+		}
+		rooted = rooted || slices.ContainsFunc(s.authorities, chain[len(chain)-1].Equal)
+	}
+	return rooted
+}
+
+// Identity is who a verified certificate names; nil without one.
+func (s *Set) Identity(chains Chains) (*access.Identity, error) {
+	if len(chains) == 0 {
+		return nil, nil
+	}
+	if !s.Trusts(chains) {
+		return nil, errors.New("the certificate is revoked, or its authority is trusted no more")
+	}
+	leaf := chains[0][0]
+	var names []string
+	switch s.name {
+	case core.CertificateCN:
+		for _, attribute := range leaf.Subject.Names {
+			if attribute.Type.String() == "2.5.4.3" { // there may be several
+				names = append(names, leaf.Subject.CommonName)
+			}
+		}
+	case core.CertificateDNS:
+		names = leaf.DNSNames
+	case core.CertificateURI:
+		for _, uri := range leaf.URIs {
+			names = append(names, uri.String())
+		}
+	}
+	if len(names) != 1 {
+		return nil, fmt.Errorf("the certificate has %d names of the kind of tls.client-name, and needs exactly one",
+			len(names))
+	}
+	id := &access.Identity{Name: access.Cert + names[0], Via: "certificate", Expires: leaf.NotAfter}
+	if problem := access.NameProblem(id.Name); problem != "" {
+		return nil, errors.New("the certificate's name: " + problem)
+	}
+	for _, c := range chains[0] {
+		if c.NotAfter.Before(id.Expires) {
+			id.Expires = c.NotAfter
+		}
+	}
+	return id, nil
+}
+
+// Verify checks a server's certificates as crypto/tls does; with an empty host not its name.
+func Verify(sent []*x509.Certificate, roots *x509.CertPool, host string) (Chains, error) {
+	o := x509.VerifyOptions{Roots: roots, DNSName: host, Intermediates: x509.NewCertPool()}
+	for _, c := range sent[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	return sent[0].Verify(o)
+}

@@ -1,0 +1,85 @@
+package secure
+
+import (
+	"bytes"
+	"crypto/tls"
+	"fmt"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Options names the PEM files of a Store, and says how they are used.
+type Options struct {
+	CertFile, KeyFile string
+	CAFile, CRLFile   string // for the other side's certificates; empty is none
+	// Mutual refuses a client without a certificate.
+	Mutual     bool
+	MinVersion core.TLSVersion
+	Name       core.CertificateName
+}
+
+// Store holds the newest usable contents of the files. One goroutine reloads it, any may read it.
+type Store struct {
+	options  Options
+	contents [][]byte // that current was made of
+	current  atomic.Pointer[Set]
+}
+
+// Open reads the files for the first time.
+func Open(o Options) (*Store, error) {
+	s := &Store{options: o}
+	if _, err := s.Reload(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Current is another pointer after each change.
+func (s *Store) Current() *Set { return s.current.Load() }
+
+// Reload takes the files if their bytes have changed; times and notifications would miss the links
+// that Kubernetes swaps. After an error, as for a half-written pair, the set before stays.
+func (s *Store) Reload() (changed bool, err error) {
+	o := &s.options
+	names := []string{o.CertFile, o.KeyFile, o.CAFile, o.CRLFile}
+	contents := make([][]byte, len(names))
+	for i, name := range names {
+		if name != "" {
+			if contents[i], err = os.ReadFile(name); err != nil {
+				return false, err
+			}
+		}
+	}
+	if slices.EqualFunc(contents, s.contents, bytes.Equal) {
+		return false, nil
+	}
+	set := &Set{name: o.Name}
+	if set.Own, err = tls.X509KeyPair(contents[0], contents[1]); err != nil {
+		return false, fmt.Errorf("certificate %s with key %s: %w", o.CertFile, o.KeyFile, err)
+	}
+	if leaf, now := set.Own.Leaf, time.Now(); now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
+		return false, fmt.Errorf("certificate %s is valid from %s to %s, and not now", o.CertFile,
+			leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
+	}
+	if err := set.readAuthorities(contents[2]); err != nil && o.CAFile != "" {
+		return false, fmt.Errorf("authorities %s: %w", o.CAFile, err)
+	}
+	if err := set.readRevocations(contents[3]); err != nil && o.CRLFile != "" {
+		return false, fmt.Errorf("revocation lists %s: %w", o.CRLFile, err)
+	}
+	set.configure(o)
+	s.contents = contents
+	s.current.Store(set)
+	return true, nil
+}
+
+// Server is a configuration that serves each handshake with the newest set.
+func (s *Store) Server() *tls.Config {
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return s.Current().Server, nil
+	}}
+}

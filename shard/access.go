@@ -1,0 +1,19 @@
+package shard
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// alterAccess changes users and grants. The reactor has checked that the client may.
+func (a *admin) alterAccess(r *mail.Request, body *access.Alteration) *proto.Error {
+	command, firstUser, err := a.metadata.PlanAccess(body)
+	if err != nil {
+		return err
+	}
+	return a.submit(newChange(a, r, command, &proto.AlterAccessResponse{FirstUser: firstUser},
+		uint32(time.Duration(r.Wait).Milliseconds())))
+}
