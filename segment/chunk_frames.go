@@ -2,6 +2,7 @@ package segment
 
 import (
 	"encoding/binary"
+	"iter"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -23,6 +24,23 @@ func (c *chunk) seek(index core.Index) int {
 		at += format.FrameHeaderBytes + f.bytes
 	}
 	return at
+}
+
+// framesFrom are the whole frames in memory, from an index on.
+func (l *Log) framesFrom(index core.Index) iter.Seq2[frameFields, []byte] {
+	return func(yield func(frameFields, []byte) bool) {
+		for i := l.chunks.findIndex(index); i < l.chunks.len(); i++ {
+			c := l.chunks.at(i)
+			for at := c.start + format.FrameHeaderBytes; at < c.used; {
+				f := readFrameFields(c.slab.Bytes[at:])
+				end := at + format.FrameHeaderBytes + f.bytes
+				if f.index >= index && !yield(f, c.slab.Bytes[at:end]) {
+					return
+				}
+				at = end
+			}
+		}
+	}
 }
 
 // cut shortens the chunk to the frames before an index.

@@ -12,5 +12,6 @@
 //	  meta/                                    identity, layout, list of journal files; a copy of each
 //	  layout-L/shard-NN/journal-NNNN.jnl       fixed size, pre-zeroed, recycled
 //	  topics/<topic id>/<partition>/<20-digit base offset>-<10-digit segment number>.log .index .state
+//	  copies/<partition id>/                   a copy of another replica, until it takes the place of the log
 //	  held/partition-<id>-<number>.frames      what the journal held of a partition that could not be opened
 package segment

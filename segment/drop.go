@@ -24,6 +24,9 @@ func (s *Store) DropLog(l *Log, done func()) {
 	if l.replica != nil {
 		l.follows = true
 		s.states.cancel(l)
+		if c := l.replica.copy; c != nil {
+			c.Cancel()
+		}
 		s.leaving[l.id.Partition] = l
 		s.logs.checkpoint(checkpointWrite{log: l, flags: format.CheckpointDropped})
 	}
@@ -44,7 +47,8 @@ func (s *Store) stepDrops() {
 }
 
 func (s *Store) dropStep(l *Log) bool {
-	if r := l.replica; r != nil && (r.unsynced > 0 || r.paused || s.compactor.compacted == l) {
+	if r := l.replica; r != nil &&
+		(r.unsynced > 0 || r.paused || r.copy != nil || s.compactor.compacted == l) {
 		return false
 	}
 	if l.writing.writer != nil || l.journal.groups > 0 ||

@@ -17,6 +17,8 @@ var (
 	ErrLogDropped = errors.New("storage: the partition was deleted")
 	// ErrFramesGone reports entries that retention, compaction or damage has taken.
 	ErrFramesGone = errors.New("storage: the log has these entries no more")
+	// ErrCopyCancelled reports a copy that was given up before it took the place of its log.
+	ErrCopyCancelled = errors.New("storage: the copy was given up")
 	// ErrLogFollows reports an append of its own to a replicated log that leads no epoch.
 	ErrLogFollows = errors.New("storage: another replica leads this partition")
 	// ErrStoreStopping reports an append after Stop.

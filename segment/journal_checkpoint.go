@@ -38,8 +38,12 @@ func (l *Log) checkpoint() format.Checkpoint {
 		Durable: l.durableIndex,
 	}
 	if r := l.replica; r != nil {
-		c.Term, c.Vote, c.Commit = r.promise.Epoch, uint32(r.promise.Leader), r.applied
-		c.Flags = format.CheckpointReplicated
+		if c.Commit = r.applied; l.swapping() {
+			c = format.Checkpoint{Partition: c.Partition,
+				Flags: format.CheckpointDropped | format.CheckpointCopied}
+		}
+		c.Term, c.Vote = r.promise.Epoch, uint32(r.promise.Leader)
+		c.Flags |= format.CheckpointReplicated
 		if r.suspect || r.trustAt != 0 {
 			c.Flags |= format.CheckpointSuspect
 		}

@@ -19,6 +19,10 @@ func (s *Store) Read(r *Read) bool {
 		r.Err = ErrLogDropped
 		return true
 	}
+	if l.swapping() {
+		r.Err = ErrStoreBusy
+		return true
+	}
 	if r.Offset < l.start || r.Offset > l.end {
 		r.Err = &RangeError{Offset: r.Offset, Start: l.start, End: l.end}
 		return true

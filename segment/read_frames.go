@@ -47,7 +47,7 @@ func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 	case !l.knowsTermBefore(from):
 		r.end(ErrFramesGone)
 	case i < l.chunks.len() && l.chunks.at(i).firstIndex <= from:
-		r.end(r.fromMemory(i))
+		r.end(r.fromMemory())
 	default:
 		s.tails.cache.read(s.mono)
 		s.logs.activate(l)
@@ -66,10 +66,10 @@ func (l *Log) knowsTermBefore(index core.Index) bool {
 	return len(starts) > 0 && index > 0 && starts[0].Index <= max(index-1, 1)
 }
 
-// fromMemory copies the entries out of the chunks from one on.
-func (r *frameRead) fromMemory(first int) error {
+// fromMemory copies the entries out of the chunks.
+func (r *frameRead) fromMemory() error {
 	bytes := 0
-	r.eachInMemory(first, func(frame []byte) { bytes += len(frame) })
+	r.eachInMemory(func(frame []byte) { bytes += len(frame) })
 	if bytes == 0 {
 		if r.next == r.log.index {
 			return ErrStoreBusy // it gathers still
@@ -79,7 +79,7 @@ func (r *frameRead) fromMemory(first int) error {
 	if r.slab = r.reads.slab(bytes); r.slab == nil {
 		return ErrStoreBusy
 	}
-	r.eachInMemory(r.log.chunks.findIndex(r.next), func(frame []byte) {
+	r.eachInMemory(func(frame []byte) {
 		r.used += copy(r.slab.Bytes[r.used:], frame)
 	})
 	if r.used == 0 {
@@ -88,22 +88,14 @@ func (r *frameRead) fromMemory(first int) error {
 	return nil
 }
 
-func (r *frameRead) eachInMemory(first int, each func(frame []byte)) {
+func (r *frameRead) eachInMemory(each func(frame []byte)) {
 	next, bytes := r.next, 0
-	for i := first; i < r.log.chunks.len(); i++ {
-		c := r.log.chunks.at(i)
-		for at := c.start + format.FrameHeaderBytes; at < c.used; {
-			f := readFrameFields(c.slab.Bytes[at:])
-			n := format.FrameHeaderBytes + f.bytes
-			if f.index > next || bytes > 0 && bytes+n > r.bytesMax {
-				return
-			}
-			if f.index == next {
-				each(c.slab.Bytes[at : at+n])
-				next, bytes = next+1, bytes+n
-			}
-			at += n
+	for f, frame := range r.log.framesFrom(next) {
+		if f.index != next || bytes > 0 && bytes+len(frame) > r.bytesMax {
+			return
 		}
+		each(frame)
+		next, bytes = next+1, bytes+len(frame)
 	}
 }
 

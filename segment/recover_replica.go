@@ -13,10 +13,14 @@ import (
 
 // settleFolder finishes what the journal says is to become of the log's folder.
 func (r *recovery) settleFolder() error {
-	if r.found.Checkpoint.Flags&format.CheckpointDropped == 0 {
-		return nil
+	files, id := r.store.ports.FS, r.log.id
+	switch flags := r.found.Checkpoint.Flags; {
+	case flags&format.CheckpointCopied != 0:
+		return swapFolders(files, format.CopyDir(id.Partition), id.dir())
+	case flags&format.CheckpointDropped != 0:
+		return removeFolder(files, id.dir())
 	}
-	return removeFolder(r.store.ports.FS, r.log.id.dir())
+	return nil
 }
 
 // cutLostEnd ends a replicated log behind its last whole frame. What was durable behind that is
@@ -115,7 +119,7 @@ func (r *recovery) finishReplica() error {
 	held := s.replay.held[l.id.Partition]
 	boot := bootNumber(s.options.BootID)
 	cacheLost := !s.replay.Clean && (boot == 0 || boot != s.replay.Boot) || len(held) > 0
-	if c.Flags&format.CheckpointSuspect != 0 || s.replay.Damages > 0 ||
+	if c.Flags&format.CheckpointSuspect != 0 || s.replay.Damages > 0 || len(l.damaged) > 0 ||
 		cacheLost && c.Vote != 0 && l.options.Durability != core.DurabilitySync {
 		l.replica.suspect = true
 	}

@@ -39,6 +39,10 @@ type logReplica struct {
 	queued, unsynced int
 	before           *Log // a dropped log of the same partition whose folder is still there
 	paused           bool // its files are being changed: it takes no frame
+
+	copy       *Copy // that is to take its place, until its folder is gone
+	newDamage  bool  // was found since the start, or since the last copy
+	unreadable int   // pieces in a row that the device did not give
 }
 
 // closedFrame is a frame of which its owner has not been told yet.

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
 var replicaSeeds = flag.Int("replica-seeds", 12, "histories of TestModelReplicas")
@@ -120,8 +122,8 @@ func (m *replicaModel) step(n *rigReplica) {
 	case action < 89:
 		kinds := []core.DiskOpKind{core.DiskSync, core.DiskWrite, core.DiskAllocate,
 			core.DiskCreate, core.DiskOpen, core.DiskSyncDir, core.DiskRemove, core.DiskRename}
-		n.fs.Inject(&mem.Fault{Kind: kinds[m.dice.IntN(len(kinds))], Path: "*topics*",
-			Skip: m.dice.IntN(3)})
+		n.fs.Inject(&mem.Fault{Kind: kinds[m.dice.IntN(len(kinds))], Skip: m.dice.IntN(3),
+			Path: []string{"topics*", "topics*", "copies*"}[m.dice.IntN(3)]})
 	case action < 90:
 		n.recycle(2)
 	case action < 92:
@@ -153,7 +155,7 @@ func (m *replicaModel) produce() {
 	for range 1 + m.dice.IntN(6) {
 		switch kind := m.dice.IntN(20); {
 		case kind == 0:
-			_ = n.store.Trim(n.log, 0)
+			_ = n.store.Trim(n.log, core.Offset(m.dice.IntN(1+int(n.log.EndOffset()))))
 		case kind < 3:
 			_ = n.store.AppendControl(n.log, format.FrameCursor, []byte{byte(kind)},
 				n.options.log.Durability, true)
@@ -178,8 +180,12 @@ func (m *replicaModel) replicate(n *rigReplica) {
 		n.store.Promise(n.log, Promise{Epoch: m.epoch, Leader: 1}, func(Promise) {})
 	}
 	entries, err := m.leader.readFrames(core.Index(same+1), 1<<(10+m.dice.IntN(12)))
-	if errors.Is(err, ErrFramesGone) {
+	if errors.Is(err, ErrFramesGone) && m.leader.log.segments[0].header.BaseIndex <= core.Index(same+1) {
 		m.t.Fatal(err)
+	}
+	if errors.Is(err, ErrFramesGone) || m.dice.IntN(10) == 0 {
+		m.copyTo(n)
+		return
 	}
 	if err != nil || !n.store.Truncate(n.log, core.Index(same+1)) {
 		return
@@ -193,6 +199,31 @@ func (m *replicaModel) replicate(n *rigReplica) {
 		} else if err != nil {
 			return
 		}
+	}
+}
+
+// copyTo hands a follower some pieces of a copy, and does not wait for the last one.
+func (m *replicaModel) copyTo(n *rigReplica) {
+	c := n.log.replica.copy
+	if c == nil {
+		c, _ = n.store.BeginCopy(n.log)
+	}
+	for pieces := 1 + m.dice.IntN(5); pieces > 0 && c != nil && c == n.log.replica.copy &&
+		c.done == nil && !c.cancelled; pieces-- {
+		p, err := m.leader.readPiece(c.Next(), 1<<(16+m.dice.IntN(5)))
+		if err != nil {
+			return
+		}
+		if s := p.State; s != nil && cmp.Or(cmp.Compare(s.Term, n.log.Term()),
+			cmp.Compare(s.Index, n.log.LastIndex())) < 0 {
+			p.State = nil
+		}
+		c.Write(p, func(_ bool, err error) {
+			if errors.Is(err, transfer.ErrPiece) {
+				m.t.Fatal(err)
+			}
+		})
+		n.turn()
 	}
 }
 
@@ -225,6 +256,9 @@ func (m *replicaModel) recreate(n *rigReplica) {
 func (m *replicaModel) restart(n *rigReplica) {
 	n.fs.ClearFaults()
 	durable := m.logOf(n)[:n.log.DurableIndex()]
+	if n.log.replica.copy != nil && n.log.replica.paused { // it may take the place of a stale tail
+		durable = durable[:common(durable, m.committed)]
+	}
 	promise, kept := n.log.Promise(), n.log.replica.unsynced == 0
 	switch m.dice.IntN(4) {
 	case 0:
@@ -299,6 +333,7 @@ func (m *replicaModel) heal() {
 			m.t.Fatalf("node %d reads %d bytes, the one before %d: %v", i, len(got), len(want), err)
 		}
 		want = got
+		n.verify()
 	}
 	m.check()
 }

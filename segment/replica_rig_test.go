@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
 const (
@@ -208,4 +209,18 @@ func (r *rigReplica) catchUp(leader *rigReplica) {
 		}
 		r.settle()
 	}
+}
+
+// readPiece is a piece of a copy as it arrives over a link.
+func (r *rigReplica) readPiece(from core.Index, bytesMax int) (p *transfer.Piece, err error) {
+	r.t.Helper()
+	r.store.ReadPiece(r.log, from, bytesMax, func(read *transfer.Piece, e error) {
+		if err = e; e == nil {
+			if p, e = transfer.ParsePiece(read.Append(nil)); e != nil {
+				r.t.Fatal(e)
+			}
+		}
+	})
+	r.until("the piece", func() bool { return p != nil || err != nil })
+	return p, err
 }

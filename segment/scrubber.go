@@ -46,6 +46,7 @@ type scrubber struct {
 	from    format.SealedPoint // where the next stretch begins; zero: at its first frame
 	forAsk  bool               // current belongs to ask, else to pass
 	running bool
+	leaving bool // current is given up behind the stretch that runs
 	budget  scrub.Budget
 	job     scrub.Job // of the stretch that runs; what it has of memory lasts for a pass
 
@@ -227,10 +228,27 @@ func (c *scrubber) stretch() {
 	c.running = c.ports.Workers.Submit(j)
 }
 
+// add takes a log into the passes. Replicas come to a node in any order, and may come again.
+func (c *scrubber) add(id core.PartitionID) {
+	if i, known := slices.BinarySearch(c.ids, id); !known {
+		c.ids = slices.Insert(c.ids, i, id)
+	}
+}
+
+// leave gives up a segment that is about to be cut or replaced: it would be held for minutes.
+func (c *scrubber) leave(g *segment) {
+	if c.current != g {
+		return
+	}
+	if c.leaving = true; !c.running {
+		c.release()
+	}
+}
+
 // release lets go of the current segment.
 func (c *scrubber) release() {
 	g := c.current
-	c.current = nil
+	c.current, c.leaving = nil, false
 	g.readers--
 	c.removals.unused(g)
 }
@@ -248,7 +266,7 @@ func (c *scrubber) ended(j *scrub.Job) {
 		c.found(g, j)
 	}
 	c.from = j.Next
-	if j.Finished || g.removing || c.stopping || g.log.state == logDropped {
+	if j.Finished || c.leaving || g.removing || c.stopping || g.log.state == logDropped {
 		c.release()
 	}
 	c.save(false)

@@ -27,6 +27,9 @@ type Stats struct {
 	ScrubIndexes    uint64 `metric:"pulsemq_scrub_damages_total{kind=index} Damages found by reading again, by what is hurt: records, a file but none of its records, an index, a state."`
 	ScrubStates     uint64 `metric:"pulsemq_scrub_damages_total{kind=state} Damages found by reading again, by what is hurt: records, a file but none of its records, an index, a state."`
 	ScrubPasses     uint64 `metric:"pulsemq_scrub_passes_total Times that all stored records have been read again."`
+	Copies          uint64 `metric:"pulsemq_replica_copies_total Replicas of this node that were filled or repaired by a copy of another one."`
+	CopiedBytes     uint64 `metric:"pulsemq_replica_copied_bytes_total Bytes that were received for such copies."`
+
 	Compactions     uint64 `metric:"pulsemq_compactions_total Compaction passes ended."`
 	CompactFailures uint64 `metric:"pulsemq_compaction_failures_total Compaction passes that failed and changed nothing."`
 	CompactRead     uint64 `metric:"pulsemq_compaction_read_bytes_total Bytes read by compaction."`

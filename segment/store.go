@@ -33,6 +33,7 @@ type Store struct {
 	replay     *startup // until Start
 	activeNext int      // where Tick goes on in the active logs
 	dropping   []*Log
+	installing []*Copy                   // finished; they wait for their logs to come to rest
 	leaving    map[core.PartitionID]*Log // replicated ones that are dropped and have a folder still
 	unopened   map[core.PartitionID]bool // known to the journal at the start: may have a folder
 	refused    []*LogIdentity            // logs that could not be opened
@@ -58,6 +59,7 @@ func (s *Store) Start() {
 			"took_ms", (s.ports.Clock.Monotonic()-s.mono)/1e6)
 	}
 	s.dropUnopened()
+	s.removeCopies()
 	s.replay.source.Close()
 	s.replay = nil
 	s.journal.start()
@@ -110,7 +112,7 @@ func (s *Store) newLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
 		l.replica, l.follows = &logReplica{owner: replicaOwner}, true
 	}
 	s.logs.byID[id.Partition] = l
-	s.scrubber.ids = append(s.scrubber.ids, id.Partition)
+	s.scrubber.add(id.Partition)
 	return l
 }
 

@@ -52,7 +52,7 @@ func (s *Store) Quiet() bool {
 	scrubbing := c.running || c.current != nil || len(c.asked) > 0 || c.passBegan != 0
 	waiting := len(s.logs.unsynced) + len(s.logs.kicked) + len(s.logs.failed) +
 		len(s.jobs.waiting) + len(s.jobs.failed) + len(s.logs.checkpoints) + len(s.reads.ended) +
-		len(s.removals.again) + len(s.dropping) + len(s.extents.gathered)
+		len(s.removals.again) + len(s.dropping) + len(s.installing) + len(s.extents.gathered)
 	return waiting == 0 && !scrubbing && !s.compactor.running && !s.compactor.waiting && !s.full &&
 		!s.stopping
 }

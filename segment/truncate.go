@@ -62,7 +62,11 @@ func (s *Store) settled(l *Log, next core.Index) bool {
 		return false
 	}
 	return !slices.ContainsFunc(l.segments, func(g *segment) bool {
-		return g.lastIndex+1 >= next && g.inUse()
+		if g.lastIndex+1 < next {
+			return false
+		}
+		s.scrubber.leave(g)
+		return g.inUse()
 	})
 }
 

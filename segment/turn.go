@@ -16,6 +16,9 @@ func (s *Store) Flush(now int64) {
 		s.logs.tellClosed()
 		s.reads.tellFrames()
 	}
+	if len(s.installing) > 0 {
+		s.stepInstalls()
+	}
 	if len(s.dropping) > 0 {
 		s.stepDrops()
 	}

@@ -46,6 +46,8 @@ const (
 	// CheckpointDropped voids what the journal has said of the partition before. While it is the
 	// partition's last entry, the folder is void too.
 	CheckpointDropped
+	// CheckpointCopied comes with CheckpointDropped: a finished copy takes the folder's place.
+	CheckpointCopied
 )
 
 const checkpointCommitMask = 1<<56 - 1

@@ -35,6 +35,14 @@ func PartitionDir(topic core.TopicID, number core.PartitionNumber) string {
 	return path.Join(TopicsDir, topic.String(), strconv.FormatUint(uint64(number), 10))
 }
 
+// CopiesDir holds the copies of other replicas that have not taken the place of their logs yet.
+const CopiesDir = "copies"
+
+// CopyDir is the folder of one of them.
+func CopyDir(id core.PartitionID) string {
+	return path.Join(CopiesDir, strconv.FormatUint(uint64(id), 10))
+}
+
 // SegmentName is the stem of a segment's files.
 func SegmentName(base core.Offset, segment core.SegmentNumber) string {
 	var room [20 + 1 + 10]byte

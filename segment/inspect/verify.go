@@ -103,6 +103,8 @@ type journaled struct {
 	runs     []frameRun
 	shard    core.ShardID
 	foldered bool // the partition has a folder, which is judged with it
+	// flags are those of its last checkpoint.
+	flags format.CheckpointFlags
 }
 
 func (v *verifier) of(id core.PartitionID) *journaled {
@@ -119,6 +121,19 @@ func (j *journaled) begins(g core.Generation, at core.Index) {
 	if was, ok := j.starts[g]; !ok || at < was {
 		j.starts[g] = at
 	}
+}
+
+// stands is what is left of a mark that called an index durable in a generation: a replicated log
+// may have cut it since.
+func (j *journaled) stands(index core.Index, generation core.Generation) core.Index {
+	if j.flags&format.CheckpointReplicated != 0 {
+		for g, at := range j.starts {
+			if g > generation {
+				index = min(index, at-1)
+			}
+		}
+	}
+	return index
 }
 
 func (v *verifier) run() error {
@@ -356,6 +371,7 @@ func (v *verifier) shard(layout uint32, shard core.ShardID) error {
 	if err != nil {
 		return err
 	}
+	v.sortJournal(dir, entries)
 	var ends []journalEnds
 	for _, e := range entries {
 		name := path.Join(dir, e.Name)
@@ -407,6 +423,23 @@ func (v *verifier) shard(layout uint32, shard core.ShardID) error {
 		}
 	}
 	return nil
+}
+
+// sortJournal puts the files of a journal in the order in which they were written, since a
+// checkpoint may void what stands before it. What cannot be read is reported when it is checked.
+func (v *verifier) sortJournal(dir string, entries []core.DirEntry) {
+	first := map[string]uint64{}
+	for _, e := range entries {
+		if f, err := v.files.OpenRead(path.Join(dir, e.Name)); err == nil {
+			if s := &v.journals; s.Open(f, e.Size, nil) == nil && s.Next() {
+				first[e.Name] = s.Group.Sequence
+			}
+			f.Close()
+		}
+	}
+	slices.SortStableFunc(entries, func(a, b core.DirEntry) int {
+		return cmp.Compare(first[a.Name], first[b.Name])
+	})
 }
 
 func (v *verifier) journalFile(name string, want format.FileHeader, ends *[]journalEnds) error {
@@ -483,7 +516,13 @@ func (v *verifier) journalFrame(shard core.ShardID, name string, h *format.Frame
 				v.floors[shard] = max(v.floors[shard], uint64(c.Commit))
 				return
 			}
+			if c.Flags&format.CheckpointDropped != 0 {
+				delete(v.journal, c.Partition)
+			}
 			j := v.of(c.Partition)
+			if j.flags = c.Flags; c.Flags&format.CheckpointReplicated != 0 {
+				j.durable, j.sealed = 0, 0 // it may have been cut since the checkpoint before
+			}
 			j.durable = max(j.durable, c.Durable, c.Sealed.Index)
 			j.sealed = max(j.sealed, c.Sealed.Index)
 			j.logStart = max(j.logStart, c.LogStart)

@@ -71,6 +71,10 @@ func (p *partitionVerifier) run() error {
 	for i := range p.segments {
 		p.of(p.segments[i].header.Partition).foldered = true
 	}
+	if p.journaled.flags&format.CheckpointDropped != 0 {
+		p.report.warn(p.dir, "is being removed, or replaced by a copy; the next start finishes that")
+		return nil
+	}
 	p.durable = p.journaled.durable
 	p.loadStates(stems)
 	for i := range p.segments {
@@ -224,6 +228,9 @@ func (p *partitionVerifier) segment(v *verifiedSegment) error {
 			p.batches(v.name, s)
 		}
 		p.index.Add(&s.Frame, s.Position, t)
+		if s.Frame.Kind == format.FrameWriteMark {
+			p.durable = max(p.durable, p.journaled.stands(s.Frame.Index, s.Frame.Generation))
+		}
 		if s.Frame.Kind == format.FrameGeneration {
 			p.journaled.begins(s.Frame.Generation, s.Frame.Index)
 		}
@@ -249,7 +256,6 @@ func (p *partitionVerifier) segment(v *verifiedSegment) error {
 		p.report.damaged(v.name, "%v", s.Err())
 	}
 	v.holes, v.torn, v.tail = slices.Clone(s.Holes), s.Torn, s.Tail
-	p.durable = max(p.durable, s.Durable)
 	if v.header.ReplacesNext > 0 && index+1 != v.header.ReplacesNext {
 		p.report.damaged(v.name, "compacted up to index %d, it ends at %d", v.header.ReplacesNext-1,
 			index)

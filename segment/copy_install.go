@@ -1,0 +1,170 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// A finished copy takes the place of its log in four steps:
+//
+//  1. The log comes to rest, and gives up its memory and files.
+//  2. A checkpoint says that the log is void and the copy stands for it, and repeats the promise.
+//     A start that finds none removes the copy; one that finds it does step 3.
+//  3. The log's folder is removed, and the copy's gets its name.
+//  4. The log becomes what the copy holds, and an ordinary checkpoint says so.
+
+var errCopyGap = errors.New("the replica that was copied has lost them too")
+
+// swapping says that the log is between steps 1 and 4.
+func (l *Log) swapping() bool {
+	return l.replica != nil && l.replica.copy != nil && l.replica.copy.swapping
+}
+
+// stepInstalls goes on with the copies whose logs have come to rest.
+func (s *Store) stepInstalls() {
+	waiting := s.installing
+	s.installing = nil
+	for _, c := range waiting {
+		switch {
+		case c.cancelled || s.stopping:
+			c.fail(ErrCopyCancelled)
+		case s.closeFiles(c.log):
+			c.swap()
+		default:
+			s.installing = append(s.installing, c)
+		}
+	}
+}
+
+// closeFiles closes a log's files once nothing uses them or is about to.
+func (s *Store) closeFiles(l *Log) bool {
+	s.states.cancel(l)
+	return l.state == logServing && s.settled(l, 0) && !l.states.busy &&
+		s.compactor.compacted != l && !slices.ContainsFunc(l.segments, func(g *segment) bool {
+		return g.file != 0 && !s.files.close(g)
+	})
+}
+
+func (c *Copy) swap() {
+	s, l := c.store, c.log
+	// The owner has to refuse a state now: later there is no way back.
+	before := l.owner.Snapshot(nil)
+	err := l.owner.Restore(c.piece.State.Owner)
+	core.Assert(l.owner.Restore(before) == nil, "an owner reads its own state")
+	if err != nil {
+		s.log.Error("the state of another replica cannot be read",
+			append(l.attributes(), "error", err)...)
+		c.fail(err)
+		return
+	}
+	for l.chunks.len() > 0 {
+		s.tails.freeChunk(l.chunks.popFirst())
+	}
+	for _, g := range l.segments {
+		s.trails.forget(g)
+	}
+	s.tails.forget(l)
+	s.journal.cut(l, 0)
+	c.swapping, l.segments, l.issued, l.dirtyBytes = true, nil, 0, 0
+	dir := l.id.dir()
+	job := &copyJob{run: func() error { return swapFolders(s.ports.FS, c.folder.Dir, dir) }}
+	job.done = func(err error) {
+		switch {
+		case l.state == logDropped:
+			c.fail(ErrLogDropped)
+		case err != nil:
+			s.log.Warn("a copy could not be put in place; it is tried again", "log", l.id.String(),
+				"error", err)
+			s.jobs.retry(job)
+		default:
+			c.install()
+		}
+	}
+	s.logs.checkpoint(checkpointWrite{log: l, done: func() { s.jobs.submit(job) }})
+}
+
+// swapFolders puts a copy in the place of a log's folder, unless it is there already.
+func swapFolders(files core.FS, copied, dir string) error {
+	if _, err := files.List(copied); err == nil {
+		if err := inTurn(
+			func() error { return removeFolder(files, dir) },
+			func() error { return files.MakeDir(path.Dir(dir)) },
+			func() error { return files.SyncDir(format.TopicsDir) },
+			func() error { return files.Rename(copied, dir) },
+		); err != nil {
+			return err
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := files.SyncDir(path.Dir(dir)); err != nil {
+		return err
+	}
+	return files.SyncDir(format.CopiesDir)
+}
+
+// install makes the log what a start would find in its folder now.
+func (c *Copy) install() {
+	s, l, r, state := c.store, c.log, c.log.replica, c.piece.State
+	*l = Log{
+		id: l.id, options: l.options, owner: l.owner, replica: r, follows: true, tail: l.tail,
+		journal: l.journal, listed: l.listed, scrub: l.scrub, usedAt: s.mono,
+		start: state.LogStart, end: state.NextOffset, written: state.NextOffset,
+		durable: state.NextOffset, index: state.Index, writtenIndex: state.Index,
+		durableIndex: state.Index, placed: state.Index, epochs: state.Epochs,
+		generation: l.generation + 1, generationStart: state.Index + 1,
+		nextSegment: max(l.nextSegment, c.folder.Header.Segment),
+		states:      logStates{index: state.Index},
+	}
+	for _, copied := range c.folder.Segments {
+		h := copied.Header
+		if before := l.active(); before != nil {
+			before.lastIndex, before.next = h.BaseIndex-1, h.BaseOffset
+		}
+		g := s.newSegment(l, h.Segment, h.BaseOffset, h.BaseIndex, h.Salt)
+		g.header, g.position, g.allocated = h, copied.End.Position, copied.End.Position
+		l.segments = append(l.segments, g)
+	}
+	g := l.active()
+	g.lastIndex, g.next, g.statePoint, g.stateVerified = l.index, l.end, l.index, true
+	l.sealed, l.term = g.end(), l.lastTerm()
+	for _, gap := range c.folder.Gaps {
+		if gap.Next.Offset > max(gap.Start.Offset, l.start) {
+			s.noteDamage(l, DamageRange{Start: gap.Start.Offset, Next: gap.Next.Offset,
+				IndexFirst: gap.Start.Index, IndexNext: gap.Next.Index, Cause: errCopyGap}, damageOfGap)
+		}
+	}
+	r.copy, r.paused, r.first, r.unapplied, r.newDamage = nil, false, 0, unappliedFrames{}, false
+	l.appliedAt(l.index, l.end)
+	core.Assert(l.owner.Restore(state.Owner) == nil, "an owner reads a state a second time")
+	s.logs.checkpointFirst(l, nil)
+	s.logs.activate(l)
+	s.stats.Copies++
+	s.log.Info("a replica was filled by a copy", append(l.attributes(), "start", l.start, "end", l.end,
+		"bytes", l.SizeBytes())...)
+	c.tell(true, nil)
+	l.owner.Advanced(l)
+}
+
+// removeCopies removes the unfinished copies of this shard, when its logs are open.
+func (s *Store) removeCopies() {
+	entries, _ := s.ports.FS.List(format.CopiesDir) // a copy begins by emptying its folder
+	for _, e := range entries {
+		n, err := strconv.ParseUint(e.Name, 10, 64)
+		id := core.PartitionID(n)
+		if p := s.replay.Partitions[id]; err != nil || p != nil && p.Refused ||
+			core.ShardOf(id, s.folder.Shards()) != s.shard {
+			continue
+		}
+		if err := removeFolder(s.ports.FS, format.CopyDir(id)); err != nil {
+			s.log.Warn("an unfinished copy could not be removed", "folder", format.CopyDir(id),
+				"error", err)
+		}
+	}
+}

@@ -1,0 +1,145 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/segment/transfer"
+)
+
+// pieceTriesMax is how often the device has to refuse a place before a copy does without it.
+const pieceTriesMax = 3
+
+// pieceRead looks for a piece of a copy: segment by segment until one has a frame, then in memory.
+type pieceRead struct {
+	store    *Store
+	log      *Log
+	next     core.Index // the entry that is looked for
+	bytesMax int
+	piece    transfer.Piece
+	done     func(*transfer.Piece, error)
+
+	segment *segment
+	job     transfer.Read
+}
+
+// ReadPiece reads a piece of a copy of a replicated log: applied entries from an index on, or with
+// 0 from where the log begins. The piece that reaches the applied index has the owner's Snapshot.
+// done may be called from within; after an error the piece may be asked for again.
+func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int, done func(*transfer.Piece, error)) {
+	r := &pieceRead{store: s, log: l, next: from, bytesMax: bytesMax, done: done}
+	if l.replica.applied < l.replica.commit {
+		s.logs.requestSync(l) // the receiver may wait for a state that is as new as its own log
+	}
+	r.step()
+}
+
+// firstNeeded is where a copy begins: with the segment that holds the log start.
+func (l *Log) firstNeeded() transfer.Point {
+	first := transfer.Point{Index: 1}
+	for i, g := range l.segments {
+		if i > 0 && (g.header.BaseOffset > l.start || g.header.BaseIndex > l.replica.applied) {
+			break
+		}
+		first = transfer.Point{Index: g.header.BaseIndex, Offset: min(g.header.BaseOffset, l.start)}
+	}
+	return first
+}
+
+func (r *pieceRead) step() {
+	l := r.log
+	if l.state == logDropped || l.swapping() {
+		r.done(nil, ErrStoreBusy)
+		return
+	}
+	if first := l.firstNeeded(); r.next < first.Index {
+		r.next, r.piece.First = first.Index, first
+	}
+	g := l.segmentFrom(r.next)
+	if g == nil || r.next > min(l.sealed.Index, l.replica.applied) ||
+		l.chunks.len() > 0 && l.chunks.at(0).firstIndex <= r.next {
+		r.fromMemory()
+		return
+	}
+	r.segment = g
+	g.readers++
+	if r.next <= g.header.BaseIndex || g.indexWhole() {
+		r.indexLoaded(nil)
+	} else {
+		r.store.indexes.await(g, r)
+	}
+}
+
+func (r *pieceRead) fromMemory() {
+	l, p := r.log, &r.piece
+	for f, frame := range l.framesFrom(r.next) {
+		if f.index > l.replica.applied ||
+			len(p.Frames) > 0 && (f.index != r.next || len(p.Frames)+len(frame) > r.bytesMax) {
+			break
+		}
+		p.Frames, r.next = append(p.Frames, frame...), f.index+1
+	}
+	r.end()
+}
+
+// indexLoaded has a worker read. Without an index it begins at the segment's first frame.
+func (r *pieceRead) indexLoaded(error) {
+	s, l, g := r.store, r.log, r.segment
+	r.job = transfer.Read{Files: s.ports.FS, Path: g.path, Header: g.header, End: l.writtenEnd(g),
+		From: r.next, Past: min(g.lastIndex, l.sealed.Index, l.replica.applied) + 1,
+		BytesMax: r.bytesMax}
+	if g.index != nil {
+		r.job.Entry, _ = g.index.FindIndex(r.next)
+		g.indexUsed = s.mono
+	}
+	s.jobs.submit(r)
+}
+
+// Run reads on a worker.
+func (r *pieceRead) Run() { r.job.Run() }
+
+// Done takes the frames, or goes on behind a segment whose rest is damaged.
+func (r *pieceRead) Done() {
+	s, l, g, j := r.store, r.log, r.segment, &r.job
+	g.readers--
+	s.removals.unused(g)
+	s.stats.ReadBytes += uint64(len(j.Frames))
+	lasting := errors.Is(j.Err, fs.ErrNotExist)
+	if errors.Is(j.Err, format.ErrUnreadable) {
+		l.replica.unreadable++
+		lasting = l.replica.unreadable >= pieceTriesMax
+	}
+	if j.Err != nil && !lasting {
+		r.done(nil, j.Err)
+		return
+	}
+	l.replica.unreadable = 0
+	s.noteHoles(l, g.path, j.Holes, damageOfSegment)
+	switch {
+	case len(j.Frames) > 0:
+		r.piece.Frames, r.piece.Compacted, r.next = j.Frames, g.header.ReplacesNext != 0, j.Last+1
+		r.end()
+	case j.Past > l.replica.applied: // a state needs a whole entry before it
+		r.done(&r.piece, nil)
+	default:
+		r.next = j.Past
+		r.step()
+	}
+}
+
+// end adds the state to a piece that reaches the applied index, if a link takes both at once.
+func (r *pieceRead) end() {
+	l, p := r.log, &r.piece
+	if at := l.replica; at.applied > 0 && r.next == at.applied+1 && l.state != logDropped {
+		state := &format.State{Index: at.applied, NextOffset: at.appliedOffset, LogStart: l.start,
+			Epochs: l.epochs.Clone(), Owner: l.owner.Snapshot(nil)}
+		state.Epochs.Truncate(r.next)
+		if len(p.Frames)+len(state.Owner)+len(state.Epochs.Starts)*format.EpochStartBytes <=
+			core.BatchBytesMax {
+			p.State = state
+		}
+	}
+	r.done(p, nil)
+}

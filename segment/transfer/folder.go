@@ -1,0 +1,169 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+const (
+	// generation is that of all frames of a copy: nothing of the log before it counts.
+	generation = 1
+	// markBytes is how far write marks stand apart, and so what a bad frame header can cost.
+	markBytes = 64 << 10
+)
+
+// Folder is a copy that is being written: segments and a state, as a log of this node has them. Its
+// methods block.
+type Folder struct {
+	Files core.FS
+	Dir   string
+	// Header is that of the next segment, but for its base.
+	Header       format.FileHeader
+	SegmentBytes int64
+
+	Next     Point // of the entry that is wanted; zero before the first piece
+	Segments []Segment
+	Gaps     []Gap
+
+	index   *format.Index // of the last segment
+	pending []byte        // its next write
+	marked  int           // where the last mark stands in that
+}
+
+// Segment is a file of a copy.
+type Segment struct {
+	Header format.FileHeader
+	End    format.SealedPoint
+}
+
+// Gap is what the source has lost to damage, [Start, Next).
+type Gap struct{ Start, Next Point }
+
+// Write adds the frames of a piece, and syncs them. After an error the copy is of no use.
+func (d *Folder) Write(p *Piece) error {
+	if p.First.Index != 0 {
+		d.Next, d.Segments, d.Gaps = p.First, nil, nil
+		if err := errors.Join(d.Files.RemoveAll(d.Dir), d.Files.MakeDir(d.Dir)); err != nil {
+			return err
+		}
+	}
+	for b := p.Frames; len(b) > 0; {
+		h, payload, err := format.ParseFrame(b)
+		if err == nil {
+			err = d.add(&h, payload, p.Compacted)
+		}
+		if err != nil {
+			return err
+		}
+		b = b[format.FrameHeaderBytes+len(payload):]
+	}
+	return d.flush()
+}
+
+func (d *Folder) last() *Segment { return &d.Segments[len(d.Segments)-1] }
+
+func (d *Folder) stem(g *Segment) string {
+	return path.Join(d.Dir, format.SegmentName(g.Header.BaseOffset, g.Header.Segment))
+}
+
+func (d *Folder) add(h *format.FrameHeader, payload []byte, compacted bool) error {
+	if compacted && h.Bytes == 0 && h.BaseOffset < d.Next.Offset && h.Next() >= d.Next.Offset {
+		// Since the last piece the source has merged this frame with some that are here.
+		h.BaseOffset, h.Span = d.Next.Offset, uint32(h.Next()-d.Next.Offset)
+	}
+	if d.Next.Index == 0 || h.Partition != d.Header.Partition || !format.FrameIndexed(h.Kind) ||
+		h.Index < d.Next.Index || h.BaseOffset < max(d.Next.Offset, 0) {
+		return fmt.Errorf("%w: %s of partition %d, index %d, offset %d where %+v is next", ErrPiece,
+			h.Kind, h.Partition, h.Index, h.BaseOffset, d.Next)
+	}
+	gap := !d.Next.follows(h, compacted)
+	if gap { // between two segments, where the scrubber finds it after a restart too
+		d.Gaps = append(d.Gaps, Gap{d.Next, Point{h.Index, h.BaseOffset}})
+		d.Next = Point{h.Index, h.BaseOffset}
+	}
+	if gap || len(d.Segments) == 0 || compacted != (d.last().Header.ReplacesNext != 0) ||
+		d.last().End.Position+int64(len(d.pending)+len(payload)) > d.SegmentBytes {
+		if err := d.roll(); err != nil {
+			return err
+		}
+	}
+	g := d.last()
+	if len(d.pending) == 0 || len(d.pending)-d.marked >= markBytes {
+		d.marked = len(d.pending)
+		d.pending = append(d.pending, format.ZeroBlock[:format.FrameHeaderBytes]...)
+		mark := format.WriteMark{Partition: h.Partition, Durable: d.Next.Index - 1,
+			Next: h.BaseOffset, Term: h.Term, Generation: generation, Salt: g.Header.Salt,
+			Position: g.End.Position + int64(d.marked)}
+		mark.Put(d.pending[d.marked:])
+	}
+	newest := format.TimestampNone
+	if h.Kind == format.FrameData {
+		newest = format.PayloadMaxTimestamp(payload)
+	}
+	h.Generation = generation
+	d.index.Add(h, g.End.Position+int64(len(d.pending)), newest)
+	d.pending = appendFrame(d.pending, h, payload)
+	d.Next = Point{h.Index + 1, h.Next()}
+	if g.End.Index, g.End.NextOffset = h.Index, h.Next(); compacted {
+		g.Header.ReplacesNext = d.Next.Index
+	}
+	return nil
+}
+
+// roll ends the last segment, and begins the next.
+func (d *Folder) roll() error {
+	if len(d.Segments) > 0 {
+		g := d.last()
+		if err := errors.Join(d.flush(), format.SaveIndex(d.Files, d.stem(g)+format.IndexExtension,
+			&g.Header, d.index)); err != nil {
+			return err
+		}
+	}
+	d.Header.BaseIndex, d.Header.BaseOffset = d.Next.Index, d.Next.Offset
+	d.Segments = append(d.Segments, Segment{d.Header,
+		format.SealedPoint{Segment: d.Header.Segment, Position: format.FileHeaderBytes}})
+	d.Header.Segment++
+	d.Header.Salt++
+	d.index = format.NewIndex(d.Next.Offset, d.Next.Index)
+	return nil
+}
+
+// flush writes what has gathered, and the header, which says how far a compacted segment reaches.
+func (d *Folder) flush() error {
+	if len(d.pending) == 0 {
+		return nil
+	}
+	g, open := d.last(), d.Files.Open
+	if g.End.Position == format.FileHeaderBytes {
+		open = d.Files.Create
+	}
+	f, err := open(d.stem(g) + format.LogExtension)
+	if err != nil {
+		return err
+	}
+	header, n := make([]byte, format.FileHeaderBytes), int64(len(d.pending))
+	g.Header.Put(header)
+	_, headerErr := f.WriteAt(header, 0)
+	_, err = f.WriteAt(append(d.pending, format.ZeroBlock[:format.AlignUp(n)-n]...), g.End.Position)
+	g.End.Position += format.AlignUp(n)
+	d.pending = d.pending[:0]
+	return errors.Join(headerErr, err, f.Sync(), f.Close())
+}
+
+// Finish writes the state behind the last frame, and makes the folder durable with all its names.
+func (d *Folder) Finish(s *format.State) error {
+	if len(d.Segments) == 0 || d.Next != (Point{s.Index + 1, s.NextOffset}) {
+		return fmt.Errorf("%w: a state of index %d, offset %d where %+v is next", ErrPiece, s.Index,
+			s.NextOffset, d.Next)
+	}
+	g := d.last()
+	w := format.StateWrite{Files: d.Files, Fresh: format.StateFresh(d.stem(g)), Segment: g.Header,
+		State: *s}
+	w.State.Generation, w.State.Segment, w.State.Position = generation, g.End.Segment, g.End.Position
+	w.Run()
+	return errors.Join(w.Err, d.Files.SyncDir(path.Dir(d.Dir)), d.Files.SyncDir("."))
+}

@@ -1,0 +1,119 @@
+package transfer
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// Piece is a part of a copy. On a link it is, big-endian,
+//
+//	flags u8 | first index u64 | first offset i64 | frame bytes u32 | frames | state | crc u32
+//	state, with its flag: index u64 | next offset i64 | log start i64 | epoch table | owner's part
+type Piece struct {
+	// First, unless its index is 0, is where the source's log begins. Earlier pieces are void.
+	First Point
+	// Compacted frames may lack records, and one may stand for several indexes.
+	Compacted bool
+	// Frames follow each other. Damage of the source shows as a gap before the first one.
+	Frames []byte
+	// State is that behind the frames, when the source has applied no more; else nil.
+	State *format.State
+}
+
+// Point is where an entry begins.
+type Point struct {
+	Index  core.Index
+	Offset core.Offset
+}
+
+// follows says whether a frame is the one at the point, or stands for it.
+func (p Point) follows(h *format.FrameHeader, compacted bool) bool {
+	return h.BaseOffset <= p.Offset && (compacted || h.Index == p.Index)
+}
+
+const (
+	pieceCompacted = 1 << iota
+	pieceState
+
+	pieceHeadBytes = 1 + 8 + 8 + 4
+	stateHeadBytes = 3 * 8
+)
+
+// ErrPiece reports bytes that no source sends.
+var ErrPiece = errors.New("no piece of a copy")
+
+// Append appends the piece's encoding.
+func (p *Piece) Append(b []byte) []byte {
+	start, flags := len(b), byte(0)
+	if p.Compacted {
+		flags |= pieceCompacted
+	}
+	if p.State != nil {
+		flags |= pieceState
+	}
+	b = binary.BigEndian.AppendUint64(append(b, flags), uint64(p.First.Index))
+	b = binary.BigEndian.AppendUint64(b, uint64(p.First.Offset))
+	b = append(binary.BigEndian.AppendUint32(b, uint32(len(p.Frames))), p.Frames...)
+	if s := p.State; s != nil {
+		b = binary.BigEndian.AppendUint64(b, uint64(s.Index))
+		b = binary.BigEndian.AppendUint64(b, uint64(s.NextOffset))
+		b = binary.BigEndian.AppendUint64(b, uint64(s.LogStart))
+		b = append(format.AppendEpochTable(b, &s.Epochs), s.Owner...)
+	}
+	return binary.BigEndian.AppendUint32(b, proto.CRC(b[start:]))
+}
+
+// ParsePiece decodes a piece, which keeps views into b. Its frames are verified by who writes them.
+func ParsePiece(b []byte) (*Piece, error) {
+	end := len(b) - 4
+	if end < pieceHeadBytes || binary.BigEndian.Uint32(b[end:]) != proto.CRC(b[:end]) {
+		return nil, fmt.Errorf("%w: %d bytes without their checksum", ErrPiece, len(b))
+	}
+	flags, n, rest := b[0], int64(binary.BigEndian.Uint32(b[17:])), b[pieceHeadBytes:end]
+	if flags&^(pieceCompacted|pieceState) != 0 || n > int64(len(rest)) ||
+		flags&pieceState == 0 && n != int64(len(rest)) {
+		return nil, fmt.Errorf("%w: flags %#x, %d of %d bytes are frames", ErrPiece, flags, n, len(b))
+	}
+	p := &Piece{Compacted: flags&pieceCompacted != 0, Frames: rest[:n], First: Point{
+		core.Index(binary.BigEndian.Uint64(b[1:])), core.Offset(binary.BigEndian.Uint64(b[9:]))}}
+	if flags&pieceState == 0 {
+		return p, nil
+	}
+	var err error
+	p.State, err = parseState(rest[n:])
+	return p, err
+}
+
+func parseState(b []byte) (s *format.State, err error) {
+	if len(b) < stateHeadBytes {
+		return nil, fmt.Errorf("%w: a state of %d bytes", ErrPiece, len(b))
+	}
+	s = &format.State{Index: core.Index(binary.BigEndian.Uint64(b)),
+		NextOffset: core.Offset(binary.BigEndian.Uint64(b[8:])),
+		LogStart:   core.Offset(binary.BigEndian.Uint64(b[16:]))}
+	if s.Epochs, s.Owner, err = format.ParseEpochTable(b[stateHeadBytes:]); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPiece, err)
+	}
+	last, ok := s.Epochs.Last()
+	if !ok || last.Index > s.Index || last.Offset > s.NextOffset || last.Term > core.TermMax ||
+		s.LogStart < 0 || s.LogStart > s.NextOffset || len(s.Owner) > core.StateOwnerBytesMax {
+		return nil, fmt.Errorf("%w: a state of %d bytes at index %d, offsets [%d, %d), last epoch %+v",
+			ErrPiece, len(s.Owner), s.Index, s.LogStart, s.NextOffset, last)
+	}
+	s.Term = last.Term
+	return s, nil
+}
+
+// Gap is how many indexes are missing between a point and the piece's frames.
+func (p *Piece) Gap(at Point) core.Index {
+	h, err := format.ParseFrameHeader(p.Frames)
+	if err != nil || h.Index < at.Index || at.follows(&h, p.Compacted) {
+		return 0
+	}
+	return h.Index - at.Index
+}

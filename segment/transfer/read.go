@@ -1,0 +1,70 @@
+package transfer
+
+import (
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// Read takes the frames of a piece from a segment: the first whole one of the indexes [From, Past),
+// and those that follow it without a gap and fit BytesMax.
+type Read struct {
+	Files      core.FS
+	Path       string
+	Header     format.FileHeader
+	Entry      format.IndexEntry // where to begin; zero: at the first frame
+	End        int64             // of what is written
+	From, Past core.Index
+	BytesMax   int
+
+	Frames []byte
+	Last   core.Index    // of them
+	Holes  []format.Hole // that were met
+	// Err may come with frames: it says that the gap before them need not last.
+	Err error
+}
+
+// Run reads; it blocks.
+func (r *Read) Run() { r.Err = r.scan() }
+
+func (r *Read) scan() error {
+	f, err := r.Files.OpenRead(r.Path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	var sc format.Scanner
+	sc.OpenAs(f, min(size, r.End), &r.Header)
+	if e := r.Entry; e.Position > 0 {
+		sc.Seek(format.SealedPoint{Position: e.Position, Index: e.Index - 1, NextOffset: e.Offset})
+	}
+	sc.Past = r.Past
+	var next Point
+	for r.Last+1 < r.Past && sc.NextIndexed() {
+		h, at := &sc.Frame, len(r.Frames)
+		if h.Index < r.From {
+			continue
+		}
+		if at > 0 && (at+format.FrameHeaderBytes+len(sc.Payload) > r.BytesMax ||
+			!next.follows(h, r.Header.ReplacesNext != 0)) {
+			break
+		}
+		r.Frames = appendFrame(r.Frames, h, sc.Payload)
+		r.Last, next = h.Index, Point{h.Index + 1, h.Next()}
+	}
+	if r.Holes = sc.Holes; sc.Window.Unreadable > 0 {
+		return fmt.Errorf("%s: %w: %w", r.Path, format.ErrUnreadable, sc.Window.Err)
+	}
+	return sc.Err()
+}
+
+func appendFrame(b []byte, h *format.FrameHeader, payload []byte) []byte {
+	b = append(b, format.ZeroBlock[:format.FrameHeaderBytes]...)
+	h.Put(b[len(b)-format.FrameHeaderBytes:])
+	return append(b, payload...)
+}
