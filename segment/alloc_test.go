@@ -191,3 +191,49 @@ func benchmarkAppend(b *testing.B, partitions, records, size, each int) {
 	}
 	b.ReportMetric(float64(done)*float64(records)/b.Elapsed().Seconds(), "records/s")
 }
+
+// relay is the owner of a replicated log that hands its frames to a follower on the same store.
+type relay struct {
+	quietOwner
+	bench    *bench
+	follower *Log
+}
+
+func (relay) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
+	return append(b, payload[:min(len(payload), proto.BatchHeaderBytes)]...)
+}
+
+func (o relay) Closed(_ core.Term, _ core.Index, frame []byte, _ *core.Slab) {
+	h := readFrameHeader(frame)
+	h.Partition = o.follower.id.Partition
+	if err := o.bench.r.store.Follow(o.follower, &h, frame[format.FrameHeaderBytes:]); err != nil {
+		o.bench.r.t.Fatal(err)
+	}
+}
+
+func TestReplicationAllocates(t *testing.T) {
+	for _, records := range []int{4, 70} {
+		b := newBench(t, 0, records, 1000)
+		s, o := b.r.store, LogOptions{SegmentBytes: 1 << 40, Replicated: true,
+			Durability: core.DurabilitySync}
+		s.options.CacheBytes = 4 << 20
+		follower := s.CreateLog(rigIdentity(17), o, relay{})
+		leader := s.CreateLog(rigIdentity(16), o, relay{bench: b, follower: follower})
+		if _, err := s.OpenEpoch(leader, 1, nil); err != nil {
+			t.Fatal(err)
+		}
+		turn := func() {
+			b.append(leader)
+			b.turn()
+			s.Commit(follower, leader.CommitIndex())
+			s.Commit(leader, follower.DurableIndex())
+		}
+		for range 1000 {
+			turn()
+		}
+		if n := testing.AllocsPerRun(300, turn); n > 0 || follower.AppliedIndex() < 1200 {
+			t.Errorf("%d records: %v allocations per turn, %d applied", records, n,
+				follower.AppliedIndex())
+		}
+	}
+}

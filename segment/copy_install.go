@@ -137,17 +137,19 @@ func (c *Copy) install() {
 	for _, gap := range c.folder.Gaps {
 		if gap.Next.Offset > max(gap.Start.Offset, l.start) {
 			s.noteDamage(l, DamageRange{Start: gap.Start.Offset, Next: gap.Next.Offset,
-				IndexFirst: gap.Start.Index, IndexNext: gap.Next.Index, Cause: errCopyGap}, damageOfGap)
+				IndexFirst: gap.Start.Index, IndexNext: gap.Next.Index,
+				Cause: errCopyGap}, damageOfGap)
 		}
 	}
-	r.copy, r.paused, r.first, r.unapplied, r.newDamage = nil, false, 0, unappliedFrames{}, false
+	r.copy, r.paused, r.first, r.unapplied = nil, false, 0, unappliedFrames{}
 	l.appliedAt(l.index, l.end)
 	core.Assert(l.owner.Restore(state.Owner) == nil, "an owner reads a state a second time")
 	s.logs.checkpointFirst(l, nil)
 	s.logs.activate(l)
 	s.stats.Copies++
-	s.log.Info("a replica was filled by a copy", append(l.attributes(), "start", l.start, "end", l.end,
-		"bytes", l.SizeBytes())...)
+	s.log.Info("a replica was filled by a copy",
+		append(l.attributes(), "start", l.start, "end", l.end,
+			"bytes", l.SizeBytes())...)
 	c.tell(true, nil)
 	l.owner.Advanced(l)
 }

@@ -28,7 +28,8 @@ type pieceRead struct {
 // ReadPiece reads a piece of a copy of a replicated log: applied entries from an index on, or with
 // 0 from where the log begins. The piece that reaches the applied index has the owner's Snapshot.
 // done may be called from within; after an error the piece may be asked for again.
-func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int, done func(*transfer.Piece, error)) {
+func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int,
+	done func(*transfer.Piece, error)) {
 	r := &pieceRead{store: s, log: l, next: from, bytesMax: bytesMax, done: done}
 	if l.replica.applied < l.replica.commit {
 		s.logs.requestSync(l) // the receiver may wait for a state that is as new as its own log

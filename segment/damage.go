@@ -28,9 +28,6 @@ const minorDamagesMax = 64
 // the durable point, in ascending order and without overlap. It is read-only.
 func (l *Log) Damaged() []DamageRange { return l.damaged }
 
-// NewlyDamaged says that a replicated log has damage which no copy has tried to repair.
-func (l *Log) NewlyDamaged() bool { return l.replica.newDamage && len(l.damaged) > 0 }
-
 // noteDamage takes a damaged range over and tells the operator, once: how says who
 // met it. A range that is known is not news, however often it is met; one that
 // reaches further than what is known replaces it.
@@ -56,9 +53,6 @@ func (s *environment) noteDamage(l *Log, d DamageRange, how string) (news bool) 
 			first = i
 			i--
 		}
-	}
-	if l.replica != nil {
-		l.replica.newDamage = true
 	}
 	d.Found = s.wall
 	at, _ := slices.BinarySearchFunc(l.damaged, d.Start,

@@ -10,6 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
+// catchUpNanos is for how long after its last read from the disk a replica counts as catching up.
+const catchUpNanos = 5e9
+
 // frameRead is a read of whole entries, for another replica.
 type frameRead struct {
 	reads      *reads
@@ -52,7 +55,7 @@ func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 		s.tails.cache.read(s.mono)
 		s.logs.activate(l)
 		// A pass would take away what this replica is about to ask for.
-		l.compaction.at = s.mono + s.options.CompactNanos
+		l.compaction.at = max(l.compaction.at, s.mono+catchUpNanos)
 		r.fromDisk()
 	}
 }

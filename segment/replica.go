@@ -41,7 +41,6 @@ type logReplica struct {
 	paused           bool // its files are being changed: it takes no frame
 
 	copy       *Copy // that is to take its place, until its folder is gone
-	newDamage  bool  // was found since the start, or since the last copy
 	unreadable int   // pieces in a row that the device did not give
 }
 
@@ -150,7 +149,8 @@ func (s *Store) followable(l *Log, h *format.FrameHeader, payload []byte) error 
 // own, so that it can go straight to the segment.
 func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 	n := int(h.Bytes)
-	if n < core.DirectWriteBytesMin || h.Kind != format.FrameData && n <= s.journal.frameBytesMax() {
+	if n < core.DirectWriteBytesMin ||
+		h.Kind != format.FrameData && n <= s.journal.frameBytesMax() {
 		return s.tails.chunk(l, format.FrameHeaderBytes+n)
 	}
 	end := int(format.AlignUp(int64(core.BatchRoomBytes + n)))

@@ -180,7 +180,8 @@ func (m *replicaModel) replicate(n *rigReplica) {
 		n.store.Promise(n.log, Promise{Epoch: m.epoch, Leader: 1}, func(Promise) {})
 	}
 	entries, err := m.leader.readFrames(core.Index(same+1), 1<<(10+m.dice.IntN(12)))
-	if errors.Is(err, ErrFramesGone) && m.leader.log.segments[0].header.BaseIndex <= core.Index(same+1) {
+	if errors.Is(err, ErrFramesGone) &&
+		m.leader.log.segments[0].header.BaseIndex <= core.Index(same+1) {
 		m.t.Fatal(err)
 	}
 	if errors.Is(err, ErrFramesGone) || m.dice.IntN(10) == 0 {
@@ -194,7 +195,8 @@ func (m *replicaModel) replicate(n *rigReplica) {
 		if want := m.written[m.epoch][same+i].FrameHeader; e.FrameHeader != want {
 			m.t.Fatalf("read %+v, written was %+v", e.FrameHeader, want)
 		}
-		if err := n.store.Follow(n.log, &e.FrameHeader, e.payload); errors.Is(err, ErrFrameNonsense) {
+		if err := n.store.Follow(n.log, &e.FrameHeader, e.payload); errors.Is(err,
+			ErrFrameNonsense) {
 			m.t.Fatal(err)
 		} else if err != nil {
 			return

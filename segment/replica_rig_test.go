@@ -184,7 +184,8 @@ func (r *rigReplica) readFrames(from core.Index, bytesMax int) (entries []rigEnt
 	r.store.ReadFrames(r.log, from, bytesMax, func(frames []byte, slab *core.Slab, e error) {
 		if done, err = true, e; err == nil {
 			if entries = r.parse(frames); len(entries) > 1 && len(frames) > bytesMax {
-				r.t.Fatalf("%d entries of %d bytes, at most %d", len(entries), len(frames), bytesMax)
+				r.t.Fatalf("%d entries of %d bytes, at most %d", len(entries), len(frames),
+					bytesMax)
 			}
 			slab.Release()
 		}

@@ -46,7 +46,8 @@ func TestTruncateAcrossSegmentsAndCrashes(t *testing.T) {
 			old := l.LastIndex() == 10 && l.Term() == 1 && r.log.DurableIndex() < next
 			cut := l.LastIndex() >= r.log.DurableIndex() && (l.LastIndex() < next || l.Term() == 2)
 			if !old && !cut || l.Suspect() || f.store.stats.Damages > 0 || f.applied != 2 {
-				t.Fatalf("cut at %d, turn %d: index %d, term %d, applied %d, %d damages", next, turn,
+				t.Fatalf("cut at %d, turn %d: index %d, term %d, applied %d, %d damages", next,
+					turn,
 					l.LastIndex(), l.Term(), f.applied, f.store.stats.Damages)
 			}
 		}
@@ -168,8 +169,12 @@ func TestNothingOfADroppedReplicaComesBack(t *testing.T) {
 		r.store.Start()
 	}
 	for name, leave := range map[string]func(*rigReplica){
-		"at once":          func(r *rigReplica) { r.store.DropLog(r.log, nil) },
-		"behind a start":   func(r *rigReplica) { r.store.DropLog(r.log, nil); r.turn(); without(r) },
+		"at once": func(r *rigReplica) { r.store.DropLog(r.log, nil) },
+		"behind a start": func(r *rigReplica) {
+			r.store.DropLog(r.log, nil)
+			r.turn()
+			without(r)
+		},
 		"never told to go": without,
 	} {
 		r := newReplica(t, smallSegments)

@@ -127,7 +127,8 @@ func (j *segmentsCut) remove(files core.FS, dir string) error {
 			slices.ContainsFunc(j.gone, func(g *segment) bool { return g.path == name })
 		if !goes {
 			h, err := format.ReadFileHeader(files, name)
-			if err != nil && !errors.Is(err, format.ErrFileHeader) && !errors.Is(err, fs.ErrNotExist) {
+			if err != nil && !errors.Is(err, format.ErrFileHeader) &&
+				!errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 			goes = h.BaseIndex >= j.next

@@ -31,6 +31,8 @@ type localReplica struct {
 	held       core.Queue[heldRequest] // until it serves
 	confirming core.Queue[heldRequest] // until a majority has confirmed that it leads
 
+	damageYieldAt int64 // monotonic, before which it does not yield for damage again
+
 	moved, watched bool // in these lists of replicas
 	removed        bool
 }
@@ -123,6 +125,7 @@ func (r *localReplica) serve() {
 	p.local, p.Stats, p.Unavailable, r.serving = r, from.Stats, from.replayErr, p
 	p.begin(from.Log, r.log.Replica())
 	m.counts.Elections++
+	r.damageYieldAt = m.Now + int64(replica.DamageKnownAfter)
 }
 
 // stepDown ends an epoch that this node has led.
@@ -208,8 +211,15 @@ func (r *localReplica) Closed(term core.Term, index core.Index, frame []byte, sl
 // Snapshot appends the applied state.
 func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.Snapshot(b) }
 
-// Restore sets the applied state.
-func (r *localReplica) Restore(state []byte) error { return r.applied.Restore(state) }
+// Restore sets the applied state: at a start, or to that of a copy, of which nothing before counts.
+func (r *localReplica) Restore(state []byte) error {
+	old := r.applied
+	if old.Log != nil {
+		p := newPartition(r.machine(), old.ID, old.Topic, old.Number)
+		p.Log, p.Replica, p.Stats, r.applied = old.Log, old.Replica, old.Stats, p
+	}
+	return r.applied.Restore(state)
+}
 
 // Excerpt is what Replay needs of a frame.
 func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {

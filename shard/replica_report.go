@@ -78,7 +78,7 @@ func (r *localReplica) position() controller.Note {
 // mayYieldTo says whether a node could lead instead of this one without a pause.
 func (r *localReplica) mayYieldTo(node core.NodeID) bool {
 	return r.log != nil && r.log.State().Leads() && node != r.appointment.Leader &&
-		r.appointment.Voters.Has(node) && r.log.InSync(node)
+		r.appointment.Voters.Has(node) && r.log.InSync(node) && !r.log.Copies(node)
 }
 
 // yield takes nothing new until another voter has everything and is appointed.

@@ -24,6 +24,8 @@ type replicas struct {
 	notes    []byte                    // for the controller, of this turn
 	timer    port.Timer
 
+	damageLookAt int64 // monotonic
+
 	// deposedAt is the newest metadata epoch at which a partition's lead went to another node.
 	deposedAt uint64
 	leaving   bool // the process is about to stop
@@ -121,6 +123,7 @@ func (s *replicas) Expire() {
 	m := s.machine
 	m.Wheel.Arm(&s.timer, s, m.Now+int64(replica.TickInterval))
 	s.replicator.Tick(m.Now)
+	s.yieldDamaged()
 	s.tickWatched()
 	if s.leaving || m.Store.Full() || s.replicator.Stalled() {
 		s.note(controller.Note{Kind: controller.NoteUnfit})
@@ -178,7 +181,7 @@ func (s *replicas) Newest(slot replica.Slot, round uint32) {
 // Lacks tells that a follower needs entries which this log has no more.
 func (s *replicas) Lacks(slot replica.Slot, node core.NodeID) {
 	p := s.bySlot[slot].applied
-	s.machine.Ports.Log.Warn("a replica is behind the start of its leader's log", "topic",
+	s.machine.Ports.Log.Info("a replica needs entries that are gone, and gets a copy", "topic",
 		p.Topic.Name, "partition", int(p.Number), "node", int(node))
 }
 

@@ -29,10 +29,11 @@ type followerID struct {
 // contact is a shard of another node: what this one gathers for it in a turn.
 type contact struct {
 	link.Address
-	node  *peerNode
-	due   bool    // in Replicator.due
-	packs [2]pack // of topics that ask for syncs, and of others
-	mail  mail    // on this shard's own link
+	node   *peerNode
+	due    bool    // in Replicator.due
+	packs  [2]pack // of topics that ask for syncs, and of others
+	mail   mail    // on this shard's own link
+	pieces int     // of copies, that are being read for it
 
 	// On the link which that shard has dialed. A refusal arrives before the ack of its batch.
 	answers mail

@@ -51,6 +51,8 @@
 //	intake.go      a follower's batches into its logs, and when they are acked
 //	fence.go       promises, where two logs part, the tail that a new leader lacks
 //	catch_up.go    followers that are behind are read for, within a quarter of a link's credit
+//	fill.go        a follower copies the log when entries are gone, or its own is damaged;
+//	               fill_source.go is the leader's side, repair.go finds out whether it would help
 //	followers.go   who follows a leader, learners among them, and how far each is behind
 //	newest.go      confirmations
 //	tick.go        commit indexes of idle partitions, silent majorities, second attempts

@@ -72,6 +72,7 @@ func (r *Replicator) answered(from core.NodeID, a *answer) {
 		return
 	}
 	f := &p.others[at]
+	f.last = a.last
 	switch {
 	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&answerRefused != 0:
 		r.resign(s, p) // somebody was appointed after this node, or in its place
@@ -174,7 +175,8 @@ func (r *Replicator) tail(from core.NodeID, t stretch, frames []byte) {
 	f := &p.others[at]
 	p.copying = false
 	if len(frames) == 0 {
-		return // it could not be read: the next look asks again
+		r.resign(s, p) // only a follower can be filled by a copy: the newer log has to lead
+		return
 	}
 	r.touch(s, p)
 	for before := t.before; len(frames) > 0; {

@@ -25,7 +25,8 @@ func (m *mail) add(kind link.MessageKind, body []byte) {
 		if n > 1 {
 			start = m.messages[n-2].end
 		}
-		if l.kind == kind && kind != messageTail && len(body)-start <= messageBytes {
+		if l.kind == kind && kind != messageTail && kind != messagePiece &&
+			len(body)-start <= messageBytes {
 			l.end = len(body)
 			return
 		}
@@ -44,6 +45,9 @@ func (m *mail) send(to link.Address, send func(link.Address, link.MessageKind, [
 			break
 		}
 		sent, start = sent+1, l.end
+	}
+	if start == len(m.body) && cap(m.body) > copyBytesMax { // grown for a tail or a piece
+		m.body, start = nil, 0
 	}
 	m.messages = append(m.messages[:0], m.messages[sent:]...)
 	m.body = append(m.body[:0], m.body[start:]...)

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// What shards tell each other about partitions besides their entries. All but a tail are lists, of
-// as many partitions as there is something to say about. All integers are big-endian.
+// What shards tell each other about partitions besides their entries. All but a tail and a piece
+// are lists, of as many partitions as there is something to say about. Integers are big-endian.
 const (
 	// messageAsk asks for a promise: partition u64, epoch u32.
 	messageAsk link.MessageKind = 0x10 + iota
@@ -27,6 +27,17 @@ const (
 	messageConfirm
 	// messageConfirmed says that none was, in the same words.
 	messageConfirmed
+	// messageOffer says that a log which ends at an entry has to be copied: as in messageCopy.
+	messageOffer
+	// messageWant asks for the piece of a copy that begins at an index: partition u64, epoch u32,
+	// index u64, and up to where the log is acknowledged u64.
+	messageWant
+	// messagePiece has it: as in messageWant, and a transfer.Piece.
+	messagePiece
+	// messageDamaged says that a follower's log is damaged: partition u64, offset u64.
+	messageDamaged
+	// messageIntact says that the leader's is not known to be, in the same words.
+	messageIntact
 )
 
 const (
@@ -35,6 +46,8 @@ const (
 	startBytes   = 12
 	copyBytes    = 24
 	confirmBytes = 16
+	wantBytes    = 28
+	damageBytes  = 16
 
 	// startsMax bounds the starts in one answer. Logs that part before the last so many terms are
 	// compared entry by entry from the first one on.
@@ -176,6 +189,46 @@ func parseConfirm(b []byte) (confirm, []byte, error) {
 	c := confirm{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Term(binary.BigEndian.Uint32(b[8:])), binary.BigEndian.Uint32(b[12:])}
 	return c, b[confirmBytes:], nil
+}
+
+// want is an item of messageWant and the beginning of messagePiece.
+type want struct {
+	partition  core.PartitionID
+	epoch      core.Term
+	from, held core.Index
+}
+
+func appendWant(b []byte, w want) []byte {
+	b = binary.BigEndian.AppendUint64(appendAsk(b, ask{w.partition, w.epoch}), uint64(w.from))
+	return binary.BigEndian.AppendUint64(b, uint64(w.held))
+}
+
+func parseWant(b []byte) (want, []byte, error) {
+	if len(b) < wantBytes {
+		return want{}, nil, fmt.Errorf("%w: a question for a piece of %d bytes", errMessage, len(b))
+	}
+	return want{core.PartitionID(binary.BigEndian.Uint64(b)),
+		core.Term(binary.BigEndian.Uint32(b[8:])), core.Index(binary.BigEndian.Uint64(b[12:])),
+		core.Index(binary.BigEndian.Uint64(b[20:]))}, b[wantBytes:], nil
+}
+
+// damage is an item of messageDamaged and messageIntact.
+type damage struct {
+	partition core.PartitionID
+	offset    core.Offset
+}
+
+func appendDamage(b []byte, d damage) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(d.partition))
+	return binary.BigEndian.AppendUint64(b, uint64(d.offset))
+}
+
+func parseDamage(b []byte) (damage, []byte, error) {
+	if len(b) < damageBytes {
+		return damage{}, nil, fmt.Errorf("%w: damage in %d bytes", errMessage, len(b))
+	}
+	return damage{core.PartitionID(binary.BigEndian.Uint64(b)),
+		core.Offset(binary.BigEndian.Uint64(b[8:]))}, b[damageBytes:], nil
 }
 
 func appendPosition(b []byte, p Position) []byte {

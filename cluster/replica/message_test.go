@@ -35,6 +35,10 @@ var testMessages = []struct {
 		testFrame(17, Position{4, 80}, "hi")...)},
 	{"confirm", messageConfirm, appendConfirm(nil, confirm{17, 5, 3})},
 	{"confirmed", messageConfirmed, appendConfirm(nil, confirm{17, 5, 3})},
+	{"offer", messageOffer, appendStretch(nil, stretch{17, 5, Position{4, 79}})},
+	{"want", messageWant, appendWant(nil, want{17, 5, 79, 3})},
+	{"damaged", messageDamaged, appendDamage(nil, damage{17, 9})},
+	{"intact", messageIntact, appendDamage(nil, damage{17, 9})},
 }
 
 func testFrame(partition core.PartitionID, at Position, payload string) []byte {
@@ -80,7 +84,11 @@ func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 				b = appendAnswer(b, &a)
 			}
 		}
-	case messageCopy:
+	case messageDamaged, messageIntact:
+		err = each(body, parseDamage, func(d damage) { b = appendDamage(b, d) })
+	case messageWant:
+		err = each(body, parseWant, func(w want) { b = appendWant(b, w) })
+	case messageCopy, messageOffer:
 		err = each(body, parseStretch, func(s stretch) { b = appendStretch(b, s) })
 	case messageConfirm, messageConfirmed:
 		err = each(body, parseConfirm, func(c confirm) { b = appendConfirm(b, c) })

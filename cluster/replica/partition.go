@@ -28,7 +28,9 @@ type partition struct {
 	askAgain bool
 
 	State
-	leader answerTo // that waits for an answer
+	leader answerTo    // that waits for an answer
+	stored *Replicated // log, when it is one of the storage engine: others cannot be copied
+	fill   *fill       // nil: no copy is to take its place
 
 	// What was not durable at the last look, and for how many looks that has been so.
 	undurable    core.Index
@@ -81,6 +83,10 @@ type follower struct {
 	answered, parted bool
 	answer           Answer
 	part             core.Index
+
+	last         Position // where it has said that its log ends
+	copiesUntil  int64    // monotonic; it has asked for a piece lately
+	damagedUntil int64    // monotonic; it has reported damage lately
 
 	progress
 }

@@ -30,6 +30,20 @@ func (r *Replicator) Message(m *link.Message) error {
 			r.tail(c.Node, s, frames)
 		}
 		return err
+	case messageOffer:
+		return each(m.Body, parseStretch, func(s stretch) { r.offered(c, s) })
+	case messageWant:
+		return each(m.Body, parseWant, func(w want) { r.pieceAsked(c, w) })
+	case messagePiece:
+		w, piece, err := parseWant(m.Body)
+		if err != nil {
+			return err
+		}
+		return r.piece(c, w, piece)
+	case messageDamaged:
+		return each(m.Body, parseDamage, func(d damage) { r.damageReported(c, d) })
+	case messageIntact:
+		return each(m.Body, parseDamage, func(d damage) { r.intact(c, d) })
 	case messageConfirm:
 		return each(m.Body, parseConfirm, func(q confirm) { r.confirmAsked(c, q) })
 	case messageConfirmed:
@@ -39,7 +53,7 @@ func (r *Replicator) Message(m *link.Message) error {
 }
 
 // Messages says whether a kind of message is for a replicator.
-func Messages(kind link.MessageKind) bool { return kind >= messageAsk && kind <= messageConfirmed }
+func Messages(kind link.MessageKind) bool { return kind >= messageAsk && kind <= messageIntact }
 
 // each hands on the items of a list.
 func each[T any](body []byte, parse func([]byte) (T, []byte, error), take func(T)) error {

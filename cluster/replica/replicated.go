@@ -13,12 +13,15 @@ import (
 // Replicated is a log of the storage engine in a replicator: the Log of the rules, and what the
 // shard asks about this node's role.
 type Replicated struct {
-	Slot       Slot
-	replicator *Replicator
-	store      *segment.Store
-	log        *segment.Log
-	synced     bool // its topic asks for syncs
-	removed    bool // its slot may be another's
+	Slot        Slot
+	replicator  *Replicator
+	store       *segment.Store
+	log         *segment.Log
+	synced      bool  // its topic asks for syncs
+	fillAt      int64 // monotonic, before which no copy begins
+	repairAt    int64 // the same for repairs
+	repairPause int64
+	removed     bool // its slot may be another's
 }
 
 // Replicate takes in a log that has recovered, or is new.
@@ -28,6 +31,7 @@ func (r *Replicator) Replicate(id core.PartitionID, store *segment.Store, log *s
 	l.Slot = r.Add(id, l,
 		Options{Kept: Promise(log.Promise()), Suspect: log.Suspect(), Synced: l.synced})
 	l.State().commit = log.CommitIndex()
+	l.partition().stored = l
 	return l
 }
 

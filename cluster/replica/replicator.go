@@ -22,6 +22,9 @@ type Replicator struct {
 	due     []*contact
 	streams uint32 // the newest follower.stream
 
+	fills        []*fill
+	fillsWaiting ring[*fill]
+
 	waits      pool[wait]
 	deliveries pool[delivery]
 

@@ -45,6 +45,7 @@ func (r *Replicator) Tick(now int64) {
 	}
 	r.later = r.later[:0]
 	r.tellNews()
+	r.tickFills()
 	look := r.ticks%ticksPerLook == 0
 	if !look && !silence { // a majority is lost when one more falls silent
 		return
@@ -54,6 +55,9 @@ func (r *Replicator) Tick(now int64) {
 		p := &r.partitions[i]
 		if look && p.id != 0 && p.lookAtDisk() {
 			r.stalled = true
+		}
+		if look {
+			r.reportDamage(p)
 		}
 		if p.id == 0 || p.role == follows {
 			continue
@@ -92,6 +96,9 @@ func (r *Replicator) lookAfter(s Slot, p *partition) {
 	for i := range p.others {
 		if f := &p.others[i]; f.mode == silent && (p.opened || !f.answered) {
 			r.ask(p, f)
+		}
+		if f := &p.others[i]; f.mode == lacks {
+			r.offer(p, f)
 		}
 		r.confirm(p, &p.others[i])
 		p.others[i].look(p.closed.Index, r.now)

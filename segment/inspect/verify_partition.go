@@ -72,7 +72,8 @@ func (p *partitionVerifier) run() error {
 		p.of(p.segments[i].header.Partition).foldered = true
 	}
 	if p.journaled.flags&format.CheckpointDropped != 0 {
-		p.report.warn(p.dir, "is being removed, or replaced by a copy; the next start finishes that")
+		p.report.warn(p.dir,
+			"is being removed, or replaced by a copy; the next start finishes that")
 		return nil
 	}
 	p.durable = p.journaled.durable

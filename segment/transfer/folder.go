@@ -163,7 +163,8 @@ func (d *Folder) Finish(s *format.State) error {
 	g := d.last()
 	w := format.StateWrite{Files: d.Files, Fresh: format.StateFresh(d.stem(g)), Segment: g.Header,
 		State: *s}
-	w.State.Generation, w.State.Segment, w.State.Position = generation, g.End.Segment, g.End.Position
+	w.State.Generation, w.State.Segment, w.State.Position = generation, g.End.Segment,
+		g.End.Position
 	w.Run()
 	return errors.Join(w.Err, d.Files.SyncDir(path.Dir(d.Dir)), d.Files.SyncDir("."))
 }

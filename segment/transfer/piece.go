@@ -77,7 +77,8 @@ func ParsePiece(b []byte) (*Piece, error) {
 	flags, n, rest := b[0], int64(binary.BigEndian.Uint32(b[17:])), b[pieceHeadBytes:end]
 	if flags&^(pieceCompacted|pieceState) != 0 || n > int64(len(rest)) ||
 		flags&pieceState == 0 && n != int64(len(rest)) {
-		return nil, fmt.Errorf("%w: flags %#x, %d of %d bytes are frames", ErrPiece, flags, n, len(b))
+		return nil, fmt.Errorf("%w: flags %#x, %d of %d bytes are frames", ErrPiece, flags, n,
+			len(b))
 	}
 	p := &Piece{Compacted: flags&pieceCompacted != 0, Frames: rest[:n], First: Point{
 		core.Index(binary.BigEndian.Uint64(b[1:])), core.Offset(binary.BigEndian.Uint64(b[9:]))}}

@@ -21,7 +21,8 @@ func TestTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := map[string]bool{}
-	for _, m := range slices.Concat(acknowledgement, recovery, consensus, links, replication) {
+	for _, m := range slices.Concat(acknowledgement, recovery, consensus, links, replication,
+		replicatedLog) {
 		if names[m.Name] || !strings.HasSuffix(m.Rule, ".") || len(m.Tests) == 0 {
 			t.Errorf("mutant %q: its name is not unique, its rule is no sentence, or it names no test",
 				m.Name)

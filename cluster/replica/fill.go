@@ -1,0 +1,194 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/transfer"
+)
+
+// A follower is filled by a copy of its leader's log when it needs entries that the leader has no
+// more, or has found damage in its own. It asks for one piece at a time, and again when none comes.
+// Pieces hold committed entries only, so they are good in any epoch and on any link.
+
+const (
+	// fillsMax bounds the copies that a shard receives at a time; the others wait for their turn.
+	fillsMax = copiedBytesMax / pieceBytes
+
+	// pieceWaitMax is after how long a piece is asked for again.
+	pieceWaitMax = int64(2 * time.Second)
+	// fillSilenceMax is after how long without a piece a copy gives its turn to one that waits.
+	fillSilenceMax = int64(30 * time.Second)
+	// haltMax is how long a replica that is being repaired refuses entries at a time, so that the
+	// copy can reach its end.
+	haltMax = int64(time.Second)
+	// fillRetry is the pause after a copy that has failed.
+	fillRetry = int64(3 * time.Second)
+)
+
+// fill is a copy that a replica receives, or waits to.
+type fill struct {
+	log     *Replicated
+	source  *contact
+	copy    *segment.Copy // nil while it waits for its turn
+	repairs bool          // the replica goes on following meanwhile
+	writing bool
+
+	// Monotonic: when to ask next, when entries came last, until when the replica takes none.
+	askAt, movedAt, haltUntil int64
+}
+
+// offered takes a leader's word that it cannot go on behind where this log was said to end.
+func (r *Replicator) offered(c *contact, o stretch) {
+	s, known := r.slots[o.partition]
+	if !known {
+		return
+	}
+	switch p := &r.partitions[s]; {
+	case p.Promise != (Promise{Epoch: o.epoch, Leader: c.Node}):
+	case o.before != p.log.Last():
+		p.leader = answerTo{c, true}
+		r.touch(s, p)
+	default:
+		r.queueFill(p, c, false)
+	}
+}
+
+func (r *Replicator) queueFill(p *partition, source *contact, repairs bool) {
+	if l := p.stored; l != nil && p.fill == nil && r.now >= l.fillAt {
+		p.fill = &fill{log: l, source: source, repairs: repairs}
+		*r.fillsWaiting.push() = p.fill
+		r.beginFills()
+	}
+}
+
+// wanted says that the replica still follows the source.
+func (f *fill) wanted() bool {
+	p := f.log.partition()
+	return p.fill == f && p.Promise.Leader == f.source.Node && p.leader.contact == f.source
+}
+
+// beginFills gives their turn to those that wait.
+func (r *Replicator) beginFills() {
+	for len(r.fills) < fillsMax && r.fillsWaiting.count > 0 {
+		f := *r.fillsWaiting.at(0)
+		r.fillsWaiting.drop(1)
+		if f.wanted() {
+			f.copy, _ = f.log.store.BeginCopy(f.log.log) // else the next look queues it again
+		}
+		if f.copy == nil {
+			r.endFill(f)
+			continue
+		}
+		r.fills, f.movedAt = append(r.fills, f), r.now
+		r.askPiece(f)
+	}
+}
+
+// endFill gives a copy up, unless it is installed.
+func (r *Replicator) endFill(f *fill) {
+	if p := f.log.partition(); p.fill == f {
+		p.fill = nil
+	}
+	if f.copy != nil {
+		f.copy.Cancel()
+		r.fills = slices.DeleteFunc(r.fills, func(other *fill) bool { return other == f })
+	}
+}
+
+func (r *Replicator) tickFills() {
+	for _, f := range slices.Clone(r.fills) {
+		switch {
+		case !f.wanted(), r.fillsWaiting.count > 0 && r.now-f.movedAt >= fillSilenceMax:
+			r.endFill(f)
+		case !f.writing && r.now >= f.askAt:
+			r.askPiece(f)
+		}
+	}
+	r.beginFills()
+}
+
+func (r *Replicator) askPiece(f *fill) {
+	p, m := f.log.partition(), &f.source.answers
+	w := want{partition: p.id, epoch: p.Promise.Epoch, from: f.copy.Next()}
+	if p.role == follows && p.kept == p.Promise {
+		// The acks of batches do not count behind a refusal. A replica that has halted waits for
+		// its end to be committed, which may need its own word.
+		_, w.held = p.Ack(p.log)
+	}
+	m.add(messageWant, appendWant(m.body, w))
+	r.gather(f.source)
+	f.askAt = r.now + pieceWaitMax
+}
+
+// piece takes the answer to askPiece.
+func (r *Replicator) piece(c *contact, asked want, body []byte) error {
+	s, known := r.slots[asked.partition]
+	if !known {
+		return nil
+	}
+	p := &r.partitions[s]
+	f := p.fill
+	if f == nil || f.copy == nil || f.writing || f.source != c || asked.from != f.copy.Next() {
+		return nil
+	}
+	piece, err := transfer.ParsePiece(slices.Clone(body))
+	if err != nil {
+		return errors.Join(errMessage, err)
+	}
+	if state := piece.State; state != nil {
+		end := Position{state.Term, state.Index}
+		if !p.MayInstall(asked.epoch, c.Node, end, p.log) || asked.epoch != p.Promise.Epoch ||
+			!f.repairs && end == p.log.Last() {
+			piece.State = nil
+			if f.repairs && r.now >= f.haltUntil+haltMax {
+				f.haltUntil = r.now + haltMax
+			}
+		}
+	}
+	if len(piece.Frames) == 0 && piece.State == nil {
+		f.askAt = r.now // the source has to apply more first
+		return nil
+	}
+	f.writing, f.movedAt = true, r.now
+	f.copy.Write(piece, func(installed bool, err error) { r.pieceWritten(f, installed, err) })
+	return nil
+}
+
+func (r *Replicator) pieceWritten(f *fill, installed bool, err error) {
+	l := f.log
+	if f.writing = false; !installed && err == nil && f.wanted() {
+		r.askPiece(f)
+		return
+	}
+	r.endFill(f)
+	r.beginFills()
+	if err != nil {
+		l.fillAt = r.now + fillRetry
+	}
+	if !installed || l.removed {
+		return
+	}
+	l.repaired()
+	// A later epoch may have been promised since the last piece was taken. Its leader has all of
+	// the copy too, which is committed.
+	p, end := l.partition(), l.log.LastIndex()
+	p.Installed(p.Promise.Epoch, p.Promise.Leader, end)
+	p.commit = end
+	r.dropWaits(p)
+	if c := p.leader.contact; c != nil && c.Node == p.Promise.Leader {
+		p.leader.owed = true
+	}
+	r.touch(l.Slot, p)
+}
+
+// takesEntries says whether a replica with a copy under way writes an entry that it lacks. One that
+// was merely behind needs the copy no more.
+func (r *Replicator) takesEntries(f *fill) bool {
+	if !f.repairs {
+		r.endFill(f)
+	}
+	return r.now >= f.haltUntil
+}

@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/transfer"
+)
+
+// pieceBytes is how much of a copy travels at a time, unless one frame is larger.
+const pieceBytes = 2 << 20
+
+// offer tells a follower that it has to copy the log. It is repeated with every look.
+func (r *Replicator) offer(p *partition, f *follower) {
+	m := &f.to.mail
+	m.add(messageOffer, appendStretch(m.body, stretch{p.id, p.Promise.Epoch, f.last}))
+	r.gather(f.to)
+}
+
+// pieceAsked reads a piece for a follower. What is not answered is asked for again, so nothing
+// gathers here for a link without credit or a slow disk.
+func (r *Replicator) pieceAsked(c *contact, w want) {
+	s, known := r.slots[w.partition]
+	if !known {
+		return
+	}
+	p := &r.partitions[s]
+	l, at := p.stored, p.other(c.Node)
+	if l == nil || at < 0 || w.epoch != p.Promise.Epoch ||
+		c.pieces*pieceBytes+len(c.mail.body) >= copiedBytesMax {
+		return
+	}
+	p.Acked(c.Node, w.epoch, min(w.held, p.closed.Index))
+	r.touch(s, p)
+	p.others[at].copiesUntil = r.now + 2*pieceWaitMax
+	c.pieces++
+	l.store.ReadPiece(l.log, w.from, pieceBytes, func(piece *transfer.Piece, err error) {
+		if c.pieces--; err == nil && c.node.shards > 0 {
+			c.mail.add(messagePiece, piece.Append(appendWant(c.mail.body, w)))
+			r.gather(c)
+		}
+	})
+}
+
+// Copies says whether a follower is copying this log. It would have to begin again if it led.
+func (l *Replicated) Copies(node core.NodeID) bool {
+	p := l.partition()
+	at := p.other(node)
+	return at >= 0 && l.replicator.now < p.others[at].copiesUntil
+}

@@ -1,0 +1,227 @@
+package replica
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"path"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// stored are two replicas with the storage engine on disks in memory. Node 1 leads.
+type stored struct {
+	direct
+	t     *testing.T
+	now   int64
+	nodes []*storedNode
+}
+
+func (s *stored) Now() int64       { return 1_700_000_000e9 + s.now }
+func (s *stored) Monotonic() int64 { return s.now }
+
+// storedNode is one of them. Its state is a sum over the applied entries.
+type storedNode struct {
+	*Replicated
+	fs     *mem.FS
+	driver *mem.Driver
+	jobs   []core.Job
+	sum    uint32
+}
+
+func (n *storedNode) Submit(j core.Job) bool { n.jobs = append(n.jobs, j); return true }
+
+func (n *storedNode) Advanced(*segment.Log)                       { n.replicator.Advanced(n.Slot) }
+func (n *storedNode) RolledBack(*segment.Log, core.Offset, error) { n.replicator.LostTail(n.Slot) }
+func (n *storedNode) Replay(h *format.FrameHeader, _ []byte) {
+	n.sum = 31*n.sum + h.PayloadCRC
+}
+
+func (n *storedNode) Excerpt(b []byte, _ *format.FrameHeader, _ []byte) []byte { return b }
+
+func (n *storedNode) Snapshot(b []byte) []byte { return binary.BigEndian.AppendUint32(b, n.sum) }
+func (n *storedNode) Restore(b []byte) error   { n.sum = binary.BigEndian.Uint32(b); return nil }
+
+func (n *storedNode) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
+	n.replicator.Closed(n.Slot, Position{term, index}, frame, slab)
+}
+
+func newStored(t *testing.T, voters Voters) *stored {
+	s := &stored{t: t, now: 1e9, direct: direct{silent: true}}
+	for id := core.NodeID(1); id <= 2; id++ {
+		n := &storedNode{fs: mem.New()}
+		n.driver = n.fs.Driver(mem.DriverOptions{})
+		folder, err := datafolder.Open(n.fs,
+			datafolder.Options{Shards: 1, JournalFileBytes: 1 << 20})
+		s.must(err)
+		store, err := segment.OpenStore(folder, 0, segment.Ports{Disk: n.driver, FS: n.fs, Clock: s,
+			Workers: n, Slabs: core.HeapSlabs{}, Replicas: Solo{}},
+			segment.Options{CacheBytes: 1 << 20, ScrubNanos: 2e9, ScrubBytesPerSecond: 1 << 30})
+		s.must(err)
+		store.Start()
+		links := &directLinks{direct: &s.direct, self: id}
+		r := NewReplicator(id, Ports{Links: links, Slabs: core.HeapSlabs{},
+			Owner: directOwner{&s.direct, id}})
+		r.Tick(s.now)
+		r.Connected(3-id, 1)
+		n.Replicated = r.Replicate(17, store, store.CreateLog(segment.LogIdentity{Partition: 17},
+			segment.LogOptions{Replicated: true, Durability: core.DurabilitySync,
+				SegmentBytes: 1 << 20}, n), core.DurabilitySync)
+		s.nodes, s.links, s.replicators = append(s.nodes, n), append(s.links, links),
+			append(s.replicators, r)
+	}
+	s.replicators[0].Appointed(0, Appointment{Epoch: 1, Leader: 1, Voters: voters, Base: voters})
+	s.until("the opening of the epoch", s.nodes[0].MayServe)
+	return s
+}
+
+func (s *stored) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// turn lets 20 ms pass. No log ever ends earlier than it did: there is one epoch.
+func (s *stored) turn() {
+	s.now += 20e6
+	var ops [64]*core.DiskOp
+	for i, n := range s.nodes {
+		end := n.log.LastIndex()
+		if n.store.Tick(s.now); s.now%int64(TickInterval) == 0 {
+			n.replicator.Heard(core.NodeID(2 - i))
+			n.replicator.Tick(s.now)
+		}
+		n.store.Flush(s.now)
+		s.deliver(core.NodeID(i + 1))
+		n.Commit()
+		for _, op := range ops[:n.driver.Reap(ops[:])] {
+			op.Owner.Complete(op)
+		}
+		jobs := n.jobs
+		n.jobs = nil
+		for _, j := range jobs {
+			j.Run()
+			j.Done()
+		}
+		if n.log.LastIndex() < end {
+			s.t.Fatalf("node %d has gone back from entry %d to %d", i+1, end, n.log.LastIndex())
+		}
+	}
+}
+
+func (s *stored) until(what string, done func() bool) {
+	s.t.Helper()
+	for limit := s.now + 100e9; !done(); s.turn() {
+		if s.now > limit {
+			s.t.Fatalf("%s did not happen", what)
+		}
+	}
+}
+
+func (s *stored) pass(nanos int64) {
+	end := s.now + nanos
+	s.until("the end of the wait", func() bool { return s.now >= end })
+}
+
+func (s *stored) same() bool {
+	a, b := s.nodes[0], s.nodes[1]
+	return b.log.AppliedIndex() == a.log.LastIndex() && a.sum == b.sum
+}
+
+func storedValue(offset int) []byte { return bytes.Repeat([]byte{byte(1 + offset)}, 200<<10) }
+
+func (s *stored) produce(records int) {
+	leader := s.nodes[0].Replica()
+	for range records {
+		var b proto.BatchBuilder
+		s.must(b.Append(&proto.Record{Value: storedValue(int(leader.LogEndOffset()))}))
+		batch, err := b.Build()
+		s.must(err)
+		e := segment.Entry{Slab: core.HeapSlabs{}.Get(256 << 10), Start: core.BatchRoomBytes,
+			Span:       1,
+			RecordsCRC: batch.RecordsCRC(), Level: core.DurabilitySync, AppendTime: s.Now()}
+		e.Bytes = uint32(copy(e.Slab.Bytes[e.Start:], batch))
+		_, err = leader.Append(e.Slab.Bytes[e.Start:e.Start+e.Bytes], &e)
+		s.must(err)
+		s.pass(100e6)
+	}
+}
+
+// hurt damages a record in the segments of a node, and waits until the node knows.
+func (s *stored) hurt(n *storedNode, offset int) {
+	dir := format.PartitionDir(core.TopicID{}, 0)
+	files, err := n.fs.List(dir)
+	s.must(err)
+	for _, e := range files {
+		b, err := format.ReadFile(n.fs, path.Join(dir, e.Name), 2<<20)
+		s.must(err)
+		if at := bytes.Index(b, storedValue(offset)); at >= 0 {
+			f, err := n.fs.Open(path.Join(dir, e.Name))
+			s.must(err)
+			_, err = f.WriteAt([]byte{0}, int64(at+1000))
+			s.must(errors.Join(err, f.Close()))
+		}
+	}
+	s.until("finding the damage", func() bool { return len(n.damage()) > 0 })
+}
+
+// A new replica begins behind the log start. Pieces that a link loses are asked for again.
+func TestLearnerIsFilledByCopy(t *testing.T) {
+	s := newStored(t, Voters{1})
+	leader, learner := s.nodes[0], s.nodes[1]
+	s.produce(30)
+	s.must(leader.store.Trim(leader.log, 12))
+	s.pass(2e9)
+	s.replicators[0].Appointed(0, Appointment{Epoch: 1, Leader: 1, Voters: Voters{1}, Active: true,
+		Target: Voters{1, 2}})
+	lost := 0
+	s.until("the copy", func() bool {
+		if m := &leader.partition().others[0].to.mail; len(m.body) > 100<<10 && lost < 2 &&
+			learner.store.Stats().CopiedBytes > 0 {
+			m.clear()
+			lost++
+		}
+		return s.same()
+	})
+	s.produce(1)
+	s.until("replication behind the copy", s.same)
+	if got := learner.store.Stats(); got.Copies != 1 || got.CopiedBytes > 5<<20 || lost != 2 ||
+		learner.log.StartOffset() != 12 || !leader.InSync(2) {
+		t.Fatalf("%d copies of %d bytes, %d pieces lost, start %d", got.Copies, got.CopiedBytes,
+			lost,
+			learner.log.StartOffset())
+	}
+}
+
+// The follower is needed for every commit, and is always ahead of what its leader has applied.
+func TestRepairUnderLoadTakesNothingBack(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	leader, follower := s.nodes[0].Replica(), s.nodes[1]
+	s.produce(8)
+	s.hurt(follower, 2)
+	s.until("the repair", func() bool {
+		_, err := leader.AppendControl([]byte{byte(s.now >> 24)}, core.DurabilitySync)
+		s.must(err)
+		return len(follower.damage()) == 0
+	})
+	s.until("replication behind the repair", s.same)
+}
+
+func TestDamageThatAllHaveIsNotCopied(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	s.produce(8)
+	for _, n := range s.nodes {
+		s.hurt(n, 2)
+	}
+	s.pass(5e9)
+	if copied := s.nodes[1].store.Stats().CopiedBytes; copied > 0 || !s.nodes[0].DamagedOn(2) {
+		t.Fatalf("%d bytes were copied, or the leader does not know of the damage", copied)
+	}
+}

@@ -1,0 +1,221 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// copyFrom replaces the log by a copy; between is called after every turn.
+func (r *rigReplica) copyFrom(source *rigReplica, between func()) error {
+	r.t.Helper()
+	r.settle()
+	c, err := r.store.BeginCopy(r.log)
+	for installed, pieces := false, 0; !installed && err == nil; pieces++ {
+		p, readErr := source.readPiece(c.Next(), 150<<10)
+		if readErr != nil || pieces > 1000 {
+			r.t.Fatalf("piece %d: %v", pieces, readErr)
+		}
+		told := false
+		c.Write(p, func(done bool, e error) { told, installed, err = true, done, e })
+		r.until("the write", func() bool { between(); return told })
+	}
+	return err
+}
+
+func (r *rigReplica) mustCopy(source *rigReplica) {
+	r.t.Helper()
+	if err := r.copyFrom(source, func() {}); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *rigReplica) reader() *rigOwner { return &rigOwner{rig: r.rig, log: r.log} }
+
+func (r *rigReplica) records() []byte {
+	r.t.Helper()
+	b, err := r.reader().read(r.log.start, r.log.end, 1<<20)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return b
+}
+
+// behindTheStart is a leader, and a follower of three entries whose next one it has no more.
+func behindTheStart(t *testing.T) (leader, follower *rigReplica) {
+	leader, follower = newReplica(t, smallSegments), newReplica(t, smallSegments)
+	leader.lead(1)
+	leader.write(1, 70<<10)
+	leader.write(1, 10)
+	follower.promise(5)
+	follower.catchUp(leader)
+	leader.lead(5)
+	leader.write(9, 70<<10)
+	leader.commitAll()
+	if err := leader.store.Trim(leader.log, 7); err != nil {
+		t.Fatal(err)
+	}
+	leader.commitAll()
+	leader.tick(1e9)
+	leader.tick(1e9)
+	if _, err := leader.readFrames(4, 1); !errors.Is(err, ErrFramesGone) {
+		t.Fatalf("a read before the first segment: %v", err)
+	}
+	return leader, follower
+}
+
+// Whenever the power goes, the log is whole: the old one or the copy, with its promise.
+func TestCopyTakesThePlaceOfALogAtOnce(t *testing.T) {
+	leader, r := behindTheStart(t)
+	old, copied, seed, ends := r.records(), leader.records(), uint64(0), map[core.Index]int{}
+	powerCut := func() {
+		seed++
+		f := r.fork(seed)
+		want := old
+		if ends[f.log.index]++; f.log.index > 3 || r.log.index > 3 {
+			if want = copied; f.sum != leader.sum {
+				t.Fatalf("cut %d: the state is not the leader's", seed)
+			}
+		}
+		left, _ := f.fs.List(format.CopiesDir)
+		if !bytes.Equal(f.records(), want) || f.log.Promise().Epoch != 5 || f.log.Suspect() ||
+			len(left) > 0 {
+			t.Fatalf("cut %d: index %d, %+v, left %v", seed, f.log.index, f.log.Promise(), left)
+		}
+	}
+	// so that the power also goes between the removal of one folder and the renaming of the other
+	rename := &mem.Fault{Kind: core.DiskRename, Path: format.CopyDir(replicaID)}
+	r.fs.Inject(rename)
+	if err := r.copyFrom(leader, func() { r.pass(500e6); powerCut() }); err != nil {
+		t.Fatal(err)
+	}
+	if len(ends) != 2 || rename.Hits() != 1 {
+		t.Fatalf("the cuts found logs that end at %v; %d renames failed", ends, rename.Hits())
+	}
+	leader.write(2, 10)
+	r.catchUp(leader)
+	r.recycle(5)
+	if r.powerCut(); !bytes.Equal(r.records(), leader.records()) {
+		t.Fatal("the entries behind the copy are not the leader's")
+	}
+	r.verify()
+}
+
+func TestFailedCopyLeavesTheLog(t *testing.T) {
+	leader, r := behindTheStart(t)
+	r.fs.Inject(&mem.Fault{Kind: core.DiskSync, Path: "copies*.state.new"})
+	err := r.copyFrom(leader, func() {})
+	r.settle()
+	if left, _ := r.fs.List(format.CopiesDir); err == nil || r.log.index != 3 || len(left) > 0 {
+		t.Fatalf("%v, index %d, left %v", err, r.log.index, left)
+	}
+	r.mustCopy(leader)
+}
+
+func TestFollowerCompactsAndIsCopied(t *testing.T) {
+	compacted := func(o *rigOptions) {
+		o.log.SegmentBytes, o.log.Compact, o.store.FlushBytes = 64<<10, true, 16<<10
+	}
+	leader, follower, r := newReplica(t, nil), newReplica(t, compacted), newReplica(t, compacted)
+	leader.lead(1)
+	for i := range 100 {
+		leader.reader().appendKeyed(fmt.Sprint(i%7*(i/30)), bytes.Repeat([]byte{byte(i)}, 8000))
+		leader.settle()
+		follower.catchUp(leader)
+		follower.commitAll()
+		follower.tick(20e9)
+	}
+	if _, err := follower.readFrames(1, 1); !errors.Is(err, ErrFramesGone) {
+		t.Fatalf("a read of compacted entries: %v", err)
+	}
+	r.mustCopy(follower)
+	r.restart()
+	want, _ := leader.reader().keys()
+	got, records := r.reader().keys()
+	if leader.commitAll(); !maps.Equal(got, want) || records > 90 || r.sum != leader.sum {
+		t.Fatalf("%d of %d keys in %d records, state %d, want %d", len(got), len(want), records,
+			r.sum, leader.sum)
+	}
+	if _, err := r.readFrames(1, 1); !errors.Is(err, ErrFramesGone) {
+		t.Fatalf("a read of what was copied compacted: %v", err)
+	}
+	r.verify()
+}
+
+// Only the leader looks at ages. A follower frees the same space, that of its last segment too.
+func TestFollowerRemovesWhatItsLeaderHasTrimmed(t *testing.T) {
+	aging := func(o *rigOptions) { smallSegments(o); o.log.RetentionNanos = 10e9 }
+	leader, r := newReplica(t, aging), newReplica(t, aging)
+	leader.lead(1)
+	leader.write(8, 70<<10)
+	r.catchUp(leader)
+	r.commitAll()
+	if r.tick(20e9); r.log.start != 0 || r.log.index != 9 {
+		t.Fatalf("by itself the follower came to start %d, index %d", r.log.start, r.log.index)
+	}
+	for range 10 {
+		leader.commitAll()
+		leader.tick(20e9)
+		r.catchUp(leader)
+		r.commitAll()
+		r.tick(1e9)
+	}
+	if r.log.start != 8 || r.log.SizeBytes() > 64<<10 {
+		t.Fatalf("start %d, %d bytes", r.log.start, r.log.SizeBytes())
+	}
+}
+
+// hurt changes a byte of the record at an offset, which is in a segment and not in memory.
+func (r *rigReplica) hurt(offset core.Offset) {
+	r.t.Helper()
+	g := r.log.segmentAt(offset)
+	r.store.indexes.load(g, indexLearner{})
+	r.settle()
+	entry, _ := g.index.Find(offset)
+	f, err := r.fs.Open(g.path)
+	if err == nil {
+		_, err = f.WriteAt([]byte{1}, entry.Position+1000)
+	}
+	if err != nil || errors.Join(f.Sync(), f.Close()) != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// A copy has each record that one of the two logs had, and calls the others damaged.
+func TestCopyRepairsDamage(t *testing.T) {
+	leader, r := newReplica(t, smallSegments), newReplica(t, smallSegments)
+	leader.lead(1)
+	leader.write(12, 70<<10)
+	r.catchUp(leader)
+	for _, n := range []*rigReplica{leader, r} {
+		n.commitAll()
+		n.tick(1e9)
+		n.restart()
+		n.hurt(8)
+	}
+	leader.hurt(2)
+	r.hurt(4)
+	if _, err := leader.readFrames(4, 1); !errors.Is(err, ErrFramesGone) {
+		t.Fatalf("a read of a damaged entry: %v", err)
+	}
+	if _, err := r.reader().read(4, 5, 1); err == nil {
+		t.Fatalf("the damage was not found: %v", err)
+	}
+	if r.mustCopy(leader); len(r.log.Damaged()) != 1 {
+		t.Fatalf("behind the copy: %+v", r.log.Damaged())
+	}
+	for range 2 {
+		for offset := range core.Offset(12) {
+			if _, err := r.reader().read(offset, offset+1, 1); (err != nil) != (offset == 8) {
+				t.Errorf("offset %d: %v", offset, err)
+			}
+		}
+		r.restart()
+	}
+}

@@ -1,0 +1,39 @@
+package shard
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const (
+	// damageLookEvery is how often leaders look whether their logs are damaged.
+	damageLookEvery = int64(time.Second)
+	// damageYieldEvery is the pause between two attempts of one of them to yield: each holds up
+	// its requests.
+	damageYieldEvery = int64(10 * time.Second)
+)
+
+// yieldDamaged has other voters lead the partitions whose logs are damaged here. Consumers get the
+// records from those, and a follower repairs its log by a copy.
+func (s *replicas) yieldDamaged() {
+	now := s.machine.Now
+	if now < s.damageLookAt {
+		return
+	}
+	s.damageLookAt = now + damageLookEvery
+	for _, r := range s.bySlot {
+		if r == nil || r.serving == nil || now < r.damageYieldAt ||
+			!r.log.DamagedOn(s.machine.Options.Rules.Node) {
+			continue
+		}
+		intact := func(node core.NodeID) bool {
+			return r.mayYieldTo(node) && !r.log.DamagedOn(node)
+		}
+		if i := slices.IndexFunc(r.appointment.Voters[:], intact); i >= 0 {
+			r.damageYieldAt = now + damageYieldEvery
+			r.yield(core.LeaderEpoch(r.appointment.Epoch), r.appointment.Voters[i])
+		}
+	}
+}
