@@ -77,6 +77,20 @@ func (c *Conn) AllowPartition(id core.TopicID, number uint32, right proto.Right)
 	return c.reactor.partitionOf(topic, number)
 }
 
+// AllowPartitionToRead is AllowPartition for a reader whose leader epoch may let a follower answer.
+// The shard knows whether there is one here.
+func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, right proto.Right,
+	epoch core.LeaderEpoch) (*core.Topic, *core.TopicPartition, *proto.Error) {
+	topic, e := c.AllowTopicID(id, right)
+	switch {
+	case e != nil:
+		return nil, nil, e
+	case epoch == proto.LeaderEpochAnyReplica && uint64(number) < uint64(len(topic.Partitions)):
+		return topic, &topic.Partitions[number], nil
+	}
+	return c.reactor.partitionOf(topic, number)
+}
+
 // AllowAnyTopic wants a right on at least one topic.
 func (c *Conn) AllowAnyTopic(right proto.Right) *proto.Error {
 	if c.Permissions().OnAnyTopic().Has(right) {

@@ -156,7 +156,8 @@ type SubscribePartition struct {
 	TopicID [16]byte
 	// The partition's number.
 	Partition uint32
-	// The epoch the client believes the leader to have; -1 when it does not know.
+	// The epoch the client believes the leader to have; -1 when it does not know. -2 lets a follower that keeps up
+	// answer, with what it knows to be committed; after any refusal of a follower ask the leader.
 	LeaderEpoch int32
 	// Offset of the first record wanted, from the log start offset to the log end offset; from the high watermark on
 	// it waits. Others are OFFSET_OUT_OF_RANGE.

@@ -25,7 +25,7 @@ func (m *Machine) Receive(r *mail.Request) {
 	case mail.RequestUnsubscribe:
 		if r.Partition == 0 {
 			m.subscriptions.unsubscribe(r, nil)
-		} else if p := m.partitions[r.Partition]; p != nil {
+		} else if p := m.readable(r.Partition); p != nil {
 			m.subscriptions.unsubscribe(r, &p.subscribers)
 		}
 	case mail.RequestCredit:

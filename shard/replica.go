@@ -20,6 +20,7 @@ type localReplica struct {
 	log         *replica.Replicated // nil while it recovers, and when it could not be opened
 	applied     *partition          // takes no requests
 	serving     *partition
+	readers     *partition // of those who read from this follower; nil while it serves
 	appointment replica.Appointment
 	resigned    bool // from the appointment
 	holds       bool // a majority has the first entry of the appointment's epoch
@@ -118,6 +119,7 @@ func (r *localReplica) settle() {
 
 // serve begins to take requests.
 func (r *localReplica) serve() {
+	r.endReaders()
 	m, from := r.machine(), r.applied
 	p := m.newPartition(from.ID, from.Topic, from.Number)
 	err := p.Restore(from.Snapshot(nil))
@@ -173,6 +175,7 @@ func (r *localReplica) notLeader() *proto.Error {
 func (r *localReplica) remove() {
 	s := r.replicas
 	r.removed = true
+	r.endReaders()
 	delete(s.byID, r.applied.ID)
 	if log := r.log; log != nil {
 		log.Remove()

@@ -49,6 +49,8 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 	case q.Kind == mail.RequestReplicas: // asks how things stand now
 	case !streams && (r.held.Len() > 0 || r.pauses()):
 		return r.hold(&r.held, q, 0)
+	case streams && r.readsFromFollower(q):
+		return r.readHere(q)
 	case r.needsConfirmation(q):
 		return r.hold(&r.confirming, q, r.replicas.replicator.AskNewest(r.log.Slot))
 	}

@@ -32,11 +32,14 @@ func (r *localReplica) tick() bool {
 		r.heir, r.yielded = 0, false
 		r.settle()
 	}
+	if !r.keepsUp() {
+		r.endReaders()
+	}
 	r.expire(&r.held)
 	r.expire(&r.confirming)
 	r.report()
 	a := &r.appointment
-	return r.held.Len()+r.confirming.Len() > 0 || r.heir != 0 ||
+	return r.held.Len()+r.confirming.Len() > 0 || r.heir != 0 || r.readers != nil ||
 		r.appointed() && (r.serving == nil || !a.Active || a.Target.Count() > 0)
 }
 

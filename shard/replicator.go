@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/controller"
@@ -158,8 +159,9 @@ func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
 // Committed lets the log apply what is committed, and the leader answer for it.
 func (s *replicas) Committed(slot replica.Slot) {
 	r := s.bySlot[slot]
-	if r.log.Commit(); r.serving != nil {
-		r.serving.Advanced(r.applied.Log)
+	r.log.Commit()
+	if p := cmp.Or(r.serving, r.readers); p != nil {
+		p.Advanced(p.Log)
 	}
 }
 

@@ -50,6 +50,7 @@ type consumerConfig struct {
 	skipCorrupt      bool
 	stopAtEnd        bool
 	reuse            bool
+	rack             string
 	retryMin         time.Duration
 	retryMax         time.Duration
 }

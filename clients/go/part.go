@@ -55,6 +55,9 @@ type part struct {
 	fed        bool  // has just been taken out of it: it is its turn
 
 	fetching bool
+
+	follower    uint32    // that it reads from; 0: the leader
+	leaderUntil time.Time // a follower has failed, and is left alone so long
 }
 
 // item is something to be returned: records or an error.
@@ -180,10 +183,11 @@ func (p *part) step(now time.Time) time.Time {
 	if now.Before(p.notBefore) {
 		return p.notBefore
 	}
+	again := p.returnToFollower(now)
 	if p.fetching || p.subscription != nil {
-		return time.Time{}
+		return again
 	}
-	live, leader := k.leader(p, now)
+	live, leader := p.source(now)
 	if live == nil {
 		if now.Before(p.notBefore) {
 			return p.notBefore
@@ -198,7 +202,7 @@ func (p *part) step(now time.Time) time.Time {
 	if now.Before(p.notBefore) {
 		return p.notBefore
 	}
-	return time.Time{}
+	return again
 }
 
 // passTurn gives the turn to the next, whether this one has used it or not.
@@ -292,6 +296,10 @@ func (p *part) report(e *PartitionError) {
 // refused decides what becomes of a partition whose request failed.
 func (p *part) refused(err error) {
 	k := p.consumer
+	if p.leaveFollower() {
+		k.scheduler.look(p)
+		return
+	}
 	code, known := proto.CodeOf(err)
 	if !known {
 		k.retryLater(p, time.Now(), err) // the connection ended

@@ -64,6 +64,9 @@ func (d *delivering) message(add []readPartition, remove []proto.TopicPartition)
 			int(p.number) < len(t.Partitions) {
 			epoch = t.Partitions[p.number].LeaderEpoch
 		}
+		if p.follower != 0 {
+			epoch = proto.LeaderEpochAnyReplica
+		}
 		m.Add = append(m.Add, proto.SubscribePartition{TopicID: p.id, Partition: p.number,
 			LeaderEpoch: epoch, Offset: p.next, LastEpoch: p.nextEpoch, Cookie: p.inquiry})
 	}

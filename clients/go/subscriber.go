@@ -78,6 +78,11 @@ func (r *subscriber) connected(t task, err error) {
 		if errors.Is(err, ErrClosed) {
 			return
 		}
+		if p, ok := t.(*part); ok {
+			r.mu.Lock()
+			p.leaveFollower()
+			r.mu.Unlock()
+		}
 		r.client.cluster.RefreshLater(t.(readPartition).base().topic)
 	}
 	r.scheduler.look(t)

@@ -77,6 +77,13 @@ func (l *Replicated) InSync(node core.NodeID) bool {
 	return node == p.Node || at >= 0 && l.replicator.inSync(p, &p.others[at])
 }
 
+// KeepsUp says whether this node follows a leader that it hears, and is not far behind it.
+func (l *Replicated) KeepsUp() bool {
+	p, r := l.partition(), l.replicator
+	return p.role == follows && p.matched > 0 && !r.stalled && !r.node(p.Promise.Leader).silent &&
+		(p.lagsSince == 0 || r.now-p.lagsSince <= lagMax)
+}
+
 // HoldsAll says whether the whole log is committed and on a node, which can lead at once then.
 func (l *Replicated) HoldsAll(node core.NodeID) bool {
 	p := l.partition()

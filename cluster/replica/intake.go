@@ -44,6 +44,11 @@ func (r *Replicator) Received(d Delivery, b *link.Batch) {
 			r.await(p, index, at)
 			r.touch(s, p)
 		}
+		if p.matched >= e.Commit {
+			p.lagsSince = 0
+		} else if p.lagsSince == 0 {
+			p.lagsSince = max(r.now, 1)
+		}
 	}
 	r.arrived(at)
 }

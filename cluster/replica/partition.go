@@ -28,9 +28,11 @@ type partition struct {
 	askAgain bool
 
 	State
-	leader answerTo    // that waits for an answer
-	stored *Replicated // log, when it is one of the storage engine: others cannot be copied
-	fill   *fill       // nil: no copy is to take its place
+	// lagsSince is since when it has lacked what its leader calls committed, monotonic; 0: not.
+	lagsSince int64
+	leader    answerTo    // that waits for an answer
+	stored    *Replicated // log, when it is one of the storage engine: others cannot be copied
+	fill      *fill       // nil: no copy is to take its place
 
 	// What was not durable at the last look, and for how many looks that has been so.
 	undurable    core.Index

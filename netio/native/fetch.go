@@ -21,7 +21,8 @@ func (s *session) fetch(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	_, partition, e := s.scope().Partition(m.TopicID, m.Partition)
+	_, partition, e := s.scope().PartitionToRead(m.TopicID, m.Partition,
+		core.LeaderEpoch(m.LeaderEpoch))
 	if e == nil && m.Offset < 0 {
 		e = negativeOffset(m.Offset)
 	}

@@ -47,13 +47,21 @@ func (s *session) groupScope(command proto.Command, group string) (scope, *proto
 	if need.Managers && s.conn.May(proto.ResourceGroup, group, proto.RightManage) {
 		need.Group, need.Topic = proto.RightManage, proto.RightSee
 	}
-	return scope{s.reactor, s.conn, need.Topic}, s.conn.Allow(proto.ResourceGroup, group, need.Group)
+	return scope{s.reactor, s.conn, need.Topic}, s.conn.Allow(proto.ResourceGroup, group,
+		need.Group)
 }
 
 // Partition finds a partition that this node leads.
 func (s scope) Partition(id [16]byte, number uint32) (*core.Topic, *core.TopicPartition,
 	*proto.Error) {
 	return s.conn.AllowPartition(id, number, s.right)
+}
+
+// PartitionToRead also finds one that a follower may answer for.
+func (s scope) PartitionToRead(id [16]byte, number uint32, epoch core.LeaderEpoch) (*core.Topic,
+	*core.TopicPartition,
+	*proto.Error) {
+	return s.conn.AllowPartitionToRead(id, number, s.right, epoch)
 }
 
 // Topic finds a topic by its name or its id.

@@ -118,9 +118,10 @@ func (c *subscriptionChange) apply() {
 func (c *subscriptionChange) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	topic, number, _ := c.additions.partition(i)
 	r := c.topics
-	_, partition, e := r.Partition(topic, number)
+	invalid := c.additions.build(c.sub, i, q)
+	_, partition, e := r.PartitionToRead(topic, number, q.LeaderEpoch)
 	if e == nil {
-		e = c.additions.build(c.sub, i, q)
+		e = invalid
 	}
 	switch {
 	case e != nil:

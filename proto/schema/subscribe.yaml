@@ -29,7 +29,7 @@ structs:
     fields:
       - {name: topic_id, type: topic_id, doc: 'The topic''s id from METADATA.'}
       - {name: partition, type: u32, doc: 'The partition''s number.'}
-      - {name: leader_epoch, type: i32, doc: 'The epoch the client believes the leader to have; -1 when it does not know.'}
+      - {name: leader_epoch, type: i32, doc: 'The epoch the client believes the leader to have; -1 when it does not know. -2 lets a follower that keeps up answer, with what it knows to be committed; after any refusal of a follower ask the leader.'}
       - {name: offset, type: i64, doc: 'Offset of the first record wanted, from the log start offset to the log end offset; from the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.'}
       - {name: last_epoch, type: i32, doc: 'Leader epoch of the last record read; -1 when none.'}
       - {name: cookie, type: u32, doc: 'Any number; each DELIVER of this partition repeats it.'}

@@ -7,7 +7,11 @@ export interface FetchRequest {
   topicId: string;
   /** The partition's number. */
   partition: number;
-  /** The epoch the client believes the leader to have; -1 when it does not know. */
+  /**
+   * The epoch the client believes the leader to have; -1 when it does not know. -2 lets a
+   * follower that keeps up answer, with what it knows to be committed; after any refusal of a
+   * follower ask the leader.
+   */
   leaderEpoch: number;
   /**
    * Offset of the first record wanted, from the log start offset to the log end offset; from the

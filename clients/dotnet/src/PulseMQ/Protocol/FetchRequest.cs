@@ -14,7 +14,9 @@ public sealed record FetchRequest : IMessage<FetchRequest>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// The epoch the client believes the leader to have; -1 when it does not know.
+    /// The epoch the client believes the leader to have; -1 when it does not know. -2 lets a
+    /// follower that keeps up answer, with what it knows to be committed; after any refusal of a
+    /// follower ask the leader.
     /// </summary>
     public required int LeaderEpoch { get; init; }
 

@@ -15,7 +15,8 @@ class FetchRequest(Message):
     topic_id: The topic's id from METADATA.
     partition: The partition's number.
     leader_epoch: The epoch the client believes the leader to have; -1 when it does not
-        know.
+        know. -2 lets a follower that keeps up answer, with what it knows to be committed;
+        after any refusal of a follower ask the leader.
     offset: Offset of the first record wanted, from the log start offset to the log end
         offset; from the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
     last_epoch: Leader epoch of the last record the client has read (in its batch's

@@ -11,7 +11,8 @@ import java.util.UUID;
  * @param topicId The topic's id from METADATA.
  * @param partition The partition's number.
  * @param leaderEpoch The epoch the client believes the leader to have; -1 when it does not
- *     know.
+ *     know. -2 lets a follower that keeps up answer, with what it knows to be committed; after
+ *     any refusal of a follower ask the leader.
  * @param offset Offset of the first record wanted, from the log start offset to the log end
  *     offset; from the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
  * @param lastEpoch Leader epoch of the last record the client has read (in its batch's

@@ -1,0 +1,64 @@
+package pulsemq
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// followerPause is how long a partition is read from its leader after its follower has failed.
+const followerPause = 5 * time.Second
+
+// ConsumerRack has the consumer read from a replica on a broker with this broker.rack where there
+// is one, which saves traffic between zones. A follower learns what is committed with the next
+// batch, or within 200 ms, so records may come that much later. While it is down or behind, the
+// leader is read.
+func ConsumerRack(rack string) ConsumerOption { return func(c *consumerConfig) { c.rack = rack } }
+
+// source is subscriber.leader, or the follower that stands in for the leader.
+func (p *part) source(now time.Time) (*conn.Conn, cluster.Partition) {
+	k := p.consumer
+	if p.follower = p.nearFollower(now); p.follower == 0 {
+		return k.leader(p, now)
+	}
+	return k.links.get(p.follower, p),
+		cluster.Partition{Leader: p.follower, LeaderEpoch: proto.LeaderEpochAnyReplica}
+}
+
+// nearFollower is the follower to read from; 0: none. Who stops at the end that the leader has
+// named, and waits for nothing, reads the rest there once it has all that the follower had.
+func (p *part) nearFollower(now time.Time) uint32 {
+	k := p.consumer
+	if k.config.rack == "" || now.Before(p.leaderUntil) ||
+		p.end >= 0 && p.highWatermark >= 0 && p.next >= p.highWatermark {
+		return 0
+	}
+	t := k.client.cluster.Cached(p.topic)
+	if t == nil || t.ID != p.id || int(p.number) >= len(t.Partitions) {
+		return 0
+	}
+	return k.client.cluster.FollowerIn(k.config.rack, t.Partitions[p.number])
+}
+
+// leaveFollower turns to the leader after a failure; false when that was the leader's.
+func (p *part) leaveFollower() bool {
+	if p.follower == 0 {
+		return false
+	}
+	p.follower, p.leaderUntil = 0, time.Now().Add(followerPause)
+	return true
+}
+
+// returnToFollower ends a subscription at the leader when the follower is worth another try. It
+// says when that is, if it is later.
+func (p *part) returnToFollower(now time.Time) time.Time {
+	if p.subscription != nil && p.follower == 0 && p.nearFollower(now) != 0 {
+		p.unsubscribe()
+	}
+	if now.Before(p.leaderUntil) {
+		return p.leaderUntil
+	}
+	return time.Time{}
+}
