@@ -7,6 +7,9 @@ import (
 // requestTime is after how long a client gives up a connection that does not answer.
 const requestTime = 3e9
 
+// wakeTime is how long before the end of a pause all clients turn to that node.
+const wakeTime = 100e6
+
 const groupsTopic = "__groups"
 
 // client has a connection to each node that it has needed, and its own idea of who leads.
@@ -54,7 +57,8 @@ func (k *client) to(n *node) *peer {
 		p.connect(0)
 		k.peers[n.id] = p
 	}
-	if !p.room(4096) {
+// Who waits for a paused node would never come to it with what its successor has said.
+	if !p.room(4096) || n.pausedUntil > k.clock.monotonic+wakeTime {
 		return nil
 	}
 	return p
@@ -90,6 +94,11 @@ func (k *client) refresh(topic string) {
 
 // leader is the connection to a partition's leader, or nil for now.
 func (k *client) leader(topic string, number uint32) *peer {
+for _, n := range k.nodes {
+if n.pausedUntil > k.clock.monotonic && k.to(n) != nil {
+return k.to(n)
+}
+}
 	if !k.healed && k.chance(10) {
 		return k.anyNode() // as on the word of old metadata
 	}

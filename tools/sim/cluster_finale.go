@@ -79,12 +79,18 @@ func (c *cluster) lastingFault() {
 	n := pick(c.world, c.nodes...)
 	c.note("lasting fault", int64(n.id))
 	if c.chance(3) {
-		c.cut(n, c.other(n), 2*failoverTime)
+		c.cut(n, c.other(n), 3*failoverTime)
+// A leader is deposed while nothing is written, and producers are not the ones who tell it.
+c.until(c.clock.monotonic+3e9, nil)
+for _, w := range c.writers {
+clear(w.leaders)
+}
 	} else {
 		n.held, n.dark = true, c.chance(3)
 		n.kill()
 	}
 	c.awaitWrites(failoverTime, 3)
+c.await(failoverTime, func() string { return c.followed(3) })
 	n.held = false
 	c.heal()
 	c.await(clusterHealTime, c.allServe)
@@ -102,14 +108,20 @@ func (c *cluster) written() string {
 	return ""
 }
 
-func (c *cluster) consumed() (missing string) {
+// followed wants the consumers of partitions with so many replicas at the end.
+func (c *cluster) followed(factor int) (missing string) {
 	for _, r := range c.readers {
-		if h := r.history; !h.topic.deleted && h.strict() && r.next < h.end {
+		if h := r.history; !h.topic.deleted && h.topic.factor >= factor && h.strict() && r.next < h.end {
 			missing = fmt.Sprintf("a consumer of %v is at %d of %d; last error: %v", h, r.next,
 				h.end,
 				h.lastError)
 		}
 	}
+return missing
+}
+
+func (c *cluster) consumed() string {
+missing := c.followed(1)
 	for _, g := range c.streams {
 		missing = cmp.Or(missing, g.missing())
 	}

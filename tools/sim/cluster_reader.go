@@ -39,6 +39,9 @@ func (r *reader) fetch() {
 	if p == nil {
 		return
 	}
+if h.strict() && r.chance(4) {
+r.epoch = -1 // as a consumer that has sought there
+}
 	r.busy = true
 	p.ask(&proto.FetchRequest{TopicID: h.topic.id, Partition: h.number, LeaderEpoch: -1,
 		Offset: r.next, LastEpoch: r.epoch, MinBytes: 1, MaxWaitMs: uint32(r.random.IntN(300)),
