@@ -31,6 +31,7 @@ type localReplica struct {
 
 	held       core.Queue[heldRequest] // until it serves
 	confirming core.Queue[heldRequest] // until a majority has confirmed that it leads
+	doubt      uint32                  // the round of confirmations that all requests wait for; 0: none
 
 	damageYieldAt int64 // monotonic, before which it does not yield for damage again
 
@@ -133,7 +134,7 @@ func (r *localReplica) serve() {
 // stepDown ends an epoch that this node has led.
 func (r *localReplica) stepDown() {
 	r.log.Resign()
-	r.heir, r.yielded = 0, false
+	r.heir, r.yielded, r.doubt = 0, false, 0
 	if p := r.serving; p != nil {
 		r.serving, r.applied.Stats = nil, p.Stats
 		// Other replicas may have these batches and commit them: NOT_LEADER would say that they are

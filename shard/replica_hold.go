@@ -17,12 +17,18 @@ const (
 	// holdMax is how long a request waits for a leader.
 	holdMax = int64(time.Second)
 
+	// stallMin is from which gap between two ticks on a shard has stood still.
+	stallMin = int64(400 * time.Millisecond)
+
 	// heldMax bounds the requests that wait on a shard. Their batches are bounded by the windows of
 	// their connections.
 	heldMax = 16_384
 )
 
 var errOverloadedHeld = port.Overloaded("too many requests wait for leaders of partitions")
+
+var errUnconfirmed = &proto.Error{Code: proto.CodeNotLeader,
+	Text: "the node has stood still, and does not know yet whether it still leads; try again"}
 
 type heldRequest struct {
 	mail.Request
@@ -36,7 +42,7 @@ func (r *localReplica) pauses() bool {
 		return false
 	}
 	state := r.log.State()
-	return r.heir != 0 || r.serving == nil && (state.Opens() || state.Leads())
+	return r.heir != 0 || r.doubt != 0 || r.serving == nil && (state.Opens() || state.Leads())
 }
 
 // receive takes a request for the partition. After an error it is still the caller's.
@@ -51,10 +57,23 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 		return r.hold(&r.held, q, 0)
 	case streams && r.readsFromFollower(q):
 		return r.readHere(q)
+	case r.doubt != 0 && (q.Kind == mail.RequestLease || q.Offset > r.serving.HighWatermark()):
+		return errUnconfirmed
 	case r.needsConfirmation(q):
 		return r.hold(&r.confirming, q, r.replicas.replicator.AskNewest(r.log.Slot))
 	}
 	return r.machine().dispatch(r.serving, q)
+}
+
+// doubtLeaders has every leader confirmed before it goes on, after the shard has stood still. One
+// that was replaced meanwhile commits nothing, but would tell clients that the offsets, sequences
+// and groups of its successor do not exist.
+func (s *replicas) doubtLeaders() {
+	for _, r := range s.bySlot {
+		if r != nil && r.serving != nil && r.appointment.Voters.Count() > 1 {
+			r.doubt = s.replicator.AskNewest(r.log.Slot)
+		}
+	}
 }
 
 // needsConfirmation says whether a leader that was replaced without knowing it would give a stale

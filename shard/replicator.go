@@ -24,6 +24,7 @@ type replicas struct {
 	held     int                       // requests, of all together
 	notes    []byte                    // for the controller, of this turn
 	timer    port.Timer
+	tickedAt int64 // monotonic
 
 	damageLookAt int64 // monotonic
 
@@ -86,7 +87,7 @@ func (s *replicas) delete(id core.PartitionID) {
 		return
 	}
 	if p := r.serving; p != nil {
-		r.serving = nil
+		r.serving, r.doubt = nil, 0
 		p.retire(p.deleted())
 	}
 	r.remove()
@@ -125,6 +126,10 @@ func (s *replicas) Expire() {
 	m.Wheel.Arm(&s.timer, s, m.Now+int64(replica.TickInterval))
 	s.replicator.Tick(m.Now)
 	s.yieldDamaged()
+	if m.Now-s.tickedAt >= stallMin {
+		s.doubtLeaders()
+	}
+	s.tickedAt = m.Now
 	s.tickWatched()
 	if s.leaving || m.Store.Full() || s.replicator.Stalled() {
 		s.note(controller.Note{Kind: controller.NoteUnfit})
@@ -177,6 +182,10 @@ func (s *replicas) Holds(slot replica.Slot, epoch core.Term) {
 func (s *replicas) Newest(slot replica.Slot, round uint32) {
 	r := s.bySlot[slot]
 	s.Committed(slot)
+	if r.doubt != 0 && r.doubt <= round {
+		r.doubt = 0
+		r.move()
+	}
 	r.release(&r.confirming, func(h *heldRequest) bool { return h.round <= round })
 }
 

@@ -92,3 +92,12 @@ func TestDiskStallsAndRecovers(t *testing.T) {
 		t.Error("the disk counts as stalled when it has caught up")
 	}
 }
+
+func TestIdleLeaderHearsOfItsSuccessorFromAFollower(t *testing.T) {
+	d, _ := withLearner()
+	d.replicators[1].Appointed(0,
+		Appointment{Epoch: 6, Leader: 3, Voters: voters(2, 3), Base: voters(1, 2)})
+	if d.settle(); d.replicators[0].Leads(0) {
+		t.Error("it leads on")
+	}
+}

@@ -122,6 +122,12 @@ func (r *Replicator) bound(s Slot, p *partition, before Promise) {
 	if p.Promise.Epoch != before.Epoch || p.Promise.Leader != before.Leader {
 		r.forget(s, p)
 	}
+	// A leader that is cut off from the metadata and has nothing to send would never hear of its
+	// successor, nor would the consumers that wait at it.
+	if c := p.leader.contact; c != nil && c.Node == before.Leader && c.Node != p.Promise.Leader &&
+		p.Promise.Leader != 0 {
+		r.answer(c, p, answerRefused)
+	}
 	p.log.Keep(p.Promise)
 	r.touch(s, p)
 }
