@@ -22,16 +22,20 @@ type cluster struct {
 	credit  uint32
 	admin   *client
 
-	topics  []*clusterTopic
-	batches map[int64]*sentBatch // by number
-	writers []*writer
-	readers []*reader
-	streams []*streamGroup
-	queues  []*workGroup
-	changes int               // of topics, under way
-	views   map[uint64]string // what the metadata of an epoch say
+	topics    []*clusterTopic
+	batches   map[int64]*sentBatch // by number
+	writers   []*writer
+	readers   []*reader
+	streams   []*streamGroup
+	queues    []*workGroup
+	changes   int                            // of topics and nodes, under way
+	views     map[uint64]string              // what the metadata of an epoch say
+	epoch     uint64                         // the newest of them
+	described *proto.DescribeClusterResponse // last
 
-	kinds []clusterFault // that this run has
+	kinds     []clusterFault // that this run has
+	factorMin int            // of topics, so that they bear them
+	hadSingle bool
 	// losses counts the times that a disk may have lost what was written and not synced.
 	losses int
 	calm   bool // clients begin nothing new
@@ -88,6 +92,7 @@ func (c *cluster) run() {
 		c.after(c.between(0, 200e6), n.start)
 	}
 	c.await(clusterHealTime, c.allServe)
+	c.chooseFaults()
 	c.admin = c.newClient("admin")
 	for range 1 + c.random.IntN(3) {
 		c.addTopic()
@@ -115,7 +120,7 @@ func (c *cluster) await(limit int64, missing func() string) {
 
 func (c *cluster) allServe() string {
 	for _, n := range c.nodes {
-		if n.state != nodeUp && !n.held {
+		if n.state != nodeUp && !n.held && !n.leaves {
 			return n.String() + " does not serve"
 		}
 	}
@@ -124,7 +129,7 @@ func (c *cluster) allServe() string {
 
 func (c *cluster) changed() string {
 	if c.changes > 0 {
-		return "a change of a topic is not answered"
+		return fmt.Sprintf("a change of a topic or node is not done: %+v", c.described)
 	}
 	return ""
 }
@@ -144,7 +149,7 @@ func (c *cluster) every(pace int64, do func() (again bool)) {
 func (c *cluster) sawView(n *node, view core.View) {
 	says := describeView(view)
 	if before, known := c.views[view.Epoch()]; !known {
-		c.views[view.Epoch()] = says
+		c.views[view.Epoch()], c.epoch = says, max(c.epoch, view.Epoch())
 		c.note("metadata"+says, int64(view.Epoch()))
 		if c.faults.on && c.chance(6) { // chance alone seldom hits a change of leaders
 			c.after(c.between(0, 4*(c.plan.diskLatencyMax+c.network.delayMax)), c.strike)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -27,18 +28,29 @@ var clusterFaults = []clusterFault{
 	{"stuck", (*cluster).stallDisk},
 	{"disk", func(c *cluster, _ *node) { c.plan.diskFaults = true; c.faults.breakDisk() }},
 	{"full", func(c *cluster, _ *node) { c.plan.fullDisk = true; c.faults.fillDisk() }},
+	{"flip", single((*cluster).flipBits)},
+	{"move", (*cluster).move},
+	{"drain", single((*cluster).drain)},
+	{"exchange", single((*cluster).exchange)},
+	{"replace", single((*cluster).replace)},
 }
 
-// beginFaults gives a run a few kinds of faults: with all of them at once little would be written
+// chooseFaults gives a run a few kinds of faults: with all of them at once little would be written
 // that could be lost.
-func (c *cluster) beginFaults() {
-	c.faults.on = true
+func (c *cluster) chooseFaults() {
 	allowed := slices.DeleteFunc(slices.Clone(clusterFaults), func(f clusterFault) bool {
 		return c.only != nil && !slices.Contains(c.only, f.name)
 	})
-	for range 1 + c.random.IntN(5) {
-		c.kinds = append(c.kinds, pick(c.world, allowed...))
+	for range 2 + c.random.IntN(5) {
+		f := pick(c.world, allowed...)
+		if c.kinds = append(c.kinds, f); f.name == "flip" || f.name == "replace" {
+			c.factorMin = 3
+		}
 	}
+}
+
+func (c *cluster) beginFaults() {
+	c.faults.on = true
 	c.faults.later(10e6, pick[int64](c.world, 600e6, 1500e6, 3e9), c.strike)
 	if c.plan.resets {
 		c.faults.later(100e6, 600e6, c.faults.resetWire)
@@ -157,6 +169,15 @@ func (c *cluster) stallDisk(n *node) {
 	c.faults.inject(n, &mem.Fault{Kind: pick(c.world, core.DiskWrite, core.DiskSync),
 		Path: pick(c.world, "*", "*.jnl", "*.log"), Count: 1 + c.random.IntN(3),
 		Action: mem.FaultDelay, Delay: c.outage()})
+}
+
+// flipBits damages what one node writes to the segments of one topic.
+func (c *cluster) flipBits(n *node) {
+	c.plan.flips = true
+	c.losses++
+	c.faults.inject(n, &mem.Fault{Kind: core.DiskWrite, Action: mem.FaultFlip,
+		Path: fmt.Sprintf("*%x*.log", pick(c.world, c.histories()...).topic.id),
+		Skip: c.random.IntN(4), Count: 1 + c.random.IntN(3), Bit: c.between(0, 8*4096)})
 }
 
 // heal ends all faults. Clocks stay as they are.

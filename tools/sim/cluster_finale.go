@@ -21,6 +21,8 @@ func (c *cluster) finale() {
 	c.heal()
 	c.await(clusterHealTime, c.allServe)
 	c.await(clusterHealTime, c.changed)
+	c.once(atRest, func() {})
+	c.await(clusterHealTime, c.changed)
 	c.awaitWrites(clusterHealTime, 1)
 	c.await(clusterHealTime, c.settled)
 	c.lastingFault()
@@ -80,18 +82,18 @@ func (c *cluster) lastingFault() {
 	c.note("lasting fault", int64(n.id))
 	if c.chance(3) {
 		c.cut(n, c.other(n), 3*failoverTime)
-// A leader is deposed while nothing is written, and producers are not the ones who tell it.
-c.until(c.clock.monotonic+3e9, nil)
-for _, w := range c.writers {
-clear(w.leaders)
-}
+		// A leader is deposed while nothing is written, and producers are not the ones who tell it.
+		c.until(c.clock.monotonic+3e9, nil)
+		for _, w := range c.writers {
+			clear(w.leaders)
+		}
 	} else {
 		n.held, n.dark = true, c.chance(3)
 		n.kill()
 	}
 	c.awaitWrites(failoverTime, 3)
-c.await(failoverTime, func() string { return c.followed(3) })
-	n.held = false
+	c.await(failoverTime, func() string { return c.followed(3) })
+	n.held = n.leaves
 	c.heal()
 	c.await(clusterHealTime, c.allServe)
 	c.awaitWrites(clusterHealTime, 1)
@@ -111,17 +113,18 @@ func (c *cluster) written() string {
 // followed wants the consumers of partitions with so many replicas at the end.
 func (c *cluster) followed(factor int) (missing string) {
 	for _, r := range c.readers {
-		if h := r.history; !h.topic.deleted && h.topic.factor >= factor && h.strict() && r.next < h.end {
+		if h := r.history; !h.topic.deleted && h.topic.factor >= factor && h.strict() &&
+			r.next < h.end {
 			missing = fmt.Sprintf("a consumer of %v is at %d of %d; last error: %v", h, r.next,
 				h.end,
 				h.lastError)
 		}
 	}
-return missing
+	return missing
 }
 
 func (c *cluster) consumed() string {
-missing := c.followed(1)
+	missing := c.followed(1)
 	for _, g := range c.streams {
 		missing = cmp.Or(missing, g.missing())
 	}
@@ -178,7 +181,7 @@ func (c *cluster) shutDown() {
 // verifyFolders reads every disk as "pulsectl debug verify" does: followers have no readers.
 func (c *cluster) verifyFolders() {
 	for _, n := range c.nodes {
-		if c.failed != nil || c.plan.diskFaults {
+		if c.failed != nil || c.plan.diskFaults || c.plan.flips {
 			return
 		}
 		var report strings.Builder

@@ -21,6 +21,7 @@ type membership struct {
 	pausedUntil int64
 	downUntil   int64 // it is not started before
 	held        bool  // nor while this is set
+	leaves      bool  // it is decommissioned, and may end by itself
 	dark        bool  // its machine is off, and refuses no connection
 
 	router       *nodes.Router // nil without a process

@@ -39,9 +39,9 @@ func (r *reader) fetch() {
 	if p == nil {
 		return
 	}
-if h.strict() && r.chance(4) {
-r.epoch = -1 // as a consumer that has sought there
-}
+	if h.strict() && r.chance(4) {
+		r.epoch = -1 // as a consumer that has sought there
+	}
 	r.busy = true
 	p.ask(&proto.FetchRequest{TopicID: h.topic.id, Partition: h.number, LeaderEpoch: -1,
 		Offset: r.next, LastEpoch: r.epoch, MinBytes: 1, MaxWaitMs: uint32(r.random.IntN(300)),
@@ -110,7 +110,8 @@ func (r *reader) read(p *peer, batches []byte, highWatermark int64) {
 func (r *reader) refused(p *peer, e *proto.Error) {
 	h := r.history
 	switch {
-	case e != nil && e.Code == proto.CodeCorruptRecord && r.plan.diskFaults: // a failed read
+	case e != nil && e.Code == proto.CodeCorruptRecord && (r.plan.diskFaults || r.plan.flips):
+		r.refresh(h.topic.name) // another replica has it
 		h.lastError = e
 	case e == nil || e.Offsets == nil && e.Truncation == nil:
 		r.missed(h, "a consumer", e)

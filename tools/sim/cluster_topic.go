@@ -28,7 +28,7 @@ func (t *clusterTopic) set(key string, value any) {
 
 func (c *cluster) newTopic() *clusterTopic {
 	t := &clusterTopic{name: fmt.Sprintf("t%d", len(c.topics)), level: proto.DurabilitySync,
-		factor: pick(c.world, 1, 2, 3, 3, 3, 3, 3, c.size)}
+		factor: max(c.factorMin, pick(c.world, 1, 2, 3, 3, 3, 3, 3, c.size))}
 	for i := range 1 + c.random.IntN(3) {
 		t.partitions = append(t.partitions, &history{cluster: c, topic: t, number: uint32(i),
 			at: map[int64]*sentBatch{}})
@@ -93,7 +93,9 @@ func (c *cluster) create(t *clusterTopic, then func()) {
 		Replicas: uint16(t.factor), Configs: t.configs}, func(m proto.Message,
 		e *proto.Error) bool {
 		if m == nil && (e == nil || e.Code != proto.CodeTopicExists) {
-			c.unexpected("who creates "+t.name, e)
+			if !c.hadSingle { // else there may be too few nodes for a while
+				c.unexpected("who creates "+t.name, e)
+			}
 			return false
 		}
 		c.admin.insist(&proto.MetadataRequest{Selection: proto.TopicSelectionNames,

@@ -175,7 +175,7 @@ func (f *faults) fillDisk() {
 
 // afterEnd looks whether a process had a reason to end by itself.
 func (f *faults) afterEnd(n *node, err error) {
-	if f.world.plan.diskFaults || f.world.plan.fullDisk {
+	if f.world.plan.diskFaults || f.world.plan.fullDisk || n.leaves {
 		return
 	}
 	f.world.fail("%v ended by itself although its disk has no fault: %v", n, err)

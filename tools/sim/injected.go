@@ -11,6 +11,7 @@ type injected struct {
 	surfaced                            int // times that a failure of a disk was told
 	lost, doubled                       int // messages between shards
 	cuts, pauses                        int // of ways between nodes, of processes
+	orders                              int // of an operator
 }
 
 func (i *injected) add(o *injected) {
@@ -30,6 +31,7 @@ func (i *injected) add(o *injected) {
 	i.surfaced += o.surfaced
 	i.cuts += o.cuts
 	i.pauses += o.pauses
+	i.orders += o.orders
 	i.lost += o.lost
 	i.doubled += o.doubled
 }
@@ -37,8 +39,8 @@ func (i *injected) add(o *injected) {
 func (i *injected) String() string {
 	return fmt.Sprintf("%d power cuts, %d kills, %d stops, %d resets, %d stalls, %d clock jumps, %d full disks; "+
 		"of disk operations %d failed, %d short, %d torn, %d late, %d flipped; a disk's failure was told %d times and ended %d processes; "+
-		"of messages between shards %d lost, %d doubled; %d ways between nodes cut, %d pauses",
+		"of messages between shards %d lost, %d doubled; %d ways between nodes cut, %d pauses, %d orders of an operator",
 		i.powerCuts, i.kills, i.stops, i.resets, i.stalls, i.jumps, i.full,
 		i.diskFailures, i.diskShorts, i.diskTears, i.diskDelays, i.diskFlips, i.surfaced, i.deaths,
-		i.lost, i.doubled, i.cuts, i.pauses)
+		i.lost, i.doubled, i.cuts, i.pauses, i.orders)
 }

@@ -1,0 +1,151 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+)
+
+// What an operator does, in the middle of the faults.
+
+// move sends one order about replicas or leaders. It may be lost or refused.
+func (c *cluster) move(n *node) {
+	h, p := pick(c.world, c.histories()...), c.admin.anyNode()
+	if p == nil {
+		return
+	}
+	t := h.topic
+	m := &proto.AlterClusterRequest{Topic: t.name, Partition: h.number}
+	switch c.random.IntN(7) {
+	case 0:
+		m = &proto.AlterClusterRequest{Action: proto.ClusterActionBalance}
+	case 1, 2:
+		m.Action, m.NodeID = proto.ClusterActionTransferLeader, uint32(n.id)
+	case 3, 4:
+		m.Action = proto.ClusterActionMoveReplicas
+		for _, i := range c.random.Perm(len(c.nodes))[:t.factor] {
+			m.Replicas = append(m.Replicas, uint32(i+1))
+		}
+	default:
+		factor := max(c.factorMin, 1+c.random.IntN(3))
+		m.Action, m.Partition, m.Factor = proto.ClusterActionSetFactor, 0, uint16(factor)
+		t.factor = min(t.factor, factor)
+	}
+	p.ask(m, func(answer proto.Message, _ *proto.Error) {
+		if answer != nil {
+			c.ordered(m)
+		}
+	})
+}
+
+func (c *cluster) ordered(m *proto.AlterClusterRequest) {
+	c.faults.injected.orders++
+	c.note(fmt.Sprint("ordered ", m.Action, " ", m.Topic, m.Replicas), int64(m.NodeID),
+		int64(m.Partition), int64(m.Factor))
+}
+
+// order has something done with a node. A refusal counts as well: it may be that of a repetition.
+func (c *cluster) order(action proto.ClusterAction, n *node, then func()) {
+	m := &proto.AlterClusterRequest{Action: action, NodeID: uint32(n.id)}
+	c.admin.insist(m, func(answer proto.Message, e *proto.Error) bool {
+		if answer == nil && (e == nil || passing(e)) {
+			return false
+		}
+		if e != nil {
+			c.note("refused: " + e.Text)
+		}
+		c.ordered(m)
+		then()
+		return true
+	})
+}
+
+// once waits until some node describes the cluster in a way.
+func (c *cluster) once(so func(*proto.DescribeClusterResponse) bool, then func()) {
+	since := c.epoch
+	c.admin.insist(&proto.DescribeClusterRequest{Moves: true},
+		func(m proto.Message, _ *proto.Error) bool {
+			r, ok := m.(*proto.DescribeClusterResponse)
+			if ok {
+				c.described = r
+			}
+			if ok = ok && r.MetadataEpoch >= since && so(r); ok {
+				then()
+			}
+			return ok
+		})
+}
+
+// atRest says that nothing is to move, and that the metadata bear the loss of a node.
+func atRest(r *proto.DescribeClusterResponse) bool {
+	voters := 0
+	for _, n := range r.Nodes {
+		if n.Voter {
+			voters++
+		}
+	}
+	return voters >= 3 && len(r.Moves) == 0
+}
+
+// in finds the node in a description, or is nil.
+func (n *node) in(r *proto.DescribeClusterResponse) *proto.ClusterNode {
+	i := slices.IndexFunc(r.Nodes, func(o proto.ClusterNode) bool {
+		return o.NodeID == uint32(n.id)
+	})
+	if i < 0 {
+		return nil
+	}
+	return &r.Nodes[i]
+}
+
+// single makes a fault of which a run has one, whichever of them comes first: two might take more
+// than a cluster is built to bear.
+func single(do func(*cluster, *node)) func(*cluster, *node) {
+	return func(c *cluster, n *node) {
+		if !c.hadSingle {
+			c.hadSingle = true
+			do(c, n)
+		}
+	}
+}
+
+func (c *cluster) drain(n *node) {
+	c.order(proto.ClusterActionDrain, n, func() {
+		c.changes++
+		c.after(c.outage(), func() {
+			c.order(proto.ClusterActionUndrain, n, func() { c.changes-- })
+		})
+	})
+}
+
+// exchange has a new node join, and decommissions another.
+func (c *cluster) exchange(n *node) {
+	added := c.addNode()
+	added.start()
+	c.once(func(r *proto.DescribeClusterResponse) bool { return added.in(r) != nil }, func() {
+		n.leaves = true
+		c.order(proto.ClusterActionDecommission, n, func() {
+			c.once(func(r *proto.DescribeClusterResponse) bool { return n.in(r) == nil }, func() {
+				n.held = true
+				n.kill()
+			})
+		})
+	})
+}
+
+// replace loses a node's disk, and gives its place to an empty one.
+func (c *cluster) replace(n *node) {
+	vacant := func(r *proto.DescribeClusterResponse) bool {
+		return n.in(r).State == proto.NodeStateVacant
+	}
+	c.once(atRest, func() {
+		c.losses++
+		n.held = true
+		n.kill()
+		c.order(proto.ClusterActionReplace, n, func() {
+			c.once(vacant, func() { n.files, n.rules, n.held = mem.New(), nil, false })
+		})
+	})
+}
