@@ -101,3 +101,18 @@ func TestIdleLeaderHearsOfItsSuccessorFromAFollower(t *testing.T) {
 		t.Error("it leads on")
 	}
 }
+
+// The base is sent nothing once the epoch is active, so no ack would have the leader count again.
+func TestFirstEntryIsCommittedWhenTheEpochBecomesActive(t *testing.T) {
+	d, _ := withLearner()
+	d.logs[1][0].lost = 1
+	a := Appointment{Epoch: 6, Leader: 1, Voters: voters(1), Base: voters(1, 2)}
+	for _, want := range []core.Index{1, 2} {
+		d.replicators[0].Appointed(0, a)
+		d.settle()
+		if got := d.replicators[0].Replica(0).CommittedIndex(); got != want {
+			t.Errorf("active %v: entry %d is committed", a.Active, got)
+		}
+		a.Active = true
+	}
+}

@@ -101,6 +101,7 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	}
 	if a.Active {
 		p.Activate(a)
+		r.touch(s, p) // what the voters hold waits for the base no longer
 	}
 	left := p.Leave(a)
 	r.bound(s, p, before)
