@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
@@ -50,7 +51,7 @@ func (c *cluster) ordered(m *proto.AlterClusterRequest) {
 func (c *cluster) order(action proto.ClusterAction, n *node, then func()) {
 	m := &proto.AlterClusterRequest{Action: action, NodeID: uint32(n.id)}
 	c.admin.insist(m, func(answer proto.Message, e *proto.Error) bool {
-		if answer == nil && (e == nil || passing(e)) {
+		if answer == nil && (e == nil || passing(e) || strings.Contains(e.Text, "is up")) {
 			return false
 		}
 		if e != nil {
