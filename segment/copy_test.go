@@ -76,6 +76,9 @@ func TestCopyTakesThePlaceOfALogAtOnce(t *testing.T) {
 	old, copied, seed, ends := r.records(), leader.records(), uint64(0), map[core.Index]int{}
 	powerCut := func() {
 		seed++
+		if !r.branch(r.fs.Crash(seed, dropAll)).store.Has(rigIdentity(replicaID)) {
+			t.Fatalf("cut %d: a start does not know of the log", seed)
+		}
 		f := r.fork(seed)
 		want := old
 		if ends[f.log.index]++; f.log.index > 3 || r.log.index > 3 {

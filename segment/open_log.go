@@ -29,7 +29,7 @@ type LogRequest struct {
 // Has says whether a start finds anything of a log, in the journal or as a folder. It blocks.
 func (s *Store) Has(id LogIdentity) bool {
 	p := s.replay.Partitions[id.Partition]
-	if p != nil && p.Checkpoint.Flags&format.CheckpointDropped == 0 ||
+	if p != nil && p.Checkpoint.Flags != format.CheckpointDropped ||
 		len(s.replay.held[id.Partition]) > 0 {
 		return true
 	}

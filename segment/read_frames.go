@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -247,6 +248,10 @@ func (r *frameRead) end(err error) {
 	if g := r.segment; g != nil {
 		if r.acquired {
 			r.reads.files.release(g)
+		}
+		if err != nil && !errors.Is(err, ErrStoreBusy) &&
+			slices.ContainsFunc(r.log.damaged, func(d DamageRange) bool { return d.File == g.path }) {
+			err = errors.Join(ErrFramesGone, err) // it has failed before; a copy gets past the place
 		}
 		g.readers--
 		r.reads.removals.unused(g)

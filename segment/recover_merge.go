@@ -75,6 +75,9 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 		}
 		last = f.Index
 		if f.Index > expected {
+			if l.replica != nil && expected == 1 && len(l.segments) == 0 {
+				break // its folder is gone: the journal's rest alone would give a wrong state
+			}
 			// In a damaged journal, what stood before a frame that was synced is taken for lost.
 			if expected > r.durable && !(r.store.replay.Damages > 0 && f.Synced) {
 				break

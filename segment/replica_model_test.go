@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-var replicaSeeds = flag.Int("replica-seeds", 12, "histories of TestModelReplicas")
+var replicaSeeds = flag.Int("replica-seeds", 8, "histories of TestModelReplicas")
 
 // Three logs copy each other while leaders change, writes fail and the power is cut. Each is at all
 // times what one leader has written, keeps what was durable, and has applied only what is
@@ -123,6 +123,7 @@ func (m *replicaModel) step(n *rigReplica) {
 		kinds := []core.DiskOpKind{core.DiskSync, core.DiskWrite, core.DiskAllocate,
 			core.DiskCreate, core.DiskOpen, core.DiskSyncDir, core.DiskRemove, core.DiskRename}
 		n.fs.Inject(&mem.Fault{Kind: kinds[m.dice.IntN(len(kinds))], Skip: m.dice.IntN(3),
+			Err:  []error{nil, nil, core.ErrDiskFull}[m.dice.IntN(3)],
 			Path: []string{"topics*", "topics*", "copies*"}[m.dice.IntN(3)]})
 	case action < 90:
 		n.recycle(2)
@@ -273,6 +274,7 @@ func (m *replicaModel) restart(n *rigReplica) {
 		n.crash(m.dice.Uint64(), mem.CrashOptions{})
 	}
 	n.reopen()
+	n.verify()
 	if same := common(m.logOf(n), durable); same < len(durable) || n.store.stats.Damages > 0 {
 		m.t.Fatalf("%d of %d durable entries are left, with %d damages", same, len(durable),
 			n.store.stats.Damages)

@@ -221,3 +221,41 @@ func TestLostDurableEndIsSuspectAndComesBack(t *testing.T) {
 		t.Fatalf("state %d, want %d; damaged %+v", r.sum, leader.sum, r.log.Damaged())
 	}
 }
+
+// That is how an operator has a replica filled anew that cannot be opened.
+func TestReplicaWithoutItsFolderIsEmptyAndSuspect(t *testing.T) {
+	leader, r := newReplica(t, nil), newReplica(t, smallSegments)
+	leader.lead(1)
+	leader.write(4, 70<<10)
+	r.promise(1)
+	r.catchUp(leader)
+	r.commitAll()
+	r.recycle(5)
+	leader.write(2, 10)
+	r.catchUp(leader)
+	r.stop()
+	if err := removeFolder(r.fs, r.log.id.dir()); err != nil {
+		t.Fatal(err)
+	}
+	if r.powerCut(); r.log.index != 0 || !r.log.Suspect() || r.log.Promise().Epoch != 1 {
+		t.Fatalf("index %d, suspect %t, %+v", r.log.index, r.log.Suspect(), r.log.Promise())
+	}
+	r.catchUp(leader)
+	if r.powerCut(); !bytes.Equal(r.records(), leader.records()) {
+		t.Fatal("the records are not the leader's")
+	}
+}
+
+func TestFramesOfAMissingSegmentAreGone(t *testing.T) {
+	r := newReplica(t, smallSegments)
+	r.lead(1)
+	r.write(8, 70<<10)
+	r.restart()
+	if err := r.fs.Remove(r.log.segments[0].path); err != nil {
+		t.Fatal(err)
+	}
+	r.until("the scrubber's finding", func() bool { r.pass(1e9); return len(r.log.damaged) > 0 })
+	if _, err := r.readFrames(1, 1); !errors.Is(err, ErrFramesGone) {
+		t.Fatal(err)
+	}
+}
