@@ -75,6 +75,12 @@ kafka: ## Run Kafka's clients, tools, Streams and Connect against a broker: make
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)"
 	@cd "$(ROOT)/tools/kafka" && KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -timeout 30m -run '$(ONLY)' .
 
+.PHONY: kafka-suites
+kafka-suites: build ## Run franz-go's and librdkafka's own tests against a broker: make kafka-suites ONLY=Librdkafka/0030
+	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java librdkafka
+	@cd "$(ROOT)/tools/kafka" && go mod download && KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" PULSEMQ_BIN="$(ROOT)/bin/pulsemq" \
+		go test -exec ./isolated -count 1 -timeout 3h -parallel 6 -run 'SuiteOf$(ONLY)' . -suites
+
 .PHONY: check
 check: ## Check formatting, go vet and staticcheck
 	@cd "$(ROOT)" && unformatted=$$(gofmt -l .) && if [ -n "$$unformatted" ]; then \
@@ -122,7 +128,7 @@ DIR  ?= .
 OUT  ?= bench/results
 
 # How often each is taken, and how many seeds are simulated.
-bench bench-peers: RUNS ?= 5
+bench bench-peers bench-kafka: RUNS ?= 5
 sim: RUNS ?= 200
 sim: NODES ?= 1
 
@@ -134,6 +140,12 @@ bench: build ## Measure the speed table: make bench RUNS=3 ROWS=batch-sync,singl
 bench-peers: build ## Measure PulseMQ beside other brokers: make bench-peers RUNS=3 DIR=/mnt/nvme OUT=results
 	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
 	@cd "$(ROOT)" && bin/peers -programs bin -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)"
+
+.PHONY: bench-kafka
+bench-kafka: build ## Measure PulseMQ beside Kafka, with Kafka's own load programs: make bench-kafka RUNS=3 DIR=/mnt/nvme
+	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java librdkafka
+	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
+	@cd "$(ROOT)" && bin/peers kafka -clients "$(KAFKA_CLIENTS)" -dir "$(DIR)" -runs $(RUNS)
 
 .PHONY: sim
 sim: ## Simulate brokers, clients, faults from seeds: make sim NODES=3 SEED=7 RUNS=1

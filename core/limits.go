@@ -113,6 +113,8 @@ const (
 
 	// GroupPatternBytesMax bounds the pattern that a member names.
 	GroupPatternBytesMax = 255
+	// KafkaPatternBytesMax does so for clients of Kafka, which join all their patterns into one.
+	KafkaPatternBytesMax = 1024
 
 	// CursorMetadataBytesMax bounds what a commit says beside its offset.
 	CursorMetadataBytesMax = 1024

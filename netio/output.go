@@ -111,9 +111,7 @@ func (c *Conn) SendRecords(head []byte, records Records) {
 	c.out.heads = head
 	c.out.records.Push(records)
 	c.out.recordBytes += records.bytes()
-	if rate := c.FetchQuota(); rate != 0 {
-		c.Principal.meter.fetch.charge(c.reactor.now, records.bytes(), rate)
-	}
+	c.ChargeFetch(records.bytes())
 	c.touch()
 }
 
@@ -133,8 +131,12 @@ func (c *Conn) Withdraw(request uint64) {
 // Full says whether the connection has as much output waiting as it may, or is ahead of its
 // quota.
 func (c *Conn) Full() bool {
-	return c.overFetchQuota() ||
-		c.out.recordBytes+c.out.headBytes()+c.socket.Buffered() > c.reactor.settings.SendBufferMax
+	return c.overFetchQuota() || c.Congested()
+}
+
+// Congested is Full without regard to a quota.
+func (c *Conn) Congested() bool {
+	return c.out.recordBytes+c.out.headBytes()+c.socket.Buffered() > c.reactor.settings.SendBufferMax
 }
 
 // Slow says whether the client has to be given up because it does not read, and how many bytes

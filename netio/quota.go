@@ -117,6 +117,13 @@ func (c *Conn) holdAck(shard core.ShardID, a *mail.Answer) bool {
 // bound.
 func (c *Conn) FetchQuota() uint64 { return c.Principal.quota.FetchBytes }
 
+// ChargeFetch counts bytes of batches against that. SendRecords does so for those that it is given.
+func (c *Conn) ChargeFetch(bytes int) {
+	if rate := c.FetchQuota(); rate != 0 {
+		c.Principal.meter.fetch.charge(c.reactor.now, bytes, rate)
+	}
+}
+
 // overFetchQuota says whether the session has to wait for its Room.
 func (c *Conn) overFetchQuota() bool {
 	if c.FetchQuota() == 0 || c.Principal.meter.fetch.debt(c.reactor.now) <= 0 {

@@ -169,6 +169,7 @@ func (m *member) Expire() {
 		m.stepDue = true
 	}
 	m.register()
+	m.publishSilent()
 	if !m.admin.ready && machine.Now >= m.waitsAt {
 		if m.waitsAt > 0 {
 			machine.Ports.Log.Warn("the start waits for other nodes of the cluster",

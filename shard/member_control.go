@@ -65,6 +65,24 @@ func (m *member) living() []core.NodeID {
 	})
 }
 
+// publishSilent tells sessions which nodes their clients should not be sent to. It waits longer
+// than the controller does to take their partitions away.
+func (m *member) publishSilent() {
+	machine := m.admin.machine
+	view := machine.Ports.Members.Load()
+	if view == nil {
+		return
+	}
+	var silent []core.NodeID
+	for _, b := range view.Brokers() {
+		if at, heard := m.heard[b.ID]; b.ID != machine.Options.Rules.Node &&
+			(!heard || machine.Now-at >= 2*int64(spreadWaitMax)) {
+			silent = append(silent, b.ID)
+		}
+	}
+	machine.Ports.Members.SetSilent(silent)
+}
+
 // reported takes a shard's report to the controller.
 func (m *member) reported(r *mail.Message) {
 	machine := m.admin.machine

@@ -34,6 +34,8 @@ func (m *Machine) Receive(r *mail.Request) {
 		m.receiveAdmin(r)
 	case mail.RequestCursors:
 		m.groups.Committed(r)
+	case mail.RequestShareGroup:
+		m.groups.AskShareGroup(r)
 	case mail.RequestUnlease:
 		m.queues.Unlease(r)
 	case mail.RequestLeaseCredit:
@@ -136,7 +138,7 @@ func (m *Machine) Message(r *mail.Message) {
 		}
 	case mail.MessageSetOffset, mail.MessageGetOffset:
 		m.groupOffset(r)
-	case mail.MessageFindGroup:
+	case mail.MessageFindGroup, mail.MessageShareGroup:
 		m.findGroup(r)
 	case mail.MessageAppendDeadLetters:
 		m.appendDeadLetters(r)
@@ -167,6 +169,9 @@ func (m *Machine) findGroup(r *mail.Message) {
 	switch {
 	case err != nil:
 		answer.Code = err.Code
+	case r.Kind == mail.MessageShareGroup:
+		p.coordinator.ShareGroup(r)
+		return
 	case !p.coordinator.Keeps(r.Group):
 		answer.Code = proto.CodeUnknownGroup
 	}

@@ -26,6 +26,9 @@ func main() {
 	if len(os.Args) == 4 && os.Args[1] == "serve-nats" {
 		exit(nats.Serve(ctx, os.Stderr, os.Args[2], os.Args[3]))
 	}
+	if len(os.Args) > 1 && os.Args[1] == "kafka" {
+		exit(runKafka(ctx, os.Args[2:], os.Stdout, os.Stderr))
+	}
 	exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -22,7 +22,7 @@ const (
 )
 
 // server is a broker's process. Its standard error has a line
-// {"msg":"ready","address":"HOST:PORT"}.
+// {"msg":"ready","address":"HOST:PORT"}, or the one with which Kafka says so.
 type server struct {
 	address string
 	command *exec.Cmd
@@ -72,7 +72,8 @@ func (s *server) follow(output io.Reader, ready chan<- string) {
 			s.log = s.log[1:]
 		}
 		var line struct{ Msg, Address string }
-		if json.Unmarshal(lines.Bytes(), &line) == nil && line.Msg == "ready" {
+		if json.Unmarshal(lines.Bytes(), &line) == nil && line.Msg == "ready" ||
+			strings.HasSuffix(lines.Text(), "Kafka Server started") {
 			select {
 			case ready <- line.Address:
 			default: // it has said so before

@@ -18,6 +18,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio/kafka"
 	"github.com/pulsemq/pulsemq/netio/native"
 	"github.com/pulsemq/pulsemq/netio/peer"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
@@ -38,6 +39,7 @@ type broker struct {
 	node     *reactor.Node
 	nodes    *peer.Nodes      // nil without a cluster
 	kafka    []netio.Listener // one, or none when its clients are not served
+	members  *mail.Views      // nil without a cluster
 	server   *netio.Server
 	security *security
 	admin    *admin.Port

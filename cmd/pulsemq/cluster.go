@@ -46,6 +46,7 @@ func (b *broker) cluster() (*reactor.Cluster, error) {
 
 // connect begins to talk to other nodes.
 func (b *broker) connect(n *reactor.Node, between *mail.Nodes) (err error) {
+	b.members = &between.Members
 	b.nodes, err = peer.ConnectNodes(peer.NodesOptions{
 		Node: b.config.Broker.NodeID, Incarnation: n.Incarnation, Start: n.Starts,
 		Listen: b.config.Cluster.Listen, Seeds: b.config.Cluster.SeedList(), Mail: between,

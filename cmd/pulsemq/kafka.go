@@ -19,7 +19,9 @@ func (b *broker) bindKafka() ([]core.Listener, error) {
 	if c.Port == core.KafkaOff {
 		return nil, nil
 	}
-	listener := kafka.NewListener(b.config, b.log)
+	listener := kafka.NewListener(b.config, func(node core.NodeID) bool {
+		return b.members != nil && b.members.Silent(node)
+	}, b.log)
 	port, err := listener.Bind(b.log)
 	if b.config.Kafka.Optional && errors.Is(err, syscall.EADDRINUSE) {
 		b.log.Warn("clients of Kafka are not served because their port is taken: set kafka.port to another, or to off",

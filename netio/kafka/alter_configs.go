@@ -16,6 +16,16 @@ type configChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
 
 func (s *session) incrementalAlterConfigs(m *kmsg.IncrementalAlterConfigsRequest) {
 	p := &plan{session: s}
+	if slices.ContainsFunc(m.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
+		return r.ResourceType == kmsg.ConfigResourceTypeGroupConfig
+	}) {
+		p.makeGroupsTopic()
+	}
+	p.next(func() { s.alterResources(m) })
+}
+
+func (s *session) alterResources(m *kmsg.IncrementalAlterConfigsRequest) {
+	p := &plan{session: s}
 	results := make([]kmsg.IncrementalAlterConfigsResponseResource, len(m.Resources))
 	for i, r := range m.Resources {
 		p.alterConfigs(r.ResourceType, &proto.AlterTopicRequest{Name: r.ResourceName,
@@ -45,27 +55,40 @@ func (s *session) alterConfigs(m *kmsg.AlterConfigsRequest) {
 
 func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopicRequest,
 	changes []configChange, result *kmsg.IncrementalAlterConfigsResponseResource) {
+	s := p.session
 	result.ResourceType, result.ResourceName = kind, alter.Name
-	var e *proto.Error
-	switch topic := p.session.reactor.View().TopicByName(alter.Name); {
-	case kind != kmsg.ConfigResourceTypeTopic:
-		e = proto.CodeInvalidRequest.Errorf(
-			"only settings of topics can be altered; a broker reads its own when it starts")
-	case topic == nil:
-		e = errUnknownTopic
-	default:
-		e = translateChanges(topic, changes, alter)
-	}
-	if e != nil || len(alter.Set)+len(alter.Unset) == 0 {
+	done := func(a *mail.Answer, e *proto.Error) {
 		result.ErrorCode, result.ErrorMessage = errorOf(e)
-		return
-	}
-	p.admin(alter, func(_ *mail.Answer, e *proto.Error) {
-		result.ErrorCode, result.ErrorMessage = errorOf(e)
-		if e == nil && !alter.ValidateOnly {
-			p.session.logChange("a topic was altered", "topic", alter.Name)
+		switch {
+		case a == nil || alter.ValidateOnly:
+		case kind == kmsg.ConfigResourceTypeTopic:
+			s.logChange("a topic was altered", "topic", alter.Name, "set", alter.Set, "unset",
+				alter.Unset)
+		default:
+			s.logChange("settings of a group were altered", "group", alter.Name)
 		}
-	})
+	}
+	switch kind {
+	case kmsg.ConfigResourceTypeGroupConfig:
+		p.alterGroupConfigs(alter.Name, changes, alter.ValidateOnly, done)
+	case kmsg.ConfigResourceTypeTopic:
+		topic := s.topic(alter.Name, proto.RightManage)
+		e := topic.err
+		if e == nil {
+			e = translateChanges(topic.Topic, changes, alter)
+		}
+		if e == nil {
+			e = s.conn.AllowSettings(alter.Set)
+		}
+		if e != nil || len(alter.Set)+len(alter.Unset) == 0 {
+			done(nil, e)
+		} else {
+			p.admin(alter, done)
+		}
+	default:
+		done(nil, proto.CodeInvalidRequest.Errorf(
+			"only settings of topics and groups can be altered; a broker reads its own when it starts"))
+	}
 }
 
 // translateChanges adds Kafka's changes to our request.

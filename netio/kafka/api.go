@@ -17,6 +17,7 @@ const (
 	apiSyncGroup               api = 14
 	apiDescribeGroups          api = 15
 	apiListGroups              api = 16
+	apiSASLHandshake           api = 17
 	apiVersions                api = 18
 	apiCreateTopics            api = 19
 	apiDeleteTopics            api = 20
@@ -26,6 +27,7 @@ const (
 	apiDescribeConfigs         api = 32
 	apiAlterConfigs            api = 33
 	apiDescribeLogDirs         api = 35
+	apiSASLAuthenticate        api = 36
 	apiCreatePartitions        api = 37
 	apiDeleteGroups            api = 42
 	apiIncrementalAlterConfigs api = 44
@@ -34,6 +36,11 @@ const (
 	apiConsumerHeartbeat       api = 68
 	apiDescribeConsumerGroups  api = 69
 	apiDescribeTopicPartitions api = 75
+	apiShareHeartbeat          api = 76
+	apiDescribeShareGroups     api = 77
+	apiShareFetch              api = 78
+	apiShareAcknowledge        api = 79
+	apiDescribeShareOffsets    api = 90
 )
 
 // served is what clients are told that they may send.
@@ -48,7 +55,7 @@ type served struct {
 // are configured for and look at no list.
 //
 // PRODUCE is offered from 0, although the record formats of 0 to 2 are refused: librdkafka takes a
-// higher beginning for a broker without compression.
+// higher beginning for a broker without compression. So it is with SaslHandshake 0.
 var apis []served
 
 // The table is filled here because ApiVersions, which is in it, reads it.
@@ -67,6 +74,7 @@ func init() {
 		{apiSyncGroup, 0, 5, 4, decoded((*session).syncGroup)},
 		{apiDescribeGroups, 0, 6, 5, decoded((*session).describeGroups)},
 		{apiListGroups, 0, 5, 3, decoded((*session).listGroups)},
+		{apiSASLHandshake, 0, 1, 2, decoded((*session).saslHandshake)},
 		{apiVersions, 0, 4, 3, (*session).versions},
 		{apiCreateTopics, 2, 7, 5, decoded((*session).createTopics)},
 		{apiDeleteTopics, 1, 6, 4, decoded((*session).deleteTopics)},
@@ -76,6 +84,7 @@ func init() {
 		{apiDescribeConfigs, 1, 4, 4, decoded((*session).describeConfigs)},
 		{apiAlterConfigs, 0, 2, 2, decoded((*session).alterConfigs)},
 		{apiDescribeLogDirs, 1, 4, 2, decoded((*session).describeLogDirs)},
+		{apiSASLAuthenticate, 0, 2, 2, decoded((*session).saslAuthenticate)},
 		{apiCreatePartitions, 0, 3, 2, decoded((*session).createPartitions)},
 		{apiDeleteGroups, 0, 2, 2, decoded((*session).deleteGroups)},
 		{apiIncrementalAlterConfigs, 0, 1, 1, decoded((*session).incrementalAlterConfigs)},
@@ -84,6 +93,11 @@ func init() {
 		{apiConsumerHeartbeat, 0, 1, 0, decoded((*session).consumerHeartbeat)},
 		{apiDescribeConsumerGroups, 0, 1, 0, decoded((*session).describeConsumerGroups)},
 		{apiDescribeTopicPartitions, 0, 0, 0, decoded((*session).describeTopicPartitions)},
+		{apiShareHeartbeat, 1, 1, 0, decoded((*session).shareHeartbeat)},
+		{apiDescribeShareGroups, 1, 1, 0, decoded((*session).describeShareGroups)},
+		{apiShareFetch, 1, 2, 0, decoded((*session).shareFetch)},
+		{apiShareAcknowledge, 1, 2, 0, decoded((*session).shareAcknowledge)},
+		{apiDescribeShareOffsets, 0, 0, 0, decoded((*session).describeShareOffsets)},
 	}
 }
 

@@ -12,7 +12,8 @@ import (
 // endpointOfBrokers is what DescribeCluster may ask for; there are no separate controllers.
 const endpointOfBrokers = 1
 
-// brokers are the nodes that serve clients of Kafka.
+// brokers are the nodes that serve clients of Kafka. One that is down is left out: tools ask every
+// broker that is listed, and wait for it.
 func (s *session) brokers() []kmsg.MetadataResponseBroker {
 	own := kmsg.MetadataResponseBroker{NodeID: int32(s.reactor.settings.NodeID),
 		Host: s.conn.Address.Host, Port: int32(s.conn.Address.Port)}
@@ -22,6 +23,9 @@ func (s *session) brokers() []kmsg.MetadataResponseBroker {
 	}
 	var list []kmsg.MetadataResponseBroker
 	for i := range nodes {
+		if s.reactor.settings.Silent(nodes[i].ID) {
+			continue
+		}
 		broker := own
 		// Every node has to tell the same addresses: clients reconnect when one changes.
 		if host, port, err := net.SplitHostPort(nodes[i].Address(core.ListenerKafka)); err == nil {

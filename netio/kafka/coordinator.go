@@ -15,12 +15,17 @@ const (
 	coordinatorOfTransactions = 1
 )
 
-// findCoordinator answers FindCoordinator. The first one has the groups' topic made.
+// makeGroupsTopic adds that core.GroupsTopic is made, unless it is there.
+func (p *plan) makeGroupsTopic() {
+	if r := p.session.reactor; r.View().TopicByName(core.GroupsTopic) == nil {
+		p.admin(&mail.GroupsTopicWanted{}, func(*mail.Answer, *proto.Error) { r.Refresh() })
+	}
+}
+
 func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
 	p := &plan{session: s}
-	if m.CoordinatorType == coordinatorOfGroups &&
-		s.reactor.View().TopicByName(core.GroupsTopic) == nil {
-		p.admin(&mail.GroupsTopicWanted{}, func(*mail.Answer, *proto.Error) { s.reactor.Refresh() })
+	if m.CoordinatorType == coordinatorOfGroups {
+		p.makeGroupsTopic()
 	}
 	p.then(func() kmsg.Response {
 		if m.Version < 4 {
@@ -49,6 +54,8 @@ func (s *session) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorRespo
 		return refused(codeTransactionalID, errTransactions.Text)
 	case kind != coordinatorOfGroups:
 		return refused(codeInvalidRequest, "only groups have coordinators")
+	case s.allowGroup(key, proto.RightSee) != nil:
+		return refused(codeGroupNotAllowed, errGroupNotAllowed.Text)
 	case topic == nil:
 		return refused(codeCoordinatorNotAvailable, errNoGroupsYet.Text)
 	}
@@ -75,6 +82,10 @@ var errNoGroupsYet = &proto.Error{Code: proto.CodeNotLeader,
 
 // group adds a request for a group's coordinator.
 func (p *plan) group(command *mail.KafkaCommand, done outcome) {
+	if e := p.session.allowCommand(command); e != nil {
+		done(nil, e)
+		return
+	}
 	topic, number := p.session.groupPartition(command.Group)
 	switch problem := core.GroupNameProblem(command.Group); {
 	case problem != "":
@@ -82,12 +93,12 @@ func (p *plan) group(command *mail.KafkaCommand, done outcome) {
 	case topic == nil:
 		done(nil, errNoGroupsYet)
 	default:
-		p.ask(topic, number, p.session.groupRequest(command), done)
+		p.ask(judged{Topic: topic}, number, p.session.groupRequest(command), done)
 	}
 }
 
 func (s *session) groupRequest(command *mail.KafkaCommand) mail.Request {
-	command.Client = s.client
+	command.Client = s.conn.Client.Name
 	return mail.Request{Kind: mail.RequestGroup, LeaderEpoch: -1,
 		Body: &mail.GroupCommand{Kafka: command, View: s.reactor.View(), Host: s.conn.Remote()}}
 }

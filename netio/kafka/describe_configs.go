@@ -9,47 +9,72 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
 
 func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
-	response := &kmsg.DescribeConfigsResponse{}
-	for _, asked := range distinct(m.Resources, func(r kmsg.DescribeConfigsRequestResource) string {
+	p := &plan{session: s}
+	resources := distinct(m.Resources, func(r kmsg.DescribeConfigsRequestResource) string {
 		return r.ResourceType.String() + " " + r.ResourceName
-	}) {
-		result := kmsg.DescribeConfigsResponseResource{ResourceType: asked.ResourceType,
-			ResourceName: asked.ResourceName}
-		configs, e := s.configsOf(asked.ResourceType, asked.ResourceName)
-		result.ErrorCode, result.ErrorMessage = errorOf(e)
-		for _, c := range configs {
-			if len(asked.ConfigNames) > 0 && !slices.Contains(asked.ConfigNames, c.Name) {
-				continue
-			}
-			if !m.IncludeDocumentation {
-				c.Documentation = nil
-			}
-			if m.IncludeSynonyms {
-				c.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
-					{Name: c.Name, Value: c.Value, Source: c.Source}}
-			}
-			result.Configs = append(result.Configs, c)
+	})
+	results := make([]kmsg.DescribeConfigsResponseResource, len(resources))
+	for i, asked := range resources {
+		r := &results[i]
+		r.ResourceType, r.ResourceName = asked.ResourceType, asked.ResourceName
+		show := func(configs []describedConfig, e *proto.Error) {
+			r.ErrorCode, r.ErrorMessage = errorOf(e)
+			r.Configs = askedConfigs(configs, asked.ConfigNames, m)
 		}
-		response.Resources = append(response.Resources, result)
+		if asked.ResourceType != kmsg.ConfigResourceTypeGroupConfig {
+			show(s.configsOf(asked.ResourceType, asked.ResourceName))
+			continue
+		}
+		group := &mail.ShareGroup{Group: asked.ResourceName, Settings: shareUnchanged}
+		p.shareGroup(proto.RightSee, group, func(_ *mail.Answer, e *proto.Error) {
+			if e == nil || e == errNoGroupsYet {
+				show(groupConfigs(group.Settings), nil)
+			} else {
+				show(nil, e)
+			}
+		})
 	}
-	s.answer(response)
+	p.answer(&kmsg.DescribeConfigsResponse{Resources: results})
+}
+
+// askedConfigs are the settings that are named, or all, in the detail that the request wants.
+func askedConfigs(all []describedConfig, names []string,
+	m *kmsg.DescribeConfigsRequest) (configs []describedConfig) {
+	for _, c := range all {
+		if len(names) > 0 && !slices.Contains(names, c.Name) {
+			continue
+		}
+		if !m.IncludeDocumentation {
+			c.Documentation = nil
+		}
+		if m.IncludeSynonyms {
+			c.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{
+				{Name: c.Name, Value: c.Value, Source: c.Source}}
+		}
+		configs = append(configs, c)
+	}
+	return configs
 }
 
 func (s *session) configsOf(kind kmsg.ConfigResourceType, name string) ([]describedConfig,
 	*proto.Error) {
 	switch {
 	case kind == kmsg.ConfigResourceTypeTopic:
-		if topic := s.reactor.View().TopicByName(name); topic != nil {
-			return topicConfigs(topic), nil
+		topic := s.topic(name, proto.RightSee)
+		if topic.err != nil {
+			return nil, topic.err
 		}
-		return nil, errUnknownTopic
+		return topicConfigs(topic.Topic), nil
 	case kind != kmsg.ConfigResourceTypeBroker:
-		return nil, proto.CodeInvalidRequest.Errorf("only topics and brokers have settings")
+		return nil, proto.CodeInvalidRequest.Errorf("only topics, groups and brokers have settings")
+	case s.allowOperator() != nil:
+		return nil, errClusterNotAllowed
 	case name == "": // what was changed for all brokers while they ran
 		return nil, nil
 	case name != strconv.Itoa(int(s.reactor.settings.NodeID)):

@@ -1,12 +1,13 @@
-// Package kafka speaks Kafka's protocol, so that its clients work unchanged: they produce, and read
-// partitions that they choose themselves. docs/kafka.md says what they find and what not.
+// Package kafka speaks Kafka's protocol, so that its clients work unchanged. docs/kafka.md says
+// what they find and what not; api.go lists the requests and what serves each.
 //
 //	size i32 | api i16 | version i16 | correlation i32 | client id | fields
 //
 // PRODUCE is parsed while it arrives (parser.go, produce.go): each batch goes from the socket into
 // a slab as a native one does, and is one request to its shard. Batches are stored and served as
 // they were sent; ours are Kafka's. FETCH is parsed by hand too (fetch.go), and waits for many
-// partitions at once (watch.go). Everything else is rare; package kmsg reads and writes it.
+// partitions at once (watch.go). Everything else is rare; package kmsg reads and writes it, and a
+// plan (plan.go) asks the shards. Groups live in package shard/group.
 //
 // Answers go out in the order of the requests (exchange.go).
 //

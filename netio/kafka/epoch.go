@@ -28,7 +28,7 @@ func believedEpoch(p *core.TopicPartition, epoch int32) core.LeaderEpoch {
 func (s *session) offsetForLeaderEpoch(m *kmsg.OffsetForLeaderEpochRequest) {
 	p, response := &plan{session: s}, &kmsg.OffsetForLeaderEpochResponse{}
 	for _, t := range m.Topics {
-		topic := s.reactor.View().TopicByName(t.Topic)
+		topic := s.topic(t.Topic, proto.RightSee)
 		results := make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(t.Partitions))
 		for i, asked := range t.Partitions {
 			q := mail.Request{Kind: mail.RequestListOffset, Lookup: mail.LookupEpochEnd,

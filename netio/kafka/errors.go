@@ -29,7 +29,11 @@ const (
 	codeInvalidSessionTimeout    code = 26
 	codeInvalidCommitSize        code = 28
 	codeTopicNotAllowed          code = 29
+	codeGroupNotAllowed          code = 30
+	codeClusterNotAllowed        code = 31
 	codeInvalidTimestamp         code = 32
+	codeUnsupportedMechanism     code = 33
+	codeIllegalSASLState         code = 34
 	codeUnsupportedVersion       code = 35
 	codeTopicAlreadyExists       code = 36
 	codeInvalidPartitions        code = 37
@@ -54,6 +58,8 @@ const (
 	codeUnknownTopicID           code = 100
 	codeMismatchedEndpointType   code = 114
 	codeInvalidRecordState       code = 121
+	codeShareSessionNotFound     code = 122
+	codeInvalidShareEpoch        code = 123
 )
 
 // codes is what each error of ours is to a client of Kafka. What decides is what the client does
@@ -126,6 +132,12 @@ func codeOf(e *proto.Error) code {
 		return codeTransactionalID
 	case e == errReplicaAssignment:
 		return codeInvalidReplicaAssignment
+	case e == errGroupNotAllowed:
+		return codeGroupNotAllowed
+	case e == errClusterNotAllowed:
+		return codeClusterNotAllowed
+	case e == errUnknownTopicID:
+		return codeUnknownTopicID
 	case e == errAcks:
 		return codeInvalidRequiredAcks
 	}

@@ -77,7 +77,8 @@ func (s *session) advance() {
 			s.answered()
 			continue
 		}
-		if s.conn.Full() {
+		// A quota of bytes holds up no heartbeat.
+		if s.conn.Congested() || commandOf(x.api) == proto.CommandFetch && s.conn.Full() {
 			return // until the client has read
 		}
 		s.serve(x)
@@ -117,11 +118,11 @@ func commandOf(a api) proto.Command {
 	switch a {
 	case apiProduce:
 		return proto.CommandProduce
-	case apiFetch:
+	case apiFetch, apiShareFetch:
 		return proto.CommandFetch
 	case apiJoinGroup, apiSyncGroup:
 		return proto.CommandJoinGroup
-	case apiHeartbeat, apiConsumerHeartbeat:
+	case apiHeartbeat, apiConsumerHeartbeat, apiShareHeartbeat:
 		return proto.CommandHeartbeat
 	case apiOffsetCommit:
 		return proto.CommandCommitOffset

@@ -124,7 +124,7 @@ func (f *fetch) parse(x *exchange) bool {
 	*f = fetch{session: s, header: x.header, number: x.number, topics: f.topics[:0],
 		parts: f.parts[:0], heads: f.heads[:0], cuts: f.cuts[:0],
 		wait:     min(max(wait, 0), settings.FetchWaitMax),
-		bytesMax: min(max(int(bytesMax), 1), settings.FetchBytesMax)}
+		bytesMax: s.answerBytes(bytesMax)}
 	f.bytesMin = min(max(int(bytesMin), 0), f.bytesMax)
 	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
 		f.parseTopic(&r, version, flexible)
@@ -134,16 +134,25 @@ func (f *fetch) parse(x *exchange) bool {
 	return !r.short && !r.bad
 }
 
+// answerBytes is how many bytes of records an answer may have.
+func (s *session) answerBytes(asked int32) int {
+	most := min(max(int(asked), 1), s.reactor.settings.FetchBytesMax)
+	if rate := s.conn.FetchQuota(); rate != 0 {
+		return int(min(uint64(most), rate))
+	}
+	return most
+}
+
 func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 	s := f.session
 	var t fetchTopic
-	var topic *core.Topic
-	missing := codeUnknownTopicOrPartition
+	var topic judged
 	if version >= 13 {
 		copy(t.id[:], r.take(len(t.id)))
-		topic, missing = s.reactor.View().TopicByID(t.id), codeUnknownTopicID
+		topic = s.topicByID(t.id, proto.RightConsume)
 	} else {
-		t.name, topic = s.reactor.topic(r.text(flexible, fieldsBytesMax))
+		t.name, topic.Topic = s.reactor.topic(r.text(flexible, fieldsBytesMax))
+		topic = s.judge(t.name, topic.Topic, proto.RightConsume)
 	}
 	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
 		p := fetchPart{number: r.i32(), epoch: -1, highWatermark: -1, logStartOffset: -1}
@@ -165,9 +174,6 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 		}
 		if e != nil {
 			f.fail(&p, e)
-			if topic == nil {
-				p.code = missing
-			}
 		}
 		f.parts = append(f.parts, p)
 		t.parts++

@@ -16,14 +16,17 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 		if s.reactor.Leads(&topic.Partitions[i]) != nil {
 			continue
 		}
-		p.ask(topic, int32(i), s.groupRequest(&mail.KafkaCommand{Request: m}),
+		p.ask(judged{Topic: topic}, int32(i), s.groupRequest(&mail.KafkaCommand{Request: m}),
 			func(a *mail.Answer, e *proto.Error) {
 				if e != nil {
 					response.ErrorCode = int16(codeCoordinatorLoading)
 					return
 				}
-				response.Groups = append(response.Groups,
-					a.Body.([]kmsg.ListGroupsResponseGroup)...)
+				for _, g := range a.Body.([]kmsg.ListGroupsResponseGroup) {
+					if s.conn.May(proto.ResourceGroup, g.Group, proto.RightSee) {
+						response.Groups = append(response.Groups, g)
+					}
+				}
 			})
 	}
 	p.answer(response)
@@ -39,6 +42,7 @@ func (s *session) describeGroups(m *kmsg.DescribeGroupsRequest) {
 		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Answer, e *proto.Error) {
 			if e == nil {
 				*g = *a.Body.(*kmsg.DescribeGroupsResponseGroup)
+				s.hideInClassic(g)
 				return
 			}
 			if e.Code == proto.CodeUnknownGroup {
@@ -64,6 +68,7 @@ func (s *session) describeConsumerGroups(m *kmsg.ConsumerGroupDescribeRequest) {
 				return
 			}
 			*g = *a.Body.(*kmsg.ConsumerGroupDescribeResponseGroup)
+			s.hideInConsumer(g)
 		})
 	}
 	p.answer(&kmsg.ConsumerGroupDescribeResponse{Groups: groups})

@@ -25,7 +25,7 @@ func (s *session) listOffsets(m *kmsg.ListOffsetsRequest) {
 		t := &l.response.Topics[i]
 		t.Topic = m.Topics[i].Topic
 		t.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(m.Topics[i].Partitions))
-		topic := s.reactor.View().TopicByName(t.Topic)
+		topic := s.topic(t.Topic, proto.RightSee)
 		for j := range m.Topics[i].Partitions {
 			asked := &m.Topics[i].Partitions[j]
 			t.Partitions[j].Default()
@@ -44,7 +44,7 @@ type offsetsWanted struct {
 }
 
 type offsetWanted struct {
-	topic     *core.Topic
+	topic     judged
 	timestamp int64
 	epoch     int32 // of the leader, as the client believes
 	result    *kmsg.ListOffsetsResponseTopicPartition

@@ -10,9 +10,10 @@ import (
 // Name is that of the listener.
 const Name = "kafka"
 
-// NewListener is where clients of Kafka connect.
-func NewListener(c *core.Config, log *slog.Logger) netio.Listener {
+// NewListener is where clients of Kafka connect. silent is Settings.Silent.
+func NewListener(c *core.Config, silent func(core.NodeID) bool, log *slog.Logger) netio.Listener {
 	settings := NewSettings(c)
+	settings.Silent = silent
 	return netio.Listener{
 		Name: Name,
 		Host: c.Kafka.Host, Port: c.Kafka.Port,

@@ -33,7 +33,7 @@ func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
 	if m.InstanceID != nil {
 		command.NewMemberID = *m.InstanceID + "-" + rand.Text()
 	} else {
-		command.NewMemberID = s.client + "-" + rand.Text()
+		command.NewMemberID = s.conn.Client.Name + "-" + rand.Text()
 	}
 	s.forward(command, func(e *proto.Error) kmsg.Response {
 		if !e.Code.Retriable() { // the response has no place for the reason

@@ -23,7 +23,8 @@ func (s *session) metadata(m *kmsg.MetadataRequest) {
 	if s.reactor.settings.AutoCreate && (m.Version < 4 || m.AllowAutoTopicCreation) {
 		for i := range m.Topics {
 			if name := m.Topics[i].Topic; name != nil && core.TopicNameProblem(*name) == "" &&
-				s.reactor.View().TopicByName(*name) == nil {
+				s.reactor.View().TopicByName(*name) == nil &&
+				s.conn.May(proto.ResourceTopic, *name, proto.RightManage) {
 				missing = append(missing, *name)
 			}
 		}
@@ -73,7 +74,7 @@ func (s *session) metadataAnswer(m *kmsg.MetadataRequest) *kmsg.MetadataResponse
 // eachTopic visits the topics that are listed, in the order of names.
 func (s *session) eachTopic(visit func(*core.Topic)) {
 	s.reactor.View().TopicsAfter("", func(t *core.Topic) bool {
-		if !core.TopicReserved(t.Name) {
+		if !core.TopicReserved(t.Name) && s.sees(t.Name) {
 			visit(t)
 		}
 		return true
@@ -88,22 +89,21 @@ func byID(asked *kmsg.MetadataRequestTopic) bool {
 // describeAsked tells of a topic, or why not.
 func (s *session) describeAsked(asked *kmsg.MetadataRequestTopic,
 	brokers []kmsg.MetadataResponseBroker) kmsg.MetadataResponseTopic {
-	view := s.reactor.View()
-	var topic *core.Topic
-	missing := codeUnknownTopicOrPartition
-	switch {
+	var topic judged
+	switch problem := core.TopicNameProblem(textOf(asked.Topic)); {
 	case byID(asked):
-		topic, missing = view.TopicByID(core.TopicID(asked.TopicID)), codeUnknownTopicID
-	case core.TopicNameProblem(*asked.Topic) != "" && !core.TopicReserved(*asked.Topic):
-		missing = codeInvalidTopic
+		topic = s.topicByID(asked.TopicID, proto.RightSee)
+	case problem != "" && !core.TopicReserved(*asked.Topic):
+		topic.err = &proto.Error{Code: proto.CodeInvalidName, Text: problem}
 	default:
-		topic = view.TopicByName(*asked.Topic)
+		topic = s.topic(*asked.Topic, proto.RightSee)
 	}
-	if topic != nil {
-		return describe(topic, brokers)
+	if topic.err == nil {
+		return describe(topic.Topic, brokers)
 	}
 	unknown := kmsg.NewMetadataResponseTopic()
-	unknown.Topic, unknown.TopicID, unknown.ErrorCode = asked.Topic, asked.TopicID, int16(missing)
+	unknown.Topic, unknown.TopicID, unknown.ErrorCode = asked.Topic, asked.TopicID,
+		int16(codeOf(topic.err))
 	return unknown
 }
 

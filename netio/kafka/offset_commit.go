@@ -50,8 +50,8 @@ func offsetCodeOf(o *mail.GroupOffset) int16 {
 }
 
 // hasOffsets says whether there is a partition in which groups can have offsets.
-func hasOffsets(topic *core.Topic, number int32) bool {
-	return topic != nil && !core.TopicReserved(topic.Name) && number >= 0 &&
+func hasOffsets(topic judged, number int32) bool {
+	return topic.err == nil && !core.TopicReserved(topic.Name) && number >= 0 &&
 		int(number) < len(topic.Partitions)
 }
 
@@ -59,19 +59,23 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsCommit, Member: m.MemberID,
 		Instance: textOf(m.InstanceID), Generation: m.Generation}}
 	response := &kmsg.OffsetCommitResponse{}
+	_, right := s.memberRights(m.Group)
 	for _, t := range m.Topics {
-		topic := s.reactor.View().TopicByName(t.Topic)
+		topic := s.topic(t.Topic, right)
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
 			// Bytes that are not UTF-8 are replaced, as by Kafka: native clients take only text.
 			switch metadata := string([]rune(textOf(p.Metadata))); {
+			case topic.err != nil:
+				results[i].ErrorCode = int16(codeOf(topic.err))
 			case !hasOffsets(topic, p.Partition):
 				results[i].ErrorCode = int16(codeUnknownTopicOrPartition)
 			case len(metadata) > core.KafkaMetadataBytesMax:
 				results[i].ErrorCode = int16(codeOffsetMetadataTooLarge)
 			default:
-				w.add(mail.GroupOffset{Topic: topic, Number: core.PartitionNumber(p.Partition),
+				w.add(mail.GroupOffset{Topic: topic.Topic,
+					Number: core.PartitionNumber(p.Partition),
 					Offset: max(p.Offset, -1), LastEpoch: max(p.LeaderEpoch, -1),
 					Metadata: metadata},
 					&results[i].ErrorCode)
@@ -105,15 +109,18 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsDelete}}
 	response := &kmsg.OffsetDeleteResponse{}
 	for _, t := range m.Topics {
-		topic := s.reactor.View().TopicByName(t.Topic)
+		topic := s.topic(t.Topic, proto.RightSee)
 		results := make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
 			switch {
+			case topic.err != nil:
+				results[i].ErrorCode = int16(codeOf(topic.err))
 			case !hasOffsets(topic, p.Partition):
 				results[i].ErrorCode = int16(codeUnknownTopicOrPartition)
 			default:
-				w.add(mail.GroupOffset{Topic: topic, Number: core.PartitionNumber(p.Partition),
+				w.add(mail.GroupOffset{Topic: topic.Topic,
+					Number: core.PartitionNumber(p.Partition),
 					Offset: -1, LastEpoch: -1}, &results[i].ErrorCode)
 			}
 		}

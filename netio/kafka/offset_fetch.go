@@ -49,7 +49,7 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic,
 	var places []*fetchedOffset
 	asked := make(map[core.PartitionID]bool)
 	for _, t := range topics {
-		topic := p.session.reactor.View().TopicByName(t.Topic)
+		topic := p.session.topic(t.Topic, proto.RightSee)
 		results := make([]fetchedOffset, 0, len(t.Partitions))
 		for _, number := range t.Partitions {
 			exists := hasOffsets(topic, number)
@@ -58,9 +58,12 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic,
 			}
 			results = append(results, fetchedOffset{Partition: number, Offset: -1, LeaderEpoch: -1,
 				Metadata: new(string)})
+			if codeOf(topic.err) == codeTopicNotAllowed {
+				results[len(results)-1].ErrorCode = int16(codeTopicNotAllowed)
+			}
 			if exists {
 				asked[topic.Partitions[number].ID] = true
-				wanted.Offsets = append(wanted.Offsets, mail.GroupOffset{Topic: topic,
+				wanted.Offsets = append(wanted.Offsets, mail.GroupOffset{Topic: topic.Topic,
 					Number: core.PartitionNumber(number), Offset: -1, LastEpoch: -1})
 				places = append(places, &results[len(results)-1])
 			}
@@ -85,12 +88,13 @@ func (p *plan) fetchAllOffsets(group *kmsg.OffsetFetchResponseGroup) {
 			group.ErrorCode = fetchedCodeOf(found, e)
 			for i := range found.Offsets {
 				o := &found.Offsets[i]
-				if o.Offset < 0 || group.ErrorCode != 0 {
+				if o.Offset < 0 || group.ErrorCode != 0 || !p.session.sees(o.Topic.Name) {
 					continue
 				}
 				if n := len(group.Topics); n == 0 || group.Topics[n-1].Topic != o.Topic.Name {
 					group.Topics = append(group.Topics,
-						kmsg.OffsetFetchResponseGroupTopic{Topic: o.Topic.Name})
+						kmsg.OffsetFetchResponseGroupTopic{Topic: o.Topic.Name,
+							TopicID: o.Topic.ID})
 				}
 				t := &group.Topics[len(group.Topics)-1]
 				t.Partitions = append(t.Partitions, fetched(o))

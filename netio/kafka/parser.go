@@ -169,6 +169,9 @@ func (s *session) parseHeader(r *reader) {
 		s.refuseAPI(h, "the broker does not serve this kind of request")
 		return
 	}
+	if !s.admitted(h.api) {
+		return
+	}
 	most := requestBytesMax
 	switch h.api {
 	case apiProduce:
@@ -177,6 +180,9 @@ func (s *session) parseHeader(r *reader) {
 		most = fetchBytesMax
 	case apiSyncGroup:
 		most = core.GroupRecordBytesMax
+	}
+	if !s.conn.LoggedIn() {
+		most = netio.LoginBytesMax
 	}
 	if size < 10 || size > most {
 		s.end("a request has a size that is not allowed", nil)
@@ -203,7 +209,8 @@ func (s *session) parseHeader(r *reader) {
 	}
 	if !s.greeted {
 		s.greeted = true
-		s.client = strings.ToValidUTF8(string(client[:min(len(client), core.GroupNameBytesMax)]),
+		s.conn.Client.Name = strings.ToValidUTF8(string(client[:min(len(client),
+			core.GroupNameBytesMax)]),
 			"?")
 	}
 	s.reactor.Stats.FramesReceived++

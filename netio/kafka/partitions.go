@@ -24,9 +24,9 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 				s.logChange("a topic was altered", "topic", t.Topic, "partitions", t.Count)
 			}
 		}
-		switch topic := s.reactor.View().TopicByName(t.Topic); {
-		case topic == nil:
-			done(nil, errUnknownTopic)
+		switch topic := s.topic(t.Topic, proto.RightManage); {
+		case topic.err != nil:
+			done(nil, topic.err)
 		case int(t.Count) <= len(topic.Partitions):
 			done(nil, proto.CodeInvalidPartitionCount.Errorf(
 				"%d partitions: the topic has %d, and can only get more", t.Count,
@@ -57,7 +57,7 @@ var errReplicaAssignment = &proto.Error{Code: proto.CodeInvalidReplicationFactor
 func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 	p, response := &plan{session: s}, &kmsg.DeleteRecordsResponse{}
 	for _, t := range m.Topics {
-		topic := s.reactor.View().TopicByName(t.Topic)
+		topic := s.topic(t.Topic, proto.RightManage)
 		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
 		for i, asked := range t.Partitions {
 			q := mail.Request{Kind: mail.RequestTrim, LeaderEpoch: -1,
@@ -95,7 +95,8 @@ func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 			if _, asked := slices.BinarySearch(wanted[t.Name], number); !asked && m.Topics != nil {
 				continue
 			}
-			p.ask(t, number, mail.Request{Kind: mail.RequestDescribe, LeaderEpoch: -1},
+			p.ask(judged{Topic: t}, number, mail.Request{Kind: mail.RequestDescribe,
+				LeaderEpoch: -1},
 				func(a *mail.Answer, e *proto.Error) {
 					if e == nil {
 						result.Partitions = append(result.Partitions,
@@ -106,7 +107,9 @@ func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 	})
 	p.then(func() kmsg.Response {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		dir.Dir = s.reactor.settings.DataDir
+		if s.conn.May(proto.ResourceCluster, "", proto.RightOperate) {
+			dir.Dir = s.reactor.settings.DataDir
+		}
 		for _, t := range topics {
 			slices.SortFunc(t.Partitions, func(a, b partitionSize) int {
 				return cmp.Compare(a.Partition, b.Partition)

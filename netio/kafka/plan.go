@@ -25,7 +25,7 @@ type step struct {
 type outcome func(a *mail.Answer, e *proto.Error)
 
 // ask adds a request for a partition. One that another node leads is refused at once.
-func (p *plan) ask(topic *core.Topic, number int32, q mail.Request, done outcome) {
+func (p *plan) ask(topic judged, number int32, q mail.Request, done outcome) {
 	partition, e := p.session.partition(topic, number)
 	if e != nil {
 		done(nil, e)
@@ -48,6 +48,14 @@ func (p *plan) answer(response kmsg.Response) { p.then(func() kmsg.Response { re
 func (p *plan) then(response func() kmsg.Response) {
 	p.response = response
 	p.session.scatter(len(p.steps), p)
+}
+
+// next sends the requests, and has another step answer after the last outcome.
+func (p *plan) next(step func()) {
+	p.then(func() kmsg.Response {
+		step()
+		return nil
+	})
 }
 
 func (p *plan) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {

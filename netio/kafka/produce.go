@@ -12,7 +12,7 @@ import (
 // produceTopic is a topic of a PRODUCE, with how many of its partitions have come.
 type produceTopic struct {
 	name  string
-	topic *core.Topic // nil when there is none
+	topic judged
 	parts int
 }
 
@@ -100,7 +100,11 @@ func (s *session) parseFields(r *reader) {
 		}
 		in.topicsLeft--
 		in.partsLeft = max(parts, 0)
-		in.topic.name, in.topic.topic = s.reactor.topic(name)
+		known, topic := s.reactor.topic(name)
+		in.topic.name, in.topic.topic = known, s.judge(known, topic, proto.RightProduce)
+		if in.topic.topic.err == nil {
+			s.conn.Client.Produced(in.topic.name)
+		}
 		if in.exchange != nil {
 			in.exchange.topics = append(in.exchange.topics, in.topic)
 			s.more()
@@ -150,7 +154,11 @@ func (s *session) beginPart(number int32, size int) {
 	}
 	e := in.refusal
 	if e == nil {
-		in.to.Topic = in.topic.topic
+		// Each batch anew: a request may take longer than a right lasts.
+		if in.topic.topic.err == nil {
+			in.topic.topic = s.judge(in.topic.name, in.topic.topic.Topic, proto.RightProduce)
+		}
+		in.to.Topic = in.topic.topic.Topic
 		in.to.Partition, e = s.partition(in.topic.topic, number)
 	}
 	if e == nil && size <= 0 {
@@ -210,6 +218,7 @@ func (s *session) refuseBatch(e *proto.Error) {
 
 func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 	s.reactor.Stats.Fail(e.Code)
+	s.conn.Client.Failed(e.Code)
 	p := &x.parts[part]
 	p.code, p.text = codeOf(e), e.Text
 	x.delay = max(x.delay, e.WaitMs)

@@ -26,13 +26,16 @@ func (w *producerIDWanted) build(_ int, q *mail.Request) (core.ShardID, *proto.E
 	if w.transaction {
 		return 0, errTransactions
 	}
+	if w.session.conn.AllowAnyTopic(proto.RightProduce) != nil {
+		return 0, errClusterNotAllowed
+	}
 	return w.session.admin(q, &proto.InitProducerRequest{})
 }
 
 func (w *producerIDWanted) done(_ int, a *mail.Answer, e *proto.Error) {
 	w.response.ProducerID, w.response.ProducerEpoch = -1, -1
 	if e != nil {
-		w.response.ErrorCode = int16(codeOf(e))
+		w.response.ErrorCode = groupCodeOf(e) // what clients retry of any coordinator
 		return
 	}
 	given, ok := a.Body.(*proto.InitProducerResponse)

@@ -19,6 +19,7 @@ type parts interface {
 	build(part int, q *mail.Request) (core.ShardID, *proto.Error)
 	// done stores what became of a part: the answer, or why there is none.
 	done(part int, a *mail.Answer, e *proto.Error)
+	// finish makes the answer; nil when it has begun something else that will.
 	finish() kmsg.Response
 }
 
@@ -65,7 +66,9 @@ func (c *scatter) resume() {
 	}
 	if c.next == c.count && c.inFlight == 0 {
 		s.call = nil
-		s.answer(c.parts.finish())
+		if response := c.parts.finish(); response != nil {
+			s.answer(response)
+		}
 	}
 }
 

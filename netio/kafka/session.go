@@ -30,8 +30,7 @@ type session struct {
 	conn    *netio.Conn
 	opened  int64 // Awake
 	ended   bool
-	greeted bool   // a request has been understood
-	client  string // its name for itself, in its first request
+	greeted bool // a request has been understood
 
 	producing, consuming bool // for the metrics
 
@@ -41,8 +40,11 @@ type session struct {
 	parts     int    // topics and batches of all exchanges
 
 	call    call
+	sasl    sasl
 	fetch   fetch
 	watches watches
+	share   *shareSession // nil: none is open
+	shares  uint64        // that were opened
 }
 
 // call is a request that has begun and waits for shards.
@@ -76,6 +78,9 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 			s.reactor.Stats.Fail(a.Err.Code)
 			s.end("a batch was refused whose producer waits for no answer", a.Err)
 		}
+		return
+	case a.ID&shareIDBit != 0:
+		s.shareAnswer(shard, a)
 		return
 	case a.ID&watchIDBit != 0:
 		s.watches.answer(shard, a)
@@ -177,6 +182,7 @@ func (s *session) drop() {
 		s.call = nil
 	}
 	s.watches.drop()
+	s.share.close()
 	for s.exchanges.Len() > 0 {
 		s.reactor.takeExchange(s.exchanges.Pop())
 	}
@@ -200,12 +206,12 @@ func (s *session) end(why string, e *proto.Error) {
 }
 
 // partition finds a partition that this node leads.
-func (s *session) partition(topic *core.Topic, number int32) (*core.TopicPartition, *proto.Error) {
+func (s *session) partition(topic judged, number int32) (*core.TopicPartition, *proto.Error) {
 	switch {
 	case s.reactor.Phase() != netio.Serving:
 		return nil, errShuttingDown
-	case topic == nil:
-		return nil, errUnknownTopic
+	case topic.err != nil:
+		return nil, topic.err
 	case number < 0 || int(number) >= len(topic.Partitions):
 		return nil, errUnknownPartition
 	}
@@ -218,6 +224,7 @@ var (
 		Text: "the broker is shutting down"}
 	errUnknownTopic = &proto.Error{Code: proto.CodeUnknownTopic,
 		Text: "there is no such topic; the setting topics.auto-create has the broker create it"}
+	errUnknownTopicID   = &proto.Error{Code: proto.CodeUnknownTopic, Text: "no topic has this id"}
 	errUnknownPartition = &proto.Error{Code: proto.CodeInvalidPartition,
 		Text: "the topic has no such partition"}
 )

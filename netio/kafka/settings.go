@@ -9,6 +9,8 @@ import (
 // Settings is what the sessions of a reactor need of the configuration. Durations are nanoseconds.
 type Settings struct {
 	NodeID core.NodeID
+	// Silent says whether another node of the cluster seems to be down.
+	Silent func(core.NodeID) bool
 
 	// HandshakeTimeout is how long a new connection may take to its first request, and the longest
 	// that a begun request may stand still.

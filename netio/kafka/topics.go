@@ -28,6 +28,9 @@ type topicsCreated struct {
 
 func (c *topicsCreated) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
 	asked := &c.request.Topics[part]
+	if e := c.session.conn.Allow(proto.ResourceTopic, asked.Topic, proto.RightManage); e != nil {
+		return 0, e
+	}
 	m := &proto.CreateTopicRequest{Name: asked.Topic, ValidateOnly: c.request.ValidateOnly,
 		TimeoutMs: uint32(max(c.request.TimeoutMillis, 0))}
 	switch {
@@ -60,6 +63,9 @@ func (c *topicsCreated) build(part int, q *mail.Request) (core.ShardID, *proto.E
 		if ok {
 			m.Configs = append(m.Configs, ours)
 		}
+	}
+	if e := c.session.conn.AllowSettings(m.Configs); e != nil {
+		return 0, e
 	}
 	return c.session.admin(q, m)
 }
@@ -117,13 +123,18 @@ type topicsDeleted struct {
 
 func (d *topicsDeleted) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
 	t := &d.response.Topics[part]
-	m := &proto.DeleteTopicRequest{TopicID: t.TopicID, TimeoutMs: uint32(max(d.timeout, 0))}
-	if t.Topic != nil {
-		m.Name = *t.Topic
-	} else if known := d.session.reactor.View().TopicByID(t.TopicID); known != nil {
-		t.Topic = &known.Name
+	var topic judged
+	if t.TopicID != (core.TopicID{}) {
+		topic = d.session.topicByID(t.TopicID, proto.RightManage)
+	} else {
+		topic = d.session.topic(textOf(t.Topic), proto.RightManage)
 	}
-	return d.session.admin(q, m)
+	if topic.err != nil {
+		return 0, topic.err
+	}
+	t.Topic = &topic.Name
+	return d.session.admin(q,
+		&proto.DeleteTopicRequest{TopicID: topic.ID, TimeoutMs: uint32(max(d.timeout, 0))})
 }
 
 func (d *topicsDeleted) done(part int, a *mail.Answer, e *proto.Error) {
@@ -135,14 +146,7 @@ func (d *topicsDeleted) done(part int, a *mail.Answer, e *proto.Error) {
 	deleted, ok := a.Body.(*proto.DeleteTopicResponse)
 	core.Assert(ok, "a deleted topic is answered with its id")
 	t.TopicID = deleted.TopicID
-	if t.Topic != nil {
-		d.session.logChange("a topic was deleted", "topic", *t.Topic)
-	}
+	d.session.logChange("a topic was deleted", "topic", *t.Topic)
 }
 
 func (d *topicsDeleted) finish() kmsg.Response { return d.response }
-
-// logChange tells who has changed something for everybody.
-func (s *session) logChange(message string, fields ...any) {
-	s.reactor.log.Info(message, append(fields, "protocol", "kafka", "remote", s.conn.Remote())...)
-}

@@ -55,3 +55,20 @@ type GroupOffset struct {
 	// Code is what the partition answered.
 	Code proto.Code
 }
+
+// ShareGroup is the body of RequestShareGroup and of its answer: what any node may have to know of
+// a queue group for Kafka's share consumers.
+type ShareGroup struct {
+	Group string
+	// Member asks for its Epoch, which is -1 when it is none.
+	Member string
+	Epoch  int64
+	// Settings are set where they are not negative; the answer has those that hold.
+	Settings ShareSettings
+}
+
+// ShareSettings are what native members say in LEASE, and Kafka keeps with the group.
+type ShareSettings struct {
+	Earliest    int32 // 1: a partition is begun at its start; 0: at its end
+	LeaseMillis int32 // 0: the topic's
+}

@@ -1,6 +1,7 @@
 package mail
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -46,6 +47,17 @@ type Link struct {
 // every reactor loads; a View itself never changes.
 type Views struct {
 	newest atomic.Pointer[core.View]
+	silent atomic.Pointer[[]core.NodeID]
+}
+
+// SetSilent says which other nodes have not been heard for a while. That is this node's own
+// impression, and so no part of a View.
+func (v *Views) SetSilent(nodes []core.NodeID) { v.silent.Store(&nodes) }
+
+// Silent says whether a node is among them.
+func (v *Views) Silent(node core.NodeID) bool {
+	nodes := v.silent.Load()
+	return nodes != nil && slices.Contains(*nodes, node)
 }
 
 // Publish replaces the View.

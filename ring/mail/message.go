@@ -45,8 +45,10 @@ const (
 	MessageReplicaOrder  MessageKind = 10
 )
 
-// What a coordinator asks for clients of Kafka. Package shard/group has the layout of an offset.
+// What is asked for clients of Kafka. Package shard/group has the layouts of the bodies.
 const (
+	// MessageShareGroup asks the partition that keeps Group what a ShareGroup does.
+	MessageShareGroup MessageKind = 12
 	// MessageSetOffset asks a partition to store the offset in Body for Group, durably, unless an
 	// epoch above Owner owns it.
 	MessageSetOffset MessageKind = 13

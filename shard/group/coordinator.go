@@ -65,7 +65,8 @@ type coordinated struct {
 	deletion    *deletion
 	movingSince int64 // monotonic, since when it is being shared out anew; 0: it is settled
 	// epochs for commits of Kafka's clients: so many are left, up to last
-	reserved struct{ last, left int64 }
+	reserved  struct{ last, left int64 }
+	changedBy map[mail.Address]uint64 // the last question of each shard that changed its settings
 }
 
 // groupReply is an answer that waits until what it tells is durable.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // Kind says how members share partitions. The numbers are those of the wire.
@@ -34,7 +35,9 @@ type Group struct {
 	Members    []*Member
 	Topics     []*Topic // what members want and there is, in the order of names
 
-	classic *classic // nil unless its members use, or last used, Kafka's classic protocol
+	// nil unless its members use, or last used, Kafka's classic protocol
+	classic       *classic
+	shareSettings mail.ShareSettings // of a queue group
 
 	// Dirty: the record has changed since the coordinator stored it.
 	Dirty bool

@@ -39,7 +39,9 @@ func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) 
 	case *kmsg.LeaveGroupRequest:
 		c.leaveClassic(r, b)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return c.heartbeatConsumer(r, b, command)
+		return c.heartbeatConsumer(r, b, Stream, command)
+	case *kmsg.ShareGroupHeartbeatRequest:
+		return c.heartbeatShare(r, b, command)
 	case *mail.GroupOffsets:
 		return c.offsets(r, b, command)
 	case *kmsg.ListGroupsRequest:
@@ -47,7 +49,9 @@ func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) 
 	case *kmsg.DescribeGroupsRequest:
 		return c.describeClassic(r, command.Kafka.Group)
 	case *kmsg.ConsumerGroupDescribeRequest:
-		return c.describeConsumer(r, command.Kafka.Group)
+		return c.describeConsumer(r, command.Kafka.Group, Stream)
+	case *kmsg.ShareGroupDescribeRequest:
+		return c.describeConsumer(r, command.Kafka.Group, Queue)
 	case *kmsg.DeleteGroupsRequest:
 		return c.delete(r, &proto.DeleteGroupRequest{Group: command.Kafka.Group})
 	default:
@@ -70,12 +74,12 @@ func (g *Group) kafkaMember(id, instance string) (*Member, int16) {
 
 // otherProtocol refuses a member that cannot share a group with those that it has.
 func otherProtocol(e *coordinated) *proto.Error {
-	is := "has members whose partitions the broker assigns"
+	is := "is a stream group whose partitions the broker assigns"
 	switch {
 	case e.Kind == Queue:
 		is = "is a queue group"
 	case e.classic != nil:
-		is = "has members that use Kafka's classic protocol"
+		is = "uses Kafka's classic protocol"
 	}
 	return proto.CodeGroupKindMismatch.Errorf("group %s %s, which this client cannot join: choose another name",
 		core.Quote(e.Name), is)

@@ -27,7 +27,6 @@ const (
 	consumerSession          = 45 * time.Second
 	consumerBeatMillis       = 1000
 	consumerBeatMillisMoving = 100
-	consumerPatternBytesMax  = 4096
 )
 
 // consumerMember is what is known of a Kafka client's side. It is not stored: clients say
@@ -48,7 +47,7 @@ func kafkaEpoch(epoch int64) int32 { return int32((epoch-1)%math.MaxInt32) + 1 }
 
 // heartbeatConsumer takes ConsumerGroupHeartbeat.
 func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHeartbeatRequest,
-	command *mail.GroupCommand) *proto.Error {
+	kind Kind, command *mail.GroupCommand) *proto.Error {
 	if b.MemberID == "" && b.MemberEpoch == consumerJoins {
 		b.MemberID = command.Kafka.NewMemberID
 	}
@@ -58,17 +57,17 @@ func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHe
 	e := c.ByName[b.Group]
 	if b.MemberEpoch == consumerJoins {
 		var err *proto.Error
-		if e, err = c.wanted(b.Group, Stream); err != nil {
+		if e, err = c.wanted(b.Group, kind); err != nil {
 			return err
 		}
-		if e.Kind != Stream {
+		if e.Kind != kind {
 			return otherProtocol(e)
 		}
 		if err := e.endClassicProtocol(); err != nil {
 			return err
 		}
 	}
-	if e == nil || e.Kind != Stream || e.classic != nil {
+	if e == nil || e.Kind != kind || e.classic != nil {
 		c.reply(r, e, consumerRefused(kafkaUnknownMember, "the group has no such member"), nil)
 		return nil
 	}
@@ -88,9 +87,6 @@ func consumerAllowed(b *kmsg.ConsumerGroupHeartbeatRequest) *proto.Error {
 		(b.RebalanceTimeoutMillis <= 0 ||
 			b.SubscribedTopicNames == nil && b.SubscribedTopicRegex == nil):
 		return proto.CodeInvalidRequest.Errorf("a member that joins gives its rebalance timeout, and topics or a pattern")
-	case len(textOf(b.SubscribedTopicRegex)) > consumerPatternBytesMax:
-		return proto.CodeInvalidRequest.Errorf("a pattern of %d bytes; allowed are %d",
-			len(*b.SubscribedTopicRegex), consumerPatternBytesMax)
 	}
 	return instanceAllowed(b.InstanceID)
 }

@@ -96,10 +96,10 @@ func (c *Coordinator) describeClassic(r *mail.Request, name string) *proto.Error
 
 // describeConsumer answers ConsumerGroupDescribe. Clients take "not found" as the sign to ask
 // DescribeGroups.
-func (c *Coordinator) describeConsumer(r *mail.Request, name string) *proto.Error {
+func (c *Coordinator) describeConsumer(r *mail.Request, name string, kind Kind) *proto.Error {
 	e := c.ByName[name]
-	if e == nil || e.classic != nil || e.Kind != Stream {
-		return proto.CodeUnknownGroup.Errorf("there is no group %s of the consumer protocol",
+	if e == nil || e.classic != nil || e.Kind != kind {
+		return proto.CodeUnknownGroup.Errorf("there is no group %s of this protocol",
 			core.Quote(name))
 	}
 	g := kmsg.NewConsumerGroupDescribeResponseGroup()
@@ -116,8 +116,10 @@ func (c *Coordinator) describeConsumer(r *mail.Request, name string) *proto.Erro
 		g.Members = append(g.Members, kmsg.ConsumerGroupDescribeResponseGroupMember{
 			MemberID: m.ID, InstanceID: nullable(m.Instance), MemberEpoch: kafkaEpoch(m.Epoch),
 			ClientID: m.Client, ClientHost: kafkaHost(m.Host), MemberType: 1,
-			SubscribedTopics: m.Names, SubscribedTopicRegex: nullable(m.Pattern),
-			Assignment:       where(func(p *Partition) bool { return p.Holder == m }),
+			SubscribedTopics: m.Names, SubscribedTopicRegex: new(m.Pattern),
+			Assignment: where(func(p *Partition) bool {
+				return p.Holder == m || p.Shares(m)
+			}),
 			TargetAssignment: where(func(p *Partition) bool { return p.Target == m }),
 		})
 	}

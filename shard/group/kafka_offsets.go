@@ -51,6 +51,9 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	case e.Kind != Stream:
 		return otherProtocol(e)
 	case b.Op == mail.OffsetsCommit:
+		if e.record == nil && !e.dirty && command.View.Level() >= core.LevelCluster {
+			e.classic = &classic{} // a new group without a protocol type: tools call it simple
+		}
 		e.checkCommit(b)
 	case !e.checkDelete(b):
 		return notEmpty(e)
@@ -154,7 +157,7 @@ func (c *offsetsCall) proceed() {
 
 func (c *offsetsCall) eachPartition(visit func(t *core.Topic, number int)) {
 	c.view.TopicsAfter("", func(t *core.Topic) bool {
-		for i := range t.Partitions {
+		for i := 0; i < len(t.Partitions) && t.Name != core.GroupsTopic; i++ {
 			visit(t, i)
 		}
 		return true

@@ -18,7 +18,7 @@ import (
 //	  of a queue group: sharers uvarint, 0 for all members that read the topic, each: place+1
 //
 // Texts are a uvarint length and bytes, numbers are uvarints. That of a classic group goes on:
-// classic_record.go.
+// classic_record.go. That of a queue group ends with its settings, if it has any: kafka_share.go.
 const recordVersion = 1
 
 // AppendRecord appends the record to b.
@@ -70,6 +70,9 @@ func (g *Group) AppendRecord(b []byte) []byte {
 				b = binary.AppendUvarint(b, uint64(p.Epoch))
 			}
 		}
+	}
+	if s := g.shareSettings; s.Earliest != 0 || s.LeaseMillis != 0 {
+		return appendShareSettings(b, s)
 	}
 	return g.appendClassic(b)
 }
@@ -135,6 +138,9 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 			t.Partitions = append(t.Partitions, p)
 		}
 		g.Topics = append(g.Topics, t)
+	}
+	if g.Kind == Queue && len(r.b) == shareSettingsBytes {
+		g.shareSettings, r.b = parseShareSettings(r.b)
 	}
 	r.classic(g, now)
 	if r.bad || len(r.b) != 0 {

@@ -6,7 +6,7 @@ import "fmt"
 // were the greatest of its kind. So a record only outgrows its weight's bound when a member
 // or a topic is added, which is refused, and never because epochs rise or partitions move.
 const (
-	headWeight      = 2 + 3*10 + 2*3
+	headWeight      = 2 + 2*9 + 6 + 2*2 + shareSettingsBytes
 	textWeight      = 3 // the length before a text
 	memberWeight    = 5*textWeight + 4*10 + 1 + 3
 	topicHeadWeight = 16 + textWeight + 3

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // programs is the folder of pulsemq and pulsectl, built once unless PULSEMQ_BIN names the former.
@@ -49,6 +51,7 @@ type broker struct {
 	command *exec.Cmd
 
 	settings []string
+	options  []kgo.Opt // of its clients
 }
 
 func startBroker(t *testing.T, settings ...string) *broker {
@@ -68,13 +71,15 @@ func startBroker(t *testing.T, settings ...string) *broker {
 // start starts the broker and returns when it serves.
 func (b *broker) start(port string) {
 	b.t.Helper()
-	arguments := []string{"--data-dir", b.data, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}
-	for _, setting := range append([]string{"kafka.port=" + port, "broker.pin-threads=false",
+	arguments := []string{"--data-dir", b.data, "--admin", "127.0.0.1:0"}
+	for _, setting := range append([]string{"network.port=0", "kafka.port=" + port,
+		"broker.pin-threads=false",
 		"memory.limit=256MiB", "storage.min-free=16MiB", "storage.journal-size=64MiB",
 		"storage.journal-file-size=8MiB", "log.format=json"}, b.settings...) {
 		arguments = append(arguments, "--set", setting)
 	}
 	b.command = exec.Command(filepath.Join(b.folder, "pulsemq"), arguments...)
+	b.command.Env = []string{} // it would take PULSEMQ_BIN for a setting
 	output, err := b.command.StderrPipe()
 	if err != nil {
 		b.t.Fatal(err)

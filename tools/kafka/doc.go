@@ -1,4 +1,7 @@
-// Package kafka runs clients of Kafka, as their users have them, against a broker: franz-go here,
-// and librdkafka and kafka-python in clients.py where Python has them. It is a module of its own,
-// so that the broker's does not ask for these clients.
+// Package kafka runs clients of Kafka, as their users have them, against a broker. It is a module
+// of its own, so that the broker's does not ask for these clients.
+//
+//	make test           franz-go; our answers beside those recorded from Kafka (testdata)
+//	make kafka          every client of the folder smoke, Kafka's tools, Streams and Connect
+//	make kafka-suites   the clients' own tests; the folder suites has the results
 package kafka

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,8 +15,8 @@ import (
 
 func newClient(t *testing.T, b *broker, options ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.kafka),
-		kgo.MetadataMinAge(100 * time.Millisecond)}, options...)...)
+	c, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(b.kafka),
+		kgo.MetadataMinAge(100 * time.Millisecond)}, b.options, options)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,8 +28,15 @@ func spread(t *testing.T, b *broker, topic string, values ...string) []string {
 // awaitCommitted waits until the offsets of a group in a topic add up to a sum.
 func awaitCommitted(t *testing.T, c *kgo.Client, group, topic string, sum int) {
 	t.Helper()
+	var response *kmsg.OffsetFetchResponse
+	var err error
+	defer func() {
+		if t.Failed() {
+			t.Logf("committed: %+v, %v", response, err)
+		}
+	}()
 	eventually(t, "commits", func() bool {
-		response, err := (&kmsg.OffsetFetchRequest{Group: group}).RequestWith(within(t), c)
+		response, err = (&kmsg.OffsetFetchRequest{Group: group}).RequestWith(within(t), c)
 		left := int64(sum)
 		for i := 0; err == nil && i < len(response.Topics); i++ {
 			for _, p := range response.Topics[i].Partitions {

@@ -1,6 +1,7 @@
 """Clients for Python, as ../../smoke_test.go drives them: CLIENT VERB ADDRESS [KEY=VALUE...]."""
 
 import asyncio
+import contextlib
 import sys
 from typing import Any
 
@@ -54,9 +55,12 @@ def kafka_python() -> None:
             producer.close()
         return
     consumer = kafka.KafkaConsumer("smoke", bootstrap_servers=address, **GROUP)
-    for record in consumer:
-        if show(record.value):
-            consumer.seek(kafka.TopicPartition("smoke", record.partition), 0)
+    while True:
+        # It leaves it to the application to go on while no broker can be reached.
+        with contextlib.suppress(kafka.errors.KafkaConnectionError):
+            for record in consumer:
+                if show(record.value):
+                    consumer.seek(kafka.TopicPartition("smoke", record.partition), 0)
 
 
 async def aio() -> None:

@@ -1,0 +1,129 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+type acknowledgement = kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
+
+// settlements are ours for Kafka's gap, accept, release, reject and renew.
+var settlements = [...]proto.Settlement{proto.SettlementAck, proto.SettlementAck,
+	proto.SettlementNack, proto.SettlementReject, proto.SettlementExtend}
+
+func (s *session) shareAcknowledge(m *kmsg.ShareAcknowledgeRequest) {
+	h, failed := (*shareSession)(nil), codeInvalidShareEpoch
+	if m.ShareSessionEpoch != shareOpens {
+		h, failed = s.shareSessionFor(textOf(m.GroupID), textOf(m.MemberID), m.ShareSessionEpoch)
+	}
+	response := &kmsg.ShareAcknowledgeResponse{ErrorCode: int16(failed)}
+	if h == nil {
+		s.answer(response)
+		return
+	}
+	p := &plan{session: s}
+	for _, t := range m.Topics {
+		results := make([]kmsg.ShareAcknowledgeResponseTopicPartition, len(t.Partitions))
+		for i, asked := range t.Partitions {
+			r := &results[i]
+			r.Partition, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = asked.Partition,
+				-1, -1
+			var batches []acknowledgement
+			for _, b := range asked.AcknowledgementBatches {
+				batches = append(batches, acknowledgement(b))
+			}
+			h.acknowledge(p, t.TopicID, asked.Partition, batches, func(e *proto.Error) {
+				r.ErrorCode, r.ErrorMessage = shareCodeOf(e)
+			})
+		}
+		response.Topics = append(response.Topics,
+			kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID, Partitions: results})
+	}
+	p.then(func() kmsg.Response {
+		if response.AcquisitionLockTimeoutMillis = h.lockMillis; m.ShareSessionEpoch == shareCloses {
+			h.close()
+		}
+		return response
+	})
+}
+
+// acknowledge adds the outcomes for a partition to a plan.
+func (h *shareSession) acknowledge(p *plan, topic core.TopicID, number int32,
+	batches []acknowledgement, failed func(*proto.Error)) {
+	if len(batches) == 0 {
+		return
+	}
+	var ranges []proto.SettledRange
+	part, e := h.part(topic, number)
+	if e == nil {
+		ranges, e = part.outcomes(batches, h.requests)
+	}
+	if e != nil {
+		failed(e)
+		return
+	}
+	for _, r := range ranges {
+		for offset := r.BaseOffset; offset < r.NextOffset &&
+			r.Outcome != proto.SettlementExtend; offset++ {
+			delete(part.attempts, offset)
+			h.records--
+		}
+	}
+	for chunk := range slices.Chunk(ranges, core.SettleRangesMax) {
+		q := mail.Request{Kind: mail.RequestSettle, Partition: part.id(), LeaderEpoch: -1,
+			Body: &mail.Settle{Group: h.group, Member: h.member, Ranges: chunk}}
+		p.steps = append(p.steps, step{q, func(a *mail.Answer, e *proto.Error) {
+			if e != nil {
+				failed(e)
+				return
+			}
+			for _, r := range a.Body.(*proto.SettleResponse).Ranges {
+				if r.Error.Code != proto.CodeNone {
+					failed(&r.Error)
+				}
+			}
+		}})
+	}
+}
+
+// outcomes are the acknowledgements of one request as ranges with one outcome and attempt each.
+func (p *sharePart) outcomes(batches []acknowledgement, request uint64) ([]proto.SettledRange,
+	*proto.Error) {
+	if p.acknowledged == request {
+		return nil, errAcknowledgements
+	}
+	p.acknowledged = request
+	var ranges []proto.SettledRange
+	next := int64(0)
+	for _, b := range batches {
+		kinds := int64(len(b.AcknowledgeTypes))
+		if b.FirstOffset < next || b.LastOffset < b.FirstOffset ||
+			kinds != 1 && kinds != b.LastOffset-b.FirstOffset+1 {
+			return nil, errAcknowledgements
+		}
+		for next = b.FirstOffset; next <= b.LastOffset; next++ {
+			kind, attempt := b.AcknowledgeTypes[(next-b.FirstOffset)%kinds], p.attempts[next]
+			switch n := len(ranges) - 1; {
+			case kind < 0 || int(kind) >= len(settlements):
+				return nil, errAcknowledgements
+			case attempt == 0:
+				return nil, proto.CodeLeaseLost.Errorf("this session does not hold record %d", next)
+			case n >= 0 && ranges[n].NextOffset == next && ranges[n].Attempt == attempt &&
+				ranges[n].Outcome == settlements[kind]:
+				ranges[n].NextOffset++
+			default:
+				ranges = append(ranges, proto.SettledRange{BaseOffset: next, NextOffset: next + 1,
+					Attempt: attempt, Outcome: settlements[kind]})
+			}
+		}
+	}
+	return ranges, nil
+}
+
+var errAcknowledgements = &proto.Error{Code: proto.CodeInvalidRequest,
+	Text: "a request acknowledges a partition once, in ascending batches, with one known type for a batch or for each of its records"}

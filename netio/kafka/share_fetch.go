@@ -1,0 +1,218 @@
+package kafka
+
+import (
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// shareFetchRecordsMax bounds the records of one answer.
+const shareFetchRecordsMax = 10_000
+
+// shareFetch is the ShareFetch that is being answered. It settles, adds partitions, and then lends
+// its credit to one shard after the other until one has records. It answers when all credit is
+// spent or back, so that nothing is leased to a client that is not asking.
+type shareFetch struct {
+	*shareSession
+	request  *kmsg.ShareFetchRequest
+	deadline int64 // Awake
+	results  map[sharePlace]*shareResult
+	order    []sharePlace
+}
+
+type sharePlace struct {
+	topic  core.TopicID
+	number int32
+}
+
+type shareResult struct {
+	kmsg.ShareFetchResponseTopicPartition
+	next int64 // the offset behind its batches
+}
+
+var _ call = (*shareFetch)(nil)
+
+func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
+	h, failed := s.shareSessionFor(textOf(m.GroupID), textOf(m.MemberID), m.ShareSessionEpoch)
+	if h == nil {
+		s.answer(&kmsg.ShareFetchResponse{ErrorCode: int16(failed)})
+		return
+	}
+	f := &shareFetch{shareSession: h, request: m, results: make(map[sharePlace]*shareResult),
+		deadline: s.reactor.Awake() + min(int64(m.MaxWaitMillis)*1e6,
+			s.reactor.settings.FetchWaitMax)}
+	p := &plan{session: s}
+	for _, t := range m.Topics {
+		for _, asked := range t.Partitions {
+			r := f.result(t.TopicID, asked.Partition)
+			if part, e := h.part(t.TopicID, asked.Partition); e != nil {
+				r.ErrorCode, r.ErrorMessage = shareCodeOf(e)
+			} else {
+				part.wanted = true
+			}
+			h.acknowledge(p, t.TopicID, asked.Partition, asked.AcknowledgementBatches,
+				func(e *proto.Error) {
+					r.AcknowledgeErrorCode, r.AcknowledgeErrorMessage = shareCodeOf(e)
+				})
+		}
+	}
+	for _, t := range m.ForgottenTopicsData {
+		for _, part := range h.parts {
+			if part.topic.ID == t.TopicID && slices.Contains(t.Partitions, part.number) {
+				h.forget(part)
+			}
+		}
+	}
+	if f.fetches() && h.unleased() {
+		p.shareGroup(proto.RightJoin, &mail.ShareGroup{Group: h.group, Member: h.member,
+			Settings: shareUnchanged},
+			f.admitted)
+	}
+	p.next(func() {
+		h.wants, s.call = h.ready, f
+		if f.fetches() && len(h.deliveries) == 0 {
+			f.lend()
+		}
+		f.resume()
+	})
+}
+
+// fetches says whether the request wants records, beside acknowledging some.
+func (f *shareFetch) fetches() bool {
+	return f.request.ShareSessionEpoch != shareCloses && !f.request.IsRenewAck &&
+		f.request.MaxRecords > 0
+}
+
+// admitted adds partitions for who is a member. Anybody else waits in vain, until a heartbeat has
+// made it one.
+func (f *shareFetch) admitted(a *mail.Answer, e *proto.Error) {
+	if e != nil {
+		return
+	}
+	f.asked = *a.Body.(*mail.ShareGroup)
+	for _, part := range f.parts {
+		if part.wanted && !part.leasing && f.asked.Epoch >= 0 {
+			f.lease(part, -1)
+		}
+	}
+}
+
+func (f *shareFetch) result(topic core.TopicID, number int32) *shareResult {
+	place := sharePlace{topic, number}
+	if f.results[place] == nil {
+		r := &shareResult{}
+		r.Partition, r.Records, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = number,
+			[]byte{}, -1, -1
+		f.results[place], f.order = r, append(f.order, place)
+	}
+	return f.results[place]
+}
+
+// lend gives the credit to the next shard that may have records.
+func (f *shareFetch) lend() {
+	for f.wants != 0 && f.lent == 0 {
+		f.lender = core.ShardID((int(f.lender) + 1) % f.session.reactor.Shards())
+		if f.wants&(1<<f.lender) != 0 {
+			f.wants &^= 1 << f.lender
+			f.lent = uint32(min(f.request.MaxRecords, shareFetchRecordsMax))
+			f.tell(f.lender, mail.Request{Kind: mail.RequestLeaseCredit, Records: f.lent})
+		}
+	}
+}
+
+func (f *shareFetch) resume() {
+	s := f.session
+	late := s.reactor.Awake() - f.deadline
+	over := !f.fetches() || late >= 0 || len(f.deliveries) > 0 || s.reactor.Phase() != netio.Serving
+	if !over {
+		f.lend()
+	}
+	switch {
+	case over && f.lent == 0:
+		s.call = nil
+		s.answer(f.finish())
+	case late > s.reactor.settings.RequestTimeout: // the disk, or a majority, does not answer
+		f.close()
+		s.call = nil
+		s.answer(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})
+	case f.lent > 0 && (over || f.wants&^(1<<f.lender) != 0):
+		f.tell(f.lender, mail.Request{Kind: mail.RequestLeaseRecall})
+	}
+}
+
+func (f *shareFetch) finish() kmsg.Response {
+	for _, part := range f.parts {
+		if part.err != nil {
+			r := f.result(part.topic.ID, part.number)
+			r.ErrorCode, r.ErrorMessage = shareCodeOf(part.err)
+			part.err = nil
+		}
+	}
+	room := f.session.answerBytes(f.request.MaxBytes)
+	f.deliveries = slices.DeleteFunc(f.deliveries, func(d delivery) bool {
+		// What was leased of a forgotten partition goes to others when its time is over.
+		if d.part.wanted && (!f.fetches() || room <= 0 || !f.add(d)) {
+			return false
+		}
+		room -= d.batches.Bytes
+		f.session.reactor.Return(d.shard, d.batches)
+		return true
+	})
+	response := &kmsg.ShareFetchResponse{AcquisitionLockTimeoutMillis: f.lockMillis}
+	slices.SortStableFunc(f.order, func(a, b sharePlace) int {
+		return slices.Compare(a.topic[:], b.topic[:])
+	})
+	for i, place := range f.order {
+		if i == 0 || f.order[i-1].topic != place.topic {
+			response.Topics = append(response.Topics,
+				kmsg.ShareFetchResponseTopic{TopicID: place.topic})
+		}
+		t := &response.Topics[len(response.Topics)-1]
+		t.Partitions = append(t.Partitions, f.results[place].ShareFetchResponseTopicPartition)
+	}
+	if f.request.ShareSessionEpoch == shareCloses {
+		f.close()
+	}
+	return response
+}
+
+// add puts a delivery into the answer, unless it has to wait for the next: the batches of a
+// partition have to ascend.
+func (f *shareFetch) add(d delivery) bool {
+	r := f.result(d.part.topic.ID, d.part.number)
+	if r.ErrorCode != 0 || d.ranges[0].BaseOffset < r.next {
+		return false
+	}
+	f.session.conn.ChargeFetch(d.batches.Bytes)
+	begin := len(r.Records)
+	for _, slice := range d.batches.Slices {
+		r.Records = append(r.Records, slice...)
+	}
+	for rest := r.Records[begin:]; len(rest) > 0; {
+		batch, after, err := proto.NextBatch(rest)
+		core.Assert(err == nil, "shards deliver whole batches")
+		r.next, rest = batch.NextOffset(), after
+	}
+	f.records -= len(d.part.attempts)
+	for _, leased := range d.ranges {
+		r.AcquiredRecords = append(r.AcquiredRecords,
+			kmsg.ShareFetchResponseTopicPartitionAcquiredRecord{
+				FirstOffset: leased.BaseOffset, LastOffset: leased.NextOffset - 1,
+				DeliveryCount: int16(min(leased.Attempt, math.MaxInt16))})
+		for offset := leased.BaseOffset; offset < leased.NextOffset; offset++ {
+			d.part.attempts[offset] = leased.Attempt
+		}
+	}
+	f.records += len(d.part.attempts)
+	return true
+}
+
+// Shards answer the session, which also holds all that there is to give back.
+func (f *shareFetch) answer(core.ShardID, int, *mail.Answer) {}
+func (f *shareFetch) drop()                                  {}

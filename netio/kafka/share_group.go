@@ -1,0 +1,184 @@
+package kafka
+
+import (
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// Members and settings of share groups. Coordinators answer in the terms of the consumer protocol,
+// of which these requests are a subset.
+
+func (s *session) shareHeartbeat(m *kmsg.ShareGroupHeartbeatRequest) {
+	p, response := &plan{session: s}, &kmsg.ShareGroupHeartbeatResponse{}
+	p.group(&mail.KafkaCommand{Group: m.GroupID, Request: m}, func(a *mail.Answer, e *proto.Error) {
+		if e != nil {
+			response.ErrorCode, response.ErrorMessage = groupCodeOf(e), &e.Text
+			return
+		}
+		beat := a.Body.(*kmsg.ConsumerGroupHeartbeatResponse)
+		*response = kmsg.ShareGroupHeartbeatResponse{ErrorCode: beat.ErrorCode,
+			ErrorMessage: beat.ErrorMessage, MemberID: beat.MemberID, MemberEpoch: beat.MemberEpoch,
+			HeartbeatIntervalMillis: beat.HeartbeatIntervalMillis}
+		if beat.Assignment == nil {
+			return
+		}
+		response.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
+		for _, t := range beat.Assignment.Topics {
+			response.Assignment.TopicPartitions = append(response.Assignment.TopicPartitions,
+				kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition(t))
+		}
+	})
+	p.answer(response)
+}
+
+func (s *session) describeShareGroups(m *kmsg.ShareGroupDescribeRequest) {
+	p, names := &plan{session: s}, distinct(m.GroupIDs, itself)
+	groups := make([]kmsg.ShareGroupDescribeResponseGroup, len(names))
+	for i, name := range names {
+		g := &groups[i]
+		g.Default()
+		g.GroupID = name
+		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Answer, e *proto.Error) {
+			if e != nil {
+				g.ErrorCode, g.ErrorMessage = groupCodeOf(e), &e.Text
+				return
+			}
+			told := a.Body.(*kmsg.ConsumerGroupDescribeResponseGroup)
+			s.hideInConsumer(told)
+			g.GroupState, g.GroupEpoch, g.AssignmentEpoch, g.Assignor = told.State, told.Epoch,
+				told.Epoch, "simple"
+			for _, m := range told.Members {
+				member := kmsg.ShareGroupDescribeResponseGroupMember{MemberID: m.MemberID,
+					MemberEpoch: m.MemberEpoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
+					SubscribedTopicNames: m.SubscribedTopics}
+				for _, t := range m.Assignment.TopicPartitions {
+					member.Assignment.TopicPartitions = append(member.Assignment.TopicPartitions,
+						kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition(t))
+				}
+				g.Members = append(g.Members, member)
+			}
+		})
+	}
+	p.answer(&kmsg.ShareGroupDescribeResponse{Groups: groups})
+}
+
+// describeShareOffsets tells where the oldest record is that a group has not settled.
+func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest) {
+	p := &plan{session: s}
+	asked := distinct(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string {
+		return g.GroupID
+	})
+	found := make([]kmsg.OffsetFetchResponseGroup, len(asked))
+	for i, g := range asked {
+		var topics []kmsg.OffsetFetchRequestGroupTopic
+		for _, t := range g.Topics {
+			topics = append(topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic,
+				Partitions: t.Partitions})
+		}
+		if found[i].Group = g.GroupID; g.Topics == nil {
+			p.fetchAllOffsets(&found[i])
+		} else {
+			p.fetchOffsets(topics, &found[i])
+		}
+	}
+	p.then(func() kmsg.Response {
+		response := &kmsg.DescribeShareGroupOffsetsResponse{}
+		for _, g := range found {
+			group := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.Group,
+				ErrorCode: g.ErrorCode}
+			for _, t := range g.Topics {
+				topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: t.Topic,
+					TopicID: t.TopicID}
+				for _, o := range t.Partitions {
+					topic.Partitions = append(topic.Partitions,
+						kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: o.Partition,
+							StartOffset: o.Offset, LeaderEpoch: -1, ErrorCode: o.ErrorCode})
+				}
+				group.Topics = append(group.Topics, topic)
+			}
+			response.Groups = append(response.Groups, group)
+		}
+		return response
+	})
+}
+
+// The settings of a group.
+const (
+	shareResetKey = "share.auto.offset.reset"
+	shareLeaseKey = "share.record.lock.duration.ms"
+)
+
+var shareUnchanged = mail.ShareSettings{Earliest: -1, LeaseMillis: -1}
+
+// shareGroup adds a request for a group's coordinator, on whichever node that is.
+func (p *plan) shareGroup(right proto.Right, body *mail.ShareGroup, done outcome) {
+	topic, number := p.session.groupPartition(body.Group)
+	switch problem := core.GroupNameProblem(body.Group); {
+	case problem != "":
+		done(nil, &proto.Error{Code: proto.CodeInvalidRequest, Text: problem})
+	case p.session.allowGroup(body.Group, right) != nil:
+		done(nil, errGroupNotAllowed)
+	case topic == nil:
+		done(nil, errNoGroupsYet)
+	default:
+		p.steps = append(p.steps, step{mail.Request{Kind: mail.RequestShareGroup,
+			Partition: topic.Partitions[number].ID, Body: body}, done})
+	}
+}
+
+// shareChanges reads what is to be changed of a group's settings.
+func shareChanges(changes []configChange) (mail.ShareSettings, *proto.Error) {
+	settings := shareUnchanged
+	least, most := core.QueueAckTimeoutMin.Milliseconds(), core.QueueAckTimeoutMax.Milliseconds()
+	for _, c := range changes {
+		value, unset := textOf(c.Value), c.Op == kmsg.IncrementalAlterConfigOpDelete
+		millis, _ := strconv.ParseInt(value, 10, 32)
+		switch {
+		case c.Name == shareResetKey && (unset || value == "latest"):
+			settings.Earliest = 0
+		case c.Name == shareResetKey && value == "earliest":
+			settings.Earliest = 1
+		case c.Name == shareLeaseKey && unset:
+			settings.LeaseMillis = 0
+		case c.Name == shareLeaseKey && millis >= least && millis <= most:
+			settings.LeaseMillis = int32(millis)
+		default:
+			return settings, proto.CodeInvalidConfig.Errorf("%s=%s: a group has %s (earliest or latest) and %s (%d to %d)",
+				core.Quote(c.Name), core.Quote(value), shareResetKey, shareLeaseKey, least, most)
+		}
+	}
+	return settings, nil
+}
+
+func (p *plan) alterGroupConfigs(group string, changes []configChange, validateOnly bool,
+	done outcome) {
+	settings, e := shareChanges(changes)
+	if p.session.reactor.View().Level() < core.LevelCluster {
+		e = proto.CodeInvalidRequest.Errorf("release 0.1 cannot read settings of groups: run pulsectl upgrade finalize first")
+	}
+	if e != nil || validateOnly {
+		done(nil, e)
+		return
+	}
+	p.shareGroup(proto.RightManage, &mail.ShareGroup{Group: group, Settings: settings}, done)
+}
+
+func groupConfigs(settings mail.ShareSettings) []describedConfig {
+	configs := []describedConfig{{Name: shareResetKey, Value: new("latest"),
+		Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString}}
+	if settings.Earliest > 0 {
+		configs[0].Value, configs[0].Source = new("earliest"), kmsg.ConfigSourceGroupConfig
+	}
+	if settings.LeaseMillis > 0 {
+		configs = append(configs, describedConfig{Name: shareLeaseKey,
+			ConfigType: kmsg.ConfigTypeInt,
+			Value:      new(strconv.Itoa(int(settings.LeaseMillis))),
+			Source:     kmsg.ConfigSourceGroupConfig})
+	}
+	return configs
+}

@@ -1,0 +1,203 @@
+package kafka
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+const (
+	// shareIDBit marks the requests of a share session's lease subscription.
+	shareIDBit = uint64(1) << 63
+
+	// Epochs with which a request opens and closes its share session.
+	shareOpens  = 0
+	shareCloses = -1
+
+	// shareRecordsMax bounds the records that a session has been sent and has not acknowledged.
+	// Beyond it the session ends, and the client opens another.
+	shareRecordsMax = 100_000
+)
+
+// shareSession is a share consumer's session: one lease subscription (mail.Lease), which ends with
+// its connection as in Kafka. What it has not acknowledged then goes to other members.
+//
+// Invariant: shards have credit only while a ShareFetch waits.
+type shareSession struct {
+	session       *session
+	id            uint64 // of the subscription
+	group, member string
+	epoch         int32 // of the next request
+	requests      uint64
+
+	parts      []*sharePart
+	byID       map[core.PartitionID]*sharePart
+	asked      mail.ShareGroup // what the coordinator has said last
+	deliveries []delivery      // leased, and not sent yet
+	records    int             // in the attempts of all parts
+	lockMillis int32           // of the last delivery
+
+	shards uint64       // a bit for each that was asked to lease
+	ready  uint64       // and has begun to: any other would forget its credit
+	wants  uint64       // and that may have records
+	lender core.ShardID // who has the credit, or had it last
+	lent   uint32
+}
+
+// sharePart is one partition of a session.
+type sharePart struct {
+	topic        *core.Topic
+	number       int32
+	wanted       bool             // the client has not forgotten it
+	leasing      bool             // it is in the subscription, or about to be
+	err          *proto.Error     // to be told
+	attempts     map[int64]uint32 // by offset, of what was sent: outcomes have to name them
+	acknowledged uint64           // by which request of the session last
+}
+
+func (p *sharePart) id() core.PartitionID { return p.topic.Partitions[p.number].ID }
+
+// delivery is what a shard has leased. Its ranges are valid until the batches are given back.
+type delivery struct {
+	shard   core.ShardID
+	part    *sharePart
+	ranges  []proto.LeasedRange
+	batches *mail.Batches
+}
+
+// shareSessionFor finds or opens the session of a request.
+func (s *session) shareSessionFor(group, member string, epoch int32) (*shareSession, code) {
+	if core.GroupNameProblem(group) != "" || core.GroupNameProblem(member) != "" {
+		return nil, codeInvalidRequest
+	}
+	if s.allowGroup(group, proto.RightJoin) != nil {
+		return nil, codeGroupNotAllowed
+	}
+	if epoch == shareOpens || s.share != nil && s.share.records > shareRecordsMax {
+		s.share.close()
+	}
+	if epoch == shareOpens {
+		s.shares++
+		s.share = &shareSession{session: s, id: shareIDBit | s.shares, group: group, member: member,
+			byID: make(map[core.PartitionID]*sharePart)}
+	}
+	switch h := s.share; {
+	case h == nil || h.group != group || h.member != member:
+		return nil, codeShareSessionNotFound
+	case epoch != h.epoch && epoch != shareCloses:
+		return nil, codeInvalidShareEpoch
+	}
+	s.share.epoch = max(1, epoch+1)
+	s.share.requests++
+	return s.share, codeNone
+}
+
+// part finds or adds a partition.
+func (h *shareSession) part(id core.TopicID, number int32) (*sharePart, *proto.Error) {
+	topic := h.session.topicByID(id, proto.RightConsume)
+	partition, e := h.session.partition(topic, number)
+	switch {
+	case partition != nil && h.byID[partition.ID] != nil:
+		return h.byID[partition.ID], e
+	case e != nil:
+		return nil, e
+	}
+	p := &sharePart{topic: topic.Topic, number: number, attempts: make(map[int64]uint32)}
+	h.parts, h.byID[partition.ID] = append(h.parts, p), p
+	return p, nil
+}
+
+// forget takes a partition off. What was sent of it can still be acknowledged.
+func (h *shareSession) forget(p *sharePart) {
+	if p.leasing {
+		h.tell(h.session.reactor.Shard(p.id()),
+			mail.Request{Kind: mail.RequestUnlease, Partition: p.id()})
+	}
+	p.wanted, p.leasing, p.err = false, false, nil
+}
+
+// lease adds a partition to the subscription. A group that has not begun there does so at start.
+func (h *shareSession) lease(p *sharePart, start int64) {
+	shard := h.session.reactor.Shard(p.id())
+	p.leasing = true
+	h.shards |= 1 << shard
+	h.tell(shard, mail.Request{Kind: mail.RequestLease, Partition: p.id(),
+		Body: &mail.Lease{Group: h.group, Member: h.member, Owner: h.asked.Epoch,
+			Start: core.Offset(start), TimeoutMillis: uint32(max(h.asked.Settings.LeaseMillis,
+				0))}})
+}
+
+func (h *shareSession) tell(shard core.ShardID, q mail.Request) {
+	r := h.session.reactor
+	q.ID, q.LeaderEpoch, q.Received, q.Wait = h.id, -1, r.Now(), r.settings.RequestTimeout
+	h.session.conn.Tell(shard, &q)
+}
+
+// shareAnswer takes what a shard says to a lease subscription.
+func (s *session) shareAnswer(shard core.ShardID, a *mail.Answer) {
+	h := s.share
+	if h == nil || h.id != a.ID {
+		s.reactor.Return(shard, a.Batches)
+		return
+	}
+	if a.More {
+		h.wants |= 1 << shard
+	}
+	switch p := h.byID[a.Partition]; {
+	case a.Kind == mail.AnswerLeaseCredit:
+		if h.lent -= a.Records; a.Recalled && h.lent > 0 {
+			return // records are on their way
+		}
+	case a.Kind == mail.AnswerLeased && a.Err == nil:
+		leased := a.Body.(*mail.Leased)
+		h.lent -= leased.Records
+		h.lockMillis = int32(leased.TimeoutMillis)
+		h.deliveries = append(h.deliveries, delivery{shard, p, leased.Ranges, a.Batches})
+	case !p.wanted:
+	case a.Err == nil:
+		h.ready |= 1 << shard
+	case a.Err.Offsets != nil && h.asked.Settings.Earliest > 0:
+		h.lease(p, a.Err.Offsets.Earliest)
+	case a.Err.Offsets != nil:
+		h.lease(p, a.Err.Offsets.Latest)
+	default:
+		h.forget(p) // a lease that has timed out may still be there
+		p.wanted, p.err = true, a.Err
+	}
+	s.Room()
+}
+
+// unleased says whether there are partitions to add to the subscription.
+func (h *shareSession) unleased() bool {
+	return slices.ContainsFunc(h.parts, func(p *sharePart) bool { return p.wanted && !p.leasing })
+}
+
+// close ends the session; h may be nil.
+func (h *shareSession) close() {
+	if h == nil {
+		return
+	}
+	for _, d := range h.deliveries {
+		h.session.reactor.Return(d.shard, d.batches)
+	}
+	for shard := range h.session.reactor.Shards() {
+		if h.shards&(1<<shard) != 0 {
+			h.tell(core.ShardID(shard), mail.Request{Kind: mail.RequestUnlease})
+		}
+	}
+	h.session.share = nil
+}
+
+// shareCodeOf is what an error about a partition is to a share consumer, which retries few.
+func shareCodeOf(e *proto.Error) (int16, *string) {
+	switch {
+	case e == nil:
+	case e.Code == proto.CodeUnknownTopic:
+		return int16(codeUnknownTopicID), &e.Text
+	case e.Code.Retriable(), e.Code == proto.CodeStaleEpoch, e.Code == proto.CodeUnknownGroup:
+		return int16(codeNotLeader), &e.Text
+	}
+	return errorOf(e)
+}

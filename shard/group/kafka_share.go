@@ -1,0 +1,126 @@
+package group
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// Kafka's share groups (KIP-932) are queue groups. Their members tell a partition's leader neither
+// their epoch nor where to begin, so its node asks the coordinator. Question and answer have the
+// body
+//
+//	earliest i32 | lease milliseconds i32 | member id to the end
+const shareSettingsBytes = 4 + 4
+
+func appendShareSettings(b []byte, s mail.ShareSettings) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(s.Earliest))
+	return binary.BigEndian.AppendUint32(b, uint32(s.LeaseMillis))
+}
+
+func parseShareSettings(b []byte) (s mail.ShareSettings, rest []byte) {
+	if len(b) < shareSettingsBytes {
+		return mail.ShareSettings{Earliest: -1, LeaseMillis: -1}, nil
+	}
+	return mail.ShareSettings{Earliest: int32(binary.BigEndian.Uint32(b)),
+		LeaseMillis: int32(binary.BigEndian.Uint32(b[4:]))}, b[shareSettingsBytes:]
+}
+
+// heartbeatShare takes ShareGroupHeartbeat: that of the consumer protocol, with nothing to give up.
+func (c *Coordinator) heartbeatShare(r *mail.Request, b *kmsg.ShareGroupHeartbeatRequest,
+	command *mail.GroupCommand) *proto.Error {
+	beat := &kmsg.ConsumerGroupHeartbeatRequest{Group: b.GroupID, MemberID: b.MemberID,
+		MemberEpoch: b.MemberEpoch, SubscribedTopicNames: b.SubscribedTopicNames}
+	if b.SubscribedTopicNames != nil {
+		beat.RebalanceTimeoutMillis = math.MaxInt32
+	}
+	return c.heartbeatConsumer(r, beat, Queue, command)
+}
+
+// shareQuestion is a request that waits for a coordinator, which may be on another node.
+type shareQuestion struct {
+	port.Question
+	shard   *Shard
+	request mail.Request
+	timer   port.Timer
+}
+
+// AskShareGroup takes mail.RequestShareGroup.
+func (m *Shard) AskShareGroup(r *mail.Request) {
+	b, q := r.Body.(*mail.ShareGroup), &shareQuestion{shard: m, request: *r}
+	m.Wheel.Arm(&q.timer, q, m.Now+int64(offsetsTimeout))
+	m.Ask(&q.Question, q, &mail.Message{Kind: mail.MessageShareGroup, Partition: r.Partition,
+		Group: b.Group, Body: append(appendShareSettings(nil, b.Settings), b.Member...)})
+}
+
+// Answered passes the coordinator's word on.
+func (q *shareQuestion) Answered(answer *mail.Message) {
+	q.shard.Wheel.Disarm(&q.timer)
+	b := q.request.Body.(*mail.ShareGroup)
+	if answer.Code != proto.CodeNone {
+		q.shard.Refuse(&q.request, answer.Code.Errorf("group %s: %v", core.Quote(b.Group),
+			answer.Code))
+		return
+	}
+	b.Epoch = answer.Owner
+	b.Settings, _ = parseShareSettings(answer.Body)
+	q.shard.Reply(&q.request, b)
+}
+
+// Expire gives up.
+func (q *shareQuestion) Expire() {
+	q.Withdraw()
+	q.shard.Refuse(&q.request, port.ErrTimedOutRequest)
+}
+
+// ShareGroup answers mail.MessageShareGroup. A change is answered when it is asked again and has
+// become durable.
+func (c *Coordinator) ShareGroup(r *mail.Message) {
+	change, member := parseShareSettings(r.Body)
+	answer := mail.Message{Owner: -1}
+	if change.Earliest >= 0 || change.LeaseMillis >= 0 {
+		e, err := c.wanted(r.Group, Queue)
+		switch {
+		case err != nil:
+			answer.Code = err.Code
+		case e.Kind != Queue:
+			answer.Code = proto.CodeGroupKindMismatch
+		default:
+			if e.changeShareSettings(change, r); e.Dirty || c.inFlight(e) {
+				return
+			}
+		}
+	}
+	var settings mail.ShareSettings
+	if e := c.ByName[r.Group]; e != nil && e.Kind == Queue {
+		if settings = e.shareSettings; e.Member(string(member)) != nil {
+			answer.Owner = e.Member(string(member)).Epoch
+		}
+	}
+	answer.Body = appendShareSettings(nil, settings)
+	c.shard().AnswerQuestion(r.From, r.Question, answer)
+}
+
+// changeShareSettings carries a question out once, so that a repetition undoes no later change.
+func (e *coordinated) changeShareSettings(change mail.ShareSettings, r *mail.Message) {
+	if e.changedBy == nil {
+		e.changedBy = make(map[mail.Address]uint64)
+	}
+	if r.Question <= e.changedBy[r.From] {
+		return
+	}
+	e.changedBy[r.From], e.Dirty = r.Question, true
+	if change.Earliest >= 0 {
+		e.shareSettings.Earliest = change.Earliest
+	}
+	if change.LeaseMillis >= 0 {
+		e.shareSettings.LeaseMillis = change.LeaseMillis
+	}
+	e.coordinator.Changed(e)
+}

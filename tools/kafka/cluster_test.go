@@ -1,0 +1,88 @@
+package kafka
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// startCluster starts nodes 1 to 3, whose topics have three replicas.
+func startCluster(t *testing.T) []*broker {
+	var nodes []*broker
+	var seeds []string
+	for id := 1; id <= 3; id++ {
+		listen := "127.0.0.1:" + freePort(t)
+		settings := []string{fmt.Sprint("broker.node-id=", id), "cluster.listen=" + listen,
+			"network.port=" + freePort(t), "replication.factor=3"}
+		if id > 1 {
+			settings = append(settings, "cluster.seeds="+strings.Join(seeds, ","))
+		}
+		nodes, seeds = append(nodes, startBroker(t, settings...)), append(seeds, listen)
+	}
+	for _, b := range nodes {
+		awaitBrokers(t, b, 3)
+	}
+	return nodes
+}
+
+func awaitBrokers(t *testing.T, b *broker, count int) (m *kmsg.MetadataResponse) {
+	t.Helper()
+	c := dial(t, b.kafka)
+	eventually(t, fmt.Sprint(count, " brokers"), func() bool {
+		m = c.ask(&kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
+		return len(m.Brokers) == count
+	})
+	return m
+}
+
+// coordinatorOf is the node that coordinates a group, and another one.
+func coordinatorOf(t *testing.T, nodes []*broker, group string) (it, other *broker) {
+	var id int32
+	c := dial(t, nodes[0].kafka)
+	eventually(t, "a coordinator", func() bool {
+		id = c.ask(&kmsg.FindCoordinatorRequest{CoordinatorKey: group}).(*kmsg.FindCoordinatorResponse).NodeID
+		return id > 0
+	})
+	return nodes[id-1], nodes[id%3]
+}
+
+// A group commits to partitions on all nodes, and goes on when its coordinator's node is killed.
+func TestClusterFailover(t *testing.T) {
+	nodes := startCluster(t)
+	coordinator, b := coordinatorOf(t, nodes, "billing")
+	admin := newClient(t, b)
+	createTopic(t, admin, "orders", 3)
+	member := newMember(t, b, "first")
+	consume(t, member, spread(t, b, "orders", "a", "b", "c")...)
+	awaitCommitted(t, admin, "billing", "orders", 3)
+	before := awaitBrokers(t, b, 3).Topics[0].Partitions
+
+	coordinator.kill()
+	consume(t, member, spread(t, b, "orders", "d", "e", "f")...)
+	awaitBrokers(t, b, 2)
+	// The first client would go on asking the coordinator that it knows.
+	awaitCommitted(t, newClient(t, b), "billing", "orders", 6)
+	dead := int32(slices.Index(nodes, coordinator) + 1)
+	for i, old := range before {
+		eventually(t, "a living leader that tells where the old epoch ends", func() bool {
+			p := awaitBrokers(t, b, 2).Topics[0].Partitions[i]
+			if p.Leader < 0 || p.Leader == dead {
+				return false
+			}
+			if len(p.Replicas) != 3 || !slices.Equal(p.OfflineReplicas, []int32{dead}) {
+				t.Fatalf("without node %d: %+v", dead, p)
+			}
+			end := dial(t,
+				nodes[p.Leader-1].kafka).ask(&kmsg.OffsetForLeaderEpochRequest{Version: 4,
+				Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders",
+					Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: p.Partition,
+						CurrentLeaderEpoch: p.LeaderEpoch, LeaderEpoch: old.LeaderEpoch}}}},
+			}).(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
+			return end.ErrorCode == 0 &&
+				(old.Leader != dead || p.LeaderEpoch > old.LeaderEpoch && end.EndOffset == 1)
+		})
+	}
+}

@@ -1,0 +1,92 @@
+package kafka
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// tool runs one of Kafka's against the broker.
+func (b *broker) tool(class, arguments, want string) {
+	b.t.Helper()
+	got := run(b.t, slices.Concat(java(b.t, "kafka", "org.apache.kafka.tools."+class),
+		strings.Fields(arguments), []string{"--bootstrap-server", b.kafka})...)
+	if !strings.Contains(got, want) || strings.Contains(got, "Exception") {
+		b.t.Errorf("%s %s: want %q in\n%s", class, arguments, want, got)
+	}
+}
+
+// The classes behind kafka-topics.sh and the other scripts do what operators use them for.
+func TestTools(t *testing.T) {
+	installed(t)
+	b := startBroker(t)
+	const configs, groups = "ConfigCommand", "consumer.group.ConsumerGroupCommand"
+	b.tool("TopicCommand", "--create --topic orders --partitions 1", "Created topic orders")
+	b.tool("TopicCommand", "--alter --topic orders --partitions 2", "")
+	b.tool(configs, "--alter --topic orders --add-config retention.ms=3600000", "Completed")
+	b.tool(configs, "--describe --all --broker 1", "auto.create.topics.enable=false")
+	b.tool("TopicCommand", "--describe",
+		"PartitionCount: 2 ReplicationFactor: 1 Configs: retention.ms=3600000")
+	spread(t, b, "orders", "one")
+	b.tool("consumer.ConsoleConsumer", "--topic orders --group g --from-beginning --max-messages 1",
+		"one")
+	b.tool("GetOffsetShell", "--topic orders", "orders:0:1")
+	b.tool("LogDirsCommand", "--describe", `"partition":"orders-1"`)
+	b.tool(groups, "--group g --reset-offsets --to-earliest --all-topics --execute", "g orders 0 0")
+	b.tool(groups, "--describe --all-groups", "g orders 0 0 1 1")
+	b.tool(groups, "--delete --group g", "successful")
+}
+
+// A Streams application that is killed goes on, on another machine, from its changelog.
+func TestStreams(t *testing.T) {
+	installed(t)
+	b := startBroker(t)
+	admin := newClient(t, b)
+	createTopic(t, admin, "smoke", 2)
+	for _, count := range []int{2, 4} {
+		spread(t, b, "smoke", "word", "word")
+		app := launch(t, java(t, "kafka", "Streams", b.kafka, t.TempDir())...)
+		eventually(t, "the count", func() bool {
+			return slices.Contains(app.printed(), fmt.Sprint("word=", count))
+		})
+		awaitCommitted(t, admin, "smoke", "smoke", count)
+		awaitCommitted(t, admin, "smoke",
+			"smoke-KSTREAM-AGGREGATE-STATE-STORE-0000000002-repartition", count)
+		must(t, app.Process.Kill())
+	}
+}
+
+// A distributed Connect worker makes its topics, forms its group and runs a connector.
+func TestConnect(t *testing.T) {
+	installed(t)
+	b := startBroker(t)
+	admin := newClient(t, b)
+	createTopic(t, admin, "smoke", 1)
+	rest, file := "http://127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "worker.properties")
+	settings := []string{"bootstrap.servers=" + b.kafka, "listeners=" + rest, "group.id=workers",
+		"offset.flush.interval.ms=200", "plugin.discovery=service_load",
+		"key.converter=org.apache.kafka.connect.storage.StringConverter",
+		"value.converter=org.apache.kafka.connect.storage.StringConverter"}
+	for _, topic := range []string{"config", "offset", "status"} {
+		settings = append(settings, topic+".storage.topic="+topic,
+			topic+".storage.replication.factor=1")
+	}
+	must(t, os.WriteFile(file, []byte(strings.Join(settings, "\n")), 0o600))
+	worker := launch(t, java(t, "kafka", "org.apache.kafka.connect.cli.ConnectDistributed",
+		file)...)
+	eventually(t, "a connector", func() bool {
+		response, err := http.Post(rest+"/connectors", "application/json", strings.NewReader(
+			`{"name": "print", "config": {"connector.class": "PrintSink", "topics": "smoke"}}`))
+		return err == nil && response.Body.Close() == nil &&
+			response.StatusCode == http.StatusCreated
+	})
+	spread(t, b, "smoke", "through-connect")
+	awaitCommitted(t, admin, "connect-print", "smoke", 1)
+	if !slices.Contains(worker.printed(), "through-connect") {
+		t.Errorf("the connector printed %s", worker.printed())
+	}
+}
