@@ -187,6 +187,10 @@ func (l *leasing) push(payload []byte) {
 		if p := l.parts[tp]; p != nil {
 			l.refuse(asked{p, p.base().serial}, d.Error)
 		}
+		if d.Error.Code == ErrNotLeader && !q.closed && !l.retired {
+			l.leaderChanged(tp, nil, d.Error)
+			return
+		}
 		l.loseAll(d.Error, func(m *QueueMessage) bool {
 			return m.Partition == tp.Partition && l.topic(m) == tp.TopicID
 		})

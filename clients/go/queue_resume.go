@@ -1,6 +1,7 @@
 package pulsemq
 
 import (
+	"slices"
 	"errors"
 	"time"
 
@@ -11,13 +12,46 @@ import (
 // is there. What nobody has had since is still this consumer's: over the next connection it first
 // sends the outcomes that the last one took along, and an extension for each message that it works
 // on, or that waits here. Only then it gives credit, so that none of them comes again as another
-// delivery.
+// delivery. The same goes for one partition whose leader changes.
 
 // part takes along what a subscription leaves behind whose connection has ended. It is called with
 // the lock held.
 func (l *leasing) part(err error) {
+	l.setHeldAdrift(func(*QueueMessage) bool { return true })
+	for _, t := range l.settlers {
+		t.setAdrift(t.sent, err)
+		t.sent = nil
+	}
+}
+
+// leaderChanged takes along what a subscription has of a partition that its broker leads no longer;
+// sent are outcomes that were refused for it. It is called with the lock held.
+func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, err error) {
+	l.setHeldAdrift(func(m *QueueMessage) bool {
+		return m.Partition == tp.Partition && l.topic(m) == tp.TopicID
+	})
+	if t := l.settlers[tp]; t != nil {
+		t.setAdrift(sent, err)
+	}
+	switch p := l.consumer.parts[partKey{l.names[tp], tp.Partition}]; {
+	case p == nil || p.subscription == nil: // the next subscription goes on with them
+	case p.subscription == &l.subscription:
+		l.take(p)
+		p.refused(err)
+	default:
+		p.subscription.request.(*leasing).resume(tp)
+	}
+	l.change()
+}
+
+// setHeldAdrift has messages without an outcome extended by the next subscription.
+func (l *leasing) setHeldAdrift(which func(*QueueMessage) bool) {
 	q := l.consumer
 	for m := range l.held {
+		if !which(m) {
+			continue
+		}
+		delete(l.held, m)
 		if m.settled || m.lost != nil {
 			continue
 		}
@@ -26,30 +60,32 @@ func (l *leasing) part(err error) {
 			&QueueOutcome{consumer: q, message: m, base: m.Offset, next: m.Offset + 1,
 				attempt: uint32(m.Attempt), outcome: proto.SettlementExtend, resumes: true})
 	}
-	clear(l.held)
-	waits := q.ready[:0]
-	for _, m := range q.ready {
-		if !m.adrift {
-			waits = append(waits, m)
+	q.ready = slices.DeleteFunc(q.ready, func(m *QueueMessage) bool { return m.adrift })
+}
+
+// setAdrift has the next subscription send the outcomes that wait, and those that were sent in vain.
+func (t *settler) setAdrift(sent []*QueueOutcome, err error) {
+	all := slices.Concat(sent, t.waiting)
+	t.waiting = nil
+	for i, s := range all {
+		if s.resumes {
+			t.leasing.resuming--
 		}
-	}
-	clear(q.ready[len(waits):])
-	q.ready = waits
-	for tp, t := range l.settlers {
-		for i, s := range append(t.sent, t.waiting...) {
-			switch {
-			case s.message == nil || s.outcome == proto.SettlementExtend && !s.resumes:
-				s.finish(err)
-				continue
-			case s.resumes && s.message.settled:
-				continue // its outcome is among them
-			case i < len(t.sent) && !s.resumes:
-				s.again = err
-			}
-			s.message.adrift = true
-			q.setAdrift(tp, s)
+		switch {
+		case s.message == nil:
+			s.finish(err)
+			continue
+		case s.outcome == proto.SettlementExtend && !s.resumes:
+			s.message = nil // it is not lost for that: the next subscription extends it
+			s.finish(err)
+			continue
+		case s.resumes && s.message.settled:
+			continue // its outcome is among them
+		case i < len(sent) && !s.resumes:
+			s.again = err
 		}
-		t.sent, t.waiting = nil, nil
+		s.message.adrift = true
+		t.leasing.consumer.setAdrift(t.place, s)
 	}
 }
 

@@ -29,7 +29,7 @@ type settler struct {
 
 // settle puts an outcome on the list.
 func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
-	if l.ended && s.message != nil && s.message.adrift {
+	if s.message != nil && s.message.adrift {
 		l.consumer.setAdrift(tp, s)
 		return
 	}
@@ -163,6 +163,8 @@ func (t *settler) answered(request *proto.SettleRequest, payload []byte, err err
 			t.send()
 		})
 		return
+	case errors.Is(err, ErrNotLeader) && !q.closed && !l.retired:
+		l.leaderChanged(t.place, sent, err)
 	case apart: // nothing was done because of one of them: only that one is to fail
 		for _, s := range sent {
 			s.alone = true
