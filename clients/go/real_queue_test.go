@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -208,6 +209,30 @@ func TestRealBrokerQueueOneAtATime(t *testing.T) {
 	}, pulsemq.QueueConcurrency(1), pulsemq.QueuePrefetch(1))
 	eventually(t, func() bool { return r.done() == messages })
 	stop()
+}
+
+// A backlog on one shard does not keep a member with little credit from the others.
+func TestRealBrokerQueueShardsTakeTurns(t *testing.T) {
+	t.Parallel()
+	b := realBroker(t, "--set", "broker.shards=4", "--set", "broker.reactors=1", "--set",
+		"broker.pin-threads=false")
+	client := connect(t, b)
+	const partitions, each = 8, 500
+	queueTopic(t, client, partitions, nil)
+	produceMany(t, client, 0, partitions*each, partitions)
+	var had [partitions]atomic.Int64
+	var served atomic.Int64 // partitions
+	r := &queueRun{t: t}
+	defer r.consume(client, func(_ context.Context, m *pulsemq.QueueMessage) error {
+		switch n := had[m.Partition].Add(1); {
+		case n == 5:
+			served.Add(1)
+		case n == each && served.Swap(partitions) < partitions:
+			t.Errorf("partition %d is emptied while others wait", m.Partition)
+		}
+		return nil
+	}, pulsemq.QueueConcurrency(1), pulsemq.QueuePrefetch(1))()
+	eventually(t, func() bool { return served.Load() >= partitions })
 }
 
 // The broker is killed again and again: what it has acknowledged to be settled never comes again,

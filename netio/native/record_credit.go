@@ -103,9 +103,9 @@ func (c *recordCredit) lend() {
 	if !wanting {
 		return
 	}
-	for range c.shards {
-		i := c.turn
-		c.turn = (c.turn + 1) % len(c.shards)
+	first := c.turn
+	for n := range c.shards {
+		i := (first + n) % len(c.shards)
 		loan := &c.shards[i]
 		if !c.waits(i) || free == 0 {
 			continue
@@ -114,6 +114,7 @@ func (c *recordCredit) lend() {
 		loan.wants, loan.lent = false, part
 		free -= part
 		without--
+		c.turn = (i + 1) % len(c.shards) // else a backlog here would take every single credit
 		c.sub.tell(core.ShardID(i),
 			mail.Request{Kind: mail.RequestLeaseCredit, Records: uint32(part)})
 	}
