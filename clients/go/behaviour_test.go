@@ -262,14 +262,15 @@ func TestBehaviourQueue(t *testing.T) {
 			q.mu.Unlock()
 		}
 	}
-	for action, codes := range refusals(t, 6, "again", "one by one", "fail") {
+	for action, codes := range refusals(t, 6, "again", "follow the leader", "one by one", "fail") {
 		for _, code := range codes {
 			m, err := q.Poll(within(t))
 			if err != nil {
 				t.Fatal(err)
 			}
 			refuse(c, proto.CommandSettle, &proto.Error{Code: code})
-			if err = m.Ack().Wait(within(t)); (err == nil) != (action == "again") ||
+			if err = m.Ack().Wait(within(t)); (err == nil) != (action == "again" ||
+				action == "follow the leader") ||
 				err != nil && !errors.Is(err, code) { // one alone is the one to blame
 				t.Errorf("settle, %v: %v; the page says %s", code, err, action)
 			}

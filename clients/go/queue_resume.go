@@ -1,8 +1,8 @@
 package pulsemq
 
 import (
-	"slices"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -63,7 +63,8 @@ func (l *leasing) setHeldAdrift(which func(*QueueMessage) bool) {
 	q.ready = slices.DeleteFunc(q.ready, func(m *QueueMessage) bool { return m.adrift })
 }
 
-// setAdrift has the next subscription send the outcomes that wait, and those that were sent in vain.
+// setAdrift has the next subscription send the outcomes that wait, and those that were sent in
+// vain.
 func (t *settler) setAdrift(sent []*QueueOutcome, err error) {
 	all := slices.Concat(sent, t.waiting)
 	t.waiting = nil

@@ -20,7 +20,7 @@ func TestClusterFailover(t *testing.T) {
 	}
 	nodes := newNodes(t, 3)
 	startAll(t, nodes...)
-	f := &failover{t: t, client: connect(t, nodes[0].broker), jobs: make(map[[2]int64]bool)}
+	f := &failover{t: t, client: connect(t, nodes[0].broker)}
 	if _, err := f.client.Admin().CreateTopic(within(t),
 		pulsemq.TopicSpec{Name: "orders", Partitions: failoverPartitions,
 			Replicas: 3}); err != nil {
@@ -54,8 +54,8 @@ type failover struct {
 	client *pulsemq.Client
 
 	sent, read, worked [failoverPartitions]atomic.Int64
-	longest            atomic.Int64      // that a record took, nanoseconds
-	jobs               map[[2]int64]bool // acknowledged, by partition and offset
+	longest            atomic.Int64 // that a record took, nanoseconds
+	jobs               sync.Map     // acknowledged, by partition and offset
 }
 
 // movesOn waits until both groups have had records of every partition that are not sent yet.
@@ -128,7 +128,8 @@ func (f *failover) consume(ctx context.Context) {
 }
 
 func (f *failover) work(ctx context.Context) {
-	q, err := f.client.NewQueueConsumer("shipping", pulsemq.QueueTopics("orders"))
+	q, err := f.client.NewQueueConsumer("shipping", pulsemq.QueueTopics("orders"),
+		pulsemq.QueuePrefetch(256))
 	if f.ended(ctx, "queue", err) {
 		return
 	}
@@ -138,12 +139,59 @@ func (f *failover) work(ctx context.Context) {
 			return
 		}
 		job := [2]int64{int64(m.Partition), m.Offset}
-		acknowledged, seen := f.jobs[job]
-		if acknowledged {
+		acknowledged, seen := f.jobs.LoadOrStore(job, false)
+		if acknowledged.(bool) {
 			f.t.Errorf("job %v comes again after its acknowledgement", job)
 		}
-		if f.jobs[job] = m.Ack().Wait(ctx) == nil; !seen {
+		if !seen {
 			f.worked[m.Partition].Add(1)
 		}
+		outcome := m.Ack()
+		go func() { f.jobs.CompareAndSwap(job, false, outcome.Wait(ctx) == nil) }()
 	}
+}
+
+// Jobs that are in hand while their leader stops are acknowledged at the next one.
+func TestClusterJobsOutliveTheirLeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts three brokers")
+	}
+	nodes := newNodes(t, 3)
+	startAll(t, nodes...)
+	client := connect(t, nodes[0].broker)
+	// However slow the machine is, the next leader waits for the member.
+	if _, err := client.Admin().CreateTopic(within(t), pulsemq.TopicSpec{Name: "jobs",
+		Partitions: 3, Config: map[string]string{"queue.backoff.ms": "20s"}}); err != nil {
+		t.Fatal(err)
+	}
+	sendTo(t, client, "jobs", []uint32{0, 1, 2}, 2)
+	q, err := client.NewQueueConsumer("workers", pulsemq.QueueTopics("jobs"),
+		pulsemq.QueueConcurrency(6), pulsemq.QueuePrefetch(6))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var inHand, acknowledged atomic.Int64
+	stopped := make(chan struct{})
+	ctx, cancel := context.WithCancel(within(t))
+	var worker sync.WaitGroup
+	defer worker.Wait()
+	defer cancel()
+	worker.Go(func() {
+		_ = q.Handle(ctx, func(_ context.Context, m *pulsemq.QueueMessage) error {
+			inHand.Add(1)
+			select {
+			case <-stopped:
+			case <-ctx.Done():
+			}
+			if err := m.Ack().Wait(ctx); err != nil {
+				t.Errorf("partition %d, offset %d: %v", m.Partition, m.Offset, err)
+			}
+			acknowledged.Add(1)
+			return nil
+		})
+	})
+	eventually(t, func() bool { return inHand.Load() >= 6 })
+	nodes[1].stop()
+	close(stopped)
+	eventually(t, func() bool { return acknowledged.Load() >= 6 })
 }

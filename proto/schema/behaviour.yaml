@@ -82,6 +82,7 @@ refusals:
     final: fail
     rules:
       - {action: again, codes: [OVERLOADED], doc: 'Send the same outcomes again.'}
+      - {action: follow the leader, codes: [NOT_LEADER], doc: 'Lease the partition at its next leader and send them there, as after a connection that has ended: for a second at least it gives nobody else what was leased. A client that fails them instead has the work done twice.'}
       - {action: one by one, codes: [INVALID_REQUEST, INVALID_TIMEOUT], doc: 'Nothing was done because of one of the outcomes: send each alone, so that only that one fails.'}
       - {action: fail, doc: 'Give the error to who settled the message. Its lease runs out and it comes again, unless the outcome was stored.'}
 defaults:
