@@ -368,7 +368,7 @@ type halfCloser interface {
 
 // halfClose follows the last bytes once the socket has taken them.
 func (c *Conn) halfClose() {
-	if c.halfClosed || c.socket.Buffered() > 0 {
+	if c.halfClosed || len(c.out.control) > 0 || c.socket.Buffered() > 0 {
 		return
 	}
 	c.halfClosed = true
