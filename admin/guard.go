@@ -191,12 +191,3 @@ func (g *Guard) routes(next http.Handler) http.Handler {
 type statusOnly struct{ http.ResponseWriter }
 
 func (statusOnly) Write(p []byte) (int, error) { return len(p), nil }
-
-// SecuritySample is what is counted outside of the reactors.
-type SecuritySample struct {
-	HandshakeFailures uint64 `metric:"pulsemq_tls_handshake_failures_total TLS handshakes of clients that failed."`
-	ReloadFailures    uint64 `metric:"pulsemq_certificate_reload_failures_total Times that the files of TLS were unusable; those before stay in use."`
-	CertificateLeft   int64  `metric:"pulsemq_certificate_expires_seconds Time until the first of the broker's certificates expires; 0 without TLS."`
-	AuditDropped      uint64 `metric:"pulsemq_audit_dropped_total Events that are missing in the audit log."`
-	Unprotected       int    `metric:"pulsemq_unprotected Protections (TLS, logins) that a broker which others can reach neither has nor has declined."`
-}

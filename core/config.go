@@ -136,6 +136,9 @@ type ClusterConfig struct {
 	Listen     string // HOST:PORT
 	Advertised string // HOST:PORT; empty is Listen
 	Seeds      string // HOST:PORT, with commas between them
+
+	// Files of mutual TLS between nodes; empty is none.
+	CertFile, KeyFile, CAFile, CRLFile string
 }
 
 // Enabled says whether the broker is a node of a cluster, if only the first.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"net"
 	"net/netip"
 	"net/url"
 	"strings"
@@ -104,6 +105,14 @@ func (c *Config) Confidential() bool {
 	return c.TLS.Enabled() || !c.Reachable() || c.Network.Plaintext
 }
 
+// NodesExposed says whether others reach the port for nodes without TLS, and nobody has said that
+// this is meant.
+func (c *Config) NodesExposed() bool {
+	host, _, _ := net.SplitHostPort(c.Cluster.Listen)
+	return c.Cluster.Enabled() && !HostIsLoopback(host) && c.Cluster.CertFile == "" &&
+		!c.Network.Plaintext
+}
+
 // HostIsLoopback reports whether only this machine reaches a listener on host.
 func HostIsLoopback(host string) bool {
 	addr, err := netip.ParseAddr(host)
@@ -203,6 +212,18 @@ var securityRelations = []Relation{
 	needs("tls.key-file", "tls.cert-file"),
 	needs("tls.client-ca-file", "tls.cert-file"),
 	needs("tls.client-crl-file", "tls.client-ca-file"),
+	needs("cluster.cert-file", "cluster.key-file"),
+	needs("cluster.key-file", "cluster.ca-file"),
+	needs("cluster.ca-file", "cluster.cert-file"),
+	needs("cluster.crl-file", "cluster.ca-file"),
+	{"cluster.listen", []string{"tls.cert-file", "cluster.cert-file", "network.plaintext"},
+		"with tls.cert-file only with cluster.cert-file, on loopback or with network.plaintext.",
+		func(c *Config) string {
+			if !c.TLS.Enabled() || !c.NodesExposed() {
+				return ""
+			}
+			return "whoever reaches this port could act as a node, past TLS and logins: set cluster.cert-file, or network.plaintext=true if the network keeps strangers out"
+		}},
 	needs("oidc.issuer", "oidc.audience"),
 	needs("oidc.audience", "oidc.issuer"),
 	{"oidc.issuer", []string{"tls.cert-file", "network.host", "kafka.host", "network.plaintext"},

@@ -23,6 +23,12 @@
 // put into Conn.Room. What encrypts stands there, as a stream of socket.go; a plain socket is a
 // stream itself.
 //
+// # Who a connection is
+//
+// Logins, rights and quotas lie below the sessions, so that all protocols share them: security.go
+// holds each connection against the policy, login.go runs the steps of a login beside the reactor,
+// rights.go answers the sessions, quota.go delays. local.go is the socket in the data folder.
+//
 // # A batch on its way in
 //
 // A session that has found where a batch goes passes it to Ingest while it arrives. It is copied

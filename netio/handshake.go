@@ -33,6 +33,7 @@ type handshakes struct {
 	security *Security
 	log      *slog.Logger
 	config   *tls.Config
+	most     int           // under way
 	tokens   chan struct{} // holds one for each that was computed within the last second
 	failures atomic.Uint64
 
@@ -50,9 +51,10 @@ type handshake struct {
 	from   limitKey
 }
 
-func newHandshakes(security *Security, log *slog.Logger) *handshakes {
-	h := &handshakes{security: security, log: log, waiting: make(map[limitKey][]*handshake),
-		tokens: make(chan struct{}, handshakesPerProcessor*runtime.GOMAXPROCS(0))}
+func newHandshakes(security *Security, most int, log *slog.Logger) *handshakes {
+	h := &handshakes{security: security, log: log, most: most,
+		waiting: make(map[limitKey][]*handshake),
+		tokens:  make(chan struct{}, handshakesPerProcessor*runtime.GOMAXPROCS(0))}
 	h.config = &tls.Config{GetConfigForClient: h.awaitToken}
 	return h
 }
@@ -72,7 +74,7 @@ func (h *handshakes) awaitToken(hello *tls.ClientHelloInfo) (*tls.Config, error)
 func (h *handshakes) begin(from limitKey) *handshake {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.count == handshakesMax {
+	if h.count == h.most {
 		var most []*handshake
 		for _, list := range h.waiting {
 			if len(list) > len(most) {
@@ -126,6 +128,7 @@ func (h *handshakes) run(one *handshake, conn net.Conn, s *socket) error {
 	began := time.Now()
 	secured, err := secure.Accept(one.ctx, conn, h.config)
 	if err == nil {
+		secured.Attach(&s.loop.tls, s.Write)
 		s.stream = &tlsStream{socket: s, tls: secured}
 		s.proof = proof{chains: secured.State().VerifiedChains, trust: h.security.TLS.Current(),
 			took: time.Since(began)}

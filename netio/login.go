@@ -128,7 +128,8 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 func (c *Conn) refuseLogin(claimed *access.Identity, why string) {
 	c.login.failures++
 	c.reactor.Stats.LoginsFailed++
-	c.audit(claimed, core.AuditEvent{Event: core.AuditLogin, Outcome: core.AuditDenied, Detail: why})
+	c.audit(claimed, core.AuditEvent{Event: core.AuditLogin, Outcome: core.AuditDenied,
+		Detail: why})
 }
 
 // become has the connection act as an identity from now on.

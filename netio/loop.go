@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
+
+	"github.com/pulsemq/pulsemq/netio/secure"
 )
 
 // loop drives one Reactor from one gnet event loop.
@@ -12,7 +14,7 @@ type loop struct {
 	reactor *Reactor
 	kinds   []Kind // of the reactor's sessions, by listener
 	wake    *wake
-	tls     tlsBuffers
+	tls     secure.Buffers
 	events  gnet.EventLoop
 	timer   *time.Timer // kicks when the reactor wants a turn later
 	cpu     int         // to run on, -1 for any

@@ -17,9 +17,14 @@ const (
 	// strangersMax bounds a reactor's connections without a login. The oldest gives way, so that
 	// those who never log in cannot keep others out.
 	strangersMax = 2048
+	strangersMin = 16
 	// strangerBytesMax bounds what a connection sends before its login, and so what it is answered.
 	strangerBytesMax = (loginFailuresMax + 1) * login.DataBytesMax
 )
+
+// strangerShare is how many connections may shake hands, and how many more may wait for a login:
+// together they must not use up network.max-connections.
+func strangerShare(c *core.Config) int { return max(strangersMin, c.Network.MaxConnections/4) }
 
 // Security is what all reactors share to know who a connection is. A reactor without one lets
 // everybody do everything.
@@ -94,14 +99,16 @@ func (c *Conn) expectLogin() {
 		return
 	}
 	c.Principal = stranger
-	if g.strangers.Push(c.ref); g.strangers.Len() > strangersMax {
+	most := c.reactor.settings.StrangersMax
+	if g.strangers.Push(c.ref); g.strangers.Len() > most {
 		if oldest := c.reactor.conn(g.strangers.Pop()); oldest != nil && !oldest.LoggedIn() {
-			oldest.dismiss(tooManyConnections(strangersMax, "so many wait for their login"))
+			oldest.dismiss(tooManyConnections(most, "so many wait for their login"))
+			oldest.ended -= lingerTime // the next tick frees its place
 		}
 	}
 }
 
-// admit is called before the session sees some bytes, so that they meet the newest policy.
+// admit is called before the session sees bytes or an answer, so that they meet the newest policy.
 func (c *Conn) admit() {
 	if c.login.policy != c.reactor.gate.policy {
 		c.review()

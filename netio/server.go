@@ -84,7 +84,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 		views:     o.Views,
 	}
 	if o.Security != nil && o.Security.TLS != nil {
-		s.handshakes = newHandshakes(o.Security, o.Log)
+		s.handshakes = newHandshakes(o.Security, min(handshakesMax, strangerShare(o.Config)), o.Log)
 	}
 	settings := NewSettings(o.Config)
 	for i, links := range o.Links {

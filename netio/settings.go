@@ -10,6 +10,9 @@ type Settings struct {
 	SlowReaderTimeout int64 // nanoseconds
 
 	BatchRecordsMax int
+
+	// StrangersMax bounds the connections that wait for their login.
+	StrangersMax int
 }
 
 // NewSettings takes a reactor's part out of a configuration.
@@ -19,5 +22,7 @@ func NewSettings(c *core.Config) Settings {
 		SendBufferMax:     int(c.Network.SendBufferMax),
 		SlowReaderTimeout: int64(c.Network.SlowReaderTimeout),
 		BatchRecordsMax:   c.Producer.MaxBatchSize,
+		StrangersMax: min(strangersMax,
+			max(strangersMin, strangerShare(c)/max(1, c.Broker.Reactors))),
 	}
 }

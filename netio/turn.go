@@ -109,6 +109,11 @@ func (r *Reactor) Paused(time int64) { r.asleep += time }
 // deliver hands one answer to its session.
 func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
 	c := r.conn(a.Conn)
+	if c != nil && a.Batches != nil {
+		r.Refresh() // the records may be newer than the turn
+		r.gate.follow(r.view)
+		c.admit()
+	}
 	if c == nil || c.state != connOpen {
 		r.Return(shard, a.Batches)
 		return

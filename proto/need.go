@@ -8,10 +8,9 @@ type Need struct {
 	// Open commands are served before a login.
 	Open bool
 
-	Topic    Right // on each topic that the request names
-	AnyTopic Right // on at least one topic
-	Group    Right
-	Cluster  Right
+	Topic   Right // on each topic that the request names
+	Group   Right
+	Cluster Right
 	// Managers says that manage on the group, with see on the topic, does as well.
 	Managers bool
 }

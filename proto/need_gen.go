@@ -15,7 +15,7 @@ var needs = [128]Need{
 	CommandVerifyTopic:      {Listed: true, Topic: RightManage},
 	CommandDescribeTopic:    {Listed: true, Topic: RightSee},
 	CommandListOffsets:      {Listed: true, Topic: RightSee},
-	CommandInitProducer:     {Listed: true, AnyTopic: RightProduce},
+	CommandInitProducer:     {Listed: true},
 	CommandProduce:          {Listed: true, Topic: RightProduce},
 	CommandFetch:            {Listed: true, Topic: RightConsume},
 	CommandSubscribe:        {Listed: true, Topic: RightConsume},

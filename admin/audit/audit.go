@@ -17,8 +17,8 @@ const (
 	// queueMax bounds the events that wait for the disk. Logins and uses of rights get half of it:
 	// strangers cause those, and must not crowd out the line of a change.
 	queueMax = 8192
-	// repeatsMax bounds the different denials that are counted instead of written.
-	repeatsMax = 4096
+	// repeatsMax bounds the different denials of a minute that get lines of their own.
+	repeatsMax = 1024
 	// textBytesMax bounds a text that a client has chosen.
 	textBytesMax = 1024
 
@@ -70,9 +70,11 @@ func (l *Log) Record(e core.AuditEvent) {
 			l.repeats[like] = count + 1
 			return
 		}
-		if len(l.repeats) < repeatsMax {
-			l.repeats[like] = 0
+		if len(l.repeats) >= repeatsMax { // a flood of them must not push history out
+			l.repeats[core.AuditEvent{Event: e.Event, Outcome: e.Outcome, Detail: "others"}]++
+			return
 		}
+		l.repeats[like] = 0
 	}
 	l.enqueue(e, 0)
 }

@@ -45,6 +45,8 @@ var floors = []floor{
 	{"single-sync", figureBroker, report.UnitRecords, report.AtLeast(500e3)},
 	{"one-sync", figureAbove, report.UnitMillis, report.AtMost(0.3)},
 	{"sdk-sync", figureBroker, report.UnitRecords, report.AtLeast(1e6)},
+	{"tls", figureTLSBatches, report.UnitShare, report.AtLeast(0.55)},
+	{"tls", figureTLSSingles, report.UnitShare, report.AtLeast(0.80)},
 	{"fetch-cold", figureBroker, report.UnitBytes, report.AtLeast(1200)},
 	{"fetch-tail", figureBroker, report.UnitBytes, report.AtLeast(2000)},
 	{"fetch-sdk", figureClient, report.UnitRecords, report.AtLeast(2e6)},

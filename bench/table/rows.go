@@ -48,6 +48,8 @@ func rows() []Row {
 		{Name: "sdk-sync",
 			workload: "Go SDK producer, 256 B records one by one through its API, `sync`",
 			measure:  paired(sdkArgs, "sync")},
+		{Name: "tls", workload: "TLS 1.3, a login and rights against none, 256 B, `none`",
+			measure: measureTLS, alone: true},
 		{Name: "fetch-cold", workload: "catch-up fetch, one consumer, cold",
 			measure: measureFetchCold, alone: true},
 		{Name: "fetch-tail", workload: "fetch, one consumer, tailing from cache",

@@ -34,7 +34,9 @@ type Access struct {
 }
 
 // NewSecret makes up a secret of 256 random bits.
-func NewSecret() string { return proto.SecretPrefix + base64.RawURLEncoding.EncodeToString(random(32)) }
+func NewSecret() string {
+	return proto.SecretPrefix + base64.RawURLEncoding.EncodeToString(random(32))
+}
 
 func random(bytes int) []byte {
 	b := make([]byte, bytes)
@@ -67,14 +69,16 @@ func (a *Admin) CreateUser(ctx context.Context, name, secret string, roles ...st
 	changes := []AccessChange{{Op: proto.AccessOpCreate, Principal: user},
 		{Op: proto.AccessOpSetSecret, Principal: user, Secret: verifier}}
 	for _, role := range roles {
-		changes = append(changes, AccessChange{Op: proto.AccessOpAssign, Principal: user, Role: role})
+		changes = append(changes, AccessChange{Op: proto.AccessOpAssign, Principal: user,
+			Role: role})
 	}
 	return a.alterAccess(ctx, changes)
 }
 
 // RotateSecret gives a user a new secret. The one before stays valid for keepOld; then the
 // connections that have used it are closed.
-func (a *Admin) RotateSecret(ctx context.Context, name, secret string, keepOld time.Duration) error {
+func (a *Admin) RotateSecret(ctx context.Context, name, secret string,
+	keepOld time.Duration) error {
 	user, salt := "user:"+name, random(proto.ScramSaltBytes)
 	if keepOld > 0 { // a login is told one salt, whichever secret it has
 		all, err := a.DescribeAccess(ctx)

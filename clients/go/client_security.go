@@ -76,7 +76,8 @@ func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []str
 	}
 	scheme := conn.Scheme(brokers)
 	if s.encrypt && scheme == conn.SchemePlain {
-		return nil, fmt.Errorf("broker list %q is plain, and TLS is asked for: write mqs://", brokers)
+		return nil, fmt.Errorf("broker list %q is plain, and TLS is asked for: write mqs://",
+			brokers)
 	}
 	if o.Login = s.login; s.encrypt || scheme == conn.SchemeTLS {
 		if _, err := s.tlsConfig(); err != nil {

@@ -84,7 +84,9 @@ func (p *Permissions) On(resource proto.Resource, name string) Rights {
 }
 
 // SeesGroup says whether a group may be listed.
-func (p *Permissions) SeesGroup(name string) bool { return p.On(proto.ResourceGroup, name)&see != 0 }
+func (p *Permissions) SeesGroup(name string) bool {
+	return p.On(proto.ResourceGroup, name)&see != 0
+}
 
 // OnAnyTopic are the rights on at least one topic.
 func (p *Permissions) OnAnyTopic() Rights { return p.on[proto.ResourceTopic].anywhere }

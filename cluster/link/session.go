@@ -88,7 +88,8 @@ type Session struct {
 	want   core.NodeID  // who was dialed, 0: whoever is there
 	state  state
 	peer   Hello
-	err    error // why it was closed
+	proved core.NodeID // by a certificate; 0 without TLS
+	err    error       // why it was closed
 
 	in  input
 	out []byte // frames to write with the next Flush or batch
@@ -154,6 +155,9 @@ func (s *Session) Pulse() bool {
 	return s.state == stateOpen && s.shard == Control &&
 		s.dialed == (s.self.Hello.Node < s.peer.Node)
 }
+
+// Certify says which node the other end has proved to be, before anything is received.
+func (s *Session) Certify(node core.NodeID) { s.proved = node }
 
 func (s *Session) hello() {
 	hello := s.self.Hello
@@ -396,6 +400,10 @@ func (s *Session) greeted(head []byte) (err error) {
 		s.peer.Link = s.shard
 	} else if s.shard = s.peer.Link; s.shard != Control && int(s.shard) >= s.peer.Shards {
 		return fmt.Errorf("%w: the link of shard %d of %d", ErrProtocol, s.shard, s.peer.Shards)
+	}
+	if s.proved != 0 && s.peer.Node != s.proved {
+		return &Refusal{Reason: ReasonNode,
+			Text: fmt.Sprintf("node %d shows the certificate of node %d", s.peer.Node, s.proved)}
 	}
 	if refusal := s.self.Check(&s.peer); refusal != nil {
 		return refusal

@@ -91,6 +91,7 @@ func testSelf(node core.NodeID) *Self {
 
 // pair are both ends of one connection; move takes everything to the other end.
 type pair struct {
+	proved  core.NodeID // what end 1 has seen in a certificate
 	self    [2]*Self
 	conn    [2]*testConn
 	owner   [2]*testOwner
@@ -107,6 +108,7 @@ func newPair(change func(p *pair)) *pair {
 	}
 	p.session[0] = p.self[0].Dial(p.conn[0], p.owner[0], p.link, 2)
 	p.session[1] = p.self[1].Accept(p.conn[1], p.owner[1])
+	p.session[1].Certify(p.proved)
 	p.move()
 	return p
 }
@@ -191,6 +193,9 @@ func TestRefusals(t *testing.T) {
 		{"itself", func(p *pair) { p.self[1] = p.self[0] }, ReasonSelf, "back to itself"},
 		{"two of one number", func(p *pair) { p.self[0].Hello.Node = 2 }, ReasonNumber,
 			"two nodes have the number 2"},
+		{"its own certificate", func(p *pair) { p.proved = 1 }, 0, ""},
+		{"another's certificate", func(p *pair) { p.proved = 3 }, ReasonNode,
+			"node 1 shows the certificate of node 3"},
 		{"another node than dialed", func(p *pair) { p.self[1].Hello.Node = 5 }, ReasonNode,
 			"node 5 answers where node 2"},
 	} {

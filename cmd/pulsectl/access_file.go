@@ -144,7 +144,8 @@ func readDeclarations(path string) (map[string]*access.Entry, error) {
 }
 
 // planAccess lists the changes that lead to what is wanted. Roles are there before they are given.
-func planAccess(p *access.Policy, wanted map[string]*access.Entry, prune bool) []proto.AccessChange {
+func planAccess(p *access.Policy, wanted map[string]*access.Entry,
+	prune bool) []proto.AccessChange {
 	var first, rest []proto.AccessChange
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		has := p.Entry(name)

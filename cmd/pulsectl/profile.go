@@ -55,7 +55,8 @@ func readProfiles() (*profiles, error) {
 
 func (p *profiles) write() error {
 	if p.path == "" {
-		return fmt.Errorf("there is no home folder for the profiles: name a file in %s", profilesEnv)
+		return fmt.Errorf("there is no home folder for the profiles: name a file in %s",
+			profilesEnv)
 	}
 	text, err := yaml.Marshal(p)
 	if err != nil {

@@ -32,8 +32,10 @@ clients reach it. To issue a name again renews it. No broker is asked, and none 
 			switch {
 			case err != nil || life <= 0:
 				return usagef("--valid %q: wants a time such as 90d", valid)
-			case names[0] == "" || strings.EqualFold(names[0], "ca") || strings.Contains(names[0], "/"):
-				return usagef("%q cannot be the first name, after which the files are called", names[0])
+			case names[0] == "" || strings.EqualFold(names[0], "ca") ||
+				strings.Contains(names[0], "/"):
+				return usagef("%q cannot be the first name, after which the files are called",
+					names[0])
 			case (client || node) && len(names) > 1:
 				return usagef("a client or a node has one name")
 			}

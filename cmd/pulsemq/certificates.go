@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
@@ -28,6 +30,7 @@ const (
 // certificates keeps the files of TLS up to date while the broker runs.
 type certificates struct {
 	clients  *secure.Store // nil without TLS
+	nodes    *secure.Store // the same
 	watched  []*watchedStore
 	log      *slog.Logger
 	failures atomic.Uint64
@@ -46,13 +49,39 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 	if tls := &c.TLS; tls.Enabled() {
 		all.clients, err = all.open(secure.Options{CertFile: tls.CertFile, KeyFile: tls.KeyFile,
 			CAFile: tls.ClientCAFile, CRLFile: tls.ClientCRLFile, MinVersion: tls.MinVersion,
-			Name: tls.ClientName, Mutual: c.Security.Login == core.LoginNone})
+			Name: tls.ClientName, Mutual: c.Security.Login == core.LoginNone,
+			Check: func(s *secure.Set) error { return apart(s, all.nodes) }})
 		if err != nil {
-			return nil, fmt.Errorf("TLS for clients (tls.cert-file and the keys beside it): %w", err)
+			return nil, fmt.Errorf("TLS for clients (tls.cert-file and the keys beside it): %w",
+				err)
 		}
 		capTLSConnections(c, log)
 	}
+	if cluster := &c.Cluster; cluster.CertFile != "" {
+		all.nodes, err = all.open(secure.Options{CertFile: cluster.CertFile,
+			KeyFile: cluster.KeyFile, CAFile: cluster.CAFile, CRLFile: cluster.CRLFile,
+			MinVersion: core.TLS13, Mutual: true,
+			Check: func(s *secure.Set) error {
+				if id, _ := peer.NodeOf(s.Own.Leaf); id != c.Broker.NodeID {
+					return fmt.Errorf("%s needs the common name node-%d", cluster.CertFile,
+						c.Broker.NodeID)
+				}
+				return apart(s, all.clients)
+			}})
+		if err != nil {
+			return nil, fmt.Errorf("TLS between nodes (cluster.cert-file and the keys beside it): %w",
+				err)
+		}
+	}
 	return all, nil
+}
+
+// apart keeps a client's certificate from being a node's.
+func apart(s *secure.Set, other *secure.Store) error {
+	if other != nil && s.SharesAuthority(other.Current()) {
+		return errors.New("cluster.ca-file and tls.client-ca-file share an authority: nodes need their own")
+	}
+	return nil
 }
 
 func (c *certificates) open(o secure.Options) (*secure.Store, error) {

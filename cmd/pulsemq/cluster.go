@@ -50,7 +50,7 @@ func (b *broker) connect(n *reactor.Node, between *mail.Nodes) (err error) {
 	b.nodes, err = peer.ConnectNodes(peer.NodesOptions{
 		Node: b.config.Broker.NodeID, Incarnation: n.Incarnation, Start: n.Starts,
 		Listen: b.config.Cluster.Listen, Seeds: b.config.Cluster.SeedList(), Mail: between,
-		Clock: b.clock, Log: b.log,
+		Clock: b.clock, Log: b.log, TLS: b.security.certificates.nodes,
 	})
 	return err
 }

@@ -36,6 +36,9 @@ func newGreeting(c *core.Config, clients, admin, program string) greeting {
 			g.pulsectl = beside
 		}
 	}
+	if c.TLS.Enabled() {
+		clients = "mqs://" + clients
+	}
 	if clients != "127.0.0.1:9090" {
 		g.pulsectl += " --brokers " + clients
 	}

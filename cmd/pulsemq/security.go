@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/pulsemq/pulsemq/admin"
 	"github.com/pulsemq/pulsemq/admin/audit"
@@ -95,14 +96,12 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 			Object: "pulsemq:" + core.Version, Detail: s.settings()})
 	}
 	socket := "unix:" + filepath.Join(c.Storage.DataDir, netio.SocketName)
-	switch {
-	case s.policy().HasAdministrator():
-	case c.Security.AdminFile != "":
-		// Another node may have been quicker.
-		if err := s.createAdministrator(ctx, socket); err != nil && !s.policy().HasAdministrator() {
+	if c.Security.AdminFile != "" && !s.policy().HasAdministrator() {
+		if err := s.createAdministrator(ctx, socket); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("security.admin-file %s: %w", c.Security.AdminFile, err)
 		}
-	case s.Logins.Required(s.policy()):
+	}
+	if p := s.policy(); s.Logins.Required(p) && !p.HasAdministrator() {
 		s.log.Warn("logins are required, and there is no administrator", "make_one",
 			"pulsectl --brokers "+socket+" user create NAME --admin")
 	}
@@ -121,6 +120,11 @@ func (s *security) settings() string {
 	return strings.Join(list, " ")
 }
 
+const (
+	createTriesMax = 100
+	createPause    = 100 * time.Millisecond
+)
+
 func (s *security) createAdministrator(ctx context.Context, socket string) error {
 	text, err := os.ReadFile(s.config.Security.AdminFile)
 	if err != nil {
@@ -135,18 +139,33 @@ func (s *security) createAdministrator(ctx context.Context, socket string) error
 		return err
 	}
 	defer client.Close()
-	_, err = client.Admin().CreateUser(ctx, name, secret, access.RoleAdmin)
-	return err
+	// Nodes that start together all try, and one that is too late sees the user a moment after its
+	// refusal. A user who exists is left as it is.
+	for tries := 1; s.policy().Entry(access.User+name) == nil; tries++ {
+		_, err = client.Admin().CreateUser(ctx, name, secret, access.RoleAdmin)
+		if err == nil || ctx.Err() != nil || !s.config.Cluster.Enabled() ||
+			tries == createTriesMax {
+			return err
+		}
+		time.Sleep(createPause)
+	}
+	return nil
 }
 
 // gaps are the protections that a broker which others can reach neither has nor has declined.
 func (s *security) gaps() (gaps []string) {
 	c := s.config
 	if !c.Confidential() {
-		gaps = append(gaps, "no TLS: set tls.cert-file and tls.key-file, or network.plaintext=true if that is meant")
+		gaps = append(gaps,
+			"no TLS: set tls.cert-file and tls.key-file, or network.plaintext=true if that is meant")
 	}
 	if c.Reachable() && c.Security.Login != core.LoginNone && !s.Logins.Required(s.policy()) {
-		gaps = append(gaps, "no logins: create a user (docs/operations/security.md), or set security.login=none if that is meant")
+		gaps = append(gaps,
+			"no logins: create a user (docs/operations/security.md), or set security.login=none if that is meant")
+	}
+	if c.NodesExposed() {
+		gaps = append(gaps,
+			"no TLS between nodes: set cluster.cert-file, or network.plaintext=true if that is meant")
 	}
 	return gaps
 }

@@ -46,8 +46,10 @@ type keys struct {
 
 func newKeys(c core.OIDCConfig, authorities *x509.CertPool, log *slog.Logger) *keys {
 	return &keys{oidc: c, log: log, client: &http.Client{
-		Timeout:       fetchTimeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Timeout: fetchTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse
+		},
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
 			MaxResponseHeaderBytes: fetchBytesMax,
 			TLSClientConfig:        &tls.Config{RootCAs: authorities}},

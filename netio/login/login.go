@@ -7,7 +7,6 @@
 package login
 
 import (
-	"crypto/rand"
 	"crypto/x509"
 	"errors"
 	"log/slog"
@@ -39,16 +38,15 @@ type Authenticator struct {
 	deriving chan struct{}
 
 	// Tests replace these.
-	hash  scram.HashGeneratorFcn
-	nonce func() string
-	now   func() time.Time
+	hash scram.HashGeneratorFcn
+	now  func() time.Time
 }
 
 // New returns the authenticator of a configuration. It asks the issuer nothing before the first
 // token comes. issuerCAs are the authorities of the issuer's certificate; nil is the system's.
 func New(c *core.Config, issuerCAs *x509.CertPool, log *slog.Logger) *Authenticator {
 	a := &Authenticator{mode: c.LoginMode(), mechanisms: []string{proto.MechanismSCRAM},
-		deriving: make(chan struct{}, 1), hash: scram.SHA256, nonce: rand.Text, now: time.Now}
+		deriving: make(chan struct{}, 1), hash: scram.SHA256, now: time.Now}
 	if c.Confidential() {
 		a.mechanisms = append(a.mechanisms, proto.MechanismPlain)
 	}

@@ -56,7 +56,7 @@ type scramExchange struct {
 }
 
 func (x *Exchange) scramFirst(p *access.Policy, message string) ([]byte, error) {
-	s, nonce, reply := new(scramExchange), x.authenticator.nonce(), ""
+	s, nonce, reply := new(scramExchange), rand.Text(), ""
 	for i := range s.conversations {
 		server, err := x.authenticator.hash.NewServer(
 			func(name string) (scram.StoredCredentials, error) {

@@ -94,13 +94,17 @@ func (s *session) logChange(id uint64, err *proto.Error) {
 	delete(s.changes, id)
 	switch {
 	case err == nil:
-		s.log(slog.LevelInfo, c.message, c.attrs)
-		s.audit(c, core.AuditOK)
+		s.logDone(c)
 	case err.Code == proto.CodeTimedOut:
 		s.logUnanswered(c)
 	default:
 		s.audit(c, core.AuditFailed)
 	}
+}
+
+func (s *session) logDone(c *change) {
+	s.log(slog.LevelInfo, c.message, c.attrs)
+	s.audit(c, core.AuditOK)
 }
 
 func (s *session) logUnanswered(c *change) {

@@ -2,7 +2,6 @@ package native
 
 import (
 	"bytes"
-	"log/slog"
 	"time"
 
 	"github.com/pulsemq/pulsemq/netio"
@@ -40,8 +39,9 @@ func (s *session) operate(id uint64, m proto.Message, p []byte) {
 		s.refuse(id, proto.CodeInvalidRequest.Errorf("%v is not served here", m.Command()))
 		return
 	case r.operations == operationsMax:
-		s.refuse(id, proto.CodeOverloaded.Errorf("%d requests of operators are under way; try again",
-			operationsMax))
+		s.refuse(id,
+			proto.CodeOverloaded.Errorf("%d requests of operators are under way; try again",
+				operationsMax))
 		return
 	}
 	r.operations++
@@ -57,8 +57,8 @@ func (s *session) operate(id uint64, m proto.Message, p []byte) {
 func (s *session) operated(id uint64, request, answer proto.Message, err error) {
 	s.reactor.operations--
 	if a, ok := answer.(*proto.CloseConnectionResponse); ok && a.Closed {
-		s.log(slog.LevelInfo, "a connection was closed",
-			[]any{"connection", request.(*proto.CloseConnectionRequest).Connection})
+		s.logDone(&change{"a connection was closed",
+			[]any{"connection", request.(*proto.CloseConnectionRequest).Connection}})
 	}
 	switch {
 	case s.state != stateOpen || !s.endPending(id):

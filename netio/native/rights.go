@@ -22,8 +22,6 @@ func (s *session) allowCommand(command proto.Command) *proto.Error {
 		return proto.CodeNotAllowed.Errorf("no right allows %v", command)
 	case need.Cluster != proto.RightNone:
 		return s.conn.Allow(proto.ResourceCluster, "", need.Cluster)
-	case need.AnyTopic != proto.RightNone:
-		return s.conn.AllowAnyTopic(need.AnyTopic)
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ type conn struct {
 	loop    *Loop
 	link    *link.Link // that has dialed it; nil if it was accepted
 	socket  gnet.Conn
+	tls     *connTLS // nil: plain
 	session *link.Session
 	remote  string
 	closed  bool
@@ -34,14 +35,21 @@ func (c *conn) opened(socket gnet.Conn) bool {
 	} else {
 		c.session = c.loop.peers.Accept(c)
 	}
+	if c.session != nil && c.tls != nil {
+		c.session.Certify(c.tls.node)
+	}
 	return c.session != nil
 }
 
 // traffic takes what has arrived.
 func (c *conn) traffic() {
 	b, _ := c.socket.Next(-1) // without an error: all that there is
-	c.session.Receive(b)
-	c.readDirect()
+	if c.tls != nil {
+		c.decrypt(b)
+	} else {
+		c.session.Receive(b)
+		c.readDirect()
+	}
 	c.session.Flush()
 }
 
@@ -68,6 +76,13 @@ func (c *conn) readDirect() {
 
 // Write queues p.
 func (c *conn) Write(p []byte) error {
+	if c.tls != nil {
+		return c.tls.Encrypt(p)
+	}
+	return c.writePlain(p)
+}
+
+func (c *conn) writePlain(p []byte) error {
 	if c.closed {
 		return net.ErrClosed
 	}
@@ -77,6 +92,9 @@ func (c *conn) Write(p []byte) error {
 
 // Writev queues the slices as one write.
 func (c *conn) Writev(ps [][]byte) error {
+	if c.tls != nil {
+		return c.tls.Encrypt(ps...)
+	}
 	if c.closed {
 		return net.ErrClosed
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure"
 )
 
 // readBufferBytes is what one read of a socket takes at most.
@@ -28,6 +29,8 @@ type Options struct {
 	Log   *slog.Logger
 	// Listen is the HOST:PORT at which other nodes connect.
 	Listen string
+	// TLS has this node's certificate and the authority of all nodes; nil is plain.
+	TLS *secure.Store
 	// The loop's thread calls these with each tick, after a Kick, and at the end of every event.
 	// They may be nil.
 	Ticked, Kicked, Flush func()
@@ -41,6 +44,7 @@ type Loop struct {
 	client   *gnet.Client
 	events   gnet.EventLoop
 	listener *net.TCPListener
+	tls      loopTLS
 
 	wake   *os.File    // the loop reads the other end
 	kicked atomic.Bool // a byte is under way there
@@ -190,8 +194,12 @@ func (l *Loop) dial(k *link.Link) {
 		defer l.helpers.Done()
 		dialer := net.Dialer{Timeout: dialTimeMax}
 		socket, err := dialer.DialContext(l.stopping, "tcp", address)
+		c := &conn{loop: l, link: k, remote: address}
+		if err == nil && l.options.TLS != nil {
+			err = l.handshake(l.stopping, socket, c)
+		}
 		if err == nil {
-			err = l.enroll(socket.(*net.TCPConn), &conn{loop: l, link: k, remote: address})
+			err = l.enroll(socket.(*net.TCPConn), c)
 		}
 		if err != nil {
 			l.Do(func() { l.peers.Failed(k, err) })
@@ -212,6 +220,10 @@ func (l *Loop) accept() {
 		}
 		if err == nil {
 			c := &conn{loop: l, remote: socket.RemoteAddr().String()}
+			if l.options.TLS != nil {
+				l.acceptTLS(socket, c)
+				continue
+			}
 			if err = l.enroll(socket, c); err == nil {
 				continue
 			}

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
@@ -14,6 +15,7 @@ type NodesOptions struct {
 	Start       uint64 // counts the starts of the data folder
 	Listen      string // HOST:PORT
 	Seeds       []string
+	TLS         *secure.Store // nil: plain
 	Mail        *mail.Nodes
 	Clock       core.Clock
 	Log         *slog.Logger
@@ -27,7 +29,7 @@ type Nodes struct{ loop *Loop }
 func ConnectNodes(o NodesOptions) (*Nodes, error) {
 	r := NewRouter(o)
 	loop, err := Start(Options{Peers: r.Peers, Clock: o.Clock, Log: o.Log, Listen: o.Listen,
-		Ticked: r.Tick, Kicked: r.Send, Flush: r.Flush})
+		TLS: o.TLS, Ticked: r.Tick, Kicked: r.Send, Flush: r.Flush})
 	if err != nil {
 		return nil, err
 	}

@@ -1,8 +1,8 @@
 // Package secure is TLS for event loops, and the certificates that it needs.
 //
 // A handshake runs in a goroutine on the blocking socket. After it the same connection of
-// crypto/tls is driven over memory: Feed and Read decrypt what an event has brought, Seal encrypts
-// into a buffer. Nothing blocks, because the wire below crypto/tls answers with a time-out when its
+// crypto/tls is driven over memory: Decrypt takes what an event has brought, and Encrypt fills
+// a buffer. Nothing blocks, because the wire below crypto/tls answers with a time-out when its
 // bytes are used up, and crypto/tls lets such a read be repeated.
 package secure
 
@@ -15,13 +15,12 @@ import (
 	"time"
 )
 
-// RecordBytesMax is the most plain text in one record of TLS.
-const RecordBytesMax = 16 << 10
-
 // Conn is a connection of TLS behind its handshake. One thread uses it at a time.
 type Conn struct {
-	tls  *tls.Conn
-	wire wire
+	tls     *tls.Conn
+	wire    wire
+	buffers *Buffers
+	write   func([]byte) error
 }
 
 // Accept shakes hands as the server. It reads no byte beyond the handshake from the socket, which
@@ -48,42 +47,6 @@ func handshake(ctx context.Context, socket net.Conn, config *tls.Config,
 
 // State is what the handshake has found.
 func (c *Conn) State() tls.ConnectionState { return c.tls.ConnectionState() }
-
-// Feed takes bytes from the socket. Read has to be called until it has used them up.
-func (c *Conn) Feed(b []byte) { c.wire.in = b }
-
-// Read decrypts into p until that is full or the fed bytes are used up. An error ends the
-// connection; io.EOF is the other side's orderly end.
-func (c *Conn) Read(p []byte) (n int, err error) {
-	for n < len(p) && err == nil {
-		var more int
-		more, err = c.tls.Read(p[n:])
-		n += more
-	}
-	if err == os.ErrDeadlineExceeded {
-		err = nil
-	}
-	return n, err
-}
-
-// Owes says whether Read has left something to be sent: an alert, or the answer to a key update.
-// The next Seal brings it.
-func (c *Conn) Owes() bool { return len(c.wire.out) > 0 }
-
-// Seal appends the records for p to out.
-func (c *Conn) Seal(out, p []byte) ([]byte, error) {
-	c.wire.out = append(out, c.wire.out...)
-	_, err := c.tls.Write(p)
-	out, c.wire.out = c.wire.out, nil
-	return out, err
-}
-
-// SealEnd appends the alert which says that no more bytes come.
-func (c *Conn) SealEnd(out []byte) []byte {
-	_ = c.tls.CloseWrite() // into memory
-	out, c.wire.out = append(out, c.wire.out...), nil
-	return out
-}
 
 // wire is what crypto/tls reads and writes: the socket during the handshake, memory after it.
 //
@@ -116,7 +79,6 @@ func (w *wire) take(p []byte) (int, error) {
 		return w.Conn.Read(p)
 	}
 	if len(w.in) == 0 {
-		w.in = nil
 		return 0, os.ErrDeadlineExceeded
 	}
 	n := copy(p, w.in)

@@ -113,6 +113,18 @@ func (s *Set) Trusts(chains Chains) bool {
 	return rooted
 }
 
+// SharesAuthority says whether two sets trust the same key.
+func (s *Set) SharesAuthority(other *Set) bool {
+	for _, ours := range s.authorities {
+		for _, theirs := range other.authorities {
+			if slices.Equal(ours.RawSubjectPublicKeyInfo, theirs.RawSubjectPublicKeyInfo) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Identity is who a verified certificate names; nil without one.
 func (s *Set) Identity(chains Chains) (*access.Identity, error) {
 	if len(chains) == 0 {

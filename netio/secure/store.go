@@ -20,6 +20,8 @@ type Options struct {
 	Mutual     bool
 	MinVersion core.TLSVersion
 	Name       core.CertificateName
+	// Check may refuse a set before it is used.
+	Check func(*Set) error
 }
 
 // Store holds the newest usable contents of the files. One goroutine reloads it, any may read it.
@@ -61,7 +63,8 @@ func (s *Store) Reload() (changed bool, err error) {
 	if set.Own, err = tls.X509KeyPair(contents[0], contents[1]); err != nil {
 		return false, fmt.Errorf("certificate %s with key %s: %w", o.CertFile, o.KeyFile, err)
 	}
-	if leaf, now := set.Own.Leaf, time.Now(); now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
+	if leaf, now := set.Own.Leaf, time.Now(); now.Before(leaf.NotBefore) ||
+		now.After(leaf.NotAfter) {
 		return false, fmt.Errorf("certificate %s is valid from %s to %s, and not now", o.CertFile,
 			leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
 	}
@@ -72,6 +75,11 @@ func (s *Store) Reload() (changed bool, err error) {
 		return false, fmt.Errorf("revocation lists %s: %w", o.CRLFile, err)
 	}
 	set.configure(o)
+	if o.Check != nil {
+		if err := o.Check(set); err != nil {
+			return false, err
+		}
+	}
 	s.contents = contents
 	s.current.Store(set)
 	return true, nil

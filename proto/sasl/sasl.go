@@ -91,5 +91,6 @@ func Verifier(secret string, salt []byte) (*proto.AccessSecret, error) {
 	}
 	keys, err := client.GetStoredCredentialsWithError(
 		scram.KeyFactors{Salt: string(salt), Iters: proto.ScramIterations})
-	return &proto.AccessSecret{Salt: salt, StoredKey: keys.StoredKey, ServerKey: keys.ServerKey}, err
+	return &proto.AccessSecret{Salt: salt, StoredKey: keys.StoredKey,
+		ServerKey: keys.ServerKey}, err
 }

@@ -1,6 +1,6 @@
 # Which rights each command needs: on the topics that it names, on its group, on the cluster. The broker, its tests
 # and docs/protocol/rights.md read this table. A command needs a row.
-#   open: served before a login.  login: needs a login and no right.  any_topic: the right on at least one topic.
+#   open: served before a login.  login: needs a login and no right.
 #   managers: manage on the group with see on the topic does as well.
 access:
   - {command: HELLO, open: true}
@@ -15,7 +15,7 @@ access:
   - {command: VERIFY_TOPIC, topic: manage}
   - {command: DESCRIBE_TOPIC, topic: see}
   - {command: LIST_OFFSETS, topic: see}
-  - {command: INIT_PRODUCER, any_topic: produce}
+  - {command: INIT_PRODUCER, login: true, doc: 'A missing right is told by PRODUCE, which names the topic.'}
   - {command: PRODUCE, topic: produce}
   - {command: FETCH, topic: consume}
   - {command: SUBSCRIBE, topic: consume}

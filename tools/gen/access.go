@@ -13,7 +13,6 @@ type accessRow struct {
 	Open     bool   `yaml:"open"`
 	Login    bool   `yaml:"login"`
 	Topic    string `yaml:"topic"`
-	AnyTopic string `yaml:"any_topic"`
 	Group    string `yaml:"group"`
 	Cluster  string `yaml:"cluster"`
 	Managers bool   `yaml:"managers"`
@@ -30,7 +29,7 @@ func (s *schema) checkAccess() error {
 		}
 	}
 	for _, r := range s.access {
-		if (r.Open || r.Login) == (r.Topic+r.AnyTopic+r.Group+r.Cluster != "") {
+		if (r.Open || r.Login) == (r.Topic+r.Group+r.Cluster != "") {
 			return fmt.Errorf("access.yaml, %s: a row names rights, or says open or login",
 				r.Command)
 		}
@@ -45,7 +44,7 @@ func (s *schema) accessGo() (file, error) {
 	b.WriteString("package proto\n\nvar needs = [128]Need{\n")
 	for _, r := range s.access {
 		fmt.Fprintf(&b, "Command%s: {Listed: true", camel(r.Command))
-		for _, f := range [][2]string{{"Topic", r.Topic}, {"AnyTopic", r.AnyTopic},
+		for _, f := range [][2]string{{"Topic", r.Topic},
 			{"Group", r.Group}, {"Cluster", r.Cluster}} {
 			if f[1] != "" {
 				fmt.Fprintf(&b, ", %s: Right%s", f[0], camel(f[1]))
@@ -73,12 +72,10 @@ func (d *docs) accessTable() {
 			note = "Served before a login. "
 		case r.Login:
 			note = "Any login. "
-		case r.AnyTopic != "":
-			note = "On any one topic. "
 		case r.Managers:
 			note = "Or manage on the group with see on the topic. "
 		}
 		d.p("| [%s](%s.md) | %s | %s | %s | %s |", r.Command, strings.ToLower(r.Command),
-			r.Topic+r.AnyTopic, r.Group, r.Cluster, strings.TrimSpace(note+r.Doc))
+			r.Topic, r.Group, r.Cluster, strings.TrimSpace(note+r.Doc))
 	}
 }

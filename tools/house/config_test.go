@@ -53,7 +53,8 @@ func TestEveryKeyIsUsed(t *testing.T) {
 	used := make(map[string]bool)
 	for _, name := range files(t, ".go") {
 		inCore := strings.HasPrefix(name, "core/")
-		if strings.HasSuffix(name, "_test.go") || inCore && !strings.HasPrefix(name, "core/config") {
+		if strings.HasSuffix(name, "_test.go") ||
+			inCore && !strings.HasPrefix(name, "core/config") {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil,
@@ -64,7 +65,8 @@ func TestEveryKeyIsUsed(t *testing.T) {
 		for _, declaration := range file.Decls {
 			// In core only what others ask counts: resolve reads fields to fill them.
 			if f, ok := declaration.(*ast.FuncDecl); inCore &&
-				(!ok || !slices.Contains([]string{"TopicDefaults", "Confidential", "AdminProtected"},
+				(!ok || !slices.Contains([]string{"TopicDefaults", "Confidential",
+					"AdminProtected"},
 					f.Name.Name)) {
 				continue
 			}

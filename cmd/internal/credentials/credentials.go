@@ -64,7 +64,8 @@ func (f *Flags) Encrypts(brokers string) bool {
 // Options are for a client of any broker of the cluster that a broker list leads to.
 func (f *Flags) Options(brokers string) (options []pulsemq.ClientOption) {
 	if f.Encrypts(brokers) {
-		options = append(options, pulsemq.ClientCA(f.CA), pulsemq.ClientCertificate(f.Cert, f.CertKey))
+		options = append(options, pulsemq.ClientCA(f.CA),
+			pulsemq.ClientCertificate(f.Cert, f.CertKey))
 	}
 	if f.User != "" {
 		options = append(options, pulsemq.ClientUserFunc(f.User, pulsemq.FromFile(f.SecretFile)))

@@ -35,7 +35,8 @@ func ParseAddresses(list string) ([]string, error) {
 	rest := list
 	if i := strings.Index(list, "://"); i >= 0 {
 		if s := Scheme(list); s != SchemePlain && s != SchemeTLS {
-			return nil, fmt.Errorf("broker list %q: the scheme is mq://, mqs:// for TLS, or none", list)
+			return nil, fmt.Errorf("broker list %q: the scheme is mq://, mqs:// for TLS, or none",
+				list)
 		}
 		rest = strings.TrimSuffix(list[i+3:], "/")
 	}

@@ -53,7 +53,8 @@ func (c *Conn) renew(end time.Time) {
 		answer, err := c.auth(ctx)
 		cancel()
 		if err != nil {
-			c.options.Logger.Warn("the login could not be renewed", "broker", c.Address, "error", err)
+			c.options.Logger.Warn("the login could not be renewed", "broker", c.Address, "error",
+				err)
 			continue
 		}
 		end = endOf(answer)

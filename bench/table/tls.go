@@ -1,0 +1,87 @@
+package table
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/bench/link"
+	"github.com/pulsemq/pulsemq/bench/report"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/proto/sasl"
+)
+
+const (
+	figureTLSBatches = "batches of 1000, of plain"
+	figureTLSSingles = "single messages, of plain"
+)
+
+// measureTLS loads an open broker, and one with TLS, a login and rights, in turns.
+func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
+	folder, err := os.MkdirTemp(t.Folder, "tls-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(folder)
+	settings, security, err := protect(folder)
+	if err != nil {
+		return err
+	}
+	plain, err := t.broker()
+	if err != nil {
+		return err
+	}
+	defer plain.Destroy()
+	secured, err := host.StartBroker(t.Program, t.Folder, with(t.BrokerArguments(), settings...)...)
+	if err != nil {
+		return err
+	}
+	defer secured.Destroy()
+	for _, shape := range []struct {
+		figure string
+		args   []string
+	}{{figureTLSBatches, batchArgs}, {figureTLSSingles, singleArgs}} {
+		args := with(with(shape.args, "--durability=none"), lasting(t.Duration)...)
+		row.Commands = append(row.Commands, again(args))
+		var shares []float64
+		for i := range t.Runs {
+			a, err := t.measure(ctx, side{server: plain, args: args})
+			if err != nil {
+				return err
+			}
+			b, err := t.measure(link.WithSecurity(ctx, security), side{server: secured, args: args})
+			if err != nil {
+				return err
+			}
+			shares = append(shares, b.RecordsPerSecond/a.RecordsPerSecond)
+			t.progress(row, i, "%.0f records/s plain, %.0f with TLS", a.RecordsPerSecond,
+				b.RecordsPerSecond)
+		}
+		row.Add(shape.figure, report.UnitShare, shares, floorOf(row.Name, shape.figure))
+	}
+	return errors.Join(plain.Stop(), secured.Stop())
+}
+
+// protect writes a certificate and a user into a folder, and says how broker and client use them.
+func protect(folder string) (settings []string, s link.Security, err error) {
+	authority, err := secure.OpenAuthority(folder)
+	if err != nil {
+		return nil, s, err
+	}
+	files, users := secure.FilesOf(folder, "broker"), filepath.Join(folder, "admin")
+	secret := pulsemq.NewSecret()
+	s.Login = sasl.Secret("bench", func(context.Context) (string, error) { return secret, nil })
+	s.TLS = &tls.Config{RootCAs: x509.NewCertPool(), DynamicRecordSizingDisabled: true}
+	s.TLS.RootCAs.AddCert(authority.Pair.Leaf)
+	settings = []string{"--set", "tls.cert-file=" + files.Cert, "--set",
+		"tls.key-file=" + files.Key,
+		"--set", "security.admin-file=" + users}
+	return settings, s, errors.Join(os.WriteFile(users, []byte("bench:"+secret), 0o600),
+		authority.Issue(files, []string{"127.0.0.1"}, 30*core.Day, x509.ExtKeyUsageServerAuth))
+}

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+func TestOpenBrokerSaysSoUntilThatIsDeclined(t *testing.T) {
+	const refused = -1
+	for settings, want := range map[string]int{
+		"":                     0,
+		"network.host=0.0.0.0": 2,
+		"network.host=0.0.0.0 security.login=required":                       1,
+		"network.host=0.0.0.0 network.plaintext=true":                        1,
+		"network.host=0.0.0.0 network.plaintext=true security.login=none":    0,
+		"cluster.listen=0.0.0.0:9091":                                        1,
+		"cluster.listen=0.0.0.0:9091 tls.cert-file=a tls.key-file=b":         refused,
+		"network.host=0.0.0.0 oidc.issuer=https://a.example oidc.audience=b": refused,
+		"oidc.issuer=http://a.example oidc.audience=b":                       refused,
+		"oidc.issuer=https://a.example":                                      refused,
+		"tls.client-ca-file=a":                                               refused,
+	} {
+		got := refused
+		if loaded, _, err := load(config.Sources{Sets: strings.Fields(settings)}); err == nil {
+			s, err := openSecurity(&loaded.Config, slog.New(slog.DiscardHandler))
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.views.Store(new(mail.Views))
+			s.views.Load().Publish(cluster.NewMetadata(cluster.Options{}).View())
+			got = len(s.gaps())
+			s.close()
+		}
+		if got != want {
+			t.Errorf("%s: %d, want %d", settings, got, want)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure"
+)
+
+// With TLS both ends show a certificate of the cluster's own authority. It names a node and no
+// host: addresses change, and what a peer may claim to be is its id.
+
+const (
+	// handshakesMax bounds those of accepted connections; the oldest gives way.
+	handshakesMax    = 512
+	handshakeTimeMax = 5 * time.Second
+)
+
+// loopTLS is what the connections of a loop share.
+type loopTLS struct {
+	buffers    secure.Buffers                 // of the loop's thread
+	handshakes core.Queue[context.CancelFunc] // of the goroutine that accepts
+	logged     atomic.Int64                   // the minute of the last warning
+}
+
+// connTLS is the TLS of one connection.
+type connTLS struct {
+	*secure.Conn
+	node   core.NodeID
+	chains secure.Chains
+	trust  *secure.Set // that the chains were last held against
+}
+
+// NodeOf is the node that a certificate is for: its common name is node-ID.
+func NodeOf(c *x509.Certificate) (core.NodeID, error) {
+	number, ok := strings.CutPrefix(c.Subject.CommonName, "node-")
+	id, err := strconv.ParseUint(number, 10, 32)
+	if !ok || err != nil || id == 0 {
+		return 0, fmt.Errorf("the certificate is for %s; a node's common name is node-ID",
+			core.Quote(c.Subject.CommonName))
+	}
+	return core.NodeID(id), nil
+}
+
+// acceptTLS shakes hands beside the goroutine that accepts, which a silent socket must not hold up.
+func (l *Loop) acceptTLS(socket *net.TCPConn, c *conn) {
+	ctx, cancel := context.WithCancel(l.stopping)
+	if l.tls.handshakes.Push(cancel); l.tls.handshakes.Len() > handshakesMax {
+		l.tls.handshakes.Pop()()
+	}
+	l.helpers.Go(func() {
+		defer cancel()
+		if l.handshake(ctx, socket, c) == nil && l.enroll(socket, c) != nil {
+			socket.Close()
+		}
+	})
+}
+
+// handshake puts TLS in front of a socket, or closes it.
+func (l *Loop) handshake(ctx context.Context, socket net.Conn, c *conn) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeMax)
+	defer cancel()
+	t := &connTLS{trust: l.options.TLS.Current()}
+	config, side := t.trust.Server.Clone(), secure.Accept
+	config.VerifyConnection = t.verify
+	if c.link != nil {
+		config.InsecureSkipVerify, side = true, secure.Connect // verify does it, without a host
+	}
+	if t.Conn, err = side(ctx, socket, config); err == nil {
+		t.Attach(&l.tls.buffers, c.writePlain)
+		c.tls = t
+		return nil
+	}
+	socket.Close()
+	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
+		err = errors.New("it does not speak TLS: all nodes need cluster.cert-file, or none")
+	}
+	if minute := time.Now().Unix() / 60; err != io.EOF && l.stopping.Err() == nil &&
+		l.tls.logged.Swap(minute) != minute {
+		l.log.Warn("a TLS handshake between nodes has failed", "remote", c.remote, "error", err)
+	}
+	return err
+}
+
+func (t *connTLS) verify(state tls.ConnectionState) (err error) {
+	if t.chains, err = secure.Verify(state.PeerCertificates, t.trust.Server.ClientCAs,
+		""); err != nil {
+		return err
+	}
+	if !t.trust.Trusts(t.chains) {
+		return errors.New("the certificate is revoked")
+	}
+	t.node, err = NodeOf(state.PeerCertificates[0])
+	return err
+}
+
+// decrypt is traffic with TLS.
+func (c *conn) decrypt(b []byte) {
+	t := c.tls
+	if newest := c.loop.options.TLS.Current(); newest != t.trust {
+		if t.trust = newest; !newest.Trusts(t.chains) {
+			c.session.Close(&link.Refusal{Reason: link.ReasonNode,
+				Text: fmt.Sprintf("the certificate of node %d is trusted no more", t.node)})
+			return
+		}
+	}
+	if t.Decrypt(b, c.session) != nil {
+		c.Close()
+	}
+}
