@@ -1,0 +1,217 @@
+package security
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/link"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/login/logintest"
+	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/sasl"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+const (
+	// secret is every user's.
+	secret   = "pmq_canary-secret-0123456789"
+	testTime = 2 * time.Minute
+	year     = 365 * core.Day
+)
+
+var programs string // their folder
+
+func TestMain(m *testing.M) {
+	programs = must(os.MkdirTemp("", "security-"))
+	defer os.RemoveAll(programs)
+	check(process.Build(programs, "pulsemq", "pulsectl", "pulsebench"))
+	m.Run()
+}
+
+// check and must are for what prepares a test, and is not its subject.
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+// site is a broker with TLS, all three logins and the administrator ops.
+type site struct {
+	*testing.T
+	*process.Process
+	ctx       context.Context
+	folder    string
+	authority *secure.Authority
+	issuer    *logintest.Issuer
+	arguments []string
+	ops       *pulsemq.Client
+}
+
+// prepare writes the files and starts no broker.
+func prepare(t *testing.T) *site {
+	ctx, cancel := context.WithTimeout(t.Context(), testTime)
+	t.Cleanup(cancel)
+	s := &site{T: t, ctx: ctx, folder: t.TempDir(), issuer: logintest.NewIssuer()}
+	t.Cleanup(s.issuer.Close)
+	s.authority = must(secure.OpenAuthority(s.folder))
+	own := s.issue("127.0.0.1", year, x509.ExtKeyUsageServerAuth)
+	check(os.WriteFile(s.path("admin"), []byte("ops:"+secret+"\n"), 0o600))
+	s.arguments = slices.Concat(process.Small, s.issuer.Arguments(), set("kafka.port=off",
+		"tls.cert-file="+own.Cert, "tls.key-file="+own.Key, "tls.client-ca-file="+s.authority.Cert,
+		"security.admin-file="+s.path("admin"), "network.handshake-timeout=1m"))
+	return s
+}
+
+func set(settings ...string) (arguments []string) {
+	for _, setting := range settings {
+		arguments = append(arguments, "--set", setting)
+	}
+	return arguments
+}
+
+func (s *site) start(settings ...string) *site {
+	s.Process = must(s.launch(settings...))
+	s.ops = s.client(pulsemq.ClientUser("ops", secret))
+	return s
+}
+
+func (s *site) launch(settings ...string) (*process.Process, error) {
+	p, err := process.Start(filepath.Join(programs, "pulsemq"), s.path("log"),
+		slices.Concat([]string{"--data-dir", s.path("data"), "--listen", "127.0.0.1:0",
+			"--admin", "127.0.0.1:0"}, s.arguments, set(settings...))...)
+	if err == nil {
+		s.Cleanup(p.Destroy)
+	}
+	return p, err
+}
+
+func (s *site) path(name string) string { return filepath.Join(s.folder, name) }
+
+func (s *site) issue(name string, life time.Duration, use x509.ExtKeyUsage) secure.Files {
+	files := secure.FilesOf(s.folder, name)
+	check(s.authority.Issue(files, []string{name}, life, use))
+	return files
+}
+
+func (s *site) certificate(name string, life time.Duration) pulsemq.ClientOption {
+	files := s.issue(name, life, x509.ExtKeyUsageClientAuth)
+	return pulsemq.ClientCertificate(files.Cert, files.Key)
+}
+
+func constant(text string) func(context.Context) (string, error) {
+	return func(context.Context) (string, error) { return text, nil }
+}
+
+func (s *site) connect(options ...pulsemq.ClientOption) (*pulsemq.Client, error) {
+	c, err := pulsemq.Connect(s.ctx, "mqs://"+s.Address,
+		append([]pulsemq.ClientOption{pulsemq.ClientCA(s.authority.Cert)}, options...)...)
+	if err == nil {
+		s.Cleanup(func() { c.Close() })
+	}
+	return c, err
+}
+
+func (s *site) client(options ...pulsemq.ClientOption) *pulsemq.Client {
+	return must(s.connect(options...))
+}
+
+// tls is a client's configuration, with the certificates of some names.
+func (s *site) tls(names ...string) *tls.Config {
+	c := &tls.Config{RootCAs: must(secure.ReadPool(s.authority.Cert))}
+	for _, name := range names {
+		files := s.issue(name, year, x509.ExtKeyUsageClientAuth)
+		c.Certificates = append(c.Certificates, must(tls.LoadX509KeyPair(files.Cert, files.Key)))
+	}
+	return c
+}
+
+// dial makes one connection, which repeats nothing.
+func (s *site) dial(config *tls.Config, login sasl.Login) *link.Link {
+	l := must(link.Dial(link.WithSecurity(s.ctx, link.Security{TLS: config, Login: login}),
+		s.Address, "test"))
+	s.Cleanup(func() { l.Close() })
+	return l
+}
+
+// user creates one and connects as it.
+func (s *site) user(name string, grants ...string) *link.Link {
+	must(s.ops.Admin().CreateUser(s.ctx, name, secret))
+	s.change(proto.AccessOpGrant, "user:"+name, grants...)
+	return s.dial(s.tls(), sasl.Secret(name, constant(secret)))
+}
+
+// change grants or revokes.
+func (s *site) change(op proto.AccessOp, principal string, grants ...string) {
+	var changes []proto.AccessChange
+	for _, text := range grants {
+		changes = append(changes, proto.AccessChange{Op: op, Principal: principal,
+			Grant: must(access.ParseGrant(text))})
+	}
+	if changes != nil {
+		check(s.ops.Admin().AlterAccess(s.ctx, changes...))
+	}
+}
+
+func (s *site) topic(name string) [16]byte {
+	var answer proto.CreateTopicResponse
+	l := s.dial(s.tls(), sasl.Secret("ops", constant(secret)))
+	defer l.Close()
+	check(l.Call(s.ctx, &proto.CreateTopicRequest{Name: name, Partitions: 1}, &answer))
+	return answer.TopicID
+}
+
+func (s *site) send(c *pulsemq.Client, topic string, value []byte) error {
+	p := must(c.NewProducer())
+	defer p.Close(s.ctx)
+	_, err := p.Send(s.ctx, &pulsemq.Message{Topic: topic, Value: value})
+	return err
+}
+
+// awaitEnd reads until the broker ends the login.
+func (s *site) awaitEnd(l *link.Link, why string) {
+	s.Helper()
+	check(l.SetReadDeadline(time.Now().Add(testTime)))
+	var err error
+	for whole := false; err == nil; {
+		if _, whole, err = l.Next(); err == nil && !whole {
+			err = l.Fill()
+		}
+	}
+	if !errors.Is(err, proto.CodeLoginEnded) {
+		s.Errorf("the connection ends with %v", err)
+	}
+	s.says(err, why)
+}
+
+func (s *site) says(got any, want string) {
+	s.Helper()
+	if !strings.Contains(fmt.Sprint(got), want) {
+		s.Errorf("%v\ndoes not say %q", got, want)
+	}
+}
+
+func (s *site) await(what string, done func() bool) {
+	s.Helper()
+	for ; !done(); time.Sleep(10 * time.Millisecond) {
+		if s.ctx.Err() != nil {
+			s.Fatalf("it does not happen that %s:\n%s", what, s.Said())
+		}
+	}
+}

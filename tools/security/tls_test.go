@@ -1,0 +1,216 @@
+package security
+
+import (
+	"crypto"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"net"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/sasl"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+// figure is the number behind a text on a page of the operators' port.
+func (s *site) figure(path, name string) float64 {
+	_, page := s.get(path, "ops", secret)
+	return must(strconv.ParseFloat(
+		regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindStringSubmatch(page)[1], 64))
+}
+
+func TestBadHandshakesReachNoSession(t *testing.T) {
+	s := prepare(t).start("security.admin-port=protected")
+	_, err := pulsemq.Connect(s.ctx, s.Address)
+	s.says(err, "this port speaks TLS: use mqs://")
+	other := prepare(t)
+	for want, option := range map[string]pulsemq.ClientOption{
+		"protocol version": pulsemq.ClientTLS(&tls.Config{MinVersion: tls.VersionTLS10,
+			MaxVersion: tls.VersionTLS11}),
+		"elsewhere.example":             pulsemq.ClientTLS(&tls.Config{ServerName: "elsewhere.example"}),
+		"signed by unknown authority":   pulsemq.ClientCA(other.authority.Cert),
+		"unknown certificate authority": other.certificate("app", year),
+		"expired certificate":           s.certificate("old", -time.Minute),
+		"bad certificate":               s.certificate("pmq_name", year),
+	} {
+		_, err := s.connect(option, pulsemq.ClientUser("ops", secret))
+		s.says(err, want)
+	}
+	s.await("all have ended in their handshakes", func() bool {
+		return s.figure("/metrics", "pulsemq_tls_handshake_failures_total") >= 7
+	})
+	s.client(pulsemq.ClientTLS(&tls.Config{MaxVersion: tls.VersionTLS12}),
+		s.certificate("app", year))
+}
+
+func TestNoFallbackToPlain(t *testing.T) {
+	s := prepare(t)
+	s.arguments = process.Small
+	s.Process = must(s.launch("kafka.port=off"))
+	_, err := s.connect()
+	s.says(err, "this port does not speak TLS: use mq://")
+}
+
+func TestMutualTLSWithoutLogins(t *testing.T) {
+	s := prepare(t)
+	s.Process = must(s.launch("security.login=none", "tls.min-version=1.3"))
+	_, err := s.connect()
+	s.says(err, "certificate required")
+	_, err = s.connect(pulsemq.ClientTLS(&tls.Config{MaxVersion: tls.VersionTLS12}))
+	s.says(err, "protocol version")
+	s.says(must(s.client(s.certificate("app", year)).Admin().DescribeAccess(s.ctx)).Caller,
+		"anonymous")
+}
+
+func writeCRL(path string, by *secure.Authority, revoked ...tls.Certificate) {
+	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(),
+		NextUpdate: time.Now().Add(year)}
+	for _, c := range revoked {
+		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries,
+			x509.RevocationListEntry{SerialNumber: c.Leaf.SerialNumber, RevocationTime: time.Now()})
+	}
+	der := must(x509.CreateRevocationList(rand.Reader, list, by.Pair.Leaf,
+		by.Pair.PrivateKey.(crypto.Signer)))
+	check(os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}), 0o600))
+}
+
+// reload has the files read. On a terminal SIGHUP would stop the broker: there its timer does it.
+func (s *site) reload() {
+	if terminal, err := os.Open("/dev/tty"); err == nil {
+		terminal.Close()
+		return
+	}
+	check(syscall.Kill(s.PID(), syscall.SIGHUP))
+}
+
+func TestCertificatesChangeWhileItRuns(t *testing.T) {
+	s := prepare(t)
+	writeCRL(s.path("crl"), s.authority)
+	s.start("tls.client-crl-file=" + s.path("crl"))
+	serial := func() string {
+		c := must(tls.Dial("tcp", s.Address, s.tls()))
+		defer c.Close()
+		return c.ConnectionState().PeerCertificates[0].SerialNumber.String()
+	}
+	first, config := serial(), s.tls("revoked")
+	revoked, stays := s.dial(config, nil), s.dial(s.tls("stays"), nil)
+
+	check(os.Truncate(s.path("127.0.0.1.key"), 50))
+	s.reload()
+	s.await("half a key is noticed", func() bool {
+		return strings.Contains(s.Said(), "before stay")
+	})
+	s.says(serial(), first)
+
+	s.issue("127.0.0.1", year, x509.ExtKeyUsageServerAuth)
+	writeCRL(s.path("crl"), s.authority, config.Certificates...)
+	s.reload()
+	s.awaitEnd(revoked, "trusted no more")
+	if serial() == first {
+		t.Error("the old certificate is still served")
+	}
+	_, err := s.connect(pulsemq.ClientTLS(config))
+	s.says(err, "bad certificate")
+	text, _ := s.ask(stays, &proto.DescribeAccessRequest{})
+	s.says(text, "cert:stays")
+}
+
+// More sockets than may shake hands say nothing, and others never log in.
+func TestStrangersKeepNobodyOut(t *testing.T) {
+	s := prepare(t).start() // with room for fewer connections than come
+	s.topic("t")
+	for range 100 {
+		s.dial(s.tls(), nil)
+	}
+	for range 1500 {
+		defer must(net.Dial("tcp", s.Address)).Close()
+	}
+	check(s.send(s.client(pulsemq.ClientUser("ops", secret)), "t", make([]byte, 500<<10)))
+	check(s.Terminate())
+}
+
+// None keeps the buffer of a record. go test -v shows what each takes; the bound leaves room for
+// what else the broker allocates meanwhile.
+func TestIdleConnectionsAreSmall(t *testing.T) {
+	s := prepare(t).start("security.admin-port=protected", "admin.pprof=true", "memory.limit=1GiB")
+	heap := func() float64 {
+		s.get("/debug/pprof/heap?gc=1", "ops", secret) // pools take two collections
+		return s.figure("/debug/pprof/heap?gc=1&debug=1", "# HeapAlloc =")
+	}
+	const count = 500
+	config, login := s.tls(), sasl.Token(constant(s.issuer.Token("app", time.Hour)))
+	s.dial(config, login)
+	before := heap()
+	for range count {
+		s.dial(config, login)
+	}
+	each := (heap() - before) / count
+	if t.Logf("%.0f bytes of heap for each", each); each > 16<<10 {
+		t.Fail()
+	}
+}
+
+func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
+	t.Parallel()
+	s := prepare(t)
+	nodes := must(secure.OpenAuthority(s.path("nodes")))
+	settings := func(by *secure.Authority, id int) []string {
+		name := fmt.Sprint("node-", id)
+		files := secure.FilesOf(s.folder, name)
+		check(by.Issue(files, []string{name}, year, x509.ExtKeyUsageServerAuth,
+			x509.ExtKeyUsageClientAuth))
+		return []string{"cluster.cert-file=" + files.Cert, "cluster.key-file=" + files.Key,
+			"cluster.ca-file=" + by.Cert}
+	}
+	_, err := s.launch(settings(s.authority, 1)...)
+	s.says(err, "share an authority")
+	_, err = s.launch(settings(nodes, 2)...)
+	s.says(err, "needs the common name node-1")
+
+	c := must(process.NewCluster(programs+"/pulsemq", s.path("cluster"), 3, s.arguments...))
+	t.Cleanup(c.Destroy)
+	for _, n := range c.Nodes {
+		n.Arguments = append(n.Arguments, set(settings(nodes, n.ID)...)...)
+	}
+	check(c.Start())
+	s.Process = c.Nodes[0].Process
+	s.ops = s.client(pulsemq.ClientUser("ops", secret))
+	s.topic("t")
+	check(s.send(s.ops, "t", make([]byte, 900<<10)))
+
+	// A node that was away learns of a user, and of its end.
+	away := c.Nodes[2]
+	check(away.Terminate())
+	must(s.ops.Admin().CreateUser(s.ctx, "app", secret))
+	check(c.Start(away))
+	s.Process = away.Process
+	l := s.dial(s.tls(), sasl.Secret("app", constant(secret)))
+	began := time.Now()
+	check(s.ops.Admin().AlterAccess(s.ctx,
+		proto.AccessChange{Op: proto.AccessOpDelete, Principal: "user:app"}))
+	s.awaitEnd(l, "was deleted")
+	t.Logf("on another node the login ends after %v", time.Since(began))
+
+	// A client's certificate is no node's, whatever its name.
+	config := s.tls("node-2")
+	config.RootCAs, config.ServerName = must(secure.ReadPool(nodes.Cert)), "node-3"
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return &config.Certificates[0], nil
+	}
+	socket := must(tls.Dial("tcp", away.Peers, config))
+	defer socket.Close()
+	_, err = socket.Read(make([]byte, 1))
+	s.says(err, "unknown certificate authority")
+}
