@@ -9,9 +9,9 @@ import java.util.UUID;
 import java.util.function.Supplier;
 
 /**
- * Reads a payload from its beginning to its end. Whatever a broker sends is checked before memory is
- * taken for it, and refused with {@link Malformed}. Each method takes the name of the field that it
- * reads, for that error.
+ * Reads a payload from its beginning to its end. Whatever a broker sends is checked before memory
+ * is taken for it, and refused with {@link Malformed}. Each method takes the name of the field that
+ * it reads, for that error.
  */
 public final class Reader {
   private final ByteBuffer data;

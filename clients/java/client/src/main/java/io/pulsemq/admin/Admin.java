@@ -1,0 +1,420 @@
+package io.pulsemq.admin;
+
+import static java.util.concurrent.CompletableFuture.failedFuture;
+
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
+import io.pulsemq.internal.Address;
+import io.pulsemq.internal.Call;
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Lane;
+import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.Membership;
+import io.pulsemq.internal.Membership.Ownership;
+import io.pulsemq.internal.Require;
+import io.pulsemq.internal.Topic;
+import io.pulsemq.protocol.AlterTopicRequest;
+import io.pulsemq.protocol.AlterTopicResponse;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.CommitOffsetItem;
+import io.pulsemq.protocol.CommitOffsetRequest;
+import io.pulsemq.protocol.CommitOffsetResponse;
+import io.pulsemq.protocol.CreateTopicRequest;
+import io.pulsemq.protocol.CreateTopicResponse;
+import io.pulsemq.protocol.DeleteGroupRequest;
+import io.pulsemq.protocol.DeleteGroupResponse;
+import io.pulsemq.protocol.DeleteRecordsRequest;
+import io.pulsemq.protocol.DeleteRecordsResponse;
+import io.pulsemq.protocol.DeleteTopicRequest;
+import io.pulsemq.protocol.DeleteTopicResponse;
+import io.pulsemq.protocol.DescribeGroupRequest;
+import io.pulsemq.protocol.DescribeGroupResponse;
+import io.pulsemq.protocol.DescribeQueueRequest;
+import io.pulsemq.protocol.DescribeQueueResponse;
+import io.pulsemq.protocol.DescribeTopicRequest;
+import io.pulsemq.protocol.DescribeTopicResponse;
+import io.pulsemq.protocol.FenceGroupRequest;
+import io.pulsemq.protocol.FenceGroupResponse;
+import io.pulsemq.protocol.FetchOffsetsRequest;
+import io.pulsemq.protocol.FetchOffsetsResponse;
+import io.pulsemq.protocol.FetchOffsetsResult;
+import io.pulsemq.protocol.GroupKind;
+import io.pulsemq.protocol.GroupMember;
+import io.pulsemq.protocol.GroupState;
+import io.pulsemq.protocol.ListGroupsRequest;
+import io.pulsemq.protocol.ListGroupsResponse;
+import io.pulsemq.protocol.MetadataPartition;
+import io.pulsemq.protocol.MetadataResponse;
+import io.pulsemq.protocol.MetadataTopic;
+import io.pulsemq.protocol.QueuePartition;
+import io.pulsemq.protocol.TopicConfig;
+import io.pulsemq.protocol.TopicSelection;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+/**
+ * Topics and groups. Calls block. Questions are repeated until the timeout while a leader is away;
+ * a change of a topic is sent once, so after a retriable failure it may have happened.
+ */
+public final class Admin {
+  private static final ByteBuffer FIRST_PAGE = ByteBuffer.allocate(0);
+
+  private final Cluster cluster;
+  private final Duration timeout;
+
+  /** Applications call {@link io.pulsemq.MqClient#admin}. */
+  public Admin(Cluster cluster, Duration timeout) {
+    this.cluster = cluster;
+    this.timeout = Require.positive("timeout", timeout);
+  }
+
+  /** The same with another limit for each request. */
+  public Admin withTimeout(Duration limit) {
+    return new Admin(cluster, limit);
+  }
+
+  /** The cluster and its brokers. */
+  public ClusterInfo describeCluster() {
+    MetadataResponse answer =
+        ask(() -> cluster.metadata().ask(TopicSelection.NAMES, List.of(), FIRST_PAGE));
+    Map<Long, String> brokers = new TreeMap<>();
+    answer
+        .brokers()
+        .forEach(
+            each -> brokers.put(each.nodeId(), new Address(each.host(), each.port()).toString()));
+    return new ClusterInfo(answer.clusterId(), brokers);
+  }
+
+  /** Creates a topic with the broker's default settings. */
+  public void createTopic(String name, int partitions) {
+    createTopic(new NewTopic(name, partitions));
+  }
+
+  /** Creates a topic; TOPIC_EXISTS if there is one. It takes records when this returns. */
+  public void createTopic(NewTopic topic) {
+    var request =
+        new CreateTopicRequest(
+            topic.name(),
+            topic.partitions(),
+            topic.replicas(),
+            configs(topic.settings()),
+            false,
+            timeout.toMillis());
+    change(
+        topic.name(), new Call<>(Command.CREATE_TOPIC, request::write, CreateTopicResponse::read));
+  }
+
+  /** Changes settings, and sets others back to the broker's defaults; all or none. */
+  public void alterTopic(String name, Map<String, String> set, String... unset) {
+    alter(
+        new AlterTopicRequest(
+            name, Topic.NO_ID, configs(set), List.of(unset), false, timeout.toMillis(), 0));
+  }
+
+  /** Raises the number of partitions. Keys move to other partitions; records stay. */
+  public void growTopic(String name, int partitions) {
+    alter(
+        new AlterTopicRequest(
+            name,
+            Topic.NO_ID,
+            List.of(),
+            List.of(),
+            false,
+            timeout.toMillis(),
+            Require.positive("partitions", partitions)));
+  }
+
+  /** Deletes a topic and its records. */
+  public void deleteTopic(String name) {
+    var request = new DeleteTopicRequest(name, Topic.NO_ID, timeout.toMillis());
+    change(name, new Call<>(Command.DELETE_TOPIC, request::write, DeleteTopicResponse::read));
+  }
+
+  /** The names of all topics, in order. */
+  public List<String> topics() {
+    return allTopics().stream().map(MetadataTopic::name).toList();
+  }
+
+  /** The partitions of a topic; UNKNOWN_TOPIC if it does not exist. */
+  public List<Partition> partitions(String topic) {
+    return IntStream.range(0, lookUp(topic).size()).mapToObj(n -> new Partition(topic, n)).toList();
+  }
+
+  /** A topic and its settings. */
+  public TopicInfo describeTopic(String name) {
+    var request = new DescribeTopicRequest(name, Topic.NO_ID);
+    DescribeTopicResponse answer =
+        ask(
+            () ->
+                cluster.callAny(
+                    new Call<>(
+                        Command.DESCRIBE_TOPIC, request::write, DescribeTopicResponse::read)));
+    Map<String, String> settings = new TreeMap<>();
+    answer.configs().forEach(entry -> settings.put(entry.key(), entry.value()));
+    return new TopicInfo(
+        name, answer.topicId(), answer.partitions().size(), answer.replicas(), settings);
+  }
+
+  /** The offset of a position. */
+  public long offset(Partition partition, Position position) {
+    return cluster.retry(partition, deadline(), () -> cluster.offset(partition, position));
+  }
+
+  /** Drops the records below an offset for good, and returns where the partition starts then. */
+  public long deleteRecords(Partition partition, long before) {
+    Require.range("before", before, 0, Long.MAX_VALUE);
+    var request =
+        new DeleteRecordsRequest(
+            lookUp(partition.topic()).id(),
+            partition.number(),
+            Cluster.NO_EPOCH,
+            before,
+            timeout.toMillis());
+    var call = new Call<>(Command.DELETE_RECORDS, request::write, DeleteRecordsResponse::read);
+    return cluster
+        .retry(partition, deadline(), () -> cluster.callLeader(partition, Lane.PRODUCE, call))
+        .logStartOffset();
+  }
+
+  /** The names of all groups, in order. */
+  public List<String> groups() {
+    Set<String> names = new TreeSet<>();
+    for (long node :
+        leaders(
+            ask(() ->
+                    cluster
+                        .metadata()
+                        .ask(TopicSelection.NAMES, List.of(Cluster.GROUPS_TOPIC), FIRST_PAGE))
+                .topics())) {
+      ByteBuffer cursor = FIRST_PAGE;
+      do {
+        ListGroupsResponse page =
+            askNode(
+                node,
+                new Call<>(
+                    Command.LIST_GROUPS,
+                    new ListGroupsRequest(cursor, 0)::write,
+                    ListGroupsResponse::read));
+        page.groups().forEach(group -> names.add(group.group()));
+        cursor = page.cursor();
+      } while (cursor.hasRemaining());
+    }
+    return List.copyOf(names);
+  }
+
+  /** A group and its members. */
+  public GroupInfo describeGroup(String group) {
+    DescribeGroupResponse answer =
+        cluster.retryCoordinator(
+            group,
+            deadline(),
+            new Call<>(
+                Command.DESCRIBE_GROUP,
+                new DescribeGroupRequest(group)::write,
+                DescribeGroupResponse::read));
+    List<GroupInfo.Member> members = new ArrayList<>();
+    for (GroupMember each : answer.members()) {
+      List<Partition> partitions =
+          Membership.partitions(each.assignment()).stream().map(Ownership::partition).toList();
+      members.add(
+          new GroupInfo.Member(
+              each.memberId(), each.instanceId(), each.clientName(), each.host(), partitions));
+    }
+    return new GroupInfo(
+        group, answer.kind() == GroupKind.QUEUE, answer.state() == GroupState.MOVING, members);
+  }
+
+  /** What a group has committed, in the order of topics and partitions. */
+  public List<GroupOffset> groupOffsets(String group) {
+    var request = new FetchOffsetsRequest(group, true, List.of());
+    List<GroupOffset> offsets = new ArrayList<>();
+    askLeaders(
+        new Call<>(Command.FETCH_OFFSETS, request::write, FetchOffsetsResponse::read),
+        (answer, names) -> {
+          for (FetchOffsetsResult item : answer.items()) {
+            if (item.committed() < 0) {
+              Require.success(item.error());
+            } else if (names.containsKey(item.topicId())) {
+              offsets.add(
+                  new GroupOffset(
+                      new Partition(names.get(item.topicId()), (int) item.partition()),
+                      item.committed(),
+                      item.highWatermark()));
+            }
+          }
+        });
+    offsets.sort(Comparator.comparing(GroupOffset::partition));
+    return offsets;
+  }
+
+  /** How a queue group stands, in the order of topics and partitions. */
+  public List<QueueInfo> describeQueue(String group) {
+    var request = new DescribeQueueRequest(group, true, List.of());
+    List<QueueInfo> found = new ArrayList<>();
+    askLeaders(
+        new Call<>(Command.DESCRIBE_QUEUE, request::write, DescribeQueueResponse::read),
+        (answer, names) -> {
+          for (QueuePartition item : answer.items()) {
+            Require.success(item.error());
+            if (names.containsKey(item.topicId())) {
+              found.add(
+                  new QueueInfo(
+                      new Partition(names.get(item.topicId()), (int) item.partition()),
+                      item.available(),
+                      item.leased(),
+                      item.delayed(),
+                      item.dying(),
+                      item.dead()));
+            }
+          }
+        });
+    found.sort(Comparator.comparing(QueueInfo::partition));
+    return found;
+  }
+
+  /**
+   * Sets what a group has committed, also backwards. Members are GROUP_NOT_EMPTY, unless forced
+   * out.
+   */
+  public void seekGroup(String group, Map<Partition, Position> positions, boolean force) {
+    Map<Partition, Long> offsets = new TreeMap<>();
+    positions.forEach((partition, position) -> offsets.put(partition, offset(partition, position)));
+    long epoch =
+        cluster
+            .retryCoordinator(
+                group,
+                deadline(),
+                new Call<>(
+                    Command.FENCE_GROUP,
+                    new FenceGroupRequest(group, force)::write,
+                    FenceGroupResponse::read))
+            .epoch();
+    offsets.forEach(
+        (partition, offset) -> {
+          var item =
+              new CommitOffsetItem(
+                  lookUp(partition.topic()).id(),
+                  partition.number(),
+                  epoch,
+                  offset,
+                  Cluster.NO_EPOCH,
+                  "");
+          var call =
+              new Call<>(
+                  Command.COMMIT_OFFSET,
+                  new CommitOffsetRequest(group, true, List.of(item))::write,
+                  CommitOffsetResponse::read);
+          cluster.retry(
+              partition,
+              deadline(),
+              () ->
+                  cluster
+                      .callLeader(partition, Lane.GROUP, call)
+                      .thenAccept(answer -> Require.success(answer.items().get(0).error())));
+        });
+  }
+
+  /** Deletes a group without members, and what it has committed. */
+  public void deleteGroup(String group) {
+    cluster.retryCoordinator(
+        group,
+        deadline(),
+        new Call<>(
+            Command.DELETE_GROUP, new DeleteGroupRequest(group)::write, DeleteGroupResponse::read));
+  }
+
+  /**
+   * Sends the letters of a dead-letter topic back to where they died, and returns how many. It goes
+   * on where the last replay ended, also one of {@code pulsectl dlq replay}. Run one at a time.
+   */
+  public long replayDeadLetters(String topic) {
+    return new DeadLetterReplay(cluster, this, topic).run(timeout);
+  }
+
+  private Deadline deadline() {
+    return Deadline.after(timeout);
+  }
+
+  private void alter(AlterTopicRequest request) {
+    change(
+        request.name(), new Call<>(Command.ALTER_TOPIC, request::write, AlterTopicResponse::read));
+  }
+
+  private void change(String topic, Call<?> call) {
+    try {
+      deadline().await(cluster.callAny(call));
+    } finally {
+      cluster.metadata().forget(topic);
+    }
+  }
+
+  /** Asks once more when the connection ends. */
+  private <T> T ask(Supplier<CompletableFuture<T>> question) {
+    return deadline()
+        .await(
+            question
+                .get()
+                .exceptionallyCompose(
+                    error ->
+                        Loop.unwrap(error).kind() == Kind.CONNECTION
+                            ? question.get()
+                            : failedFuture(error)));
+  }
+
+  private <T> T askNode(long node, Call<T> call) {
+    return ask(() -> cluster.callNode(node, Lane.PRODUCE, call));
+  }
+
+  private <T> void askLeaders(Call<T> call, BiConsumer<T, Map<UUID, String>> answers) {
+    List<MetadataTopic> topics = allTopics();
+    Map<UUID, String> names =
+        topics.stream().collect(Collectors.toMap(MetadataTopic::topicId, MetadataTopic::name));
+    leaders(topics).forEach(node -> answers.accept(askNode(node, call), names));
+  }
+
+  private static List<Long> leaders(List<MetadataTopic> topics) {
+    return topics.stream()
+        .flatMap(topic -> topic.partitions().stream())
+        .map(MetadataPartition::leader)
+        .distinct()
+        .toList();
+  }
+
+  private Topic lookUp(String name) {
+    return ask(() -> cluster.metadata().refresh(name));
+  }
+
+  private List<MetadataTopic> allTopics() {
+    List<MetadataTopic> topics = new ArrayList<>();
+    ByteBuffer cursor = FIRST_PAGE;
+    do {
+      ByteBuffer from = cursor;
+      MetadataResponse page =
+          ask(() -> cluster.metadata().ask(TopicSelection.ALL, List.of(), from));
+      topics.addAll(page.topics());
+      cursor = page.cursor();
+    } while (cursor.hasRemaining());
+    return topics;
+  }
+
+  private static List<TopicConfig> configs(Map<String, String> settings) {
+    return settings.entrySet().stream()
+        .map(each -> new TopicConfig(each.getKey(), each.getValue()))
+        .toList();
+  }
+}

@@ -1,0 +1,5 @@
+/** Topics, groups and dead letters. */
+@NullMarked
+package io.pulsemq.admin;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,196 @@
+package io.pulsemq.consumer;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import io.pulsemq.MqException;
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
+import io.pulsemq.internal.Backoff;
+import io.pulsemq.internal.Call;
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Lane;
+import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.Membership.Ownership;
+import io.pulsemq.internal.Require;
+import io.pulsemq.internal.Topic;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.CommitOffsetItem;
+import io.pulsemq.protocol.CommitOffsetRequest;
+import io.pulsemq.protocol.CommitOffsetResponse;
+import io.pulsemq.protocol.Failure;
+import io.pulsemq.protocol.FetchOffsetsItem;
+import io.pulsemq.protocol.FetchOffsetsRequest;
+import io.pulsemq.protocol.FetchOffsetsResponse;
+import io.pulsemq.protocol.FetchOffsetsResult;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** The partitions that a member has taken over, and how far each is processed and committed. */
+final class GroupOffsets {
+  private final Cluster cluster;
+  private final String group;
+
+  /** Guarded by the monitor of the fetcher, as are the fields of its values. */
+  private final Map<Partition, Progress> owned = new LinkedHashMap<>();
+
+  private final Object monitor;
+
+  static final class Progress {
+    final Ownership ownership;
+    final Backoff backoff = Backoff.retry();
+
+    /** Behind the last record that was handed out. */
+    Place given = Place.UNKNOWN;
+
+    Place processed = Place.UNKNOWN;
+    long committed = -1;
+
+    /** Somebody else has the partition. */
+    boolean lost;
+
+    Progress(Ownership ownership) {
+      this.ownership = ownership;
+    }
+  }
+
+  GroupOffsets(Cluster cluster, String group, Object monitor) {
+    this.cluster = cluster;
+    this.group = group;
+    this.monitor = monitor;
+  }
+
+  Map<Partition, Progress> owned() {
+    return owned;
+  }
+
+  Set<Partition> where(Predicate<Progress> condition) {
+    synchronized (monitor) {
+      return owned.values().stream()
+          .filter(condition)
+          .map(progress -> progress.ownership.partition())
+          .collect(Collectors.toUnmodifiableSet());
+    }
+  }
+
+  /** Fences former owners, and finds where to read from. */
+  CompletableFuture<Cursor> takeOver(Ownership ownership, Position start) {
+    Partition partition = ownership.partition();
+    var item = new FetchOffsetsItem(ownership.topicId(), partition.number(), ownership.epoch());
+    var request = new FetchOffsetsRequest(group, false, List.of(item));
+    return cluster
+        .callLeader(
+            partition,
+            Lane.GROUP,
+            new Call<>(Command.FETCH_OFFSETS, request::write, FetchOffsetsResponse::read))
+        .thenCompose(
+            answer -> {
+              FetchOffsetsResult found = answer.items().get(0);
+              if (found.error().code() != Code.OFFSET_OUT_OF_RANGE.number) {
+                Require.success(found.error());
+              }
+              if (found.committed() >= 0) {
+                return completedFuture(
+                    new Cursor(
+                        partition,
+                        ownership.topicId(),
+                        null,
+                        new Place(found.committed(), found.lastEpoch())));
+              }
+              CompletableFuture<Position> pinned =
+                  start == Position.EARLIEST
+                      ? completedFuture(start)
+                      : cluster.offset(partition, start).thenApply(Position::offset);
+              return pinned.thenApply(
+                  at -> new Cursor(partition, ownership.topicId(), at, Place.UNKNOWN));
+            });
+  }
+
+  /** Commits what is processed, once, with one request for each leader. */
+  CompletableFuture<Void> commit() {
+    Map<Object, List<Progress>> byLeader = new HashMap<>();
+    synchronized (monitor) {
+      owned.forEach(
+          (partition, progress) -> {
+            if (!progress.lost && progress.processed.offset() > progress.committed) {
+              byLeader.computeIfAbsent(leader(partition), key -> new ArrayList<>()).add(progress);
+            }
+          });
+      return CompletableFuture.allOf(
+          byLeader.values().stream().map(this::commit).toArray(CompletableFuture<?>[]::new));
+    }
+  }
+
+  /** A partition whose leader is not known goes alone. */
+  private Object leader(Partition partition) {
+    Topic topic = cluster.metadata().known(partition.topic());
+    return topic == null || partition.number() >= topic.size()
+        ? partition
+        : topic.leaders().get(partition.number()).node();
+  }
+
+  private CompletableFuture<Void> commit(List<Progress> due) {
+    List<CommitOffsetItem> items =
+        due.stream()
+            .map(
+                each ->
+                    new CommitOffsetItem(
+                        each.ownership.topicId(),
+                        each.ownership.partition().number(),
+                        each.ownership.epoch(),
+                        each.processed.offset(),
+                        each.processed.epoch(),
+                        ""))
+            .toList();
+    var call =
+        new Call<>(
+            Command.COMMIT_OFFSET,
+            new CommitOffsetRequest(group, false, items)::write,
+            CommitOffsetResponse::read);
+    return cluster
+        .callLeader(due.get(0).ownership.partition(), Lane.GROUP, call)
+        .handle(
+            (answer, error) -> {
+              MqException first = null;
+              synchronized (monitor) {
+                for (int i = 0; i < due.size(); i++) {
+                  Progress progress = due.get(i);
+                  MqException failure =
+                      error != null
+                          ? Loop.unwrap(error)
+                          : refusal(items.get(i), answer.items().get(i).error());
+                  if (failure == null) {
+                    progress.committed = Math.max(progress.committed, items.get(i).offset());
+                    continue;
+                  }
+                  progress.lost |= failure.code() == Code.STALE_EPOCH;
+                  cluster
+                      .metadata()
+                      .recover(progress.ownership.partition(), failure, progress.backoff);
+                  if (first == null) {
+                    first =
+                        new MqException("cannot commit " + progress.ownership.partition(), failure);
+                  }
+                }
+              }
+              if (first != null) {
+                throw first;
+              }
+              return null;
+            });
+  }
+
+  private static @Nullable MqException refusal(CommitOffsetItem item, Failure error) {
+    boolean nothingLeftBefore =
+        error.offsets() != null && item.offset() < error.offsets().earliest();
+    return error.code() == Code.NONE.number || nothingLeftBefore ? null : new MqException(error);
+  }
+}

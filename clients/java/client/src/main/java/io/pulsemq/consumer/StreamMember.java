@@ -1,0 +1,325 @@
+package io.pulsemq.consumer;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.Partition;
+import io.pulsemq.internal.Backoff;
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.Membership;
+import io.pulsemq.internal.Membership.Assignment;
+import io.pulsemq.internal.Membership.Ownership;
+import io.pulsemq.protocol.Code;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * "The member's loop" of docs/protocol/behaviour.md. Its thread applies assignments, calls the
+ * listener and commits, so that none of it depends on the application polling. The fetcher's
+ * monitor guards the fields.
+ */
+final class StreamMember implements Membership.Listener {
+  private static final Logger LOG = System.getLogger(StreamMember.class.getName());
+
+  /** How long the thread waits for one leader before it looks after the rest. */
+  private static final Duration TAKE_OVER_PATIENCE = Duration.ofSeconds(1);
+
+  private final Cluster cluster;
+  private final GroupConsumer.Settings settings;
+  private final GroupConsumer consumer;
+  private final Fetcher fetcher;
+  private final GroupOffsets offsets;
+  private final Handout handout;
+  private final Thread thread;
+  private final Semaphore wakeups = new Semaphore(0);
+
+  // Of the member's thread alone.
+  private final Map<Ownership, CompletableFuture<Cursor>> takeOvers = new HashMap<>();
+  private final Backoff backoff = Backoff.reconnect();
+  private CompletableFuture<Void> committing = completedFuture(null);
+  private @Nullable Membership membership;
+
+  private @Nullable Assignment assignment;
+  private @Nullable Deadline closeBy;
+  private @Nullable MqException closeFailure;
+  private boolean ended;
+
+  StreamMember(
+      Cluster cluster,
+      GroupConsumer.Settings settings,
+      GroupConsumer consumer,
+      Fetcher fetcher,
+      GroupOffsets offsets,
+      Handout handout) {
+    this.cluster = cluster;
+    this.settings = settings;
+    this.consumer = consumer;
+    this.fetcher = fetcher;
+    this.offsets = offsets;
+    this.handout = handout;
+    thread = Loop.threads("group-" + group()).newThread(this::run);
+  }
+
+  void start() {
+    thread.start();
+  }
+
+  void wake() {
+    wakeups.release();
+  }
+
+  private String group() {
+    return settings.membership().group();
+  }
+
+  @Override
+  public void assigned(Assignment next) {
+    synchronized (fetcher) {
+      assignment = next;
+    }
+    wake();
+  }
+
+  @Override
+  public void removed() {
+    synchronized (fetcher) {
+      assignment = null;
+      offsets
+          .owned()
+          .forEach(
+              (partition, progress) -> {
+                progress.lost = true;
+                fetcher.remove(partition);
+              });
+    }
+    wake();
+  }
+
+  @Override
+  public void failed(MqException failure) {
+    removed();
+    handout.end(failure);
+  }
+
+  private void run() {
+    try {
+      Deadline nextCommit = Deadline.after(settings.commitInterval());
+      while (closeBy() == null) {
+        followApplication();
+        dropLost();
+        Duration pause = applyAssignment();
+        if (nextCommit.passed()) {
+          nextCommit = Deadline.after(settings.commitInterval());
+          commitInBackground();
+        }
+        Deadline next = nextCommit.atMost(pause).atMost(settings.pollInterval().dividedBy(4));
+        wakeups.tryAcquire(next.timeoutMillis(), TimeUnit.MILLISECONDS);
+        wakeups.drainPermits();
+      }
+      dropLost();
+      closeFailure = revoke(offsets.where(progress -> true), closeBy());
+    } catch (InterruptedException | RuntimeException | Error e) {
+      handout.end(Loop.unwrap(e));
+    } finally {
+      if (membership != null) {
+        membership.leave(true, Objects.requireNonNullElse(closeBy(), Deadline.never()));
+      }
+      synchronized (fetcher) {
+        ended = true;
+        fetcher.close();
+      }
+    }
+  }
+
+  private @Nullable Deadline closeBy() {
+    synchronized (fetcher) {
+      return closeBy;
+    }
+  }
+
+  /** Is in the group as long as the application polls. */
+  private void followApplication() {
+    boolean absent = handout.absentFor(settings.pollInterval());
+    if (membership == null && !absent) {
+      membership = new Membership(cluster, settings.membership(), this);
+    } else if (membership != null && absent) {
+      LOG.log(
+          Level.WARNING, "leaving group {0}: no poll for {1}", group(), settings.pollInterval());
+      commit(Deadline.after(Membership.GRACE));
+      membership.leave(false, Deadline.never());
+      membership = null;
+      removed();
+    }
+  }
+
+  private void dropLost() {
+    Set<Partition> lost = offsets.where(progress -> progress.lost);
+    forget(lost);
+    tell(lost, settings.listener()::onLost);
+  }
+
+  /** Returns the time after which there is more to do. */
+  private Duration applyAssignment() {
+    Assignment target;
+    synchronized (fetcher) {
+      target = assignment;
+    }
+    if (target == null) {
+      takeOvers.clear();
+      return Deadline.FOREVER;
+    }
+    Set<Partition> leaving =
+        offsets.where(
+            progress -> !progress.lost && !target.partitions().contains(progress.ownership));
+    revoke(
+        leaving,
+        Deadline.after(settings.membership().rebalanceTimeout().multipliedBy(3).dividedBy(4)));
+    target.applied().run();
+    return takeOver(target);
+  }
+
+  private @Nullable MqException revoke(Set<Partition> partitions, Deadline deadline) {
+    if (partitions.isEmpty()) {
+      return null;
+    }
+    partitions.forEach(fetcher::remove);
+    deadline.await(fetcher, () -> !handout.isWorkingOn(partitions));
+    tell(partitions, settings.listener()::onRevoked);
+    MqException failure =
+        commit(deadline.atMost(cluster.settings().connectTimeout()).atLeast(Membership.GRACE));
+    forget(partitions);
+    return failure;
+  }
+
+  private void forget(Set<Partition> partitions) {
+    synchronized (fetcher) {
+      partitions.forEach(fetcher::remove);
+      offsets.owned().keySet().removeAll(partitions);
+    }
+  }
+
+  private Duration takeOver(Assignment target) {
+    takeOvers.keySet().retainAll(target.partitions());
+    Set<Partition> owned = offsets.where(progress -> true);
+    List<Ownership> missing =
+        target.partitions().stream().filter(each -> !owned.contains(each.partition())).toList();
+    missing.forEach(
+        each -> takeOvers.computeIfAbsent(each, key -> offsets.takeOver(key, settings.start())));
+    Deadline patience = Deadline.after(TAKE_OVER_PATIENCE);
+    Duration pause = Deadline.FOREVER;
+    Map<Ownership, Cursor> taken = new HashMap<>();
+    for (Ownership each : missing) {
+      try {
+        taken.put(each, patience.await(takeOvers.get(each)));
+      } catch (MqException e) {
+        if (e.kind() == Kind.TIMEOUT) {
+          pause = Duration.ZERO;
+        } else if (e.retriable()
+            || e.code() == Code.UNKNOWN_TOPIC
+            || e.code() == Code.INVALID_PARTITION) {
+          takeOvers.remove(each);
+          pause = cluster.metadata().recover(each.partition(), e, backoff);
+        } else if (e.code() != Code.STALE_EPOCH) {
+          var stopped =
+              new Cursor(each.partition(), each.topicId(), settings.start(), Place.UNKNOWN);
+          stopped.notice = new PartitionException(each.partition(), e, true);
+          taken.put(each, stopped);
+        }
+      }
+    }
+    if (!taken.isEmpty()) {
+      takeOvers.keySet().removeAll(taken.keySet());
+      backoff.reset();
+      handout.withhold(() -> tell(begin(target, taken), settings.listener()::onAssigned));
+    }
+    return pause;
+  }
+
+  private Set<Partition> begin(Assignment target, Map<Ownership, Cursor> taken) {
+    synchronized (fetcher) {
+      if (assignment != target) {
+        return Set.of();
+      }
+      taken.forEach(
+          (ownership, cursor) -> {
+            var progress = new GroupOffsets.Progress(ownership);
+            if (cursor.start != null) {
+              // The start is committed: else the next owner would begin at a later "latest".
+              progress.processed = cursor.given;
+            }
+            offsets.owned().put(cursor.partition, progress);
+            fetcher.add(cursor);
+          });
+      return offsets.where(progress -> taken.containsKey(progress.ownership));
+    }
+  }
+
+  private void tell(Set<Partition> partitions, BiConsumer<GroupConsumer, Set<Partition>> callback) {
+    if (!partitions.isEmpty()) {
+      handout.withhold(() -> callback.accept(consumer, partitions));
+    }
+  }
+
+  private void commitInBackground() {
+    if (committing.isDone()) {
+      committing =
+          offsets
+              .commit()
+              .exceptionally(
+                  error -> {
+                    MqException failure = Loop.unwrap(error);
+                    LOG.log(
+                        failure.retriable() ? Level.DEBUG : Level.WARNING,
+                        "group {0}: {1}",
+                        group(),
+                        failure.getMessage());
+                    wake();
+                    return null;
+                  });
+    }
+  }
+
+  private @Nullable MqException commit(Deadline deadline) {
+    try {
+      cluster.retry(cluster.coordinator(group()), deadline, offsets::commit);
+      return null;
+    } catch (MqException e) {
+      LOG.log(Level.WARNING, "group {0} will repeat records: {1}", group(), e.getMessage());
+      return e;
+    }
+  }
+
+  /** Returns why the last commit failed, if it did. */
+  @Nullable MqException close(Deadline deadline, boolean waitForApplication) {
+    synchronized (fetcher) {
+      handout.end(new MqException(Kind.CLOSED, "the consumer is closed"));
+      if (waitForApplication && Thread.currentThread() != thread) {
+        deadline.awaitQuietly(fetcher, () -> !handout.isWithAnotherThread());
+      }
+      handout.abandon();
+      if (closeBy == null) {
+        closeBy = deadline;
+      }
+      wake();
+      if (Thread.currentThread() != thread) {
+        Deadline.after(deadline.remaining().plus(Membership.GRACE.multipliedBy(3)))
+            .awaitQuietly(fetcher, () -> ended);
+      }
+      return closeFailure;
+    }
+  }
+}

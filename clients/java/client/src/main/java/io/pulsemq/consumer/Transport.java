@@ -1,0 +1,16 @@
+package io.pulsemq.consumer;
+
+import io.pulsemq.internal.Connection;
+
+/** How batches get to a {@link Fetcher}: by asking, or by being pushed. */
+interface Transport {
+  /** Delivers from where the cursor has received, until that fails or it is stopped. */
+  void start(Cursor cursor, Connection leader);
+
+  void stop(Cursor cursor);
+
+  /** Says that the buffer has more room. */
+  void refill();
+
+  void close();
+}

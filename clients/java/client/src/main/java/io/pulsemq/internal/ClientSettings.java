@@ -1,0 +1,20 @@
+package io.pulsemq.internal;
+
+import io.pulsemq.Credentials;
+import io.pulsemq.Interceptor;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Supplier;
+import javax.net.ssl.SSLContext;
+import org.jspecify.annotations.Nullable;
+
+/** What {@link io.pulsemq.MqClient.Builder} has gathered. */
+public record ClientSettings(
+    List<Address> seeds,
+    String name,
+    Duration connectTimeout,
+    Duration requestTimeout,
+    Duration keepalive,
+    @Nullable Supplier<SSLContext> tls,
+    @Nullable Credentials credentials,
+    Interceptor interceptor) {}

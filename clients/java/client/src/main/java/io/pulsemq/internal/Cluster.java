@@ -1,0 +1,228 @@
+package io.pulsemq.internal;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.CompletableFuture.completedFuture;
+import static java.util.concurrent.CompletableFuture.failedFuture;
+
+import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
+import io.pulsemq.producer.Partitioner;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.ListOffsetsItem;
+import io.pulsemq.protocol.ListOffsetsRequest;
+import io.pulsemq.protocol.ListOffsetsResponse;
+import io.pulsemq.protocol.OffsetKind;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+
+/** Finds the broker for a request, and knows what has to be closed with the client. */
+public final class Cluster {
+  /** The topic whose leaders coordinate the groups. */
+  public static final String GROUPS_TOPIC = "__groups";
+
+  /** In place of a leader epoch. */
+  public static final int NO_EPOCH = -1;
+
+  private final ClientSettings settings;
+  private final ConnectionPool pool;
+  private final Metadata metadata;
+  private final Map<Object, Consumer<Deadline>> children = new ConcurrentHashMap<>();
+  private volatile boolean closed;
+
+  /** A connection to a partition's leader, and the id that the topic has now. */
+  public record Route(UUID topicId, Connection connection) {}
+
+  /** Connects to nobody yet. */
+  public Cluster(ClientSettings settings) {
+    this.settings = settings;
+    pool = new ConnectionPool(settings);
+    metadata = new Metadata(pool);
+  }
+
+  /** The client's settings. */
+  public ClientSettings settings() {
+    return settings;
+  }
+
+  /** The cache of topics. */
+  public Metadata metadata() {
+    return metadata;
+  }
+
+  /** Says that something has to succeed within this time, although a connection may be dead. */
+  public void fitKeepalive(Duration limit) {
+    pool.fitKeepalive(limit);
+  }
+
+  /** A connection to any broker. */
+  public CompletableFuture<Connection> any() {
+    return pool.any();
+  }
+
+  /** Asks any broker. */
+  public <T> CompletableFuture<T> callAny(Call<T> call) {
+    return any().thenCompose(connection -> connection.call(call));
+  }
+
+  /** Asks one broker. */
+  public <T> CompletableFuture<T> callNode(long node, Lane lane, Call<T> call) {
+    return node(node, lane).thenCompose(connection -> connection.call(call));
+  }
+
+  /** Asks a partition's leader. */
+  public <T> CompletableFuture<T> callLeader(Partition partition, Lane lane, Call<T> call) {
+    return leader(partition, lane).thenCompose(route -> route.connection.call(call));
+  }
+
+  /** Connects to a partition's leader. */
+  public CompletableFuture<Route> leader(Partition partition, Lane lane) {
+    int number = partition.number();
+    return metadata
+        .topic(partition.topic())
+        .thenCompose(
+            topic ->
+                number < topic.size() ? completedFuture(topic) : metadata.refresh(topic.name()))
+        .thenCompose(
+            topic -> {
+              if (number < 0 || number >= topic.size()) {
+                throw topic.lacks(number);
+              }
+              return node(topic.leaders().get(number).node(), lane)
+                  .thenApply(connection -> new Route(topic.id(), connection));
+            });
+  }
+
+  private CompletableFuture<Connection> node(long node, Lane lane) {
+    return node != 0
+        ? pool.to(node, lane)
+        : failedFuture(
+            new MqException(Code.PARTITION_UNAVAILABLE, "the partition has no leader now"));
+  }
+
+  /** The partition whose leader coordinates the group, as far as that is known. */
+  public Partition coordinator(String group) {
+    Topic topic = metadata.known(GROUPS_TOPIC);
+    return new Partition(
+        GROUPS_TOPIC,
+        topic == null ? 0 : Partitioner.MURMUR2.partition(group.getBytes(UTF_8), topic.size()));
+  }
+
+  /** Asks a group's coordinator; any broker as long as there has never been a group. */
+  public <T> CompletableFuture<T> callCoordinator(String group, Call<T> call) {
+    return metadata
+        .topic(GROUPS_TOPIC)
+        .thenCompose(topic -> leader(coordinator(group), Lane.GROUP))
+        .thenApply(Route::connection)
+        .exceptionallyCompose(
+            error -> Loop.unwrap(error).code() == Code.UNKNOWN_TOPIC ? any() : failedFuture(error))
+        .thenCompose(connection -> connection.call(call));
+  }
+
+  /** Finds the offset of a position. */
+  public CompletableFuture<Long> offset(Partition partition, Position position) {
+    if (position instanceof Position.Offset given) {
+      return completedFuture(given.offset());
+    }
+    if (position instanceof Position.Time at) {
+      // The end first: a record that arrives between the two questions must not be skipped.
+      return offset(partition, OffsetKind.LATEST, 0)
+          .thenCompose(
+              end ->
+                  offset(partition, OffsetKind.TIMESTAMP, at.time().toEpochMilli())
+                      .thenApply(found -> found < 0 ? end : found));
+    }
+    return offset(
+        partition, position == Position.EARLIEST ? OffsetKind.EARLIEST : OffsetKind.LATEST, 0);
+  }
+
+  private CompletableFuture<Long> offset(Partition partition, int kind, long millis) {
+    return leader(partition, Lane.PRODUCE)
+        .thenCompose(
+            route -> {
+              var item =
+                  new ListOffsetsItem(route.topicId, partition.number(), NO_EPOCH, kind, millis);
+              var request = new ListOffsetsRequest(List.of(item));
+              return route.connection.call(
+                  new Call<>(Command.LIST_OFFSETS, request::write, ListOffsetsResponse::read));
+            })
+        .thenApply(
+            answer -> {
+              Require.success(answer.items().get(0).error());
+              return answer.items().get(0).offset();
+            });
+  }
+
+  /** Repeats a request to a partition's leader while it fails in a way that may pass. */
+  public <T> T retry(
+      Partition partition, Deadline deadline, Supplier<CompletableFuture<T>> attempt) {
+    return retry(() -> partition, deadline, attempt);
+  }
+
+  /** The same for a request to a group's coordinator. */
+  public <T> T retryCoordinator(String group, Deadline deadline, Call<T> call) {
+    return retry(() -> coordinator(group), deadline, () -> callCoordinator(group, call));
+  }
+
+  private <T> T retry(
+      Supplier<Partition> partition, Deadline deadline, Supplier<CompletableFuture<T>> attempt) {
+    Backoff backoff = Backoff.retry();
+    MqException last = null;
+    do {
+      try {
+        return deadline.await(attempt.get());
+      } catch (MqException e) {
+        if (!e.retriable()) {
+          throw e;
+        }
+        if (e.kind() != Kind.TIMEOUT) {
+          last = e;
+          deadline.atMost(metadata.recover(partition.get(), e, backoff)).sleep();
+        }
+      }
+    } while (!deadline.passed());
+    throw new MqException(Kind.TIMEOUT, "no answer in time", last);
+  }
+
+  /** Notes a producer or consumer, and how the client closes it. */
+  public void register(Object child, Consumer<Deadline> close) {
+    children.put(child, close);
+    if (closed) {
+      children.remove(child);
+      throw closedError();
+    }
+  }
+
+  /** Forgets one that has closed. */
+  public void unregister(Object child) {
+    children.remove(child);
+  }
+
+  /** Closes producers and consumers side by side, and then the connections. */
+  public void close(Deadline deadline) {
+    closed = true;
+    Executor thread = task -> Loop.threads("close").newThread(task).start();
+    try {
+      CompletableFuture.allOf(
+              children.values().stream()
+                  .map(close -> CompletableFuture.runAsync(() -> close.accept(deadline), thread))
+                  .toArray(CompletableFuture<?>[]::new))
+          .join();
+    } finally {
+      pool.close();
+    }
+  }
+
+  static MqException closedError() {
+    return new MqException(Kind.CLOSED, "the client is closed");
+  }
+}

@@ -1,0 +1,189 @@
+package io.pulsemq.internal;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+import static java.util.concurrent.CompletableFuture.failedFuture;
+
+import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.protocol.HelloResponse;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** One connection for each broker and lane, made when it is needed, with a back-off. */
+final class ConnectionPool {
+  /** In place of a node's id: whichever broker answers first. */
+  private static final long ANY = 0;
+
+  private static final Duration KEEPALIVE_MIN = Duration.ofSeconds(1);
+
+  private final ClientSettings settings;
+  private final Loop supervisor = new Loop("keepalive", new Object());
+  private final Set<Connection> open = ConcurrentHashMap.newKeySet();
+  private final Map<Key, Slot> slots = new HashMap<>();
+  private final Map<Long, Address> advertised = new HashMap<>();
+  private final Map<Long, Address> answeredAt = new HashMap<>();
+  private volatile Duration keepalive;
+  private boolean closed;
+
+  private record Key(long node, Lane lane) {}
+
+  private static final class Slot {
+    final Backoff backoff = Backoff.reconnect();
+    Deadline notBefore = Deadline.after(Duration.ZERO);
+    @Nullable Connection connection;
+    @Nullable CompletableFuture<Connection> dialing;
+
+    boolean isOpen() {
+      return connection != null && connection.isOpen();
+    }
+  }
+
+  ConnectionPool(ClientSettings settings) {
+    this.settings = settings;
+    keepalive = settings.keepalive();
+    supervisor.every(Duration.ofMillis(100), () -> open.forEach(each -> each.supervise(keepalive)));
+  }
+
+  /** Shortens the keepalive so that a dead connection leaves time for three tries. */
+  synchronized void fitKeepalive(Duration limit) {
+    Duration fitting = Collections.max(List.of(KEEPALIVE_MIN, limit.dividedBy(9)));
+    keepalive = Collections.min(List.of(keepalive, fitting));
+  }
+
+  synchronized void advertise(long node, Address address) {
+    advertised.put(node, address);
+  }
+
+  /** Connects to one more broker: the one that is asked may be cut off from the others. */
+  synchronized void widen() {
+    if (advertised.size() > 1) {
+      to(pick(List.copyOf(advertised.keySet())), Lane.PRODUCE);
+    }
+  }
+
+  synchronized CompletableFuture<Connection> any() {
+    List<Connection> usable = new ArrayList<>();
+    slots.forEach(
+        (key, slot) -> {
+          if (key.lane == Lane.PRODUCE && slot.isOpen()) {
+            usable.add(slot.connection);
+          }
+        });
+    return usable.isEmpty() ? to(ANY, Lane.PRODUCE) : completedFuture(pick(usable));
+  }
+
+  synchronized CompletableFuture<Connection> to(long node, Lane lane) {
+    if (closed) {
+      return failedFuture(Cluster.closedError());
+    }
+    Slot slot = slot(node, lane);
+    if (slot.isOpen()) {
+      return completedFuture(slot.connection);
+    }
+    if (slot.dialing == null) {
+      Executor thread = task -> Loop.threads("connect").newThread(task).start();
+      slot.dialing = CompletableFuture.supplyAsync(() -> fill(slot, node, lane), thread);
+    }
+    return slot.dialing;
+  }
+
+  private Slot slot(long node, Lane lane) {
+    return slots.computeIfAbsent(new Key(node, lane), key -> new Slot());
+  }
+
+  private Connection fill(Slot slot, long node, Lane lane) {
+    try {
+      slot.notBefore.await(this, () -> closed);
+      Connection connection = dial(node, lane);
+      slot.backoff.reset();
+      return connection;
+    } catch (MqException e) {
+      slot.notBefore = Deadline.after(slot.backoff.next(e));
+      throw e;
+    } finally {
+      synchronized (this) {
+        slot.dialing = null;
+      }
+    }
+  }
+
+  private Connection dial(long node, Lane lane) {
+    MqException failure = null;
+    for (Address address : candidates(node)) {
+      try {
+        return admit(Dialer.dial(address, settings), node, lane);
+      } catch (MqException e) {
+        // A refused login says more than an address where nobody listens.
+        if (failure == null || failure.retriable()) {
+          failure = failure == null ? e : new MqException(failure.getMessage() + "; and", e);
+        }
+      }
+    }
+    throw failure != null
+        ? failure
+        : new MqException(Kind.CONNECTION, "no address of broker " + node + " is known");
+  }
+
+  private synchronized List<Address> candidates(long node) {
+    if (closed) {
+      throw Cluster.closedError();
+    }
+    Stream<Address> addresses =
+        node == ANY
+            ? Stream.concat(settings.seeds().stream(), advertised.values().stream())
+            : Stream.of(advertised.get(node), answeredAt.get(node));
+    return addresses.filter(Objects::nonNull).distinct().toList();
+  }
+
+  private synchronized Connection admit(Connection connection, long wanted, Lane lane) {
+    HelloResponse hello = connection.hello();
+    MqException refusal = null;
+    if (closed) {
+      refusal = Cluster.closedError();
+    } else if (open.stream().anyMatch(old -> !old.hello().clusterId().equals(hello.clusterId()))) {
+      refusal =
+          new MqException(Kind.CONNECTION, connection.address() + " belongs to another cluster");
+    } else if (wanted != ANY && wanted != hello.nodeId()) {
+      refusal = new MqException(Kind.CONNECTION, connection.address() + " is not broker " + wanted);
+    }
+    if (refusal != null) {
+      connection.close(refusal);
+      throw refusal;
+    }
+    answeredAt.put(hello.nodeId(), connection.address());
+    Slot slot = slot(hello.nodeId(), lane);
+    if (slot.isOpen()) {
+      connection.close(new MqException(Kind.CLOSED, "there is a connection already"));
+    } else {
+      slot.connection = connection;
+      open.add(connection);
+      connection.ended().thenRun(() -> open.remove(connection));
+    }
+    return slot.connection;
+  }
+
+  void close() {
+    synchronized (this) {
+      closed = true;
+      notifyAll();
+    }
+    supervisor.close();
+    open.forEach(connection -> connection.close(Cluster.closedError()));
+  }
+
+  private static <T> T pick(List<T> choices) {
+    return choices.get(ThreadLocalRandom.current().nextInt(choices.size()));
+  }
+}

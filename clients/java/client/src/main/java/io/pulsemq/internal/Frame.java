@@ -1,0 +1,47 @@
+package io.pulsemq.internal;
+
+import io.pulsemq.protocol.Command;
+import io.pulsemq.wire.Malformed;
+import io.pulsemq.wire.Reader;
+import java.io.DataInputStream;
+import java.io.DataOutputStream;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.function.Function;
+
+/** One frame: docs/protocol/framing.md. */
+record Frame(int command, long id, ByteBuffer payload) {
+  static final int ANSWER_BIT = 0x80;
+  static final int BYTES_MAX = 64 << 20;
+  private static final int HEADER_BYTES = 10;
+  private static final int VERSION = 1;
+
+  static Frame read(DataInputStream in) throws IOException {
+    int length = in.readInt();
+    if (length < HEADER_BYTES || length > BYTES_MAX) {
+      throw new Malformed("these are no frames: is it a PulseMQ broker, and does it want mqs://?");
+    }
+    in.readUnsignedByte();
+    int command = in.readUnsignedByte();
+    long id = in.readLong();
+    byte[] payload = new byte[length - HEADER_BYTES];
+    in.readFully(payload);
+    return new Frame(command, id, ByteBuffer.wrap(payload));
+  }
+
+  void write(DataOutputStream out) throws IOException {
+    out.writeInt(HEADER_BYTES + payload.remaining());
+    out.writeByte(VERSION);
+    out.writeByte(command);
+    out.writeLong(id);
+    out.write(payload.array(), payload.arrayOffset() + payload.position(), payload.remaining());
+  }
+
+  boolean answers(Command asked) {
+    return command == (asked.number | ANSWER_BIT);
+  }
+
+  <T> T decode(Function<Reader, T> layout) {
+    return layout.apply(new Reader(payload.duplicate()));
+  }
+}

@@ -1,0 +1,91 @@
+package io.pulsemq.internal;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.pulsemq.Credentials;
+import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.protocol.AuthRequest;
+import io.pulsemq.protocol.AuthResponse;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.MetadataRequest;
+import io.pulsemq.protocol.MetadataResponse;
+import io.pulsemq.protocol.TopicSelection;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.Objects;
+import java.util.UUID;
+import java.util.concurrent.TimeUnit;
+
+/** Logs a connection in: docs/protocol/auth.md. */
+final class Login {
+  private static final Logger LOG = System.getLogger(Login.class.getName());
+
+  private Login() {}
+
+  static void perform(Connection connection, ClientSettings settings, Deadline deadline) {
+    if (connection.hello().mechanisms().isEmpty()) {
+      return;
+    }
+    if (settings.credentials() instanceof Credentials.User user) {
+      var scram = new Scram(user, UUID.randomUUID().toString());
+      String challenge = text(step(connection, "SCRAM-SHA-256", scram.first(), deadline));
+      scram.verify(text(step(connection, "", scram.proof(challenge), deadline)));
+    } else if (settings.credentials() instanceof Credentials.Token token) {
+      long lifetime = step(connection, "BEARER", obtain(token), deadline).lifetimeMs();
+      if (lifetime > 0) {
+        renewAfter(Math.max(1000, lifetime / 5 * 4), connection, settings);
+      }
+    } else {
+      // A certificate may have been the login. If not, connecting is what should fail.
+      var request =
+          new MetadataRequest(
+              TopicSelection.NAMES, List.of(), List.of(), ByteBuffer.allocate(0), 0);
+      deadline.await(
+          connection.call(new Call<>(Command.METADATA, request::write, MetadataResponse::read)));
+    }
+  }
+
+  private static String obtain(Credentials.Token token) {
+    try {
+      return Objects.requireNonNull(token.provider().get(), "the token");
+    } catch (RuntimeException e) {
+      throw new MqException(Kind.CONNECTION, "the token provider failed", e);
+    }
+  }
+
+  private static void renewAfter(long millis, Connection connection, ClientSettings settings) {
+    Runnable renew =
+        () -> {
+          try {
+            perform(connection, settings, Deadline.after(settings.requestTimeout()));
+          } catch (MqException e) {
+            // The broker ends the connection with the token, and the next one logs in anew.
+            LOG.log(Level.WARNING, "could not renew the login: {0}", e.getMessage());
+          }
+        };
+    connection
+        .ended()
+        .thenApply(reason -> false)
+        .completeOnTimeout(true, millis, TimeUnit.MILLISECONDS)
+        .thenAccept(
+            due -> {
+              if (due) {
+                Loop.threads("login").newThread(renew).start();
+              }
+            });
+  }
+
+  private static AuthResponse step(
+      Connection connection, String mechanism, String data, Deadline deadline) {
+    var request = new AuthRequest(mechanism, UTF_8.encode(data));
+    return deadline.await(
+        connection.call(new Call<>(Command.AUTH, request::write, AuthResponse::read)));
+  }
+
+  private static String text(AuthResponse answer) {
+    return UTF_8.decode(answer.data()).toString();
+  }
+}

@@ -1,0 +1,262 @@
+package io.pulsemq.internal;
+
+import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.Partition;
+import io.pulsemq.protocol.AssignedPartition;
+import io.pulsemq.protocol.AssignedTopic;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.GroupAssignment;
+import io.pulsemq.protocol.HeartbeatRequest;
+import io.pulsemq.protocol.HeartbeatResponse;
+import io.pulsemq.protocol.JoinGroupRequest;
+import io.pulsemq.protocol.JoinGroupResponse;
+import io.pulsemq.protocol.LeaveGroupRequest;
+import io.pulsemq.protocol.LeaveGroupResponse;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/** Keeps a member in its group: joins and sends heartbeats, on a thread of its own. */
+public final class Membership {
+  /** The time for committing, settling or leaving when the deadline of a close has passed. */
+  public static final Duration GRACE = Duration.ofSeconds(1);
+
+  private static final Logger LOG = System.getLogger(Membership.class.getName());
+  private static final long WAIT_MILLIS_MAX = 5000;
+
+  private final Cluster cluster;
+  private final Settings settings;
+  private final Listener listener;
+  private final Thread thread;
+  private volatile @Nullable Session session;
+
+  /** What a member joins with. */
+  public record Settings(
+      String group,
+      int kind,
+      List<String> topics,
+      String pattern,
+      String instanceId,
+      Duration sessionTimeout,
+      Duration rebalanceTimeout) {
+    /** Refuses a member that would read nothing. */
+    public Settings {
+      if (topics.isEmpty() && pattern.isEmpty()) {
+        throw new IllegalArgumentException(
+            "a member of group '" + group + "' needs topics or a pattern");
+      }
+    }
+  }
+
+  /** The right to read a partition. */
+  public record Ownership(Partition partition, UUID topicId, long epoch) {}
+
+  /** What a member may read; it runs {@code applied} when it has given up everything else. */
+  public record Assignment(String memberId, Set<Ownership> partitions, Runnable applied) {}
+
+  /** Called on the heartbeat's thread, which it must not hold up. */
+  public interface Listener {
+    /** There is a new assignment. */
+    void assigned(Assignment assignment);
+
+    /** The member was removed, and joins anew. */
+    void removed();
+
+    /** The membership has ended for good. */
+    void failed(MqException failure);
+  }
+
+  /** One membership, from JOIN_GROUP until the member is removed. */
+  private static final class Session {
+    final String memberId = UUID.randomUUID().toString();
+    volatile CompletableFuture<JoinGroupResponse> joined = new CompletableFuture<>();
+    volatile long applied = -1;
+    long announced = -1;
+
+    synchronized void apply(long version) {
+      applied = version;
+      notifyAll();
+    }
+  }
+
+  /** Begins to join. */
+  public Membership(Cluster cluster, Settings settings, Listener listener) {
+    this.cluster = cluster;
+    this.settings = settings;
+    this.listener = listener;
+    cluster.fitKeepalive(settings.sessionTimeout);
+    thread = Loop.threads("heartbeat-" + settings.group).newThread(this::run);
+    thread.start();
+  }
+
+  /** Returns a session timeout that brokers take. */
+  public static Duration checkSessionTimeout(Duration timeout) {
+    return Require.within(
+        "sessionTimeout", timeout, Duration.ofMillis(500), Duration.ofMinutes(30));
+  }
+
+  private void run() {
+    Backoff backoff = Backoff.reconnect();
+    try {
+      while (true) {
+        Session current = new Session();
+        try {
+          JoinGroupResponse joined = join(current);
+          backoff.reset();
+          announce(current, joined.assignment());
+          beat(current, joined.memberEpoch());
+        } catch (MqException e) {
+          if (e.kind() != Kind.TIMEOUT
+              && e.code() != Code.UNKNOWN_MEMBER
+              && e.code() != Code.UNKNOWN_GROUP) {
+            throw e;
+          }
+          LOG.log(Level.WARNING, "joining group {0} anew: {1}", settings.group, e.getMessage());
+          listener.removed();
+          Deadline.after(backoff.next(e)).sleep();
+        }
+      }
+    } catch (MqException e) {
+      if (e.kind() != Kind.INTERRUPTED) {
+        listener.failed(new MqException("group '" + settings.group + "'", e));
+      }
+    }
+  }
+
+  /** Repeats under the same id: the broker may have heard a request that it did not answer. */
+  private JoinGroupResponse join(Session current) {
+    var request =
+        new JoinGroupRequest(
+            settings.group,
+            settings.kind,
+            current.memberId,
+            settings.instanceId,
+            cluster.settings().name(),
+            settings.sessionTimeout.toMillis(),
+            settings.rebalanceTimeout.toMillis(),
+            settings.topics,
+            settings.pattern);
+    var call = new Call<>(Command.JOIN_GROUP, request::write, JoinGroupResponse::read);
+    Backoff backoff = Backoff.reconnect();
+    Deadline quietUntil = Deadline.after(Duration.ZERO);
+    while (true) {
+      try {
+        current.joined = cluster.callCoordinator(settings.group, call);
+        session = current;
+        return Deadline.never().await(current.joined);
+      } catch (MqException e) {
+        if (e.kind() == Kind.CONNECTION && quietUntil.passed()) {
+          quietUntil = Deadline.after(Duration.ofMinutes(1));
+          LOG.log(Level.WARNING, "cannot join group {0} yet: {1}", settings.group, e.getMessage());
+        }
+        pause(e, backoff, Deadline.never());
+      }
+    }
+  }
+
+  /** Ends only by throwing; with TIMEOUT when the coordinator was silent for the whole session. */
+  private void beat(Session current, long epoch) {
+    long interval = Math.min(WAIT_MILLIS_MAX, settings.sessionTimeout.toMillis() / 4);
+    Backoff backoff = Backoff.reconnect();
+    Deadline expiry = Deadline.after(settings.sessionTimeout);
+    long wait = interval;
+    while (true) {
+      // While an assignment is not applied the broker answers at once, so the waiting is done here.
+      Deadline.after(Duration.ofMillis(wait))
+          .await(current, () -> current.applied == current.announced);
+      var request =
+          new HeartbeatRequest(
+              settings.group, current.memberId, settings.instanceId, epoch, current.applied, wait);
+      var call = new Call<>(Command.HEARTBEAT, request::write, HeartbeatResponse::read, wait);
+      try {
+        HeartbeatResponse answer = expiry.await(cluster.callCoordinator(settings.group, call));
+        expiry = Deadline.after(settings.sessionTimeout);
+        wait = interval;
+        backoff.reset();
+        announce(current, answer.assignment());
+      } catch (MqException e) {
+        wait = 0;
+        pause(e, backoff, expiry);
+      }
+    }
+  }
+
+  private void pause(MqException failure, Backoff backoff, Deadline expiry) {
+    if (!failure.retriable()) {
+      throw failure;
+    }
+    expiry
+        .atMost(cluster.metadata().recover(cluster.coordinator(settings.group), failure, backoff))
+        .sleep();
+    if (expiry.passed()) {
+      throw new MqException(Kind.TIMEOUT, "the session has run out", failure);
+    }
+  }
+
+  private void announce(Session current, @Nullable GroupAssignment assignment) {
+    if (assignment == null || assignment.version() == current.announced) {
+      return;
+    }
+    current.announced = assignment.version();
+    listener.assigned(
+        new Assignment(
+            current.memberId, partitions(assignment), () -> current.apply(assignment.version())));
+  }
+
+  /** The partitions of an assignment, in its order. */
+  public static Set<Ownership> partitions(GroupAssignment assignment) {
+    Set<Ownership> owned = new LinkedHashSet<>();
+    for (AssignedTopic topic : assignment.topics()) {
+      for (AssignedPartition each : topic.partitions()) {
+        owned.add(
+            new Ownership(
+                new Partition(topic.name(), (int) each.partition()),
+                topic.topicId(),
+                each.ownerEpoch()));
+      }
+    }
+    return owned;
+  }
+
+  /** Stops the heartbeats and leaves. A static member that is returning keeps its partitions. */
+  public synchronized void leave(boolean returning, Deadline deadline) {
+    thread.interrupt();
+    try {
+      thread.join();
+      Session current = session;
+      session = null;
+      if (current == null) {
+        return;
+      }
+      // After the session timeout the member is gone anyway.
+      Deadline limit =
+          deadline
+              .atMost(settings.sessionTimeout)
+              .atMost(cluster.settings().connectTimeout())
+              .atLeast(GRACE);
+      var request =
+          new LeaveGroupRequest(
+              settings.group,
+              current.memberId,
+              settings.instanceId,
+              limit.await(current.joined).memberEpoch(),
+              returning);
+      cluster.retryCoordinator(
+          settings.group,
+          limit,
+          new Call<>(Command.LEAVE_GROUP, request::write, LeaveGroupResponse::read));
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    } catch (MqException e) {
+      LOG.log(Level.DEBUG, "could not leave group {0}: {1}", settings.group, e.getMessage());
+    }
+  }
+}

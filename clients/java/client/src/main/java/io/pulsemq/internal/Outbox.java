@@ -1,0 +1,81 @@
+package io.pulsemq.internal;
+
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** The frames that a connection has yet to write, held back by the broker's window. */
+final class Outbox {
+  private final Deque<Frame> control = new ArrayDeque<>();
+  private final Deque<Frame> requests = new ArrayDeque<>();
+
+  /** The sizes of the requests that count against the window, by id. */
+  private final Map<Long, Integer> unanswered = new HashMap<>();
+
+  private long unansweredBytes;
+  private long windowBytes;
+  private long windowRequests;
+  private boolean closed;
+
+  /** Queues a frame that does not count against the window. */
+  synchronized void addControl(Frame frame) {
+    control.add(frame);
+    notifyAll();
+  }
+
+  synchronized void addRequest(Frame frame) {
+    requests.add(frame);
+    notifyAll();
+  }
+
+  synchronized void window(long bytes, long count) {
+    windowBytes = bytes;
+    windowRequests = count;
+    notifyAll();
+  }
+
+  synchronized void answered(long id) {
+    Integer bytes = unanswered.remove(id);
+    if (bytes != null) {
+      unansweredBytes -= bytes;
+    }
+    if (!requests.isEmpty()) {
+      notifyAll();
+    }
+  }
+
+  /** Whether {@link #take} would return at once. */
+  synchronized boolean ready() {
+    if (closed || !control.isEmpty()) {
+      return true;
+    }
+    Frame next = requests.peek();
+    return next != null
+        && (unanswered.isEmpty()
+            || unanswered.size() < windowRequests
+                && unansweredBytes + next.payload().remaining() <= windowBytes);
+  }
+
+  /** Waits for a frame that may be written; null once it is closed. */
+  synchronized @Nullable Frame take() {
+    Deadline.never().await(this, this::ready);
+    if (closed) {
+      return null;
+    }
+    if (!control.isEmpty()) {
+      return control.remove();
+    }
+    Frame frame = requests.remove();
+    unanswered.put(frame.id(), frame.payload().remaining());
+    unansweredBytes += frame.payload().remaining();
+    return frame;
+  }
+
+  synchronized void close() {
+    closed = true;
+    requests.clear();
+    notifyAll();
+  }
+}

@@ -1,0 +1,98 @@
+package io.pulsemq.internal.batch;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.pulsemq.Compression;
+import io.pulsemq.RecordHeader;
+import java.nio.ByteBuffer;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Builds record batches. */
+public final class BatchWriter {
+  /** What a record takes beside its body, at most: length, attributes and two deltas. */
+  public static final int RECORD_OVERHEAD_BYTES = 5 + 1 + 10 + 5;
+
+  private BatchWriter() {}
+
+  /** A record whose place in a batch is not known yet. */
+  public interface Entry {
+    /** Unix milliseconds. */
+    long timestamp();
+
+    /** What {@link BatchWriter#body} made. */
+    byte[] body();
+  }
+
+  /** What lets the broker recognise a repeated batch. */
+  public record Sequence(long producerId, int producerEpoch, int base) {}
+
+  /** Encodes the part of a record that is the same in any batch. */
+  public static byte[] body(
+      byte @Nullable [] key, byte @Nullable [] value, List<RecordHeader> headers) {
+    int size = Varint.size(key) + Varint.size(value) + Varint.size(headers.size());
+    for (RecordHeader header : headers) {
+      size += Varint.size(header.name().getBytes(UTF_8)) + Varint.size(header.value());
+    }
+    ByteBuffer out = ByteBuffer.allocate(size);
+    Varint.put(out, key);
+    Varint.put(out, value);
+    Varint.put(out, headers.size());
+    for (RecordHeader header : headers) {
+      Varint.put(out, header.name().getBytes(UTF_8));
+      Varint.put(out, header.value());
+    }
+    return out.array();
+  }
+
+  /** Builds a batch; uncompressed if the codec does not make it smaller. */
+  public static ByteBuffer build(
+      List<? extends Entry> entries, Compression compression, Sequence sequence) {
+    int capacity = RecordBatch.HEADER_BYTES;
+    long baseTimestamp = entries.get(0).timestamp();
+    long maxTimestamp = baseTimestamp;
+    for (Entry entry : entries) {
+      capacity += RECORD_OVERHEAD_BYTES + entry.body().length;
+      maxTimestamp = Math.max(maxTimestamp, entry.timestamp());
+    }
+    ByteBuffer out = ByteBuffer.allocate(capacity).position(RecordBatch.HEADER_BYTES);
+    for (int i = 0; i < entries.size(); i++) {
+      Entry entry = entries.get(i);
+      long delta = entry.timestamp() - baseTimestamp;
+      Varint.put(out, 1 + Varint.size(delta) + Varint.size(i) + entry.body().length);
+      out.put((byte) 0);
+      Varint.put(out, delta);
+      Varint.put(out, i);
+      out.put(entry.body());
+    }
+    Compression used = compress(out, compression);
+    out.flip();
+    out.duplicate()
+        .putLong(0) // base offset
+        .putInt(out.limit() - RecordBatch.LENGTH_END)
+        .putInt(-1) // leader epoch
+        .put(RecordBatch.MAGIC)
+        .putInt(0) // checksum
+        .putShort((short) used.ordinal())
+        .putInt(entries.size() - 1)
+        .putLong(baseTimestamp)
+        .putLong(maxTimestamp)
+        .putLong(sequence.producerId)
+        .putShort((short) sequence.producerEpoch)
+        .putInt(sequence.base)
+        .putInt(entries.size());
+    return out.putInt(RecordBatch.CRC_AT, RecordBatch.checksum(out));
+  }
+
+  private static Compression compress(ByteBuffer out, Compression compression) {
+    if (compression != Compression.NONE) {
+      int length = out.position() - RecordBatch.HEADER_BYTES;
+      byte[] packed = Codecs.compress(compression, out.array(), RecordBatch.HEADER_BYTES, length);
+      if (packed.length < length) {
+        out.position(RecordBatch.HEADER_BYTES).put(packed);
+        return compression;
+      }
+    }
+    return Compression.NONE;
+  }
+}

@@ -1,0 +1,5 @@
+/** Spans and metrics. Only this package needs {@code opentelemetry-api} on the class path. */
+@NullMarked
+package io.pulsemq.otel;
+
+import org.jspecify.annotations.NullMarked;

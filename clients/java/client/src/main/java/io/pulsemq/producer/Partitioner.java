@@ -1,0 +1,32 @@
+package io.pulsemq.producer;
+
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+
+/** Chooses the partition of a key. */
+@FunctionalInterface
+public interface Partitioner {
+  /** What every client of PulseMQ does by default, and Kafka's for Java. */
+  Partitioner MURMUR2 = (key, partitions) -> (murmur2(key) & 0x7fffffff) % partitions;
+
+  /** Returns 0 to {@code partitions - 1}. It runs on the producer's thread and must not block. */
+  int partition(byte[] key, int partitions);
+
+  private static int murmur2(byte[] key) {
+    final int m = 0x5bd1e995;
+    ByteBuffer in = ByteBuffer.wrap(key).order(ByteOrder.LITTLE_ENDIAN);
+    int h = 0x9747b28c ^ key.length;
+    while (in.remaining() >= Integer.BYTES) {
+      int k = in.getInt() * m;
+      h = h * m ^ (k ^ k >>> 24) * m;
+    }
+    if (in.hasRemaining()) {
+      for (int shift = 0; in.hasRemaining(); shift += 8) {
+        h ^= (in.get() & 0xff) << shift;
+      }
+      h *= m;
+    }
+    h = (h ^ h >>> 13) * m;
+    return h ^ h >>> 15;
+  }
+}

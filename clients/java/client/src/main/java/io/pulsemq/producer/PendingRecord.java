@@ -1,0 +1,27 @@
+package io.pulsemq.producer;
+
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.batch.BatchWriter;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/** A record from the sending until its result. The partition is -1 if the producer chooses. */
+record PendingRecord(
+    String topic,
+    int partition,
+    byte @Nullable [] key,
+    long timestamp,
+    byte[] body,
+    long sentNanos,
+    SendBuffer.Generation generation,
+    CompletableFuture<SendResult> result)
+    implements BatchWriter.Entry {
+  int size() {
+    return body.length + BatchWriter.RECORD_OVERHEAD_BYTES;
+  }
+
+  Deadline after(Duration duration) {
+    return new Deadline(sentNanos + duration.toNanos());
+  }
+}

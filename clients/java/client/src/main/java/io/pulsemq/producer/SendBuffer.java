@@ -1,0 +1,161 @@
+package io.pulsemq.producer;
+
+import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.batch.BatchWriter;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.function.BooleanSupplier;
+import java.util.function.IntConsumer;
+import java.util.function.IntFunction;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Where the application's threads and the producer's meet: bounds the records without a result, and
+ * completes their futures on a thread of its own, so that no callback holds up the sending.
+ */
+final class SendBuffer {
+  private final Producer.Settings settings;
+  private final ExecutorService results;
+  private final Deque<Generation> generations = new ArrayDeque<>(List.of(new Generation()));
+  private volatile @Nullable Thread resultThread;
+  private List<PendingRecord> incoming = new ArrayList<>();
+  private long bytes;
+  private int count;
+  private boolean closed;
+
+  /** The records between two flushes: a flush does not wait for those that come after it. */
+  static final class Generation {
+    private int open;
+  }
+
+  SendBuffer(Producer.Settings settings) {
+    this.settings = settings;
+    results =
+        Executors.newSingleThreadExecutor(
+            task -> {
+              resultThread = Loop.threads("results").newThread(task);
+              return resultThread;
+            });
+  }
+
+  /** Takes a record; true if the producer's thread has to be told. */
+  boolean add(ProducerRecord record, CompletableFuture<SendResult> result, boolean wait) {
+    byte[] body = BatchWriter.body(record.key(), record.value(), record.headers());
+    byte[] key = record.key() == null ? null : record.key().clone();
+    long timestamp = record.timestamp() < 0 ? System.currentTimeMillis() : record.timestamp();
+    synchronized (this) {
+      if (!fits(body)) {
+        // A callback cannot wait for room: its own thread is the one that makes it.
+        Duration patience = wait && !inCallback() ? settings.deliveryTimeout() : Duration.ZERO;
+        if (!Deadline.after(patience).await(this, () -> closed || fits(body))) {
+          throw new MqException(
+              Kind.BUFFER_FULL,
+              "the buffer is full with " + count + " records of " + bytes + " bytes");
+        }
+      }
+      if (closed) {
+        throw new MqException(Kind.CLOSED, "the producer is closed");
+      }
+      Generation generation = generations.getLast();
+      generation.open++;
+      bytes += body.length;
+      count++;
+      incoming.add(
+          new PendingRecord(
+              record.topic(),
+              record.partition(),
+              key,
+              timestamp,
+              body,
+              System.nanoTime(),
+              generation,
+              result));
+      return incoming.size() == 1;
+    }
+  }
+
+  private boolean fits(byte[] body) {
+    return count == 0
+        || count < settings.bufferRecords() && bytes + body.length <= settings.bufferBytes();
+  }
+
+  boolean inCallback() {
+    return Thread.currentThread() == resultThread;
+  }
+
+  synchronized long bytes() {
+    return bytes;
+  }
+
+  synchronized List<PendingRecord> drain() {
+    List<PendingRecord> taken = incoming;
+    incoming = new ArrayList<>();
+    return taken;
+  }
+
+  void succeed(List<PendingRecord> records, IntFunction<SendResult> result) {
+    complete(records, i -> records.get(i).result().complete(result.apply(i)));
+  }
+
+  void fail(List<PendingRecord> records, SendException failure) {
+    complete(records, i -> records.get(i).result().completeExceptionally(failure));
+  }
+
+  /** Fails the records at the head of a queue that were never sent and are {@code due}. */
+  void failUnsent(
+      Deque<PendingRecord> queue, Predicate<PendingRecord> due, Supplier<MqException> failure) {
+    List<PendingRecord> records = new ArrayList<>();
+    while (!queue.isEmpty() && due.test(queue.peek())) {
+      records.add(queue.remove());
+    }
+    if (!records.isEmpty()) {
+      fail(records, new SendException(records.get(0).topic(), failure.get(), 0, false));
+    }
+  }
+
+  /** Room is made before the callbacks run, and a flush ends after them. */
+  private void complete(List<PendingRecord> records, IntConsumer completion) {
+    results.execute(
+        () -> {
+          synchronized (this) {
+            records.forEach(record -> bytes -= record.body().length);
+            count -= records.size();
+            notifyAll();
+          }
+          IntStream.range(0, records.size()).forEach(completion);
+          synchronized (this) {
+            records.forEach(record -> record.generation().open--);
+            notifyAll();
+          }
+        });
+  }
+
+  /** A condition on this monitor: everything that was taken until now has its result. */
+  synchronized BooleanSupplier flushed() {
+    generations.removeIf(generation -> generation.open == 0);
+    List<Generation> awaited = List.copyOf(generations);
+    generations.add(new Generation());
+    return () -> awaited.stream().allMatch(generation -> generation.open == 0);
+  }
+
+  synchronized void refuseMore() {
+    closed = true;
+    notifyAll();
+  }
+
+  void close() {
+    results.shutdown();
+  }
+}

@@ -1,0 +1,5 @@
+/** Sending records. */
+@NullMarked
+package io.pulsemq.producer;
+
+import org.jspecify.annotations.NullMarked;

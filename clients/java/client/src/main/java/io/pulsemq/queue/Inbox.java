@@ -1,0 +1,168 @@
+package io.pulsemq.queue;
+
+import static java.util.concurrent.CompletableFuture.failedFuture;
+
+import io.pulsemq.MqException;
+import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.Settlement;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** The messages that are leased and not settled, and how many more are wanted. */
+final class Inbox {
+  /** The first messages come without any ahead: nothing is known yet of how long one takes. */
+  private static final int WARM_UP_MESSAGES = 32;
+
+  private static final int AHEAD_MAX = 4096;
+
+  private final QueueConsumer.Settings settings;
+  private final Runnable demandChanged;
+  private final Deque<QueueMessage> waiting = new ArrayDeque<>();
+  private final Set<QueueMessage> working = new HashSet<>();
+  private final Deque<PartitionException> notices = new ArrayDeque<>();
+  private @Nullable MqException end;
+
+  /** What the polls that wait would take. */
+  private long polled;
+
+  private long handled;
+  private long handledAtTick;
+  private long ahead;
+
+  Inbox(QueueConsumer.Settings settings, Runnable demandChanged) {
+    this.settings = settings;
+    this.demandChanged = demandChanged;
+  }
+
+  /** How many more messages may be leased. */
+  long demand() {
+    int held = waiting.size() + working.size();
+    if (settings.prefetch() > 0) {
+      return settings.prefetch() - held;
+    }
+    return Math.max(
+        settings.concurrency() + ahead - held, Math.min(AHEAD_MAX, polled) - waiting.size());
+  }
+
+  void add(QueueMessage message) {
+    waiting.add(message);
+  }
+
+  void tell(PartitionException notice) {
+    notices.removeIf(old -> old.partition().equals(notice.partition()));
+    notices.add(notice);
+  }
+
+  synchronized List<QueueMessage> poll(int max, Deadline deadline) {
+    if (waiting.isEmpty()) {
+      polled += max;
+      demandChanged.run();
+      try {
+        deadline.await(this, () -> end != null || !notices.isEmpty() || !waiting.isEmpty());
+      } finally {
+        polled -= max;
+      }
+    }
+    if (end != null) {
+      throw end;
+    }
+    if (!notices.isEmpty()) {
+      throw notices.remove();
+    }
+    List<QueueMessage> messages = new ArrayList<>();
+    while (messages.size() < max && !waiting.isEmpty()) {
+      QueueMessage message = waiting.remove();
+      message.holder = Thread.currentThread();
+      message.handleBy = Deadline.after(settings.handleTimeout());
+      working.add(message);
+      messages.add(message);
+    }
+    return messages;
+  }
+
+  synchronized CompletableFuture<Void> settle(
+      QueueMessage message, int outcome, Duration delay, String reason) {
+    if (message.outcome == null) {
+      message.outcome =
+          message.settler.add(message.record().offset(), message.attempt(), outcome, delay, reason);
+      if (working.remove(message)) {
+        handled++;
+      }
+      demandChanged.run();
+    }
+    return message.outcome;
+  }
+
+  synchronized CompletableFuture<Void> extend(QueueMessage message, Duration length) {
+    if (message.outcome != null) {
+      return failedFuture(new MqException(Code.LEASE_LOST, message + " is settled already"));
+    }
+    message.lease = length;
+    message.renewAt = Deadline.after(length.dividedBy(2));
+    return message.settler.add(
+        message.record().offset(), message.attempt(), Settlement.EXTEND, length, "");
+  }
+
+  /** After a new connection: asks for the leases that ended with the old one. */
+  void reclaim(Settler settler) {
+    for (QueueMessage message : held().filter(each -> each.settler == settler).toList()) {
+      extend(message, message.lease)
+          .exceptionally(
+              lost -> {
+                synchronized (this) {
+                  waiting.remove(message);
+                }
+                return null;
+              });
+    }
+  }
+
+  /** Every 100 ms: as many messages are leased ahead as were handled since. */
+  void measure() {
+    ahead = handled < WARM_UP_MESSAGES ? 0 : Math.min(AHEAD_MAX, handled - handledAtTick);
+    handledAtTick = handled;
+  }
+
+  /**
+   * At half of a lease: extends it for a message that is worked on, and gives back one that waits.
+   */
+  void renew() {
+    release(message -> message.renewAt.passed());
+    working.removeIf(message -> message.handleBy.passed());
+    for (QueueMessage message : working) {
+      if (message.renewAt.passed() && !message.settler.disconnected) {
+        extend(message, message.lease);
+      }
+    }
+  }
+
+  void release(Predicate<QueueMessage> which) {
+    waiting.stream().filter(which).forEach(QueueMessage::release);
+    waiting.removeIf(message -> message.outcome != null);
+  }
+
+  Stream<QueueMessage> held() {
+    return Stream.concat(working.stream(), waiting.stream());
+  }
+
+  boolean isWithAnotherThread() {
+    return working.stream().anyMatch(message -> message.holder != Thread.currentThread());
+  }
+
+  /** Every poll throws this from now on. */
+  void end(MqException reason) {
+    end = reason;
+    notifyAll();
+  }
+}

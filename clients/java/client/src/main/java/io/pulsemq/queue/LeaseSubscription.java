@@ -1,0 +1,129 @@
+package io.pulsemq.queue;
+
+import io.pulsemq.MqException;
+import io.pulsemq.internal.Call;
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Connection;
+import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.Membership.Ownership;
+import io.pulsemq.internal.Require;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.LeasePartition;
+import io.pulsemq.protocol.LeaseRequest;
+import io.pulsemq.protocol.LeaseResponse;
+import io.pulsemq.protocol.LeasedPush;
+import io.pulsemq.protocol.TopicPartition;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import java.util.function.LongSupplier;
+
+/** The subscription of one member id at one leader. */
+final class LeaseSubscription {
+  final Connection connection;
+  final String memberId;
+  private final QueueContext context;
+  private final CompletableFuture<LeaseResponse> made;
+
+  /** The messages that the broker may still lease. */
+  private long credit;
+
+  private boolean granting;
+
+  /** Until it has had credit, the leases of an earlier connection can be reclaimed undisturbed. */
+  boolean fresh = true;
+
+  LeaseSubscription(
+      QueueContext context,
+      Connection connection,
+      String memberId,
+      BiConsumer<LeaseSubscription, LeasedPush> leased,
+      BiConsumer<LeaseSubscription, MqException> ended) {
+    this.context = context;
+    this.connection = connection;
+    this.memberId = memberId;
+    Loop loop = context.loop();
+    var request =
+        new LeaseRequest(0, context.group(), memberId, List.of(), List.of(), 0, 0, false, 0);
+    made =
+        connection.subscribe(
+            new Call<>(Command.LEASE, request::write, LeaseResponse::read),
+            LeasedPush::read,
+            push ->
+                loop.execute(
+                    () -> {
+                      push.leases()
+                          .forEach(range -> credit -= range.nextOffset() - range.baseOffset());
+                      leased.accept(this, push);
+                    }),
+            reason -> loop.execute(() -> ended.accept(this, reason)));
+    loop.when(made, answer -> {}, failure -> ended.accept(this, failure));
+  }
+
+  CompletableFuture<Void> add(Ownership ownership, long startOffset) {
+    var added =
+        new LeasePartition(
+            ownership.topicId(),
+            ownership.partition().number(),
+            Cluster.NO_EPOCH,
+            ownership.epoch(),
+            startOffset);
+    return change(List.of(added), List.of(), 0, false)
+        .thenAccept(answer -> answer.errors().forEach(item -> Require.success(item.error())));
+  }
+
+  CompletableFuture<LeaseResponse> remove(Ownership ownership) {
+    return change(
+        List.of(),
+        List.of(new TopicPartition(ownership.topicId(), ownership.partition().number())),
+        0,
+        false);
+  }
+
+  /** Raises the credit to the demand, with one request at a time. */
+  void grant(LongSupplier demand) {
+    long more = demand.getAsLong() - credit;
+    fresh = false;
+    if (more > 0 && !granting) {
+      credit += more;
+      granting = true;
+      context
+          .loop()
+          .when(
+              change(List.of(), List.of(), more, false),
+              answer -> {
+                granting = false;
+                grant(demand);
+              },
+              failure -> {
+                granting = false;
+                credit -= more;
+              });
+    }
+  }
+
+  CompletableFuture<LeaseResponse> close() {
+    made.thenAccept(answer -> connection.unsubscribe(answer.subscription()));
+    return change(List.of(), List.of(), 0, true);
+  }
+
+  private CompletableFuture<LeaseResponse> change(
+      List<LeasePartition> add, List<TopicPartition> remove, long more, boolean close) {
+    QueueConsumer.Settings settings = context.settings();
+    return made.thenCompose(
+        answer -> {
+          var request =
+              new LeaseRequest(
+                  answer.subscription(),
+                  "",
+                  "",
+                  add,
+                  remove,
+                  more,
+                  settings.ackTimeout().toMillis(),
+                  close,
+                  settings.concurrency());
+          return connection.call(new Call<>(Command.LEASE, request::write, LeaseResponse::read));
+        });
+  }
+}

@@ -1,0 +1,370 @@
+package io.pulsemq.queue;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import io.pulsemq.MqException;
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
+import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.internal.Backoff;
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.internal.Connection;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Lane;
+import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.Membership;
+import io.pulsemq.internal.Membership.Assignment;
+import io.pulsemq.internal.Membership.Ownership;
+import io.pulsemq.internal.batch.RecordBatch;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.LeasedPush;
+import io.pulsemq.protocol.LeasedRange;
+import io.pulsemq.protocol.Settlement;
+import io.pulsemq.wire.Malformed;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Leases from the partitions that a member is assigned: "Queue groups" in
+ * docs/protocol/behaviour.md. Events only change what is wanted or known; {@link #reconcile} then
+ * takes the next step for each partition.
+ */
+final class QueueMember implements Membership.Listener {
+  private static final Set<Code> AWAITED =
+      EnumSet.of(Code.UNKNOWN_TOPIC, Code.INVALID_PARTITION, Code.STALE_EPOCH, Code.UNKNOWN_GROUP);
+
+  final Inbox inbox;
+  private final QueueContext context;
+  private final Loop loop;
+  private final Map<Key, Source> sources = new HashMap<>();
+  private final List<LeaseSubscription> subscriptions = new ArrayList<>();
+  private @Nullable Assignment assignment;
+  private boolean paused;
+  private boolean closing;
+  private boolean scheduled;
+
+  private record Key(String memberId, UUID topicId, long partition) {}
+
+  /** A partition under one member id. It stays until that id has nothing left to settle. */
+  private static final class Source {
+    final Settler settler;
+    final Backoff backoff = Backoff.reconnect();
+    Deadline notBefore = Deadline.after(Duration.ZERO);
+
+    /** What the assignment says, what the subscription has, and what was refused for good. */
+    @Nullable Ownership wanted;
+
+    @Nullable Ownership added;
+    @Nullable Ownership refused;
+    @Nullable LeaseSubscription subscription;
+    boolean needsStart;
+    boolean busy;
+
+    Source(Settler settler) {
+      this.settler = settler;
+    }
+
+    Partition partition() {
+      return settler.ownership.partition();
+    }
+  }
+
+  QueueMember(Cluster cluster, QueueConsumer.Settings settings) {
+    inbox = new Inbox(settings, this::schedule);
+    loop = new Loop("queue", inbox);
+    // Its thread ends by itself when it is idle, so results can be told after a close, too.
+    var results =
+        new ThreadPoolExecutor(
+            0, 1, 1, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), Loop.threads("settled"));
+    context = new QueueContext(cluster, settings, loop, results);
+  }
+
+  void start() {
+    loop.every(Duration.ofMillis(100), inbox::measure);
+    loop.every(
+        Duration.ofMillis(25),
+        () -> {
+          inbox.renew();
+          retire();
+          reconcile();
+        });
+  }
+
+  @Override
+  public void assigned(Assignment next) {
+    change(() -> assignment = next);
+  }
+
+  @Override
+  public void removed() {
+    change(() -> assignment = null);
+  }
+
+  @Override
+  public void failed(MqException failure) {
+    change(
+        () -> {
+          assignment = null;
+          inbox.end(failure);
+        });
+  }
+
+  void pause(boolean pause) {
+    change(() -> paused = pause);
+  }
+
+  private void change(Runnable event) {
+    synchronized (inbox) {
+      event.run();
+      sources.values().forEach(source -> source.wanted = null);
+      if (assignment == null || paused || closing) {
+        inbox.release(message -> true);
+      } else {
+        String memberId = assignment.memberId();
+        for (Ownership each : assignment.partitions()) {
+          var key = new Key(memberId, each.topicId(), each.partition().number());
+          sources.computeIfAbsent(key, absent -> new Source(new Settler(context, memberId, each)))
+                  .wanted =
+              each;
+        }
+      }
+      reconcile();
+      if (assignment != null) {
+        assignment.applied().run();
+      }
+    }
+  }
+
+  private void schedule() {
+    if (!scheduled) {
+      scheduled = true;
+      loop.execute(
+          () -> {
+            scheduled = false;
+            reconcile();
+          });
+    }
+  }
+
+  private void reconcile() {
+    for (Source source : sources.values()) {
+      if (source.busy || Objects.equals(source.added, source.wanted)) {
+        continue;
+      }
+      if (source.added != null) {
+        remove(source);
+      } else if (source.notBefore.passed() && !source.wanted.equals(source.refused)) {
+        add(source, source.wanted);
+      }
+    }
+    for (LeaseSubscription subscription : subscriptions) {
+      if (!subscription.fresh
+          || sourcesOf(subscription).allMatch(source -> !source.busy && source.settler.isIdle())) {
+        subscription.grant(inbox::demand);
+      }
+    }
+  }
+
+  private Stream<Source> sourcesOf(LeaseSubscription subscription) {
+    return sources.values().stream().filter(source -> source.subscription == subscription);
+  }
+
+  private <T> void step(Source source, CompletableFuture<T> future, Consumer<T> then) {
+    source.busy = true;
+    loop.when(
+        future,
+        value -> {
+          source.busy = false;
+          then.accept(value);
+          schedule();
+        },
+        failure -> {
+          source.busy = false;
+          detach(source, failure);
+        });
+  }
+
+  private void add(Source source, Ownership ownership) {
+    Cluster cluster = context.cluster();
+    CompletableFuture<Long> start =
+        source.needsStart
+            ? cluster.offset(source.partition(), context.settings().start())
+            : completedFuture(-1L);
+    step(
+        source,
+        start.thenCompose(offset -> cluster.leader(source.partition(), Lane.CONSUME)),
+        route -> {
+          source.subscription = subscription(route.connection(), source.settler.memberId);
+          source.added = ownership;
+          step(
+              source,
+              source.subscription.add(ownership, start.join()),
+              done -> {
+                source.needsStart = false;
+                if (source.settler.disconnected && source.added != null) {
+                  source.settler.disconnected = false;
+                  inbox.reclaim(source.settler);
+                }
+              });
+        });
+  }
+
+  private void remove(Source source) {
+    LeaseSubscription subscription = Objects.requireNonNull(source.subscription);
+    step(source, subscription.remove(source.added), answer -> source.added = null);
+  }
+
+  private LeaseSubscription subscription(Connection connection, String memberId) {
+    for (LeaseSubscription each : subscriptions) {
+      if (each.connection == connection && each.memberId.equals(memberId)) {
+        return each;
+      }
+    }
+    var made = new LeaseSubscription(context, connection, memberId, this::leased, this::ended);
+    subscriptions.add(made);
+    return made;
+  }
+
+  private void ended(LeaseSubscription subscription, MqException failure) {
+    subscriptions.remove(subscription);
+    // They come back together, so that none of them finds the credit given out already.
+    List<Source> cut = sourcesOf(subscription).toList();
+    for (Source source : cut) {
+      detach(source, failure);
+      source.notBefore = cut.get(0).notBefore;
+    }
+  }
+
+  private void detach(Source source, MqException failure) {
+    source.added = null;
+    source.subscription = null;
+    source.settler.disconnected =
+        inbox.held().anyMatch(message -> message.settler == source.settler);
+    boolean notBegun = failure.code() == Code.OFFSET_OUT_OF_RANGE;
+    if (notBegun && !source.needsStart) {
+      source.needsStart = true;
+    } else if (failure.retriable()
+        || AWAITED.contains(failure.code())
+        || notBegun && !(context.settings().start() instanceof Position.Offset)) {
+      source.notBefore =
+          Deadline.after(
+              context.cluster().metadata().recover(source.partition(), failure, source.backoff));
+    } else if (source.wanted != null) {
+      source.refused = source.wanted;
+      inbox.tell(new PartitionException(source.partition(), failure, true));
+    }
+    schedule();
+  }
+
+  private void leased(LeaseSubscription subscription, LeasedPush push) {
+    Source source = sources.get(new Key(subscription.memberId, push.topicId(), push.partition()));
+    if (source == null) {
+      return;
+    }
+    if (!push.leases().isEmpty()) {
+      source.backoff.reset();
+      accept(source, push);
+    }
+    if (push.error() != null && source.subscription == subscription) {
+      detach(source, new MqException(push.error()));
+    }
+    schedule();
+  }
+
+  private void accept(Source source, LeasedPush push) {
+    Map<Long, ConsumerRecord> records = new HashMap<>();
+    String damage = "";
+    try {
+      for (RecordBatch batch : RecordBatch.split(push.batches())) {
+        batch
+            .records(source.partition(), push.leases().get(0).baseOffset())
+            .forEach(record -> records.put(record.offset(), record));
+      }
+    } catch (Malformed e) {
+      damage = e.getMessage();
+      inbox.tell(
+          new PartitionException(
+              source.partition(), new MqException(Code.CORRUPT_BATCH, damage), false));
+    }
+    for (LeasedRange range : push.leases()) {
+      for (long offset = range.baseOffset(); offset < range.nextOffset(); offset++) {
+        ConsumerRecord record = records.get(offset);
+        if (record == null) {
+          // Compaction has taken it, or it cannot be read and has to use up its attempts.
+          source.settler.add(
+              offset,
+              range.attempt(),
+              damage.isEmpty() ? Settlement.ACK : Settlement.NACK,
+              Duration.ZERO,
+              damage);
+        } else if (source.wanted == null) {
+          source.settler.add(offset, range.attempt(), Settlement.RELEASE, Duration.ZERO, "");
+        } else {
+          inbox.add(
+              new QueueMessage(
+                  inbox, source.settler, record, range, Duration.ofMillis(push.timeoutMs())));
+        }
+      }
+    }
+  }
+
+  /** Ends what belongs to former member ids, once nothing is left to settle under them. */
+  private void retire() {
+    if (assignment == null) {
+      return;
+    }
+    String current = assignment.memberId();
+    sources
+        .values()
+        .removeIf(
+            source ->
+                !source.settler.memberId.equals(current)
+                    && isDrained(source)
+                    && inbox.held().noneMatch(message -> message.settler == source.settler));
+    for (LeaseSubscription each : List.copyOf(subscriptions)) {
+      if (!each.memberId.equals(current) && sourcesOf(each).findAny().isEmpty()) {
+        subscriptions.remove(each);
+        each.close();
+      }
+    }
+  }
+
+  private static boolean isDrained(Source source) {
+    return source.added == null && source.settler.isIdle();
+  }
+
+  /** Everything of closing but leaving the group. */
+  void drain(Deadline deadline, boolean waitForApplication) {
+    synchronized (inbox) {
+      change(() -> closing = true);
+      inbox.end(QueueConsumer.closedError());
+      if (waitForApplication) {
+        deadline.awaitQuietly(inbox, () -> sources.isEmpty() || !inbox.isWithAnotherThread());
+      }
+      deadline
+          .atLeast(Membership.GRACE)
+          .awaitQuietly(inbox, () -> sources.values().stream().allMatch(QueueMember::isDrained));
+      sources.values().forEach(source -> source.settler.close());
+      sources.clear();
+      subscriptions.forEach(LeaseSubscription::close);
+      subscriptions.clear();
+      loop.close();
+      inbox.notifyAll();
+    }
+  }
+}

@@ -1,0 +1,192 @@
+package io.pulsemq.queue;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.CompletableFuture.failedFuture;
+
+import io.pulsemq.MqException;
+import io.pulsemq.MqException.Kind;
+import io.pulsemq.Partition;
+import io.pulsemq.internal.Backoff;
+import io.pulsemq.internal.Call;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Lane;
+import io.pulsemq.internal.Membership.Ownership;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.protocol.Command;
+import io.pulsemq.protocol.SettleRequest;
+import io.pulsemq.protocol.SettleResponse;
+import io.pulsemq.protocol.SettledRange;
+import io.pulsemq.protocol.SettledResult;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+
+/**
+ * Sends the outcomes of one partition and member id: one SETTLE at a time, with all that gathered.
+ */
+final class Settler {
+  private static final Logger LOG = System.getLogger(Settler.class.getName());
+  private static final int RANGES_MAX = 1024;
+  private static final int REASON_BYTES_MAX = 1024;
+
+  final String memberId;
+  final Ownership ownership;
+  private final QueueContext context;
+  private final Backoff backoff = Backoff.retry();
+  private final Deque<Outcome> gathered = new ArrayDeque<>();
+  private List<Outcome> sent = List.of();
+  private boolean busy;
+  private boolean closed;
+
+  /** While the partition has no subscription, the broker would refuse to extend a lost lease. */
+  boolean disconnected;
+
+  private record Outcome(SettledRange range, Deadline deadline, CompletableFuture<Void> result) {}
+
+  Settler(QueueContext context, String memberId, Ownership ownership) {
+    this.context = context;
+    this.memberId = memberId;
+    this.ownership = ownership;
+  }
+
+  boolean isIdle() {
+    return !busy;
+  }
+
+  CompletableFuture<Void> add(
+      long offset, long attempt, int outcome, Duration delay, String reason) {
+    if (closed) {
+      return failedFuture(QueueConsumer.closedError());
+    }
+    var range =
+        new SettledRange(offset, offset + 1, attempt, outcome, delay.toMillis(), shorten(reason));
+    var result = new CompletableFuture<Void>();
+    gathered.add(
+        new Outcome(range, Deadline.after(context.cluster().settings().requestTimeout()), result));
+    if (!busy) {
+      busy = true;
+      context.loop().execute(this::send);
+    }
+    return result;
+  }
+
+  private static String shorten(String reason) {
+    if (reason.length() <= REASON_BYTES_MAX / 3) {
+      return reason;
+    }
+    CharBuffer text = CharBuffer.wrap(reason);
+    UTF_8.newEncoder().encode(text, ByteBuffer.allocate(REASON_BYTES_MAX), true);
+    return reason.substring(0, text.position());
+  }
+
+  private void send() {
+    if (sent.isEmpty()) {
+      // Ranges may not overlap: an outcome behind an extension of its record waits a turn.
+      Map<Long, Outcome> byOffset = new TreeMap<>();
+      while (!gathered.isEmpty()
+          && byOffset.size() < RANGES_MAX
+          && byOffset.putIfAbsent(gathered.peek().range.baseOffset(), gathered.peek()) == null) {
+        gathered.remove();
+      }
+      sent = List.copyOf(byOffset.values());
+    }
+    busy = !sent.isEmpty();
+    if (busy) {
+      Partition partition = ownership.partition();
+      var request =
+          new SettleRequest(
+              context.group(),
+              memberId,
+              ownership.topicId(),
+              partition.number(),
+              sent.stream().map(Outcome::range).toList());
+      context
+          .loop()
+          .when(
+              context
+                  .cluster()
+                  .callLeader(
+                      partition,
+                      Lane.CONSUME,
+                      new Call<>(Command.SETTLE, request::write, SettleResponse::read)),
+              this::answered,
+              this::failed);
+    }
+  }
+
+  private void answered(SettleResponse answer) {
+    List<Outcome> outcomes = sent;
+    sent = List.of();
+    backoff.reset();
+    context
+        .results()
+        .execute(
+            () -> {
+              for (int i = 0; i < outcomes.size(); i++) {
+                complete(outcomes.get(i), answer.ranges().get(i));
+              }
+            });
+    send();
+  }
+
+  private void complete(Outcome outcome, SettledResult result) {
+    if (result.dead() > 0) {
+      LOG.log(
+          Level.WARNING,
+          ownership.partition()
+              + "@"
+              + outcome.range.baseOffset()
+              + " is dead where it lies: its topic has no dead.letter.topic");
+    }
+    if (result.error().code() == Code.NONE.number) {
+      outcome.result.complete(null);
+    } else {
+      outcome.result.completeExceptionally(new MqException(result.error()));
+    }
+  }
+
+  private void failed(MqException failure) {
+    boolean again = failure.kind() == Kind.CONNECTION || failure.code() == Code.OVERLOADED;
+    if (!again || sent.stream().allMatch(outcome -> outcome.deadline.passed())) {
+      fail(sent, failure);
+      sent = List.of();
+    }
+    context
+        .loop()
+        .after(
+            context.cluster().metadata().recover(ownership.partition(), failure, backoff),
+            this::send);
+  }
+
+  private void fail(List<Outcome> outcomes, MqException failure) {
+    if (!outcomes.isEmpty()) {
+      LOG.log(
+          Level.WARNING,
+          "{0} messages of {1} may come again: {2}",
+          outcomes.size(),
+          ownership.partition(),
+          failure.getMessage());
+      context
+          .results()
+          .execute(
+              () -> outcomes.forEach(outcome -> outcome.result.completeExceptionally(failure)));
+    }
+  }
+
+  void close() {
+    closed = true;
+    busy = false;
+    fail(Stream.concat(sent.stream(), gathered.stream()).toList(), QueueConsumer.closedError());
+    sent = List.of();
+    gathered.clear();
+  }
+}

@@ -1,0 +1,98 @@
+package io.pulsemq.conformance;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.pulsemq.MqClient;
+import io.pulsemq.MqException;
+import io.pulsemq.consumer.PartitionException;
+import io.pulsemq.producer.SendException;
+import io.pulsemq.protocol.Code;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.util.Map;
+import java.util.NoSuchElementException;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Executors;
+
+/** Turns the lines of clients/conformance/README.md into calls of the public API. */
+public final class Adapter {
+  private final Map<String, MqClient> clients = new ConcurrentHashMap<>();
+  private final Map<String, Verbs> objects = new ConcurrentHashMap<>();
+
+  /** What can be done with one object. */
+  interface Verbs {
+    String perform(Request request);
+  }
+
+  private Adapter() {}
+
+  /** Serves standard input until it ends. */
+  public static void main(String[] args) {
+    var adapter = new Adapter();
+    Executor threads = Executors.newCachedThreadPool();
+    new BufferedReader(new InputStreamReader(System.in, UTF_8))
+        .lines()
+        .map(Request::parse)
+        .forEach(
+            request ->
+                threads.execute(
+                    () ->
+                        System.out.println(
+                            (request.id() + " " + adapter.answer(request)).strip())));
+    System.exit(0);
+  }
+
+  private String answer(Request request) {
+    try {
+      return perform(request);
+    } catch (RuntimeException thrown) {
+      Throwable e = thrown instanceof CompletionException ? thrown.getCause() : thrown;
+      return "error="
+          + name(e)
+          + " retriable="
+          + (e instanceof MqException known && known.retriable())
+          + (e instanceof PartitionException one ? " stopped=" + one.stopped() : "")
+          + " text="
+          + e.toString().replace('\n', ' ');
+    }
+  }
+
+  private String perform(Request request) {
+    MqClient client = clients.get(request.text("client"));
+    Verbs made;
+    switch (request.verb()) {
+      case "connect" -> {
+        MqClient connected = ClientVerbs.connect(request);
+        clients.put(request.object(), connected);
+        made = new ClientVerbs(connected);
+      }
+      case "producer" -> made = new ProducerVerbs(client, request);
+      case "consumer" -> made = ConsumerVerbs.consumer(client, request);
+      case "group" -> made = ConsumerVerbs.group(client, request);
+      case "queue" -> made = ConsumerVerbs.queue(client, request);
+      default -> {
+        return objects.get(request.object()).perform(request);
+      }
+    }
+    objects.put(request.object(), made);
+    return "";
+  }
+
+  static String name(Throwable error) {
+    if (error instanceof NoSuchElementException) {
+      return "CLOSED";
+    }
+    if (!(error instanceof MqException e)) {
+      return error instanceof UnsupportedOperationException ? "UNSUPPORTED" : "OTHER";
+    }
+    return switch (e.kind()) {
+      case CLOSED, BUFFER_FULL -> e.kind().name();
+      case TIMEOUT -> e instanceof SendException ? "DELIVERY_TIMEOUT" : "UNREACHABLE";
+      case REFUSED -> e.code() == Code.NONE ? "OTHER" : e.code().name();
+      case CONNECTION, SECURITY -> "UNREACHABLE";
+      default -> "OTHER";
+    };
+  }
+}

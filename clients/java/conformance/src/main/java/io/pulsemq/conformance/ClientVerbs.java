@@ -1,0 +1,102 @@
+package io.pulsemq.conformance;
+
+import io.pulsemq.Credentials;
+import io.pulsemq.MqClient;
+import io.pulsemq.Tls;
+import io.pulsemq.admin.Admin;
+import io.pulsemq.admin.GroupOffset;
+import io.pulsemq.admin.NewTopic;
+import io.pulsemq.admin.QueueInfo;
+import io.pulsemq.admin.TopicInfo;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Collectors;
+
+/** Connecting and administration. */
+record ClientVerbs(MqClient client) implements Adapter.Verbs {
+  static MqClient connect(Request request) {
+    MqClient.Builder builder =
+        MqClient.builder(request.text("brokers")).connectTimeout(request.timeout());
+    request.duration("keepalive").ifPresent(builder::keepalive);
+    request
+        .option("ca")
+        .map(Path::of)
+        .ifPresent(
+            ca ->
+                builder.tls(
+                    request.text("cert").isEmpty()
+                        ? Tls.pem(ca)
+                        : Tls.pem(
+                            ca, Path.of(request.text("cert")), Path.of(request.text("cert_key")))));
+    request
+        .option("user")
+        .ifPresent(user -> builder.credentials(Credentials.user(user, request.text("secret"))));
+    request.option("token").ifPresent(token -> builder.credentials(Credentials.token(() -> token)));
+    return builder.connect();
+  }
+
+  @Override
+  public String perform(Request request) {
+    Admin admin = client.admin();
+    String topic = request.text("topic");
+    String group = request.text("group");
+    Map<String, String> config =
+        request.pairs("config").stream()
+            .collect(Collectors.toMap(pair -> pair[0], pair -> pair[1]));
+    switch (request.verb()) {
+      case "close" -> client.close(request.timeout());
+      case "create_topic" ->
+          admin.createTopic(new NewTopic(topic, request.number("partitions").orElse(0), 0, config));
+      case "alter_topic" -> {
+        if (!config.isEmpty()) {
+          admin.alterTopic(topic, config);
+        }
+        request.number("partitions").ifPresent(count -> admin.growTopic(topic, count));
+      }
+      case "delete_topic" -> admin.deleteTopic(topic);
+      case "delete_records" ->
+          admin.deleteRecords(request.partition(), request.number("before").orElseThrow());
+      case "seek_group" ->
+          admin.seekGroup(
+              group,
+              Map.of(request.partition(), request.offset()),
+              request.text("force").equals("true"));
+      case "delete_group" -> admin.deleteGroup(group);
+      default -> {
+        return ask(request, admin, topic, group);
+      }
+    }
+    return "";
+  }
+
+  private static String ask(Request request, Admin admin, String topic, String group) {
+    return switch (request.verb()) {
+      case "topics" -> "names=" + String.join(",", admin.topics());
+      case "groups" -> "names=" + String.join(",", admin.groups());
+      case "offsets" ->
+          "offsets="
+              + Request.join(
+                  admin.partitions(topic),
+                  each -> admin.offset(each, request.position("at").orElseThrow()));
+      case "describe_group" -> "members=" + admin.describeGroup(group).members().size();
+      case "group_offsets" ->
+          "offsets=" + Request.join(admin.groupOffsets(group), GroupOffset::committed);
+      case "describe_topic" -> {
+        TopicInfo info = admin.describeTopic(topic);
+        yield "partitions="
+            + info.partitions()
+            + " setting="
+            + info.settings().get(request.text("setting"));
+      }
+      case "describe_queue" -> {
+        List<QueueInfo> all = admin.describeQueue(group);
+        yield "available="
+            + all.stream().mapToLong(QueueInfo::available).sum()
+            + " leased="
+            + all.stream().mapToLong(QueueInfo::leased).sum();
+      }
+      default -> throw new UnsupportedOperationException(request.verb());
+    };
+  }
+}

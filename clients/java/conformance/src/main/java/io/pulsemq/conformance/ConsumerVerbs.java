@@ -1,0 +1,154 @@
+package io.pulsemq.conformance;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.pulsemq.MqClient;
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
+import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.consumer.PartitionConsumer;
+import io.pulsemq.consumer.RebalanceListener;
+import io.pulsemq.queue.QueueConsumer;
+import io.pulsemq.queue.QueueMessage;
+import java.time.Duration;
+import java.util.Iterator;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
+
+/** The three ways of reading. */
+final class ConsumerVerbs {
+  private ConsumerVerbs() {}
+
+  static Adapter.Verbs consumer(MqClient client, Request options) {
+    var builder = client.newConsumer().push(options.text("mode").equals("push"));
+    options.position("reset").ifPresent(builder::reset);
+    options.number("fetch_bytes").ifPresent(builder::fetchBytes);
+    options.number("buffer_bytes").ifPresent(builder::bufferBytes);
+    PartitionConsumer consumer = builder.build();
+    consumer.assign(
+        client.admin().partitions(options.text("topic")),
+        options.position("start").orElse(Position.EARLIEST));
+    return request -> {
+      switch (request.verb()) {
+        case "next" -> {
+          return describe(consumer.iterator().next());
+        }
+        case "seek" -> consumer.seek(request.partition(), request.offset());
+        case "pause" -> consumer.pause(request.partition());
+        case "resume" -> consumer.resume(request.partition());
+        case "close" -> consumer.close();
+        default -> throw new UnsupportedOperationException(request.verb());
+      }
+      return "";
+    };
+  }
+
+  static Adapter.Verbs group(MqClient client, Request options) {
+    var counts = new Counts();
+    var builder =
+        client
+            .newGroupConsumer(options.text("group"))
+            .topics(options.text("topic"))
+            .instanceId(options.text("instance"))
+            .listener(counts);
+    options.position("start").ifPresent(builder::start);
+    options.duration("session_timeout").ifPresent(builder::sessionTimeout);
+    options.duration("poll_interval").ifPresent(builder::pollInterval);
+    options.duration("commit_interval").ifPresent(builder::commitInterval);
+    GroupConsumer consumer = builder.build();
+    return request -> {
+      switch (request.verb()) {
+        case "next" -> {
+          return describe(consumer.iterator().next());
+        }
+        case "assignment" -> {
+          return counts.toString();
+        }
+        case "seek" -> consumer.seek(request.partition(), request.offset());
+        case "pause" -> consumer.pause(request.partition());
+        case "resume" -> consumer.resume(request.partition());
+        case "commit" -> consumer.commit();
+        case "close" -> consumer.close(request.timeout());
+        default -> throw new UnsupportedOperationException(request.verb());
+      }
+      return "";
+    };
+  }
+
+  static Adapter.Verbs queue(MqClient client, Request options) {
+    var builder = client.newQueueConsumer(options.text("group")).topics(options.text("topic"));
+    options.position("start").ifPresent(builder::start);
+    options.duration("session_timeout").ifPresent(builder::sessionTimeout);
+    options.duration("ack_timeout").ifPresent(builder::ackTimeout);
+    options.number("prefetch").ifPresent(builder::prefetch);
+    QueueConsumer consumer = builder.build();
+    Iterator<QueueMessage> messages = consumer.iterator();
+    var last = new AtomicReference<QueueMessage>();
+    return request -> {
+      switch (request.verb()) {
+        case "next" -> {
+          last.set(messages.next());
+          return describe(last.get().record()) + " attempt=" + last.get().attempt();
+        }
+        case "settle" -> settle(last.get(), request).join();
+        case "close" -> consumer.close(request.timeout());
+        default -> throw new UnsupportedOperationException(request.verb());
+      }
+      return "";
+    };
+  }
+
+  private static CompletableFuture<Void> settle(QueueMessage message, Request request) {
+    Duration delay = request.duration("delay").orElse(Duration.ZERO);
+    return switch (request.text("as")) {
+      case "ack" -> message.ack();
+      case "nack" -> message.nack(delay, request.text("reason"));
+      case "reject" -> message.reject(request.text("reason"));
+      case "release" -> message.release();
+      case "extend" -> message.extend(delay);
+      default -> throw new UnsupportedOperationException(request.text("as"));
+    };
+  }
+
+  private static String describe(ConsumerRecord record) {
+    return "partition=%s offset=%s timestamp=%s key=%s value=%s headers=%s"
+        .formatted(
+            record.partition().number(),
+            record.offset(),
+            record.timestamp(),
+            Request.hex(record.key()),
+            Request.hex(record.value()),
+            Request.join(
+                record.headers(),
+                each ->
+                    Request.hex(each.name().getBytes(UTF_8)) + ":" + Request.hex(each.value())));
+  }
+
+  private static final class Counts implements RebalanceListener {
+    private int assigned;
+    private int revoked;
+    private int lost;
+
+    @Override
+    public synchronized void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {
+      assigned += partitions.size();
+    }
+
+    @Override
+    public synchronized void onRevoked(GroupConsumer consumer, Set<Partition> partitions) {
+      revoked += partitions.size();
+    }
+
+    @Override
+    public synchronized void onLost(GroupConsumer consumer, Set<Partition> partitions) {
+      lost += partitions.size();
+    }
+
+    @Override
+    public synchronized String toString() {
+      return "owned=" + (assigned - revoked - lost) + " revoked=" + revoked + " lost=" + lost;
+    }
+  }
+}

@@ -1,0 +1,71 @@
+package io.pulsemq.conformance;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.pulsemq.Compression;
+import io.pulsemq.MqClient;
+import io.pulsemq.producer.Producer;
+import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.producer.SendResult;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.concurrent.CompletableFuture;
+
+/** Sending. */
+final class ProducerVerbs implements Adapter.Verbs {
+  private final Producer producer;
+  private final boolean refuse;
+  private final List<CompletableFuture<String>> results = new ArrayList<>();
+
+  ProducerVerbs(MqClient client, Request request) {
+    Producer.Builder builder = client.newProducer();
+    request
+        .option("compression")
+        .ifPresent(name -> builder.compression(Compression.valueOf(name.toUpperCase(Locale.ROOT))));
+    request.number("batch_records").ifPresent(builder::batchRecords);
+    request.number("buffer_bytes").ifPresent(builder::bufferBytes);
+    request.duration("delivery_timeout").ifPresent(builder::deliveryTimeout);
+    producer = builder.build();
+    refuse = request.text("full").equals("refuse");
+  }
+
+  @Override
+  public String perform(Request request) {
+    switch (request.verb()) {
+      case "close" -> producer.close(request.timeout());
+      case "submit" -> request.list("values").forEach(value -> submit(request, value));
+      case "results" -> {
+        String all = Request.join(results, CompletableFuture::join);
+        results.clear();
+        return "results=" + all;
+      }
+      default -> throw new UnsupportedOperationException(request.verb());
+    }
+    return "";
+  }
+
+  private void submit(Request request, String value) {
+    var record =
+        ProducerRecord.of(request.text("topic"), Request.bytes(value))
+            .withKey(Request.bytes(request.option("key").orElse("null")));
+    record = request.number("partition").map(record::withPartition).orElse(record);
+    record =
+        request.option("timestamp").map(Long::valueOf).map(record::withTimestamp).orElse(record);
+    for (String[] header : request.pairs("headers")) {
+      record =
+          record.withHeader(new String(Request.bytes(header[0]), UTF_8), Request.bytes(header[1]));
+    }
+    var result = refuse ? producer.trySend(record) : producer.send(record);
+    results.add(
+        result.handle((stored, error) -> error != null ? Adapter.name(error) : describe(stored)));
+  }
+
+  private static String describe(SendResult stored) {
+    return stored.partition().number()
+        + ":"
+        + stored.offset()
+        + ":"
+        + stored.durability().name().toLowerCase(Locale.ROOT);
+  }
+}

@@ -1,0 +1,39 @@
+package io.pulsemq.conformance;
+
+import io.pulsemq.MqClient;
+import io.pulsemq.Position;
+import io.pulsemq.consumer.PartitionConsumer;
+import io.pulsemq.producer.Producer;
+import java.time.Duration;
+import java.util.Random;
+
+/** Sends records through the public API, reads them back, and prints the seconds that each took. */
+public final class Speed {
+  private Speed() {}
+
+  /** Takes BROKERS TOPIC COUNT SIZE; the topic exists and is empty. */
+  public static void main(String[] args) {
+    int count = Integer.parseInt(args[2]);
+    byte[] value = new byte[Integer.parseInt(args[3])];
+    new Random(1).nextBytes(value);
+    try (MqClient client = MqClient.connect(args[0])) {
+      Producer producer = client.producer(args[1]);
+      long began = System.nanoTime();
+      for (int i = 0; i < count; i++) {
+        producer.send(value);
+      }
+      producer.flush();
+      long sent = System.nanoTime();
+      PartitionConsumer consumer = client.consumer(args[1], Position.EARLIEST);
+      for (int read = 0; read < count; ) {
+        int polled = consumer.poll(1000, Duration.ofSeconds(30)).size();
+        if (polled == 0) {
+          throw new IllegalStateException("only " + read + " of " + count + " records are stored");
+        }
+        read += polled;
+      }
+      System.out.println("produce " + (sent - began) / 1e9);
+      System.out.println("consume " + (System.nanoTime() - sent) / 1e9);
+    }
+  }
+}

@@ -1,0 +1,166 @@
+package io.pulsemq.test;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.BindException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+
+/**
+ * A small broker in a process of its own, on a free port of loopback and a temporary folder. The
+ * program is the one that the variable {@code PULSEMQ_BIN} names, or {@code pulsemq} on the path.
+ */
+public final class TestBroker implements AutoCloseable {
+  private static final List<String> SMALL =
+      List.of(
+          "broker.shards=1",
+          "broker.reactors=1",
+          "broker.pin-threads=false",
+          "memory.limit=256MiB",
+          "storage.journal-size=16MiB",
+          "storage.journal-file-size=4MiB",
+          "kafka.port=off");
+
+  private final List<String> settings;
+  private final Path folder;
+  private final Thread cleanup = new Thread(this::destroy);
+  private volatile Process process;
+  private final String address = freeAddress();
+
+  private TestBroker(List<String> settings) throws IOException {
+    this.settings = settings;
+    folder = Files.createTempDirectory("pulsemq");
+  }
+
+  /**
+   * Starts a broker and waits until it serves. Settings are {@code key=value} of docs/CONFIG.md.
+   */
+  public static TestBroker start(String... settings) {
+    try {
+      var broker = new TestBroker(Stream.concat(SMALL.stream(), Stream.of(settings)).toList());
+      Runtime.getRuntime().addShutdownHook(broker.cleanup);
+      broker.restart();
+      return broker;
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  /** Starts brokers that form one cluster, and waits until all of them serve. */
+  public static List<TestBroker> startCluster(int size) {
+    List<String> seeds = Stream.generate(TestBroker::freeAddress).distinct().limit(size).toList();
+    // Side by side: each waits for the others.
+    Executor thread = task -> new Thread(task).start();
+    List<CompletableFuture<TestBroker>> starting = new ArrayList<>();
+    for (String own : seeds) {
+      String[] settings = {
+        "broker.node-id=" + (starting.size() + 1),
+        "cluster.listen=" + own,
+        "cluster.seeds=" + String.join(",", seeds),
+        "replication.factor=" + Math.min(3, size)
+      };
+      starting.add(CompletableFuture.supplyAsync(() -> start(settings), thread));
+    }
+    return starting.stream().map(CompletableFuture::join).toList();
+  }
+
+  /** Below the ports that the system gives to connections: none takes it during a restart. */
+  private static String freeAddress() {
+    while (true) {
+      int port = ThreadLocalRandom.current().nextInt(10_000, 32_000);
+      try (var socket = new ServerSocket(port, 1, InetAddress.getByName("127.0.0.1"))) {
+        return "127.0.0.1:" + socket.getLocalPort();
+      } catch (BindException expected) {
+        // Try another.
+      } catch (IOException e) {
+        throw new UncheckedIOException(e);
+      }
+    }
+  }
+
+  /** Where it listens, as {@code host:port}. */
+  public String address() {
+    return address;
+  }
+
+  /** Ends the process as {@code kill -9} does, and keeps its data. */
+  public void kill() {
+    if (process != null) {
+      process.destroyForcibly().onExit().join();
+    }
+  }
+
+  /** Kills the broker if it runs, and starts it with the same data and address. */
+  public void restart() {
+    kill();
+    String program = System.getenv().getOrDefault("PULSEMQ_BIN", "pulsemq");
+    var builder =
+        new ProcessBuilder(
+            program,
+            "--data-dir",
+            folder.resolve("data").toString(),
+            "--listen",
+            address,
+            "--admin",
+            "127.0.0.1:0");
+    settings.forEach(setting -> builder.command().addAll(List.of("--set", setting)));
+    // The broker takes these variables for settings.
+    builder.environment().keySet().removeIf(name -> name.startsWith("PULSEMQ_"));
+    Path log = folder.resolve("log");
+    try {
+      process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
+      awaitReady(log);
+    } catch (IOException e) {
+      throw new UncheckedIOException(
+          "cannot run " + program + ": set PULSEMQ_BIN to the broker's program", e);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new IllegalStateException("interrupted while the broker started", e);
+    }
+  }
+
+  private void awaitReady(Path log) throws IOException, InterruptedException {
+    long deadline = System.nanoTime() + TimeUnit.MINUTES.toNanos(2);
+    while (!process.waitFor(10, TimeUnit.MILLISECONDS) && deadline - System.nanoTime() > 0) {
+      if (new String(Files.readAllBytes(log), UTF_8).contains("\"ready\"")) {
+        return;
+      }
+    }
+    kill();
+    throw new IllegalStateException("the broker did not start:\n" + Files.readString(log));
+  }
+
+  /** Kills the broker and deletes its data. The end of the JVM does so too. */
+  @Override
+  public void close() {
+    destroy();
+    try {
+      Runtime.getRuntime().removeShutdownHook(cleanup);
+    } catch (IllegalStateException expected) {
+      // The JVM is ending.
+    }
+  }
+
+  private synchronized void destroy() {
+    kill();
+    if (Files.exists(folder)) {
+      try (Stream<Path> files = Files.walk(folder)) {
+        files.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
+      } catch (IOException e) {
+        throw new UncheckedIOException(e);
+      }
+    }
+  }
+}
