@@ -1,0 +1,42 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0"
+    xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
+    xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>io.github.pulsemq</groupId>
+    <artifactId>pulsemq-parent</artifactId>
+    <version>0.1.0-SNAPSHOT</version>
+    <relativePath>../java</relativePath>
+  </parent>
+  <artifactId>pulsemq-spring-parent</artifactId>
+  <packaging>pom</packaging>
+  <description>PulseMQ for Spring</description>
+
+  <modules>
+    <module>spring</module>
+    <module>spring-boot</module>
+    <module>starter</module>
+    <module>test</module>
+    <module>samples/orders</module>
+    <module>samples/mail</module>
+  </modules>
+
+  <properties>
+    <spring-boot.version>4.0.10</spring-boot.version>
+    <!-- Spring's classes name annotations of optional libraries; no processor claims them. -->
+    <javac.lint>all,-classfile,-processing</javac.lint>
+  </properties>
+
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>org.springframework.boot</groupId>
+        <artifactId>spring-boot-dependencies</artifactId>
+        <version>${spring-boot.version}</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
+</project>

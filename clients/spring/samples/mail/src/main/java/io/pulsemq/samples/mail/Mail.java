@@ -1,0 +1,3 @@
+package io.pulsemq.samples.mail;
+
+record Mail(long id, String text) {}

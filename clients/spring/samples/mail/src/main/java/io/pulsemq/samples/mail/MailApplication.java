@@ -1,0 +1,35 @@
+package io.pulsemq.samples.mail;
+
+import io.pulsemq.MqClient;
+import io.pulsemq.admin.NewTopic;
+import org.springframework.boot.ApplicationRunner;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.context.annotation.Bean;
+
+/** Works through a queue of mails. With {@code --replay} it first sends the dead ones back. */
+@SpringBootApplication
+public class MailApplication {
+  public static void main(String[] args) {
+    SpringApplication.run(MailApplication.class, args);
+  }
+
+  @Bean
+  NewTopic mails() {
+    return new NewTopic("mails", 2).with("dead.letter.topic", "mails.dead");
+  }
+
+  @Bean
+  NewTopic deadMails() {
+    return new NewTopic("mails.dead", 1);
+  }
+
+  @Bean
+  ApplicationRunner replay(MqClient client) {
+    return arguments -> {
+      if (arguments.containsOption("replay")) {
+        client.admin().replayDeadLetters("mails.dead");
+      }
+    };
+  }
+}

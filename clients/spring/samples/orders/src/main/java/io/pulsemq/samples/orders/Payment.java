@@ -1,0 +1,3 @@
+package io.pulsemq.samples.orders;
+
+record Payment(String orderId, long cents) {}

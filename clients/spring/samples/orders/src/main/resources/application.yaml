@@ -1,0 +1,3 @@
+mq:
+  bootstrap-servers:
+    - localhost:9090

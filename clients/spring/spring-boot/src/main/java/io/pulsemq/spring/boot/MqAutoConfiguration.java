@@ -1,0 +1,157 @@
+package io.pulsemq.spring.boot;
+
+import io.micrometer.core.instrument.binder.MeterBinder;
+import io.micrometer.observation.ObservationRegistry;
+import io.pulsemq.MqClient;
+import io.pulsemq.admin.NewTopic;
+import io.pulsemq.consumer.RebalanceListener;
+import io.pulsemq.producer.Producer;
+import io.pulsemq.spring.EnableMq;
+import io.pulsemq.spring.MqAdmin;
+import io.pulsemq.spring.MqTemplate;
+import io.pulsemq.spring.convert.JsonMqMessageConverter;
+import io.pulsemq.spring.convert.MqMessageConverter;
+import io.pulsemq.spring.listener.ContainerProperties;
+import io.pulsemq.spring.listener.MqErrorHandler;
+import io.pulsemq.spring.listener.MqListenerAnnotationBeanPostProcessor;
+import io.pulsemq.spring.listener.MqListenerContainerFactory;
+import io.pulsemq.spring.listener.MqListenerRegistry;
+import io.pulsemq.spring.observation.MqMetrics;
+import java.util.Optional;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.boot.LazyInitializationExcludeFilter;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.boot.health.autoconfigure.contributor.ConditionalOnEnabledHealthIndicator;
+import org.springframework.boot.health.contributor.HealthIndicator;
+import org.springframework.boot.ssl.SslBundles;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.core.env.Environment;
+import tools.jackson.databind.json.JsonMapper;
+
+/** Client, template, topics and listeners. Each bean gives way to one of the application. */
+@AutoConfiguration
+@ConditionalOnClass(MqTemplate.class)
+@EnableConfigurationProperties(MqProperties.class)
+@EnableMq
+public final class MqAutoConfiguration {
+  private final MqProperties properties;
+  private final ObjectProvider<MqCustomizer> customizers;
+  private final ObjectProvider<ObservationRegistry> observations;
+
+  MqAutoConfiguration(
+      MqProperties properties,
+      ObjectProvider<MqCustomizer> customizers,
+      ObjectProvider<ObservationRegistry> observations) {
+    this.properties = properties;
+    this.customizers = customizers;
+    this.observations = observations;
+  }
+
+  /** Nobody asks for a listener's bean, so a lazy one would never listen. */
+  @Bean
+  static LazyInitializationExcludeFilter eagerMqListeners() {
+    return (name, definition, type) ->
+        !MqListenerAnnotationBeanPostProcessor.listenersOf(type).isEmpty();
+  }
+
+  @Bean
+  @ConditionalOnMissingBean
+  MqConnectionDetails mqConnectionDetails(ObjectProvider<SslBundles> bundles) {
+    return new PropertiesMqConnectionDetails(properties, bundles);
+  }
+
+  @Bean
+  @ConditionalOnMissingBean
+  MqClient mqClient(MqConnectionDetails details, Environment environment) {
+    MqClient.Builder builder =
+        MqPropertiesMapper.client(
+            properties,
+            details.getBootstrapServers(),
+            environment.getProperty("spring.application.name"));
+    Optional.ofNullable(details.getCredentials()).ifPresent(builder::credentials);
+    if (details.getSslBundle() != null) {
+      builder.tls(() -> details.getSslBundle().createSslContext());
+    }
+    customizers.orderedStream().forEach(each -> each.customize(builder));
+    return properties.failFast() ? builder.connect() : builder.build();
+  }
+
+  @Bean
+  @ConditionalOnMissingBean
+  Producer mqProducer(MqClient client) {
+    Producer.Builder builder = client.newProducer();
+    MqPropertiesMapper.producer(properties.producer(), builder);
+    customizers.orderedStream().forEach(each -> each.customize(builder));
+    return builder.build();
+  }
+
+  @Bean
+  @ConditionalOnMissingBean
+  MqMessageConverter mqMessageConverter(ObjectProvider<JsonMapper> mapper) {
+    return new JsonMqMessageConverter(mapper.getIfUnique(JsonMapper::shared));
+  }
+
+  @Bean
+  @ConditionalOnMissingBean
+  MqTemplate mqTemplate(Producer producer, MqMessageConverter converter) {
+    var template = new MqTemplate(producer, converter);
+    template.setDefaultTopic(properties.template().defaultTopic());
+    if (properties.template().observationEnabled()) {
+      observations.ifUnique(template::setObservationRegistry);
+    }
+    return template;
+  }
+
+  @Bean
+  @ConditionalOnMissingBean
+  MqAdmin mqAdmin(MqClient client, ObjectProvider<NewTopic> topics) {
+    return new MqAdmin(client.admin(), topics.orderedStream().toList(), properties.failFast());
+  }
+
+  @Bean
+  @ConditionalOnMissingBean(name = MqListenerContainerFactory.DEFAULT_BEAN_NAME)
+  MqListenerContainerFactory mqListenerContainerFactory(
+      MqClient client,
+      MqMessageConverter converter,
+      ObjectProvider<MqErrorHandler> errorHandler,
+      ObjectProvider<RebalanceListener> rebalanceListener) {
+    var factory = new MqListenerContainerFactory(client, converter);
+    ContainerProperties containers = factory.getContainerProperties();
+    MqPropertiesMapper.consumer(properties.consumer(), containers);
+    MqPropertiesMapper.listener(properties.listener(), containers);
+    errorHandler.ifUnique(containers::setErrorHandler);
+    rebalanceListener.ifUnique(containers::setRebalanceListener);
+    if (properties.listener().observationEnabled()) {
+      observations.ifUnique(containers::setObservationRegistry);
+    }
+    customizers.orderedStream().forEach(each -> each.customize(containers));
+    return factory;
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(MeterBinder.class)
+  static class MetricsConfiguration {
+    @Bean
+    @ConditionalOnMissingBean
+    MqMetrics mqMetrics(Producer producer, MqListenerRegistry listeners) {
+      return new MqMetrics(producer, listeners);
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(HealthIndicator.class)
+  static class HealthConfiguration {
+    @Bean
+    @ConditionalOnEnabledHealthIndicator("mq")
+    @ConditionalOnMissingBean(name = "mqHealthIndicator")
+    MqHealthIndicator mqHealthIndicator(
+        MqClient client, MqListenerRegistry listeners, MqProperties properties) {
+      return new MqHealthIndicator(
+          client.admin().withTimeout(properties.connectTimeout()), listeners);
+    }
+  }
+}

@@ -1,0 +1,96 @@
+package io.pulsemq.spring.boot;
+
+import io.pulsemq.MqClient;
+import io.pulsemq.producer.Producer;
+import io.pulsemq.spring.listener.ContainerProperties;
+import io.pulsemq.spring.listener.DefaultErrorHandler;
+import java.util.List;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.context.properties.source.InvalidConfigurationPropertyValueException;
+import org.springframework.util.backoff.ExponentialBackOff;
+
+/**
+ * Hands properties to the client's builders. What those refuse is told under the property's name.
+ */
+final class MqPropertiesMapper {
+  private MqPropertiesMapper() {}
+
+  static MqClient.Builder client(
+      MqProperties from, List<String> servers, @Nullable String applicationName) {
+    MqClient.Builder to = map("bootstrap-servers", String.join(",", servers), MqClient::builder);
+    set("client-name", from.clientName() != null ? from.clientName() : applicationName, to::name);
+    set("connect-timeout", from.connectTimeout(), to::connectTimeout);
+    set("request-timeout", from.requestTimeout(), to::requestTimeout);
+    return to;
+  }
+
+  static void producer(MqProperties.Producer from, Producer.Builder to) {
+    set("producer.batch-size", from.batchSize(), to::batchRecords);
+    set(
+        "producer.batch-bytes",
+        from.batchBytes(),
+        size -> to.batchBytes(Math.toIntExact(size.toBytes())));
+    set("producer.linger", from.linger(), to::linger);
+    set("producer.compression", from.compression(), to::compression);
+    set("producer.buffer-memory", from.bufferMemory().toBytes(), to::bufferBytes);
+    set("producer.delivery-timeout", from.deliveryTimeout(), to::deliveryTimeout);
+  }
+
+  static void consumer(MqProperties.Consumer from, ContainerProperties to) {
+    set("consumer.group", from.group(), to::setGroup);
+    set("consumer.instance-id", from.instanceId(), to::setInstanceId);
+    set("consumer.max-poll-records", from.maxPollRecords(), to::setMaxPollRecords);
+    to.customizeStream(
+        stream -> {
+          stream.start(from.start());
+          set("consumer.buffer-memory", from.bufferMemory().toBytes(), stream::bufferBytes);
+          set("consumer.session-timeout", from.sessionTimeout(), stream::sessionTimeout);
+          set("consumer.max-poll-interval", from.maxPollInterval(), stream::pollInterval);
+          set("consumer.commit-interval", from.commitInterval(), stream::commitInterval);
+        });
+    to.customizeQueue(
+        queue -> {
+          queue.start(from.start());
+          set("consumer.session-timeout", from.sessionTimeout(), queue::sessionTimeout);
+          set("consumer.ack-timeout", from.ackTimeout(), queue::ackTimeout);
+          set("consumer.prefetch", from.prefetch(), queue::prefetch);
+        });
+  }
+
+  static void listener(MqProperties.Listener from, ContainerProperties to) {
+    set("listener.concurrency", from.concurrency(), to::setConcurrency);
+    to.setAckMode(from.ackMode());
+    to.setAutoStartup(from.autoStartup());
+    to.setMissingTopicsFatal(from.missingTopicsFatal());
+    to.setShutdownTimeout(from.shutdownTimeout());
+    MqProperties.Listener.Retry retry = from.retry();
+    if (retry != null) {
+      var backOff = new ExponentialBackOff(retry.delay().toMillis(), retry.multiplier());
+      backOff.setMaxInterval(retry.maxDelay().toMillis());
+      backOff.setMaxAttempts(retry.maxAttempts() - 1);
+      to.setErrorHandler(new DefaultErrorHandler(backOff));
+    }
+  }
+
+  private static <T> void set(String name, @Nullable T value, Consumer<T> setter) {
+    if (value != null) {
+      map(
+          name,
+          value,
+          given -> {
+            setter.accept(given);
+            return given;
+          });
+    }
+  }
+
+  private static <T, R> R map(String name, T value, Function<T, R> use) {
+    try {
+      return use.apply(value);
+    } catch (IllegalArgumentException | ArithmeticException e) {
+      throw new InvalidConfigurationPropertyValueException("mq." + name, value, e.getMessage());
+    }
+  }
+}

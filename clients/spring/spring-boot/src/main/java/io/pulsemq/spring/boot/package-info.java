@@ -1,0 +1,5 @@
+/** Auto-configuration from the properties under {@code mq}. */
+@NullMarked
+package io.pulsemq.spring.boot;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,5 @@
+/** Between objects and the values of records. */
+@NullMarked
+package io.pulsemq.spring.convert;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,160 @@
+package io.pulsemq.spring.listener;
+
+import io.pulsemq.MqException;
+import io.pulsemq.spring.AckMode;
+import io.pulsemq.spring.Acknowledgment;
+import io.pulsemq.spring.observation.MqObservations;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
+import org.springframework.util.Assert;
+
+/** Calls the listener, and gives each delivery its outcome. The same for streams and queues. */
+final class Dispatcher {
+  /** After a failure of the error handler, or of writing a dead letter. */
+  static final Duration RECOVERY_DELAY = Duration.ofSeconds(1);
+
+  private static final Log LOG = LogFactory.getLog(MqListenerContainer.class);
+
+  final LongAdder retries = new LongAdder();
+  final LongAdder rejections = new LongAdder();
+  private final MqListenerEndpoint endpoint;
+  private final ContainerProperties properties;
+
+  Dispatcher(MqListenerEndpoint endpoint, ContainerProperties properties) {
+    this.endpoint = endpoint;
+    this.properties = properties;
+  }
+
+  /** Deliveries whose turn comes when {@code proceed} no longer holds are given back. */
+  void dispatch(List<? extends OpenDelivery> polled, BooleanSupplier proceed) {
+    if (endpoint.batch() && polled.size() > 1 && proceed.getAsBoolean()) {
+      Exception failure = invoke(polled);
+      if (failure == null) {
+        return;
+      }
+      // Else the records beside a poisoned one would die with it.
+      LOG.warn(
+          endpoint.id() + ": a batch failed, and is repeated one record at a time: " + failure);
+    }
+    for (OpenDelivery delivery : polled) {
+      if (delivery.isOpen() && proceed.getAsBoolean()) {
+        Exception failure = invoke(List.of(delivery));
+        if (failure != null) {
+          recover(delivery, failure);
+        }
+      } else if (delivery.claim()) {
+        delivery.release();
+      }
+    }
+  }
+
+  private @Nullable Exception invoke(List<? extends OpenDelivery> deliveries) {
+    var acknowledgment = new Outcomes(deliveries);
+    try {
+      MqObservations.process(
+              properties.observationRegistry,
+              deliveries.get(0).record(),
+              endpoint.id(),
+              endpoint.group())
+          .observeChecked(() -> endpoint.listener().onDeliveries(deliveries, acknowledgment));
+    } catch (Exception e) {
+      return e;
+    } finally {
+      acknowledgment.caller = null;
+    }
+    if (!properties.ackMode.isManual()) {
+      acknowledgment.acknowledge();
+    }
+    if (properties.ackMode == AckMode.RECORD) {
+      confirm(() -> deliveries.forEach(OpenDelivery::sync));
+    }
+    return null;
+  }
+
+  /** A commit that fails is no failure of the listener: at worst the records come again. */
+  void confirm(Runnable commit) {
+    try {
+      commit.run();
+    } catch (MqException | CompletionException e) {
+      LOG.warn(endpoint.id() + ": records may come again: " + e.getMessage());
+    }
+  }
+
+  private void recover(OpenDelivery delivery, Exception failure) {
+    String what =
+        endpoint.id() + " failed for " + delivery.record() + " in attempt " + delivery.attempt();
+    var outcomes = new Outcomes(List.of(delivery));
+    MqErrorHandler.Outcome outcome = decide(delivery, failure);
+    if (outcome instanceof MqErrorHandler.Retry retry) {
+      LOG.warn(what + ": " + failure);
+      outcomes.retry(retry.delay(), failure.toString());
+    } else if (outcome instanceof MqErrorHandler.Recovered) {
+      if (delivery.claim()) {
+        delivery.acknowledge();
+      }
+    } else {
+      LOG.error(what + ", and gives it up", failure);
+      outcomes.reject(failure.toString());
+    }
+  }
+
+  private MqErrorHandler.Outcome decide(Delivery delivery, Exception failure) {
+    try {
+      return properties.errorHandler.handle(delivery, failure);
+    } catch (RuntimeException e) {
+      LOG.error("the error handler of " + endpoint.id() + " failed", e);
+      return new MqErrorHandler.Retry(RECOVERY_DELAY);
+    }
+  }
+
+  private final class Outcomes implements Acknowledgment {
+    private final List<? extends OpenDelivery> deliveries;
+    private volatile @Nullable Thread caller = Thread.currentThread();
+
+    Outcomes(List<? extends OpenDelivery> deliveries) {
+      this.deliveries = deliveries;
+    }
+
+    @Override
+    public void acknowledge() {
+      deliveries.stream().filter(OpenDelivery::claim).forEach(OpenDelivery::acknowledge);
+      if (properties.ackMode == AckMode.MANUAL_IMMEDIATE) {
+        deliveries.forEach(OpenDelivery::sync);
+      }
+    }
+
+    @Override
+    public void nack(Duration delay) {
+      Assert.isTrue(!delay.isNegative(), "the delay is negative");
+      retry(delay, "");
+    }
+
+    void retry(Duration delay, String reason) {
+      fail(retries, delivery -> delivery.retry(delay, reason));
+    }
+
+    @Override
+    public void reject(String reason) {
+      fail(rejections, delivery -> delivery.reject(reason));
+    }
+
+    private void fail(LongAdder counter, Consumer<OpenDelivery> outcome) {
+      Assert.state(
+          endpoint.queue() || caller == Thread.currentThread(),
+          "a stream group has gone on by now: call nack and reject within the listener");
+      for (OpenDelivery delivery : deliveries) {
+        if (delivery.claim()) {
+          counter.increment();
+          outcome.accept(delivery);
+        }
+      }
+    }
+  }
+}

@@ -1,0 +1,31 @@
+package io.pulsemq.spring.listener;
+
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/** A delivery as its container sees it. The first outcome counts. */
+abstract class OpenDelivery implements Delivery {
+  private final AtomicBoolean decided = new AtomicBoolean();
+
+  /** Whether it has no outcome yet, and is still this container's to process. */
+  boolean isOpen() {
+    return !decided.get();
+  }
+
+  /** True for the one caller that may give it an outcome. */
+  final boolean claim() {
+    return isOpen() && decided.compareAndSet(false, true);
+  }
+
+  abstract void acknowledge();
+
+  /** Waits until the broker has the acknowledgement. */
+  abstract void sync();
+
+  abstract void retry(Duration delay, String reason);
+
+  abstract void reject(String reason);
+
+  /** Gives it back untouched. */
+  abstract void release();
+}

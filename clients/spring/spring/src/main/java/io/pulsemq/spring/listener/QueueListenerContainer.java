@@ -1,0 +1,143 @@
+package io.pulsemq.spring.listener;
+
+import io.pulsemq.MqClient;
+import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.queue.QueueConsumer;
+import io.pulsemq.queue.QueueMessage;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One member of a queue group, which all threads poll. The broker retries and writes dead letters.
+ */
+final class QueueListenerContainer extends MqListenerContainer {
+  private static final Duration DELAY_MAX = Duration.ofDays(7);
+
+  private @Nullable QueueConsumer consumer;
+
+  QueueListenerContainer(
+      MqClient client, MqListenerEndpoint endpoint, ContainerProperties properties) {
+    super(client, endpoint, properties);
+  }
+
+  @Override
+  List<? extends Worker> createWorkers() {
+    QueueConsumer.Builder builder = client.newQueueConsumer(endpoint.group());
+    properties.queueCustomizer.accept(builder);
+    QueueConsumer member =
+        builder
+            .topics(endpoint.topics().toArray(String[]::new))
+            .pattern(endpoint.topicPattern())
+            .concurrency(properties.concurrency)
+            .build();
+    consumer = member;
+    if (isPaused()) {
+      member.pause();
+    }
+    Set<Worker> open = ConcurrentHashMap.newKeySet();
+    while (open.size() < properties.concurrency) {
+      open.add(new QueueWorker(member, open));
+    }
+    return List.copyOf(open);
+  }
+
+  @Override
+  public synchronized void pause() {
+    super.pause();
+    if (consumer != null) {
+      consumer.pause();
+    }
+  }
+
+  @Override
+  public synchronized void resume() {
+    super.resume();
+    if (consumer != null) {
+      consumer.resume();
+    }
+  }
+
+  private final class QueueWorker implements Worker {
+    private final QueueConsumer member;
+    private final Set<Worker> open;
+
+    QueueWorker(QueueConsumer member, Set<Worker> open) {
+      this.member = member;
+      this.open = open;
+    }
+
+    @Override
+    public void poll(BooleanSupplier proceed) {
+      int max = endpoint.batch() ? properties.maxPollRecords : 1;
+      dispatcher.dispatch(
+          member.poll(max, POLL_TIMEOUT).stream().map(Leased::new).toList(), proceed);
+    }
+
+    /** The last one closes the member. */
+    @Override
+    public void close(Duration timeout) {
+      member.pause();
+      if (open.remove(this) && open.isEmpty()) {
+        member.close(timeout);
+      }
+    }
+  }
+
+  private static final class Leased extends OpenDelivery {
+    private final QueueMessage message;
+
+    Leased(QueueMessage message) {
+      this.message = message;
+    }
+
+    @Override
+    public ConsumerRecord record() {
+      return message.record();
+    }
+
+    @Override
+    public int attempt() {
+      return message.attempt();
+    }
+
+    @Override
+    public boolean isQueue() {
+      return true;
+    }
+
+    @Override
+    public boolean isLastAttempt() {
+      return message.isLastAttempt();
+    }
+
+    @Override
+    void acknowledge() {
+      message.ack();
+    }
+
+    @Override
+    void sync() {
+      message.ack().join();
+    }
+
+    @Override
+    void retry(Duration delay, String reason) {
+      message.nack(Collections.min(List.of(delay, DELAY_MAX)), reason);
+    }
+
+    @Override
+    void reject(String reason) {
+      message.reject(reason);
+    }
+
+    @Override
+    void release() {
+      message.release();
+    }
+  }
+}

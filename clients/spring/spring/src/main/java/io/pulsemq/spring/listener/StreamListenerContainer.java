@@ -1,0 +1,39 @@
+package io.pulsemq.spring.listener;
+
+import io.pulsemq.MqClient;
+import io.pulsemq.Partition;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+/** Members of a stream group, one for each thread. */
+public final class StreamListenerContainer extends MqListenerContainer {
+  private volatile List<StreamWorker> workers = List.of();
+
+  StreamListenerContainer(
+      MqClient client, MqListenerEndpoint endpoint, ContainerProperties properties) {
+    super(client, endpoint, properties);
+  }
+
+  @Override
+  List<? extends Worker> createWorkers() {
+    workers =
+        IntStream.range(0, properties.concurrency)
+            .mapToObj(n -> new StreamWorker(this, n))
+            .toList();
+    return workers;
+  }
+
+  /** The partitions that its members have now. */
+  public Set<Partition> getAssignedPartitions() {
+    return workers.stream()
+        .flatMap(worker -> worker.consumer.assignment().stream())
+        .collect(Collectors.toSet());
+  }
+
+  /** The records of those partitions that were not polled yet. */
+  public long getLag() {
+    return workers.stream().mapToLong(worker -> worker.consumer.lag()).sum();
+  }
+}

@@ -1,0 +1,224 @@
+package io.pulsemq.spring.listener;
+
+import io.pulsemq.MqException;
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
+import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.consumer.RebalanceListener;
+import io.pulsemq.producer.Producer;
+import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.spring.AckMode;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+import org.springframework.util.StringUtils;
+
+/**
+ * One member of a stream group. A record is retried by seeking back to it and pausing its partition
+ * for the delay, so the order holds, and other partitions and rebalances go on meanwhile.
+ */
+final class StreamWorker implements MqListenerContainer.Worker, RebalanceListener {
+  private static final int REASON_CHARS_MAX = 1024;
+
+  final GroupConsumer consumer;
+  private final MqListenerContainer container;
+  private final ContainerProperties properties;
+
+  /** The partitions that this worker has paused, and until when on the monotonic clock. */
+  private final Map<Partition, Long> pausedUntil = new HashMap<>();
+
+  private final Map<Partition, Polled> retried = new HashMap<>();
+
+  /** From which offset on the records of the last poll come again, here or at another member. */
+  private volatile Map<Partition, Long> rewound = new ConcurrentHashMap<>();
+
+  private volatile @Nullable Producer deadLetters;
+
+  StreamWorker(MqListenerContainer container, int number) {
+    this.container = container;
+    properties = container.properties;
+    MqListenerEndpoint endpoint = container.endpoint;
+    GroupConsumer.Builder builder = container.client.newGroupConsumer(endpoint.group());
+    properties.streamCustomizer.accept(builder);
+    if (!properties.instanceId.isEmpty()) {
+      builder.instanceId(properties.instanceId + "-" + endpoint.id() + "-" + number);
+    }
+    consumer =
+        builder
+            .topics(endpoint.topics().toArray(String[]::new))
+            .pattern(endpoint.topicPattern())
+            .autoMark(false)
+            .listener(this)
+            .build();
+  }
+
+  @Override
+  public void poll(BooleanSupplier proceed) {
+    List<ConsumerRecord> records = consumer.poll(properties.maxPollRecords, applyPauses());
+    rewound = new ConcurrentHashMap<>();
+    container.dispatcher.dispatch(records.stream().map(Polled::new).toList(), proceed);
+    if (properties.ackMode == AckMode.BATCH && !records.isEmpty()) {
+      container.dispatcher.confirm(consumer::commitMarked);
+    }
+  }
+
+  /** Returns how long the next poll may wait. */
+  private Duration applyPauses() {
+    long now = System.nanoTime();
+    long wait = MqListenerContainer.POLL_TIMEOUT.toNanos();
+    if (container.isPaused()) {
+      for (Partition partition : consumer.assignment()) {
+        consumer.pause(partition);
+        pausedUntil.putIfAbsent(partition, now);
+      }
+      return Duration.ofNanos(wait);
+    }
+    for (Partition partition : List.copyOf(pausedUntil.keySet())) {
+      long left = pausedUntil.get(partition) - now;
+      if (left > 0) {
+        wait = Math.min(wait, left);
+      } else {
+        pausedUntil.remove(partition);
+        consumer.resume(partition);
+      }
+    }
+    return Duration.ofNanos(wait);
+  }
+
+  @Override
+  public void close(Duration timeout) {
+    if (deadLetters != null) {
+      deadLetters.close(timeout);
+    }
+    consumer.close(timeout);
+  }
+
+  @Override
+  public void onAssigned(GroupConsumer member, Set<Partition> partitions) {
+    MqListenerContainer.LOG.info(container.endpoint.id() + " reads " + new TreeSet<>(partitions));
+    properties.rebalanceListener.onAssigned(member, partitions);
+  }
+
+  @Override
+  public void onRevoked(GroupConsumer member, Set<Partition> partitions) {
+    properties.rebalanceListener.onRevoked(member, partitions);
+    partitions.forEach(partition -> rewound.put(partition, 0L));
+  }
+
+  @Override
+  public void onLost(GroupConsumer member, Set<Partition> partitions) {
+    partitions.forEach(partition -> rewound.put(partition, 0L));
+    properties.rebalanceListener.onLost(member, partitions);
+  }
+
+  private void writeDeadLetter(Polled delivery, String reason) {
+    ConsumerRecord record = delivery.record;
+    String topic =
+        container
+            .client
+            .admin()
+            .describeTopic(record.topic())
+            .settings()
+            .getOrDefault("dead.letter.topic", "");
+    if (topic.isEmpty()) {
+      MqListenerContainer.LOG.error(record + " is passed over: its topic has no dead.letter.topic");
+      return;
+    }
+    if (deadLetters == null) {
+      deadLetters = container.client.newProducer().build();
+    }
+    deadLetters.sendAndWait(
+        ProducerRecord.deadLetter(
+            topic,
+            record,
+            consumer.group(),
+            delivery.attempt,
+            StringUtils.truncate(reason, REASON_CHARS_MAX)));
+  }
+
+  private final class Polled extends OpenDelivery {
+    private final Map<Partition, Long> rewoundInPoll = rewound;
+    private final ConsumerRecord record;
+    private final int attempt;
+
+    Polled(ConsumerRecord record) {
+      this.record = record;
+      Polled before = retried.get(record.partition());
+      attempt =
+          before != null && before.record.offset() == record.offset() ? before.attempt + 1 : 1;
+    }
+
+    @Override
+    public ConsumerRecord record() {
+      return record;
+    }
+
+    @Override
+    public int attempt() {
+      return attempt;
+    }
+
+    @Override
+    public boolean isQueue() {
+      return false;
+    }
+
+    @Override
+    public boolean isLastAttempt() {
+      return false;
+    }
+
+    @Override
+    boolean isOpen() {
+      return super.isOpen()
+          && record.offset() < rewoundInPoll.getOrDefault(record.partition(), Long.MAX_VALUE);
+    }
+
+    @Override
+    void acknowledge() {
+      consumer.markProcessed(record);
+    }
+
+    @Override
+    void sync() {
+      consumer.commitMarked();
+    }
+
+    @Override
+    void retry(Duration delay, String reason) {
+      retried.put(record.partition(), this);
+      pausedUntil.put(record.partition(), System.nanoTime() + delay.toNanos());
+      consumer.pause(record.partition());
+      release();
+    }
+
+    @Override
+    void reject(String reason) {
+      try {
+        writeDeadLetter(this, reason);
+      } catch (MqException e) {
+        MqListenerContainer.LOG.error("no dead letter for " + record + ": " + e.getMessage());
+        // One that is too large stays where it is, as in a queue group: it would never fit.
+        if (e.code() != Code.BATCH_TOO_LARGE) {
+          retry(Dispatcher.RECOVERY_DELAY, reason);
+          return;
+        }
+      }
+      acknowledge();
+    }
+
+    @Override
+    void release() {
+      rewoundInPoll.put(record.partition(), record.offset());
+      consumer.seek(record.partition(), Position.offset(record.offset()));
+    }
+  }
+}

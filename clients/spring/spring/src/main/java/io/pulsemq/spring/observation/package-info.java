@@ -1,0 +1,5 @@
+/** Timers, traces and gauges through Micrometer. */
+@NullMarked
+package io.pulsemq.spring.observation;
+
+import org.jspecify.annotations.NullMarked;

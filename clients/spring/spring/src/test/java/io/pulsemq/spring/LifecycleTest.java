@@ -1,0 +1,116 @@
+package io.pulsemq.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.pulsemq.Partition;
+import io.pulsemq.Position;
+import io.pulsemq.admin.GroupInfo;
+import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.consumer.RebalanceListener;
+import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.spring.listener.MqErrorHandler;
+import io.pulsemq.spring.listener.MqListenerContainer;
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class LifecycleTest extends BrokerFixture {
+  private final Semaphore gate = new Semaphore(0);
+
+  private void block(String text) throws InterruptedException {
+    seen.add(text);
+    gate.acquire();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void concurrency(boolean queue) {
+    client.admin().growTopic(topic, 3);
+    properties.setConcurrency(3);
+    listen(queue, this::block);
+    eventually(() -> queue || client.admin().groups().contains(topic) && isSharedByThree());
+    IntStream.range(0, 3)
+        .forEach(n -> template.send(ProducerRecord.of(topic, "" + n).withPartition(n)));
+    assertThat(take(3)).containsOnly("0", "1", "2");
+    gate.release(3);
+  }
+
+  private boolean isSharedByThree() {
+    GroupInfo group = client.admin().describeGroup(topic);
+    return !group.rebalancing() && group.members().size() == 3;
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void pauseAndResumeById(boolean queue) throws InterruptedException {
+    send("a", "b", "c");
+    MqListenerContainer container = listen(queue, this::block);
+    take(1);
+    container.pause();
+    gate.release(3);
+    eventually(() -> committed() == 1);
+    assertThat(seen.poll(300, TimeUnit.MILLISECONDS)).isNull();
+    container.resume();
+    assertThat(take(2)).containsOnly("b", "c");
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void aStopFinishesTheRecordAtHandAndAStartGoesOn(boolean queue) {
+    properties.setAutoStartup(false);
+    send("a", "b");
+    MqListenerContainer container = listen(queue, this::block);
+    assertThat(container.isRunning()).isFalse();
+    container.start();
+    take(1);
+    var stopped = CompletableFuture.runAsync(context::stop);
+    eventually(() -> !container.isRunning());
+    assertThat(stopped).isNotDone();
+    gate.release(2);
+    stopped.join();
+    assertThat(committed()).isOne();
+    assertThat(client.admin().describeGroup(topic).members()).isEmpty();
+    container.start();
+    assertThat(take(1)).containsExactly("b");
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void theRecordOfAListenerThatOutlastsTheStopComesAgain(boolean queue) {
+    properties.setShutdownTimeout(Duration.ofMillis(10));
+    properties.setErrorHandler((delivery, failure) -> new MqErrorHandler.Recovered());
+    send("a");
+    MqListenerContainer container = listen(queue, this::block);
+    take(1);
+    container.stop();
+    container.start();
+    assertThat(take(1)).containsExactly("a");
+  }
+
+  @Test
+  void rebalanceListener() {
+    properties.setRebalanceListener(
+        new RebalanceListener() {
+          @Override
+          public void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {
+            partitions.forEach(each -> consumer.seek(each, Position.offset(1)));
+          }
+
+          @Override
+          public void onRevoked(GroupConsumer consumer, Set<Partition> partitions) {
+            seen.addAll(partitions);
+          }
+        });
+    send("skipped", "read");
+    listen(false, seen::add);
+    assertThat(take(1)).containsExactly("read");
+    context.close();
+    assertThat(seen).containsExactly(new Partition(topic, 0));
+  }
+}

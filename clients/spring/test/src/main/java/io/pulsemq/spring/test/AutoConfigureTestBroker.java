@@ -1,0 +1,18 @@
+package io.pulsemq.spring.test;
+
+import io.pulsemq.test.TestBroker;
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Inherited;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+import org.springframework.context.annotation.Import;
+
+/** Starts a {@link TestBroker} as a bean, and connects to it whatever the properties say. */
+@Target(ElementType.TYPE)
+@Retention(RetentionPolicy.RUNTIME)
+@Documented
+@Inherited
+@Import(TestBrokerConfiguration.class)
+public @interface AutoConfigureTestBroker {}

@@ -1,0 +1,44 @@
+package io.pulsemq.spring.test;
+
+import io.pulsemq.consumer.RebalanceListener;
+import io.pulsemq.spring.MqListener;
+import io.pulsemq.spring.boot.MqCustomizer;
+import io.pulsemq.spring.convert.MqMessageConverter;
+import io.pulsemq.spring.listener.MqErrorHandler;
+import java.io.IOException;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.context.TypeExcludeFilter;
+import org.springframework.core.type.classreading.MetadataReader;
+import org.springframework.core.type.classreading.MetadataReaderFactory;
+import org.springframework.core.type.filter.AssignableTypeFilter;
+
+/** Leaves out the components that have nothing to do with messages. */
+final class MqTypeExcludeFilter extends TypeExcludeFilter {
+  private static final List<Class<?>> KEPT =
+      List.of(
+          MqMessageConverter.class,
+          MqErrorHandler.class,
+          MqCustomizer.class,
+          RebalanceListener.class);
+
+  @Override
+  public boolean match(MetadataReader component, MetadataReaderFactory readers) throws IOException {
+    for (Class<?> type : KEPT) {
+      if (new AssignableTypeFilter(type).match(component, readers)) {
+        return false;
+      }
+    }
+    return !component.getAnnotationMetadata().hasAnnotatedMethods(MqListener.class.getName());
+  }
+
+  @Override
+  public boolean equals(@Nullable Object other) {
+    return other instanceof MqTypeExcludeFilter;
+  }
+
+  @Override
+  public int hashCode() {
+    return MqTypeExcludeFilter.class.hashCode();
+  }
+}

@@ -1,0 +1,5 @@
+/** Tests of applications against a real broker. */
+@NullMarked
+package io.pulsemq.spring.test;
+
+import org.jspecify.annotations.NullMarked;
