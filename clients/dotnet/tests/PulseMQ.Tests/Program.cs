@@ -1,65 +1,37 @@
-// Every golden frame and every invalid payload of the protocol, read and written. Takes the folder of the vectors.
-using System.Text.Json;
-using PulseMQ.Protocol;
-using PulseMQ.Wire;
+using System.Reflection;
 
-const int HeaderBytes = 14;
-var (passed, failed) = (0, 0);
+namespace PulseMQ.Tests;
 
-void Test(string name, Func<bool> holds)
+/// <summary>
+/// Runs the public static methods of the classes whose names end in Tests, or those whose name
+/// holds the argument. The working folder is clients/dotnet.
+/// </summary>
+internal static class Program
 {
-    string problem;
-    try
+    private static async Task<int> Main(string[] args)
     {
-        problem = holds() ? "" : "it does not hold";
-    }
-    catch (Exception e) when (e is MalformedException or ArgumentException)
-    {
-        problem = e.Message;
-    }
-
-    if (problem.Length == 0)
-    {
-        passed++;
-        return;
-    }
-
-    failed++;
-    Console.WriteLine($"FAILED {name}: {problem}");
-}
-
-foreach (var path in Directory.GetFiles(args[0], "*.json").Order())
-{
-    using var file = JsonDocument.Parse(File.ReadAllBytes(path));
-    foreach (var vector in Vectors(file, "frames"))
-    {
-        var payload = Convert.FromHexString(Field(vector, "frame")).AsMemory(HeaderBytes);
-        Test(
-            $"{Path.GetFileName(path)}: {Field(vector, "name")}",
-            () => Tables.Recode(Field(vector, "message"), payload).Span.SequenceEqual(payload.Span));
-    }
-
-    foreach (var vector in Vectors(file, "payloads"))
-    {
-        Test($"{Path.GetFileName(path)}: {Field(vector, "name")}", () =>
+        var tests =
+            from type in typeof(Program).Assembly.GetTypes()
+            where type.Name.EndsWith("Tests", StringComparison.Ordinal)
+            from method in type.GetMethods(BindingFlags.Public | BindingFlags.Static)
+            select (Name: $"{type.Name}.{method.Name}", Method: method);
+        var (passed, failed) = (0, 0);
+        foreach (var (name, method) in tests.Where(test => args.All(test.Name.Contains)))
         {
             try
             {
-                Tables.Recode(Field(vector, "message"), Convert.FromHexString(Field(vector, "bytes")));
-                return false;
+                var running = method.Invoke(null, null) as Task ?? Task.CompletedTask;
+                await running.WaitAsync(Broker.Patience);
+                passed++;
             }
-            catch (MalformedException)
+            catch (Exception e)
             {
-                return true;
+                Console.WriteLine($"FAILED {name}: {e}");
+                failed++;
             }
-        });
+        }
+
+        Console.WriteLine($"{passed} passed, {failed} failed");
+        return failed == 0 && passed > 0 ? 0 : 1;
     }
 }
-
-Console.WriteLine($"{passed} passed, {failed} failed");
-return failed == 0 && passed >= 103 ? 0 : 1;
-
-static IEnumerable<JsonElement> Vectors(JsonDocument file, string kind) =>
-    file.RootElement.TryGetProperty(kind, out var all) ? all.EnumerateArray() : [];
-
-static string Field(JsonElement vector, string name) => vector.GetProperty(name).GetString() ?? "";

@@ -1,0 +1,141 @@
+namespace PulseMQ;
+
+public sealed partial class Admin
+{
+    /// <summary>The names of all groups, in order.</summary>
+    public Task<string[]> ListGroupsAsync(CancellationToken cancel = default)
+    {
+        return Ask(async () =>
+        {
+            var names = new SortedSet<string>(StringComparer.Ordinal);
+            foreach (var coordinator in await Leaders(await Topics([Cluster.GroupsTopic])))
+            {
+                var request = new ListGroupsRequest { Cursor = default, PageGroupsMax = 0 };
+                do
+                {
+                    var page = await coordinator.Call<ListGroupsResponse>(request.Write);
+                    names.UnionWith(page.Groups.Select(each => each.Group));
+                    request = request with { Cursor = page.Cursor };
+                }
+                while (!request.Cursor.IsEmpty);
+            }
+
+            return names.ToArray();
+        }, cancel);
+    }
+
+    /// <summary>A group and its members.</summary>
+    public async Task<GroupInfo> DescribeGroupAsync(
+        string group, CancellationToken cancel = default)
+    {
+        var request = new DescribeGroupRequest { Group = group };
+        var answer = await AtCoordinator<DescribeGroupResponse>(group, request.Write, cancel)
+            .ConfigureAwait(false);
+        return new(answer.Kind, answer.State, [.. answer.Members.Select(Describe)]);
+
+        static GroupMemberInfo Describe(GroupMember member) =>
+            new(
+                member.MemberId,
+                member.InstanceId,
+                member.ClientName,
+                member.Host,
+                [.. Ownership.Of(member.Assignment).Select(each => each.Partition)]);
+    }
+
+    /// <summary>What a group has committed, in the order of topics and partitions.</summary>
+    public async Task<GroupOffset[]> GetGroupOffsetsAsync(
+        string group, CancellationToken cancel = default)
+    {
+        var request = new FetchOffsetsRequest { Group = group, All = true, Items = [] };
+        var (topics, answers) = await AtAllLeaders<FetchOffsetsResponse>(request.Write, cancel)
+            .ConfigureAwait(false);
+        var items = answers.SelectMany(answer => answer.Items).ToList();
+        items.ForEach(item => MqException.ThrowIfSet(item.Committed < 0 ? item.Error : null));
+        var offsets =
+            from topic in topics
+            join item in items.OrderBy(each => each.Partition) on topic.TopicId equals item.TopicId
+            where item.Committed >= 0
+            select new GroupOffset(
+                new(topic.Name, (int)item.Partition),
+                item.Committed,
+                item.HighWatermark - item.Committed);
+        return [.. offsets];
+    }
+
+    /// <summary>How a queue group stands, in the order of topics and partitions.</summary>
+    public async Task<QueueInfo[]> DescribeQueueAsync(
+        string group, CancellationToken cancel = default)
+    {
+        var request = new DescribeQueueRequest { Group = group, All = true, Items = [] };
+        var (topics, answers) = await AtAllLeaders<DescribeQueueResponse>(request.Write, cancel)
+            .ConfigureAwait(false);
+        var items = answers.SelectMany(answer => answer.Items).ToList();
+        items.ForEach(item => MqException.ThrowIfSet(item.Error));
+        var found =
+            from topic in topics
+            join item in items.OrderBy(each => each.Partition) on topic.TopicId equals item.TopicId
+            select new QueueInfo(
+                new(topic.Name, (int)item.Partition),
+                (long)item.Available,
+                (long)item.Leased,
+                (long)item.Delayed,
+                (long)item.Dying,
+                (long)item.Dead);
+        return [.. found];
+    }
+
+    /// <summary>
+    /// Sets what a group has committed, also backwards. Members are GroupNotEmpty, unless they are
+    /// forced out.
+    /// </summary>
+    public async Task SeekGroupAsync(
+        string group,
+        Partition partition,
+        Position to,
+        bool force = false,
+        CancellationToken cancel = default)
+    {
+        var offset = await GetOffsetAsync(partition, to, cancel).ConfigureAwait(false);
+        var fence = new FenceGroupRequest { Group = group, Force = force };
+        var fenced = await AtCoordinator<FenceGroupResponse>(group, fence.Write, cancel)
+            .ConfigureAwait(false);
+        await AtLeader(partition, async () =>
+        {
+            var (topicId, leader) = await cluster.Leader(partition, Lane.Group);
+            var item = GroupOffsets.Item(new(partition, topicId, fenced.Epoch), new(offset));
+            var request = new CommitOffsetRequest { Group = group, Seek = true, Items = [item] };
+            var answer = await leader.Call<CommitOffsetResponse>(request.Write);
+            MqException.ThrowIfSet(answer.Items[0].Error);
+            return answer;
+        }, cancel).ConfigureAwait(false);
+    }
+
+    /// <summary>Deletes a group without members, and what it has committed.</summary>
+    public Task DeleteGroupAsync(string group, CancellationToken cancel = default) =>
+        AtCoordinator<DeleteGroupResponse>(
+            group, new DeleteGroupRequest { Group = group }.Write, cancel);
+
+    private Task<T> AtCoordinator<T>(string group, Action<Writer> request, CancellationToken cancel)
+        where T : IMessage<T>
+        {
+        return cluster.Loop.Run(() => cluster.RetryCoordinator<T>(group, request), cancel);
+    }
+
+    private Task<(List<MetadataTopic> Topics, T[] Answers)> AtAllLeaders<T>(
+        Action<Writer> request, CancellationToken cancel)
+        where T : IMessage<T>
+        {
+        return Ask(async () =>
+        {
+            var topics = await Topics(null);
+            var leaders = await Leaders(topics);
+            return (topics, await Task.WhenAll(leaders.Select(leader => leader.Call<T>(request))));
+        }, cancel);
+    }
+
+    private Task<Connection[]> Leaders(List<MetadataTopic> topics)
+    {
+        var nodes = topics.SelectMany(topic => topic.Partitions).Select(each => each.Leader);
+        return Task.WhenAll(nodes.Distinct().Select(node => cluster.Node(node, Lane.Produce)));
+    }
+}

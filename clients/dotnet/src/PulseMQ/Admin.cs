@@ -1,0 +1,171 @@
+namespace PulseMQ;
+
+/// <summary>
+/// Topics and groups. Questions are repeated while a leader is away; a change of a topic is sent
+/// once, so after a retriable failure it may have happened.
+/// </summary>
+public sealed partial class Admin
+{
+    private readonly Cluster cluster;
+
+    internal Admin(Cluster cluster) => this.cluster = cluster;
+
+    private uint TimeoutMs => (uint)cluster.Options.RequestTimeout.TotalMilliseconds;
+
+    /// <summary>The cluster and its brokers.</summary>
+    public Task<ClusterInfo> DescribeClusterAsync(CancellationToken cancel = default)
+    {
+        return Ask(async () =>
+        {
+            var answer = await cluster.Metadata.Ask(Metadata.Request([]));
+            var brokers = answer.Brokers.ToDictionary(
+                b => b.NodeId, b => new Address(b.Host, b.Port).ToString());
+            return new ClusterInfo(answer.ClusterId, brokers);
+        }, cancel);
+    }
+
+    /// <summary>Creates a topic; TopicExists if there is one.</summary>
+    public Task CreateTopicAsync(NewTopic topic, CancellationToken cancel = default)
+    {
+        var request = new CreateTopicRequest
+        {
+            Name = topic.Name,
+            Partitions = (uint)Require.Within(topic.Partitions, 0, int.MaxValue, "Partitions"),
+            Replicas = topic.Replicas,
+            Configs = [.. topic.Settings.Select(each => Config(each.Key, each.Value))],
+            ValidateOnly = false,
+            TimeoutMs = TimeoutMs,
+        };
+        return Change<CreateTopicResponse>(topic.Name, request.Write, cancel);
+    }
+
+    /// <summary>
+    /// Changes settings and raises the number of partitions, all or nothing. A setting that is null
+    /// goes back to the broker's default.
+    /// </summary>
+    public Task AlterTopicAsync(
+        string name,
+        IReadOnlyDictionary<string, string?>? settings = null,
+        int? partitions = null,
+        CancellationToken cancel = default)
+    {
+        var unset = (settings?.ToList() ?? []).ToLookup(each => each.Value is null);
+        var request = new AlterTopicRequest
+        {
+            Name = name,
+            TopicId = Guid.Empty,
+            Set = [.. unset[false].Select(each => Config(each.Key, each.Value!))],
+            Unset = [.. unset[true].Select(each => each.Key)],
+            ValidateOnly = false,
+            TimeoutMs = TimeoutMs,
+            Partitions = (uint)Require.Within(partitions ?? 0, 0, int.MaxValue, nameof(partitions)),
+        };
+        return Change<AlterTopicResponse>(name, request.Write, cancel);
+    }
+
+    /// <summary>Deletes a topic and its records.</summary>
+    public Task DeleteTopicAsync(string name, CancellationToken cancel = default)
+    {
+        var request = new DeleteTopicRequest
+        {
+            Name = name,
+            TopicId = Guid.Empty,
+            TimeoutMs = TimeoutMs,
+        };
+        return Change<DeleteTopicResponse>(name, request.Write, cancel);
+    }
+
+    /// <summary>The names of all topics, in order.</summary>
+    public Task<string[]> ListTopicsAsync(CancellationToken cancel = default) =>
+        Ask(async () => (await Topics(null)).Select(topic => topic.Name).ToArray(), cancel);
+
+    /// <summary>The partitions of a topic; UnknownTopic if it does not exist.</summary>
+    public async Task<Partition[]> GetPartitionsAsync(
+        string topic, CancellationToken cancel = default)
+    {
+        var found = await Ask(() => cluster.Metadata.Refresh(topic), cancel).ConfigureAwait(false);
+        return [.. found.Leaders.Select((_, number) => new Partition(topic, number))];
+    }
+
+    /// <summary>A topic and its settings.</summary>
+    public async Task<TopicInfo> DescribeTopicAsync(string name, CancellationToken cancel = default)
+    {
+        var request = new DescribeTopicRequest { Name = name, TopicId = Guid.Empty };
+        var answer = await Ask(() => cluster.CallAny<DescribeTopicResponse>(request.Write), cancel)
+            .ConfigureAwait(false);
+        var settings = answer.Configs.ToDictionary(each => each.Key, each => each.Value);
+        return new(name, answer.TopicId, answer.Partitions.Count, answer.Replicas, settings);
+    }
+
+    /// <summary>The offset of a position.</summary>
+    public Task<long> GetOffsetAsync(
+        Partition partition, Position position, CancellationToken cancel = default) =>
+        AtLeader(partition, () => cluster.Offset(partition, position), cancel);
+
+    /// <summary>Drops the records below an offset for good, and gives the new start.</summary>
+    public Task<long> DeleteRecordsAsync(
+        Partition partition, long before, CancellationToken cancel = default)
+    {
+        Require.Within(before, 0, long.MaxValue, nameof(before));
+        return AtLeader(partition, async () =>
+        {
+            var (topicId, leader) = await cluster.Leader(partition, Lane.Produce);
+            var request = new DeleteRecordsRequest
+            {
+                TopicId = topicId,
+                Partition = partition.Index,
+                LeaderEpoch = Cluster.NoEpoch,
+                BeforeOffset = before,
+                TimeoutMs = TimeoutMs,
+            };
+            return (await leader.Call<DeleteRecordsResponse>(request.Write)).LogStartOffset;
+        }, cancel);
+    }
+
+    private static TopicConfig Config(string key, string value) =>
+        new() { Key = key, Value = value };
+
+    private Task Change<T>(string topic, Action<Writer> request, CancellationToken cancel)
+        where T : IMessage<T>
+        {
+        return cluster.Loop.Run(async () =>
+        {
+            await cluster.CallAny<T>(request);
+            cluster.Metadata.Forget(topic);
+        }, cancel);
+    }
+
+    /// <summary>Asks once more when the connection ends.</summary>
+    private Task<T> Ask<T>(Func<Task<T>> question, CancellationToken cancel)
+    {
+        return cluster.Loop.Run(async () =>
+        {
+            try
+            {
+                return await question();
+            }
+            catch (MqException e) when (e.Kind == ErrorKind.Connection)
+            {
+                return await question();
+            }
+        }, cancel);
+    }
+
+    private Task<T> AtLeader<T>(
+        Partition partition, Func<Task<T>> call, CancellationToken cancel) =>
+        cluster.Loop.Run(() => cluster.Retry(partition, call), cancel);
+
+    private async Task<List<MetadataTopic>> Topics(string[]? names)
+    {
+        List<MetadataTopic> topics = [];
+        ReadOnlyMemory<byte> cursor = default;
+        do
+        {
+            var page = await cluster.Metadata.Ask(Metadata.Request(names, cursor));
+            topics.AddRange(page.Topics);
+            cursor = page.Cursor;
+        }
+        while (!cursor.IsEmpty);
+        return topics;
+    }
+}

@@ -1,0 +1,179 @@
+using System.Buffers.Binary;
+using System.Numerics;
+using System.Text;
+
+namespace PulseMQ.Batches;
+
+/// <summary>What lets the broker recognise a repeated batch.</summary>
+internal readonly record struct Sequence(long ProducerId, short Epoch, int First);
+
+/// <summary>A batch with a valid checksum: docs/protocol/record-batch.md.</summary>
+internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
+{
+    public const int HeaderBytes = 61;
+
+    /// <summary>What a record takes beside its body: length, attributes, two deltas.</summary>
+    public const int RecordOverheadMax = 5 + 1 + 10 + 5;
+
+    private const int LengthAt = 8;
+    private const int LeaderEpochAt = 12;
+    private const int MagicAt = 16;
+    private const int CrcAt = 17;
+    private const int AttributesAt = 21;
+    private const int LastDeltaAt = 23;
+    private const int BaseTimestampAt = 27;
+    private const int MaxTimestampAt = 35;
+    private const int CountAt = 57;
+    private const byte Magic = 2;
+    private const int CodecMask = 0b111;
+    private const int AppendTimeBit = 0b1000;
+
+    public int Size => bytes.Length;
+
+    public int LeaderEpoch => Int32(LeaderEpochAt);
+
+    /// <summary>The offset behind it, also if compaction has taken its last records.</summary>
+    public long NextOffset => Int64(0) + Int32(LastDeltaAt) + 1;
+
+    public static List<RecordBatch> Split(ReadOnlyMemory<byte> data)
+    {
+        List<RecordBatch> batches = [];
+        while (!data.IsEmpty)
+        {
+            Input.Check(data.Length >= HeaderBytes, "a batch ends within its header");
+            var size = LeaderEpochAt + BinaryPrimitives.ReadInt32BigEndian(data.Span[LengthAt..]);
+            Input.Check(size >= HeaderBytes && size <= data.Length, "a batch has a wrong length");
+            var batch = new RecordBatch(data[..size]);
+            var crc = Crc32C(data.Span[AttributesAt..size]);
+            Input.Check(
+                data.Span[MagicAt] == Magic && batch.Int32(CrcAt) == crc,
+                "a batch fails its checksum");
+            batches.Add(batch);
+            data = data[size..];
+        }
+
+        return batches;
+    }
+
+    /// <summary>Encodes the part of a record that is the same in any batch.</summary>
+    public static ReadOnlyMemory<byte> Body(
+        byte[]? key, byte[]? value, IReadOnlyList<Header> headers)
+    {
+        var headerBytes = headers.Sum(h => 10 + (3 * h.Name.Length) + (h.Value?.Length ?? 0));
+        var body = new Output(15 + (key?.Length ?? 0) + (value?.Length ?? 0) + headerBytes);
+        body.Field(key);
+        body.Field(value);
+        body.Zigzag(headers.Count);
+        foreach (var header in headers)
+        {
+            body.Field(Encoding.UTF8.GetBytes(header.Name));
+            body.Field(header.Value);
+        }
+
+        return body.Written;
+    }
+
+    /// <summary>Builds a batch; uncompressed if the codec does not make it smaller.</summary>
+    public static ReadOnlyMemory<byte> Build(
+        List<PendingRecord> records, Compression codec, Sequence sequence)
+    {
+        var batch = new Output(HeaderBytes + records.Sum(r => r.Size)) { Length = HeaderBytes };
+        foreach (var (i, record) in records.Index())
+        {
+            var delta = record.Timestamp - records[0].Timestamp;
+            batch.Zigzag(1 + Output.ZigzagSize(delta) + Output.ZigzagSize(i) + record.Body.Length);
+            batch.Byte(0);
+            batch.Zigzag(delta);
+            batch.Zigzag(i);
+            batch.Add(record.Body.Span);
+        }
+
+        var packed = Codecs.Compress(codec, batch.Written[HeaderBytes..]);
+        if (packed.Length < batch.Length - HeaderBytes)
+        {
+            batch.Length = HeaderBytes;
+            batch.Add(packed.Span);
+        }
+        else
+        {
+            codec = Compression.None;
+        }
+
+        var header = new Writer();
+        header.I64(0); // base offset
+        header.I32(batch.Length - LeaderEpochAt);
+        header.I32(Cluster.NoEpoch);
+        header.U8(Magic);
+        header.I32(0); // checksum
+        header.I16((short)codec);
+        header.I32(records.Count - 1);
+        header.I64(records[0].Timestamp);
+        header.I64(records.Max(r => r.Timestamp));
+        header.I64(sequence.ProducerId);
+        header.I16(sequence.Epoch);
+        header.I32(sequence.First);
+        header.I32(records.Count);
+        header.Done.CopyTo(batch.Written);
+        var written = batch.Written.Span;
+        BinaryPrimitives.WriteInt32BigEndian(written[CrcAt..], Crc32C(written[AttributesAt..]));
+        return batch.Written;
+    }
+
+    public static int Crc32C(ReadOnlySpan<byte> data)
+    {
+        var crc = uint.MaxValue;
+        for (; data.Length >= sizeof(ulong); data = data[sizeof(ulong)..])
+        {
+            crc = BitOperations.Crc32C(crc, BinaryPrimitives.ReadUInt64LittleEndian(data));
+        }
+
+        foreach (var next in data)
+        {
+            crc = BitOperations.Crc32C(crc, next);
+        }
+
+        return (int)~crc;
+    }
+
+    public List<ConsumerRecord> Records(Partition partition, long from)
+    {
+        var attributes = bytes.Span[AttributesAt + 1];
+        var codec = (Compression)(attributes & CodecMask);
+        var all = new Input(Codecs.Decompress(codec, bytes[HeaderBytes..]).Span);
+        List<ConsumerRecord> records = [];
+        for (var left = Int32(CountAt); left > 0; left--)
+        {
+            var one = new Input(all.Take(all.Zigzag()));
+            one.Byte(); // attributes
+            var created = Int64(BaseTimestampAt) + one.Zigzag();
+            var time = (attributes & AppendTimeBit) == 0 ? created : Int64(MaxTimestampAt);
+            var offset = Int64(0) + one.Zigzag();
+            if (offset >= from)
+            {
+                records.Add(new(partition, offset, time, one.Field(), one.Field(), Headers(ref one))
+                {
+                    LeaderEpoch = LeaderEpoch,
+                });
+            }
+        }
+
+        return records;
+    }
+
+    private static Header[] Headers(ref Input record)
+    {
+        var count = record.Zigzag();
+        Input.Check(count >= 0 && count <= record.Rest.Length / 2, "a record has too many headers");
+        var headers = count == 0 ? [] : new Header[count];
+        for (var i = 0; i < count; i++)
+        {
+            headers[i] = new(Encoding.UTF8.GetString(record.Take(record.Zigzag())), record.Field());
+        }
+
+        return headers;
+    }
+
+    private int Int32(int at) => BinaryPrimitives.ReadInt32BigEndian(bytes.Span[at..]);
+
+    private long Int64(int at) => BinaryPrimitives.ReadInt64BigEndian(bytes.Span[at..]);
+}

@@ -1,0 +1,148 @@
+namespace PulseMQ.Consuming;
+
+/// <summary>Hands a member's records to the application, and knows which it works on.</summary>
+internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, bool autoMark)
+{
+    private TimeSpan activeAt = Deadline.Now;
+    private MqException? end;
+    private bool polling;
+
+    /// <summary>The partitions of the last poll's records, until the next poll.</summary>
+    public HashSet<OwnedPartition> AtHand { get; } = [];
+
+    /// <summary>Whether a loop of the application runs, which will come back.</summary>
+    public bool Enumerating { get; set; }
+
+    /// <summary>Whether a callback runs.</summary>
+    public bool Withheld { get; set; }
+
+    public TimeSpan Absence => polling ? TimeSpan.Zero : Deadline.Now - activeAt;
+
+    public async ValueTask<List<ConsumerRecord>> Poll(
+        int max, Deadline deadline, CancellationToken cancel)
+    {
+        lock (loop.Gate)
+        {
+            if (polling)
+            {
+                throw new InvalidOperationException("Two tasks poll one member at a time.");
+            }
+
+            foreach (var owned in autoMark ? AtHand : [])
+            {
+                owned.MarkGiven();
+            }
+
+            Abandon();
+            polling = true;
+        }
+
+        List<ConsumerRecord> records = [];
+        try
+        {
+            await fetcher.Changed.Until(() => Take(records, max), deadline, cancel)
+                .ConfigureAwait(false);
+            return records;
+        }
+        finally
+        {
+            lock (loop.Gate)
+            {
+                (polling, activeAt) = (false, Deadline.Now);
+            }
+        }
+    }
+
+    public void Mark(ConsumerRecord record)
+    {
+        activeAt = Deadline.Now;
+        if (Unprocessed(record) is { } owned)
+        {
+            owned.Processed = Place.After(record);
+        }
+    }
+
+    /// <summary>Marks all that was handed out; false if some that is at hand has moved.</summary>
+    public bool MarkAll()
+    {
+        activeAt = Deadline.Now;
+        foreach (var owned in offsets.Owned.Values)
+        {
+            owned.MarkGiven();
+        }
+
+        return !AtHand.Any(owned => owned.Lost);
+    }
+
+    /// <summary>A loop was left: its record comes again, unless it is marked.</summary>
+    public void Leave(ConsumerRecord? record)
+    {
+        if (record is not null && Unprocessed(record) is not null)
+        {
+            Seek(record.Partition, new(record.Offset));
+        }
+
+        Enumerating = false;
+        Abandon();
+    }
+
+    /// <summary>
+    /// Records from the place on come again, so they must not count as processed.
+    /// </summary>
+    public void Seek(Partition partition, Place to)
+    {
+        if (offsets.Owned.TryGetValue(partition, out var owned))
+        {
+            owned.Given = to.Offset < owned.Given.Offset ? to : owned.Given;
+            owned.Processed = to.Offset < owned.Processed.Offset ? to : owned.Processed;
+        }
+
+        if (fetcher.Has(partition))
+        {
+            fetcher.Seek(partition, to);
+        }
+    }
+
+    /// <summary>Nobody waits for the records at hand any more, and no poll marks them.</summary>
+    public void Abandon()
+    {
+        AtHand.Clear();
+        fetcher.Changed.Pulse();
+    }
+
+    /// <summary>Every poll throws this from now on.</summary>
+    public void End(MqException reason)
+    {
+        end = reason;
+        fetcher.Changed.Pulse();
+    }
+
+    private OwnedPartition? Unprocessed(ConsumerRecord record) =>
+        offsets.Owned.TryGetValue(record.Partition, out var owned)
+            && record.Offset < owned.Given.Offset
+            && record.Offset >= owned.Processed.Offset
+            ? owned
+            : null;
+
+    private bool Take(List<ConsumerRecord> records, int max)
+    {
+        if (end is not null)
+        {
+            throw new MqException("cannot poll", end);
+        }
+
+        if (Withheld || !fetcher.Take(records, max))
+        {
+            return false;
+        }
+
+        foreach (var record in records)
+        {
+            var owned = offsets.Owned[record.Partition];
+            owned.Given = Place.After(record);
+            AtHand.Add(owned);
+        }
+
+        return true;
+    }
+}

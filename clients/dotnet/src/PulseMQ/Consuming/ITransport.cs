@@ -1,0 +1,15 @@
+namespace PulseMQ.Consuming;
+
+/// <summary>How batches get to a fetcher: by asking, or by being pushed.</summary>
+internal interface ITransport
+{
+    /// <summary>Delivers from where the cursor has received, until it fails or is halted.</summary>
+    Task Read(Cursor cursor, Connection leader);
+
+    void Halt(Cursor cursor);
+
+    /// <summary>Says that the buffer has more room.</summary>
+    void Refill();
+
+    void Close();
+}

@@ -1,0 +1,180 @@
+namespace PulseMQ.Leasing;
+
+/// <summary>The messages that are leased and not settled, and how many more are wanted.</summary>
+internal sealed class Inbox(Loop loop, QueueOptions options)
+{
+    // The first messages come without any ahead: nothing is known yet of how long one takes.
+    private const int WarmUpMessages = 32;
+    private const int AheadMax = 4096;
+
+    private readonly Signal arrived = new(loop);
+    private readonly LinkedList<QueueMessage> waiting = new();
+    private readonly HashSet<QueueMessage> working = [];
+    private readonly Dictionary<Partition, PartitionException> notices = [];
+    private MqException? end;
+    private long polled;
+    private long handled;
+    private long ahead;
+    private (long Handled, Deadline Until) measured;
+
+    /// <summary>Pulsed when the demand may have risen, or something is settled.</summary>
+    public Signal Changed { get; } = new(loop);
+
+    public bool IsWorking => working.Count > 0;
+
+    public long Demand =>
+        options.Prefetch is { } fixedCount
+            ? fixedCount - working.Count - waiting.Count
+            : Math.Max(options.Concurrency + ahead - working.Count, polled) - waiting.Count;
+
+    public List<QueueMessage> HeldOf(Settler settler) =>
+        [.. working.Concat(waiting).Where(message => message.Settler == settler)];
+
+    public void Add(QueueMessage message, TimeSpan lease)
+    {
+        (message.Lease, message.RenewAt) = (lease, Deadline.After(lease / 2));
+        waiting.AddLast(message);
+        arrived.Pulse();
+    }
+
+    public void Tell(PartitionException notice)
+    {
+        notices[notice.Partition] = notice;
+        arrived.Pulse();
+    }
+
+    /// <summary>Every poll throws this from now on.</summary>
+    public void End(MqException reason)
+    {
+        end = reason;
+        arrived.Pulse();
+    }
+
+    public async ValueTask<List<QueueMessage>> Poll(
+        int max, Deadline deadline, CancellationToken cancel)
+    {
+        cancel.ThrowIfCancellationRequested();
+        List<QueueMessage> messages = [];
+        var wanted = Math.Min(max, AheadMax);
+        lock (loop.Gate)
+        {
+            if (Take(messages, max))
+            {
+                return messages;
+            }
+
+            polled += wanted;
+            Changed.Pulse();
+        }
+
+        try
+        {
+            await arrived.Until(Served, deadline, cancel).ConfigureAwait(false);
+            return messages;
+        }
+        finally
+        {
+            lock (loop.Gate)
+            {
+                polled -= messages.Count == 0 ? wanted : 0;
+            }
+        }
+
+        bool Served()
+        {
+            polled -= Take(messages, max) ? wanted : 0;
+            return messages.Count > 0;
+        }
+    }
+
+    public Task Settle(
+        QueueMessage message, Settlement outcome, TimeSpan delay = default, string reason = "")
+    {
+        lock (loop.Gate)
+        {
+            handled += working.Remove(message) ? 1 : 0;
+            Changed.Pulse();
+            return message.Outcome ??= message.Settler.Add(
+                message.Record.Offset, message.Attempt, outcome, delay, reason);
+        }
+    }
+
+    public Task Extend(QueueMessage message, TimeSpan lease)
+    {
+        lock (loop.Gate)
+        {
+            (message.Lease, message.RenewAt) = (lease, Deadline.After(lease / 2));
+            return message.Settler.Add(
+                message.Record.Offset, message.Attempt, Settlement.Extend, lease);
+        }
+    }
+
+    /// <summary>After a new connection: asks for a lease that ended with the old one.</summary>
+    public async Task Reclaim(QueueMessage message)
+    {
+        try
+        {
+            await Extend(message, message.Lease);
+        }
+        catch (MqException)
+        {
+            waiting.Remove(message);
+        }
+    }
+
+    /// <summary>
+    /// At half of a lease: extends it for a message that is worked on, and gives back one that
+    /// waits. As many are leased ahead as were handled in the last 100 ms.
+    /// </summary>
+    public void Tick()
+    {
+        Release(message => message.RenewAt.Passed);
+        if (working.RemoveWhere(message => message.HandleBy.Passed) > 0)
+        {
+            Changed.Pulse();
+        }
+
+        foreach (var message in working.Where(m => m.RenewAt.Passed && !m.Settler.Disconnected))
+        {
+            Extend(message, message.Lease);
+        }
+
+        if (measured.Until.Passed)
+        {
+            ahead = handled < WarmUpMessages ? 0 : Math.Min(AheadMax, handled - measured.Handled);
+            measured = (handled, Deadline.After(TimeSpan.FromMilliseconds(100)));
+        }
+    }
+
+    public void Release(Func<QueueMessage, bool> which)
+    {
+        foreach (var message in waiting.Where(which).ToList())
+        {
+            waiting.Remove(message);
+            message.ReleaseAsync();
+        }
+    }
+
+    private bool Take(List<QueueMessage> messages, int max)
+    {
+        if (end is not null)
+        {
+            throw new MqException("cannot poll", end);
+        }
+
+        if (notices.Count > 0 && notices.Remove(notices.Keys.First(), out var notice))
+        {
+            throw notice;
+        }
+
+        while (messages.Count < max && waiting.First?.Value is { } message)
+        {
+            waiting.RemoveFirst();
+            message.HandleBy = Deadline.After(options.HandleTimeout);
+            working.Add(message);
+            messages.Add(message);
+        }
+
+        return messages.Count > 0;
+    }
+}

@@ -1,0 +1,154 @@
+namespace PulseMQ.Leasing;
+
+/// <summary>Leases from one partition: "Queue groups" in docs/protocol/behaviour.md.</summary>
+internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownership first)
+{
+    private static readonly Code[] Awaited =
+        [Code.UnknownTopic, Code.InvalidPartition, Code.StaleEpoch, Code.UnknownGroup];
+
+    private readonly Partition partition = first.Partition;
+    private readonly Inbox inbox = session.Inbox;
+    private readonly Settler settler =
+        new(cluster, session.Group, session.MemberId, first, session.Inbox.Changed);
+    private readonly Signal changed = new(cluster.Loop);
+    private readonly Backoff backoff = Backoff.Reconnect();
+    private Ownership? wanted;
+    private LeaseSubscription? subscription;
+    private MqException? detached;
+    private bool running;
+
+    public bool IsReclaiming { get; private set; }
+
+    public bool IsDrained => subscription is null && !settler.IsBusy;
+
+    public bool HoldsMessages => inbox.HeldOf(settler).Count > 0;
+
+    public void Want(Ownership? ownership)
+    {
+        wanted = ownership;
+        changed.Pulse();
+        if (!running && wanted is not null)
+        {
+            running = true;
+            cluster.Loop.Start(Run);
+        }
+    }
+
+    public void Detach(LeaseSubscription from, MqException failure)
+    {
+        if (from == subscription)
+        {
+            detached = failure;
+            IsReclaiming = settler.Disconnected = HoldsMessages || settler.IsBusy;
+            changed.Pulse();
+        }
+    }
+
+    public void Leased(LeaseSubscription from, LeasedPush push)
+    {
+        var (records, damage) = Decode(push);
+        foreach (var range in push.Leases)
+        {
+            backoff.Reset();
+            for (var offset = range.BaseOffset; offset < range.NextOffset; offset++)
+            {
+                if (!records.TryGetValue(offset, out var record))
+                {
+                    // Compaction has taken it, or it is unreadable and has to use up its attempts.
+                    var outcome = damage == "" ? Settlement.Ack : Settlement.Nack;
+                    settler.Add(offset, (int)range.Attempt, outcome, reason: damage);
+                }
+                else if (wanted is null)
+                {
+                    settler.Add(offset, (int)range.Attempt, Settlement.Release);
+                }
+                else
+                {
+                    inbox.Add(
+                        new(inbox, settler, record, range),
+                        TimeSpan.FromMilliseconds(push.TimeoutMs));
+                }
+            }
+        }
+
+        if (push.Error is { } error)
+        {
+            Detach(from, new(error));
+        }
+    }
+
+    private (Dictionary<long, ConsumerRecord> Records, string Damage) Decode(LeasedPush push)
+    {
+        try
+        {
+            var records = RecordBatch.Split(push.Batches).SelectMany(b => b.Records(partition, 0));
+            return (records.ToDictionary(record => record.Offset), "");
+        }
+        catch (MalformedException e)
+        {
+            inbox.Tell(new(partition, new(Code.CorruptBatch, e.Message), stopped: false));
+            return ([], e.Message);
+        }
+    }
+
+    private async Task Run()
+    {
+        var (start, begun) = (session.Options.Start, true);
+        while (wanted is { } ownership)
+        {
+            try
+            {
+                await Lease(ownership, begun ? -1 : await cluster.Offset(partition, start));
+            }
+            catch (MqException e) when (e.Code == Code.OffsetOutOfRange && begun)
+            {
+                begun = false;
+            }
+            catch (MqException e)
+            {
+                var startMoved = e.Code == Code.OffsetOutOfRange && start.Kind is not null;
+                if (!e.Retriable && !Awaited.Contains(e.Code) && !startMoved)
+                {
+                    inbox.Tell(new(partition, e, stopped: true));
+                    break;
+                }
+
+                await Task.Delay(cluster.Metadata.Recover(partition, e, backoff));
+            }
+        }
+
+        running = IsReclaiming = false;
+    }
+
+    /// <summary>Has the partition in a subscription, until that fails or is not wanted.</summary>
+    private async Task Lease(Ownership ownership, long startOffset)
+    {
+        var (_, leader) = await cluster.Leader(partition, Lane.Consume);
+        if (wanted != ownership)
+        {
+            return;
+        }
+
+        (subscription, detached) = (session.SubscriptionAt(leader), null);
+        try
+        {
+            await subscription.Add(ownership, startOffset);
+            if (settler.Disconnected && detached is null)
+            {
+                settler.Disconnected = false;
+                await Task.WhenAll(inbox.HeldOf(settler).Select(inbox.Reclaim));
+                await inbox.Changed.Until(() => !settler.IsBusy, Deadline.After(Deadline.Grace));
+                IsReclaiming = false;
+                inbox.Changed.Pulse();
+            }
+
+            await changed.Until(() => wanted != ownership || detached is not null);
+            await (detached is null ? subscription.Remove(ownership) : throw detached);
+        }
+        finally
+        {
+            subscription = null;
+            inbox.Changed.Pulse();
+        }
+    }
+}

@@ -1,0 +1,121 @@
+namespace PulseMQ.Leasing;
+
+/// <summary>
+/// The subscription of one member id at one leader. It keeps its credit at the demand.
+/// </summary>
+internal sealed class LeaseSubscription
+{
+    private readonly Connection leader;
+    private readonly QueueSession session;
+    private readonly Task<ulong> id;
+    private long credit;
+    private bool closed;
+
+    public LeaseSubscription(Connection leader, QueueSession session)
+    {
+        (this.leader, this.session) = (leader, session);
+        var request = Request(0) with { Group = session.Group, MemberId = session.MemberId };
+        id = leader.Subscribe<LeaseResponse>(request.Write, Pushed, Ended);
+        Loop.Forget(Grant());
+    }
+
+    public bool IsOpen => leader.IsOpen && !id.IsFaulted && !closed;
+
+    public async Task Add(Ownership ownership, long startOffset)
+    {
+        var added = new LeasePartition
+        {
+            TopicId = ownership.TopicId,
+            Partition = ownership.Partition.Index,
+            LeaderEpoch = Cluster.NoEpoch,
+            OwnerEpoch = ownership.Epoch,
+            StartOffset = startOffset,
+        };
+        var answer = await Send(Request(await id) with { Add = [added] });
+        MqException.ThrowIfSet(answer.Errors is [var refused] ? refused.Error : null);
+    }
+
+    public async Task Remove(Ownership ownership)
+    {
+        var removed = new TopicPartition
+        {
+            TopicId = ownership.TopicId,
+            Partition = ownership.Partition.Index,
+        };
+        await Send(Request(await id) with { Remove = [removed] });
+    }
+
+    public async Task Close()
+    {
+        closed = true;
+        session.Inbox.Changed.Pulse();
+        leader.Unsubscribe(await id);
+        await Send(Request(await id) with { Close = true });
+    }
+
+    private async Task Grant()
+    {
+        var (inbox, backoff) = (session.Inbox, Backoff.Reconnect());
+        var request = Request(await id);
+
+        // The leases of an earlier connection are reclaimed before any are given anew.
+        await inbox.Changed.Until(
+            () => !session.Sources.Any(source => source.IsReclaiming),
+            Deadline.After(Deadline.Grace));
+        while (IsOpen)
+        {
+            var more = inbox.Demand - credit;
+            if (more <= 0)
+            {
+                await inbox.Changed.Next();
+                continue;
+            }
+
+            try
+            {
+                credit += more;
+                await Send(request with { CreditRecords = (uint)more });
+            }
+            catch (MqException e)
+            {
+                credit -= more;
+                await Task.Delay(backoff.Next(e));
+            }
+        }
+    }
+
+    private void Pushed(Frame frame)
+    {
+        var push = frame.As<LeasedPush>();
+        credit -= push.Leases.Sum(range => range.NextOffset - range.BaseOffset);
+        session.SourceOf(push)?.Leased(this, push);
+        session.Inbox.Changed.Pulse();
+    }
+
+    private void Ended(MqException failure)
+    {
+        foreach (var source in session.Sources)
+        {
+            source.Detach(this, failure);
+        }
+
+        session.Inbox.Changed.Pulse();
+    }
+
+    private Task<LeaseResponse> Send(LeaseRequest request) =>
+        leader.Call<LeaseResponse>(request.Write);
+
+    private LeaseRequest Request(ulong subscription) =>
+        new()
+        {
+            Subscription = subscription,
+            Group = "",
+            MemberId = "",
+            Add = [],
+            Remove = [],
+            CreditRecords = 0,
+            AckTimeoutMs = (uint)(session.Options.AckTimeout?.TotalMilliseconds ?? 0),
+            Close = false,
+            Workers = (uint)session.Options.Concurrency,
+        };
+}

@@ -1,0 +1,91 @@
+namespace PulseMQ.Leasing;
+
+/// <summary>
+/// Follows the assignments of a queue group. The session of a former member id stays until nothing
+/// is left to settle under it.
+/// </summary>
+internal sealed class QueueMember
+{
+    private readonly Cluster cluster;
+    private readonly QueueOptions options;
+    private readonly string group;
+    private readonly Membership membership;
+    private readonly List<QueueSession> sessions = [];
+    private Assignment? assignment;
+    private Task? leaving;
+    private bool paused;
+    private bool closing;
+
+    public QueueMember(Cluster cluster, JoinGroupRequest join, QueueOptions options)
+    {
+        (this.cluster, this.options, group) = (cluster, options, join.Group);
+        Inbox = new(cluster.Loop, options);
+        membership = new(cluster, join, Assigned, Inbox.End);
+        cluster.Register(this, deadline => Close(deadline, false), options.SessionTimeout);
+        cluster.Loop.Start(membership.Run);
+        cluster.Loop.Start(Tick);
+    }
+
+    public Inbox Inbox { get; }
+
+    public void Pause(bool pause)
+    {
+        lock (cluster.Loop.Gate)
+        {
+            paused = pause;
+            Assigned(assignment);
+        }
+    }
+
+    public async Task Close(Deadline deadline, bool waitForApplication)
+    {
+        closing = true;
+        Assigned(assignment);
+        Inbox.End(MqException.Closed("consumer"));
+        await Inbox.Changed.Until(
+            () => !waitForApplication || !Inbox.IsWorking || leaving is not null, deadline);
+        await (leaving ??= Leave(deadline));
+    }
+
+    private async Task Leave(Deadline deadline)
+    {
+        await Inbox.Changed.Until(
+            () => sessions.SelectMany(session => session.Sources).All(source => source.IsDrained),
+            deadline.AtLeast(Deadline.Grace));
+        sessions.ForEach(session => session.Close());
+        await membership.Leave(false, deadline);
+        cluster.Unregister(this);
+    }
+
+    private void Assigned(Assignment? next)
+    {
+        assignment = next;
+        var active = paused || closing ? null : next;
+        if (active is not null && !sessions.Any(session => session.MemberId == active.MemberId))
+        {
+            sessions.Add(new(cluster, options, Inbox, group, active.MemberId));
+        }
+
+        sessions.ForEach(s => s.Want(s.MemberId == active?.MemberId ? active.Partitions : []));
+        Inbox.Release(_ => active is null);
+        next?.Applied();
+    }
+
+    private async Task Tick()
+    {
+        while (leaving is null)
+        {
+            Inbox.Tick();
+            foreach (var former in sessions.FindAll(s => s.MemberId != assignment?.MemberId))
+            {
+                if (former.Sources.All(source => source.IsDrained && !source.HoldsMessages))
+                {
+                    former.Close();
+                    sessions.Remove(former);
+                }
+            }
+
+            await Task.Delay(25);
+        }
+    }
+}

@@ -1,0 +1,135 @@
+namespace PulseMQ.Leasing;
+
+/// <summary>Sends the outcomes of one partition and member id, one SETTLE at a time.</summary>
+internal sealed class Settler(
+    Cluster cluster, string group, string memberId, Ownership ownership, Signal idle)
+{
+    private const int RangesMax = 1024;
+    private const int ReasonBytesMax = 1024;
+
+    private readonly Queue<(SettledRange Range, TaskCompletionSource Result)> gathered = new();
+
+    public bool IsBusy { get; private set; }
+
+    /// <summary>Without a subscription, the broker would refuse to extend a lost lease.</summary>
+    public bool Disconnected { get; set; }
+
+    public Task Add(
+        long offset, int attempt, Settlement outcome, TimeSpan delay = default, string reason = "")
+    {
+        var range = new SettledRange
+        {
+            BaseOffset = offset,
+            NextOffset = offset + 1,
+            Attempt = (uint)attempt,
+            Outcome = outcome,
+            DelayMs = (uint)delay.TotalMilliseconds,
+            Reason = reason == "" ? reason : Shorten(reason),
+        };
+        var result = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        gathered.Enqueue((range, result));
+        if (!IsBusy)
+        {
+            IsBusy = true;
+            cluster.Loop.Start(Run);
+        }
+
+        return result.Task;
+    }
+
+    private static string Shorten(string reason)
+    {
+        Span<byte> room = stackalloc byte[ReasonBytesMax];
+        System.Text.Unicode.Utf8.FromUtf16(reason, room, out var fitting, out _);
+        return reason[..fitting];
+    }
+
+    private static void Fail(TaskCompletionSource result, MqException failure)
+    {
+        result.SetException(failure);
+        Loop.Forget(result.Task);
+    }
+
+    private async Task Run()
+    {
+        while (gathered.Count > 0)
+        {
+            // Ranges may not overlap: an outcome behind an extension of its record waits a turn.
+            SortedList<long, (SettledRange Range, TaskCompletionSource Result)> sent = [];
+            while (sent.Count < RangesMax
+                && gathered.TryPeek(out var next)
+                && sent.TryAdd(next.Range.BaseOffset, next))
+            {
+                gathered.Dequeue();
+            }
+
+            try
+            {
+                var answer = await Send([.. sent.Values.Select(each => each.Range)]);
+                foreach (var (outcome, settled) in sent.Values.Zip(answer.Ranges))
+                {
+                    Complete(outcome.Result, settled);
+                }
+            }
+            catch (MqException e)
+            {
+                cluster.Loop.Warn($"messages of {ownership.Partition} may come again", e);
+                foreach (var outcome in sent.Values)
+                {
+                    Fail(outcome.Result, e);
+                }
+            }
+        }
+
+        IsBusy = false;
+        idle.Pulse();
+    }
+
+    private void Complete(TaskCompletionSource result, SettledResult settled)
+    {
+        if (settled.Dead > 0)
+        {
+            cluster.Loop.Warn($"a message of {ownership.Partition} died without dead.letter.topic");
+        }
+
+        if (settled.Error.Code == Code.None)
+        {
+            result.SetResult();
+        }
+        else
+        {
+            Fail(result, new(settled.Error));
+        }
+    }
+
+    private async Task<SettleResponse> Send(SettledRange[] ranges)
+    {
+        var request = new SettleRequest
+        {
+            Group = group,
+            MemberId = memberId,
+            TopicId = ownership.TopicId,
+            Partition = ownership.Partition.Index,
+            Ranges = ranges,
+        };
+        var (deadline, backoff) = (Deadline.After(cluster.Options.RequestTimeout), Backoff.Retry());
+        while (true)
+        {
+            try
+            {
+                return await cluster.CallLeader<SettleResponse>(
+                    ownership.Partition, Lane.Consume, request.Write);
+            }
+            catch (MqException e) when (e.Retriable && !deadline.Passed)
+            {
+                var pause = cluster.Metadata.Recover(ownership.Partition, e, backoff);
+                if (e.Kind != ErrorKind.Connection && e.Code != Code.Overloaded)
+                {
+                    throw;
+                }
+
+                await Task.Delay(pause);
+            }
+        }
+    }
+}

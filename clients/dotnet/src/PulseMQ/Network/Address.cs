@@ -1,0 +1,40 @@
+using System.Text.RegularExpressions;
+
+namespace PulseMQ.Network;
+
+/// <summary>Where a broker listens.</summary>
+internal sealed partial record Address(string Host, int Port)
+{
+    private const int PortDefault = 9090;
+
+    public static (Address[] Addresses, bool Tls) ParseSeeds(string text)
+    {
+        if (text.Contains('@'))
+        {
+            // The text is not repeated: it may hold a secret.
+            throw new ArgumentException("An address of a broker has no user: set Credentials.");
+        }
+
+        var tls = text.Contains("mqs://");
+        return tls && text.Contains("mq://")
+            ? throw new ArgumentException($"'{text}' has both mq:// and mqs://: choose one.")
+            : ([.. text.Split(',', StringSplitOptions.TrimEntries).Select(Parse)], tls);
+    }
+
+    public static Address Parse(string text)
+    {
+        var parts = Form().Match(text);
+        if (!parts.Success)
+        {
+            throw new ArgumentException($"'{text}' is no address: write mq://host:port or mqs://.");
+        }
+
+        var port = int.TryParse(parts.Groups["port"].Value, out var given) ? given : PortDefault;
+        return new(parts.Groups["host"].Value, Require.Within(port, 1, 65535, $"port of {text}"));
+    }
+
+    public override string ToString() => Host.Contains(':') ? $"[{Host}]:{Port}" : $"{Host}:{Port}";
+
+    [GeneratedRegex(@"^(mqs?://)?(\[(?<host>[\w:.%]+)\]|(?<host>[\w.-]+))(:(?<port>[0-9]{1,5}))?$")]
+    private static partial Regex Form();
+}

@@ -1,0 +1,165 @@
+using System.Text;
+
+namespace PulseMQ.Network;
+
+/// <summary>Finds the broker for a request, and knows what is closed with the client.</summary>
+internal sealed class Cluster
+{
+    public const string GroupsTopic = "__groups";
+    public const int NoEpoch = -1;
+
+    private readonly Dictionary<object, Func<Deadline, Task>> children = [];
+    private bool closed;
+
+    public Cluster(Address[] seeds, ClientOptions options)
+    {
+        Options = options;
+        Loop = new(options.OnWarning);
+        Pool = new(Loop, seeds, options);
+        Metadata = new(Loop, Pool);
+        Loop.Start(Pool.Supervise);
+    }
+
+    public ClientOptions Options { get; }
+    public Loop Loop { get; }
+    public ConnectionPool Pool { get; }
+    public Metadata Metadata { get; }
+
+    public async Task<(Guid TopicId, Connection Connection)> Leader(Partition partition, Lane lane)
+    {
+        var topic = Metadata.Known(partition.Topic);
+        if (topic is null || !topic.Has(partition.Number))
+        {
+            topic = await Metadata.Refresh(partition.Topic);
+        }
+
+        return topic.Has(partition.Number)
+            ? (topic.Id, await Node(topic.Leaders[partition.Number].Node, lane))
+            : throw topic.Lacks(partition.Number);
+    }
+
+    public Task<Connection> Node(uint node, Lane lane) =>
+        node != 0
+            ? Pool.To(node, lane)
+            : throw new MqException(Code.PartitionUnavailable, "the partition has no leader now");
+
+    public async Task<T> CallLeader<T>(Partition partition, Lane lane, Action<Writer> request)
+        where T : IMessage<T> => await (await Leader(partition, lane)).Connection.Call<T>(request);
+
+    public async Task<T> CallAny<T>(Action<Writer> request)
+        where T : IMessage<T> => await (await Pool.Any()).Call<T>(request);
+
+    /// <summary>The partition whose leader coordinates the group, as far as is known.</summary>
+    public Partition Coordinator(string group)
+    {
+        var count = Metadata.Known(GroupsTopic)?.Leaders.Length ?? 1;
+        return new(GroupsTopic, Murmur2.Partition(Encoding.UTF8.GetBytes(group), count));
+    }
+
+    public async Task<T> CallCoordinator<T>(string group, Action<Writer> request, uint waitMs = 0)
+        where T : IMessage<T>
+        {
+        Connection connection;
+        try
+        {
+            _ = Metadata.Known(GroupsTopic) ?? await Metadata.Refresh(GroupsTopic);
+            (_, connection) = await Leader(Coordinator(group), Lane.Group);
+        }
+        catch (MqException e) when (e.Code == Code.UnknownTopic)
+        {
+            // There has never been a group.
+            connection = await Pool.Any();
+        }
+
+        return await connection.Call<T>(request, waitMs);
+    }
+
+    public async Task<long> Offset(Partition partition, Position position)
+    {
+        if (position.Kind is not { } kind)
+        {
+            return position.Value;
+        }
+
+        // The end first: a record that arrives between the two questions must not be skipped.
+        var end = kind == OffsetKind.Timestamp ? await Offset(partition, Position.Latest) : 0;
+        var (topicId, leader) = await Leader(partition, Lane.Produce);
+        var item = new ListOffsetsItem
+        {
+            TopicId = topicId,
+            Partition = partition.Index,
+            LeaderEpoch = NoEpoch,
+            Kind = kind,
+            TimestampMs = position.Value,
+        };
+        var request = new ListOffsetsRequest { Items = [item] };
+        var found = (await leader.Call<ListOffsetsResponse>(request.Write)).Items[0];
+        MqException.ThrowIfSet(found.Error);
+        return found.Offset < 0 ? end : found.Offset;
+    }
+
+    /// <summary>From any thread: turns a position that moves with time into an offset.</summary>
+    public Task<Place> Pin(Partition partition, Position position, CancellationToken cancel)
+    {
+        return position == Position.Earliest
+            ? Task.FromResult(Place.Unknown)
+            : Loop.Run(Find, cancel);
+
+        async Task<Place> Find() => new(await Retry(partition, () => Offset(partition, position)));
+    }
+
+    public Task<T> RetryCoordinator<T>(string group, Action<Writer> request, Deadline? until = null)
+        where T : IMessage<T>
+        {
+        return Retry(() => Coordinator(group), () => CallCoordinator<T>(group, request), until);
+    }
+
+    /// <summary>Repeats a request to a leader while it fails in a way that may pass.</summary>
+    public Task<T> Retry<T>(Partition partition, Func<Task<T>> attempt, Deadline? until = null) =>
+        Retry(() => partition, attempt, until);
+
+    public void Register(object child, Func<Deadline, Task> close, TimeSpan? mustSucceedIn = null)
+    {
+        lock (Loop.Gate)
+        {
+            children[child] = closed ? throw MqException.Closed("client") : close;
+            Pool.FitKeepalive(mustSucceedIn ?? TimeSpan.MaxValue);
+        }
+    }
+
+    public void Unregister(object child) => children.Remove(child);
+
+    public async Task Close(Deadline deadline)
+    {
+        closed = true;
+        try
+        {
+            await Task.WhenAll(children.Values.ToList().Select(close => close(deadline)));
+        }
+        finally
+        {
+            Pool.Close();
+        }
+    }
+
+    private async Task<T> Retry<T>(Func<Partition> place, Func<Task<T>> attempt, Deadline? until)
+    {
+        var deadline = until ?? Deadline.After(Options.RequestTimeout);
+        var backoff = Backoff.Retry();
+        MqException? last = null;
+        do
+        {
+            try
+            {
+                return await deadline.Wait(attempt());
+            }
+            catch (MqException e) when (e.Retriable)
+            {
+                last = e.Kind == ErrorKind.Timeout ? last : e;
+                await Task.Delay(deadline.AtMost(Metadata.Recover(place(), e, backoff)).Timeout);
+            }
+        }
+        while (!deadline.Passed);
+        throw new MqException(ErrorKind.Timeout, "no answer in time", last);
+    }
+}

@@ -1,0 +1,251 @@
+using System.Threading.Channels;
+
+namespace PulseMQ.Network;
+
+/// <summary>One socket to a broker. Reading and writing run beside the loop.</summary>
+internal sealed class Connection
+{
+    private const int BufferBytes = 64 << 10;
+    private const int KeepalivesMax = 3;
+
+    // Refusals that are about the connection, whichever request they answer.
+    private static readonly Code[] Fatal =
+    [
+        Code.FrameTooLarge,
+        Code.HandshakeRequired,
+        Code.WindowExceeded,
+        Code.TooManyConnections,
+        Code.ConnectionIdle,
+        Code.SlowConsumer,
+        Code.LoginEnded,
+    ];
+
+    private readonly Loop loop;
+    private readonly Stream stream;
+    private readonly TimeSpan requestTimeout;
+    private readonly Channel<Frame> outgoing = Channel.CreateUnbounded<Frame>();
+    private readonly Queue<Frame> behindWindow = new();
+    private readonly Dictionary<ulong, int> inWindow = [];
+    private readonly Dictionary<ulong, Receiver> pending = [];
+    private readonly Dictionary<ulong, Receiver> subscriptions = [];
+    private readonly TaskCompletionSource<MqException> ended = new();
+    private (ulong Bytes, uint Requests) window;
+    private long inWindowBytes;
+    private ulong ids;
+    private long heard = Environment.TickCount64;
+    private Task ping = Task.CompletedTask;
+
+    public Connection(Loop loop, Address address, Stream stream, TimeSpan requestTimeout)
+    {
+        (this.loop, Address, this.stream) = (loop, address, stream);
+        this.requestTimeout = requestTimeout;
+        _ = Task.Run(() => CloseAfter(ReadFrames));
+        _ = Task.Run(() => CloseAfter(WriteFrames));
+    }
+
+    public Address Address { get; }
+
+    /// <summary>What the broker said about itself; there once it is dialled.</summary>
+    public HelloResponse Hello { get; private set; } = null!;
+
+    public Task Ended => ended.Task;
+
+    public bool IsOpen => !Ended.IsCompleted;
+
+    /// <summary>
+    /// Sends a request, in the order of the calls. An answer of several frames needs "last", which
+    /// sees each and says whether it is the end.
+    /// </summary>
+    public Task<T> Call<T>(Action<Writer> request, uint waitMs = 0, Func<T, bool>? last = null)
+        where T : IMessage<T>
+        {
+        if (!IsOpen)
+        {
+            return Task.FromException<T>(new MqException("not sent", ended.Task.Result));
+        }
+
+        var result = new TaskCompletionSource<T>();
+        var frame = Frame.Of(T.Command, ++ids, request);
+        var deadline = Deadline.After(requestTimeout + TimeSpan.FromMilliseconds(waitMs));
+        pending[frame.Id] = new(Take, result.SetException, deadline);
+        if (frame.Is<HelloRequest>() || frame.Is<AuthRequest>() || frame.Is<PingRequest>())
+        {
+            outgoing.Writer.TryWrite(frame);
+        }
+        else
+        {
+            behindWindow.Enqueue(frame);
+            FillWindow();
+        }
+
+        return result.Task;
+
+        void Take(Frame received)
+        {
+            var answer = received.As<T>();
+            if (answer is HelloResponse hello)
+            {
+                (Hello, window) = (hello, (hello.WindowBytes, hello.WindowRequests));
+            }
+
+            if (last?.Invoke(answer) ?? true)
+            {
+                Finish(received.Id);
+                result.SetResult(answer);
+            }
+        }
+    }
+
+    /// <summary>Makes a subscription. Its callbacks run under the gate, outside the loop.</summary>
+    public async Task<ulong> Subscribe<T>(
+        Action<Writer> request, Action<Frame> pushed, Action<MqException> end)
+        where T : IMessage<T>
+        {
+        var id = ids + 1;
+        subscriptions[id] = new(pushed, end, Deadline.Never);
+        try
+        {
+            await Call<T>(request);
+            return id;
+        }
+        catch (MqException)
+        {
+            Unsubscribe(id);
+            throw;
+        }
+    }
+
+    public void Unsubscribe(ulong id) => subscriptions.Remove(id);
+
+    public void Credit(CreditRequest credit) =>
+        outgoing.Writer.TryWrite(Frame.Of(CreditRequest.Command, ++ids, credit.Write));
+
+    /// <summary>Pings a silent broker; ends if it stays silent or owes an answer.</summary>
+    public void Supervise(TimeSpan keepalive)
+    {
+        var silence = TimeSpan.FromMilliseconds(Environment.TickCount64 - Volatile.Read(ref heard));
+        if (ping.IsCompleted && silence > keepalive)
+        {
+            // After a pause of this process the broker still gets its time to answer.
+            Volatile.Write(ref heard, Environment.TickCount64 - (long)keepalive.TotalMilliseconds);
+            ping = Call<PingResponse>(new PingRequest { Opaque = 0 }.Write);
+            Loop.Forget(ping);
+        }
+        else if (silence > KeepalivesMax * keepalive || pending.Values.Any(p => p.Deadline.Passed))
+        {
+            Close(new TimeoutException("the broker does not answer"));
+        }
+    }
+
+    public void Close(Exception cause)
+    {
+        MqException Reason() =>
+            new(ErrorKind.Connection, $"the connection to {Address} ended", cause);
+        if (ended.TrySetResult(Reason()))
+        {
+            outgoing.Writer.Complete();
+            stream.Dispose();
+            List<Receiver> receivers = [.. pending.Values, .. subscriptions.Values];
+            pending.Clear();
+            subscriptions.Clear();
+            receivers.ForEach(receiver => receiver.Fail(Reason()));
+        }
+    }
+
+    private void FillWindow()
+    {
+        while (behindWindow.TryPeek(out var next) && (inWindow.Count == 0 || Fits(next)))
+        {
+            inWindow[next.Id] = next.Payload.Length;
+            inWindowBytes += next.Payload.Length;
+            outgoing.Writer.TryWrite(behindWindow.Dequeue());
+        }
+    }
+
+    private bool Fits(Frame frame) =>
+        inWindow.Count < window.Requests
+            && (ulong)(inWindowBytes + frame.Payload.Length) <= window.Bytes;
+
+    private void Finish(ulong id)
+    {
+        pending.Remove(id);
+        inWindow.Remove(id, out var bytes);
+        inWindowBytes -= bytes;
+        FillWindow();
+    }
+
+    private async Task CloseAfter(Func<Task> work)
+    {
+        try
+        {
+            await work();
+        }
+        catch (Exception e)
+        {
+            lock (loop.Gate)
+            {
+                Close(e);
+            }
+        }
+    }
+
+    private async Task WriteFrames()
+    {
+        var buffered = new BufferedStream(stream, BufferBytes);
+        while (await outgoing.Reader.WaitToReadAsync())
+        {
+            while (outgoing.Reader.TryRead(out var frame))
+            {
+                await frame.Write(buffered);
+            }
+
+            await buffered.FlushAsync();
+        }
+    }
+
+    private async Task ReadFrames()
+    {
+        var buffered = new BufferedStream(stream, BufferBytes);
+        Action alive = () => Volatile.Write(ref heard, Environment.TickCount64);
+        while (IsOpen)
+        {
+            var frame = await Frame.Read(buffered, alive);
+            lock (loop.Gate)
+            {
+                Dispatch(frame);
+            }
+        }
+    }
+
+    private void Dispatch(Frame frame)
+    {
+        if (frame.Is<PingRequest>())
+        {
+            outgoing.Writer.TryWrite(frame with { Command = frame.Command | Frame.AnswerBit });
+        }
+        else if (frame.Is<CreditPush>())
+        {
+            var credit = frame.As<CreditPush>();
+            window = (credit.WindowBytes, credit.WindowRequests);
+            FillWindow();
+        }
+        else if (frame.Command == Frame.Error)
+        {
+            var refusal = new MqException(Failure.Read(new Reader(frame.Payload)));
+            if (frame.Id == 0 || Fatal.Contains(refusal.Code))
+            {
+                throw refusal;
+            }
+
+            pending.GetValueOrDefault(frame.Id)?.Fail(refusal);
+            Finish(frame.Id);
+        }
+        else
+        {
+            var isPush = frame.Is<DeliverPush>() || frame.Is<LeasedPush>();
+            (isPush ? subscriptions : pending).GetValueOrDefault(frame.Id)?.Take(frame);
+        }
+    }
+
+    private sealed record Receiver(Action<Frame> Take, Action<MqException> Fail, Deadline Deadline);
+}

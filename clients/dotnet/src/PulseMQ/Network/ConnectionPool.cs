@@ -1,0 +1,158 @@
+namespace PulseMQ.Network;
+
+/// <summary>
+/// The connections to one broker: a fetched megabyte must not stand before an acknowledgement or a
+/// heartbeat.
+/// </summary>
+internal enum Lane
+{
+    Produce,
+    Consume,
+    Group,
+}
+
+/// <summary>One connection for each broker and lane, made when it is needed.</summary>
+internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions options)
+{
+    private const uint AnyNode = 0;
+
+    private readonly Dialer dialer = new(loop, options);
+    private readonly Dictionary<(uint Node, Lane Lane), Slot> slots = [];
+    private readonly Dictionary<uint, Address> answeredAt = [];
+    private TimeSpan keepalive = options.Keepalive;
+    private bool closed;
+
+    public Dictionary<uint, Address> Advertised { get; } = [];
+
+    private List<Connection> Open => [.. slots.Values.Select(s => s.Open).OfType<Connection>()];
+
+    public async Task Supervise()
+    {
+        while (!closed)
+        {
+            Open.ForEach(connection => connection.Supervise(keepalive));
+            await Task.Delay(100);
+        }
+    }
+
+    /// <summary>
+    /// Shortens the keepalive: a dead connection has to leave time for three tries.
+    /// </summary>
+    public void FitKeepalive(TimeSpan limit)
+    {
+        var fitting = Math.Max(TimeSpan.TicksPerSecond, limit.Ticks / 9);
+        keepalive = new(Math.Min(keepalive.Ticks, fitting));
+    }
+
+    /// <summary>Connects to one more broker: the one that is asked may be cut off.</summary>
+    public void Widen()
+    {
+        if (Advertised.Count > 1)
+        {
+            Loop.Forget(To(Advertised.Keys.Shuffle().First(), Lane.Produce));
+        }
+    }
+
+    public Task<Connection> Any()
+    {
+        var usable = slots.Where(s => s.Key.Lane == Lane.Produce && s.Value.Open is not null);
+        return To(usable.Select(s => s.Key.Node).Shuffle().FirstOrDefault(AnyNode), Lane.Produce);
+    }
+
+    public Task<Connection> To(uint node, Lane lane)
+    {
+        var slot = SlotOf(node, lane);
+        if (slot.Open is { } open)
+        {
+            return Task.FromResult(open);
+        }
+
+        if (slot.Dialing is not { IsCompleted: false })
+        {
+            slot.Dialing = Dial(slot, node, lane);
+        }
+
+        return slot.Dialing;
+    }
+
+    public void Close()
+    {
+        closed = true;
+        Open.ForEach(connection => connection.Close(MqException.Closed("client")));
+    }
+
+    private Slot SlotOf(uint node, Lane lane) =>
+        slots.GetValueOrDefault((node, lane)) ?? (slots[(node, lane)] = new());
+
+    private async Task<Connection> Dial(Slot slot, uint node, Lane lane)
+    {
+        await Task.Delay(slot.NotBefore.Timeout);
+        if (closed)
+        {
+            throw MqException.Closed("client");
+        }
+
+        Address?[] candidates = node == AnyNode
+            ? [.. seeds, .. Advertised.Values]
+            : [Advertised.GetValueOrDefault(node), answeredAt.GetValueOrDefault(node)];
+        MqException? failure = null;
+        foreach (var address in candidates.OfType<Address>().Distinct())
+        {
+            try
+            {
+                var connection = Admit(await dialer.Dial(address), node, lane);
+                slot.Backoff.Reset();
+                return connection;
+            }
+            catch (MqException e)
+            {
+                // A refused login says more than an address where nobody listens.
+                failure = failure is { Retriable: true }
+                    ? new(failure.Message + "; and", e)
+                    : failure ?? e;
+            }
+        }
+
+        failure ??= new(ErrorKind.Connection, $"no address of broker {node} is known");
+        slot.NotBefore = Deadline.After(slot.Backoff.Next(failure));
+        throw failure;
+    }
+
+    private Connection Admit(Connection connection, uint wanted, Lane lane)
+    {
+        var hello = connection.Hello;
+        var refusal = closed ? MqException.Closed("client") : null;
+        if (Open.Any(old => old.Hello.ClusterId != hello.ClusterId))
+        {
+            refusal = new(ErrorKind.Connection, $"{connection.Address} belongs to another cluster");
+        }
+        else if (wanted != AnyNode && wanted != hello.NodeId)
+        {
+            refusal = new(ErrorKind.Connection, $"{connection.Address} is not broker {wanted}");
+        }
+
+        if (refusal is not null)
+        {
+            connection.Close(refusal);
+            throw refusal;
+        }
+
+        answeredAt[hello.NodeId] = connection.Address;
+        var slot = SlotOf(hello.NodeId, lane);
+        if (slot.Open is { } earlier)
+        {
+            connection.Close(MqException.Closed("second connection"));
+            return earlier;
+        }
+
+        return slot.Open = connection;
+    }
+
+    private sealed class Slot
+    {
+        public Backoff Backoff { get; } = Backoff.Reconnect();
+        public Deadline NotBefore { get; set; }
+        public Task<Connection>? Dialing { get; set; }
+        public Connection? Open { get => field is { IsOpen: true } ? field : null; set; }
+    }
+}

@@ -1,0 +1,46 @@
+using System.Diagnostics;
+
+namespace PulseMQ.Network;
+
+/// <summary>A moment on the monotonic clock. The default one has passed.</summary>
+internal readonly record struct Deadline(TimeSpan At)
+{
+    public static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>For committing, settling or leaving when the time of a close has run out.</summary>
+    public static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
+
+    public static readonly Deadline Never = new(TimeSpan.MaxValue);
+
+    public static TimeSpan Now => Stopwatch.GetElapsedTime(0);
+
+    public bool Passed => At <= Now;
+
+    /// <summary>What is left, rounded up, in the range that timers take.</summary>
+    public TimeSpan Timeout => TimeSpan.FromMilliseconds(Milliseconds);
+
+    public uint Milliseconds =>
+        (uint)Math.Clamp(Math.Ceiling((At - Now).TotalMilliseconds), 1, int.MaxValue);
+
+    public static Deadline After(TimeSpan time) =>
+        time == System.Threading.Timeout.InfiniteTimeSpan || time.Days > 36_500
+            ? Never
+            : new(Now + time);
+
+    public Deadline AtLeast(TimeSpan time) => At < Now + time ? After(time) : this;
+
+    public Deadline AtMost(TimeSpan time) => At > Now + time ? After(time) : this;
+
+    public async Task<T> Wait<T>(Task<T> task)
+    {
+        try
+        {
+            return await task.WaitAsync(Timeout);
+        }
+        catch (TimeoutException)
+        {
+            Loop.Forget(task);
+            throw new MqException(ErrorKind.Timeout, "no answer in time");
+        }
+    }
+}

@@ -1,0 +1,176 @@
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+
+namespace PulseMQ.Network;
+
+/// <summary>Opens connections: TCP, TLS, HELLO and login, within the connect timeout.</summary>
+internal sealed class Dialer(Loop loop, ClientOptions options)
+{
+    private const uint Magic = 0x504D5131;
+
+    public async Task<Connection> Dial(Address address)
+    {
+        var deadline = Deadline.After(options.ConnectTimeout);
+        var stream = await Task.Run(() => Open(address));
+        var connection = new Connection(loop, address, stream, options.RequestTimeout);
+        try
+        {
+            var request = new HelloRequest
+            {
+                Magic = Magic,
+                ClientName = options.Name,
+                ClientVersion = typeof(Dialer).Assembly.GetName().Version?.ToString(3) ?? "",
+            };
+            var hello = await deadline.Wait(connection.Call<HelloResponse>(request.Write));
+            if (hello.Magic != Magic)
+            {
+                throw new MqException(ErrorKind.Connection, "it is no PulseMQ broker");
+            }
+
+            if (hello.Mechanisms.Count > 0)
+            {
+                await LogIn(connection, deadline);
+            }
+
+            return connection;
+        }
+        catch (MqException e)
+        {
+            connection.Close(e);
+            var context = $"cannot connect to {address}";
+            throw e.Retriable ? new(ErrorKind.Connection, context, e) : new MqException(context, e);
+        }
+    }
+
+    private async Task<Stream> Open(Address address)
+    {
+        var tls = options.Tls is null ? null : Handshake(options.Tls, address.Host);
+        using var timeout = new CancellationTokenSource(options.ConnectTimeout);
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(address.Host, address.Port, timeout.Token);
+            var plain = new NetworkStream(socket, ownsSocket: true);
+            if (tls is null)
+            {
+                return plain;
+            }
+
+            var secured = new SslStream(plain);
+            await secured.AuthenticateAsClientAsync(tls, timeout.Token);
+            return secured;
+        }
+        catch (AuthenticationException e)
+        {
+            socket.Dispose();
+            throw new MqException(
+                ErrorKind.Security,
+                $"no TLS with {address} (is its certificate trusted, does it want mq://?)",
+                e);
+        }
+        catch (Exception e)
+        {
+            socket.Dispose();
+            var cause = e is OperationCanceledException ? new TimeoutException() : e;
+            throw new MqException(ErrorKind.Connection, $"cannot connect to {address}", cause);
+        }
+    }
+
+    private static SslClientAuthenticationOptions Handshake(TlsOptions tls, string host)
+    {
+        try
+        {
+            var handshake = new SslClientAuthenticationOptions { TargetHost = host };
+            if (tls.CaFile is not null)
+            {
+                handshake.CertificateChainPolicy = new()
+                {
+                    TrustMode = X509ChainTrustMode.CustomRootTrust,
+                    RevocationMode = X509RevocationMode.NoCheck,
+                };
+                handshake.CertificateChainPolicy.CustomTrustStore.ImportFromPemFile(tls.CaFile);
+            }
+
+            if (tls.CertificateFile is not null)
+            {
+                var chain = new X509Certificate2Collection();
+                chain.ImportFromPemFile(tls.CertificateFile);
+                var own = X509Certificate2.CreateFromPemFile(tls.CertificateFile, tls.KeyFile);
+                handshake.ClientCertificateContext =
+                    SslStreamCertificateContext.Create(own, chain, offline: true);
+            }
+
+            tls.Configure?.Invoke(handshake);
+            return handshake;
+        }
+        catch (Exception e)
+        {
+            throw new MqException(ErrorKind.Security, "cannot set TLS up", e);
+        }
+    }
+
+    private async Task LogIn(Connection connection, Deadline deadline)
+    {
+        if (options.Credentials?.Scram is var (name, secret))
+        {
+            var scram = new Scram(name, secret, Guid.NewGuid().ToString());
+            var challenge = await Step("SCRAM-SHA-256", scram.First);
+            var proof = await Task.Run(() => scram.Proof(challenge.Data.Span));
+            scram.Verify((await Step("", proof)).Data.Span);
+        }
+        else if (options.Credentials?.Provider is { } provider)
+        {
+            var answer = await Step("BEARER", await Token(provider, deadline));
+            if (answer.LifetimeMs > 0)
+            {
+                loop.Start(() => Renew(connection, answer.LifetimeMs));
+            }
+        }
+        else
+        {
+            // A certificate may have been the login. If not, connecting is what should fail.
+            await deadline.Wait(connection.Call<MetadataResponse>(Metadata.Request([]).Write));
+        }
+
+        Task<AuthResponse> Step(string mechanism, string data)
+        {
+            var request = new AuthRequest
+            {
+                Mechanism = mechanism,
+                Data = Encoding.UTF8.GetBytes(data),
+            };
+            return deadline.Wait(connection.Call<AuthResponse>(request.Write));
+        }
+    }
+
+    private static async Task<string> Token(
+        Func<CancellationToken, Task<string>> provider, Deadline deadline)
+    {
+        using var timeout = new CancellationTokenSource(deadline.Timeout);
+        try
+        {
+            return await Task.Run(() => provider(timeout.Token)).WaitAsync(timeout.Token);
+        }
+        catch (Exception e)
+        {
+            throw new MqException(ErrorKind.Connection, "the token provider failed", e);
+        }
+    }
+
+    /// <summary>If this fails, the broker ends the connection and the next one logs in.</summary>
+    private async Task Renew(Connection connection, ulong lifetimeMs)
+    {
+        var due = TimeSpan.FromMilliseconds(Math.Clamp(0.8 * lifetimeMs, 1000, int.MaxValue));
+        try
+        {
+            await connection.Ended.WaitAsync(due);
+        }
+        catch (TimeoutException)
+        {
+            await LogIn(connection, Deadline.After(options.RequestTimeout));
+        }
+    }
+}

@@ -1,0 +1,212 @@
+namespace PulseMQ.Network;
+
+/// <summary>The right to read a partition.</summary>
+internal sealed record Ownership(Partition Partition, Guid TopicId, long Epoch)
+{
+    public static IEnumerable<Ownership> Of(GroupAssignment assignment) =>
+        from topic in assignment.Topics
+        from each in topic.Partitions
+        select new Ownership(new(topic.Name, (int)each.Partition), topic.TopicId, each.OwnerEpoch);
+}
+
+/// <summary>What a member may read; it calls Applied when it has given up all else.</summary>
+internal sealed record Assignment(string MemberId, HashSet<Ownership> Partitions, Action Applied);
+
+/// <summary>
+/// Keeps a member in its group: joins, and sends heartbeats. A null assignment says that the member
+/// was removed.
+/// </summary>
+internal sealed class Membership(
+    Cluster cluster,
+    JoinGroupRequest join,
+    Action<Assignment?> assigned,
+    Action<MqException> failed)
+{
+    private const uint WaitMsMax = 5000;
+
+    private readonly Signal changed = new(cluster.Loop);
+    private (string MemberId, Task<JoinGroupResponse> Joined)? session;
+    private bool left;
+
+    private TimeSpan SessionTimeout => TimeSpan.FromMilliseconds(join.SessionTimeoutMs);
+
+    /// <summary>Checks what both kinds of members join with.</summary>
+    public static JoinGroupRequest Request(
+        GroupKind kind, string group, string[] topics, string pattern, TimeSpan sessionTimeout)
+    {
+        if (topics.Length == 0 && pattern == "")
+        {
+            throw new ArgumentException($"A member of group '{group}' needs topics or a pattern.");
+        }
+
+        Require.Within(
+            sessionTimeout, TimeSpan.FromSeconds(0.5), TimeSpan.FromMinutes(30), "SessionTimeout");
+        return new()
+        {
+            Group = group,
+            Kind = kind,
+            MemberId = "",
+            InstanceId = "",
+            ClientName = "",
+            SessionTimeoutMs = (uint)sessionTimeout.TotalMilliseconds,
+            RebalanceTimeoutMs = 60_000,
+            Topics = topics,
+            Pattern = pattern,
+        };
+    }
+
+    public async Task Run()
+    {
+        var backoff = Backoff.Reconnect();
+        while (!left)
+        {
+            try
+            {
+                var memberId = Guid.NewGuid().ToString();
+                var joined = await Join(memberId);
+                backoff.Reset();
+                await Beat(memberId, joined);
+            }
+            catch (MqException) when (left)
+            {
+                return;
+            }
+            catch (MqException e)
+            {
+                assigned(null);
+                if (e.Kind != ErrorKind.Timeout
+                    && e.Code is not (Code.UnknownMember or Code.UnknownGroup))
+                {
+                    failed(e);
+                    return;
+                }
+
+                cluster.Loop.Warn($"joining group {join.Group} anew", e);
+                await Task.Delay(backoff.Next(e));
+            }
+        }
+    }
+
+    /// <summary>A static member that is returning keeps its partitions.</summary>
+    public async Task Leave(bool returning, Deadline deadline)
+    {
+        left = true;
+        if (session is not var (memberId, joined))
+        {
+            return;
+        }
+
+        var limit = deadline.AtMost(cluster.Options.ConnectTimeout).AtLeast(Deadline.Grace);
+        try
+        {
+            var request = new LeaveGroupRequest
+            {
+                Group = join.Group,
+                MemberId = memberId,
+                InstanceId = join.InstanceId,
+                MemberEpoch = (await limit.Wait(joined)).MemberEpoch,
+                Returning = returning,
+            };
+            await cluster.RetryCoordinator<LeaveGroupResponse>(join.Group, request.Write, limit);
+        }
+        catch (MqException e)
+        {
+            cluster.Loop.Warn($"could not leave group {join.Group}", e);
+        }
+    }
+
+    /// <summary>
+    /// Repeats under the same id: the broker may have heard what it did not answer.
+    /// </summary>
+    private async Task<JoinGroupResponse> Join(string memberId)
+    {
+        var request = join with { MemberId = memberId, ClientName = cluster.Options.Name };
+        var backoff = Backoff.Reconnect();
+        Deadline quietUntil = default;
+        while (!left)
+        {
+            try
+            {
+                var joined = cluster.CallCoordinator<JoinGroupResponse>(join.Group, request.Write);
+                session = (memberId, joined);
+                return await joined;
+            }
+            catch (MqException e) when (e.Retriable)
+            {
+                if (e.Kind == ErrorKind.Connection && quietUntil.Passed)
+                {
+                    quietUntil = Deadline.After(TimeSpan.FromMinutes(1));
+                    cluster.Loop.Warn($"cannot join group {join.Group} yet", e);
+                }
+
+                await Pause(e, backoff, Deadline.Never);
+            }
+        }
+
+        throw MqException.Closed("member");
+    }
+
+    private async Task Beat(string memberId, JoinGroupResponse joined)
+    {
+        var interval = Math.Min(WaitMsMax, join.SessionTimeoutMs / 4);
+        var backoff = Backoff.Reconnect();
+        var expiry = Deadline.After(SessionTimeout);
+        var (applied, announced, waitMs) = (-1L, -1L, interval);
+        var assignment = joined.Assignment;
+        while (!left)
+        {
+            if (assignment is { Version: var version } && version != announced)
+            {
+                announced = version;
+                assigned(new(memberId, [.. Ownership.Of(assignment)], () => Apply(version)));
+            }
+
+            // While an assignment is not applied the broker answers at once, so it is waited here.
+            await changed.Until(
+                () => applied == announced, Deadline.After(TimeSpan.FromMilliseconds(waitMs)));
+            if (left)
+            {
+                return;
+            }
+
+            var request = new HeartbeatRequest
+            {
+                Group = join.Group,
+                MemberId = memberId,
+                InstanceId = join.InstanceId,
+                MemberEpoch = joined.MemberEpoch,
+                Applied = applied,
+                WaitMs = waitMs,
+            };
+            try
+            {
+                var beat =
+                    cluster.CallCoordinator<HeartbeatResponse>(join.Group, request.Write, waitMs);
+                assignment = (await expiry.Wait(beat)).Assignment;
+                (expiry, waitMs) = (Deadline.After(SessionTimeout), interval);
+                backoff.Reset();
+            }
+            catch (MqException e) when (e.Retriable)
+            {
+                waitMs = 0;
+                await Pause(e, backoff, expiry);
+            }
+        }
+
+        void Apply(long version)
+        {
+            applied = version;
+            changed.Pulse();
+        }
+    }
+
+    private async Task Pause(MqException failure, Backoff backoff, Deadline expiry)
+    {
+        var pause = cluster.Metadata.Recover(cluster.Coordinator(join.Group), failure, backoff);
+        await Task.Delay(expiry.AtMost(pause).Timeout);
+        if (expiry.Passed)
+        {
+            throw new MqException(ErrorKind.Timeout, "the session has run out", failure);
+        }
+    }
+}

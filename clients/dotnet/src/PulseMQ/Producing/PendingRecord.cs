@@ -1,0 +1,76 @@
+using System.Diagnostics;
+
+namespace PulseMQ.Producing;
+
+/// <summary>A record from the sending until its result. It has copies of its bytes.</summary>
+internal sealed class PendingRecord(ProducerRecord record, Activity? activity = null)
+    : TaskCompletionSource<SendResult>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+    private static readonly string[] DeadLetterHeaders =
+    [
+        "mq-topic",
+        "mq-partition",
+        "mq-offset",
+        "mq-timestamp",
+        "mq-group",
+        "mq-attempts",
+        "mq-reason",
+    ];
+
+    public string Topic { get; } = record.Topic;
+    public int? Partition { get; } = record.Partition;
+    public byte[]? Key { get; } = record.Key?[..];
+    public TimeSpan SentAt { get; } = Deadline.Now;
+    public long Timestamp { get; } = TimeOf(record);
+    public ReadOnlyMemory<byte> Body { get; } =
+        RecordBatch.Body(record.Key, record.Value, HeadersOf(record));
+    public Activity? Activity => activity;
+    public int Size => Body.Length + RecordBatch.RecordOverheadMax;
+
+    public Deadline After(TimeSpan time) => new(SentAt + time);
+
+    public void Succeed(SendResult result)
+    {
+        activity?.Stop();
+        SetResult(result);
+    }
+
+    public void Fail(SendException failure)
+    {
+        Telemetry.Fail(activity, failure);
+        activity?.Stop();
+        SetException(failure);
+    }
+
+    private static long TimeOf(ProducerRecord record) =>
+        record.Timestamp is { } given
+            ? Require.Within(given, 0, long.MaxValue, nameof(Timestamp))
+            : DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
+    private static Header[] HeadersOf(ProducerRecord record)
+    {
+        Header[] headers = [.. record.Headers.Where(h => !DeadLetterHeaders.Contains(h.Name))];
+        return headers.Any(h => h.Name.StartsWith("mq-", StringComparison.Ordinal))
+            ? throw new ArgumentException("Headers that begin with mq- are reserved.")
+            : headers;
+    }
+}
+
+/// <summary>Records that are sent together, and what has become of the attempts.</summary>
+internal sealed class PendingBatch(List<PendingRecord> records)
+{
+    public List<PendingRecord> Records => records;
+
+    /// <summary>It never changes while the batch may be stored.</summary>
+    public Sequence? Sequence { get; set; }
+
+    public ProduceResponse? Answer { get; set; }
+    public MqException? Failure { get; set; }
+    public bool InFlight { get; set; }
+    public bool MaybeStored { get; set; }
+    public int Attempts { get; set; }
+    public int Corruptions { get; set; }
+
+    /// <summary>An expired batch is reported, but stays in line until its attempt ends.</summary>
+    public bool Reported => records[0].Task.IsCompleted;
+}

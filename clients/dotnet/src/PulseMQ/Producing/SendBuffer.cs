@@ -1,0 +1,167 @@
+using System.Diagnostics;
+
+namespace PulseMQ.Producing;
+
+/// <summary>The records of a producer that have no result, within a bound.</summary>
+internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
+{
+    private readonly Dictionary<string, TopicSender> topics = [];
+
+    // Callers that wait for room, in order: their records must not overtake each other.
+    private readonly LinkedList<(PendingRecord Record, TaskCompletionSource Taken)> blocked = new();
+    private readonly HashSet<Partition> numbered = [];
+    private Task<InitProducerResponse>? producerId;
+    private long bytes;
+    private int count;
+    private bool closing;
+
+    public Cluster Cluster => cluster;
+    public ProducerOptions Options => options;
+    public bool Closed { get; private set; }
+
+    /// <summary>False if there is no room.</summary>
+    public bool TryAdd(PendingRecord record)
+    {
+        if (closing)
+        {
+            record.Fail(new(record.Topic, MqException.Closed("producer")));
+        }
+        else if (blocked.Count == 0 && Fits(record))
+        {
+            Admit(record);
+        }
+        else
+        {
+            return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>Ends when the record is taken or has failed.</summary>
+    public async Task AddWhenRoom(PendingRecord record, CancellationToken cancel)
+    {
+        var taken = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var place = blocked.AddLast((record, taken));
+        await taken.Task.WaitAsync(cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        lock (cluster.Loop.Gate)
+        {
+            if (place.List is not null)
+            {
+                Withdraw();
+            }
+        }
+
+        void Withdraw()
+        {
+            blocked.Remove(place);
+            record.Activity?.Stop();
+            record.SetCanceled(cancel);
+            cancel.ThrowIfCancellationRequested();
+        }
+    }
+
+    public void Release(PendingRecord record)
+    {
+        bytes -= record.Body.Length;
+        count--;
+    }
+
+    public void Fail(PendingRecord record, SendException failure)
+    {
+        Release(record);
+        record.Fail(failure);
+    }
+
+    public void AdmitBlocked()
+    {
+        while (blocked.First?.Value is var (record, taken) && Fits(record))
+        {
+            blocked.RemoveFirst();
+            Admit(record);
+            taken.SetResult();
+        }
+    }
+
+    /// <summary>Partitions share a producer id, but each is numbered only once under it.</summary>
+    public async Task<Sequence> BeginSequence(Partition partition)
+    {
+        if (producerId is not { IsFaulted: false } || numbered.Contains(partition))
+        {
+            numbered.Clear();
+            producerId = cluster.CallAny<InitProducerResponse>(new InitProducerRequest().Write);
+        }
+
+        numbered.Add(partition);
+        var id = await producerId;
+        return new(id.ProducerId, id.ProducerEpoch, 0);
+    }
+
+    public async Task Expire()
+    {
+        var late = $"not acknowledged within {options.DeliveryTimeout}";
+        while (!Closed)
+        {
+            FailWhere(IsDue, last => new(ErrorKind.Timeout, late, last), ErrorKind.BufferFull);
+            AdmitBlocked();
+            await Task.Delay(100);
+        }
+
+        bool IsDue(PendingRecord record) => record.After(options.DeliveryTimeout).Passed;
+    }
+
+    public async Task Flush()
+    {
+        var open = topics.Values.SelectMany(t => t.Open).Concat(blocked.Select(b => b.Record));
+        await Task.WhenAll(open.Select(record => (Task)record.Task))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    public async Task Close(Deadline deadline)
+    {
+        closing = true;
+        try
+        {
+            await Flush().WaitAsync(deadline.Timeout);
+        }
+        catch (TimeoutException)
+        {
+            FailWhere(_ => true, _ => MqException.Closed("producer"), ErrorKind.Closed);
+        }
+
+        Closed = true;
+        cluster.Unregister(this);
+    }
+
+    private void FailWhere(
+        Func<PendingRecord, bool> due, Func<MqException?, MqException> failure, ErrorKind ifBlocked)
+    {
+        while (blocked.First?.Value is var (record, taken) && due(record))
+        {
+            blocked.RemoveFirst();
+            record.Fail(new(record.Topic, new(ifBlocked, "the buffer had no room in time")));
+            taken.SetResult();
+        }
+
+        foreach (var topic in topics.Values)
+        {
+            topic.FailWhere(due, failure);
+        }
+    }
+
+    private bool Fits(PendingRecord record) =>
+        count == 0
+            || (count < options.BufferRecords && bytes + record.Body.Length <= options.BufferBytes);
+
+    private void Admit(PendingRecord record)
+    {
+        if (!topics.TryGetValue(record.Topic, out var topic))
+        {
+            topics[record.Topic] = topic = new(this, record.Topic);
+        }
+
+        bytes += record.Body.Length;
+        count++;
+        topic.Add(record);
+    }
+}

@@ -1,0 +1,115 @@
+namespace PulseMQ.Producing;
+
+/// <summary>Looks a topic up, and shares its records out among its partitions.</summary>
+internal sealed class TopicSender(SendBuffer buffer, string name)
+{
+    private readonly Queue<PendingRecord> unrouted = new();
+    private readonly Dictionary<int, PartitionSender> partitions = [];
+    private MqException? lastFailure;
+    private bool lookingUp;
+
+    // Records without a key stay with one partition for a batch, so that batches are large.
+    private int sticky = Random.Shared.Next(1 << 16);
+
+    public IEnumerable<PendingRecord> Open =>
+        partitions.Values.SelectMany(sender => sender.Open).Concat(unrouted);
+
+    public void Add(PendingRecord record)
+    {
+        if (!lookingUp
+            && buffer.Cluster.Metadata.Known(name) is { } topic
+            && topic.Has(record.Partition ?? 0))
+        {
+            Route(record, topic);
+            return;
+        }
+
+        unrouted.Enqueue(record);
+        if (!lookingUp)
+        {
+            lookingUp = true;
+            buffer.Cluster.Loop.Start(LookUp);
+        }
+    }
+
+    public void FailWhere(Func<PendingRecord, bool> due, Func<MqException?, MqException> failure)
+    {
+        while (unrouted.TryPeek(out var record) && due(record))
+        {
+            buffer.Fail(unrouted.Dequeue(), new(name, failure(lastFailure)));
+        }
+
+        foreach (var sender in partitions.Values)
+        {
+            sender.FailWhere(due, failure);
+        }
+    }
+
+    private async Task LookUp()
+    {
+        var backoff = Backoff.Retry();
+        while (unrouted.Count > 0)
+        {
+            try
+            {
+                var topic = await buffer.Cluster.Metadata.Refresh(name);
+                while (unrouted.TryDequeue(out var record))
+                {
+                    Route(record, topic);
+                }
+            }
+            catch (MqException e) when (e.Retriable)
+            {
+                lastFailure = e;
+                await Task.Delay(backoff.Next(e));
+            }
+            catch (MqException e)
+            {
+                while (unrouted.TryDequeue(out var record))
+                {
+                    buffer.Fail(record, new(name, e));
+                }
+            }
+        }
+
+        lookingUp = false;
+    }
+
+    private void Route(PendingRecord record, Topic topic)
+    {
+        int chosen;
+        try
+        {
+            chosen = record.Partition ?? Choose(record.Key, topic.Leaders.Length);
+        }
+        catch (Exception e)
+        {
+            buffer.Fail(record, new(name, new(ErrorKind.Callback, "the partitioner failed", e)));
+            return;
+        }
+
+        if (!topic.Has(chosen))
+        {
+            buffer.Fail(record, new(name, topic.Lacks(chosen)));
+            return;
+        }
+
+        if (!partitions.TryGetValue(chosen, out var sender))
+        {
+            partitions[chosen] = sender = new(buffer, new(name, chosen));
+        }
+
+        sender.Add(record);
+    }
+
+    private int Choose(byte[]? key, int count)
+    {
+        if (key is not null)
+        {
+            return buffer.Options.Partitioner(key, count);
+        }
+
+        var stays = partitions.TryGetValue(sticky, out var sender) && sender.IsGathering;
+        return sticky = (stays ? sticky : sticky + 1) % count;
+    }
+}

@@ -1,0 +1,73 @@
+namespace PulseMQ.Conformance;
+
+/// <summary>Connecting and administration.</summary>
+internal sealed class ClientVerbs(MqClient client)
+{
+    private readonly Admin admin = client.Admin;
+
+    public static Task<MqClient> Connect(Request r)
+    {
+        var tls = new TlsOptions
+        {
+            CaFile = r["ca"],
+            CertificateFile = r["cert"],
+            KeyFile = r["cert_key"],
+        };
+        var user = r["user"] is { } name ? Credentials.User(name, r["secret"]!) : null;
+        var token = r["token"] is { } text ? Credentials.Token(_ => Task.FromResult(text)) : null;
+        var options = new ClientOptions
+        {
+            ConnectTimeout = r.Timeout,
+            Keepalive = r.Time("keepalive") ?? new ClientOptions().Keepalive,
+            Tls = tls.CaFile is null ? null : tls,
+            Credentials = user ?? token,
+        };
+        return MqClient.ConnectAsync(r["brokers"]!, options);
+    }
+
+    public Task Perform(Request r)
+    {
+        var settings = r.Pairs("config").ToDictionary(pair => pair[0], pair => pair[1]);
+        var partitions = r.Count("partitions");
+        return r.Verb switch
+        {
+            "close" => client.CloseAsync(r.Timeout),
+            "create_topic" =>
+                admin.CreateTopicAsync(new(r.Topic, partitions ?? 0) { Settings = settings }),
+            "alter_topic" => admin.AlterTopicAsync(r.Topic, settings!, partitions),
+            "delete_topic" => admin.DeleteTopicAsync(r.Topic),
+            "delete_records" => admin.DeleteRecordsAsync(r.Partition, r.Number("before") ?? 0),
+            "seek_group" => admin.SeekGroupAsync(r.Group, r.Partition, r.Offset),
+            "delete_group" => admin.DeleteGroupAsync(r.Group),
+            _ => Ask(r),
+        };
+    }
+
+    private async Task<string> Ask(Request r)
+    {
+        switch (r.Verb)
+        {
+            case "topics":
+                return "names=" + string.Join(',', await admin.ListTopicsAsync());
+            case "groups":
+                return "names=" + string.Join(',', await admin.ListGroupsAsync());
+            case "describe_group":
+                return "members=" + (await admin.DescribeGroupAsync(r.Group)).Members.Count;
+            case "describe_topic":
+                var topic = await admin.DescribeTopicAsync(r.Topic);
+                return $"partitions={topic.Partitions} setting=" + topic.Settings[r["setting"]!];
+            case "offsets":
+                var partitions = await admin.GetPartitionsAsync(r.Topic);
+                var offsets = partitions.Select(each => admin.GetOffsetAsync(each, r.Place("at")!));
+                return "offsets=" + string.Join(',', await Task.WhenAll(offsets));
+            case "group_offsets":
+                var committed = await admin.GetGroupOffsetsAsync(r.Group);
+                return "offsets=" + string.Join(',', committed.Select(each => each.Committed));
+            case "describe_queue":
+                var all = await admin.DescribeQueueAsync(r.Group);
+                return $"available={all.Sum(q => q.Available)} leased={all.Sum(q => q.Leased)}";
+            default:
+                throw new NotSupportedException(r.Verb);
+        }
+    }
+}

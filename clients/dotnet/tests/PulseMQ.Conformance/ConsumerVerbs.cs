@@ -1,0 +1,118 @@
+using System.Text;
+
+namespace PulseMQ.Conformance;
+
+/// <summary>The three ways of reading.</summary>
+internal static class ConsumerVerbs
+{
+    private static readonly GroupOptions Defaults = new();
+
+    public static async Task<Verbs> Consumer(MqClient client, Request made)
+    {
+        var options = new ConsumerOptions
+        {
+            Push = made["mode"] == "push",
+            Reset = made.Place("reset"),
+            FetchBytes = made.Count("fetch_bytes") ?? Defaults.FetchBytes,
+            BufferBytes = made.Count("buffer_bytes") ?? Defaults.BufferBytes,
+        };
+        var consumer = client.CreateConsumer(options);
+        await consumer.AssignAsync(made.Topic, made.Start);
+        var next = Steps(consumer, Describe);
+        return r => r.Verb switch
+        {
+            "next" => next(),
+            "seek" => consumer.SeekAsync(r.Partition, r.Offset),
+            "pause" => Task.Run(() => consumer.Pause(r.Partition)),
+            "resume" => Task.Run(() => consumer.Resume(r.Partition)),
+            "close" => consumer.DisposeAsync().AsTask(),
+            _ => throw new NotSupportedException(r.Verb),
+        };
+    }
+
+    public static Verbs Group(MqClient client, Request made)
+    {
+        var (assigned, revoked, lost) = (0, 0, 0);
+        var options = new GroupOptions
+        {
+            Start = made.Start,
+            InstanceId = made["instance"] ?? "",
+            SessionTimeout = made.Time("session_timeout") ?? Defaults.SessionTimeout,
+            PollInterval = made.Time("poll_interval") ?? Defaults.PollInterval,
+            CommitInterval = made.Time("commit_interval") ?? Defaults.CommitInterval,
+            OnAssigned = (_, partitions) => Task.FromResult(assigned += partitions.Count),
+            OnRevoked = (_, partitions) => Task.FromResult(revoked += partitions.Count),
+            OnLost = (_, partitions) => Task.FromResult(lost += partitions.Count),
+        };
+        var consumer = client.CreateGroupConsumer(made.Group, [made.Topic], options);
+        var next = Steps(consumer, Describe);
+        return r => r.Verb switch
+        {
+            "next" => next(),
+            "assignment" =>
+                Task.FromResult($"owned={assigned - revoked - lost} revoked={revoked} lost={lost}"),
+            "seek" => consumer.SeekAsync(r.Partition, r.Offset),
+            "pause" => Task.Run(() => consumer.Pause(r.Partition)),
+            "resume" => Task.Run(() => consumer.Resume(r.Partition)),
+            "commit" => consumer.CommitAsync(),
+            "close" => consumer.CloseAsync(r.Timeout),
+            _ => throw new NotSupportedException(r.Verb),
+        };
+    }
+
+    public static Verbs Queue(MqClient client, Request made)
+    {
+        var options = new QueueOptions
+        {
+            Start = made.Start,
+            SessionTimeout = made.Time("session_timeout") ?? Defaults.SessionTimeout,
+            AckTimeout = made.Time("ack_timeout"),
+            Prefetch = made.Count("prefetch"),
+        };
+        var consumer = client.CreateQueueConsumer(made.Group, [made.Topic], options);
+        QueueMessage last = null!;
+        var next = Steps(consumer, message =>
+        {
+            last = message;
+            return $"{Describe(message.Record)} attempt={message.Attempt}";
+        });
+        return r => (r["as"] ?? r.Verb) switch
+        {
+            "next" => next(),
+            "ack" => last.AckAsync(),
+            "nack" => last.NackAsync(r.Time("delay") ?? default, r["reason"] ?? ""),
+            "reject" => last.RejectAsync(r["reason"] ?? ""),
+            "release" => last.ReleaseAsync(),
+            "extend" => last.ExtendAsync(r.Time("delay") ?? default),
+            "close" => consumer.CloseAsync(r.Timeout),
+            _ => throw new NotSupportedException(r.Verb),
+        };
+    }
+
+    /// <summary>Takes one step of the loop at each call; after an error it is begun anew.</summary>
+    private static Func<Task<string>> Steps<T>(IAsyncEnumerable<T> items, Func<T, string> describe)
+    {
+        var loop = items.GetAsyncEnumerator();
+        return async () =>
+        {
+            try
+            {
+                return await loop.MoveNextAsync() ? describe(loop.Current) : "error=CLOSED";
+            }
+            catch (MqException)
+            {
+                loop = items.GetAsyncEnumerator();
+                throw;
+            }
+        };
+    }
+
+    private static string Describe(ConsumerRecord r)
+    {
+        var headers = r.Headers.Select(
+            h => Request.Hex(Encoding.UTF8.GetBytes(h.Name)) + ":" + Request.Hex(h.Value));
+        return $"partition={r.Partition.Number} offset={r.Offset} timestamp={r.Timestamp}"
+            + $" key={Request.Hex(r.Key)} value={Request.Hex(r.Value)}"
+            + $" headers={string.Join(',', headers)}";
+    }
+}

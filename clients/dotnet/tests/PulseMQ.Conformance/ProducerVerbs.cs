@@ -1,0 +1,72 @@
+using System.Text;
+
+namespace PulseMQ.Conformance;
+
+/// <summary>Sending.</summary>
+internal sealed class ProducerVerbs(MqClient client, Request made)
+{
+    private static readonly ProducerOptions Defaults = new();
+
+    private readonly List<Task<string>> results = [];
+    private readonly Producer producer = client.CreateProducer(new()
+    {
+        Compression = Enum.Parse<Compression>(made["compression"] ?? "none", ignoreCase: true),
+        BatchRecords = made.Count("batch_records") ?? Defaults.BatchRecords,
+        BufferBytes = made.Count("buffer_bytes") ?? Defaults.BufferBytes,
+        DeliveryTimeout = made.Time("delivery_timeout") ?? Defaults.DeliveryTimeout,
+    });
+
+    public Task Perform(Request r) => r.Verb switch
+    {
+        "close" => producer.CloseAsync(r.Timeout),
+        "submit" => Submit(r),
+        "results" => Results(),
+        _ => throw new NotSupportedException(r.Verb),
+    };
+
+    private static async Task<string> Describe(Task<SendResult> result)
+    {
+        try
+        {
+            var (partition, offset, _, durability, _) = await result;
+            return $"{partition.Number}:{offset}:{durability}".ToLowerInvariant();
+        }
+        catch (MqException e)
+        {
+            return Adapter.Name(e);
+        }
+    }
+
+    private static Header ToHeader(string[] pair) =>
+        new(Encoding.UTF8.GetString(Request.Bytes(pair[0])!), Request.Bytes(pair[1]));
+
+    private async Task Submit(Request r)
+    {
+        foreach (var value in r.List("values"))
+        {
+            var record = new ProducerRecord(r.Topic, Request.Bytes(value))
+            {
+                Key = Request.Bytes(r["key"]),
+                Partition = r.Count("partition"),
+                Timestamp = r.Number("timestamp"),
+                Headers = [.. r.Pairs("headers").Select(ToHeader)],
+            };
+            if (made["full"] != "refuse")
+            {
+                results.Add(Describe(await producer.SubmitAsync(record)));
+            }
+            else
+            {
+                var taken = producer.TrySend(record, out var result);
+                results.Add(taken ? Describe(result!) : Task.FromResult("BUFFER_FULL"));
+            }
+        }
+    }
+
+    private async Task<string> Results()
+    {
+        var all = await Task.WhenAll(results);
+        results.Clear();
+        return "results=" + string.Join(',', all);
+    }
+}

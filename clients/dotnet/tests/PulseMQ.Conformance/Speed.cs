@@ -1,0 +1,36 @@
+using System.Diagnostics;
+
+namespace PulseMQ.Conformance;
+
+/// <summary>
+/// Sends records to an empty topic, reads them back, and prints the seconds of each.
+/// </summary>
+internal static class Speed
+{
+    public static async Task Run(string brokers, string topic, int count, int size)
+    {
+        await using var client = await MqClient.ConnectAsync(brokers);
+        var (producer, consumer) = (client.CreateProducer(), client.CreateConsumer());
+        var record = new ProducerRecord(topic, new byte[size]);
+        new Random(1).NextBytes(record.Value!);
+        var watch = Stopwatch.StartNew();
+        for (var i = 0; i < count; i++)
+        {
+            _ = await producer.SubmitAsync(record);
+        }
+
+        await producer.FlushAsync();
+        Console.WriteLine(FormattableString.Invariant($"produce {watch.Elapsed.TotalSeconds}"));
+        watch.Restart();
+        await consumer.AssignAsync(topic, Position.Earliest);
+        for (var read = 0; read < count;)
+        {
+            var polled = (await consumer.PollAsync(1000, TimeSpan.FromSeconds(30))).Count;
+            read += polled > 0
+                ? polled
+                : throw new TimeoutException($"{read} of {count} are stored");
+        }
+
+        Console.WriteLine(FormattableString.Invariant($"consume {watch.Elapsed.TotalSeconds}"));
+    }
+}

@@ -1,0 +1,43 @@
+using System.Text.Json;
+
+namespace PulseMQ.Tests;
+
+internal static class Assert
+{
+    /// <summary>Compares by content.</summary>
+    public static void Equal<T>(T wanted, T got, string what = "")
+    {
+        var (a, b) = (JsonSerializer.Serialize(wanted), JsonSerializer.Serialize(got));
+        True(a == b, $"{what} wanted {a}, got {b}");
+    }
+
+    public static void True(bool holds, string otherwise)
+    {
+        if (!holds)
+        {
+            throw new InvalidOperationException(otherwise);
+        }
+    }
+
+    public static T Throws<T>(Action action)
+        where T : Exception
+        {
+        try
+        {
+            action();
+        }
+        catch (T e)
+        {
+            return e;
+        }
+
+        throw new InvalidOperationException($"wanted {typeof(T).Name}");
+    }
+
+    public static async Task<T> Fails<T>(Task task)
+        where T : Exception
+        {
+        await task.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return Throws<T>(task.GetAwaiter().GetResult);
+    }
+}

@@ -1,0 +1,149 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+
+namespace PulseMQ.Tests;
+
+/// <summary>
+/// Against real brokers: what is .NET's own, and what the conformance kit does not reach.
+/// </summary>
+internal static class ClientTests
+{
+    private static readonly ProducerOptions Patient = new()
+    {
+        BatchRecords = 5,
+        DeliveryTimeout = Broker.Patience,
+    };
+
+    public static async Task ProducerAndMembersFollowTheLeaders()
+    {
+        string[] seeds = [Broker.FreeAddress(), Broker.FreeAddress(), Broker.FreeAddress()];
+        var brokers = await Task.WhenAll(seeds.Select(StartNode));
+        using Broker first = brokers[0], second = brokers[1], third = brokers[2];
+        await using var client = new MqClient(first.Address);
+        await client.Admin.CreateTopicAsync(new("t", 3, 3));
+        var producer = client.CreateProducer(Patient);
+        await using var stream = client.CreateGroupConsumer("stream", ["t"])
+            .DistinctBy(record => $"{record}")
+            .GetAsyncEnumerator();
+        await using var queue = client.CreateQueueConsumer("queue", ["t"])
+            .DistinctBy(message => $"{message.Record}")
+            .GetAsyncEnumerator();
+        foreach (var (round, broker) in brokers.Index())
+        {
+            var numbers = Enumerable.Range(round * 600, 600).ToList();
+            var sent =
+                numbers.ConvertAll(n => producer.SendAsync(new("t", []) { Partition = n % 3 }));
+            await sent[0];
+            broker.Kill();
+            foreach (var (n, result) in numbers.Zip(sent))
+            {
+                Assert.Equal(n / 3, (await result).Offset);
+                Assert.True(await stream.MoveNextAsync() && await queue.MoveNextAsync(), "ended");
+            }
+
+            await broker.Restart();
+        }
+
+        Task<Broker> StartNode(string own, int index) =>
+            Broker.Start(
+                $"broker.node-id={index + 1}",
+                $"cluster.listen={own}",
+                "cluster.seeds=" + string.Join(',', seeds),
+                "replication.factor=3");
+    }
+
+    public static Task OnlyTheRecordsToBlameFail() => With(1, 0, async client =>
+    {
+        await client.Admin.CreateTopicAsync(
+            new("c", 1) { Settings = { ["cleanup.policy"] = "compact" } });
+        var producer = client.CreateProducer();
+        var keyless = producer.SendAsync("c", "no key");
+        var ahead = producer.SendAsync(new("c", []) { Key = [1], Timestamp = 1L << 45 });
+        Assert.Equal(0, (await producer.SendAsync("c", "good", "key")).Offset);
+        Assert.Equal(Code.InvalidRequest, (await Assert.Fails<SendException>(keyless)).Code);
+        Assert.Equal(Code.InvalidTimestamp, (await Assert.Fails<SendException>(ahead)).Code);
+    });
+
+    public static async Task ARecordThatWaitsForRoomCanBeCancelled()
+    {
+        using var broker = await Broker.Start();
+        await using var client = new MqClient(broker.Address);
+        await client.Admin.CreateTopicAsync(new("t", 1));
+        var producer = client.CreateProducer(Patient with { BufferRecords = 1 });
+        using var cancel = new CancellationTokenSource();
+        broker.Kill();
+        _ = producer.SendAsync("t", "first");
+        var withdrawn = producer.SendAsync("t", "withdrawn", cancel: cancel.Token);
+        var last = producer.SendAsync("t", "last");
+        await cancel.CancelAsync();
+        await Assert.Fails<OperationCanceledException>(withdrawn);
+        await broker.Restart();
+        Assert.Equal(1, (await last).Offset);
+    }
+
+    public static Task MorePartitionsThanFetchesFitASmallBuffer() => With(80, 800, async client =>
+    {
+        foreach (var push in (bool[])[false, true])
+        {
+            await using var consumer =
+                client.CreateConsumer(new() { BufferBytes = 1000, Push = push });
+            await consumer.AssignAsync("t", Position.Earliest);
+            Assert.Equal(800, await consumer.Take(800).DistinctBy(r => $"{r}").CountAsync());
+        }
+    });
+
+    public static Task WhatALoopIsLeftWithComesAgain() => With(1, 5, async client =>
+    {
+        var options = new GroupOptions
+        {
+            OnAssigned = (member, partitions) => member.SeekAsync(partitions[0], Position.At(2)),
+        };
+        var group = client.CreateGroupConsumer("g", ["t"], options);
+        Assert.Equal([2, 3], await group.Take(2).Select(record => record.Offset).ToArrayAsync());
+        Assert.Equal(3, (await group.FirstAsync()).Offset);
+        await group.DisposeAsync();
+        Assert.Equal(3, (await client.Admin.GetGroupOffsetsAsync("g"))[0].Committed);
+
+        var queue = client.CreateQueueConsumer("q", ["t"]);
+        await queue.FirstAsync();
+        queue.Pause();
+        Assert.Equal(0, (await queue.PollAsync(1, TimeSpan.FromMilliseconds(100))).Count);
+        queue.Resume();
+        Assert.Equal(2, (await queue.FirstAsync(message => message.Record.Offset == 0)).Attempt);
+    });
+
+    public static Task ATraceGoesFromSendToHandler() => With(1, 0, async client =>
+    {
+        ConcurrentQueue<Activity> ended = [];
+        using var listener = new ActivityListener
+        {
+            ShouldListenTo = source => source.Name == "PulseMQ",
+            Sample = (ref _) => ActivitySamplingResult.AllData,
+            ActivityStopped = ended.Enqueue,
+        };
+        ActivitySource.AddActivityListener(listener);
+        await client.CreateProducer().SendAsync("t", "one");
+        var group = client.CreateGroupConsumer("g", ["t"]);
+        await Assert.Fails<IOException>(group.HandleAsync((_, _) => throw new IOException()));
+        Assert.Equal(
+            ["send t Unset", "process t Error"],
+            ended.Select(each => $"{each.DisplayName} {each.Status}"));
+        Assert.Equal(ended.First().Id, ended.Last().ParentId);
+    });
+
+    /// <summary>Runs a test with a topic "t" that has so many partitions and records.</summary>
+    private static async Task With(int partitions, int records, Func<MqClient, Task> test)
+    {
+        using var broker = await Broker.Start();
+        await using var client = new MqClient(broker.Address);
+        await client.Admin.CreateTopicAsync(new("t", partitions));
+        var producer = client.CreateProducer(Patient);
+        for (var i = 0; i < records; i++)
+        {
+            _ = await producer.SubmitAsync(new("t", []) { Partition = i % partitions });
+        }
+
+        await producer.DisposeAsync();
+        await test(client);
+    }
+}

@@ -1,0 +1,35 @@
+using System.Text;
+
+namespace PulseMQ.Tests;
+
+internal static class ConnectTests
+{
+    public static void AddressesAreRead()
+    {
+        var (addresses, tls) = Address.ParseSeeds("mqs://a:1, b,[::1]:2");
+        Assert.Equal([new("a", 1), new("b", 9090), new("::1", 2)], addresses);
+        Assert.True(tls, "mqs:// is TLS");
+        foreach (
+            var wrong in new[] { "", "http://a", "a:0", "a/b", "mq://a,mqs://b", "u:hidden@a" })
+        {
+            var refusal = Assert.Throws<ArgumentException>(() => Address.ParseSeeds(wrong));
+            Assert.True(!refusal.Message.Contains("hidden"), "the secret is repeated");
+        }
+    }
+
+    /// <summary>The exchange of RFC 7677, section 3.</summary>
+    public static void ScramProvesAndVerifies()
+    {
+        const string Nonce = "rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
+        var scram = new Scram("user", "pencil", Nonce[..20]);
+        Assert.Throws<MqException>(() => Proof(Nonce, 4095));
+        Assert.Throws<MqException>(() => Proof("another", 4096));
+        Assert.Equal(
+            $"c=biws,r={Nonce},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=", Proof(Nonce, 4096));
+        scram.Verify("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="u8);
+        Assert.Throws<MqException>(() => scram.Verify("v="u8));
+
+        string Proof(string nonce, int count) =>
+            scram.Proof(Encoding.UTF8.GetBytes($"r={nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i={count}"));
+    }
+}
