@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import random
 from collections.abc import AsyncIterator
 from datetime import datetime
 from time import monotonic
@@ -52,6 +53,7 @@ class Topic:
 
     def __init__(self, found: MetadataTopic, fresh_until: float) -> None:
         self.id, self.fresh_until = bytes(found.topic_id), fresh_until
+        self.failing = False  # a leader of it has failed since
         self.leaders = [partition.leader for partition in found.partitions]
         self.epochs = [partition.leader_epoch for partition in found.partitions]
         self.places = [Place(found.name, self.id, n) for n in range(len(self.leaders))]
@@ -106,6 +108,12 @@ class Cluster:
 
     async def metadata(self, request: MetadataRequest) -> MetadataResponse:
         live = await self.any()
+        if any(name in self.topics and self.topics[name].failing for name in request.names):
+            # A broker that is cut off from the others would name a deposed leader for ever. So all
+            # are connected to in the background, and one of those that have answered is drawn.
+            for address in self._brokers.values():
+                shared(self.dialer.connect("produce", address))
+            live = random.choice(self.dialer.connections("produce") or [live])
         answer = await live.ask(request, MetadataResponse)
         self.limits = live.hello.limits
         self._brokers.update({b.node_id: (b.host, b.port) for b in answer.brokers})
@@ -150,7 +158,7 @@ class Cluster:
             return
         hint = e.details.leader if isinstance(e, Refused) and place in topic.places else None
         if not hint or not hint.node_id or hint.leader_epoch <= topic.epochs[place.number]:
-            topic.fresh_until = 0
+            topic.fresh_until, topic.failing = 0, e.retriable
             return
         with contextlib.suppress(ValueError):  # without an address that of METADATA holds
             self._brokers[hint.node_id] = _address.parse(hint.address)[0]
