@@ -38,7 +38,11 @@ function agree(mine: unknown, golden: unknown, path: string): void {
   if (typeof mine === 'bigint') mine = mine.toString();
   if (mine === undefined) {
     assert.ok(
-      golden === null || golden === 0 || golden === '0' || golden === '' || golden === false ||
+      golden === null ||
+        golden === 0 ||
+        golden === '0' ||
+        golden === '' ||
+        golden === false ||
         (Array.isArray(golden) && golden.length === 0),
       `${path} is absent`,
     );

@@ -1,0 +1,46 @@
+// A small shop: orders, a billing group, a mail queue with retries and replayed dead letters.
+// node build/examples/shop.js mq://localhost:9090
+import { connect } from 'pulsemq';
+
+await using client = await connect(process.argv[2] ?? 'mq://localhost:9090');
+const producer = client.producer();
+
+async function bill(orders: number): Promise<void> {
+  await using billing = client.groupConsumer('billing', 'orders');
+  for await (const order of billing) {
+    console.log(`billed ${String(order.key)} for ${String(order.value)}`);
+    await producer.send('mails', order.key);
+    await billing.commit();
+    if (--orders === 0) break; // a service would go on
+  }
+}
+
+async function mail(known: string[], deliveries: number): Promise<void> {
+  await using mails = client.queueConsumer('mailers', 'mails');
+  for await (const message of mails) {
+    const customer = String(message.value);
+    if (!known.includes(customer)) {
+      await message.reject('no such address');
+    } else if (customer === 'anna' && message.attempt === 1) {
+      await message.nack(100, 'her server is busy');
+    } else {
+      console.log(`mailed ${customer} in attempt ${message.attempt}`);
+      await message.ack();
+    }
+    if (--deliveries === 0) break;
+  }
+}
+
+await client.admin.createTopic('orders', { partitions: 1 });
+await client.admin.createTopic('mails.dead');
+await client.admin.createTopic('mails', { config: { 'dead.letter.topic': 'mails.dead' } });
+await producer.send('orders', 'two chairs', { key: 'anna' });
+await producer.send('orders', 'a table', { key: 'bert' });
+await bill(2);
+await mail(['anna'], 3);
+
+for (const letter of await (await client.consumer('mails.dead')).poll()) {
+  await producer.send('mails', letter.value);
+  console.log(`replayed the mail to ${String(letter.value)}`);
+}
+await mail(['anna', 'bert'], 1);

@@ -1,0 +1,59 @@
+/** Reading partitions without a group. */
+
+import { type Cluster, placeIn } from '../net/cluster.js';
+import type { ConsumerOptions } from '../options.js';
+import { ignore, retry } from '../waiting.js';
+import { at, Partition } from './partition.js';
+import { keyOf, Reading } from './reading.js';
+
+/**
+ * Reads all partitions of some topics, each in order. Where it stands is kept by nobody but itself:
+ * a program that wants to go on after a restart stores offsets with its results, and seeks.
+ */
+export class Consumer extends Reading {
+  private growing: NodeJS.Timeout | undefined;
+
+  /** @internal */
+  static async open(
+    cluster: Cluster,
+    topics: string[],
+    options: ConsumerOptions,
+  ): Promise<Consumer> {
+    if (!topics.length) throw new RangeError('no topic was named');
+    const consumer = new Consumer(cluster, undefined, options);
+    const addAll = (): Promise<unknown> => Promise.all(topics.map((name) => consumer.add(name)));
+    cluster.users.add(consumer);
+    try {
+      await retry(addAll, cluster.settings.requestTimeout);
+    } catch (e) {
+      await consumer.close();
+      throw e;
+    }
+    // What fails here is told by the partitions that are read.
+    consumer.growing = setInterval(
+      () => void addAll().catch(ignore),
+      cluster.settings.metadataAge,
+    ).unref();
+    return consumer;
+  }
+
+  private async add(name: string): Promise<void> {
+    const topic = await this.cluster.topic(name, true);
+    for (const number of topic.partitions.keys()) {
+      const p = new Partition(placeIn(topic, number));
+      if (this.growing) p.move(at(0n), true); // the topic has gained it: all its records are new
+      await this.locate(p);
+      if (this.closed || this.partitions.has(keyOf(p.place))) continue;
+      this.partitions.set(keyOf(p.place), p);
+      this.fetcher.start(p);
+    }
+  }
+
+  /** Stops reading; a loop over the consumer ends. */
+  close(): Promise<void> {
+    clearInterval(this.growing);
+    this.stopReading();
+    this.cluster.users.delete(this);
+    return Promise.resolve();
+  }
+}

@@ -1,0 +1,193 @@
+/** Reading as a member of a group, which shares partitions and remembers how far they were read. */
+
+import { setTimeout } from 'node:timers/promises';
+
+import { type Filled, withDefaults } from '../defaults.js';
+import { type Code, PulseError } from '../errors.js';
+import { type Assignment, Member, timeToClose } from '../member.js';
+import { type Cluster, idOf } from '../net/cluster.js';
+import type { GroupOptions, PartitionCallback } from '../options.js';
+import { GroupKind } from '../protocol/join-group.js';
+import { calls, codes } from '../protocol/tables.js';
+import { Condition, ignore, limited, race, retry } from '../waiting.js';
+import { at, Partition } from './partition.js';
+import { keyOf, Reading } from './reading.js';
+
+/**
+ * Reads the partitions that its group gives it. A record counts as processed when the next one is
+ * asked for. What was processed is committed from time to time, when partitions are given up and at
+ * the end. The record at which a loop is left comes again, unless it was committed.
+ */
+export class GroupConsumer extends Reading {
+  private readonly options: Filled<GroupOptions, 'pollInterval' | 'commitInterval'>;
+  private readonly member: Member;
+  private committedAt = 0; // by the application
+  private moving = Promise.resolve(); // the last assignment
+  private ending: Promise<void> | undefined;
+
+  /** @internal */
+  constructor(cluster: Cluster, group: string, topics: string[], options: GroupOptions) {
+    super(cluster, group, withDefaults(options, { reset: 'earliest' }));
+    this.options = withDefaults(options, { pollInterval: 300_000, commitInterval: 1000 });
+    this.member = new Member(cluster, { group, kind: GroupKind.stream, topics }, options, {
+      apply: (given, signal) => (this.moving = this.apply(given, signal)),
+      loseAll: async (failure) => {
+        await this.call(this.options.onLost, this.forget(this.all()));
+        this.failure = failure;
+        this.fetcher.arrived.notify();
+      },
+      stuck: () => {
+        const away = performance.now() - Math.max(this.committedAt, this.turnEnds);
+        return !this.fetcher.arrived.waiting.size && away > this.options.pollInterval;
+      },
+    });
+    if (this.options.commitInterval) void this.commitOften(this.options.commitInterval);
+    cluster.users.add(this);
+  }
+
+  private all(): Partition[] {
+    return [...this.partitions.values()];
+  }
+
+  private owns(p: Partition): boolean {
+    return this.partitions.get(keyOf(p.place)) === p;
+  }
+
+  protected override loopLeft(): void {
+    const p = this.atHand;
+    if (p && p.position !== p.processed) {
+      this.fetcher.stop(p);
+      p.move(p.processed);
+      this.fetcher.start(p);
+    }
+    super.loopLeft();
+  }
+
+  private async apply(given: Assignment, signal: AbortSignal): Promise<void> {
+    const { rebalanceTimeoutMs } = this.member.join;
+    const gone = this.all().filter((p) => given.get(idOf(p.place))?.ownerEpoch !== p.ownerEpoch);
+    if (this.ending) await new Condition().wait(signal); // nothing moves before the last commit
+    this.hold(gone);
+    const finished = (): boolean => !gone.some((p) => p === this.atHand);
+    await this.asked.within(rebalanceTimeoutMs * 0.75, finished, signal);
+    await this.giveUp(gone, rebalanceTimeoutMs * 0.2);
+    signal.throwIfAborted();
+    const places = [...given.values()].filter(
+      (p) => !this.closed && !this.partitions.has(keyOf(p)),
+    );
+    const added = places.map((place) => new Partition(place, place.ownerEpoch));
+    this.hold(added);
+    for (const p of added) this.partitions.set(keyOf(p.place), p);
+    await this.call(this.options.onAssigned, added);
+    for (const p of added) {
+      p.held = this.closed || !this.owns(p);
+      this.fetcher.start(p);
+    }
+  }
+
+  private async giveUp(gone: Partition[], ms: number): Promise<void> {
+    await this.call(
+      this.options.onRevoked,
+      gone.filter((p) => this.owns(p)),
+    );
+    const open = this.forget(gone).filter(() => this.options.commitInterval);
+    const { onError } = this.cluster.settings;
+    await Promise.all(open.map((p) => retry(() => this.commitOne(p), ms).catch(onError)));
+  }
+
+  private forget(partitions: Partition[]): Partition[] {
+    this.hold(partitions);
+    return partitions.filter((p) => this.owns(p) && this.partitions.delete(keyOf(p.place)));
+  }
+
+  private async call(callback: PartitionCallback | undefined, about: Partition[]): Promise<void> {
+    const places = about.map(({ place: { topic, partition } }) => ({ topic, partition }));
+    try {
+      if (places.length) await callback?.(places);
+    } catch (e) {
+      this.throwLater(e); // the application's own: its loop gets it
+    }
+  }
+
+  private throwLater(error: unknown): void {
+    this.errors.push(error);
+    this.fetcher.arrived.notify();
+  }
+
+  /** Learns how far a partition was read, which ends the right of its former owner. */
+  protected override async locate(p: Partition, signal: AbortSignal): Promise<void> {
+    const items = [{ ...p.place, ownerEpoch: p.ownerEpoch }];
+    const request = { group: this.member.join.group, all: false, items };
+    const found = await this.cluster.withLeader('consume', p.place, async (live) => {
+      const answer = await live.ask(calls.fetchOffsets, request);
+      return PulseError.check(answer.items[0], 'OFFSET_OUT_OF_RANGE', 'STALE_EPOCH');
+    });
+    // Until the next assignment takes it away.
+    if (found.error.code === codes.STALE_EPOCH.number) await new Condition().wait(signal);
+    signal.throwIfAborted();
+    p.committed = found.committed;
+    if (p.position.offset < 0) p.move(at(found.committed, found.lastEpoch)); // else it was sought
+    await super.locate(p, signal);
+  }
+
+  /** Commits all that was returned, the last record too, and waits until that is durable. */
+  async commit(): Promise<void> {
+    const last = this.atHand;
+    if (last) last.processed = last.position;
+    this.committedAt = performance.now();
+    await Promise.all(this.all().map((p) => this.commitOne(p)));
+    if (last && last.committed < last.processed.offset && !this.owns(last)) {
+      throw new PulseError('STALE_EPOCH', 'the partition of the last record has been lost');
+    }
+  }
+
+  private async commitOne(p: Partition): Promise<void> {
+    const { offset, epoch: lastEpoch } = p.processed;
+    if (!p.located || offset <= p.committed) return;
+    const items = [{ ...p.place, ownerEpoch: p.ownerEpoch, offset, lastEpoch, metadata: '' }];
+    const request = { group: this.member.join.group, seek: false, items };
+    await this.cluster.withLeader('consume', p.place, async (live) => {
+      const [item] = (await live.ask(calls.commitOffset, request)).items;
+      if (item?.error.code === codes.STALE_EPOCH.number)
+        await this.call(this.options.onLost, this.forget([p]));
+      // One below the earliest offset counts as committed: nothing is left before it.
+      if (offset >= (item?.error.offsets?.earliest ?? 0n)) PulseError.check(item);
+    });
+    if (offset > p.committed) p.committed = offset;
+  }
+
+  private async commitOften(interval: number): Promise<void> {
+    // Of these the next assignment tells more.
+    const told = new Set<Code>(['STALE_EPOCH', 'UNKNOWN_TOPIC', 'INVALID_PARTITION']);
+    const tell = (thrown: unknown): void => {
+      const e = PulseError.from(thrown);
+      if (!e.retriable && !told.has(e.code)) this.throwLater(e);
+      told.add(e.code);
+    };
+    while (!this.closed) {
+      await Promise.all(this.all().map((p) => this.commitOne(p).catch(tell)));
+      await setTimeout(interval, undefined, { ref: false });
+    }
+  }
+
+  /**
+   * Waits for the record that a loop has at hand, commits what was processed, and leaves the group:
+   * do not await it inside the loop. A member with an instance name keeps its partitions until its
+   * session ends.
+   */
+  close(timeout = 30_000): Promise<void> {
+    return (this.ending ??= this.end(performance.now() + timeout));
+  }
+
+  private async end(deadline: number): Promise<void> {
+    const moved = this.moving.catch(ignore);
+    this.stopReading();
+    await this.asked.within(deadline - performance.now(), () => !this.atHand || !this.loops);
+    this.atHand = undefined;
+    this.asked.notify();
+    const given = moved.then(() => this.giveUp(this.all(), timeToClose(deadline)));
+    await limited(timeToClose(deadline), (signal) => race(given, signal)).catch(ignore);
+    await this.member.close(deadline);
+    this.cluster.users.delete(this);
+  }
+}

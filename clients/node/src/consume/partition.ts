@@ -1,0 +1,51 @@
+/** How far a partition is read. */
+
+import type { PartitionError } from '../errors.js';
+import type { Place } from '../net/cluster.js';
+import type { Batch } from '../records/batch.js';
+import type { ConsumerRecord } from '../records/record.js';
+import { Backoff } from '../waiting.js';
+
+/** An offset with the leader epoch of the record before it; -1 is unknown. */
+export interface Position {
+  readonly offset: bigint;
+  readonly epoch: number;
+}
+
+export const at = (offset: bigint, epoch = -1): Position => ({ offset, epoch });
+
+export class Partition {
+  next = at(-1n); // to be asked for
+  position = this.next; // to be returned
+  processed = this.next;
+  committed = -1n;
+  located = false; // its start is known, and in a group it is taken over
+  fromEarliest = false; // it wants the earliest record, and has read none yet
+  paused = false;
+  held = false; // by the group, which is about to read it or to give it up
+  refetches = 0;
+  readonly backoff = new Backoff();
+  reading: AbortController | undefined;
+  unsubscribe: (() => void) | undefined;
+
+  /** The owner epoch is the right of a group's member to commit. */
+  constructor(
+    readonly place: Place,
+    readonly ownerEpoch = -1n,
+  ) {}
+
+  move(to: Position, fromEarliest = false): void {
+    this.next = this.position = this.processed = to;
+    this.fromEarliest = fromEarliest;
+  }
+}
+
+/** Batches on their way to the application, or something to be told. */
+export interface Chunk {
+  partition: Partition;
+  batches: Batch[];
+  records: ConsumerRecord[]; // of the open batch, the next one last
+  epoch: number; // of the open batch
+  release?: () => void; // gives its room back
+  error?: PartitionError;
+}

@@ -1,0 +1,217 @@
+/** Handing records to the application: what a consumer and the member of a group have in common. */
+
+import { setImmediate } from 'node:timers/promises';
+
+import { toOffset, withDefaults } from '../defaults.js';
+import { PartitionError, PulseError } from '../errors.js';
+import type { Cluster } from '../net/cluster.js';
+import type { Abortable, ConsumerOptions } from '../options.js';
+import type { ConsumerRecord, TopicPartition } from '../records/record.js';
+import { Condition, ignore, turnMax } from '../waiting.js';
+import { Fetcher } from './fetcher.js';
+import { at, type Chunk, type Partition } from './partition.js';
+
+export const keyOf = (p: TopicPartition): string => `${p.topic} ${p.partition}`;
+
+/** Reads partitions that a subclass chooses. */
+export abstract class Reading {
+  protected readonly fetcher: Fetcher;
+  protected readonly partitions = new Map<string, Partition>();
+  protected readonly errors: unknown[] = []; // to be thrown once each
+  protected failure: PulseError | undefined; // to be thrown from now on
+  protected atHand: Partition | undefined; // of what was returned last, until more is asked for
+  protected loops = 0;
+  protected readonly asked = new Condition();
+  protected turnEnds = performance.now();
+  protected closed = false;
+
+  protected constructor(
+    protected readonly cluster: Cluster,
+    private readonly group: string | undefined,
+    options: ConsumerOptions,
+  ) {
+    this.fetcher = new Fetcher(cluster, options, (p, signal) => this.locate(p, signal));
+  }
+
+  protected async locate(p: Partition, signal?: AbortSignal): Promise<void> {
+    const { start } = this.fetcher.options;
+    if (p.position.offset < 0) {
+      const offset = await this.cluster.offset(p.place, start);
+      signal?.throwIfAborted();
+      p.move(at(offset), start === 'earliest');
+    }
+    p.located = true;
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<ConsumerRecord, void> {
+    return this.records();
+  }
+
+  /**
+   * Loops over records until the consumer is closed or the signal aborts. It throws a
+   * PartitionError when something is to be told about a partition, and may begin anew after it.
+   */
+  async *records({ signal }: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
+    this.loops++;
+    try {
+      for (;;) {
+        this.finishAtHand();
+        if (signal?.aborted) return;
+        const record = this.take();
+        if (record) yield record;
+        else if (!(await this.wait(signal))) return;
+      }
+    } finally {
+      this.loops--;
+      this.loopLeft();
+    }
+  }
+
+  /** Gives records of one batch; none when the consumer is closed or the signal aborts. */
+  async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
+    const { most, signal } = withDefaults(options, { most: 8192 });
+    this.finishAtHand();
+    while (await this.wait(signal)) {
+      const chunk = this.fetcher.ready[0];
+      const records = chunk?.records.splice(-most).reverse() ?? [];
+      const last = records.at(-1);
+      if (!chunk || !last) continue; // it was sought or given up since
+      this.handOut(chunk, last);
+      for (const record of records) this.cluster.received(record, this.group);
+      return records;
+    }
+    return [];
+  }
+
+  protected loopLeft(): void {
+    this.finishAtHand();
+  }
+
+  protected finishAtHand(): void {
+    if (this.atHand) this.atHand.processed = this.atHand.position;
+    this.atHand = undefined;
+    this.asked.notify();
+  }
+
+  private take(): ConsumerRecord | undefined {
+    const chunk = this.fetcher.ready[0];
+    const record = performance.now() < this.turnEnds ? chunk?.records.pop() : undefined;
+    if (chunk && record) {
+      this.handOut(chunk, record);
+      this.cluster.received(record, this.group);
+    }
+    return record;
+  }
+
+  private handOut(chunk: Chunk, last: ConsumerRecord): void {
+    this.atHand = chunk.partition;
+    chunk.partition.position = at(last.offset + 1n, chunk.epoch);
+  }
+
+  /** Waits until the first chunk has records; false when no more are wanted. */
+  private async wait(signal: AbortSignal | undefined): Promise<boolean> {
+    let yielded = performance.now() >= this.turnEnds;
+    if (yielded) await setImmediate(); // for heartbeats
+    try {
+      while (!this.closed && !signal?.aborted) {
+        if (this.errors.length) throw this.errors.shift();
+        if (this.failure) throw this.failure;
+        const chunk = this.fetcher.ready[0];
+        yielded ||= !chunk;
+        if (!chunk) await this.fetcher.arrived.wait(signal).catch(ignore);
+        else if (this.unpack(chunk)) return true;
+      }
+      return false;
+    } finally {
+      if (yielded) this.turnEnds = performance.now() + turnMax;
+    }
+  }
+
+  /** Opens batches until the chunk has records; one that has none left is finished. */
+  private unpack(chunk: Chunk): boolean {
+    const p = chunk.partition;
+    for (let batch; !chunk.records.length && (batch = chunk.batches.shift());) {
+      try {
+        chunk.records = batch.records(p.place, p.position.offset).reverse();
+        chunk.epoch = batch.epoch;
+      } catch (e) {
+        this.fetcher.stop(p);
+        throw new PartitionError(
+          p.place,
+          p.position.offset,
+          true,
+          PulseError.from(e, 'UNREADABLE'),
+        );
+      }
+    }
+    if (chunk.records.length) return true;
+    this.fetcher.finish(chunk);
+    if (!chunk.error) return false;
+    if (!chunk.error.stopped) {
+      p.position = p.processed = at(chunk.error.offset);
+      if (p.committed > chunk.error.offset) p.committed = chunk.error.offset;
+    }
+    throw chunk.error;
+  }
+
+  private find(topic: string, partition: number): Partition {
+    const found = this.partitions.get(keyOf({ topic, partition }));
+    if (found) return found;
+    throw new RangeError(`topic "${topic}" partition ${partition} is not read by this consumer`);
+  }
+
+  /**
+   * Goes on at another offset, also after the partition has stopped. Nothing that was read from the
+   * old place is returned after it. What a group has committed does not go back.
+   */
+  seek(topic: string, partition: number, offset: bigint | number): void {
+    const p = this.find(topic, partition);
+    p.move(at(toOffset(offset)));
+    this.fetcher.stop(p);
+    // It may have stopped at a namesake.
+    if (!this.group) p.place.topicId = this.cluster.topics.get(topic)?.topicId ?? p.place.topicId;
+    this.fetcher.start(p);
+  }
+
+  /** Returns nothing of a partition until resume. What was read ahead is dropped. */
+  pause(topic: string, partition: number): void {
+    const p = this.find(topic, partition);
+    p.paused = true;
+    this.fetcher.stop(p);
+  }
+
+  resume(topic: string, partition: number): void {
+    const p = this.find(topic, partition);
+    p.paused = false;
+    this.fetcher.start(p);
+  }
+
+  /** Gives the offset of the next record of each partition. */
+  positions(): (TopicPartition & { offset: bigint })[] {
+    return [...this.partitions.values()].map(({ place: { topic, partition }, position }) => ({
+      topic,
+      partition,
+      offset: position.offset,
+    }));
+  }
+
+  protected hold(partitions: Iterable<Partition>): void {
+    for (const p of partitions) {
+      p.held = true;
+      this.fetcher.stop(p);
+    }
+  }
+
+  protected stopReading(): void {
+    this.closed = true;
+    this.hold(this.partitions.values());
+    this.fetcher.close();
+    this.fetcher.arrived.notify();
+  }
+
+  abstract close(): Promise<void>;
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,11 @@
+export type { Admin, GroupOffset, TopicOptions } from './admin.js';
+export { type Client, connect } from './client.js';
+export type { Consumer } from './consume/consumer.js';
+export type { GroupConsumer } from './consume/group.js';
+export * from './errors.js';
+export type * from './options.js';
+export type { Delivery } from './produce/delivery.js';
+export type { Producer } from './produce/producer.js';
+export type { QueueConsumer } from './queue/consumer.js';
+export type { QueueMessage } from './queue/message.js';
+export type * from './records/record.js';

@@ -1,0 +1,214 @@
+/** Brokers and topics, and which broker a request goes to. */
+
+import { PulseError } from '../errors.js';
+import type { Start } from '../options.js';
+import type { Limits } from '../protocol/hello.js';
+import { OffsetKind } from '../protocol/list-offsets.js';
+import {
+  type MetadataRequest,
+  type MetadataResponse,
+  type MetadataTopic,
+  TopicSelection,
+} from '../protocol/metadata.js';
+import { calls } from '../protocol/tables.js';
+import { partitionFor } from '../records/partitioner.js';
+import type { ConsumerRecord, TopicPartition } from '../records/record.js';
+import { ignore } from '../waiting.js';
+import { type Address, parseAddress, show } from './address.js';
+import type { Call, Connection } from './connection.js';
+import { Dialer, type Role, type Settings } from './dialer.js';
+
+/** A partition. The id tells its topic from a namesake. */
+export interface Place extends TopicPartition {
+  topicId: string;
+}
+
+export interface Topic extends MetadataTopic {
+  freshUntil: number;
+  failing?: boolean; // a leader of it has failed since
+}
+
+export const placeIn = ({ name, topicId }: Topic, partition: number): Place => ({
+  topic: name,
+  topicId,
+  partition,
+});
+
+export const idOf = (p: Omit<Place, 'topic'>): string => `${p.topicId} ${p.partition}`;
+
+export const topicGone = (e: PulseError): boolean =>
+  e.code === 'UNKNOWN_TOPIC' || e.code === 'INVALID_PARTITION';
+
+export class Cluster {
+  readonly dialer: Dialer;
+  readonly topics = new Map<string, Topic>();
+  /** Producers and consumers that are open. */
+  readonly users = new Set<{ close(timeout: number): Promise<unknown> }>();
+  limits!: Limits; // once a broker has answered
+  private readonly brokers = new Map<number, Address>();
+  private readonly lookups = new Map<string, Promise<Topic>>();
+
+  constructor(
+    private readonly seeds: Address[],
+    settings: Settings,
+  ) {
+    this.dialer = new Dialer(settings);
+  }
+
+  get settings(): Settings {
+    return this.dialer.settings;
+  }
+
+  /** Shows a record to the interceptors. It reaches the application whatever they throw. */
+  received(record: ConsumerRecord, group: string | undefined): void {
+    try {
+      for (const interceptor of this.settings.interceptors) interceptor.onReceive?.(record, group);
+    } catch (e) {
+      this.settings.onError(PulseError.from(e));
+    }
+  }
+
+  /** Gives a connection to the broker that answers first. */
+  async any(role: Role = 'produce'): Promise<Connection> {
+    const [live] = this.dialer.connections(role);
+    const addresses = [...this.brokers.values(), ...this.seeds];
+    try {
+      return live ?? (await Promise.any(addresses.map((a) => this.dialer.connect(role, a))));
+    } catch (e) {
+      const errors = [...new Set((e as AggregateError).errors as PulseError[])];
+      const reasons = errors.map((error) => error.message.replace('UNREACHABLE: ', '')).join('; ');
+      throw errors.find((error) => !error.retriable) ?? new PulseError('UNREACHABLE', reasons, e);
+    }
+  }
+
+  async node(role: Role, node: number): Promise<Connection> {
+    const address = this.brokers.get(node);
+    if (!address) throw new PulseError('PARTITION_UNAVAILABLE', 'the partition has no leader now');
+    try {
+      return await this.dialer.connect(role, address);
+    } catch (e) {
+      const before = this.dialer.answered.get(node);
+      if (!before || show(before) === show(address)) throw e;
+      const live = await this.dialer.connect(role, before);
+      this.brokers.set(node, before);
+      return live;
+    }
+  }
+
+  async metadata(request: Partial<MetadataRequest>): Promise<MetadataResponse> {
+    const failing = request.names?.some((name) => this.topics.get(name)?.failing);
+    const live = (failing ? this.secondOpinion() : undefined) ?? (await this.any());
+    const answer = await live.ask(calls.metadata, {
+      selection: TopicSelection.names,
+      names: [],
+      ids: [],
+      cursor: new Uint8Array(),
+      pageTopicsMax: 0,
+      ...request,
+    });
+    this.limits = live.hello.limits;
+    for (const { nodeId, host, port } of answer.brokers) this.brokers.set(nodeId, { host, port });
+    return answer;
+  }
+
+  /**
+   * A broker that is cut off from the others would name a deposed leader for ever. So all are
+   * connected to in the background, and one of those that have answered is drawn.
+   */
+  private secondOpinion(): Connection | undefined {
+    for (const at of this.brokers.values()) this.dialer.connect('produce', at).catch(ignore);
+    const all = this.dialer.connections('produce');
+    return all[Math.floor(Math.random() * all.length)];
+  }
+
+  /** Asks a broker for a topic, unless it is known and not old. Callers share the request. */
+  async topic(name: string, refresh = false): Promise<Topic> {
+    const known = this.topics.get(name);
+    if (known && !refresh && performance.now() < known.freshUntil) return known;
+    const lookup = this.lookups.get(name) ?? this.lookUp(name);
+    this.lookups.set(name, lookup);
+    return lookup;
+  }
+
+  private async lookUp(name: string): Promise<Topic> {
+    const answer = await this.metadata({ names: [name] }).finally(() => this.lookups.delete(name));
+    this.topics.delete(name);
+    const freshUntil = performance.now() + this.settings.metadataAge;
+    const topic = { ...PulseError.check(answer.topics[0]), freshUntil };
+    this.topics.set(name, topic);
+    return topic;
+  }
+
+  /** Does something with a partition's leader, once, and learns from what fails. */
+  async withLeader<T>(
+    role: Role,
+    place: Place,
+    work: (live: Connection) => Promise<T>,
+  ): Promise<T> {
+    const { topicId, partitions } = await this.topic(place.topic);
+    try {
+      const found = partitions[place.partition];
+      if (topicId !== place.topicId) throw new PulseError('UNKNOWN_TOPIC', 'it has been made anew');
+      if (!found) throw new PulseError('INVALID_PARTITION', `the topic has ${partitions.length}`);
+      return await work(await this.node(role, found.leader));
+    } catch (e) {
+      if (e instanceof PulseError) this.learn(place, e);
+      throw e;
+    }
+  }
+
+  private learn(place: Place, e: PulseError): void {
+    const topic = this.topics.get(place.topic);
+    if (!topic || e.code === 'OVERLOADED' || !(e.retriable || topicGone(e))) return;
+    const known = topic.topicId === place.topicId ? topic.partitions[place.partition] : undefined;
+    const hint = e.details?.leader;
+    if (!known || !hint?.nodeId || hint.leaderEpoch <= known.leaderEpoch) {
+      topic.freshUntil = 0;
+      topic.failing = e.retriable;
+      return;
+    }
+    const address = parseAddress(hint.address);
+    if (address) this.brokers.set(hint.nodeId, address);
+    known.leader = hint.nodeId;
+    known.leaderEpoch = hint.leaderEpoch;
+    e.redirected = true;
+  }
+
+  /** The topic whose partitions keep the groups. It is made with the first group. */
+  async groupsTopic(refresh = false): Promise<Topic | undefined> {
+    try {
+      return await this.topic('__groups', refresh);
+    } catch (e) {
+      if (PulseError.from(e).code === 'UNKNOWN_TOPIC') return undefined;
+      throw e;
+    }
+  }
+
+  /** Asks the broker that keeps a group, once. */
+  async askCoordinator<Request extends { group: string }, Response>(
+    call: Call<Request, Response>,
+    request: NoInfer<Request>,
+    wait = 0,
+  ): Promise<Response> {
+    const ask = (live: Connection): Promise<Response> => live.ask(call, request, wait);
+    const groups = await this.groupsTopic();
+    if (!groups) return ask(await this.any('coordinate'));
+    const partition = partitionFor(Buffer.from(request.group), groups.partitions.length);
+    return this.withLeader('coordinate', placeIn(groups, partition), ask);
+  }
+
+  /** Asks where a start is, once. A time behind all records is the latest offset. */
+  offset(place: Place, at: Start): Promise<bigint> {
+    // The end is asked first, so that no record can come between the two answers unseen.
+    const end = { ...place, leaderEpoch: -1, kind: OffsetKind.latest, timestampMs: 0n };
+    const wanted =
+      at instanceof Date
+        ? { ...end, kind: OffsetKind.timestamp, timestampMs: BigInt(at.getTime()) }
+        : { ...end, kind: OffsetKind[at] };
+    return this.withLeader('consume', place, async (live) => {
+      const { items } = await live.ask(calls.listOffsets, { items: [end, wanted] });
+      const { offset } = PulseError.check(items[1]);
+      return offset < 0 ? PulseError.check(items[0]).offset : offset;
+    });
+  }
+}

@@ -1,0 +1,106 @@
+/** Making connections, and making them again. */
+
+import net from 'node:net';
+import tls from 'node:tls';
+
+import type { Filled } from '../defaults.js';
+import { PulseError } from '../errors.js';
+import type { ConnectOptions } from '../options.js';
+import { Backoff, limited, race } from '../waiting.js';
+import { type Address, show } from './address.js';
+import { Connection } from './connection.js';
+import { logIn } from './login.js';
+
+/** A fetched megabyte must not stand before acknowledgements, nor a batch before a heartbeat. */
+export type Role = 'produce' | 'consume' | 'coordinate';
+
+export type Settings = Filled<
+  ConnectOptions,
+  Exclude<keyof ConnectOptions, 'tls' | 'credentials' | 'token' | 'signal'>
+>;
+
+interface Link {
+  role: Role;
+  backoff: Backoff;
+  retryAt: number;
+  live?: Connection;
+  ready?: boolean; // live has shaken hands
+  attempt?: Promise<Connection>; // the last one, which all callers share
+}
+
+export class Dialer {
+  /** Where each node was found last. */
+  readonly answered = new Map<number, Address>();
+  closed: PulseError | undefined;
+  private readonly links = new Map<string, Link>();
+  readonly #settings: Settings; // it has secrets, which console.log must not show
+
+  constructor(settings: Settings) {
+    this.#settings = settings;
+  }
+
+  get settings(): Settings {
+    return this.#settings;
+  }
+
+  connections(role?: Role): Connection[] {
+    const links = [...this.links.values()].filter((l) => l.ready && l.role === (role ?? l.role));
+    return links.flatMap(({ live }) => (live && !live.failure ? live : []));
+  }
+
+  /** Gives the connection. After a failure, and until its back-off is over, it throws that. */
+  async connect(role: Role, address: Address): Promise<Connection> {
+    if (this.closed) throw this.closed;
+    const key = `${role} ${address.host} ${address.port}`;
+    const link = this.links.get(key) ?? { role, backoff: new Backoff(50, 2000), retryAt: 0 };
+    this.links.set(key, link);
+    if (!link.attempt || (link.live?.failure && performance.now() >= link.retryAt)) {
+      link.attempt = this.attempt(link, address);
+    }
+    return link.attempt;
+  }
+
+  private async attempt(link: Link, address: Address): Promise<Connection> {
+    const { settings } = this;
+    const name = net.isIP(address.host) ? {} : { servername: address.host };
+    const socket = settings.tls
+      ? tls.connect({ ...name, ...settings.tls, ...address })
+      : net.connect(address);
+    const { keepalive, requestTimeout } = settings;
+    const live = new Connection(socket, show(address), { keepalive, requestTimeout });
+    Object.assign(link, { live, ready: false, retryAt: Infinity });
+    try {
+      await limited(settings.connectTimeout, (signal) => race(this.shakeHands(live), signal));
+    } catch (e) {
+      const error = PulseError.from(e);
+      link.retryAt = performance.now() + link.backoff.next();
+      live.end(error);
+      if (error.code === 'UNAUTHENTICATED' || error.code === 'CLOSED') throw error;
+      const reason = error.message
+        .replace(/^\w+: /, '')
+        .replace(`${show(address)}: `, '')
+        .trim();
+      const hint = reason.includes('wrong version number')
+        ? '; it does not speak TLS: try mq://'
+        : '';
+      throw new PulseError('UNREACHABLE', `${show(address)}: ${reason}${hint}`, error.cause);
+    }
+    Object.assign(link, { ready: true, retryAt: 0 });
+    link.backoff.reset();
+    this.answered.set(live.hello.nodeId, address);
+    return live;
+  }
+
+  private async shakeHands(live: Connection): Promise<void> {
+    await live.greet(this.settings.name);
+    if (this.connections().some((other) => other.hello.clusterId !== live.hello.clusterId)) {
+      throw new PulseError('UNREACHABLE', `it belongs to another cluster, ${live.hello.clusterId}`);
+    }
+    await logIn(live, this.settings);
+  }
+
+  close(): void {
+    this.closed = new PulseError('CLOSED', 'the client is closed');
+    for (const link of this.links.values()) link.live?.end(this.closed);
+  }
+}

@@ -1,0 +1,54 @@
+/** Logging in: docs/protocol/auth.md. */
+
+import { createHash, createHmac, pbkdf2, randomUUID, timingSafeEqual } from 'node:crypto';
+import { promisify } from 'node:util';
+
+import { PulseError } from '../errors.js';
+import type { ConnectOptions } from '../options.js';
+import { calls } from '../protocol/tables.js';
+import type { Connection } from './connection.js';
+
+/** Sends one AUTH and gives the data of its answer. */
+type Step = (mechanism: string, data: string) => Promise<string>;
+
+export async function logIn(
+  live: Connection,
+  { credentials, token }: ConnectOptions,
+): Promise<void> {
+  if (!live.hello.mechanisms?.length) return;
+  const step: Step = async (mechanism, text) => {
+    const { data } = await live.ask(calls.auth, { mechanism, data: Buffer.from(text) });
+    return Buffer.from(data).toString();
+  };
+  if (credentials) await scram(step, credentials.user, credentials.secret, randomUUID());
+  else if (token) await step('BEARER', typeof token === 'string' ? token : await token());
+}
+
+const hmac = (key: Buffer, text: string): Buffer => createHmac('sha256', key).update(text).digest();
+
+/** The client's side of SCRAM-SHA-256 (RFC 5802, RFC 7677). */
+export async function scram(
+  step: Step,
+  user: string,
+  secret: string,
+  nonce: string,
+): Promise<void> {
+  const bare = `n=${user.replaceAll('=', '=3D').replaceAll(',', '=2C')},r=${nonce}`;
+  const challenge = await step('SCRAM-SHA-256', `n,,${bare}`);
+  const [, nonces = '', salt = '', count] = /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(challenge) ?? [];
+  const rounds = Number(count);
+  if (!nonces.startsWith(nonce) || rounds < 4096 || rounds > 65536) {
+    throw new PulseError('UNAUTHENTICATED', "the broker's SCRAM challenge is not safe");
+  }
+  const salted = await promisify(pbkdf2)(secret, Buffer.from(salt, 'base64'), rounds, 32, 'sha256');
+  const final = `c=biws,r=${nonces}`;
+  const signed = `${bare},${challenge},${final}`;
+  const key = hmac(salted, 'Client Key');
+  const signature = hmac(createHash('sha256').update(key).digest(), signed);
+  const proof = Buffer.from(key.map((byte, i) => byte ^ signature.readUInt8(i)));
+  const got = Buffer.from(await step('', `${final},p=${proof.toString('base64')}`));
+  const expected = Buffer.from(`v=${hmac(hmac(salted, 'Server Key'), signed).toString('base64')}`);
+  if (got.length !== expected.length || !timingSafeEqual(got, expected)) {
+    throw new PulseError('UNAUTHENTICATED', 'the broker has not proved that it knows the secret');
+  }
+}

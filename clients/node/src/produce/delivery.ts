@@ -1,0 +1,43 @@
+/** The result of a record that is on its way. */
+
+import { PulseError } from '../errors.js';
+import type { Result } from '../records/record.js';
+
+/** What became of the records of one batch. They share it: a promise each would cost too much. */
+export class Outcome {
+  // There are several when the batch was split; first is the result of the record at from.
+  private readonly parts: { from: number; to: number; first: Result | PulseError }[] = [];
+  private changed: Promise<void> | undefined;
+  private wake: (() => void) | undefined;
+
+  set(from: number, count: number, first: Result | PulseError): void {
+    this.parts.push({ from, to: from + count, first });
+    this.changed = undefined;
+    this.wake?.();
+  }
+
+  async get(index: number): Promise<Result> {
+    for (;;) {
+      for (const { from, to, first } of this.parts) {
+        if (index < from || index >= to) continue;
+        if (first instanceof PulseError) throw first;
+        return first.offset === null
+          ? first
+          : { ...first, offset: first.offset + BigInt(index - from) };
+      }
+      await (this.changed ??= new Promise((resolve) => (this.wake = resolve)));
+    }
+  }
+}
+
+/** A record that a producer has taken. It is sent whether its result is asked for or not. */
+export class Delivery {
+  constructor(
+    private readonly outcome: Outcome,
+    private readonly index: number,
+  ) {}
+
+  result(): Promise<Result> {
+    return this.outcome.get(this.index);
+  }
+}

@@ -1,0 +1,203 @@
+/** Sending records. */
+
+import { setImmediate } from 'node:timers/promises';
+
+import { withDefaults } from '../defaults.js';
+import { PulseError } from '../errors.js';
+import { type Cluster, placeIn, type Topic } from '../net/cluster.js';
+import type { Abortable, ProducerOptions } from '../options.js';
+import type { Unsent } from '../records/builder.js';
+import { codecFor } from '../records/codec.js';
+import { partitionFor } from '../records/partitioner.js';
+import type { Data, Result, SendOptions } from '../records/record.js';
+import { Condition, ignore, limited, race, retry, turnMax } from '../waiting.js';
+import { Delivery, Outcome } from './delivery.js';
+import { PendingBatch, Sender, type Shared } from './sender.js';
+
+/** The records of a batch share the first one's deadline, so it takes others only for so long. */
+const openMax = 100;
+
+/** The senders of a topic by partition, and the one that takes records without a key. */
+interface Senders {
+  all: Map<number, Sender>;
+  sticky?: Sender | undefined;
+}
+
+/** Sends records. Those of a partition are stored once, in the order of the calls. */
+export class Producer {
+  private readonly shared: Shared;
+  private readonly topics = new Map<string, Senders>();
+  private admission: Promise<unknown> = Promise.resolve(); // of the last record that has to wait
+  private queued = 0;
+  private turnEnds = 0;
+  private closed = false;
+  private readonly ended = new AbortController();
+
+  /** @internal */
+  constructor(
+    private readonly cluster: Cluster,
+    options: ProducerOptions,
+  ) {
+    const filled = withDefaults(options, {
+      compression: 'none',
+      linger: 1,
+      batchBytes: 256 << 10,
+      batchRecords: 8192,
+      bufferBytes: 64 << 20,
+      whenFull: 'wait',
+      deliveryTimeout: 30_000,
+    });
+    filled.batchRecords = Math.min(filled.batchRecords, cluster.limits.batchRecordsMax);
+    const codec = codecFor(filled.compression);
+    this.shared = { ...filled, cluster, codec, held: 0, failed: 0, changed: new Condition() };
+    cluster.users.add(this);
+  }
+
+  /** Sends a record and waits until it is stored; submit waits for less. */
+  async send(topic: string, value: Data, options: SendOptions = {}): Promise<Result> {
+    return race((await this.submit(topic, value, options)).result(), options.signal);
+  }
+
+  /** Takes a record to be sent. It waits only while the topic is unknown or the buffer is full. */
+  async submit(topic: string, value: Data, options: SendOptions = {}): Promise<Delivery> {
+    if (this.closed) throw new PulseError('CLOSED', 'the producer is closed');
+    options.signal?.throwIfAborted();
+    const known = this.cluster.topics.get(topic);
+    const now = performance.now();
+    const full = this.shared.held >= this.shared.bufferBytes;
+    if (this.queued || full || !known?.partitions[options.partition ?? 0]) {
+      this.queued++;
+      const taken = this.admission.then(() => this.admit(topic, value, options, now));
+      this.admission = taken.catch(ignore);
+      return race(taken, options.signal);
+    }
+    const delivery = this.take(known, value, options, now);
+    if (now > this.turnEnds) {
+      this.turnEnds = Infinity;
+      await setImmediate();
+      this.turnEnds = performance.now() + turnMax;
+    }
+    return delivery;
+  }
+
+  private async admit(
+    name: string,
+    value: Data,
+    options: SendOptions,
+    since: number,
+  ): Promise<Delivery> {
+    const { shared } = this;
+    try {
+      let topic = this.cluster.topics.get(name);
+      if (!topic?.partitions[options.partition ?? 0]) topic = await this.lookUp(name, since);
+      while (shared.held >= shared.bufferBytes) {
+        if (shared.whenFull === 'refuse')
+          throw new PulseError('BUFFER_FULL', `${shared.held} bytes wait for their results`);
+        await shared.changed.wait(options.signal);
+      }
+      this.ended.signal.throwIfAborted();
+      options.signal?.throwIfAborted();
+      return this.take(topic, value, options, performance.now());
+    } finally {
+      this.queued--;
+    }
+  }
+
+  private async lookUp(name: string, since: number): Promise<Topic> {
+    const left = since + this.shared.deliveryTimeout - performance.now();
+    try {
+      return await retry(() => this.cluster.topic(name, true), left, this.ended.signal);
+    } catch (e) {
+      if (!(e instanceof PulseError && e.retriable)) throw e;
+      throw new PulseError('DELIVERY_TIMEOUT', `nobody has told of "${name}": ${e.message}`, e);
+    }
+  }
+
+  private take(topic: Topic, value: Data, options: SendOptions, now: number): Delivery {
+    const { key: given = null, headers: named, partition, timestamp = Date.now() } = options;
+    if (!Number.isInteger(timestamp) || timestamp < 0 || timestamp > 2 ** 52) {
+      throw new RangeError(`timestamp is ${timestamp}: it is in Unix milliseconds`);
+    }
+    const key = typeof given === 'string' ? Buffer.from(given) : given;
+    const headers = !named ? [] : Array.isArray(named) ? [...named] : Object.entries(named);
+    let senders = this.topics.get(topic.name);
+    if (!senders) this.topics.set(topic.name, (senders = { all: new Map() }));
+    const number = partition ?? (key ? partitionFor(key, topic.partitions.length) : undefined);
+    const sender = this.choose(senders, topic, number);
+    const { interceptors, onError } = this.cluster.settings;
+    const callbacks = interceptors.map((each) => each.onSend?.(topic.name, headers));
+    const delivery = this.append(senders, sender, { timestamp, key, value, headers }, now);
+    for (const callback of callbacks)
+      if (callback) delivery.result().then(callback, callback).catch(onError);
+    return delivery;
+  }
+
+  private choose(senders: Senders, topic: Topic, partition: number | undefined): Sender {
+    if (partition === undefined) {
+      if (senders.sticky?.open) return senders.sticky;
+      const led = topic.partitions.flatMap((p, number) => (p.leader ? number : []));
+      const chosen = led[Math.floor(Math.random() * led.length)] ?? 0;
+      return (senders.sticky = this.choose(senders, topic, chosen));
+    }
+    if (!topic.partitions[partition]) {
+      const has = `topic "${topic.name}" has ${topic.partitions.length} partitions`;
+      throw new PulseError('INVALID_PARTITION', `${has}, ${partition} is none of them`);
+    }
+    let sender = senders.all.get(partition);
+    if (!sender)
+      senders.all.set(partition, (sender = new Sender(this.shared, placeIn(topic, partition))));
+    return sender;
+  }
+
+  private append(senders: Senders, sender: Sender, record: Unsent, now: number): Delivery {
+    const { open, bytesMax } = sender;
+    if (open && open.count < this.shared.batchRecords && now - open.opened < openMax) {
+      const before = open.size;
+      if (open.add(record, bytesMax)) {
+        this.shared.held += open.size - before;
+        return new Delivery(open.outcome, open.count - 1);
+      }
+    }
+    if (open) senders.sticky = undefined; // it is full: the next records go elsewhere
+    const batch = new PendingBatch(new Outcome(), 0, now, open && Math.min(open.size, bytesMax));
+    batch.add(record, bytesMax);
+    this.shared.held += batch.size;
+    sender.enqueue(batch);
+    return new Delivery(batch.outcome, 0);
+  }
+
+  private senders(): Sender[] {
+    return [...this.topics.values()].flatMap(({ all }) => [...all.values()]);
+  }
+
+  /** Waits for the results of all records so far, and says how many failed since the last flush. */
+  async flush({ signal }: Abortable = {}): Promise<number> {
+    await race(this.admission, signal);
+    const began = performance.now();
+    for (const s of this.senders()) {
+      await this.shared.changed.until(() => (s.batches[0]?.opened ?? Infinity) > began, signal);
+    }
+    const { failed } = this.shared;
+    this.shared.failed = 0;
+    return failed;
+  }
+
+  /** Takes no more records, and flushes. What has no result in time fails with CLOSED. */
+  async close(timeout = 30_000): Promise<number> {
+    this.closed = true;
+    try {
+      return await limited(timeout, (signal) => this.flush({ signal }));
+    } catch {
+      const error = new PulseError('CLOSED', 'the producer was closed before the acknowledgement');
+      this.ended.abort(error);
+      for (const sender of this.senders()) sender.failAll(error);
+      return await this.flush();
+    } finally {
+      this.cluster.users.delete(this);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+}

@@ -1,0 +1,132 @@
+/** Working on messages as a member of a queue group, where each one is settled on its own. */
+
+import { setMaxListeners } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+
+import { withDefaults } from '../defaults.js';
+import { PulseError } from '../errors.js';
+import { Member } from '../member.js';
+import type { Cluster } from '../net/cluster.js';
+import type { Abortable, QueueOptions } from '../options.js';
+import { GroupKind } from '../protocol/join-group.js';
+import { Settlement } from '../protocol/settle.js';
+import { ignore, turnMax } from '../waiting.js';
+import { Leases } from './leases.js';
+import type { QueueMessage } from './message.js';
+
+/** Is leased messages: for await, or handle, or poll. */
+export class QueueConsumer {
+  private readonly leases: Leases;
+  private readonly member: Member;
+  private failure: PulseError | undefined;
+  private turnEnds = 0;
+  private ending: Promise<void> | undefined;
+
+  /** @internal */
+  constructor(
+    private readonly cluster: Cluster,
+    group: string,
+    topics: string[],
+    options: QueueOptions,
+  ) {
+    const defaults = { start: 'earliest', concurrency: 1, handleTimeout: 3_600_000 } as const;
+    this.leases = new Leases(cluster, withDefaults(options, defaults));
+    this.member = new Member(cluster, { group, kind: GroupKind.queue, topics }, options, {
+      apply: (given) => {
+        if (!this.ending) this.leases.assign(given, this.member.join);
+      },
+      loseAll: (failure) => {
+        this.failure = failure;
+        this.leases.stop();
+      },
+      stuck: () => false, // it keeps nothing from others but what it works on
+    });
+    cluster.users.add(this);
+  }
+
+  /** Gives a message that the caller has to settle; none when closed or when the signal aborts. */
+  async poll({ signal }: Abortable = {}): Promise<QueueMessage | undefined> {
+    if (performance.now() > this.turnEnds) {
+      await setImmediate(); // for outcomes and heartbeats, if the application never waits
+      this.turnEnds = performance.now() + turnMax;
+    }
+    while (!this.ending && !signal?.aborted) {
+      const error = this.leases.errors.shift() ?? this.failure;
+      if (error) throw error;
+      for (const message of this.leases.ready) {
+        this.leases.ready.delete(message);
+        message.begun = performance.now();
+        this.cluster.received(message.record, this.member.join.group);
+        return message;
+      }
+      await this.leases.arrived.wait(signal).catch(ignore);
+    }
+    return undefined;
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<QueueMessage, void> {
+    return this.messages();
+  }
+
+  /**
+   * Loops over messages. One that was not settled is acknowledged when the next one is asked for,
+   * and comes again when the loop is left at it.
+   */
+  async *messages(options: Abortable = {}): AsyncGenerator<QueueMessage, void> {
+    for (let message; (message = await this.poll(options));) {
+      try {
+        yield message;
+        message.settle(Settlement.ack, this.report);
+      } finally {
+        message.settle(Settlement.nack, this.report, 0, 'the loop was left');
+      }
+    }
+  }
+
+  /**
+   * Calls a function for each message, concurrency at a time, until the consumer is closed or the
+   * signal aborts. A message that it does not settle is acknowledged, or comes again if it throws.
+   */
+  async handle(
+    handler: (message: QueueMessage) => unknown,
+    options: Abortable = {},
+  ): Promise<void> {
+    const ended = new AbortController();
+    const signal = AbortSignal.any([ended.signal, options.signal ?? ended.signal]);
+    setMaxListeners(0, signal);
+    const work = async (): Promise<void> => {
+      for await (const message of this.messages({ signal })) {
+        try {
+          await handler(message);
+        } catch (e) {
+          message.settle(Settlement.nack, this.report, 0, String(e));
+          this.report(e instanceof Error ? e : PulseError.from(e));
+        }
+      }
+    };
+    try {
+      await Promise.all(Array.from({ length: this.leases.options.concurrency }, work));
+    } finally {
+      ended.abort();
+    }
+  }
+
+  private readonly report = (error: Error | undefined): void => {
+    if (error) this.cluster.settings.onError(error);
+  };
+
+  /** Gives back what was not begun, waits until what is worked on is settled, and leaves. */
+  close(timeout = 30_000): Promise<void> {
+    return (this.ending ??= this.end(performance.now() + timeout));
+  }
+
+  private async end(deadline: number): Promise<void> {
+    await this.leases.close(deadline);
+    await this.member.close(deadline);
+    this.cluster.users.delete(this);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,124 @@
+/** All that is leased to a queue consumer, and how much more brokers may lease. */
+
+import type { Filled } from '../defaults.js';
+import type { PulseError } from '../errors.js';
+import { type Assignment, timeToClose } from '../member.js';
+import { type Cluster, idOf } from '../net/cluster.js';
+import type { Connection } from '../net/connection.js';
+import type { QueueOptions } from '../options.js';
+import { Condition } from '../waiting.js';
+import { Leasing } from './leasing.js';
+import type { QueueMessage } from './message.js';
+import { LeasedPartition } from './partition.js';
+
+// As many messages are leased ahead as were handled in the last four ticks.
+const tickMs = 25;
+const aheadMax = 8192;
+const aheadBytesMax = 32 << 20;
+
+/** So many come one by one first: one that kills the process then takes few others along. */
+const firstAlone = 32;
+
+export class Leases {
+  readonly ready = new Set<QueueMessage>(); // in order
+  readonly errors: PulseError[] = []; // to be thrown once each
+  readonly arrived = new Condition();
+  readonly idle = new Condition();
+  private partitions: LeasedPartition[] = [];
+  private readonly subscriptions = new Map<string, Leasing>();
+  private handled = 0;
+  private handledAtTicks: number[] = [];
+  private messageBytes = 1; // a moving average
+  private granting = false;
+  private ticker: NodeJS.Timeout | undefined;
+
+  constructor(
+    readonly cluster: Cluster,
+    readonly options: Filled<QueueOptions, 'start' | 'concurrency' | 'handleTimeout'>,
+  ) {}
+
+  assign(given: Assignment, { group, memberId }: { group: string; memberId: string }): void {
+    this.ticker ??= setInterval(() => {
+      this.tick();
+    }, tickMs).unref();
+    for (const p of this.partitions.filter(({ stopped }) => !stopped)) {
+      if (given.get(idOf(p.place))?.ownerEpoch === p.place.ownerEpoch) given.delete(idOf(p.place));
+      else p.stop();
+    }
+    for (const place of given.values())
+      this.partitions.push(new LeasedPartition(this, { ...place, group, memberId }));
+  }
+
+  stop(): void {
+    for (const p of this.partitions) p.stop();
+    this.arrived.notify();
+  }
+
+  subscription(live: Connection, group: string, memberId: string): Leasing {
+    const key = `${live.hello.nodeId} ${memberId}`;
+    let found = this.subscriptions.get(key);
+    if (!found || found.broken)
+      this.subscriptions.set(key, (found = new Leasing(live, key, group, memberId)));
+    return found;
+  }
+
+  forget(message: QueueMessage): void {
+    if (this.ready.delete(message)) return;
+    this.handled++;
+    this.messageBytes += ((message.value?.length ?? 0) + 1 - this.messageBytes) / 8;
+    this.grantSoon();
+  }
+
+  private ahead(): number {
+    const recent = this.handled - Math.max(this.handledAtTicks[0] ?? 0, firstAlone);
+    return Math.floor(Math.min(Math.max(recent, 0), aheadMax, aheadBytesMax / this.messageBytes));
+  }
+
+  private wanted(): number {
+    return this.options.prefetch ?? this.options.concurrency + this.ahead();
+  }
+
+  /** Credit goes in portions: not while more than half of it still waits here. */
+  grantSoon(): void {
+    if (this.granting || this.ready.size > this.wanted() / 2) return;
+    this.granting = true;
+    setImmediate(() => {
+      this.grant();
+    });
+  }
+
+  private grant(): void {
+    this.granting = false;
+    for (const [key, subscription] of this.subscriptions) {
+      const its = this.partitions.filter((p) => p.subscription?.key === key);
+      const active = its.filter((p) => !p.stopped);
+      const room = its.reduce((left, p) => left - p.held.size, this.wanted());
+      if (!its.length) {
+        this.subscriptions.delete(key);
+        subscription.close();
+      } else if (room < 0 && !this.ahead()) {
+        for (const p of its) p.giveBack(); // it has become slow; others may be idle
+      } else if (active.some((p) => p.attached) && active.every((p) => p.attached || !p.busy)) {
+        subscription.grant(room);
+      }
+    }
+  }
+
+  private tick(): void {
+    this.partitions = this.partitions.filter((p) => !p.stopped || p.busy);
+    for (const p of this.partitions) p.tick(performance.now());
+    this.grant();
+    this.handledAtTicks = [...this.handledAtTicks.slice(-3), this.handled];
+    this.idle.notify();
+  }
+
+  async close(deadline: number): Promise<void> {
+    this.stop();
+    const { idle, partitions } = this;
+    await idle.within(deadline - performance.now(), () => partitions.every((p) => !p.held.size));
+    await idle.within(timeToClose(deadline), () => partitions.every((p) => !p.settler.busy));
+    clearInterval(this.ticker);
+    this.partitions = [];
+    this.grant(); // which closes subscriptions without partitions
+  }
+}

@@ -1,0 +1,54 @@
+/** The subscription of one membership with one broker. */
+
+import { PulseError } from '../errors.js';
+import { idOf } from '../net/cluster.js';
+import type { Connection } from '../net/connection.js';
+import { Subscription } from '../net/subscription.js';
+import type { LeaseRequest } from '../protocol/lease.js';
+import { type LeasedPush, readLeasedPush } from '../protocol/leased.js';
+import { calls } from '../protocol/tables.js';
+import { Malformed, type Reader } from '../wire.js';
+
+const blank = {
+  subscription: 0n,
+  group: '',
+  memberId: '',
+  add: [],
+  remove: [],
+  creditRecords: 0,
+  ackTimeoutMs: 0,
+  close: false,
+};
+
+export class Leasing extends Subscription<LeaseRequest> {
+  readonly partitions = new Map<string, { receive(push: LeasedPush): void }>();
+  private credit = 0; // granted and not used yet
+
+  /** The key is the same for the one that follows it on a new connection. */
+  constructor(
+    live: Connection,
+    readonly key: string,
+    group: string,
+    memberId: string,
+  ) {
+    super(live, calls.lease, blank, { group, memberId });
+  }
+
+  /** Lets the broker lease so many more than are here. */
+  grant(room: number): void {
+    const creditRecords = room - this.credit;
+    if (creditRecords <= 0) return;
+    this.credit = room;
+    this.change({ creditRecords }).catch(() => (this.credit -= creditRecords));
+  }
+
+  protected receive(r: Reader): void {
+    const push = readLeasedPush(r);
+    for (const lease of push.leases)
+      this.credit -= Math.abs(Number(lease.nextOffset - lease.baseOffset));
+    if (this.credit < 0) throw new Malformed('more records are leased than there was credit for');
+    const partition = this.partitions.get(idOf(push));
+    partition?.receive(push);
+    if (partition && push.error) this.end(partition, PulseError.refused(push.error));
+  }
+}

@@ -1,0 +1,147 @@
+/** Being leased the records of a partition: "Queue groups" in docs/protocol/behaviour.md. */
+
+import { type Code, PartitionError, PulseError } from '../errors.js';
+import { idOf, type Place } from '../net/cluster.js';
+import type { Connection } from '../net/connection.js';
+import type { LeasedPush } from '../protocol/leased.js';
+import { Settlement } from '../protocol/settle.js';
+import { Batch } from '../records/batch.js';
+import type { ConsumerRecord } from '../records/record.js';
+import { Backoff, ignore } from '../waiting.js';
+import type { Leases } from './leases.js';
+import type { Leasing } from './leasing.js';
+import { QueueMessage } from './message.js';
+import { Settler } from './settler.js';
+
+/** After these the next assignment, heartbeat or attempt tells what has become of the partition. */
+const waitedOut = new Set<Code>([
+  'UNKNOWN_TOPIC',
+  'INVALID_PARTITION',
+  'STALE_EPOCH',
+  'UNKNOWN_GROUP',
+  'OFFSET_OUT_OF_RANGE',
+]);
+
+/** One partition under one membership. Once stopped it lives on until all is settled. */
+export class LeasedPartition {
+  readonly settler: Settler;
+  readonly held = new Set<QueueMessage>(); // leased and not settled
+  subscription: Leasing | undefined; // the last one that it was added to
+  attached = false; // it is there, and has taken up what an earlier connection left
+  private readonly running = new AbortController();
+  private readonly backoff = new Backoff(50, 2000);
+
+  constructor(
+    private readonly leases: Leases,
+    readonly place: Place & { ownerEpoch: bigint; group: string; memberId: string },
+  ) {
+    this.settler = new Settler(leases.cluster, place, leases.idle);
+    void this.run();
+  }
+
+  get stopped(): boolean {
+    return this.running.signal.aborted;
+  }
+
+  get busy(): boolean {
+    return this.held.size > 0 || this.settler.busy;
+  }
+
+  private async run(): Promise<void> {
+    const { cluster, options } = this.leases;
+    for (let begun = true; ;) {
+      try {
+        const start = begun ? -1n : await cluster.offset(this.place, options.start);
+        await cluster.withLeader('consume', this.place, (live) => this.lease(live, start));
+      } catch (thrown) {
+        const e = PulseError.from(thrown);
+        this.attached = false;
+        if (this.stopped) return;
+        if (e.code === 'OFFSET_OUT_OF_RANGE' && begun) {
+          begun = false; // the group has not begun in the partition
+        } else if (e.retriable || waitedOut.has(e.code)) {
+          await this.backoff.wait(e, this.running.signal);
+        } else {
+          this.leases.errors.push(new PartitionError(this.place, -1n, true, e));
+          this.leases.arrived.notify();
+          this.stop();
+          return;
+        }
+      }
+    }
+  }
+
+  private async lease(live: Connection, startOffset: bigint): Promise<never> {
+    const { leases, place } = this;
+    this.running.signal.throwIfAborted();
+    this.subscription = leases.subscription(live, place.group, place.memberId);
+    this.subscription.partitions.set(idOf(place), this);
+    const request = {
+      add: [{ ...place, leaderEpoch: -1, startOffset }],
+      ackTimeoutMs: leases.options.ackTimeout ?? 0,
+      workers: leases.options.concurrency,
+    };
+    const { ended } = await this.subscription.add(this, request, this.running.signal);
+    for (const message of this.held) message.keep();
+    await leases.idle.until(() => !this.settler.busy);
+    this.attached = true;
+    this.backoff.reset();
+    leases.grantSoon();
+    return ended;
+  }
+
+  receive(push: LeasedPush): void {
+    const records = new Map<bigint, ConsumerRecord>();
+    let absent = { outcome: Settlement.ack as number, reason: '' }; // compaction has taken it out
+    try {
+      for (const batch of Batch.split(push.batches)) {
+        for (const record of batch.records(this.place)) records.set(record.offset, record);
+      }
+    } catch (e) {
+      absent = { outcome: Settlement.nack, reason: 'it cannot be read' }; // and ends as dead
+      this.leases.cluster.settings.onError(PulseError.from(e, 'UNREADABLE'));
+    }
+    for (const lease of push.leases) {
+      for (let offset = lease.baseOffset; offset < lease.nextOffset; offset++) {
+        const record = records.get(offset);
+        if (record) {
+          const message = new QueueMessage(record, lease, push.timeoutMs, this);
+          this.held.add(message);
+          this.leases.ready.add(message);
+        } else {
+          this.settler.add(offset, { attempt: lease.attempt, delayMs: 0, ...absent }, ignore);
+        }
+      }
+    }
+    if (this.stopped) this.giveBack();
+    this.leases.arrived.notify();
+  }
+
+  forget(message: QueueMessage): void {
+    if (this.held.delete(message)) this.leases.forget(message);
+  }
+
+  /** Releases what the application has not been given. */
+  giveBack(): void {
+    for (const message of this.held) if (!message.begun) message.settle(Settlement.release, ignore);
+  }
+
+  /** Sees to the leases of which half has passed. */
+  tick(now: number): void {
+    for (const message of this.held) {
+      if (now < message.extendAt) continue;
+      if (!message.begun) message.settle(Settlement.release, ignore);
+      else if (now - message.begun > this.leases.options.handleTimeout) message.lose();
+      else if (this.attached || this.stopped) message.keep();
+    }
+  }
+
+  stop(): void {
+    if (this.stopped) return;
+    this.running.abort();
+    // Before that is done, what is released would be leased to this member again.
+    this.settler.after = this.subscription?.change({ remove: [this.place] }).catch(ignore);
+    this.subscription?.end(this);
+    this.giveBack();
+  }
+}

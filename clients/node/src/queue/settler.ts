@@ -1,0 +1,81 @@
+/** Telling the leader of one partition what became of leased records. */
+
+import { setImmediate } from 'node:timers/promises';
+
+import { PulseError } from '../errors.js';
+import type { Cluster, Place } from '../net/cluster.js';
+import type { SettledRange } from '../protocol/settle.js';
+import { calls } from '../protocol/tables.js';
+import { type Condition, retry } from '../waiting.js';
+
+const rangesMax = 1024;
+const alike = ['attempt', 'outcome', 'delayMs', 'reason'] as const;
+
+export type Done = (error: PulseError | undefined) => void;
+
+interface Range extends SettledRange {
+  done: Done[];
+}
+
+/** Has one SETTLE unanswered at a time, with all the outcomes that have gathered. */
+export class Settler {
+  busy = false;
+  /** What has to be answered first. */
+  after: Promise<unknown> | undefined;
+  private waiting: Range[] = [];
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly who: Place & { group: string; memberId: string },
+    private readonly idle: Condition,
+  ) {}
+
+  add(offset: bigint, what: Pick<SettledRange, (typeof alike)[number]>, done: Done): void {
+    this.waiting.push({ baseOffset: offset, nextOffset: offset + 1n, done: [done], ...what });
+    if (!this.busy) void this.run();
+  }
+
+  private async run(): Promise<void> {
+    this.busy = true;
+    await setImmediate();
+    while (this.waiting.length) {
+      await this.after;
+      const ranges = this.take();
+      const sent = retry(() => this.send(ranges), this.cluster.settings.requestTimeout);
+      const errors = await sent.catch((e: unknown) => ranges.map(() => PulseError.from(e)));
+      for (const [i, range] of ranges.entries()) for (const done of range.done) done(errors[i]);
+    }
+    this.busy = false;
+    this.idle.notify();
+  }
+
+  /** Joins neighbours with one outcome. A record's second one waits for the next request. */
+  private take(): Range[] {
+    const ranges: Range[] = [];
+    for (const next of this.waiting.splice(0).sort((a, b) => Number(a.baseOffset - b.baseOffset))) {
+      const last = ranges.at(-1);
+      if (last && (next.baseOffset < last.nextOffset || ranges.length === rangesMax)) {
+        this.waiting.push(next);
+      } else if (last?.nextOffset === next.baseOffset && alike.every((k) => last[k] === next[k])) {
+        last.nextOffset = next.nextOffset;
+        last.done.push(...next.done);
+      } else {
+        ranges.push(next);
+      }
+    }
+    return ranges;
+  }
+
+  private async send(ranges: Range[]): Promise<(PulseError | undefined)[]> {
+    try {
+      const answer = await this.cluster.withLeader('consume', this.who, (live) =>
+        live.ask(calls.settle, { ...this.who, ranges }),
+      );
+      return answer.ranges.map(({ error }) => (error.code ? PulseError.refused(error) : undefined));
+    } catch (e) {
+      if (e instanceof PulseError && e.details && e.code !== 'OVERLOADED')
+        return ranges.map(() => e);
+      throw e;
+    }
+  }
+}

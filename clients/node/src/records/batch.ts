@@ -1,0 +1,102 @@
+/** Reading record batches: docs/protocol/record-batch.md. */
+
+import { Malformed } from '../wire.js';
+import { decompress } from './codec.js';
+import { crc32c } from './crc.js';
+import type { ConsumerRecord, TopicPartition } from './record.js';
+
+/** Where the fields of a batch begin. */
+export const layout = {
+  length: 8,
+  epoch: 12,
+  magic: 16,
+  crc: 17,
+  attributes: 21,
+  lastDelta: 23,
+  baseTime: 27,
+  maxTime: 35,
+  producerId: 43,
+  producerEpoch: 51,
+  sequence: 53,
+  count: 57,
+  records: 61,
+} as const;
+
+const appendTime = 8;
+
+/** A batch whose checksum is right. */
+export class Batch {
+  readonly base: bigint;
+  readonly next: bigint;
+  readonly epoch: number;
+
+  constructor(private readonly data: Buffer) {
+    this.base = data.readBigInt64BE(0);
+    this.next = this.base + BigInt(data.readInt32BE(layout.lastDelta) + 1);
+    this.epoch = data.readInt32BE(layout.epoch);
+    const crc = crc32c(data.subarray(layout.attributes));
+    if (data[layout.magic] !== 2 || crc !== data.readUInt32BE(layout.crc)) {
+      throw new Malformed(`the checksum of the batch at offset ${String(this.base)} is wrong`);
+    }
+  }
+
+  /** Takes the batches of an answer apart. */
+  static split(bytes: Uint8Array): Batch[] {
+    const batches = [];
+    let rest = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    while (rest.length) {
+      const end = rest.length < layout.records ? 0 : layout.epoch + rest.readInt32BE(layout.length);
+      if (end < layout.records || end > rest.length) throw new Malformed('a batch ends too early');
+      batches.push(new Batch(rest.subarray(0, end)));
+      rest = rest.subarray(end);
+    }
+    return batches;
+  }
+
+  /** Unpacks the records from an offset on. */
+  records({ topic, partition }: TopicPartition, from = 0n): ConsumerRecord[] {
+    const attributes = this.data.readUInt16BE(layout.attributes);
+    const appended = attributes & appendTime;
+    const time = Number(this.data.readBigInt64BE(appended ? layout.maxTime : layout.baseTime));
+    const r = new Cursor(decompress(attributes & 7, this.data.subarray(layout.records)));
+    const records: ConsumerRecord[] = [];
+    const skipped = Number(from - this.base);
+    for (let left = this.data.readInt32BE(layout.count); left > 0; left--) {
+      const end = r.varint() + r.at;
+      r.at++; // attributes
+      const timestamp = time + r.varint() * (appended ? 0 : 1);
+      const delta = r.varint();
+      const key = r.bytes();
+      const value = r.bytes();
+      const headers: ConsumerRecord['headers'] = [];
+      for (let n = r.varint(); n > 0; n--) headers.push([r.bytes()?.toString() ?? '', r.bytes()]);
+      if (r.at !== end) throw new Malformed('a record is not as long as it claims');
+      const offset = this.base + BigInt(delta);
+      if (delta >= skipped)
+        records.push({ topic, partition, offset, timestamp, key, value, headers });
+    }
+    if (r.at !== r.data.length) throw new Malformed('a batch does not end with its last record');
+    return records;
+  }
+}
+
+class Cursor {
+  at = 0;
+
+  constructor(readonly data: Buffer) {}
+
+  varint(): number {
+    for (let n = 0, scale = 1; scale < 2 ** 70; scale *= 128) {
+      const byte = this.data[this.at++];
+      if (byte === undefined) break;
+      n += (byte & 0x7f) * scale;
+      if (byte < 0x80) return n & 1 ? -(n + 1) / 2 : n / 2;
+    }
+    throw new Malformed('a number of a record does not end');
+  }
+
+  bytes(): Buffer | null {
+    const size = this.varint();
+    return size < 0 ? null : this.data.subarray(this.at, (this.at += size));
+  }
+}

@@ -1,0 +1,194 @@
+// The adapter for the conformance kit: clients/conformance/README.md.
+import { readFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+
+import * as pulsemq from 'pulsemq';
+
+/** A request. Its names are in camel case, so that most of them are options as they are. */
+type Fields = pulsemq.ConnectOptions &
+  pulsemq.ProducerOptions &
+  pulsemq.GroupOptions &
+  pulsemq.QueueOptions &
+  Record<'brokers' | 'client' | 'topic' | 'group' | 'values' | 'setting' | 'secret', string> &
+  Partial<Record<'key' | 'headers' | 'config' | 'ca' | 'cert' | 'certKey' | 'user', string>> &
+  Record<'partition' | 'partitions' | 'offset' | 'before' | 'timestamp' | 'delay', number> & {
+    full?: 'refuse';
+    at: pulsemq.Start;
+    as: 'ack' | 'nack' | 'reject' | 'release' | 'extend';
+    reason?: string;
+  };
+
+type Verbs = Record<string, ((f: Fields) => unknown) | undefined>;
+
+const objects = new Map<string, Verbs>();
+
+const decode = (text = 'null'): Buffer | null =>
+  text === 'null' ? null : Buffer.from(text.slice(1), 'hex');
+const encode = (data: Buffer | null): string => (data ? `x${data.toString('hex')}` : 'null');
+const pairs = (text?: string): [string, string][] =>
+  text?.split(',').map((pair) => pair.split(':') as [string, string]) ?? [];
+const errorName = (e: unknown): string => (e instanceof pulsemq.PulseError ? e.code : 'OTHER');
+
+function show(r: pulsemq.ConsumerRecord): object {
+  const headers = r.headers.map(([name, value]) => `${encode(Buffer.from(name))}:${encode(value)}`);
+  return { ...r, key: encode(r.key), value: encode(r.value), headers };
+}
+
+function steps<T>(source: AsyncIterable<T>): () => Promise<T> {
+  let loop = source[Symbol.asyncIterator]();
+  return async () => {
+    try {
+      const step = await loop.next();
+      if (step.done) throw new pulsemq.PulseError('CLOSED', 'the loop has ended');
+      return step.value;
+    } catch (e) {
+      loop = source[Symbol.asyncIterator]();
+      throw e;
+    }
+  };
+}
+
+function producer(sdk: pulsemq.Producer): Verbs {
+  const results: Promise<string>[] = [];
+  const stored = (r: pulsemq.Result): string =>
+    [r.partition, r.offset ?? -1, r.durability].join(':');
+  return {
+    close: (f) => sdk.close(f.timeout),
+    results: async () => ({ results: await Promise.all(results.splice(0)) }),
+    submit: async ({ topic, values, partition, timestamp, ...f }) => {
+      const headers = pairs(f.headers).map(([k, v]): pulsemq.Header => [
+        String(decode(k)),
+        decode(v),
+      ]);
+      const options = { key: decode(f.key), headers, partition, timestamp };
+      for (const value of values.split(',')) {
+        const taken = sdk.submit(topic, decode(value), options);
+        results.push(taken.then((delivery) => delivery.result()).then(stored, errorName));
+        await Promise.allSettled([taken]);
+      }
+    },
+  };
+}
+
+function consumer(sdk: pulsemq.Consumer | pulsemq.GroupConsumer): Verbs {
+  const next = steps(sdk);
+  return {
+    close: (f) => sdk.close(f.timeout),
+    next: async () => show(await next()),
+    seek: (f) => {
+      sdk.seek(f.topic, f.partition, f.offset);
+    },
+    pause: (f) => {
+      sdk.pause(f.topic, f.partition);
+    },
+    resume: (f) => {
+      sdk.resume(f.topic, f.partition);
+    },
+  };
+}
+
+function group(client: pulsemq.Client, f: Fields): Verbs {
+  let [assigned, revoked, lost] = [0, 0, 0];
+  const sdk = client.groupConsumer(f.group, f.topic, {
+    ...f,
+    onAssigned: ({ length }) => (assigned += length),
+    onRevoked: ({ length }) => (revoked += length),
+    onLost: ({ length }) => (lost += length),
+  });
+  return {
+    ...consumer(sdk),
+    commit: () => sdk.commit(),
+    assignment: () => ({ owned: assigned - revoked - lost, revoked, lost }),
+  };
+}
+
+function queue(sdk: pulsemq.QueueConsumer): Verbs {
+  const next = steps(sdk);
+  let last: pulsemq.QueueMessage;
+  return {
+    close: (f) => sdk.close(f.timeout),
+    next: async () => ({ ...show((last = await next()).record), attempt: last.attempt }),
+    settle: (f) => (f.as === 'reject' ? last.reject(f.reason) : last[f.as](f.delay, f.reason)),
+  };
+}
+
+function administration(admin: pulsemq.Admin): Verbs {
+  const topic = (f: Fields): pulsemq.TopicOptions => ({
+    partitions: f.partitions,
+    config: Object.fromEntries(pairs(f.config)),
+  });
+  return {
+    create_topic: (f) => admin.createTopic(f.topic, topic(f)),
+    alter_topic: (f) => admin.alterTopic(f.topic, topic(f)),
+    delete_topic: (f) => admin.deleteTopic(f.topic),
+    describe_topic: async (f) => {
+      const { partitions, configs } = await admin.describeTopic(f.topic);
+      return {
+        partitions: partitions.length,
+        setting: configs.find((c) => c.key === f.setting)?.value,
+      };
+    },
+    topics: async () => ({ names: (await admin.topics()).map((t) => t.name) }),
+    groups: async () => ({ names: (await admin.groups()).map((g) => g.group) }),
+    offsets: async (f) => ({ offsets: await admin.offsets(f.topic, f.at) }),
+    delete_records: (f) => admin.deleteRecords(f.topic, f.partition, f.before),
+    describe_group: async (f) => ({ members: (await admin.describeGroup(f.group)).members.length }),
+    group_offsets: async (f) => ({
+      offsets: (await admin.groupOffsets(f.group)).map((p) => p.committed),
+    }),
+    seek_group: (f) => admin.seekGroup(f.group, f.topic, { [f.partition]: f.offset }),
+    delete_group: (f) => admin.deleteGroup(f.group),
+    describe_queue: async (f) => {
+      const all = await admin.describeQueue(f.group);
+      const sum = (of: 'available' | 'leased'): bigint => all.reduce((n, p) => n + p[of], 0n);
+      return { available: sum('available'), leased: sum('leased') };
+    },
+  };
+}
+
+async function connect(given: Fields): Promise<Verbs> {
+  const [ca, cert, key] = [given.ca, given.cert, given.certKey].map((p) => p && readFileSync(p));
+  if (ca) given.tls = { ca, cert, key };
+  if (given.user) given.credentials = { user: given.user, secret: given.secret };
+  const sdk = await pulsemq.connect(given.brokers, given);
+  return {
+    ...administration(sdk.admin),
+    close: (f) => sdk.close(f.timeout),
+    producer: (f) => producer(sdk.producer({ ...f, whenFull: f.full ?? 'wait' })),
+    consumer: async (f) => consumer(await sdk.consumer(f.topic, f)),
+    group: (f) => group(sdk, f),
+    queue: (f) => queue(sdk.queueConsumer(f.group, f.topic, f)),
+  };
+}
+
+function parse(pair: string): [string, unknown] {
+  const [name = '', text = ''] = pair.split(/=(.*)/);
+  const camel = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+  if (text.startsWith('time:')) return [camel, new Date(Number(text.slice(5)))];
+  return [camel, /^\d+$/.test(text) ? Number(text) : text];
+}
+
+async function call(name: string, verb: string, f: Fields): Promise<unknown> {
+  const makes = ['connect', 'producer', 'consumer', 'group', 'queue'].includes(verb);
+  const work = verb === 'connect' ? connect : objects.get(makes ? f.client : name)?.[verb];
+  if (!work) return { error: 'UNSUPPORTED' };
+  try {
+    const answer = await work(f);
+    if (!makes) return answer;
+    objects.set(name, answer as Verbs);
+    return {};
+  } catch (e) {
+    const { retriable, stopped } = e as Partial<pulsemq.PartitionError>;
+    return { error: errorName(e), retriable, stopped, text: JSON.stringify(String(e)) };
+  }
+}
+
+for await (const line of createInterface(process.stdin)) {
+  const [id, name = '', verb = '', ...fields] = line.split(' ');
+  void call(name, verb, Object.fromEntries(fields.map(parse)) as unknown as Fields).then(
+    (answer) => {
+      console.log(id, ...Object.entries(answer ?? {}).map(([k, v]) => `${k}=${String(v)}`));
+    },
+  );
+}
+process.exit();

@@ -1,0 +1,88 @@
+// What the conformance kit does not reach: loops, signals, handlers, hooks and wrong arguments.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { inspect } from 'node:util';
+
+import { connect, type Interceptor } from 'pulsemq';
+
+import { startBroker } from './broker.js';
+
+const broker = await startBroker();
+const reported: string[] = [];
+const client = await connect(broker.address, { onError: (e) => reported.push(e.message) });
+after(() => client.close().then(broker.stop));
+
+async function fill(topic: string, count: number): Promise<void> {
+  await client.admin.createTopic(topic, { partitions: 1, config: { 'queue.backoff.ms': '1' } });
+  const producer = client.producer({ bufferBytes: 1000 });
+  const sent = Array.from({ length: count }, (_, i) => producer.send(topic, String(i)));
+  assert.equal(await producer.close(), 0);
+  assert.deepEqual(
+    (await Promise.all(sent)).map((r) => Number(r.offset)),
+    [...sent.keys()],
+  );
+}
+
+void test('sends that nobody awaits keep their order, and close waits for them', () =>
+  fill('order', 1000));
+
+void test('the record at which a loop is left comes again; a signal ends it in order', async () => {
+  await fill('left', 4);
+  const group = client.groupConsumer('left', 'left', {
+    onAssigned: () => {
+      group.seek('left', 0, 1);
+    },
+  });
+  const seen: string[] = [];
+  for await (const record of group) if (seen.push(String(record.value)) === 2) break;
+  const stop = new AbortController();
+  for await (const record of group.records(stop)) {
+    seen.push(String(record.value));
+    stop.abort();
+  }
+  await group.close();
+  assert.deepEqual(seen, ['1', '2', '2']);
+  assert.equal((await client.admin.groupOffsets('left'))[0]?.committed, 3n);
+});
+
+void test('handle works on several at a time, and what it throws at comes again', async () => {
+  await fill('jobs', 3);
+  const queue = client.queueConsumer('jobs', 'jobs', { concurrency: 3 });
+  const [waiting, done, stop] = [[] as (() => void)[], [] as string[], new AbortController()];
+  await queue.handle(async ({ value, attempt }) => {
+    await new Promise<void>((resolve) => {
+      if (waiting.push(resolve) >= 3) for (const wake of waiting) wake();
+    });
+    if (String(value) === '1' && attempt === 1) throw new Error('busy');
+    if (done.push(`${String(value)}:${attempt}`) === 3) stop.abort();
+  }, stop);
+  await queue.close();
+  assert.deepEqual([done.sort(), reported], [['0:1', '1:2', '2:1'], ['busy']]);
+  assert.equal((await client.admin.describeQueue('jobs'))[0]?.lowOffset, 3n);
+});
+
+void test('interceptors carry a trace from sender to receiver', async () => {
+  await fill('traced', 0);
+  const seen: unknown[] = [];
+  const tracing: Interceptor = {
+    onSend(_, headers) {
+      headers.push(['traceparent', '00-1']);
+      return (result) => seen.push('offset' in result && result.offset);
+    },
+    onReceive: (record, group) => seen.push(String(record.headers), group),
+  };
+  await using traced = await connect(broker.address, { interceptors: [tracing], token: 'hush' });
+  await traced.producer().send('traced', 'v', { headers: { a: 'b' } });
+  await traced.groupConsumer('tracer', 'traced').poll();
+  assert.deepEqual(seen, [0n, 'a,b,traceparent,00-1', 'tracer']);
+  assert.equal(inspect(traced, { depth: 10 }).includes('hush'), false);
+});
+
+void test('wrong arguments are refused by name', async () => {
+  await fill('wrong', 0);
+  assert.throws(() => client.producer({ batchBytes: NaN }), /batchBytes is NaN/);
+  assert.throws(() => client.producer({ compression: 'rar' as never }), /one of none, gzip/);
+  await assert.rejects(client.producer().send('wrong', {} as never), /bytes, a string or null/);
+  await assert.rejects(client.admin.deleteRecords('wrong', 0, 2 ** 53), /a bigint/);
+  await assert.rejects(connect(`mq://${broker.address}`, { tls: {} }), /write mqs/);
+});

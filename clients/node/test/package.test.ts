@@ -1,0 +1,32 @@
+// The README's programs and the shop run with the packed package, without its optional packages.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { test } from 'node:test';
+
+import { startBroker } from './broker.js';
+
+void test('the package is installed and used', async (t) => {
+  const { address, folder, stop } = await startBroker();
+  t.after(stop);
+  const run = (command: string, ...flags: string[]): string =>
+    execFileSync(command, flags, { cwd: folder, encoding: 'utf8', timeout: 120_000 }).trim();
+  const program = (source: string): string[] => {
+    writeFileSync(`${folder}/program.mjs`, source.replace('localhost:9090', address));
+    return run('node', 'program.mjs', address).split('\n');
+  };
+  writeFileSync(`${folder}/package.json`, '{}');
+  const packed = run('npm', 'pack', '--silent', '--ignore-scripts', process.cwd());
+  run('npm', 'install', '--omit=optional', '--prefer-offline', '--no-audit', `./${packed}`);
+
+  assert.equal(run('node', '-p', 'typeof require("pulsemq").connect'), 'function');
+  const blocks = readFileSync('README.md', 'utf8').match(/(?<=```js\n)[^]*?(?=```)/g) ?? [];
+  assert.deepEqual(blocks.flatMap(program), ['0n two chairs', 'bill anna', 'mail anna 1']);
+  assert.deepEqual(program(readFileSync('build/examples/shop.js', 'utf8')), [
+    'billed anna for two chairs',
+    'billed bert for a table',
+    'mailed anna in attempt 2',
+    'replayed the mail to bert',
+    'mailed bert in attempt 1',
+  ]);
+});
