@@ -1,0 +1,236 @@
+//! The adapter for the conformance kit: `clients/conformance/README.md`.
+
+mod fields;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use fields::{Fields, decode};
+use pulsemq::*;
+
+enum Object {
+    Client(Client),
+    Producer(Producer, tokio::sync::Mutex<Vec<Result<Delivery>>>),
+    Consumer(Consumer),
+    Group(GroupConsumer, Arc<Mutex<[usize; 3]>>), // partitions by Rebalance
+    Queue(QueueConsumer, tokio::sync::Mutex<Option<QueueMessage>>),
+}
+
+static OBJECTS: Mutex<BTreeMap<String, Arc<Object>>> = Mutex::new(BTreeMap::new());
+
+const CLOSED: &str = "error=CLOSED";
+const UNSUPPORTED: &str = "error=UNSUPPORTED";
+
+fn done<T>(_: T) -> String {
+    String::new()
+}
+
+fn list(name: &str, items: impl IntoIterator<Item: ToString>) -> String {
+    format!("{name}={}", items.into_iter().map(|i| i.to_string()).collect::<Vec<_>>().join(","))
+}
+
+fn encode(data: Option<&[u8]>) -> String {
+    data.map_or("null".into(), |data| format!("x{:x}", bytes::Bytes::copy_from_slice(data)))
+}
+
+fn show(r: &Record) -> String {
+    let Record { partition, offset, timestamp, .. } = r;
+    let header = |(k, v): &Header| encode(Some(k.as_bytes())) + ":" + &encode(v.as_deref());
+    let (key, value) = (encode(r.key.as_deref()), encode(r.value.as_deref()));
+    let place = format!("partition={partition} offset={offset} timestamp={timestamp}");
+    format!("{place} key={key} value={value} {}", list("headers", r.headers.iter().map(header)))
+}
+
+fn error_name(e: &Error) -> &'static str {
+    match e.kind() {
+        ErrorKind::Refused(code) => code.info().map_or("OTHER", |info| info.0),
+        ErrorKind::Closed => "CLOSED",
+        ErrorKind::BufferFull => "BUFFER_FULL",
+        ErrorKind::DeliveryTimeout => "DELIVERY_TIMEOUT",
+        ErrorKind::Unreachable => "UNREACHABLE",
+        _ => "OTHER",
+    }
+}
+
+async fn administer(admin: Admin, verb: &str, f: &Fields) -> Result<String> {
+    let (topic, group, config) = (f.text("topic"), f.text("group"), &f.pairs("config"));
+    let (partition, partitions) = (f.number("partition"), f.number("partitions"));
+    match verb {
+        "create_topic" => admin
+            .create_topic(topic, TopicOptions { partitions, replicas: 0, config })
+            .await
+            .map(done),
+        "alter_topic" => admin.alter_topic(topic, f.get("partitions"), config, &[]).await.map(done),
+        "delete_topic" => admin.delete_topic(topic).await.map(done),
+        "describe_topic" => {
+            let found = admin.describe_topic(topic).await?;
+            let values =
+                found.configs.iter().filter(|c| c.key == f.text("setting")).map(|c| &c.value);
+            Ok(format!("partitions={} {}", found.partitions.len(), list("setting", values)))
+        }
+        "topics" => Ok(list("names", admin.topics().await?.iter().map(|t| &t.name))),
+        "groups" => Ok(list("names", admin.groups().await?.iter().map(|g| &g.group))),
+        "offsets" => Ok(list("offsets", admin.offsets(topic, f.start("at")).await?)),
+        "delete_records" => {
+            admin.delete_records(topic, partition, f.number("before")).await.map(done)
+        }
+        "describe_group" => Ok(list("members", [admin.describe_group(group).await?.members.len()])),
+        "group_offsets" => {
+            Ok(list("offsets", admin.group_offsets(group).await?.values().map(|p| p.committed)))
+        }
+        "seek_group" => admin
+            .seek_group(group, topic, &[(partition, f.number("offset"))], false)
+            .await
+            .map(done),
+        "delete_group" => admin.delete_group(group).await.map(done),
+        "describe_queue" => {
+            let all = admin.describe_queue(group).await?;
+            let sums = all.values().fold((0, 0), |(a, l), p| (a + p.available, l + p.leased));
+            Ok(format!("available={} leased={}", sums.0, sums.1))
+        }
+        _ => Ok(UNSUPPORTED.into()),
+    }
+}
+
+async fn submit(producer: &Producer, taken: &mut Vec<Result<Delivery>>, f: &Fields) {
+    let name = |hex| String::from_utf8_lossy(&decode(hex).unwrap_or_default()).into_owned();
+    for value in f.text("values").split(',') {
+        let (key, value) = (decode(f.text("key")), decode(value));
+        let headers = f
+            .pairs("headers")
+            .into_iter()
+            .map(|(k, v)| (name(k), decode(v).map(Into::into)))
+            .collect();
+        let message = Message {
+            topic: f.text("topic"),
+            partition: f.get("partition"),
+            timestamp: f.get("timestamp"),
+            key: key.as_deref(),
+            value: value.as_deref(),
+            headers,
+        };
+        taken.push(producer.submit(message).await);
+    }
+}
+
+async fn results(taken: Vec<Result<Delivery>>) -> String {
+    let mut results = Vec::new();
+    for delivery in taken {
+        results.push(match async { delivery?.await }.await {
+            Ok(Stored { partition, offset, durability }) => {
+                let durability = ["none", "batch", "sync"][usize::from(durability.0)];
+                format!("{partition}:{}:{durability}", offset.unwrap_or(-1))
+            }
+            Err(e) => error_name(&e).into(),
+        });
+    }
+    list("results", results)
+}
+
+async fn read(reader: &Reader, verb: &str, f: &Fields) -> Result<String> {
+    let (topic, partition) = (f.text("topic"), f.number("partition"));
+    match verb {
+        "next" => Ok(reader.recv().await.transpose()?.as_ref().map_or(CLOSED.into(), show)),
+        "seek" => reader.seek(topic, partition, f.number("offset")).map(done),
+        "pause" => reader.pause(topic, partition).map(done),
+        "resume" => reader.resume(topic, partition).map(done),
+        _ => Ok(UNSUPPORTED.into()),
+    }
+}
+
+fn settle(last: &mut Option<QueueMessage>, f: &Fields) -> Settling {
+    let (message, delay) =
+        (last.take().expect("next comes first"), f.time("delay").unwrap_or_default());
+    match f.text("as") {
+        "nack" => message.nack(delay, f.text("reason")),
+        "reject" => message.reject(f.text("reason")),
+        "release" => message.release(),
+        "extend" => last.insert(message).extend(delay),
+        _ => message.ack(),
+    }
+}
+
+async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
+    let timeout = f.time("timeout").unwrap_or_default();
+    match (object, verb) {
+        (Object::Client(client), "close") => client.close_within(timeout).await,
+        (Object::Client(client), _) => return administer(client.admin(), verb, f).await,
+        (Object::Producer(producer, _), "close") => _ = producer.close_within(timeout).await,
+        (Object::Producer(p, taken), "submit") => submit(p, &mut *taken.lock().await, f).await,
+        (Object::Producer(_, taken), _) => {
+            return Ok(results(taken.lock().await.split_off(0)).await);
+        }
+        (Object::Consumer(consumer), "close") => consumer.close().await,
+        (Object::Consumer(consumer), _) => return read(consumer, verb, f).await,
+        (Object::Group(group, _), "close") => group.close_within(timeout).await,
+        (Object::Group(group, _), "commit") => group.commit().await?,
+        (Object::Group(_, told), "assignment") => {
+            let [assigned, revoked, lost] = *told.lock().unwrap();
+            return Ok(format!(
+                "owned={} revoked={revoked} lost={lost}",
+                assigned - revoked - lost
+            ));
+        }
+        (Object::Group(group, _), _) => return read(group, verb, f).await,
+        (Object::Queue(queue, _), "close") => queue.close_within(timeout).await,
+        (Object::Queue(_, last), "settle") => settle(&mut *last.lock().await, f).await?,
+        (Object::Queue(queue, last), _) => {
+            let mut last = last.lock().await;
+            last.take().map(QueueMessage::ack); // a loop in Rust says that itself
+            *last = queue.recv().await.transpose()?;
+            return Ok(last
+                .as_ref()
+                .map_or(CLOSED.into(), |m| format!("attempt={} {}", m.attempt(), show(m))));
+        }
+    }
+    Ok(String::new())
+}
+
+async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
+    let find = |name: &str| OBJECTS.lock().unwrap()[name].clone();
+    let client = || match &*find(f.text("client")) {
+        Object::Client(client) => client.clone(),
+        _ => panic!("that is no client"),
+    };
+    let (group, topics) = (f.text("group"), &[f.text("topic")]);
+    let made = match verb {
+        "connect" => Object::Client(Client::connect_with(f.text("brokers"), f.connect()?).await?),
+        "producer" => Object::Producer(client().producer(f.producer())?, Default::default()),
+        "consumer" => Object::Consumer(client().consumer(topics, f.consumer()).await?),
+        "queue" => Object::Queue(client().queue_consumer(group, topics, f.queue())?, None.into()),
+        "group" => {
+            let told = Arc::new(Mutex::new([0; 3]));
+            let counts = told.clone();
+            let options = f.group(Arc::new(move |what, all, _| {
+                counts.lock().unwrap()[what as usize] += all.len()
+            }));
+            Object::Group(client().group_consumer(group, topics, options)?, told)
+        }
+        _ => return call(&find(name), verb, f).await,
+    };
+    Ok(done(OBJECTS.lock().unwrap().insert(name.into(), made.into())))
+}
+
+fn main() -> std::io::Result<()> {
+    let runtime = tokio::runtime::Runtime::new()?;
+    for line in std::io::stdin().lines() {
+        let line = line?;
+        runtime.spawn(async move {
+            let words: Vec<_> = line.split(' ').collect();
+            let fields = Fields(
+                words
+                    .iter()
+                    .filter_map(|w| w.split_once('='))
+                    .map(|(k, v)| (k.into(), v.into()))
+                    .collect(),
+            );
+            let answer = serve(words[1], words[2], &fields).await.unwrap_or_else(|e| {
+                let stopped = list("stopped", e.notice().map(|n| n.goes_on_at.is_none()));
+                let (name, text) = (error_name(&e), e.to_string());
+                format!("error={name} retriable={} {stopped} text={text:?}", e.retriable())
+            });
+            println!("{} {answer}", words[0]);
+        });
+    }
+    Ok(())
+}

@@ -1,0 +1,66 @@
+//! A small shop: orders, a billing group, a mail queue with retries and replayed dead letters.
+//!
+//! `cargo run --example shop mq://localhost:9090`
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use pulsemq::{Client, Message, Producer, Result, TopicOptions};
+
+fn text(bytes: &Option<Bytes>) -> String {
+    String::from_utf8_lossy(bytes.as_deref().unwrap_or_default()).into()
+}
+
+async fn bill(client: &Client, producer: &Producer, orders: usize) -> Result<()> {
+    let billing = client.group_consumer("billing", &["orders"], Default::default())?;
+    // A service would say: while let Some(order) = billing.recv().await
+    for _ in 0..orders {
+        let Some(order) = billing.recv().await.transpose()? else { break };
+        println!("billed {} for {}", text(&order.key), text(&order.value));
+        producer.send(Message::new("mails", &text(&order.key))).await?;
+    }
+    billing.commit().await
+}
+
+async fn mail(client: &Client, known: &[&str], deliveries: usize) -> Result<()> {
+    let mails = client.queue_consumer("mailers", &["mails"], Default::default())?;
+    for _ in 0..deliveries {
+        let Some(message) = mails.recv().await.transpose()? else { break };
+        let customer = text(&message.value);
+        if !known.contains(&customer.as_str()) {
+            message.reject("no such address").await?;
+        } else if customer == "anna" && message.attempt() == 1 {
+            message.nack(Duration::from_millis(100), "her server is busy").await?;
+        } else {
+            println!("mailed {customer} in attempt {}", message.attempt());
+            message.ack().await?;
+        }
+    }
+    mails.close().await;
+    Ok(())
+}
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    let client = Client::connect(&std::env::args().nth(1).unwrap_or_default()).await?;
+    let (admin, single) = (client.admin(), TopicOptions { partitions: 1, ..Default::default() });
+    admin.create_topic("orders", single).await?;
+    admin.create_topic("mails.dead", single).await?;
+    let config = &[("dead.letter.topic", "mails.dead")];
+    admin.create_topic("mails", TopicOptions { config, ..single }).await?;
+
+    let producer = client.producer(Default::default())?;
+    producer.send(Message::new("orders", "two chairs").key("anna")).await?;
+    producer.send(Message::new("orders", "a table").key("bert")).await?;
+    bill(&client, &producer, 2).await?;
+    mail(&client, &["anna"], 3).await?;
+
+    if let Some(letter) = client.consumer(&["mails.dead"], Default::default()).await?.recv().await {
+        let customer = text(&letter?.value);
+        producer.send(Message::new("mails", &customer)).await?;
+        println!("replayed the mail to {customer}");
+    }
+    mail(&client, &["anna", "bert"], 1).await?;
+    client.close().await;
+    Ok(())
+}

@@ -1,0 +1,268 @@
+//! Administration of topics and groups.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::error::{check, exactly};
+use crate::net::{Cluster, Role, Topic};
+use crate::protocol::*;
+use crate::waiting::retry;
+use crate::{Result, Start, TopicPartition};
+
+/// Of a new topic. Zero takes the broker's default.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TopicOptions<'a> {
+    /// How many it has.
+    pub partitions: u32,
+    /// On how many brokers each of them lies.
+    pub replicas: u16,
+    /// Settings such as `("retention.ms", "7d")`.
+    pub config: &'a [(&'a str, &'a str)],
+}
+
+/// Questions are repeated until the request timeout; changes are sent once.
+#[derive(Clone)]
+pub struct Admin(pub(crate) Arc<Cluster>);
+
+fn settings(config: &[(&str, &str)]) -> Vec<TopicConfig> {
+    config
+        .iter()
+        .map(|&(key, value)| TopicConfig { key: key.into(), value: value.into() })
+        .collect()
+}
+
+impl Admin {
+    fn timeout(&self) -> Duration {
+        self.0.options().request_timeout
+    }
+
+    async fn change<R: Request>(&self, topic: &str, request: R) -> Result<()> {
+        retry(self.timeout(), || self.0.any(Role::Produce)).await?.ask(&request).await?;
+        self.0.doubt(topic);
+        Ok(())
+    }
+
+    async fn ask<R: Request>(&self, node: u32, request: &R) -> Result<R::Response> {
+        self.0.node(Role::Produce, node).await?.ask(request).await
+    }
+
+    async fn topic(&self, name: &str) -> Result<Arc<Topic>> {
+        self.0.doubt(name);
+        retry(self.timeout(), || self.0.topic(name)).await
+    }
+
+    /// Creates a topic.
+    pub async fn create_topic(&self, name: &str, options: TopicOptions<'_>) -> Result<()> {
+        let TopicOptions { partitions, replicas, config } = options;
+        let request = CreateTopicRequest {
+            name: name.into(),
+            partitions,
+            replicas,
+            configs: settings(config),
+            ..Default::default()
+        };
+        self.change(name, request).await
+    }
+
+    /// Gives a topic more partitions, sets settings, and sets others back to the broker's default.
+    pub async fn alter_topic(
+        &self,
+        name: &str,
+        partitions: Option<u32>,
+        set: &[(&str, &str)],
+        unset: &[&str],
+    ) -> Result<()> {
+        let request = AlterTopicRequest {
+            name: name.into(),
+            partitions: partitions.unwrap_or(0),
+            set: settings(set),
+            unset: unset.iter().map(|key| key.to_string()).collect(),
+            ..Default::default()
+        };
+        self.change(name, request).await
+    }
+
+    /// Deletes a topic with all of its records.
+    pub async fn delete_topic(&self, name: &str) -> Result<()> {
+        self.change(name, DeleteTopicRequest { name: name.into(), ..Default::default() }).await
+    }
+
+    /// Gives a topic's settings, and its partitions as their leaders see them.
+    pub async fn describe_topic(&self, name: &str) -> Result<DescribeTopicResponse> {
+        let request = DescribeTopicRequest { name: name.into(), ..Default::default() };
+        let mut found = retry(self.timeout(), || async {
+            self.0.any(Role::Produce).await?.ask(&request).await
+        })
+        .await?;
+        let others: BTreeSet<_> = found
+            .partitions
+            .iter()
+            .filter(|p| p.error.code != Code::NONE)
+            .map(|p| p.leader)
+            .collect();
+        for node in others {
+            // Those of a broker that does not answer keep their errors.
+            let theirs = self.ask(node, &request).await.unwrap_or_default().partitions;
+            for (known, better) in found.partitions.iter_mut().zip(theirs) {
+                if better.leader == node {
+                    *known = better;
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Lists all topics.
+    pub async fn topics(&self) -> Result<Vec<MetadataTopic>> {
+        let (mut topics, mut request) = (Vec::new(), MetadataRequest::default());
+        loop {
+            let page = retry(self.timeout(), || self.0.metadata(&request)).await?;
+            topics.extend(page.topics);
+            request.cursor = page.cursor;
+            if request.cursor.is_empty() {
+                return Ok(topics);
+            }
+        }
+    }
+
+    /// Gives the offset at which a consumer would start, for each partition.
+    pub async fn offsets(&self, topic: &str, at: Start) -> Result<Vec<i64>> {
+        let mut offsets = Vec::new();
+        for place in self.topic(topic).await?.places() {
+            offsets.push(retry(self.timeout(), || self.0.offset(&place, at)).await?);
+        }
+        Ok(offsets)
+    }
+
+    /// Drops the records before an offset, and gives the first offset that is left.
+    pub async fn delete_records(&self, topic: &str, partition: u32, before: i64) -> Result<i64> {
+        let place = self.topic(topic).await?.place(partition);
+        let request = DeleteRecordsRequest {
+            topic_id: place.topic_id,
+            partition,
+            leader_epoch: -1,
+            before_offset: before,
+            ..Default::default()
+        };
+        Ok(self
+            .0
+            .with_leader(Role::Produce, &place, |live| live.ask(&request))
+            .await?
+            .log_start_offset)
+    }
+
+    /// Lists all groups.
+    pub async fn groups(&self) -> Result<Vec<ListedGroup>> {
+        retry(self.timeout(), || self.list_groups()).await
+    }
+
+    async fn list_groups(&self) -> Result<Vec<ListedGroup>> {
+        let mut groups = Vec::new();
+        self.0.doubt(Cluster::GROUPS);
+        let Some(topic) = self.0.groups_topic().await? else { return Ok(groups) };
+        let nodes: BTreeSet<_> = topic.partitions.iter().map(|p| p.leader).collect();
+        for node in nodes {
+            let mut next = Some(Default::default());
+            while let Some(cursor) = next {
+                let page =
+                    self.ask(node, &ListGroupsRequest { cursor, ..Default::default() }).await?;
+                groups.extend(page.groups);
+                next = Some(page.cursor).filter(|cursor| !cursor.is_empty());
+            }
+        }
+        Ok(groups)
+    }
+
+    /// Gives a group's state, and its members with their partitions.
+    pub async fn describe_group(&self, group: &str) -> Result<DescribeGroupResponse> {
+        let request = DescribeGroupRequest { group: group.into() };
+        retry(self.timeout(), || self.0.ask_coordinator(group, request.clone(), Duration::ZERO))
+            .await
+    }
+
+    /// Says how far a group has come.
+    pub async fn group_offsets(
+        &self,
+        group: &str,
+    ) -> Result<BTreeMap<TopicPartition, FetchOffsetsResult>> {
+        let request = FetchOffsetsRequest { group: group.into(), all: true, ..Default::default() };
+        retry(self.timeout(), || {
+            self.ask_leaders(&request, |a| a.items, |p| (p.topic_id, p.partition))
+        })
+        .await
+    }
+
+    /// Counts what a queue group has available, leased and dead.
+    pub async fn describe_queue(
+        &self,
+        group: &str,
+    ) -> Result<BTreeMap<TopicPartition, QueuePartition>> {
+        let request = DescribeQueueRequest { group: group.into(), all: true, ..Default::default() };
+        retry(self.timeout(), || {
+            self.ask_leaders(&request, |a| a.items, |p| (p.topic_id, p.partition))
+        })
+        .await
+    }
+
+    /// Puts together the items of each broker that leads something.
+    async fn ask_leaders<R: Request, T>(
+        &self,
+        request: &R,
+        items: fn(R::Response) -> Vec<T>,
+        key: fn(&T) -> ([u8; 16], u32),
+    ) -> Result<BTreeMap<TopicPartition, T>> {
+        let (topics, mut all) = (self.topics().await?, BTreeMap::new());
+        let names: HashMap<_, _> = topics.iter().map(|t| (t.topic_id, t.name.as_str())).collect();
+        let nodes: BTreeSet<_> =
+            topics.iter().flat_map(|t| &t.partitions).map(|p| p.leader).collect();
+        for node in nodes.range(1..) {
+            for item in items(self.ask(*node, request).await?) {
+                let (id, partition) = key(&item);
+                let topic = names.get(&id).copied().unwrap_or_default().into();
+                all.insert(TopicPartition { topic, partition }, item);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Sets where a group goes on, by partition. It has no members, or `force` removes them.
+    pub async fn seek_group(
+        &self,
+        group: &str,
+        topic: &str,
+        offsets: &[(u32, i64)],
+        force: bool,
+    ) -> Result<()> {
+        let (topic, fence) =
+            (self.topic(topic).await?, FenceGroupRequest { group: group.into(), force });
+        // Twice does no harm.
+        let fenced =
+            retry(self.timeout(), || self.0.ask_coordinator(group, fence.clone(), Duration::ZERO))
+                .await?;
+        for &(partition, offset) in offsets {
+            let item = CommitOffsetItem {
+                topic_id: topic.id,
+                partition,
+                owner_epoch: fenced.epoch,
+                offset,
+                last_epoch: -1,
+                ..Default::default()
+            };
+            let request =
+                CommitOffsetRequest { group: group.into(), seek: true, items: vec![item] };
+            let place = topic.place(partition);
+            let [result] = exactly(
+                self.0.with_leader(Role::Produce, &place, |live| live.ask(&request)).await?.items,
+            )?;
+            check(&result.error)?;
+        }
+        Ok(())
+    }
+
+    /// Deletes a group without members, and what it has committed.
+    pub async fn delete_group(&self, group: &str) -> Result<()> {
+        let request = DeleteGroupRequest { group: group.into() };
+        self.0.ask_coordinator(group, request, Duration::ZERO).await.map(drop)
+    }
+}

@@ -1,0 +1,78 @@
+//! Reading partitions without a group.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::reader::{Reader, reads};
+use super::state::at;
+use crate::error::require;
+use crate::lifetime::Lifetime;
+use crate::net::Cluster;
+use crate::waiting::retry;
+use crate::{ConsumerOptions, Result, Start};
+
+/// Reads all partitions of some topics, each in order: a `Stream`, with the calls of [`Reader`].
+///
+/// Where it stands is kept by nobody but itself: a program that wants to go on after a restart
+/// stores offsets with its results, and seeks.
+pub struct Consumer {
+    reader: Reader,
+    lifetime: Lifetime,
+}
+
+reads!(Consumer);
+
+impl Consumer {
+    pub(crate) async fn open(
+        cluster: &Arc<Cluster>,
+        topics: &[&str],
+        options: ConsumerOptions,
+    ) -> Result<Self> {
+        require(!topics.is_empty(), "no topic is named")?;
+        let (start, reader) = (options.start, Reader::new(cluster, None, options)?);
+        let topics: Vec<_> = topics.iter().map(|name| name.to_string()).collect();
+        let (begun, when_begun) = tokio::sync::oneshot::channel();
+        let (ending, growing) = (reader.clone(), reader.clone());
+        let task = cluster.spawn(async move {
+            let options = growing.0.cluster.options();
+            _ = begun.send(retry(options.request_timeout, || add(&growing, &topics, start)).await);
+            loop {
+                tokio::time::sleep(options.metadata_age).await;
+                // All records of a partition that a topic has gained are new. What fails here is
+                // told by the partitions that are read.
+                _ = add(&growing, &topics, Start::Earliest).await;
+            }
+        });
+        let lifetime = Lifetime::new(cluster, |_, _| async move {
+            drop(task);
+            ending.stop().await;
+        });
+        when_begun
+            .await
+            .map_err(|_| crate::ErrorKind::Closed.because("the client is closed"))??;
+        Ok(Self { reader, lifetime })
+    }
+
+    /// Stops reading, as dropping it does; whoever waits for a record gets `None`.
+    pub async fn close(&self) {
+        self.lifetime.close(Duration::ZERO).await;
+    }
+}
+
+async fn add(reader: &Reader, topics: &[String], start: Start) -> Result<()> {
+    let cluster = &reader.0.cluster;
+    for name in topics {
+        cluster.doubt(name);
+        let known = reader.positions();
+        for place in cluster.topic(name).await?.places() {
+            if !known.contains_key(&place.name) {
+                let offset = cluster.offset(&place, start).await?;
+                let mut state = reader.0.state.lock();
+                let (id, p) = state.add(place, -1);
+                p.move_to(at(offset), start == Start::Earliest);
+                reader.start(&mut state, id);
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,201 @@
+//! Reading one partition ahead, by FETCH or SUBSCRIBE: "Reading" in `docs/protocol/behaviour.md`.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use super::delivering::Delivering;
+use super::reader::Shared;
+use super::state::{Chunk, Partition, PartitionId, Position, State, at};
+use crate::error::{check, exactly};
+use crate::net::{Connection, Place, Role};
+use crate::protocol::{Failure, FetchOffsetsItem, FetchOffsetsRequest, FetchRequest};
+use crate::records::Batch;
+use crate::waiting::{Backoff, Guard, millis, retry};
+use crate::{Code, Error, ErrorKind, Reset, Result, Start};
+
+const FETCH_WAIT: Duration = Duration::from_millis(500);
+const FETCH_WAIT_SHARED: Duration = Duration::from_millis(25); // where partitions wait their turn
+const REFETCHES_MAX: u32 = 3;
+
+struct Fetcher<'a> {
+    shared: &'a Shared,
+    id: PartitionId,
+    place: &'a Place,
+    next: Position,
+    refetches: u32,
+    backoff: Backoff,
+}
+
+pub async fn run(shared: Arc<Shared>, id: PartitionId, place: Place, next: Position) {
+    let (shared, place) = (&*shared, &place);
+    let mut fetcher = Fetcher { shared, id, place, next, refetches: 0, backoff: Backoff::RETRY };
+    loop {
+        let Err(e) = fetcher.step().await else { continue };
+        if let Err(e) = fetcher.recover(&e).await {
+            _ = fetcher.tell(e, None);
+            return;
+        }
+        fetcher.backoff.wait(&e).await;
+    }
+}
+
+impl Fetcher<'_> {
+    /// Fails when the partition has been stopped: an aborted task may run on for a moment.
+    fn state(&self) -> Result<Guard<'_, State>> {
+        let state = self.shared.state.lock();
+        match state.partitions.get(&self.id).and_then(|p| p.fetcher.as_ref()) {
+            Some(task) if task.0.id() == tokio::task::id() => Ok(state),
+            _ => Err(ErrorKind::Closed.because("the partition has been stopped")),
+        }
+    }
+
+    fn partition<R>(&self, work: impl FnOnce(&mut Partition) -> R) -> Result<R> {
+        Ok(work(self.state()?.partitions.get_mut(&self.id).expect("state has found it")))
+    }
+
+    async fn step(&mut self) -> Result<()> {
+        let (Shared { cluster, group, options, .. }, place) = (self.shared, self.place);
+        if let Some(group) = group
+            && self.partition(|p| p.committed.is_none())?
+        {
+            cluster.with_leader(Role::Consume, place, |live| self.take_over(live, group)).await?;
+        }
+        if self.next.offset < 0 {
+            self.next = at(cluster.offset(place, options.start).await?);
+            self.partition(|p| p.move_to(self.next, options.start == Start::Earliest))?;
+        }
+        let read = move |live| async move {
+            if options.push { self.subscribe(live).await } else { self.fetch(live).await }
+        };
+        cluster.with_leader(Role::Consume, place, read).await
+    }
+
+    /// Learns how far the group has come, which ends the right of the former owner.
+    async fn take_over(&mut self, live: Arc<Connection>, group: &str) -> Result<()> {
+        let ((topic_id, partition), owner_epoch) =
+            (self.place.key(), self.partition(|p| p.owner_epoch)?);
+        let items = vec![FetchOffsetsItem { topic_id, partition, owner_epoch }];
+        let request = FetchOffsetsRequest { group: group.into(), items, ..Default::default() };
+        let [found] = exactly(live.ask(&request).await?.items)?;
+        match found.error.code {
+            Code::STALE_EPOCH => std::future::pending().await, // the next assignment takes it away
+            Code::OFFSET_OUT_OF_RANGE => {}
+            _ => check(&found.error)?,
+        }
+        if self.next.offset < 0 {
+            self.next = Position { offset: found.committed, epoch: found.last_epoch };
+        }
+        self.partition(|p| {
+            p.committed = Some(found.committed);
+            p.move_to(self.next, false);
+        })
+    }
+
+    async fn fetch(&mut self, live: Arc<Connection>) -> Result<()> {
+        let room = self.shared.room.clone().acquire_owned().await;
+        let wait =
+            if self.shared.room.available_permits() > 0 { FETCH_WAIT } else { FETCH_WAIT_SHARED };
+        let (topic_id, partition) = self.place.key();
+        let request = FetchRequest {
+            topic_id,
+            partition,
+            leader_epoch: -1,
+            offset: self.next.offset,
+            last_epoch: self.next.epoch,
+            min_bytes: 1,
+            max_wait_ms: millis(wait),
+            max_bytes: self.shared.options.fetch_bytes,
+            ..Default::default()
+        };
+        let frames = live.long_poll(&request, wait).all_frames().await?;
+        self.accept(frames.into_iter().map(|frame| frame.batches), Box::new(room))
+    }
+
+    async fn subscribe(&mut self, live: Arc<Connection>) -> Result<()> {
+        let (Shared { state, subscriptions, options, .. }, node) =
+            (self.shared, live.hello().node_id);
+        // A new connection brings new credit, which must not come on top of what waits here.
+        state.until(|state| state.ready.iter().all(|chunk| chunk.partition != self.id)).await;
+        let mut all = subscriptions.lock().await;
+        if !all.get(&node).is_some_and(|found| found.live.is_open()) {
+            all.insert(node, Delivering::open(live, options.buffer_bytes.into()).await?);
+        }
+        let added = self.partition(|p| all[&node].clone().follow(p.place.clone(), self.next))?;
+        drop(all);
+        let mut following = added.await?;
+        loop {
+            let (data, credit) = following.next().await?;
+            self.accept([data], Box::new(credit))?;
+        }
+    }
+
+    fn accept(
+        &mut self,
+        frames: impl IntoIterator<Item = Bytes>,
+        room: Box<dyn Send>,
+    ) -> Result<()> {
+        let mut batches = VecDeque::new();
+        for data in frames {
+            batches.extend(Batch::split(data)?.into_iter().filter(|b| b.next > self.next.offset));
+        }
+        self.backoff.reset();
+        let Some(last) = batches.back() else { return Ok(()) };
+        (self.next, self.refetches) = (Position { offset: last.next, epoch: last.epoch }, 0);
+        self.partition(|p| p.from_earliest = false)?;
+        self.push(Chunk { batches, _room: Some(room), ..Chunk::default() })
+    }
+
+    fn push(&self, chunk: Chunk) -> Result<()> {
+        let mut state = self.state()?;
+        state.ready.push_back(Chunk { partition: self.id, ..chunk });
+        state.away_since.get_or_insert_with(Instant::now);
+        state.notify();
+        Ok(())
+    }
+
+    fn tell(&self, e: Error, goes_on_at: Option<i64>) -> Result<()> {
+        let error = Some(e.about(self.place.name.clone(), goes_on_at));
+        self.push(Chunk { error, ..Chunk::default() })
+    }
+
+    /// Fails when reading does not go on.
+    async fn recover(&mut self, e: &Error) -> Result<()> {
+        let Shared { cluster, options, .. } = self.shared;
+        let again = if e.topic_gone() {
+            let topic = retry(Duration::MAX, || cluster.topic(&self.place.name.topic)).await?;
+            topic.places().contains(self.place)
+        } else if e.kind() == ErrorKind::Unreadable {
+            self.refetches += 1;
+            self.refetches <= REFETCHES_MAX
+        } else {
+            e.retriable()
+        };
+        let from_earliest = self.partition(|p| p.from_earliest)?;
+        let (offset, told) = match e.details() {
+            _ if again => return Ok(()),
+            Some(Failure { offsets: Some(kept), .. }) => match options.reset {
+                _ if from_earliest => (kept.earliest, false),
+                Some(Reset::Earliest) => (kept.earliest, true),
+                Some(Reset::Latest) => (kept.latest, true),
+                _ => return Err(e.clone()),
+            },
+            Some(Failure { truncation: Some(log), .. }) => {
+                self.state()?.ready.retain(|chunk| chunk.partition != self.id);
+                let position = self.partition(|p| p.position.offset)?;
+                (position.min(log.end_offset), position > log.end_offset)
+            }
+            Some(Failure { damage: Some(range), .. })
+                if options.skip_damaged && range.next_offset > self.next.offset =>
+            {
+                (range.next_offset, true)
+            }
+            _ => return Err(e.clone()),
+        };
+        self.next = at(offset);
+        if told { self.tell(e.clone(), Some(offset)) } else { Ok(()) }
+    }
+}

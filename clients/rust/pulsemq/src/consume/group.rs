@@ -1,0 +1,248 @@
+//! Reading as a member of a group, which shares partitions and remembers how far they were read.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::reader::{Reader, reads};
+use super::state::{PartitionId, State};
+use crate::error::{check, exactly, require};
+use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
+use crate::member::{Assignment, Member, Owner, time_to_close};
+use crate::net::{Cluster, Place, Role};
+use crate::protocol::{CommitOffsetItem, CommitOffsetRequest, GroupKind};
+use crate::waiting::{Watched, retry};
+use crate::{Code, Error, ErrorKind, GroupOptions, Rebalance, Reset, Result, TopicPartition};
+
+/// Reads the partitions that its group gives it: a `Stream`, with the calls of [`Reader`].
+///
+/// A record counts as processed when the next one is asked for, so a combinator that reads ahead
+/// gives up "at least once". What was processed is committed from time to time, when partitions are
+/// given up and at the end. When it is dropped it closes in the background.
+pub struct GroupConsumer {
+    reader: Reader,
+    group: Arc<Group>,
+    lifetime: Lifetime,
+}
+
+reads!(GroupConsumer);
+
+struct Group {
+    name: String,
+    reader: Reader,
+    options: GroupOptions,
+    moving: tokio::sync::Mutex<()>, // an assignment, or the end
+}
+
+impl GroupConsumer {
+    pub(crate) fn new(
+        cluster: &Arc<Cluster>,
+        name: &str,
+        topics: &[&str],
+        mut options: GroupOptions,
+    ) -> Result<Self> {
+        let times = [options.commit_interval, Some(options.poll_interval)];
+        require(!times.contains(&Some(Duration::ZERO)), "the intervals are above 0")?;
+        options.consumer.reset.get_or_insert(Reset::Earliest);
+        let reader = Reader::new(cluster, Some(name.into()), options.consumer.clone())?;
+        let group = Arc::new(Group {
+            name: name.into(),
+            reader: reader.clone(),
+            options,
+            moving: Default::default(),
+        });
+        let member = Member::start(
+            cluster,
+            GroupKind::STREAM,
+            name,
+            topics,
+            &group.options.member,
+            group.clone(),
+        )?;
+        let (ending, committer) = (group.clone(), cluster.spawn(group.clone().commit_often()));
+        let lifetime = Lifetime::new(cluster, |deadline, _| async move {
+            drop(committer);
+            ending.reader.stop().await;
+            let _turn = timeout(time_to_close(deadline), ending.moving.lock()).await;
+            ending.give_up(&ending.all(), time_to_close(deadline)).await;
+            member.close(deadline).await;
+        });
+        Ok(Self { reader, group, lifetime })
+    }
+
+    /// Commits all that was returned, the last record too, and waits until that is durable.
+    pub async fn commit(&self) -> Result<()> {
+        let owned = self.group.state().update(|state| {
+            state.away_since = state.away_since.and(Some(Instant::now()));
+            state.process_at_hand()
+        });
+        self.group.commit(&self.group.all()).await?;
+        let lost = || ErrorKind::Refused(Code::STALE_EPOCH).because("the partition has been lost");
+        owned.then_some(()).ok_or_else(lost)
+    }
+
+    /// Commits what was processed and leaves the group, within 30 seconds. The record at hand comes
+    /// again unless it was committed. A member with an instance name keeps its partitions until its
+    /// session ends.
+    pub async fn close(&self) {
+        self.close_within(CLOSE_TIMEOUT).await;
+    }
+
+    /// The same with another limit.
+    pub async fn close_within(&self, timeout: Duration) {
+        self.lifetime.close(timeout).await;
+    }
+}
+
+impl Owner for Arc<Group> {
+    async fn apply(&self, mut given: Assignment, _: &str) {
+        let (_turn, limit) = (self.moving.lock().await, self.options.member.rebalance_timeout);
+        let gone = self.state().lock().select(|p| given.get(&p.place) != Some(&p.owner_epoch));
+        self.state().lock().hold(&gone);
+        let finished = |s: &State| s.closed || s.at_hand.is_none_or(|id| !gone.contains(&id));
+        _ = timeout(limit / 4 * 3, self.state().until(finished)).await;
+        self.give_up(&gone, limit / 5).await;
+
+        let mut state = self.state().lock();
+        if state.closed {
+            return;
+        }
+        state.partitions.values().for_each(|p| _ = given.remove(&p.place));
+        let added: Vec<_> =
+            given.into_iter().map(|(place, epoch)| state.add(place, epoch).0).collect();
+        state.hold(&added);
+        drop(state);
+        self.tell(Rebalance::Assigned, self.names(&added));
+        let mut state = self.state().lock();
+        for id in added {
+            state.partitions.entry(id).and_modify(|p| p.held = false);
+            self.reader.start(&mut state, id);
+        }
+    }
+
+    fn lose_all(&self, failure: Option<Error>) {
+        self.tell(Rebalance::Lost, self.forget(&self.all()));
+        self.state().update(|state| {
+            state.closed |= failure.is_some();
+            state.errors.extend(failure);
+        });
+    }
+
+    fn stuck(&self) -> bool {
+        self.state().lock().away_since.is_some_and(|at| at.elapsed() > self.options.poll_interval)
+    }
+}
+
+impl Group {
+    fn state(&self) -> &Watched<State> {
+        &self.reader.0.state
+    }
+
+    fn all(&self) -> Vec<PartitionId> {
+        self.state().lock().select(|_| true)
+    }
+
+    fn names(&self, ids: &[PartitionId]) -> Vec<TopicPartition> {
+        let state = self.state().lock();
+        ids.iter().filter_map(|id| Some(state.partitions.get(id)?.place.name.clone())).collect()
+    }
+
+    fn forget(&self, ids: &[PartitionId]) -> Vec<TopicPartition> {
+        let mut state = self.state().lock();
+        state.hold(ids);
+        ids.iter().filter_map(|id| Some(state.partitions.remove(id)?.place.name)).collect()
+    }
+
+    fn tell(&self, what: Rebalance, mut partitions: Vec<TopicPartition>) {
+        if let Some(callback) = &self.options.on_rebalance
+            && !partitions.is_empty()
+        {
+            partitions.sort();
+            callback(what, &partitions, &self.reader);
+        }
+    }
+
+    async fn give_up(self: &Arc<Self>, gone: &[PartitionId], limit: Duration) {
+        self.tell(Rebalance::Revoked, self.names(gone));
+        if self.options.commit_interval.is_some()
+            && let Err(e) = retry(limit, || self.commit(gone)).await
+        {
+            log::warn!("records will come again to group {:?}: {e}", self.name);
+        }
+        self.forget(gone);
+    }
+
+    async fn commit(self: &Arc<Self>, ids: &[PartitionId]) -> Result<()> {
+        let mut commits = JoinSet::new();
+        for id in ids {
+            if let Some(p) = self.state().lock().partitions.get(id)
+                && p.committed.is_some_and(|done| done < p.processed.offset)
+            {
+                let (topic_id, partition) = p.place.key();
+                let item = CommitOffsetItem {
+                    topic_id,
+                    partition,
+                    owner_epoch: p.owner_epoch,
+                    offset: p.processed.offset,
+                    last_epoch: p.processed.epoch,
+                    ..Default::default()
+                };
+                commits.spawn(self.clone().commit_one(*id, p.place.clone(), item));
+            }
+        }
+        let mut outcome = Ok(());
+        while let Some(done) = commits.join_next().await {
+            outcome = outcome.and(done.unwrap_or_else(|e| Err(ErrorKind::Closed.because(e))));
+        }
+        outcome
+    }
+
+    async fn commit_one(
+        self: Arc<Self>,
+        id: PartitionId,
+        place: Place,
+        item: CommitOffsetItem,
+    ) -> Result<()> {
+        let offset = item.offset;
+        let request = CommitOffsetRequest {
+            group: self.name.clone(),
+            items: vec![item],
+            ..Default::default()
+        };
+        let sent = self.reader.0.cluster.with_leader(Role::Consume, &place, |live| async move {
+            let [result] = exactly(live.ask(&request).await?.items)?;
+            // One below the earliest offset counts as committed: nothing is left before it.
+            let below = result.error.offsets.as_ref().is_some_and(|kept| offset < kept.earliest);
+            if below { Ok(()) } else { check(&result.error) }
+        });
+        sent.await.inspect_err(|e| {
+            if e.code() == Code::STALE_EPOCH {
+                self.tell(Rebalance::Lost, self.forget(&[id]));
+            }
+        })?;
+        self.state()
+            .lock()
+            .partitions
+            .entry(id)
+            .and_modify(|p| p.committed = p.committed.max(Some(offset)));
+        Ok(())
+    }
+
+    async fn commit_often(self: Arc<Self>) {
+        // Of these the next assignment tells more.
+        let mut told =
+            HashSet::from([Code::STALE_EPOCH, Code::UNKNOWN_TOPIC, Code::INVALID_PARTITION]);
+        while let Some(interval) = self.options.commit_interval {
+            sleep(interval).await;
+            if let Err(e) = self.commit(&self.all()).await
+                && !e.retriable()
+                && told.insert(e.code())
+            {
+                self.state().update(|state| state.errors.push_back(e));
+            }
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! Reading partitions in order, alone or as the member of a group.
+
+mod consumer;
+mod delivering;
+mod fetcher;
+mod group;
+mod reader;
+mod state;
+
+pub use consumer::Consumer;
+pub use group::GroupConsumer;
+pub use reader::Reader;

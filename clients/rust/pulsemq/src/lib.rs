@@ -1,0 +1,32 @@
+//! Client of the PulseMQ message broker, for tokio. Everything begins with [`Client::connect`].
+//!
+//! ```no_run
+#![doc = include_str!("../examples/hello.rs")]
+//! ```
+
+mod admin;
+mod client;
+mod consume;
+mod error;
+mod lifetime;
+mod member;
+mod net;
+mod options;
+mod produce;
+mod queue;
+mod records;
+mod waiting;
+
+pub use admin::{Admin, TopicOptions};
+pub use client::Client;
+pub use consume::{Consumer, GroupConsumer, Reader};
+pub use error::{Error, ErrorKind, PartitionNotice, Result};
+#[cfg(feature = "security")]
+pub use net::{Login, Tls};
+pub use options::*;
+pub use produce::{Delivery, Producer};
+pub use pulsemq_protocol::{self as protocol, Code, Durability};
+pub use queue::{QueueConsumer, QueueMessage, Settling};
+pub use records::{Compression, Header, Message, Record, Stored, TopicPartition};
+#[cfg(feature = "security")]
+pub use tokio_rustls::rustls;

@@ -1,0 +1,294 @@
+//! Brokers and topics, and which broker a request goes to.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::address::{Address, parse_address};
+use super::dialer::Dialer;
+use super::{Connection, Role};
+use crate::error::{check, exactly};
+use crate::lifetime::Lifetime;
+use crate::protocol::{self, *};
+use crate::records::partition_for;
+use crate::waiting::{Task, Watched, random, unix_millis};
+use crate::{ConnectOptions, Error, ErrorKind, Record, Result, Start, TopicPartition};
+
+/// A partition. The id tells its topic from a namesake.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct Place {
+    pub name: TopicPartition,
+    pub topic_id: [u8; 16],
+}
+
+impl Place {
+    /// What requests call it.
+    pub fn key(&self) -> ([u8; 16], u32) {
+        (self.topic_id, self.name.partition)
+    }
+
+    pub fn as_list(&self) -> Vec<protocol::TopicPartition> {
+        vec![protocol::TopicPartition { topic_id: self.topic_id, partition: self.name.partition }]
+    }
+}
+
+#[derive(Clone)]
+pub struct Topic {
+    pub name: Arc<str>,
+    pub id: [u8; 16],
+    pub partitions: Vec<MetadataPartition>,
+    asked: Option<Instant>, // none when it is in doubt
+    failing: bool, // a leader of it has failed since
+}
+
+impl Topic {
+    pub fn place(&self, partition: u32) -> Place {
+        Place { name: TopicPartition { topic: self.name.clone(), partition }, topic_id: self.id }
+    }
+
+    pub fn places(&self) -> Vec<Place> {
+        (0..self.partitions.len() as u32).map(|number| self.place(number)).collect()
+    }
+
+    pub fn partition(&self, number: u32) -> Result<&MetadataPartition> {
+        self.partitions.get(number as usize).ok_or_else(|| {
+            let has = format!("topic {:?} has {} partitions", self.name, self.partitions.len());
+            ErrorKind::Refused(Code::INVALID_PARTITION).because(format!("{has}, {number} is none"))
+        })
+    }
+}
+
+#[derive(Default)]
+struct State {
+    brokers: HashMap<u32, Address>,
+    topics: HashMap<Arc<str>, Arc<Topic>>,
+    limits: Limits,
+}
+
+pub struct Cluster {
+    pub runtime: Handle,
+    pub lifetime: Lifetime,
+    dialer: Arc<Dialer>,
+    seeds: Vec<Address>,
+    state: Watched<State>,
+    looking_up: tokio::sync::Mutex<()>,
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+impl Cluster {
+    pub fn new(seeds: Vec<Address>, options: ConnectOptions) -> Arc<Self> {
+        let (runtime, dialer) = (Handle::current(), Dialer::new(options));
+        let (lifetime, state, looking_up) = Default::default();
+        Arc::new(Self { runtime, lifetime, dialer, seeds, state, looking_up })
+    }
+
+    pub fn close(&self) {
+        self.dialer.close();
+    }
+
+    pub fn options(&self) -> &ConnectOptions {
+        &self.dialer.options
+    }
+
+    pub fn limits(&self) -> Limits {
+        self.state.lock().limits.clone()
+    }
+
+    pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) -> Task {
+        Task(self.runtime.spawn(work))
+    }
+
+    pub fn received(&self, record: &Record, group: Option<&str>) {
+        self.options().interceptors.iter().for_each(|each| each.on_receive(record, group));
+    }
+
+    /// Gives a connection to the broker that answers first.
+    pub async fn any(&self, role: Role) -> Result<Arc<Connection>> {
+        if let Some(live) = self.dialer.connections(Some(role)).pop() {
+            return Ok(live);
+        }
+        let all: HashSet<_> =
+            self.state.lock().brokers.values().chain(&self.seeds).cloned().collect();
+        let mut attempts: JoinSet<_> =
+            all.into_iter().map(|address| self.dialer.clone().connect(role, address)).collect();
+        let mut reasons = Vec::new();
+        while let Some(Ok(outcome)) = attempts.join_next().await {
+            match outcome {
+                Err(e) if e.retriable() => reasons.push(e.to_string()),
+                outcome => return outcome,
+            }
+        }
+        Err(ErrorKind::Unreachable.because(reasons.join("; ")))
+    }
+
+    pub async fn node(&self, role: Role, node: u32) -> Result<Arc<Connection>> {
+        let nobody = || ErrorKind::Refused(Code::PARTITION_UNAVAILABLE).because("it has no leader");
+        let address = self.state.lock().brokers.get(&node).cloned().ok_or_else(nobody)?;
+        let outcome = self.dialer.clone().connect(role, address.clone()).await;
+        let before = self.dialer.answered(node).filter(|at| outcome.is_err() && *at != address);
+        let Some(before) = before else { return outcome };
+        let live = self.dialer.clone().connect(role, before.clone()).await?;
+        self.state.lock().brokers.insert(node, before);
+        Ok(live)
+    }
+
+    pub async fn metadata(&self, request: &MetadataRequest) -> Result<MetadataResponse> {
+        let mut live = self.any(Role::Produce).await?;
+        if request.names.iter().any(|name| self.known(name).is_some_and(|t| t.failing)) {
+            live = self.second_opinion().unwrap_or(live);
+        }
+        let answer = live.ask(request).await?;
+        let mut state = self.state.lock();
+        state.limits = live.hello().limits.clone();
+        state.brokers.extend(answer.brokers.iter().map(|b| (b.node_id, (b.host.clone(), b.port))));
+        Ok(answer)
+    }
+
+    /// A broker that is cut off from the others would name a deposed leader for ever. So all are
+    /// connected to in the background, and one of those that have answered is drawn.
+    fn second_opinion(&self) -> Option<Arc<Connection>> {
+        for address in self.state.lock().brokers.values() {
+            self.runtime.spawn(self.dialer.clone().connect(Role::Produce, address.clone()));
+        }
+        self.dialer.connections(Some(Role::Produce)).into_iter().min_by_key(|_| random())
+    }
+
+    pub fn known(&self, name: &str) -> Option<Arc<Topic>> {
+        self.state.lock().topics.get(name).cloned()
+    }
+
+    pub fn is_fresh(&self, topic: &Topic) -> bool {
+        topic.asked.is_some_and(|at| at.elapsed() < self.options().metadata_age)
+    }
+
+    /// Has a topic asked for again when it is needed next.
+    pub fn doubt(&self, name: &str) {
+        if let Some(topic) = self.state.lock().topics.get_mut(name) {
+            Arc::make_mut(topic).asked = None;
+        }
+    }
+
+    /// Asks a broker for a topic, unless it is known and not old.
+    pub async fn topic(&self, name: &str) -> Result<Arc<Topic>> {
+        let fresh = || self.known(name).filter(|topic| self.is_fresh(topic));
+        if let Some(topic) = fresh() {
+            return Ok(topic);
+        }
+        let _turn = self.looking_up.lock().await; // so that callers share the answer
+        if let Some(topic) = fresh() {
+            return Ok(topic);
+        }
+        let (selection, names) = (TopicSelection::NAMES, vec![name.into()]);
+        let request = MetadataRequest { selection, names, ..Default::default() };
+        let [MetadataTopic { error, topic_id: id, partitions, .. }] =
+            exactly(self.metadata(&request).await?.topics)?;
+        let mut state = self.state.lock();
+        state.topics.remove(name);
+        check(&error)?;
+        let topic =
+            Arc::new(Topic { name: name.into(), id, partitions, asked: Some(Instant::now()), failing: false });
+        state.topics.insert(topic.name.clone(), topic.clone());
+        Ok(topic)
+    }
+
+    /// Does something with a partition's leader, once, and learns from what fails.
+    pub async fn with_leader<T, F>(
+        &self,
+        role: Role,
+        place: &Place,
+        work: impl FnOnce(Arc<Connection>) -> F,
+    ) -> Result<T>
+    where
+        F: Future<Output = Result<T>>,
+    {
+        let topic = self.topic(&place.name.topic).await?;
+        let attempt = async {
+            if topic.id != place.topic_id {
+                return Err(ErrorKind::Refused(Code::UNKNOWN_TOPIC).because("it was made anew"));
+            }
+            work(self.node(role, topic.partition(place.name.partition)?.leader).await?).await
+        };
+        attempt.await.map_err(|e| self.learn(place, e))
+    }
+
+    fn learn(&self, place: &Place, mut e: Error) -> Error {
+        let hint = e.details().and_then(|details| details.leader.as_ref());
+        e.redirected = hint.and_then(|hint| self.follow(place, hint)).is_some();
+        if !e.redirected && e.code() != Code::OVERLOADED && (e.retriable() || e.topic_gone()) {
+            self.doubt(&place.name.topic);
+            if let Some(topic) = self.state.lock().topics.get_mut(&place.name.topic) {
+                Arc::make_mut(topic).failing |= e.retriable();
+            }
+        }
+        e
+    }
+
+    fn follow(&self, place: &Place, hint: &LeaderHint) -> Option<()> {
+        let mut state = self.state.lock();
+        let topic = state.topics.get_mut(&place.name.topic).filter(|t| t.id == place.topic_id)?;
+        let known = Arc::make_mut(topic).partitions.get_mut(place.name.partition as usize);
+        let known = known.filter(|p| hint.node_id != 0 && hint.leader_epoch > p.leader_epoch)?;
+        (known.leader, known.leader_epoch) = (hint.node_id, hint.leader_epoch);
+        state.brokers.extend(parse_address(&hint.address).map(|address| (hint.node_id, address)));
+        Some(())
+    }
+
+    /// The topic whose partitions keep the groups. It is made with the first group.
+    pub async fn groups_topic(&self) -> Result<Option<Arc<Topic>>> {
+        match self.topic(Self::GROUPS).await {
+            Err(e) if e.code() == Code::UNKNOWN_TOPIC => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    pub const GROUPS: &str = "__groups";
+
+    /// Gives the answer of the broker that keeps a group, after one attempt.
+    pub async fn ask_coordinator<R: Request>(
+        &self,
+        group: &str,
+        request: R,
+        wait: Duration,
+    ) -> Result<R::Response> {
+        let ask = move |live: Arc<Connection>| live.long_poll(&request, wait);
+        let Some(groups) = self.groups_topic().await? else {
+            return ask(self.any(Role::Coordinate).await?).await;
+        };
+        let place = groups.place(partition_for(group.as_bytes(), groups.partitions.len()));
+        self.with_leader(Role::Coordinate, &place, ask).await
+    }
+
+    /// Asks where a start is, once. A time behind all records is the latest offset.
+    pub async fn offset(&self, place: &Place, at: Start) -> Result<i64> {
+        let (topic_id, partition) = place.key();
+        let item = |kind, timestamp_ms| ListOffsetsItem {
+            topic_id,
+            partition,
+            leader_epoch: -1,
+            kind,
+            timestamp_ms,
+        };
+        let wanted = match at {
+            Start::Earliest => item(OffsetKind::EARLIEST, 0),
+            Start::Latest => item(OffsetKind::LATEST, 0),
+            Start::Time(time) => item(OffsetKind::TIMESTAMP, unix_millis(time)),
+        };
+        // The end is asked first, so that no record can come between the two answers unseen.
+        let request = ListOffsetsRequest { items: vec![item(OffsetKind::LATEST, 0), wanted] };
+        self.with_leader(Role::Consume, place, |live| async move {
+            let [end, found] = exactly(live.ask(&request).await?.items)?;
+            check(&end.error).and(check(&found.error))?;
+            Ok(if found.offset < 0 { end.offset } else { found.offset })
+        })
+        .await
+    }
+}

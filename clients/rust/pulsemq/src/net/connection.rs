@@ -1,0 +1,349 @@
+//! One connection to one broker: `docs/protocol/framing.md` and `flow-control.md`.
+
+use std::collections::{HashMap, VecDeque};
+use std::convert::Infallible;
+use std::marker::PhantomData;
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufWriter};
+use tokio::sync::{Notify, oneshot};
+
+use crate::protocol::*;
+use crate::waiting::Watched;
+use crate::{ConnectOptions, Error, ErrorKind, Result};
+
+const MAGIC: u32 = 0x504d_5131;
+const HEADER_BYTES: usize = 14;
+const ANSWER: u8 = 0x80;
+const ERROR: u8 = 0x7f;
+const FRAME_BYTES_MAX: usize = 64 << 20; // no broker sends more in one frame
+const READ_BYTES: usize = 4096;
+
+const ENDS_CONNECTION: [Code; 7] = [
+    Code::FRAME_TOO_LARGE,
+    Code::HANDSHAKE_REQUIRED,
+    Code::WINDOW_EXCEEDED,
+    Code::TOO_MANY_CONNECTIONS,
+    Code::CONNECTION_IDLE,
+    Code::SLOW_CONSUMER,
+    Code::LOGIN_ENDED,
+];
+
+/// Takes the pushes of a subscription. Its error ends the connection.
+type Listener = Arc<dyn Fn(Bytes) -> Result<()> + Send + Sync>;
+
+struct Call {
+    answer: oneshot::Sender<Result<Vec<Bytes>>>,
+    frames: Vec<Bytes>,
+    size: u64,
+    time_left: Duration,
+}
+
+#[derive(Default)]
+struct State {
+    last_id: u64,
+    calls: HashMap<u64, Call>,
+    backlog: VecDeque<(u64, Bytes, Call)>, // waits for the window
+    outgoing: Vec<Bytes>,
+    listeners: HashMap<u64, Listener>,
+    window: CreditPush,
+    unanswered_bytes: u64,
+    silence: Duration,
+    failure: Option<Error>,
+}
+
+/// Sends requests in the order of their asking. It ends once, and tells every request why.
+#[derive(Default)]
+pub struct Connection {
+    state: Watched<State>,
+    writable: Notify,
+    hello: OnceLock<HelloResponse>,
+    request_timeout: Duration,
+}
+
+/// The answer to come. The request is sent whether this is awaited or not.
+pub struct Answer<R> {
+    pub id: u64,
+    frames: oneshot::Receiver<Result<Vec<Bytes>>>,
+    kind: PhantomData<fn() -> R>,
+}
+
+impl<R: Structure> Answer<R> {
+    /// For FETCH, which may be answered by several.
+    pub async fn all_frames(self) -> Result<Vec<R>> {
+        self.frames.await.map_err(runtime_gone)??.into_iter().map(decode).collect()
+    }
+}
+
+impl<R: Structure> Future for Answer<R> {
+    type Output = Result<R>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<R>> {
+        let frames = Pin::new(&mut self.frames).poll(cx);
+        frames.map(|frames| decode(frames.map_err(runtime_gone)??.remove(0)))
+    }
+}
+
+fn runtime_gone(_: oneshot::error::RecvError) -> Error {
+    ErrorKind::Closed.because("the client's runtime has ended")
+}
+
+fn disconnected(why: impl std::fmt::Display) -> Error {
+    ErrorKind::Disconnected.because(why)
+}
+
+fn decode<M: Structure>(payload: Bytes) -> Result<M> {
+    Ok(M::read(&mut Reader::new(payload))?)
+}
+
+fn encode<M: Message>(id: u64, message: &M) -> Bytes {
+    let mut frame = BytesMut::with_capacity(128);
+    frame.put_slice(&[0, 0, 0, 0, M::VERSION, M::COMMAND | if M::ANSWER { ANSWER } else { 0 }]);
+    frame.put_u64(id);
+    message.write(&mut frame);
+    let length = frame.len() as u32 - 4;
+    frame[..4].copy_from_slice(&length.to_be_bytes());
+    frame.freeze()
+}
+
+impl Connection {
+    /// It lives until `end` is called or the stream fails.
+    pub fn start(
+        stream: impl AsyncRead + AsyncWrite + Send + 'static,
+        options: &ConnectOptions,
+    ) -> Arc<Self> {
+        let made = Arc::new(Self { request_timeout: options.request_timeout, ..Self::default() });
+        let (live, keepalive) = (made.clone(), options.keepalive);
+        let (reader, writer) = tokio::io::split(stream);
+        tokio::spawn(async move {
+            let cause = tokio::select! {
+                biased; // what has arrived counts before any silence does
+                Err(e) = live.read(reader) => e,
+                Err(e) = live.write(writer) => disconnected(e),
+                why = live.watch(keepalive) => disconnected(why),
+                e = live.ended() => e,
+            };
+            live.end(disconnected(format!("the connection has ended: {cause}")));
+        });
+        made
+    }
+
+    pub async fn greet(&self, name: &str) -> Result<()> {
+        let range = |c: &Command| CommandRange {
+            command: c.number,
+            version_min: c.version_min,
+            version_max: c.version_max,
+        };
+        let request = HelloRequest {
+            magic: MAGIC,
+            client_name: name.into(),
+            client_version: env!("CARGO_PKG_VERSION").into(),
+            commands: COMMANDS.iter().map(range).collect(),
+        };
+        let hello = self.ask(&request).await?;
+        crate::error::require(self.hello.get_or_init(|| hello).magic == MAGIC, "no PulseMQ broker")
+    }
+
+    pub fn hello(&self) -> &HelloResponse {
+        self.hello.get().expect("the dialer hands out greeted connections")
+    }
+
+    pub fn ask<R: Request>(&self, request: &R) -> Answer<R::Response> {
+        self.long_poll(request, Duration::ZERO)
+    }
+
+    /// Asks what the broker may take so long with, on top of the request timeout.
+    pub fn long_poll<R: Request>(&self, request: &R, wait: Duration) -> Answer<R::Response> {
+        let (answer, frames) = oneshot::channel();
+        let id = self.next_id();
+        let frame = encode(id, request);
+        let size = frame.len() as u64;
+        let most = self.hello.get().map_or(u64::MAX, |h| h.limits.frame_bytes_max.into());
+        let mut state = self.state.lock();
+        if let Some(failure) = &state.failure {
+            _ = answer.send(Err(failure.clone()));
+        } else if size - 4 > most {
+            let batch = R::COMMAND == ProduceRequest::COMMAND;
+            let code = if batch { Code::BATCH_TOO_LARGE } else { Code::FRAME_TOO_LARGE };
+            let text = format!("{size} bytes: {most} are allowed");
+            _ = answer.send(Err(ErrorKind::Refused(code).because(text)));
+        } else {
+            let time_left = self.request_timeout.saturating_add(wait);
+            state.backlog.push_back((id, frame, Call { answer, frames: vec![], size, time_left }));
+            self.admit(&mut state);
+        }
+        Answer { id, frames, kind: PhantomData }
+    }
+
+    /// Sends what is outside of the window, and ignores any answer.
+    pub fn tell(&self, request: &impl Message) {
+        let frame = encode(self.next_id(), request);
+        self.state.lock().outgoing.push(frame);
+        self.writable.notify_one();
+    }
+
+    pub fn listen<P: Structure>(
+        &self,
+        subscription: u64,
+        take: impl Fn(P) -> Result<()> + Send + Sync + 'static,
+    ) {
+        self.state.lock().listeners.insert(subscription, Arc::new(move |push| take(decode(push)?)));
+    }
+
+    pub fn stop_listening(&self, subscription: u64) {
+        self.state.lock().listeners.remove(&subscription);
+    }
+
+    fn next_id(&self) -> u64 {
+        let mut state = self.state.lock();
+        state.last_id += 1;
+        state.last_id
+    }
+
+    fn admit(&self, s: &mut State) {
+        while let Some((id, frame, call)) = s.backlog.pop_front() {
+            let full = s.unanswered_bytes + call.size > s.window.window_bytes
+                || s.calls.len() >= s.window.window_requests as usize;
+            // A request alone may be larger than the window.
+            if full && !s.calls.is_empty() {
+                s.backlog.push_front((id, frame, call));
+                break;
+            }
+            s.unanswered_bytes += call.size;
+            s.calls.insert(id, call);
+            s.outgoing.push(frame);
+        }
+        if !s.outgoing.is_empty() {
+            self.writable.notify_one();
+        }
+    }
+
+    async fn write(&self, writer: impl AsyncWrite + Unpin) -> std::io::Result<Infallible> {
+        let mut writer = BufWriter::new(writer);
+        loop {
+            self.writable.notified().await;
+            let frames = std::mem::take(&mut self.state.lock().outgoing);
+            for frame in frames {
+                writer.write_all(&frame).await?;
+            }
+            writer.flush().await?;
+        }
+    }
+
+    async fn read(&self, mut reader: impl AsyncRead + Unpin) -> Result<Infallible> {
+        let mut input = BytesMut::new();
+        loop {
+            let size = input
+                .get(..4)
+                .map_or(HEADER_BYTES, |mut l| (l.get_u32() as usize).saturating_add(4));
+            if !(HEADER_BYTES..=FRAME_BYTES_MAX + 4).contains(&size) {
+                return Err(disconnected(format!("is this a PulseMQ broker? a frame of {size} B")));
+            }
+            if input.len() >= size {
+                let mut frame = input.split_to(size).freeze().split_off(5);
+                self.receive(frame.get_u8(), frame.get_u64(), frame)?;
+                continue;
+            }
+            if input.capacity() < size {
+                input.reserve(size + READ_BYTES - input.len());
+            }
+            if reader.read_buf(&mut input).await.map_err(disconnected)? == 0 {
+                return Err(disconnected("the broker has closed it"));
+            }
+            self.state.lock().silence = Duration::ZERO;
+        }
+    }
+
+    fn receive(&self, command: u8, id: u64, payload: Bytes) -> Result<()> {
+        let mut state = self.state.lock();
+        match (command & !ANSWER, command & ANSWER != 0) {
+            (PingRequest::COMMAND, false) => {
+                state.outgoing.push(encode(id, &decode::<PingResponse>(payload)?))
+            }
+            (CreditPush::COMMAND, false) => state.window = decode(payload)?,
+            (DeliverPush::COMMAND | LeasedPush::COMMAND, true) => {
+                let listener = state.listeners.get(&id).cloned();
+                drop(state);
+                return listener.map_or(Ok(()), |take| take(payload));
+            }
+            (ERROR, true) => {
+                let refusal = Error::from(decode::<Failure>(payload)?);
+                if id == 0 || ENDS_CONNECTION.contains(&refusal.code()) {
+                    return Err(refusal);
+                }
+                state.finish(id, Some(refusal));
+            }
+            (command, _) => state.answered(command, id, payload)?,
+        }
+        self.admit(&mut state);
+        Ok(())
+    }
+
+    /// Time is counted in steps: a runtime that was blocked is not the broker's fault.
+    async fn watch(&self, keepalive: Duration) -> &'static str {
+        let step = keepalive / 4;
+        loop {
+            tokio::time::sleep(step).await;
+            let mut state = self.state.lock();
+            state.silence += step;
+            if state.silence > keepalive * 3 {
+                return "nothing was heard";
+            }
+            for call in state.calls.values_mut() {
+                if call.time_left.is_zero() {
+                    return "a request was not answered in time";
+                }
+                call.time_left = call.time_left.saturating_sub(step);
+            }
+            if state.silence > keepalive {
+                drop(state);
+                self.tell(&PingRequest::default());
+            }
+        }
+    }
+
+    pub fn is_open(&self) -> bool {
+        self.state.lock().failure.is_none()
+    }
+
+    pub async fn ended(&self) -> Error {
+        self.state.wait(|state| state.failure.clone()).await
+    }
+
+    /// Ends the connection; the first cause stays.
+    pub fn end(&self, failure: Error) {
+        self.state.update(|s| {
+            let failure = s.failure.get_or_insert(failure);
+            for call in s.calls.drain().map(|c| c.1).chain(s.backlog.drain(..).map(|c| c.2)) {
+                _ = call.answer.send(Err(failure.clone()));
+            }
+        });
+    }
+}
+
+impl State {
+    fn answered(&mut self, command: u8, id: u64, payload: Bytes) -> Result<()> {
+        let Some(call) = self.calls.get_mut(&id) else { return Ok(()) };
+        call.frames.push(payload.clone());
+        if command == HelloResponse::COMMAND {
+            // Here, since a CREDIT may be the next frame.
+            let HelloResponse { window_bytes, window_requests, .. } = decode(payload)?;
+            self.window = CreditPush { window_bytes, window_requests };
+        } else if command == FetchResponse::COMMAND && decode::<FetchResponse>(payload)?.more {
+            return Ok(());
+        }
+        self.finish(id, None);
+        Ok(())
+    }
+
+    fn finish(&mut self, id: u64, refusal: Option<Error>) {
+        if let Some(call) = self.calls.remove(&id) {
+            self.unanswered_bytes -= call.size;
+            _ = call.answer.send(refusal.map_or(Ok(call.frames), Err));
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Making connections, and making them again.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
+
+use super::Connection;
+use super::address::Address;
+use crate::error::require;
+use crate::waiting::{Backoff, Watched};
+use crate::{Code, ConnectOptions, Error, ErrorKind, Result};
+
+/// A fetched megabyte must not stand in front of acknowledgements, nor a batch before a heartbeat.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Role {
+    Produce,
+    Consume,
+    Coordinate,
+}
+
+struct Link {
+    outcome: Option<Result<Arc<Connection>>>, // of the last attempt; none while that goes on
+    retry_at: Instant,
+    backoff: Backoff,
+}
+
+#[derive(Default)]
+struct State {
+    links: HashMap<(Role, Address), Link>,
+    answered: HashMap<u32, Address>,
+    closed: bool,
+}
+
+pub struct Dialer {
+    pub options: ConnectOptions,
+    state: Watched<State>,
+}
+
+fn closed() -> Error {
+    ErrorKind::Closed.because("the client is closed")
+}
+
+impl Dialer {
+    pub fn new(options: ConnectOptions) -> Arc<Self> {
+        Arc::new(Self { options, state: Watched::default() })
+    }
+
+    pub fn connections(&self, role: Option<Role>) -> Vec<Arc<Connection>> {
+        let state = self.state.lock();
+        let links = state.links.iter().filter(|(key, _)| role.is_none_or(|role| role == key.0));
+        links.filter_map(|(_, link)| link.outcome.clone()?.ok()).filter(|c| c.is_open()).collect()
+    }
+
+    /// Where a node was found last.
+    pub fn answered(&self, node: u32) -> Option<Address> {
+        self.state.lock().answered.get(&node).cloned()
+    }
+
+    /// Gives the connection. After a failure, and until its back-off is over, it gives that.
+    pub async fn connect(self: Arc<Self>, role: Role, address: Address) -> Result<Arc<Connection>> {
+        let key = (role, address);
+        {
+            let (mut state, now) = (self.state.lock(), Instant::now());
+            if state.closed {
+                return Err(closed());
+            }
+            let due = state.links.get(&key).is_none_or(|link| match &link.outcome {
+                Some(Ok(live)) => !live.is_open(),
+                Some(Err(_)) => now >= link.retry_at,
+                None => false,
+            });
+            if due {
+                let new = Link { outcome: None, retry_at: now, backoff: Backoff::RECONNECT };
+                state.links.entry(key.clone()).or_insert(new).outcome = None;
+                tokio::spawn(self.clone().attempt(key.clone()));
+            }
+        }
+        self.state.wait(|state| state.links[&key].outcome.clone()).await
+    }
+
+    async fn attempt(self: Arc<Self>, key: (Role, Address)) {
+        let ((host, port), mut opened) = (&key.1, None);
+        let work = async {
+            let live = opened.insert(self.open(&key.1).await?).clone();
+            self.shake_hands(&live).await.map(|()| live)
+        };
+        let unreachable = |why| ErrorKind::Unreachable.because(format!("{host}:{port}: {why}"));
+        let outcome = match timeout(self.options.connect_timeout, work).await {
+            Ok(Err(e)) if e.code() != Code::UNAUTHENTICATED => Err(unreachable(e.to_string())),
+            Ok(outcome) => outcome,
+            Err(_) => Err(unreachable("no answer in time".into())),
+        };
+        self.state.update(|state| {
+            let link = state.links.get_mut(&key).expect("links are never removed");
+            match link.outcome.insert(if state.closed { Err(closed()) } else { outcome }) {
+                Ok(live) => {
+                    link.backoff.reset();
+                    state.answered.insert(live.hello().node_id, key.1.clone());
+                }
+                Err(e) => {
+                    link.retry_at = Instant::now() + link.backoff.pause();
+                    opened.inspect(|live| live.end(e.clone()));
+                }
+            }
+        });
+    }
+
+    async fn open(&self, address: &Address) -> Result<Arc<Connection>> {
+        let socket =
+            TcpStream::connect(address).await.and_then(|s| s.set_nodelay(true).map(|()| s));
+        let socket = socket.map_err(|e| ErrorKind::Unreachable.because(e))?;
+        #[cfg(feature = "security")]
+        if let Some(tls) = &self.options.tls {
+            return Ok(Connection::start(tls.connect(&address.0, socket).await?, &self.options));
+        }
+        Ok(Connection::start(socket, &self.options))
+    }
+
+    async fn shake_hands(&self, live: &Connection) -> Result<()> {
+        live.greet(&self.options.name).await?;
+        let same = |other: &Arc<Connection>| other.hello().cluster_id == live.hello().cluster_id;
+        require(self.connections(None).iter().all(same), "it belongs to another cluster")?;
+        #[cfg(feature = "security")]
+        if let Some(login) = &self.options.login
+            && !live.hello().mechanisms.is_empty()
+        {
+            login.present(live).await?;
+        }
+        Ok(())
+    }
+
+    pub fn close(&self) {
+        self.state.lock().closed = true;
+        self.connections(None).iter().for_each(|live| live.end(closed()));
+    }
+}

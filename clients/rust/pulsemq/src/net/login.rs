@@ -1,0 +1,94 @@
+//! Logging in: `docs/protocol/auth.md`.
+
+use std::fmt::Display;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
+use ring::{digest, hmac, pbkdf2, rand};
+
+use super::Connection;
+use crate::protocol::AuthRequest;
+use crate::{Code, ErrorKind, Result};
+
+type Provider = dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>> + Send>> + Send + Sync;
+
+/// Who a client is.
+#[derive(Clone)]
+pub struct Login(Kind);
+
+#[derive(Clone)]
+enum Kind {
+    User { name: String, secret: String },
+    Token(Arc<Provider>),
+}
+
+impl Login {
+    /// A user with its secret, by SCRAM-SHA-256.
+    pub fn user(name: impl Into<String>, secret: impl Into<String>) -> Self {
+        Self(Kind::User { name: name.into(), secret: secret.into() })
+    }
+
+    /// A JSON Web Token, which a function is asked for at each new connection.
+    pub fn token<F, E: Display>(provide: impl Fn() -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<String, E>> + Send + 'static,
+    {
+        Self(Kind::Token(Arc::new(move || {
+            let token = provide();
+            Box::pin(async {
+                token.await.map_err(|e| ErrorKind::Unreachable.because(format!("no token: {e}")))
+            })
+        })))
+    }
+
+    pub(crate) async fn present(&self, live: &Connection) -> Result<()> {
+        let step = |mechanism: &str, data: String| {
+            live.ask(&AuthRequest { mechanism: mechanism.into(), data: data.into() })
+        };
+        let refuse = |why| ErrorKind::Refused(Code::UNAUTHENTICATED).because(why);
+        let (name, secret) = match &self.0 {
+            Kind::Token(provide) => return step("BEARER", provide().await?).await.map(drop),
+            Kind::User { name, secret } => (name.replace('=', "=3D").replace(',', "=2C"), secret),
+        };
+        let random = rand::generate::<[u8; 32]>(&rand::SystemRandom::new());
+        let nonce = BASE64.encode(random.map_err(|_| refuse("no random numbers"))?.expose());
+        let challenge = step("SCRAM-SHA-256", format!("n,,n={name},r={nonce}")).await?.data;
+        let (last, expected) = scram(&name, secret, &nonce, &String::from_utf8_lossy(&challenge))
+            .ok_or_else(|| refuse("the broker's SCRAM challenge is not safe"))?;
+        // The signature is good for this exchange alone, so the time of comparing gives nothing away.
+        if step("", last).await?.data != expected {
+            return Err(refuse("the broker has not proved that it knows the secret"));
+        }
+        Ok(())
+    }
+}
+
+/// Gives the final message (RFC 5802, RFC 7677), and what a broker that knows the secret answers.
+fn scram(name: &str, secret: &str, nonce: &str, challenge: &str) -> Option<(String, String)> {
+    let sign = |key: &[u8], text: &str| {
+        hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes())
+    };
+    let mut fields = challenge.split(',');
+    let nonces = fields.next()?.strip_prefix("r=").filter(|both| both.starts_with(nonce))?;
+    let salt = BASE64.decode(fields.next()?.strip_prefix("s=")?).ok()?;
+    let rounds: u32 = fields.next()?.strip_prefix("i=")?.parse().ok()?;
+    let rounds = rounds.try_into().ok().filter(|_| (4096..=65536).contains(&rounds))?;
+    let mut salted = [0; 32];
+    pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, rounds, &salt, secret.as_bytes(), &mut salted);
+    let signed = format!("n={name},r={nonce},{challenge},c=biws,r={nonces}");
+    let key = sign(&salted, "Client Key");
+    let signature = sign(digest::digest(&digest::SHA256, key.as_ref()).as_ref(), &signed);
+    let proof: Vec<_> = key.as_ref().iter().zip(signature.as_ref()).map(|(a, b)| a ^ b).collect();
+    let expected = BASE64.encode(sign(sign(&salted, "Server Key").as_ref(), &signed));
+    Some((format!("c=biws,r={nonces},p={}", BASE64.encode(proof)), format!("v={expected}")))
+}
+
+#[test]
+fn unsafe_challenges_are_refused() {
+    let answer = |challenge| scram("user", "pencil", "mine", challenge);
+    assert!(answer("r=mine1,s=c2FsdA==,i=4096").is_some());
+    assert!(answer("r=other,s=c2FsdA==,i=4096").is_none());
+    assert!(answer("r=mine1,s=c2FsdA==,i=4095").is_none());
+    assert!(answer("r=mine1,s=c2FsdA==,i=65537").is_none());
+}

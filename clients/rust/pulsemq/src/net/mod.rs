@@ -1,0 +1,17 @@
+//! Connections to brokers, and what is known of them.
+
+mod address;
+mod cluster;
+mod connection;
+mod dialer;
+#[cfg(feature = "security")]
+mod login;
+#[cfg(feature = "security")]
+mod tls;
+
+pub use address::parse_brokers;
+pub use cluster::{Cluster, Place, Topic};
+pub use connection::{Answer, Connection};
+pub use dialer::Role;
+#[cfg(feature = "security")]
+pub use {login::Login, tls::Tls};

@@ -1,0 +1,226 @@
+//! Taking records.
+
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
+
+use super::buffer::{Buffer, PendingBatch, Queue, Route};
+use super::{Delivery, sender};
+use crate::error::require;
+use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
+use crate::net::Cluster;
+use crate::records::{Builder, Numbers, partition_for};
+use crate::waiting::{Watched, random, retry, unix_millis};
+use crate::{ErrorKind, Message, ProducerOptions, Result, Stored};
+
+/// The records of a batch share the first one's deadline, so it takes others only for so long.
+const OPEN_MS_MAX: u64 = 100;
+
+/// What a producer has in common with its senders.
+pub struct Shared {
+    pub cluster: Arc<Cluster>,
+    pub options: ProducerOptions,
+    pub buffer: Watched<Buffer>,
+    pub identity: tokio::sync::Mutex<Option<Numbers>>,
+}
+
+/// Sends records. Those of a partition are stored once, in the order in which they were taken.
+///
+/// Clones share everything. When the last one is dropped it closes in the background, for as long
+/// as the runtime lives: await [`close`](Self::close) before the program ends.
+#[derive(Clone)]
+pub struct Producer {
+    shared: Arc<Shared>,
+    lifetime: Arc<Lifetime>,
+}
+
+enum Attempt {
+    Taken { delivery: Delivery, filled_batch: bool },
+    LookUp,
+    Full,
+}
+
+impl Producer {
+    pub(crate) fn new(cluster: &Arc<Cluster>, mut options: ProducerOptions) -> Result<Self> {
+        let sizes = [options.batch_bytes, options.batch_records, options.buffer_bytes];
+        require(!sizes.contains(&0), "batch_bytes, batch_records and buffer_bytes are above 0")?;
+        require(!options.delivery_timeout.is_zero(), "delivery_timeout is above 0")?;
+        let limits = cluster.limits();
+        options.batch_bytes = options.batch_bytes.min(limits.batch_bytes_max as usize);
+        options.batch_records = options.batch_records.min(limits.batch_records_max as usize);
+        let (buffer, identity) = Default::default();
+        let shared = Arc::new(Shared { cluster: cluster.clone(), options, buffer, identity });
+        let ending = shared.clone();
+        let lifetime = Lifetime::new(cluster, |deadline, _| async move {
+            ending.buffer.update(|buffer| buffer.closed = true);
+            _ = timeout_at(deadline, ending.buffer.until(|buffer| buffer.held == 0)).await;
+            let e = ErrorKind::Closed.because("the producer was closed before the acknowledgement");
+            ending.buffer.update(|buffer| {
+                buffer.senders.clear();
+                (0..buffer.queues.len()).for_each(|queue| buffer.fail(queue, |_| true, &e));
+            });
+        });
+        Ok(Self { shared, lifetime: lifetime.into() })
+    }
+
+    /// Sends a record and waits until it is stored; [`submit`](Self::submit) waits for less.
+    pub async fn send(&self, message: Message<'_>) -> Result<Stored> {
+        self.submit(message).await?.await
+    }
+
+    /// Takes a record to be sent. It waits only while the topic is not known or the buffer is full.
+    pub async fn submit(&self, mut message: Message<'_>) -> Result<Delivery> {
+        let cluster = &self.shared.cluster;
+        let mut callbacks = Vec::new();
+        for interceptor in &cluster.options().interceptors {
+            callbacks.extend(interceptor.on_send(message.topic, &mut message.headers));
+        }
+        let taken = self.admit(&mut message).await;
+        for callback in callbacks {
+            let taken = taken.clone();
+            cluster.runtime.spawn(async { callback(async { taken?.await }.await) });
+        }
+        taken
+    }
+
+    async fn admit(&self, message: &mut Message<'_>) -> Result<Delivery> {
+        let Shared { buffer, options, .. } = &*self.shared;
+        loop {
+            match self.take(message)? {
+                Attempt::Taken { delivery, filled_batch } => {
+                    if filled_batch {
+                        tokio::task::yield_now().await; // its sender may need this thread
+                    }
+                    return Ok(delivery);
+                }
+                Attempt::LookUp => Box::pin(self.look_up(message)).await?,
+                Attempt::Full if options.refuse_when_full => {
+                    return Err(ErrorKind::BufferFull.because("the producer's buffer is full"));
+                }
+                Attempt::Full => buffer.until(|b| b.held < options.buffer_bytes || b.closed).await,
+            }
+        }
+    }
+
+    async fn look_up(&self, message: &Message<'_>) -> Result<()> {
+        let Shared { cluster, options, buffer, .. } = &*self.shared;
+        cluster.doubt(message.topic);
+        let topic = match retry(options.delivery_timeout, || cluster.topic(message.topic)).await {
+            Err(e) if e.retriable() => {
+                Err(ErrorKind::DeliveryTimeout.because(format!("it was never sent: {e}")))
+            }
+            found => found,
+        }?;
+        topic.partition(message.partition.unwrap_or(0))?;
+        let new = Route { topic: topic.clone(), queues: Default::default(), sticky: None };
+        buffer.lock().routes.entry(new.topic.name.clone()).or_insert(new).topic = topic;
+        Ok(())
+    }
+
+    fn take(&self, m: &mut Message<'_>) -> Result<Attempt> {
+        let (options, now) = (&self.shared.options, unix_millis(SystemTime::now()));
+        require(*m.timestamp.get_or_insert(now) >= 0, "a timestamp is not negative")?;
+        let buffer = &mut *self.shared.buffer.lock();
+        if buffer.closed {
+            return Err(ErrorKind::Closed.because("the producer is closed"));
+        }
+        if buffer.held >= options.buffer_bytes {
+            return Ok(Attempt::Full);
+        }
+        let Some(chosen) = self.choose(buffer, m) else { return Ok(Attempt::LookUp) };
+        let (queue, mut filled) = (&mut buffer.queues[chosen], 0);
+        if let Some(open) = queue.batches.back_mut().filter(|batch| batch.records.is_open()) {
+            let (index, before) = (open.records.count, open.records.size());
+            let takes = index < options.batch_records && now.abs_diff(open.opened_ms) < OPEN_MS_MAX;
+            if takes && open.records.add(m, queue.bytes_max) {
+                buffer.held += open.records.size() - before;
+                let delivery = Delivery { outcome: open.outcome.clone(), index };
+                return Ok(Attempt::Taken { delivery, filled_batch: false });
+            }
+            filled = open.records.seal().size();
+        }
+        let mut records = Builder::with_capacity((filled * 2).min(queue.bytes_max));
+        records.add(m, queue.bytes_max);
+        buffer.held += records.size();
+        buffer.last_batch += 1;
+        let delivery = Delivery { outcome: Arc::default(), index: 0 };
+        queue.batches.push_back(PendingBatch {
+            id: (buffer.last_batch, 0),
+            records,
+            outcome: delivery.outcome.clone(),
+            opened: Instant::now(),
+            opened_ms: now,
+            numbers: None,
+            attempts: 0,
+            unsure: 0,
+        });
+        queue.wake.notify_one();
+        if let Some(route) = buffer.routes.get_mut(m.topic) {
+            route.sticky.take_if(|_| filled > 0);
+            route.topic = self.shared.cluster.known(m.topic).unwrap_or(route.topic.clone());
+        }
+        Ok(Attempt::Taken { delivery, filled_batch: filled > 0 })
+    }
+
+    /// Gives the queue of a record, unless its topic or partition is not known.
+    fn choose(&self, buffer: &mut Buffer, m: &Message<'_>) -> Option<usize> {
+        let Buffer { routes, queues, senders, .. } = buffer;
+        let route = routes.get_mut(m.topic)?;
+        let partitions = &route.topic.partitions;
+        let fixed = m.partition.or_else(|| Some(partition_for(m.key?, partitions.len())));
+        let open = |queue: usize| queues[queue].batches.back().is_some_and(|b| b.records.is_open());
+        if fixed.is_none() && route.sticky.is_some_and(open) {
+            return route.sticky;
+        }
+        let number = fixed.unwrap_or_else(|| {
+            let led: Vec<_> = (0..).zip(partitions).filter(|(_, p)| p.leader != 0).collect();
+            led.get(random() as usize % led.len().max(1)).map_or(0, |(number, _)| *number)
+        });
+        partitions.get(number as usize)?;
+        let queue = *route.queues.entry(number).or_insert_with(|| {
+            let (place, wake, index) =
+                (route.topic.place(number), Arc::<Notify>::default(), queues.len());
+            queues.push(Queue {
+                name: place.name.clone(),
+                batches: Default::default(),
+                bytes_max: self.shared.options.batch_bytes,
+                cause: None,
+                wake: wake.clone(),
+            });
+            senders.push(self.shared.cluster.spawn(sender::run(
+                self.shared.clone(),
+                index,
+                place,
+                wake,
+            )));
+            index
+        });
+        if fixed.is_none() {
+            route.sticky = Some(queue);
+        }
+        Some(queue)
+    }
+
+    /// Waits for the results of all records so far, and says how many failed since the last flush.
+    pub async fn flush(&self) -> usize {
+        let last = self.shared.buffer.lock().last_batch;
+        let done = |queue: &Queue| queue.batches.front().is_none_or(|batch| batch.id.0 > last);
+        self.shared
+            .buffer
+            .wait(|b| b.queues.iter().all(done).then(|| std::mem::take(&mut b.failed)))
+            .await
+    }
+
+    /// Takes no more records, and flushes. What has no result after 30 seconds fails.
+    pub async fn close(&self) -> usize {
+        self.close_within(CLOSE_TIMEOUT).await
+    }
+
+    /// The same with another limit.
+    pub async fn close_within(&self, timeout: Duration) -> usize {
+        self.lifetime.close(timeout).await;
+        self.flush().await
+    }
+}

@@ -1,0 +1,254 @@
+//! Sending the batches of one partition: "Producing" in `docs/protocol/behaviour.md`.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use super::buffer::{BatchId, Buffer};
+use super::producer::Shared;
+use crate::net::{Answer, Connection, Place, Role, Topic};
+use crate::protocol::{Acks, InitProducerRequest, ProduceRequest, ProduceResponse};
+use crate::records::{Builder, Numbers};
+use crate::waiting::Backoff;
+use crate::{Code, Durability, Error, ErrorKind, Result, Stored};
+
+const IN_FLIGHT_MAX: u8 = 5;
+const DAMAGED_RETRIES: u32 = 3;
+
+/// Failures that leave open whether the batch is stored. NONE is a connection that has ended.
+const UNSURE: [Code; 5] = [
+    Code::NONE,
+    Code::TIMED_OUT,
+    Code::SHUTTING_DOWN,
+    Code::PARTITION_UNAVAILABLE,
+    Code::STORAGE_ERROR,
+];
+
+enum Next {
+    Send(BatchId, Builder, Numbers),
+    Linger,
+    Wait,
+}
+
+struct Sender<'a> {
+    shared: &'a Shared,
+    queue: usize,
+    place: Place,
+    wake: Arc<Notify>,
+    flight: VecDeque<(BatchId, Answer<ProduceResponse>)>,
+    numbers: Option<Numbers>, // of the next batch; none: it begins anew, under another id
+    producer_id: i64,         // that was used last
+    blamed: BatchId,          // what the failure of a round is about
+    damaged: u32,
+    backoff: Backoff,
+}
+
+pub async fn run(shared: Arc<Shared>, queue: usize, place: Place, wake: Arc<Notify>) {
+    let mut sender = Sender {
+        shared: &shared,
+        queue,
+        place,
+        wake,
+        flight: VecDeque::new(),
+        numbers: None,
+        producer_id: -1,
+        blamed: (0, 0),
+        damaged: 0,
+        backoff: Backoff::RETRY,
+    };
+    // Sending goes on undisturbed by what expires, or it might never catch up.
+    tokio::join!(sender.run(), async {
+        loop {
+            sleep(shared.buffer.update(|b| expire(b, queue, shared.options.delivery_timeout)))
+                .await;
+        }
+    });
+}
+
+/// Fails what is out of time, and says when to look again.
+fn expire(buffer: &mut Buffer, queue: usize, timeout: Duration) -> Duration {
+    while let Some(head) = buffer.queues[queue].batches.front() {
+        if let Some(left) = timeout.checked_sub(head.opened.elapsed()) {
+            return left;
+        }
+        let (attempts, fate) = (head.attempts, if head.unsure > 0 { "may be" } else { "is not" });
+        let cause =
+            buffer.queues[queue].cause.as_ref().map_or("no answer".into(), Error::to_string);
+        let text = format!("out of time: it was sent {attempts} times and {fate} stored: {cause}");
+        buffer.finish(queue, |_| true, &Err(ErrorKind::DeliveryTimeout.because(text)));
+    }
+    timeout
+}
+
+impl Sender<'_> {
+    async fn run(&mut self) {
+        let buffer = &self.shared.buffer;
+        loop {
+            let head = buffer.lock().queues[self.queue].batches.front().map(|batch| batch.id);
+            let Some(head) = head else {
+                self.wake.notified().await;
+                continue;
+            };
+            self.blamed = head;
+            if let Err(e) = self.round().await
+                && buffer.update(|buffer| self.recover(buffer, &e))
+            {
+                self.backoff.wait(&e).await;
+            }
+        }
+    }
+
+    async fn round(&mut self) -> Result<()> {
+        let Shared { cluster, buffer, identity, .. } = self.shared;
+        let topic = cluster.topic(&self.place.name.topic).await?;
+        if topic.id != self.place.topic_id {
+            self.place.topic_id = topic.id;
+            self.renumber(&mut buffer.lock()); // a namesake knows none of the numbers
+        }
+        if self.numbers.is_none() {
+            let mut identity = identity.lock().await;
+            // Under one producer id a partition is numbered once.
+            if identity.is_none_or(|numbers| numbers.producer_id == self.producer_id) {
+                let given =
+                    cluster.any(Role::Produce).await?.ask(&InitProducerRequest::default()).await?;
+                let (producer_id, producer_epoch) = (given.producer_id, given.producer_epoch);
+                *identity = Some(Numbers { producer_id, producer_epoch, sequence: 0 });
+            }
+            self.numbers = *identity;
+            self.producer_id = identity.map_or(-1, |numbers| numbers.producer_id);
+        }
+        let place = self.place.clone();
+        cluster.with_leader(Role::Produce, &place, |live| self.pipeline(live, &topic)).await
+    }
+
+    /// Sends over one connection until nothing is in flight.
+    async fn pipeline(&mut self, live: Arc<Connection>, topic: &Topic) -> Result<()> {
+        let Shared { cluster, options, .. } = self.shared;
+        let most = live.hello().limits.producer_batches_in_flight_max.min(IN_FLIGHT_MAX).into();
+        let (mut failure, mut next) = (None, self.next());
+        loop {
+            if let Next::Send(id, records, numbers) = next {
+                let (topic_id, partition) = self.place.key();
+                let batch = records.build(options.compression, numbers);
+                let request = ProduceRequest {
+                    topic_id,
+                    partition,
+                    leader_epoch: -1,
+                    acks: Acks::DURABLE,
+                    timeout_ms: 0,
+                    batch,
+                };
+                self.flight.push_back((id, live.ask(&request)));
+            } else if let Some((id, answer)) = self.flight.front_mut() {
+                let id = *id;
+                tokio::select! {
+                    answer = answer => {
+                        if let Err(e) = self.answered(id, answer) && failure.is_none() {
+                            (failure, self.blamed) = (Some(e), id);
+                        }
+                    }
+                    () = self.wake.notified() => {}
+                    () = sleep(options.linger), if matches!(next, Next::Linger) => {}
+                }
+            } else {
+                return failure.map_or(Ok(()), Err);
+            }
+            let more = failure.is_none() && self.flight.len() < most && cluster.is_fresh(topic);
+            next = if more { self.next() } else { Next::Wait };
+        }
+    }
+
+    /// Numbers the batch that may follow those in flight.
+    fn next(&mut self) -> Next {
+        let mut buffer = self.shared.buffer.lock();
+        let (queue, busy) = (&mut buffer.queues[self.queue], !self.flight.is_empty());
+        let last = self.flight.back().map(|(id, _)| *id);
+        let sent = queue.batches.partition_point(|batch| Some(batch.id) <= last);
+        // The broker remembers five batches: new ones would push out one that is repeated.
+        let repeating = queue.batches.range(..sent).any(|batch| batch.unsure > 1);
+        let (Some(batch), Some(next)) = (queue.batches.get_mut(sent), &mut self.numbers) else {
+            return Next::Wait;
+        };
+        if (busy && queue.cause.is_some()) || (repeating && batch.numbers.is_none()) {
+            return Next::Wait;
+        }
+        if busy && batch.records.is_open() && batch.opened.elapsed() < self.shared.options.linger {
+            return Next::Linger;
+        }
+        let numbers = *batch.numbers.get_or_insert_with(|| {
+            let sequence = next.sequence.wrapping_add(batch.records.count as i32) & i32::MAX;
+            std::mem::replace(next, Numbers { sequence, ..*next })
+        });
+        batch.attempts += 1;
+        batch.unsure += 1;
+        Next::Send(batch.id, batch.records.seal(), numbers)
+    }
+
+    fn answered(&mut self, id: BatchId, answer: Result<ProduceResponse>) -> Result<()> {
+        self.flight.pop_front();
+        let mut buffer = self.shared.buffer.lock();
+        let (offset, durability) = match answer {
+            Ok(answer) => (Some(answer.base_offset), answer.durability),
+            Err(e) if e.code() == Code::DUPLICATE_SEQUENCE => (None, Durability::NONE),
+            Err(e) => {
+                if let Some(batch) = buffer.batch(self.queue, id)
+                    && !UNSURE.contains(&e.code())
+                {
+                    batch.unsure -= 1;
+                }
+                return Err(e);
+            }
+        };
+        let stored = Stored { partition: self.place.name.partition, offset, durability };
+        buffer.finish(self.queue, |batch| batch.id == id, &Ok(stored));
+        (buffer.queues[self.queue].cause, self.damaged) = (None, 0);
+        buffer.notify();
+        self.backoff.reset();
+        Ok(())
+    }
+
+    /// Says whether the same is tried again, after a pause.
+    fn recover(&mut self, buffer: &mut Buffer, e: &Error) -> bool {
+        let (queue, blamed) = (self.queue, self.blamed);
+        let repeated = buffer.queues[queue].cause.take().is_some_and(|c| c.code() == e.code());
+        let divisible =
+            buffer.batch(queue, blamed).is_some_and(|b| b.records.count > 1 && b.unsure == 0);
+        match e.code() {
+            _ if e.retriable() => {}
+            Code::CORRUPT_BATCH if self.damaged < DAMAGED_RETRIES => self.damaged += 1,
+            Code::UNKNOWN_TOPIC if !repeated => {} // METADATA may know a namesake
+            Code::OUT_OF_ORDER_SEQUENCE => self.renumber(buffer),
+            Code::UNKNOWN_PRODUCER | Code::INVALID_PRODUCER_EPOCH => {
+                let fenced = e.code() == Code::INVALID_PRODUCER_EPOCH;
+                buffer.fail(queue, |batch| batch.unsure > 0 || (fenced && batch.id == blamed), e);
+                self.renumber(buffer);
+            }
+            Code::BATCH_TOO_LARGE | Code::INVALID_TIMESTAMP | Code::INVALID_REQUEST
+                if divisible =>
+            {
+                let told = e.details().filter(|d| d.code == Code::BATCH_TOO_LARGE && d.limit > 0);
+                self.renumber(buffer);
+                buffer.halve(queue, told.map_or(usize::MAX, |details| details.limit as usize));
+                return false;
+            }
+            code => {
+                buffer.fail(queue, |batch| batch.id == blamed || code == Code::UNKNOWN_TOPIC, e);
+                self.damaged = 0;
+                return false;
+            }
+        }
+        buffer.queues[queue].cause = Some(e.clone());
+        true
+    }
+
+    /// Begins anew with batches of which none is stored.
+    fn renumber(&mut self, buffer: &mut Buffer) {
+        self.numbers = None;
+        for batch in &mut buffer.queues[self.queue].batches {
+            (batch.numbers, batch.unsure) = (None, 0);
+        }
+    }
+}

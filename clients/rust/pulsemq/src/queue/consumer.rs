@@ -1,0 +1,182 @@
+//! Working on messages as a member of a queue group, where each one is settled on its own.
+
+use std::collections::HashMap;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::{Arc, Weak};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use tokio::sync::{Mutex, Notify};
+use tokio::time::{Instant, MissedTickBehavior, timeout, timeout_at};
+
+use super::QueueMessage;
+use super::leases::{Leases, Partition, TICK};
+use super::leasing::{Leasing, Subscriber};
+use super::settler::Settler;
+use crate::error::require;
+use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
+use crate::member::{Assignment, Member, Owner, time_to_close};
+use crate::net::Cluster;
+use crate::protocol::GroupKind;
+use crate::waiting::Watched;
+use crate::{Error, QueueOptions, Result};
+
+/// What a queue consumer has in common with its tasks and messages.
+pub struct Shared {
+    pub cluster: Arc<Cluster>,
+    pub group: String,
+    pub options: QueueOptions,
+    pub leases: Watched<Leases>,
+    pub subscriptions: Mutex<HashMap<(u32, String), Weak<Leasing>>>, // by node and member id
+    /// There may be room for more leases.
+    pub room: Notify,
+}
+
+/// A `Stream` of leased messages, each of which the application settles. They may be moved to other
+/// tasks. When it is dropped it closes in the background.
+pub struct QueueConsumer {
+    shared: Arc<Shared>,
+    lifetime: Lifetime,
+}
+
+impl QueueConsumer {
+    pub(crate) fn new(
+        cluster: &Arc<Cluster>,
+        group: &str,
+        topics: &[&str],
+        options: QueueOptions,
+    ) -> Result<Self> {
+        require(options.concurrency > 0, "concurrency is above 0")?;
+        require(options.prefetch != Some(0), "prefetch is above 0")?;
+        let (leases, subscriptions, room) = Default::default();
+        let shared = Arc::new(Shared {
+            cluster: cluster.clone(),
+            group: group.into(),
+            options,
+            leases,
+            subscriptions,
+            room,
+        });
+        let member = Member::start(
+            cluster,
+            GroupKind::QUEUE,
+            group,
+            topics,
+            &shared.options.member,
+            shared.clone(),
+        )?;
+        let (ending, keeper) = (shared.clone(), cluster.spawn(shared.clone().keep()));
+        let lifetime = Lifetime::new(cluster, |deadline, with_client| async move {
+            ending.drain(if with_client { Instant::now() } else { deadline }, deadline).await;
+            drop(keeper);
+            member.close(deadline).await;
+        });
+        Ok(Self { shared, lifetime })
+    }
+
+    /// Waits for the next message; `None` at the end. Cancelling that loses none.
+    pub async fn recv(&self) -> Option<Result<QueueMessage>> {
+        poll_fn(|cx| self.poll_recv(cx)).await
+    }
+
+    fn poll_recv(&self, cx: &mut Context<'_>) -> Poll<Option<Result<QueueMessage>>> {
+        let budget = ready!(tokio::task::coop::poll_proceed(cx));
+        let mut leases = self.shared.leases.lock();
+        if leases.closed || !leases.errors.is_empty() {
+            return Poll::Ready(leases.errors.pop_front().map(Err));
+        }
+        let Some((id, record)) = leases.ready.pop_first() else { return leases.pending(cx) };
+        let (queue, settler) =
+            (self.shared.clone(), leases.partitions[&id.partition].settler.clone());
+        let lease = leases.lease(id).expect("what is ready is held");
+        lease.begun = Some(Instant::now());
+        let (attempt, last) = (lease.attempt, lease.last);
+        drop(leases);
+        budget.made_progress();
+        let message = QueueMessage { record, attempt, last, id, queue, settler, settled: false };
+        self.shared.cluster.received(&message, Some(&self.shared.group));
+        Poll::Ready(Some(Ok(message)))
+    }
+
+    /// Gives back what was not begun, waits until what is worked on is settled, and leaves, within
+    /// 30 seconds.
+    pub async fn close(&self) {
+        self.close_within(CLOSE_TIMEOUT).await;
+    }
+
+    /// The same with another limit.
+    pub async fn close_within(&self, timeout: Duration) {
+        self.lifetime.close(timeout).await;
+    }
+}
+
+impl futures_core::Stream for QueueConsumer {
+    type Item = Result<QueueMessage>;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.poll_recv(cx)
+    }
+}
+
+impl Shared {
+    async fn keep(self: Arc<Self>) {
+        let mut ticks = tokio::time::interval(TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                _ = ticks.tick() => self.leases.update(|leases| leases.tick(&self.options)),
+                () = self.room.notified() => self.leases.lock().grant(&self.options),
+            }
+        }
+    }
+
+    async fn drain(self: &Arc<Self>, work_ends: Instant, deadline: Instant) {
+        self.leases.lock().closed = true;
+        self.lose_all(None);
+        let worked = |leases: &Leases| leases.partitions.values().all(|p| p.held.is_empty());
+        _ = timeout_at(work_ends, self.leases.until(worked)).await;
+        let told =
+            |leases: &Leases| leases.partitions.values().all(|p| !p.settler.state.lock().busy);
+        _ = timeout(time_to_close(deadline), self.leases.until(told)).await;
+        self.leases.lock().partitions.clear();
+    }
+}
+
+impl Owner for Arc<Shared> {
+    async fn apply(&self, mut given: Assignment, member_id: &str) {
+        let mut leases = self.leases.lock();
+        if leases.closed {
+            return;
+        }
+        leases.stop(|p| given.get(&p.settler.place) != Some(&p.owner_epoch));
+        for kept in leases.partitions.values().filter(|p| p.task.is_some()) {
+            given.remove(&kept.settler.place);
+        }
+        for (place, owner_epoch) in given {
+            leases.last_id += 1;
+            let id = leases.last_id;
+            let settler = Arc::new(Settler {
+                cluster: self.cluster.clone(),
+                group: self.group.clone(),
+                member_id: member_id.into(),
+                place,
+                state: Watched::default(),
+            });
+            let subscriber = Subscriber { queue: self.clone(), id, settler: settler.clone() };
+            let (task, held) = (Some(self.cluster.spawn(subscriber.run())), Default::default());
+            leases.partitions.insert(
+                id,
+                Partition { settler, owner_epoch, held, subscription: None, attached: false, task },
+            );
+        }
+    }
+
+    fn lose_all(&self, failure: Option<Error>) {
+        self.leases.update(|leases| {
+            leases.stop(|_| true);
+            leases.closed |= failure.is_some();
+            leases.errors.extend(failure);
+        });
+    }
+}

@@ -1,0 +1,228 @@
+//! All that is leased to a queue consumer, and how much more brokers may lease.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::leasing::Leasing;
+use super::settler::Settler;
+use crate::protocol::{LeaseRequest, LeasedPush, SettledRange, Settlement};
+use crate::records::Batch;
+use crate::waiting::{Task, millis};
+use crate::{Code, Error, QueueOptions, Record, Result};
+
+/// As many messages are leased ahead as were handled in the last four ticks.
+pub const TICK: Duration = Duration::from_millis(25);
+const AHEAD_MAX: usize = 8192;
+const AHEAD_BYTES_MAX: usize = 32 << 20;
+
+/// So many come one by one first: one that kills the process then takes few others along.
+const FIRST_ALONE: u64 = 32;
+
+/// They sort in the order of their arrival.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LeaseId {
+    serial: u64,
+    pub partition: u64,
+}
+
+pub fn range(offset: i64, attempt: u32, outcome: Settlement) -> SettledRange {
+    SettledRange {
+        base_offset: offset,
+        next_offset: offset + 1,
+        attempt,
+        outcome,
+        ..Default::default()
+    }
+}
+
+pub struct Lease {
+    offset: i64,
+    pub attempt: u32,
+    pub last: bool,
+    pub length: Duration,
+    pub renewed: Instant,
+    pub begun: Option<Instant>,
+    extension: Option<oneshot::Receiver<Result<()>>>,
+}
+
+impl Lease {
+    pub fn extend(&mut self, settler: &Arc<Settler>) {
+        let extension = range(self.offset, self.attempt, Settlement::EXTEND);
+        self.extension =
+            Some(settler.add(SettledRange { delay_ms: millis(self.length), ..extension }));
+        self.renewed = Instant::now();
+    }
+
+    /// Takes the answer to its extension, if that has come, and says whether it is lost.
+    fn found_lost(&mut self) -> bool {
+        let Some(Ok(answer)) = self.extension.as_mut().map(|e| e.try_recv()) else { return false };
+        self.extension = None;
+        answer.is_err_and(|e| e.code() == Code::LEASE_LOST)
+    }
+}
+
+type Ready = BTreeMap<LeaseId, Record>;
+
+/// One partition under one membership. Once stopped it lives on until all is settled.
+pub struct Partition {
+    pub settler: Arc<Settler>,
+    pub owner_epoch: i64,
+    pub held: BTreeMap<LeaseId, Lease>,
+    pub subscription: Option<Arc<Leasing>>, // the last one that it was added to
+    pub attached: bool, // it is there, and has taken up what an earlier connection left
+    pub task: Option<Task>, // until it is stopped
+}
+
+impl Partition {
+    fn busy(&self) -> bool {
+        !self.held.is_empty() || self.settler.state.lock().busy
+    }
+
+    /// Releases what is chosen of that which the application has not been given.
+    fn give_back(&mut self, ready: &mut Ready, chosen: impl Fn(&Lease) -> bool) {
+        self.held.retain(|id, lease| {
+            let released = chosen(lease) && ready.remove(id).is_some();
+            if released {
+                self.settler.add(range(lease.offset, lease.attempt, Settlement::RELEASE));
+            }
+            !released
+        });
+    }
+}
+
+#[derive(Default)]
+pub struct Leases {
+    pub partitions: BTreeMap<u64, Partition>,
+    pub ready: Ready,
+    pub errors: VecDeque<Error>,
+    pub last_id: u64,
+    pub closed: bool,
+    handled: u64,
+    recent: [usize; 4],   // handled in each tick, the newest first
+    message_bytes: usize, // a moving average
+}
+
+impl Leases {
+    pub fn lease(&mut self, id: LeaseId) -> Option<&mut Lease> {
+        self.partitions.get_mut(&id.partition)?.held.get_mut(&id)
+    }
+
+    pub fn receive(&mut self, partition: u64, settler: &Arc<Settler>, push: &LeasedPush) {
+        let mut records = HashMap::new();
+        let unpacked = Batch::split(push.batches.clone()).and_then(|batches| {
+            for batch in batches {
+                records
+                    .extend(batch.records(&settler.place.name)?.into_iter().map(|r| (r.offset, r)));
+            }
+            Ok(())
+        });
+        // What is absent was taken out by compaction. What cannot be read ends as a dead letter.
+        let unpacked = unpacked.inspect_err(|e| log::warn!("group {:?}: {e}", settler.group));
+        let absent = if unpacked.is_ok() { Settlement::ACK } else { Settlement::NACK };
+        let mut active = self.partitions.get_mut(&partition).filter(|p| p.task.is_some());
+        let (length, renewed) = (Duration::from_millis(push.timeout_ms.into()), Instant::now());
+        for leased in &push.leases {
+            let (attempt, last) = (leased.attempt, leased.last);
+            for offset in leased.base_offset..leased.next_offset {
+                match (&mut active, records.remove(&offset)) {
+                    (None, _) => _ = settler.add(range(offset, attempt, Settlement::RELEASE)),
+                    (_, None) => _ = settler.add(range(offset, attempt, absent)),
+                    (Some(p), Some(record)) => {
+                        self.last_id += 1;
+                        let id = LeaseId { serial: self.last_id, partition };
+                        let (begun, extension) = (None, None);
+                        p.held.insert(
+                            id,
+                            Lease { offset, attempt, last, length, renewed, begun, extension },
+                        );
+                        self.ready.insert(id, record);
+                    }
+                }
+            }
+        }
+    }
+
+    pub fn handled(&mut self, id: LeaseId, bytes: usize) {
+        self.partitions.entry(id.partition).and_modify(|p| _ = p.held.remove(&id));
+        self.handled += 1;
+        self.recent[0] += usize::from(self.handled > FIRST_ALONE);
+        self.message_bytes = (self.message_bytes * 7 + bytes) / 8;
+    }
+
+    fn ahead(&self) -> usize {
+        self.recent
+            .iter()
+            .sum::<usize>()
+            .min(AHEAD_MAX)
+            .min(AHEAD_BYTES_MAX / (self.message_bytes + 1))
+    }
+
+    pub fn wanted(&self, options: &QueueOptions) -> usize {
+        options.prefetch.map_or(options.concurrency as usize + self.ahead(), |fixed| fixed as usize)
+    }
+
+    pub fn grant(&mut self, options: &QueueOptions) {
+        let (wanted, slow) = (self.wanted(options), self.ahead() == 0);
+        let mut by_node: BTreeMap<u32, Vec<&mut Partition>> = BTreeMap::new();
+        for p in self.partitions.values_mut().filter(|p| p.task.is_some()) {
+            if let Some(subscription) = &p.subscription {
+                by_node.entry(subscription.live.hello().node_id).or_default().push(p);
+            }
+        }
+        for its in by_node.into_values() {
+            let held: usize = its.iter().map(|p| p.held.len()).sum();
+            if held > wanted && slow {
+                // Others may be idle.
+                its.into_iter().for_each(|p| p.give_back(&mut self.ready, |_| true));
+            } else if its.iter().all(|p| p.attached || !p.busy())
+                && let Some(subscription) =
+                    its.iter().find(|p| p.attached).and_then(|p| p.subscription.as_ref())
+            {
+                // Credit goes in portions while there is something to do.
+                let least = if self.ready.is_empty() { 1 } else { wanted.div_ceil(4) };
+                subscription.grant(wanted.saturating_sub(held) as u32, least as u32);
+            }
+        }
+    }
+
+    /// Sees to the leases of which half has passed.
+    pub fn tick(&mut self, options: &QueueOptions) {
+        let now = Instant::now();
+        let due = |lease: &Lease| now - lease.renewed > lease.length / 2;
+        self.partitions.retain(|_, p| p.task.is_some() || p.busy());
+        for p in self.partitions.values_mut() {
+            p.give_back(&mut self.ready, due);
+            p.held.retain(|id, lease| {
+                if lease.found_lost()
+                    || lease.begun.is_some_and(|at| now - at > options.handle_timeout)
+                {
+                    self.ready.remove(id);
+                    return false;
+                }
+                if due(lease) && lease.extension.is_none() && (p.attached || p.task.is_none()) {
+                    lease.extend(&p.settler);
+                }
+                true
+            });
+        }
+        self.grant(options);
+        self.recent.rotate_right(1);
+        self.recent[0] = 0;
+    }
+
+    pub fn stop(&mut self, mut chosen: impl FnMut(&Partition) -> bool) {
+        for p in self.partitions.values_mut().filter(|p| p.task.is_some() && chosen(p)) {
+            p.task = None;
+            if let Some(s) = &p.subscription {
+                // Before that is done, what is released would be leased to this member again.
+                let request = LeaseRequest { remove: p.settler.place.as_list(), ..s.request() };
+                p.settler.state.lock().after = Some(s.live.ask(&request));
+            }
+            p.give_back(&mut self.ready, |_| true);
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Subscribing to leases, and again after each connection.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::sync::{Arc, Weak};
+
+use tokio::sync::oneshot;
+
+use super::consumer::Shared;
+use super::leases::Partition;
+use super::settler::Settler;
+use crate::error::check;
+use crate::net::{Connection, Role};
+use crate::protocol::{LeasePartition, LeaseRequest, LeasedPush};
+use crate::waiting::{Backoff, Watched, millis};
+use crate::{Code, Error, ErrorKind, Result};
+
+/// After these the next assignment, heartbeat or attempt tells what has become of the partition.
+const WAITED_OUT: [Code; 3] = [Code::STALE_EPOCH, Code::UNKNOWN_GROUP, Code::OFFSET_OUT_OF_RANGE];
+
+struct Route {
+    partition: u64,
+    settler: Arc<Settler>,
+    end: Option<oneshot::Sender<Error>>,
+}
+
+#[derive(Default)]
+struct State {
+    credit: u32, // granted and not used yet
+    routes: HashMap<([u8; 16], u32), Route>,
+}
+
+/// The subscription of one membership with one broker. It ends with the last of its partitions.
+pub struct Leasing {
+    pub live: Arc<Connection>,
+    id: u64,
+    state: Watched<State>,
+}
+
+impl Leasing {
+    async fn find(
+        queue: &Arc<Shared>,
+        live: Arc<Connection>,
+        member_id: &str,
+    ) -> Result<Arc<Self>> {
+        let (mut all, key) =
+            (queue.subscriptions.lock().await, (live.hello().node_id, member_id.into()));
+        all.retain(|_, known| known.upgrade().is_some_and(|known| known.live.is_open()));
+        if let Some(found) = all.get(&key).and_then(Weak::upgrade) {
+            return Ok(found);
+        }
+        let (group, member_id) = (queue.group.clone(), member_id.into());
+        let opened = live.ask(&LeaseRequest { group, member_id, ..Default::default() });
+        let made = Arc::new(Self { live, id: opened.id, state: Watched::default() });
+        let (weak, queue) = (Arc::downgrade(&made), Arc::downgrade(queue));
+        all.insert(key, weak.clone());
+        made.live.listen(made.id, move |push| {
+            weak.upgrade().zip(queue.upgrade()).map_or(Ok(()), |(s, queue)| s.receive(&queue, push))
+        });
+        opened.await.map(|_| made)
+    }
+
+    pub fn request(&self) -> LeaseRequest {
+        LeaseRequest { subscription: self.id, ..Default::default() }
+    }
+
+    /// Lets the broker lease so many more than are here, if that adds `least` to its credit.
+    pub fn grant(self: &Arc<Self>, room: u32, least: u32) {
+        let mut state = self.state.lock();
+        let credit_records = room.saturating_sub(state.credit);
+        if credit_records < least {
+            return;
+        }
+        state.credit = room;
+        let (answer, this) =
+            (self.live.ask(&LeaseRequest { credit_records, ..self.request() }), self.clone());
+        tokio::spawn(async move {
+            if answer.await.is_err() {
+                this.state.update(|s| s.credit = s.credit.saturating_sub(credit_records));
+            }
+        });
+    }
+
+    fn receive(&self, queue: &Shared, push: LeasedPush) -> Result<()> {
+        // Both at once: credit turns into leases without a moment in which more would be granted.
+        let (mut leases, mut state) = (queue.leases.lock(), self.state.lock());
+        for leased in &push.leases {
+            let left = u64::from(state.credit)
+                .checked_sub(leased.next_offset.abs_diff(leased.base_offset));
+            state.credit =
+                left.ok_or_else(|| ErrorKind::Unreadable.because("leases without credit"))? as u32;
+        }
+        if let Some(route) = state.routes.get_mut(&(push.topic_id, push.partition)) {
+            leases.receive(route.partition, &route.settler, &push);
+            leases.notify();
+            if let Some(refusal) = push.error
+                && let Some(end) = route.end.take()
+            {
+                _ = end.send(refusal.into());
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Leasing {
+    fn drop(&mut self) {
+        self.live.stop_listening(self.id);
+        self.live.ask(&LeaseRequest { close: true, ..self.request() });
+    }
+}
+
+/// The task that keeps one partition subscribed.
+pub struct Subscriber {
+    pub queue: Arc<Shared>,
+    pub id: u64,
+    pub settler: Arc<Settler>,
+}
+
+impl Subscriber {
+    pub async fn run(self) {
+        let (cluster, place) = (&self.queue.cluster, &self.settler.place);
+        let (mut begun, mut backoff) = (true, Backoff::RECONNECT);
+        loop {
+            let attempt = async {
+                let start = if begun {
+                    -1
+                } else {
+                    cluster.offset(place, self.queue.options.start).await?
+                };
+                cluster.with_leader(Role::Consume, place, |live| self.lease(live, start)).await
+            };
+            let Err(e) = attempt.await;
+            match self.partition(|p| std::mem::take(&mut p.attached)) {
+                Ok(true) => backoff.reset(),
+                Ok(false) => {}
+                Err(_) => return,
+            }
+            if e.code() == Code::OFFSET_OUT_OF_RANGE && begun {
+                begun = false; // the group has not begun in the partition
+            } else if e.retriable() || e.topic_gone() || WAITED_OUT.contains(&e.code()) {
+                backoff.wait(&e).await;
+            } else {
+                return self.queue.leases.update(|leases| {
+                    leases.errors.push_back(e.about(place.name.clone(), None));
+                    leases.stop(|p| Arc::ptr_eq(&p.settler, &self.settler));
+                });
+            }
+        }
+    }
+
+    /// Fails when the partition has been stopped: an aborted task may run on for a moment.
+    fn partition<R>(&self, work: impl FnOnce(&mut Partition) -> R) -> Result<R> {
+        let mut leases = self.queue.leases.lock();
+        let active = leases.partitions.get_mut(&self.id).filter(|p| p.task.is_some());
+        active.map(work).ok_or_else(|| ErrorKind::Closed.because("the partition is given up"))
+    }
+
+    async fn lease(&self, live: Arc<Connection>, start_offset: i64) -> Result<Infallible> {
+        let Self { queue, settler, .. } = self;
+        let subscription = Leasing::find(queue, live, &settler.member_id).await?;
+        let ((end, ended), (topic_id, partition)) = (oneshot::channel(), settler.place.key());
+        let added = self.partition(|p| {
+            let route = Route { partition: self.id, settler: settler.clone(), end: Some(end) };
+            subscription.state.lock().routes.insert(settler.place.key(), route);
+            p.subscription = Some(subscription.clone());
+            subscription.live.ask(&LeaseRequest {
+                add: vec![LeasePartition {
+                    topic_id,
+                    partition,
+                    leader_epoch: -1,
+                    owner_epoch: p.owner_epoch,
+                    start_offset,
+                }],
+                ack_timeout_ms: queue.options.ack_timeout.map_or(0, millis),
+                workers: queue.options.concurrency,
+                ..subscription.request()
+            })
+        })?;
+        added.await?.errors.iter().try_for_each(|refusal| check(&refusal.error))?;
+        self.partition(|p| p.held.values_mut().for_each(|lease| lease.extend(settler)))?;
+        settler.idle().await;
+        self.partition(|p| p.attached = true)?;
+        queue.room.notify_one();
+        tokio::select! {
+            Ok(e) = ended => Err(e),
+            e = subscription.live.ended() => Err(e),
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! Members of queue groups: "Queue groups" in `docs/protocol/behaviour.md`.
+
+mod consumer;
+mod leases;
+mod leasing;
+mod message;
+mod settler;
+
+pub use consumer::QueueConsumer;
+pub use message::{QueueMessage, Settling};

@@ -1,0 +1,104 @@
+//! Telling the leader of one partition what became of leased records.
+
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+
+use crate::error::check;
+use crate::net::{Answer, Cluster, Place, Role};
+use crate::protocol::{LeaseResponse, SettleRequest, SettledRange};
+use crate::waiting::{Watched, retry};
+use crate::{Code, Result};
+
+const RANGES_MAX: usize = 1024;
+
+type Done = oneshot::Sender<Result<()>>;
+
+#[derive(Default)]
+pub struct State {
+    pub busy: bool,
+    /// What has to be answered first.
+    pub after: Option<Answer<LeaseResponse>>,
+    waiting: Vec<(SettledRange, Done)>,
+}
+
+/// Has one SETTLE unanswered at a time, with all the outcomes that have gathered.
+pub struct Settler {
+    pub cluster: Arc<Cluster>,
+    pub group: String,
+    pub member_id: String,
+    pub place: Place,
+    pub state: Watched<State>,
+}
+
+impl Settler {
+    pub fn add(self: &Arc<Self>, range: SettledRange) -> oneshot::Receiver<Result<()>> {
+        let (mut state, (done, answer)) = (self.state.lock(), oneshot::channel());
+        state.waiting.push((range, done));
+        if !std::mem::replace(&mut state.busy, true) {
+            self.cluster.runtime.spawn(self.clone().run());
+        }
+        answer
+    }
+
+    pub async fn idle(&self) {
+        self.state.until(|state| !state.busy).await;
+    }
+
+    async fn run(self: Arc<Self>) {
+        while let Some((ranges, waiters)) = self.state.update(State::take) {
+            let after = self.state.lock().after.take();
+            if let Some(answer) = after {
+                _ = answer.await;
+            }
+            let (topic_id, partition) = self.place.key();
+            let (group, member_id) = (self.group.clone(), self.member_id.clone());
+            let request = SettleRequest { group, member_id, topic_id, partition, ranges };
+            let results =
+                retry(self.cluster.options().request_timeout, || self.send(&request)).await;
+            let results = results.unwrap_or_else(|e| vec![Err(e); waiters.len()]);
+            for (result, waiters) in results.into_iter().zip(waiters) {
+                let unheard =
+                    waiters.into_iter().filter_map(|w| w.send(result.clone()).err()).count();
+                if let (Err(e), 1..) = (result, unheard) {
+                    log::warn!("{unheard} outcomes of group {:?}: {e}", self.group);
+                }
+            }
+        }
+    }
+
+    async fn send(&self, request: &SettleRequest) -> Result<Vec<Result<()>>> {
+        match self.cluster.with_leader(Role::Consume, &self.place, |live| live.ask(request)).await {
+            Ok(answer) => Ok(answer.ranges.iter().map(|range| check(&range.error)).collect()),
+            Err(e) if matches!(e.code(), Code::NONE | Code::OVERLOADED) => Err(e),
+            Err(e) => Ok(vec![Err(e); request.ranges.len()]),
+        }
+    }
+}
+
+impl State {
+    /// Joins neighbours with one outcome. A record's second one waits for the next request.
+    fn take(&mut self) -> Option<(Vec<SettledRange>, Vec<Vec<Done>>)> {
+        let alike = |a: &SettledRange, b: &SettledRange| {
+            (a.attempt, a.outcome, a.delay_ms) == (b.attempt, b.outcome, b.delay_ms)
+                && a.reason == b.reason
+        };
+        let mut runs: Vec<(SettledRange, Vec<Done>)> = Vec::new();
+        self.waiting.sort_by_key(|(range, _)| range.base_offset);
+        for (next, done) in std::mem::take(&mut self.waiting) {
+            let full = runs.len() == RANGES_MAX;
+            match runs.last_mut() {
+                Some((last, _)) if full || next.base_offset < last.next_offset => {
+                    self.waiting.push((next, done))
+                }
+                Some((last, all)) if next.base_offset == last.next_offset && alike(last, &next) => {
+                    last.next_offset = next.next_offset;
+                    all.push(done);
+                }
+                _ => runs.push((next, vec![done])),
+            }
+        }
+        self.busy = !runs.is_empty();
+        self.busy.then(|| runs.into_iter().unzip())
+    }
+}

@@ -1,0 +1,113 @@
+//! Reading record batches: `docs/protocol/record-batch.md`.
+
+use bytes::{Buf, Bytes};
+
+use super::{Record, TopicPartition, codec};
+use crate::{ErrorKind, Result};
+
+pub const HEADER_BYTES: usize = 61;
+/// Where the bytes begin that the length counts, and those that the checksum covers.
+pub const LENGTH_FROM: usize = 12;
+pub const CRC_FROM: usize = 21;
+
+const APPEND_TIME: u16 = 8;
+
+/// A batch whose checksum is right.
+pub struct Batch {
+    pub next: i64,
+    pub epoch: i32,
+    base: i64,
+    attributes: u16,
+    base_time: i64,
+    max_time: i64,
+    count: u32,
+    area: Bytes,
+}
+
+impl Batch {
+    /// Takes the batches of an answer apart.
+    pub fn split(mut rest: Bytes) -> Result<Vec<Self>> {
+        let mut batches = Vec::new();
+        while !rest.is_empty() {
+            let damaged =
+                || ErrorKind::Unreadable.because("a batch is cut off or fails its checksum");
+            batches.push(Self::take(&mut rest).ok_or_else(damaged)?);
+        }
+        Ok(batches)
+    }
+
+    fn take(rest: &mut Bytes) -> Option<Self> {
+        let mut h = rest.get(..HEADER_BYTES)?;
+        let (base, end) = (h.get_i64(), LENGTH_FROM.checked_add(h.get_u32() as usize)?);
+        let (epoch, magic, crc) = (h.get_i32(), h.get_u8(), h.get_u32());
+        if end < HEADER_BYTES || magic != 2 || crc32c::crc32c(rest.get(CRC_FROM..end)?) != crc {
+            return None;
+        }
+        let (attributes, next) = (h.get_u16(), base.checked_add(i64::from(h.get_i32()) + 1)?);
+        let (base_time, max_time) = (h.get_i64(), h.get_i64());
+        h.advance(8 + 2 + 4); // the producer's id, epoch and sequence
+        let (count, area) = (h.get_u32(), rest.split_to(end).split_off(HEADER_BYTES));
+        Some(Self { next, epoch, base, attributes, base_time, max_time, count, area })
+    }
+
+    pub fn records(&self, of: &TopicPartition) -> Result<Vec<Record>> {
+        let unreadable = |why: &str| {
+            ErrorKind::Unreadable.because(format!("the batch at offset {}: {why}", self.base))
+        };
+        let area = codec::decompress(self.attributes & 7, &self.area)
+            .map_err(|e| unreadable(&e.to_string()))?;
+        let mut cursor = Cursor { area, at: 0 };
+        let mut records = Vec::with_capacity(self.count.min(8192) as usize);
+        records.extend((0..self.count).map_while(|_| self.record(&mut cursor, of)));
+        if records.len() != self.count as usize || cursor.at != cursor.area.len() {
+            return Err(unreadable("its records do not follow their layout"));
+        }
+        Ok(records)
+    }
+
+    fn record(&self, r: &mut Cursor, of: &TopicPartition) -> Option<Record> {
+        let end = usize::try_from(r.varint()?).ok()?.checked_add(r.at)?;
+        r.at += 1; // attributes
+        let created = self.base_time.wrapping_add(r.varint()?);
+        let mut record = Record {
+            topic: of.topic.clone(),
+            partition: of.partition,
+            timestamp: if self.attributes & APPEND_TIME == 0 { created } else { self.max_time },
+            offset: self.base.checked_add(r.varint()?)?,
+            key: r.bytes()?,
+            value: r.bytes()?,
+            headers: Vec::new(),
+        };
+        for _ in 0..r.varint()? {
+            record.headers.push((String::from_utf8_lossy(&r.bytes()??).into(), r.bytes()?));
+        }
+        (r.at == end).then_some(record)
+    }
+}
+
+/// Its methods give `None` when the bytes do not hold what is asked for.
+struct Cursor {
+    area: Bytes,
+    at: usize,
+}
+
+impl Cursor {
+    fn varint(&mut self) -> Option<i64> {
+        let mut n = 0;
+        for shift in (0..64).step_by(7) {
+            let byte = *self.area.get(self.at)?;
+            self.at += 1;
+            n |= u64::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Some((n >> 1) as i64 ^ -((n & 1) as i64));
+            }
+        }
+        None
+    }
+
+    fn bytes(&mut self) -> Option<Option<Bytes>> {
+        let Ok(size) = usize::try_from(self.varint()?) else { return Some(None) };
+        self.at = self.at.checked_add(size).filter(|end| *end <= self.area.len())?;
+        Some(Some(self.area.slice(self.at - size..self.at)))
+    }
+}

@@ -1,0 +1,122 @@
+//! What the conformance kit does not reach: the examples, dropping, streams and hooks.
+
+use std::io::{BufRead, BufReader};
+use std::path::PathBuf;
+use std::pin::Pin;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+
+use futures_core::Stream;
+use pulsemq::*;
+use tokio::sync::mpsc;
+
+const SMALL: &str = "--listen=127.0.0.1:0 --admin=127.0.0.1:0 --set=kafka.port=off
+    --set=broker.shards=1 --set=broker.reactors=1 --set=broker.pin-threads=false
+    --set=memory.limit=256MiB --set=storage.journal-size=16MiB
+    --set=storage.journal-file-size=4MiB";
+
+struct Broker {
+    process: Child,
+    folder: PathBuf,
+    address: String,
+}
+
+impl Broker {
+    fn start(name: &str) -> Self {
+        let folder = std::env::temp_dir().join(format!("pulsemq-{name}-{}", std::process::id()));
+        let program = std::env::var("PULSEMQ_BIN").expect("PULSEMQ_BIN names the broker's program");
+        let mut command = Command::new(program);
+        command.env_clear().args(SMALL.split_whitespace()).arg("--data-dir").arg(&folder);
+        let mut process = command.stderr(Stdio::piped()).spawn().unwrap();
+        let mut log = BufReader::new(process.stderr.take().unwrap()).lines().map_while(Result::ok);
+        let ready = log.find(|line| line.contains("\"ready\"")).expect("the broker starts");
+        std::thread::spawn(|| log.count());
+        let ready: serde_json::Value = serde_json::from_str(&ready).unwrap();
+        Self { process, folder, address: ready["address"].as_str().unwrap().into() }
+    }
+
+    /// Runs an example, which `cargo test` has built.
+    fn example(&self, name: &str) -> Vec<String> {
+        let program = std::env::current_exe().unwrap().with_file_name("../examples").join(name);
+        let output = Command::new(program).arg(&self.address).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        output.stdout.lines().map_while(Result::ok).collect()
+    }
+}
+
+impl Drop for Broker {
+    fn drop(&mut self) {
+        _ = (self.process.kill(), self.process.wait(), std::fs::remove_dir_all(&self.folder));
+    }
+}
+
+const TOPIC: TopicOptions =
+    TopicOptions { partitions: 1, replicas: 0, config: &[("queue.backoff.ms", "1")] };
+
+async fn next<S: Stream + Unpin>(stream: &mut S) -> S::Item {
+    let item = std::future::poll_fn(|cx| Pin::new(&mut *stream).poll_next(cx));
+    tokio::time::timeout(std::time::Duration::from_secs(60), item).await.unwrap().unwrap()
+}
+
+#[test]
+fn examples_run() {
+    let broker = Broker::start("examples");
+    assert!(include_str!("../../README.md").contains(include_str!("../examples/hello.rs")));
+    assert_eq!(broker.example("hello"), ["Some(b\"two chairs\")"]);
+    let story = [
+        "billed anna for two chairs",
+        "billed bert for a table",
+        "mailed anna in attempt 2",
+        "replayed the mail to bert",
+        "mailed bert in attempt 1",
+    ];
+    assert_eq!(broker.example("shop"), story);
+}
+
+#[tokio::test]
+async fn dropping_loses_nothing() -> Result<()> {
+    let broker = Broker::start("dropping");
+    let client = Client::connect(&broker.address).await?;
+    client.admin().create_topic("t", TOPIC).await?;
+    client.producer(Default::default())?.submit(Message::new("t", "one")).await?;
+    let mut queue = client.queue_consumer("q", &["t"], Default::default())?;
+    assert_eq!(next(&mut queue).await?.attempt(), 1);
+    assert_eq!(next(&mut queue).await?.attempt(), 2);
+    for _ in 0..2 {
+        let mut group = client.group_consumer("g", &["t"], Default::default())?;
+        assert_eq!(next(&mut group).await?.offset, 0);
+    }
+    Ok(())
+}
+
+struct Tracing(mpsc::UnboundedSender<String>);
+
+impl Interceptor for Tracing {
+    fn on_send(&self, _: &str, headers: &mut Vec<Header>) -> Option<OnResult> {
+        headers.push(("traceparent".into(), Some("00-1".into())));
+        let seen = self.0.clone();
+        Some(Box::new(move |stored| _ = seen.send(format!("{:?}", stored.unwrap().offset))))
+    }
+
+    fn on_receive(&self, record: &Record, group: Option<&str>) {
+        _ = self.0.send(format!("{} {group:?}", record.headers[0].0));
+    }
+}
+
+#[tokio::test]
+async fn hooks_see_records_and_seek() -> Result<()> {
+    let (broker, (sender, mut seen)) = (Broker::start("hooks"), mpsc::unbounded_channel());
+    let options =
+        ConnectOptions { interceptors: vec![Arc::new(Tracing(sender))], ..Default::default() };
+    let client = Client::connect_with(&broker.address, options).await?;
+    client.admin().create_topic("t", TOPIC).await?;
+    for stored in ["Some(0)", "Some(1)"] {
+        client.producer(Default::default())?.send(Message::new("t", "v")).await?;
+        assert_eq!(seen.recv().await.unwrap(), stored);
+    }
+    let skip: OnRebalance = Arc::new(|_, _, reader| _ = reader.seek("t", 0, 1));
+    let options = GroupOptions { on_rebalance: Some(skip), ..Default::default() };
+    assert_eq!(next(&mut client.group_consumer("g", &["t"], options)?).await?.offset, 1);
+    assert_eq!(seen.recv().await.unwrap(), "traceparent Some(\"g\")");
+    Ok(())
+}
