@@ -11,6 +11,9 @@ import { type Condition, retry } from '../waiting.js';
 const rangesMax = 1024;
 const alike = ['attempt', 'outcome', 'delayMs', 'reason'] as const;
 
+/** After these the outcomes go again, to whoever leads then, as after an ended connection. */
+const again = new Set(['OVERLOADED', 'NOT_LEADER', 'PARTITION_UNAVAILABLE']);
+
 export type Done = (error: PulseError | undefined) => void;
 
 interface Range extends SettledRange {
@@ -73,7 +76,7 @@ export class Settler {
       );
       return answer.ranges.map(({ error }) => (error.code ? PulseError.refused(error) : undefined));
     } catch (e) {
-      if (e instanceof PulseError && e.details && e.code !== 'OVERLOADED')
+      if (e instanceof PulseError && e.details && !again.has(e.code))
         return ranges.map(() => e);
       throw e;
     }

@@ -15,6 +15,9 @@ from pulsemq.errors import Code, Error, Refused
 
 _RANGES_MAX = 1024
 
+# After these the outcomes go again, to whoever leads then, as after a connection that has ended.
+_AGAIN = (Code.OVERLOADED, Code.NOT_LEADER, Code.PARTITION_UNAVAILABLE)
+
 
 class Outcome(NamedTuple):
     offset: int
@@ -76,7 +79,7 @@ class Settler:
             async with self._cluster.leader("consume", self._place) as live:
                 answer = await live.ask(request, SettleResponse)
         except Refused as e:
-            if e.code == Code.OVERLOADED:
+            if e.code in _AGAIN:
                 raise
             return [e] * len(ranges)
         return [Refused(r.error) if r.error.code else None for r in answer.ranges]

@@ -42,7 +42,7 @@ pub struct Topic {
     pub id: [u8; 16],
     pub partitions: Vec<MetadataPartition>,
     asked: Option<Instant>, // none when it is in doubt
-    failing: bool, // a leader of it has failed since
+    failing: bool,          // a leader of it has failed since
 }
 
 impl Topic {
@@ -194,8 +194,13 @@ impl Cluster {
         let mut state = self.state.lock();
         state.topics.remove(name);
         check(&error)?;
-        let topic =
-            Arc::new(Topic { name: name.into(), id, partitions, asked: Some(Instant::now()), failing: false });
+        let topic = Arc::new(Topic {
+            name: name.into(),
+            id,
+            partitions,
+            asked: Some(Instant::now()),
+            failing: false,
+        });
         state.topics.insert(topic.name.clone(), topic.clone());
         Ok(topic)
     }

@@ -12,6 +12,10 @@ use crate::{Code, Result};
 
 const RANGES_MAX: usize = 1024;
 
+/// After these the outcomes go again, to whoever leads then. NONE is a connection that has ended.
+const AGAIN: [Code; 4] =
+    [Code::NONE, Code::OVERLOADED, Code::NOT_LEADER, Code::PARTITION_UNAVAILABLE];
+
 type Done = oneshot::Sender<Result<()>>;
 
 #[derive(Default)]
@@ -70,7 +74,7 @@ impl Settler {
     async fn send(&self, request: &SettleRequest) -> Result<Vec<Result<()>>> {
         match self.cluster.with_leader(Role::Consume, &self.place, |live| live.ask(request)).await {
             Ok(answer) => Ok(answer.ranges.iter().map(|range| check(&range.error)).collect()),
-            Err(e) if matches!(e.code(), Code::NONE | Code::OVERLOADED) => Err(e),
+            Err(e) if AGAIN.contains(&e.code()) => Err(e),
             Err(e) => Ok(vec![Err(e); request.ranges.len()]),
         }
     }
