@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
@@ -13,6 +14,7 @@ import (
 type kit struct {
 	folder, program string
 	shared          *broker
+	secure          func() (line.Fields, error) // starts that broker when it is first needed
 
 	mu sync.Mutex
 	// Proxies keep their ports to the end: a client that is slow to close must not meet the
@@ -26,6 +28,7 @@ func newKit() (*kit, error) {
 		return nil, err
 	}
 	k := &kit{folder: folder, program: os.Getenv("PULSEMQ_BIN")}
+	k.secure = sync.OnceValues(k.startSecure)
 	if k.program == "" {
 		k.program = filepath.Join(folder, "pulsemq")
 		err = process.Build(folder, "pulsemq")
@@ -61,23 +64,19 @@ type broker struct {
 	running  atomic.Pointer[process.Process]
 }
 
-var smallBroker = []string{"broker.shards=1", "broker.reactors=1", "broker.pin-threads=false",
-	"storage.journal-size=16MiB", "storage.journal-file-size=4MiB"}
-
-const littleMemory = "memory.limit=256MiB"
-
 func (k *kit) startBroker(settings ...string) (*broker, error) {
 	folder, err := os.MkdirTemp(k.folder, "")
 	if err != nil {
 		return nil, err
 	}
-	b := &broker{kit: k, folder: folder, settings: append(settings, smallBroker...)}
+	b := &broker{kit: k, folder: folder, settings: settings}
 	return b, b.start()
 }
 
 func (b *broker) start() error {
 	arguments := []string{"--data-dir", filepath.Join(b.folder, "data"),
-		"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}
+		"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--set", "kafka.port=off"}
+	arguments = append(arguments, process.Small...)
 	for _, setting := range b.settings {
 		arguments = append(arguments, "--set", setting)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/clients/conformance/goadapter"
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	"github.com/pulsemq/pulsemq/clients/conformance/proxy"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // stepTimeout only ends what hangs: no step is meant to come near it.
@@ -23,6 +25,8 @@ var errUnsupported = errors.New("the SDK does not have it")
 type run struct {
 	kit        *kit
 	broker     *broker
+	cluster    *process.Cluster
+	variables  line.Fields // of a secure broker or a cluster
 	tested     adapter
 	witness    goadapter.Adapter
 	id         string // keeps its names from those of other scenarios
@@ -73,7 +77,7 @@ func (r *run) variable(name string) string {
 	if o := r.objects[name]; o != nil && o.proxy != nil {
 		return o.proxy.Address()
 	}
-	return name + r.id
+	return cmp.Or(r.variables[name], name+r.id)
 }
 
 func (r *run) step(s step) error {

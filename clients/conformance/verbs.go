@@ -15,7 +15,7 @@ import (
 func (r *run) do(name, verb string, f line.Fields) (line.Fields, error) {
 	switch name {
 	case "broker":
-		return nil, r.doBroker(verb)
+		return nil, r.doBroker(verb, f)
 	case "time":
 		time.Sleep(f.Duration("for"))
 		return nil, nil
@@ -55,10 +55,16 @@ func (r *run) do(name, verb string, f line.Fields) (line.Fields, error) {
 	return o.call(verb, f)
 }
 
-func (r *run) doBroker(verb string) (err error) {
+func (r *run) doBroker(verb string, f line.Fields) (err error) {
 	switch {
 	case verb == "own":
-		r.broker, err = r.kit.startBroker(littleMemory)
+		r.broker, err = r.kit.startBroker()
+	case verb == "secure":
+		r.variables, err = r.kit.secure()
+	case verb == "cluster":
+		err = r.startCluster()
+	case verb == "kill" && r.cluster != nil:
+		err = r.cluster.Nodes[f.Int("node")-1].Kill()
 	case verb == "restart" && r.broker != r.kit.shared:
 		err = cmp.Or(r.broker.kill(), r.broker.start())
 	default:
@@ -113,7 +119,8 @@ func (r *run) connect(o *object, f line.Fields) (line.Fields, error) {
 	if err := r.startProxy(o); err != nil {
 		return nil, err
 	}
-	request := line.Fields{"brokers": "mq://" + o.proxy.Address(), "timeout": "50000"}
+	brokers := cmp.Or(r.variables["brokers"], "mq://"+o.proxy.Address())
+	request := line.Fields{"brokers": brokers, "timeout": "50000"}
 	maps.Copy(request, f)
 	got, err := o.call("connect", request)
 	o.connected = err == nil && !got.Has("error")

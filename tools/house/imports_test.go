@@ -100,9 +100,9 @@ var folderRules = []folderRule{
 			"github.com/HdrHistogram/hdrhistogram-go"}},
 	{"cmd", []string{"/..."}, []string{""}},
 	{"clients/go", []string{"proto/..."}, nil},
-	{"clients/conformance", []string{"clients/go", "proto", "tools/process"}, nil},
-	{"bench", []string{"core", "netio/secure", "clients/go", "proto/...", "tools/process"},
-		[]string{""}},
+	{"clients/conformance", []string{"clients/go", "proto", "tools/process", "netio/secure",
+		"netio/login/logintest"}, nil},
+	{"bench", []string{"core", "clients/go", "proto/...", "tools/process"}, []string{""}},
 	{"tools", []string{"/..."}, []string{""}},
 }
 

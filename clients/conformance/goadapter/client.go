@@ -12,8 +12,13 @@ import (
 type client struct{ *pulsemq.Client }
 
 func connect(ctx context.Context, _ *pulsemq.Client, f line.Fields) (object, error) {
+	token := func(context.Context) (string, error) { return f["token"], nil }
 	c, err := pulsemq.Connect(ctx, f["brokers"], given(f, map[string]pulsemq.ClientOption{
 		"keepalive": pulsemq.ClientKeepalive(f.Duration("keepalive")),
+		"ca":        pulsemq.ClientCA(f["ca"]),
+		"cert":      pulsemq.ClientCertificate(f["cert"], f["cert_key"]),
+		"user":      pulsemq.ClientUser(f["user"], f["secret"]),
+		"token":     pulsemq.ClientToken(token),
 	})...)
 	return client{c}, err
 }
@@ -30,8 +35,8 @@ func (c client) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 	case "close":
 		err = c.Close()
 	case "create_topic":
-		_, err = admin.CreateTopic(ctx,
-			pulsemq.TopicSpec{Name: topic, Partitions: partitions, Config: config})
+		_, err = admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: topic, Partitions: partitions,
+			Replicas: uint16(f.Int("replicas")), Config: config})
 	case "alter_topic":
 		_, err = admin.AlterTopic(ctx, topic,
 			pulsemq.TopicChange{Partitions: partitions, Set: config})

@@ -1,0 +1,19 @@
+package main
+
+import (
+	"path/filepath"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+// startCluster gives the run three brokers of its own, which clients reach without a proxy.
+func (r *run) startCluster() (err error) {
+	folder := filepath.Join(r.kit.folder, r.variable("cluster"))
+	if r.cluster, err = process.NewCluster(r.kit.program, folder, 3, process.Small...); err != nil {
+		return err
+	}
+	r.kit.atClose(r.cluster.Destroy)
+	r.variables = line.Fields{"brokers": "mq://" + r.cluster.Brokers()}
+	return r.cluster.Start()
+}

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/pulsemq/pulsemq/clients/conformance/line"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/netio/login/logintest"
+	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// startSecure starts a broker with TLS and all three logins, and gives the variables that the
+// README lists. The user app, the certificate and the token may do everything, guest nothing.
+func (k *kit) startSecure() (line.Fields, error) {
+	folder := filepath.Join(k.folder, "tls")
+	authority, err := secure.OpenAuthority(folder)
+	other, otherErr := secure.OpenAuthority(filepath.Join(folder, "other"))
+	if err := errors.Join(err, otherErr); err != nil {
+		return nil, err
+	}
+	server, client := secure.FilesOf(folder, "broker"), secure.FilesOf(folder, "app")
+	if err := errors.Join(
+		authority.Issue(server, []string{"127.0.0.1"}, time.Hour, x509.ExtKeyUsageServerAuth),
+		authority.Issue(client, []string{"app"}, time.Hour, x509.ExtKeyUsageClientAuth),
+	); err != nil {
+		return nil, err
+	}
+	issuer, secret := logintest.NewIssuer(), pulsemq.NewSecret()
+	k.atClose(issuer.Close)
+	admin := filepath.Join(folder, "admin")
+	if err := os.WriteFile(admin, []byte("app:"+secret), 0o600); err != nil {
+		return nil, err
+	}
+	b, err := k.startBroker("tls.cert-file="+server.Cert, "tls.key-file="+server.Key,
+		"tls.client-ca-file="+authority.Cert, "security.admin-file="+admin,
+		"oidc.issuer="+issuer.URL, "oidc.audience="+logintest.Audience)
+	if err != nil {
+		return nil, err
+	}
+	_, port, _ := net.SplitHostPort(b.address())
+	variables := line.Fields{"brokers": "mqs://" + b.address(), "port": port, "secret": secret,
+		"ca": authority.Cert, "other_ca": other.Cert, "cert": client.Cert, "cert_key": client.Key,
+		"token": issuer.Token("app", time.Hour), "old_token": issuer.Token("app", -time.Hour)}
+	return variables, grant(variables)
+}
+
+func grant(v line.Fields) error {
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
+	defer cancel()
+	c, err := pulsemq.Connect(ctx, v["brokers"], pulsemq.ClientCA(v["ca"]),
+		pulsemq.ClientUser("app", v["secret"]))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Admin().CreateUser(ctx, "guest", v["secret"])
+	for _, principal := range []string{"cert:app", "token:app"} {
+		err = errors.Join(err, c.Admin().AlterAccess(ctx, pulsemq.AccessChange{
+			Op: proto.AccessOpAssign, Principal: principal, Role: "role:admin"}))
+	}
+	return err
+}
