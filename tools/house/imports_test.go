@@ -102,7 +102,8 @@ var folderRules = []folderRule{
 	{"clients/go", []string{"proto/..."}, nil},
 	{"clients/conformance", []string{"clients/go", "proto", "tools/process", "netio/secure",
 		"netio/login/logintest"}, nil},
-	{"bench", []string{"core", "clients/go", "proto/...", "tools/process"}, []string{""}},
+	{"bench", []string{"core", "netio/secure", "clients/go", "proto/...", "tools/process"},
+		[]string{""}},
 	{"tools", []string{"/..."}, []string{""}},
 }
 
