@@ -33,12 +33,12 @@ fn settings(config: &[(&str, &str)]) -> Vec<TopicConfig> {
 }
 
 impl Admin {
-    fn timeout(&self) -> Duration {
+    fn limit(&self) -> Duration {
         self.0.options().request_timeout
     }
 
     async fn change<R: Request>(&self, topic: &str, request: R) -> Result<()> {
-        retry(self.timeout(), || self.0.any(Role::Produce)).await?.ask(&request).await?;
+        retry(self.limit(), || self.0.any(Role::Produce)).await?.ask(&request).await?;
         self.0.doubt(topic);
         Ok(())
     }
@@ -49,7 +49,7 @@ impl Admin {
 
     async fn topic(&self, name: &str) -> Result<Arc<Topic>> {
         self.0.doubt(name);
-        retry(self.timeout(), || self.0.topic(name)).await
+        retry(self.limit(), || self.0.topic(name)).await
     }
 
     /// Creates a topic.
@@ -91,10 +91,9 @@ impl Admin {
     /// Gives a topic's settings, and its partitions as their leaders see them.
     pub async fn describe_topic(&self, name: &str) -> Result<DescribeTopicResponse> {
         let request = DescribeTopicRequest { name: name.into(), ..Default::default() };
-        let mut found = retry(self.timeout(), || async {
-            self.0.any(Role::Produce).await?.ask(&request).await
-        })
-        .await?;
+        let mut found =
+            retry(self.limit(), || async { self.0.any(Role::Produce).await?.ask(&request).await })
+                .await?;
         let others: BTreeSet<_> = found
             .partitions
             .iter()
@@ -117,7 +116,7 @@ impl Admin {
     pub async fn topics(&self) -> Result<Vec<MetadataTopic>> {
         let (mut topics, mut request) = (Vec::new(), MetadataRequest::default());
         loop {
-            let page = retry(self.timeout(), || self.0.metadata(&request)).await?;
+            let page = retry(self.limit(), || self.0.metadata(&request)).await?;
             topics.extend(page.topics);
             request.cursor = page.cursor;
             if request.cursor.is_empty() {
@@ -130,7 +129,7 @@ impl Admin {
     pub async fn offsets(&self, topic: &str, at: Start) -> Result<Vec<i64>> {
         let mut offsets = Vec::new();
         for place in self.topic(topic).await?.places() {
-            offsets.push(retry(self.timeout(), || self.0.offset(&place, at)).await?);
+            offsets.push(retry(self.limit(), || self.0.offset(&place, at)).await?);
         }
         Ok(offsets)
     }
@@ -154,7 +153,7 @@ impl Admin {
 
     /// Lists all groups.
     pub async fn groups(&self) -> Result<Vec<ListedGroup>> {
-        retry(self.timeout(), || self.list_groups()).await
+        retry(self.limit(), || self.list_groups()).await
     }
 
     async fn list_groups(&self) -> Result<Vec<ListedGroup>> {
@@ -177,8 +176,7 @@ impl Admin {
     /// Gives a group's state, and its members with their partitions.
     pub async fn describe_group(&self, group: &str) -> Result<DescribeGroupResponse> {
         let request = DescribeGroupRequest { group: group.into() };
-        retry(self.timeout(), || self.0.ask_coordinator(group, request.clone(), Duration::ZERO))
-            .await
+        retry(self.limit(), || self.0.ask_coordinator(group, request.clone(), Duration::ZERO)).await
     }
 
     /// Says how far a group has come.
@@ -187,7 +185,7 @@ impl Admin {
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, FetchOffsetsResult>> {
         let request = FetchOffsetsRequest { group: group.into(), all: true, ..Default::default() };
-        retry(self.timeout(), || {
+        retry(self.limit(), || {
             self.ask_leaders(&request, |a| a.items, |p| (p.topic_id, p.partition))
         })
         .await
@@ -199,7 +197,7 @@ impl Admin {
         group: &str,
     ) -> Result<BTreeMap<TopicPartition, QueuePartition>> {
         let request = DescribeQueueRequest { group: group.into(), all: true, ..Default::default() };
-        retry(self.timeout(), || {
+        retry(self.limit(), || {
             self.ask_leaders(&request, |a| a.items, |p| (p.topic_id, p.partition))
         })
         .await
@@ -238,7 +236,7 @@ impl Admin {
             (self.topic(topic).await?, FenceGroupRequest { group: group.into(), force });
         // Twice does no harm.
         let fenced =
-            retry(self.timeout(), || self.0.ask_coordinator(group, fence.clone(), Duration::ZERO))
+            retry(self.limit(), || self.0.ask_coordinator(group, fence.clone(), Duration::ZERO))
                 .await?;
         for &(partition, offset) in offsets {
             let item = CommitOffsetItem {
