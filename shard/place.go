@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
@@ -21,9 +23,22 @@ func placeOf(metadata *cluster.Metadata, id core.PartitionID) Place {
 	a, _ := metadata.Appointment(id)
 	at := Place{Topic: topic, Number: number, Target: a.Target}
 	if !a.Active {
-		at.Base = a.Base
+		at.Base = withoutLostFolder(metadata, a.Base)
 	}
 	return at
+}
+
+// withoutLostFolder takes a node whose data folder is given up out of a base, as far as a majority
+// stays as many: one of an odd number. A leader among suspect replicas waits for the whole base.
+func withoutLostFolder(metadata *cluster.Metadata, base []core.NodeID) []core.NodeID {
+	lost := slices.IndexFunc(base, func(id core.NodeID) bool {
+		n := metadata.Node(id)
+		return n != nil && n.Replacement != [16]byte{}
+	})
+	if lost < 0 || len(base) < 3 || len(base)%2 == 0 {
+		return base
+	}
+	return slices.Concat(base[:lost], base[lost+1:])
 }
 
 func (at Place) appointment() replica.Appointment {
