@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
@@ -48,10 +47,11 @@ func (c *cluster) ordered(m *proto.AlterClusterRequest) {
 }
 
 // order has something done with a node. A refusal counts as well: it may be that of a repetition.
+// A replacement is refused while the node seems up, or others down.
 func (c *cluster) order(action proto.ClusterAction, n *node, then func()) {
 	m := &proto.AlterClusterRequest{Action: action, NodeID: uint32(n.id)}
 	c.admin.insist(m, func(answer proto.Message, e *proto.Error) bool {
-		if answer == nil && (e == nil || passing(e) || strings.Contains(e.Text, "is up")) {
+		if answer == nil && (e == nil || passing(e) || action == proto.ClusterActionReplace) {
 			return false
 		}
 		if e != nil {

@@ -5,13 +5,14 @@ import "github.com/pulsemq/pulsemq/proto"
 // reader reads one partition from whoever leads it.
 type reader struct {
 	*client
-	history *history
-	start   int64 // the log start that it was last sent to
-	next    int64
-	epoch   int32 // of the last batch
-	busy    bool
-	atEnd   bool
-	take    func(proto.Batch)
+	history    *history
+	start      int64 // the log start that it was last sent to
+	next       int64
+	epoch      int32 // of the last batch
+	busy       bool
+	anyReplica bool // it reads from followers too
+	atEnd      bool
+	take       func(proto.Batch)
 }
 
 func (c *cluster) newReader(h *history) *reader { return c.newClient("consumer").reader(h) }
@@ -23,6 +24,7 @@ func (k *client) reader(h *history) *reader {
 // follow reads along until the finale, by FETCH or by SUBSCRIBE, and has to get to the end.
 func (r *reader) follow() {
 	r.readers = append(r.readers, r)
+	r.anyReplica = r.chance(3)
 	read := pick(r.world, r.fetch, r.subscribe)
 	r.every(pick[int64](r.world, 20e6, 200e6), func() bool {
 		read()
@@ -30,12 +32,20 @@ func (r *reader) follow() {
 	})
 }
 
+// source is whom to ask, and the leader epoch to name.
+func (r *reader) source() (*peer, int32) {
+	if r.anyReplica {
+		return r.anyNode(), proto.LeaderEpochAnyReplica
+	}
+	return r.leaderOf(r.history), -1
+}
+
 func (r *reader) fetch() {
 	h := r.history
 	if r.busy {
 		return
 	}
-	p := r.leaderOf(h)
+	p, epoch := r.source()
 	if p == nil {
 		return
 	}
@@ -43,7 +53,7 @@ func (r *reader) fetch() {
 		r.epoch = -1 // as a consumer that has sought there
 	}
 	r.busy = true
-	p.ask(&proto.FetchRequest{TopicID: h.topic.id, Partition: h.number, LeaderEpoch: -1,
+	p.ask(&proto.FetchRequest{TopicID: h.topic.id, Partition: h.number, LeaderEpoch: epoch,
 		Offset: r.next, LastEpoch: r.epoch, MinBytes: 1, MaxWaitMs: uint32(r.random.IntN(300)),
 		MaxBytes: pick[uint32](r.world, 1000, 512<<10, 512<<10)},
 		func(m proto.Message, e *proto.Error) {
@@ -62,7 +72,7 @@ func (r *reader) subscribe() {
 	if r.busy {
 		return
 	}
-	p := r.leaderOf(h)
+	p, epoch := r.source()
 	if p == nil {
 		return
 	}
@@ -79,7 +89,7 @@ func (r *reader) subscribe() {
 		}
 	}
 	p.ask(&proto.SubscribeRequest{CreditBytes: 1 << 30, Add: []proto.SubscribePartition{{
-		TopicID: h.topic.id, Partition: h.number, LeaderEpoch: -1, Offset: r.next,
+		TopicID: h.topic.id, Partition: h.number, LeaderEpoch: epoch, Offset: r.next,
 		LastEpoch: r.epoch}}}, func(m proto.Message, e *proto.Error) {
 		if answer, ok := m.(*proto.SubscribeResponse); !ok {
 			end(e)

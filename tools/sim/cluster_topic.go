@@ -114,7 +114,7 @@ func (c *cluster) histories() (list []*history) {
 	return list
 }
 
-// change makes a topic, deletes one, or trims a partition.
+// change makes, alters or deletes a topic, or trims a partition.
 func (c *cluster) change() {
 	list := c.histories()
 	h := pick(c.world, list...)
@@ -123,6 +123,12 @@ func (c *cluster) change() {
 	case roll == 0 && len(c.topics) < 6:
 		c.addTopic()
 	case t.grouped || t.compacted:
+	case roll > 27:
+		// The history is held to the lower of the two from now on.
+		t.level = min(t.level, proto.DurabilityBatch)
+		c.admin.insist(&proto.AlterTopicRequest{TopicID: t.id, Set: []proto.TopicConfig{
+			{Key: "durability", Value: pick(c.world, "batch", "sync")}}},
+			func(m proto.Message, _ *proto.Error) bool { return m != nil || t.deleted })
 	case roll == 1 && len(list) > len(t.partitions):
 		t.deleted = true
 		c.note("delete " + t.name)
