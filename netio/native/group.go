@@ -42,7 +42,8 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	case topic != nil:
 		s.sendGroup(id, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
 			uint32(len(topic.Partitions)))])
-	case makes:
+	// A member's group exists, so this node may be behind the others: making the topic finds out.
+	case makes, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
 		s.createGroups(id, m)
 	default:
 		s.refuse(id, proto.CodeUnknownGroup.Errorf("group %s does not exist", core.Quote(name)))
