@@ -25,7 +25,7 @@ func (s *replicas) yieldDamaged() {
 	s.damageLookAt = now + damageLookEvery
 	for _, r := range s.bySlot {
 		if r == nil || r.serving == nil || now < r.damageYieldAt ||
-			!r.log.DamagedOn(s.machine.Options.Rules.Node) {
+			!r.serving.Unreadable && !r.log.DamagedOn(s.machine.Options.Rules.Node) {
 			continue
 		}
 		intact := func(node core.NodeID) bool {

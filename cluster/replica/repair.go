@@ -32,6 +32,11 @@ func (l *Replicated) DamagedOn(node core.NodeID) bool {
 	return at >= 0 && l.replicator.now < p.others[at].damagedUntil
 }
 
+// IntactOn says that a node is another one, whose replica is not known to be damaged.
+func (r *Replica) IntactOn(node core.NodeID) bool {
+	return r.replicated != nil && node != r.replicated.State().Node && !r.replicated.DamagedOn(node)
+}
+
 // reportDamage tells the leader of one damaged range, each in its turn.
 func (r *Replicator) reportDamage(p *partition) {
 	c := p.leader.contact

@@ -21,6 +21,7 @@ type Partition struct {
 	Unavailable error
 	Gone        bool // deleted, or led by another node: late completions find nobody
 	WhyGone     *proto.Error
+	Unreadable  bool // a read has failed that another replica may be able to serve
 	Stats       PartitionStats
 
 	readBytes int   // in the current turn

@@ -2,6 +2,7 @@ package port
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -84,8 +85,19 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 		err.Text = "topic " + p.Topic.Name + ", partition " +
 			strconv.FormatUint(uint64(p.Number), 10) + ": " + err.Text
 		p.Shard.Stats.Corrupt++
+		if p.LeaveToOthers() {
+			return proto.CodePartitionUnavailable.Errorf("%s; another replica is about to serve them: try again",
+				err.Text)
+		}
 	}
 	return err
+}
+
+// LeaveToOthers says of records that cannot be read here whether another voter may have them, and
+// asks that it lead. Nobody is told of the damage then: consumers and queues would pass over them.
+func (p *Partition) LeaveToOthers() bool {
+	p.Unreadable = slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
+	return p.Unreadable
 }
 
 // CountRead counts what consumers got.

@@ -287,7 +287,7 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 	case r.Offset != first: // that may be of a record that has its turn later
 		b.exact = true
 		b.retry()
-	case errors.As(r.Err, &corrupt):
+	case errors.As(r.Err, &corrupt) && !p.LeaveToOthers():
 		p.shard.Stats.Corrupt++
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Damaged})
 	case errors.As(r.Err, &outside):

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
@@ -46,16 +47,13 @@ func (c *cluster) ordered(m *proto.AlterClusterRequest) {
 		int64(m.Partition), int64(m.Factor))
 }
 
-// order has something done with a node. A refusal counts as well: it may be that of a repetition.
-// A replacement is refused while the node seems up, or others down.
+// order has something done with a node. It is refused while other nodes are down, and a repetition
+// may find the node gone.
 func (c *cluster) order(action proto.ClusterAction, n *node, then func()) {
 	m := &proto.AlterClusterRequest{Action: action, NodeID: uint32(n.id)}
 	c.admin.insist(m, func(answer proto.Message, e *proto.Error) bool {
-		if answer == nil && (e == nil || passing(e) || action == proto.ClusterActionReplace) {
+		if answer == nil && (e == nil || !strings.Contains(e.Text, "no node")) {
 			return false
-		}
-		if e != nil {
-			c.note("refused: " + e.Text)
 		}
 		c.ordered(m)
 		then()
@@ -83,6 +81,9 @@ func (c *cluster) once(so func(*proto.DescribeClusterResponse) bool, then func()
 func atRest(r *proto.DescribeClusterResponse) bool {
 	voters := 0
 	for _, n := range r.Nodes {
+		if !n.Heard || n.State != proto.NodeStateActive {
+			return false
+		}
 		if n.Voter {
 			voters++
 		}

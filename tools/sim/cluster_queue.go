@@ -19,6 +19,7 @@ type workGroup struct {
 	letters *clusterTopic
 	tasks   map[int64]*task
 	low     int64  // everything below is settled
+	unread  bool   // a failed read of the only replica has made records dead
 	state   string // as it was last described
 }
 
@@ -198,6 +199,7 @@ func (g *workGroup) describe(k *client) {
 		TopicID: g.topic.id, Partition: g.number}}}, func(m proto.Message, _ *proto.Error) {
 		if r, ok := m.(*proto.DescribeQueueResponse); ok && !r.Items[0].Error.Failed() {
 			q := &r.Items[0]
+			g.unread = q.Dead > 0 && k.plan.diskFaults && g.topic.factor == 1
 			g.low, g.state = q.LowOffset, fmt.Sprintf("%d leased, %d delayed, %d dying, %d dead",
 				q.Leased, q.Delayed, q.Dying, q.Dead)
 		} else {
@@ -208,7 +210,7 @@ func (g *workGroup) describe(k *client) {
 
 // missing says what the group has not done yet.
 func (g *workGroup) missing() string {
-	if g.low < g.end {
+	if g.low < g.end && !g.unread {
 		return fmt.Sprintf("the queue group of %v has settled %d of %d: %s; last error: %v",
 			g.history,
 			g.low, g.end, g.state, g.lastError)
@@ -238,7 +240,7 @@ func (g *workGroup) auditTasks() {
 		switch t := g.task(offset); {
 		case t.letters > 1 || t.letters > 0 && t.acked:
 			g.fail("duplicate: record %d has ended more than once: %+v", offset, *t)
-		case t.letters == 0 && (!t.ackSent || t.endedIn != 0 && !t.acked):
+		case t.letters == 0 && !g.unread && (!t.ackSent || t.endedIn != 0 && !t.acked):
 			g.fail("lost: record %d is neither acked nor a dead letter: %+v", offset, *t)
 		}
 	}

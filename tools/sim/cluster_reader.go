@@ -120,8 +120,8 @@ func (r *reader) read(p *peer, batches []byte, highWatermark int64) {
 func (r *reader) refused(p *peer, e *proto.Error) {
 	h := r.history
 	switch {
-	case e != nil && e.Code == proto.CodeCorruptRecord && (r.plan.diskFaults || r.plan.flips):
-		r.refresh(h.topic.name) // another replica has it
+	case e != nil && e.Code == proto.CodeCorruptRecord && r.plan.diskFaults && h.topic.factor == 1:
+		// a failed read
 		h.lastError = e
 	case e == nil || e.Offsets == nil && e.Truncation == nil:
 		r.missed(h, "a consumer", e)
