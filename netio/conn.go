@@ -23,6 +23,7 @@ const (
 type Conn struct {
 	reactor *Reactor
 	socket  core.Conn
+	polled  *socket // the one below it; nil in a simulation
 	session Session
 	ref     mail.ConnRef
 
@@ -35,6 +36,7 @@ type Conn struct {
 
 	state      connState
 	halfClosed bool // the client has been told that no more bytes come
+	paused     bool // it is not read
 	dirty      bool // in reactor.dirty
 	blocked    bool // in reactor.blocked
 	waiting    bool // in reactor.waiting

@@ -11,6 +11,7 @@ import (
 
 // loop drives one Reactor from one gnet event loop.
 type loop struct {
+	epoll   int // gnet's descriptor; 0 until a connection is paused
 	reactor *Reactor
 	kinds   []Kind // of the reactor's sessions, by listener
 	wake    *wake

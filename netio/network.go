@@ -92,6 +92,7 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 	case *socket:
 		at.events = c
 		at.conn = at.loop.reactor.Open(at.stream, at.loop.kinds[at.listener], at.advertised)
+		at.conn.polled = at
 		at.conn.login.proof = at.proof
 	}
 	return nil, gnet.None
@@ -106,7 +107,10 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 		at.busySince(at.turned.Load())
 	case *socket:
 		began := at.loop.reactor.clock.Monotonic()
-		b, _ := c.Next(-1) // without an error: all that there is
+		b, _ := c.Next(-1)  // without an error: all that there is
+		if at.conn.paused { // gnet watches reads again whenever a write has to wait
+			at.watchReads(false)
+		}
 		at.stream.received(b)
 		at.loop.later(at.loop.reactor.Flush())
 		at.loop.busySince(began)

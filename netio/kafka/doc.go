@@ -13,7 +13,7 @@
 //
 // # What is bounded, and what happens at the bound
 //
-// Kafka's clients know no windows, and netio reads whatever they send.
+// Kafka's clients know no windows, so one that is far ahead is not read (flow.go). Beyond that:
 //
 //	batches on their way to a shard            arena             "try again", with a time to wait
 //	requests and batches without an answer     of a connection   it is closed

@@ -10,7 +10,7 @@ import (
 
 // toldEpoch is a leader epoch as clients are told it. They compare all that they hear with that of
 // Metadata, and wait for it to catch up. So where the metadata do not know the epoch, because a
-// leader without other voters raises it by itself, it is -1 everywhere: a broker without epochs.
+// broker outside of a cluster raises it by itself, it is -1: a broker without epochs.
 func toldEpoch(p *core.TopicPartition, epoch core.LeaderEpoch) int32 {
 	if p.LeaderEpoch < 0 {
 		return -1

@@ -67,6 +67,7 @@ func (s *session) more() {
 
 // advance answers what can be answered, and begins the next request when its turn has come.
 func (s *session) advance() {
+	defer s.regulate()
 	for !s.ended && s.call == nil && s.exchanges.Len() > 0 {
 		x := *s.exchanges.Front()
 		if x.api == apiProduce {

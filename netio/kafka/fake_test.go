@@ -158,6 +158,7 @@ func newBench(t testing.TB) *bench {
 		Links: []*mail.Link{b.link}, Settings: netio.Settings{NodeID: 1, SendBufferMax: 64 << 10,
 			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,
+			WindowBytes: 1 << 20, ReactorWindowBytes: 2 << 20,
 			FetchBytesMax: 2 << 20, FetchRecordsMax: 100_000, FetchWaitMax: 30e9}, nil)
 	b.open()
 	return b

@@ -44,6 +44,8 @@ type fetch struct {
 	bytesMax int
 	share    int // what one partition is asked for at most
 	bytesMin int
+	full     bool // nothing more fits the answer
+	largest  int  // batch at the beginning of what was read; the next FETCH leaves room for such
 
 	waiting  bool
 	deadline int64 // Awake, of the wait
@@ -121,6 +123,7 @@ func (f *fetch) parse(x *exchange) bool {
 	if version >= 7 {
 		r.i64() // session and its epoch
 	}
+	least := max(f.largest, readBytesMin)
 	*f = fetch{session: s, header: x.header, number: x.number, topics: f.topics[:0],
 		parts: f.parts[:0], heads: f.heads[:0], cuts: f.cuts[:0],
 		wait:     min(max(wait, 0), settings.FetchWaitMax),
@@ -129,7 +132,7 @@ func (f *fetch) parse(x *exchange) bool {
 	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
 		f.parseTopic(&r, version, flexible)
 	}
-	f.share = min(max(f.bytesMax/max(len(f.parts), 1), readBytesMin), core.AnswerChunkBytesMax)
+	f.share = min(max(f.bytesMax/max(len(f.parts), 1), least), core.AnswerChunkBytesMax)
 	f.deadline = s.reactor.Awake() + f.wait
 	return !r.short && !r.bad
 }
@@ -200,7 +203,7 @@ func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 // resume reads the next partitions, answers, or begins to wait.
 func (f *fetch) resume() {
 	s := f.session
-	if s.reactor.Phase() != netio.Serving {
+	if s.reactor.Phase() != netio.Serving || f.full {
 		f.finish() // what it waits for may never come
 		return
 	}
@@ -308,10 +311,20 @@ func (f *fetch) take(p *fetchPart, shard core.ShardID, a *mail.Answer) {
 		return
 	}
 	p.state, p.highWatermark, p.logStartOffset = partEmpty, a.HighWatermark, a.LogStartOffset
-	if a.Batches != nil {
-		p.state, p.shard, p.batches = partOver, shard, a.Batches
-		f.found += a.Batches.Bytes
+	if a.Batches == nil {
+		return
 	}
+	first, _, _ := proto.NextBatch(a.Batches.Slices[0])
+	p.state, f.largest = partOver, max(f.largest, len(first))
+	// A shard sends one batch however large it is. An answer may do that only with its first.
+	if f.found > 0 && f.found+a.Batches.Bytes > f.bytesMax {
+		f.session.reactor.Return(shard, a.Batches)
+		f.full = true
+		return
+	}
+	p.shard, p.batches = shard, a.Batches
+	f.found += a.Batches.Bytes
+	f.full = f.full || f.found+min(f.reserved, f.share) > f.bytesMax
 }
 
 // woken takes what the watch of a partition says. It returns false when the batches are not wanted.

@@ -156,3 +156,21 @@ func TestFetchThatIsLost(t *testing.T) {
 		t.Errorf("%d answers were not given back", b.unreturned)
 	}
 }
+
+// Clients size their buffers by max_bytes: only an answer's first batch may exceed it.
+func TestFetchKeepsToItsBytes(t *testing.T) {
+	batch := testBatch(t, string(make([]byte, 200<<10)))
+	for most, want := range map[int32]int{1: 1, 300 << 10: 1, 500 << 10: 2, 1 << 20: 4} {
+		b := newBench(t)
+		ask(b, produce(9, -1, batch, 0, 1, 2, 3), kmsg.NewPtrProduceResponse())
+		m, got := fetchFrom(12, 500, 0, 0, 0, 0), 0
+		m.MaxBytes = most
+		for _, p := range ask(b, m, kmsg.NewPtrFetchResponse()).Topics[0].Partitions {
+			got += len(p.RecordBatches) / len(batch)
+		}
+		if b.run(); got != want || b.unreturned != 0 {
+			t.Errorf("%d bytes: %d batches, want %d; %d not given back", most, got, want,
+				b.unreturned)
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -113,9 +115,11 @@ func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
 	return groupCodeOf(e)
 }
 
+// fetched tells epoch 0 as unknown. Ours begin at 1, and a consumer would take it for a log that
+// has been cut.
 func fetched(o *mail.GroupOffset) fetchedOffset {
 	return fetchedOffset{Partition: int32(o.Number), Offset: o.Offset, Metadata: &o.Metadata,
-		LeaderEpoch: toldEpoch(&o.Topic.Partitions[o.Number], core.LeaderEpoch(o.LastEpoch))}
+		LeaderEpoch: cmp.Or(o.LastEpoch, -1)}
 }
 
 func offsetsOfOneGroup(group *kmsg.OffsetFetchResponseGroup) *kmsg.OffsetFetchResponse {

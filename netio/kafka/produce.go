@@ -24,6 +24,7 @@ type producePart struct {
 	appendTime     int64
 	logStartOffset int64
 	text           string
+	bytes          int
 }
 
 const (
@@ -144,7 +145,8 @@ func (s *session) beginPart(number int32, size int) {
 	in.to.Request = silentID
 	if x != nil {
 		in.to.Request = requestID(x.number, len(x.parts))
-		x.parts = append(x.parts, producePart{number: number, baseOffset: -1, appendTime: -1,
+		x.parts = append(x.parts, producePart{number: number, bytes: size, baseOffset: -1,
+			appendTime:     -1,
 			logStartOffset: -1})
 		x.topics[len(x.topics)-1].parts++
 		s.more()
@@ -198,6 +200,7 @@ func (s *session) takeBatch(b []byte) []byte {
 	if in.batchLeft == 0 {
 		if !in.skipping && in.exchange != nil {
 			in.exchange.waiting++
+			s.count(in.exchange.parts[len(in.exchange.parts)-1].bytes)
 		}
 		in.phase = phaseFields
 	}
@@ -228,6 +231,7 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 func (s *session) produced(x *exchange, part int, a *mail.Answer) {
 	core.Assert(part < len(x.parts) && x.waiting > 0, "a batch is answered once")
 	x.waiting--
+	s.count(-x.parts[part].bytes)
 	if a.Err != nil {
 		s.failPart(x, part, a.Err)
 		return

@@ -33,6 +33,7 @@ type reactor struct {
 	exchanges []*exchange       // spare
 	names     map[string]string // of topics, so that a request for one allocates no string
 	gathered  int               // bytes of requests that are being gathered or wait for their turn
+	unacked   int               // of all sessions
 	logged    int64             // Awake at the last line
 }
 

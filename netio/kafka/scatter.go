@@ -12,6 +12,9 @@ import (
 // scatterInFlightMax bounds the parts of one request that are with shards at a time.
 const scatterInFlightMax = 64
 
+// changesInFlightMax does so for changes of the metadata, whose queue all clients share.
+const changesInFlightMax = 2
+
 // parts is a request that shards answer part by part.
 type parts interface {
 	// build makes the request of a part, or says why there is none. It is called again when the
@@ -54,6 +57,9 @@ func (c *scatter) resume() {
 			c.fail(c.next, e)
 			c.next++
 			continue
+		}
+		if q.Kind == mail.RequestAdmin && c.inFlight >= changesInFlightMax {
+			return
 		}
 		if !s.conn.Ask(shard, &q) {
 			if c.inFlight == 0 {

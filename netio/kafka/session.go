@@ -38,6 +38,7 @@ type session struct {
 	exchanges core.Queue[*exchange]
 	first     uint32 // number of the oldest exchange
 	parts     int    // topics and batches of all exchanges
+	unacked   int    // bytes of their batches that are with shards
 
 	call    call
 	sasl    sasl
@@ -128,6 +129,7 @@ func (s *session) Tick() {
 	case !s.greeted && s.reactor.Awake()-s.opened >= settings.HandshakeTimeout:
 		s.end("nothing was understood of a new connection in time", nil)
 		return
+	case s.conn.Paused():
 	case s.in.midRequest() && silence >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.
 		s.end("a request has begun and nothing more of it came", nil)
@@ -176,6 +178,8 @@ func (s *session) Lost() {
 
 func (s *session) drop() {
 	s.ended = true
+	s.count(-s.unacked)
+	s.conn.Pause(false)
 	s.in.drop(s.reactor)
 	if s.call != nil {
 		s.call.drop()

@@ -362,6 +362,11 @@ func FuzzReceive(f *testing.F) {
 		kmsg.NewPtrCreateTopicsRequest(), kmsg.NewPtrListOffsetsRequest()} {
 		f.Add(request(1, m), uint16(50))
 	}
+	for _, a := range apis {
+		m := kmsg.RequestForKey(int16(a.api))
+		m.SetVersion(a.max)
+		f.Add(request(1, m), uint16(50))
+	}
 	f.Fuzz(func(t *testing.T, p []byte, size uint16) {
 		b := newBench(t)
 		for len(p) > 0 && !b.session.ended {
@@ -378,4 +383,36 @@ func FuzzReceive(f *testing.F) {
 				b.reactor.gathered)
 		}
 	})
+}
+
+// The metadata take a bounded number of changes from all clients, and these do not try again.
+func TestManyTopicsAreCreatedInTurn(t *testing.T) {
+	b, m := newBench(t), &kmsg.CreateTopicsRequest{Version: 7}
+	for _, name := range "abcdefghij" {
+		m.Topics = append(m.Topics,
+			kmsg.CreateTopicsRequestTopic{Topic: string(name), NumPartitions: 1,
+				ReplicationFactor: 1})
+	}
+	b.receive(request(1, m))
+	asked := b.link.Requests.Len()
+	if b.run(); asked != changesInFlightMax || len(b.view.topics) != 11 {
+		t.Errorf("%d changes at a time, %d topics", asked, len(b.view.topics))
+	}
+}
+
+func TestProducersThatAreAheadAreNotRead(t *testing.T) {
+	b := newBench(t)
+	batch := request(1, produce(9, -1, testBatch(t, string(make([]byte, 600<<10))), 0))
+	// The second batch fills the connection's window, the fourth the reactor's.
+	for i, want := range []bool{false, true, false, true} {
+		if i >= 2 {
+			b.open()
+		}
+		if b.receive(batch); b.socket.conn.Paused() != want {
+			t.Errorf("after batch %d: paused is not %v", i+1, want)
+		}
+	}
+	if b.run(); b.socket.conn.Paused() || b.reactor.unacked != 0 {
+		t.Errorf("after the answers: paused, or %d bytes", b.reactor.unacked)
+	}
 }

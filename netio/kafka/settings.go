@@ -18,6 +18,10 @@ type Settings struct {
 	// RequestTimeout is for requests that leave it to the broker.
 	RequestTimeout int64
 
+	// Reading pauses beyond so many bytes of unanswered batches: of a connection, and of all. They
+	// fit one partition even when each takes a slab of twice its size.
+	WindowBytes, ReactorWindowBytes int
+
 	// AutoCreate has Metadata create the topics that it names and that do not exist.
 	AutoCreate bool
 
@@ -52,6 +56,8 @@ func NewSettings(c *core.Config) Settings {
 		NodeID:                c.Broker.NodeID,
 		HandshakeTimeout:      int64(c.Network.HandshakeTimeout),
 		RequestTimeout:        int64(requestTimeout),
+		WindowBytes:           int(min(c.Network.WindowBytes, c.Producer.PartitionMax/4)),
+		ReactorWindowBytes:    int(c.Producer.PartitionMax) / 2,
 		AutoCreate:            c.Topics.AutoCreate,
 		InitialRebalanceDelay: int64(c.Kafka.InitialRebalanceDelay),
 		DataDir:               c.Storage.DataDir,
