@@ -75,6 +75,10 @@ kafka: ## Run Kafka's clients, tools, Streams and Connect against a broker: make
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)"
 	@cd "$(ROOT)/tools/kafka" && KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -timeout 30m -run '$(ONLY)' .
 
+.PHONY: kafka-check
+kafka-check: ## Lint the programs of make kafka, and run a few of franz-go's own tests
+	@"$(ROOT)/tools/kafka/check" "$(KAFKA_CLIENTS)"
+
 .PHONY: kafka-suites
 kafka-suites: build ## Run franz-go's and librdkafka's own tests against a broker: make kafka-suites ONLY=Librdkafka/0030
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java librdkafka

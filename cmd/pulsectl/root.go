@@ -125,6 +125,7 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 	root.AddCommand(securityCommands(call)...)
 	root.SetFlagErrorFunc(flagFault)
 	root.AddCommand(newHealth(call), newConnections(call), newEvents(call), newUpgrade(call))
+	root.SetGlobalNormalizationFunc(withKafkaFlags)
 	call.watch(root)
 	return root
 }

@@ -26,7 +26,6 @@ type classic struct {
 	leader       string // a member's id
 
 	notBefore int64          // monotonic; the first rebalance waits for more members until then
-	pending   []string       // ids that were given out and have not joined, oldest first
 	replies   []classicReply // for the coordinator to send
 }
 

@@ -18,6 +18,23 @@ const classicProtocolsMax = 32
 var errClassicLevel = &proto.Error{Code: proto.CodeUnsupportedVersion,
 	Text: "groups of Kafka's classic protocol are stored in a way that release 0.1 cannot read: run pulsectl upgrade finalize first, or use group.protocol=consumer"}
 
+// pendingIDs were given to members that have yet to join with them, oldest first. The oldest of too
+// many is forgotten, and its client asks for another.
+type pendingIDs []string
+
+const pendingIDsMax = 4 * core.GroupMembersMax
+
+func (p *pendingIDs) add(id string) { *p = append((*p)[max(0, len(*p)+1-pendingIDsMax):], id) }
+
+// take says whether an id was pending.
+func (p *pendingIDs) take(id string) bool {
+	i := slices.Index(*p, id)
+	if i >= 0 {
+		*p = slices.Delete(*p, i, i+1)
+	}
+	return i >= 0
+}
+
 // joinClassic takes JoinGroup.
 func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 	command *mail.GroupCommand) *proto.Error {
@@ -43,7 +60,7 @@ func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 	}
 	c.allow(e)
 	request := *r
-	if response := e.joinClassic(&request, b, command, c.shard().Now); response != nil {
+	if response := e.joinClassic(&request, b, command, &c.pending, c.shard().Now); response != nil {
 		e.classic.reply(&request, response)
 	}
 	c.Changed(e)
@@ -70,18 +87,15 @@ func classicJoinAllowed(b *kmsg.JoinGroupRequest) *proto.Error {
 
 // joinClassic returns the answer, or nil when the request waits for the rebalance.
 func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *mail.GroupCommand,
-	now int64) *kmsg.JoinGroupResponse {
+	pending *pendingIDs, now int64) *kmsg.JoinGroupResponse {
 	c, m := g.classic, newClassicMember(b, command, now)
-	old, code := g.admitClassic(m, b)
+	old, code := g.admitClassic(m, b, pending.take(b.MemberID))
 	if code != kafkaNone {
 		return joinRefused(b.MemberID, code)
 	}
 	if b.MemberID == "" && m.Instance == "" && b.Version >= 4 {
 		// It joins again with the id, so that a lost answer leaves no member that nobody is.
-		if len(c.pending) >= core.GroupMembersMax {
-			c.pending = slices.Delete(c.pending, 0, 1)
-		}
-		c.pending = append(c.pending, m.ID)
+		pending.add(m.ID)
 		return joinRefused(m.ID, kafkaMemberIDRequired)
 	}
 	if old != nil && old.ID == m.ID && sameProtocols(old.classic, m.classic) &&
@@ -129,9 +143,10 @@ func newClassicMember(b *kmsg.JoinGroupRequest, command *mail.GroupCommand, now 
 
 // admitClassic says whether m may join, and whose place it takes: its own, or that of the static
 // member's previous process.
-func (g *Group) admitClassic(m *Member, b *kmsg.JoinGroupRequest) (old *Member, code int16) {
+func (g *Group) admitClassic(m *Member, b *kmsg.JoinGroupRequest, pending bool) (old *Member,
+	code int16) {
 	old = g.Static(m.Instance)
-	if b.MemberID != "" && (m.Instance != "" || !slices.Contains(g.classic.pending, m.ID)) {
+	if b.MemberID != "" && (m.Instance != "" || !pending) {
 		if old, code = g.kafkaMember(m.ID, m.Instance); code != kafkaNone {
 			return nil, code
 		}
@@ -157,7 +172,6 @@ func (g *Group) admitClassic(m *Member, b *kmsg.JoinGroupRequest) (old *Member, 
 // putClassic makes m a member, in the place of old unless that is nil.
 func (g *Group) putClassic(m, old *Member) {
 	c := g.classic
-	c.pending = slices.DeleteFunc(c.pending, func(id string) bool { return id == m.ID })
 	if old != nil {
 		if old.ID == m.ID {
 			c.interrupt(old, kafkaRebalanceInProgress)

@@ -2,10 +2,10 @@ package group
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -102,18 +102,18 @@ func (c *Coordinator) heartbeatClassic(r *mail.Request, b *kmsg.HeartbeatRequest
 // leaveClassic takes LeaveGroup, with which tools also remove members of any other group.
 func (c *Coordinator) leaveClassic(r *mail.Request, b *kmsg.LeaveGroupRequest) {
 	e := c.ByName[b.Group]
-	if e == nil {
+	if e == nil || len(b.Members) > core.GroupMembersMax {
 		c.reply(r, nil, &kmsg.LeaveGroupResponse{ErrorCode: kafkaUnknownMember}, nil)
 		return
 	}
 	response, members := &kmsg.LeaveGroupResponse{}, len(e.Members)
 	if b.Version < 3 {
-		response.ErrorCode = e.removeKafka(b.MemberID, "", c.stampMillis())
+		response.ErrorCode = e.removeKafka(b.MemberID, "")
 	}
 	for _, m := range b.Members {
 		response.Members = append(response.Members, kmsg.LeaveGroupResponseMember{
 			MemberID: m.MemberID, InstanceID: m.InstanceID,
-			ErrorCode: e.removeKafka(m.MemberID, textOf(m.InstanceID), c.stampMillis())})
+			ErrorCode: e.removeKafka(m.MemberID, textOf(m.InstanceID))})
 	}
 	switch {
 	case len(e.Members) == members:
@@ -127,16 +127,15 @@ func (c *Coordinator) leaveClassic(r *mail.Request, b *kmsg.LeaveGroupRequest) {
 }
 
 // removeKafka removes a member; a static one may be named by its instance alone.
-func (g *Group) removeKafka(id, instance string, wallMillis int64) int16 {
-	if m := g.Static(instance); m != nil && id == "" {
+func (e *coordinated) removeKafka(id, instance string) int16 {
+	if m := e.Static(instance); m != nil && id == "" {
 		id = m.ID
 	}
-	if g.classic != nil && slices.Contains(g.classic.pending, id) {
-		return kafkaNone
-	}
-	m, code := g.kafkaMember(id, instance)
+	m, code := e.kafkaMember(id, instance)
 	if code == kafkaNone {
-		g.remove(m, wallMillis)
+		e.remove(m, e.coordinator.stampMillis())
+	} else if e.coordinator.pending.take(id) {
+		code = kafkaNone
 	}
 	return code
 }

@@ -55,6 +55,7 @@ func (r *recordReader) classic(g *Group, now int64) {
 			m.classic.protocols = append(m.classic.protocols,
 				kmsg.JoinGroupRequestProtocol{Name: r.text(), Metadata: r.blob()})
 		}
+		r.bad = r.bad || len(m.classic.protocols) == 0
 		if c.phase != classicStable {
 			m.MoveBy = deadline
 		}

@@ -1,6 +1,9 @@
 package group_test
 
 import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -143,4 +146,53 @@ func TestClassicGroupNeedsItsLevel(t *testing.T) {
 	n.View = firstLevel{n.View}
 	shardtest.WantCode(t, n.One(n.request("a", joinRequest("", "range"))).Err,
 		proto.CodeUnsupportedVersion)
+}
+
+// Whatever members send and whenever, each request is answered once, all who are told of a
+// generation are told the same leader, and a group that is left alone becomes empty.
+func TestClassicGroupAtRandom(t *testing.T) {
+	for seed := range uint64(10) {
+		n, random := newKafkaNode(t, 1), rand.New(rand.NewPCG(seed, 0))
+		ids, generation, open := []string{"nobody"}, int32(0), map[uint64]bool{}
+		leaders := map[int32]string{}
+		collect := func() {
+			n.Settle()
+			for _, a := range n.Answers() {
+				expect(t, "answered once", open[a.ID], true)
+				delete(open, a.ID)
+				if j, ok := a.Body.(*kmsg.JoinGroupResponse); ok && j.ErrorCode == 0 {
+					generation = j.Generation
+					leaders[generation] = cmp.Or(leaders[generation], j.LeaderID)
+					expect(t, "leader", j.LeaderID, leaders[generation])
+				}
+			}
+		}
+		for step := range 300 {
+			id := ids[len(ids)-1-random.IntN(min(len(ids), 3))]
+			var m any = &kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: generation}
+			switch random.IntN(12) {
+			case 0:
+				id, m = fmt.Sprint("m", step), joinRequest("", "range")
+				ids = append(ids, id)
+			case 1, 2, 3, 4:
+				m = joinRequest(id, []string{"sticky", "range"}[random.IntN(2):]...)
+			case 5, 6, 7:
+				m = &kmsg.SyncGroupRequest{Group: "g", MemberID: id, Generation: generation}
+			case 8:
+				m = &kmsg.LeaveGroupRequest{Group: "g", MemberID: id}
+			case 9:
+				n.pass(6 * time.Second)
+			}
+			r := n.request(id, m)
+			n.Send(&r)
+			open[r.ID] = true
+			collect()
+		}
+		n.pass(time.Minute)
+		collect()
+		expect(t, "unanswered", len(open), 0)
+		expect(t, "several generations", len(leaders) > 5, true)
+		expect(t, "state", later[kmsg.DescribeGroupsResponseGroup](n, "",
+			&kmsg.DescribeGroupsRequest{})().State, "Empty")
+	}
 }

@@ -46,6 +46,7 @@ type Coordinator struct {
 	asking  int                    // groups whose offsets are being dropped
 	expired []string               // groups that were forgotten, and the log was not told
 	swept   string                 // the last name that the sweep has looked at; empty: it begins
+	pending pendingIDs
 
 	looks   int   // topics that may be looked through for patterns now
 	looksAt int64 // monotonic, when that was counted

@@ -112,7 +112,8 @@ func TestGroupThroughBothProtocols(t *testing.T) {
 	second.Close()
 	b.restart()
 	spread(t, b, "orders", "c")
-	if got := b.pulsectl("", "consume", "orders", "--group", "billing", "-n", "1"); got != "c\n" {
+	if got := b.pulsectl("", "consume", "orders", "--group", "billing", "--max-messages",
+		"1"); got != "c\n" {
 		t.Errorf("a native member reads %q", got)
 	}
 	awaitCommitted(t, admin, "billing", "orders", 3)

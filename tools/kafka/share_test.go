@@ -30,7 +30,8 @@ func TestShareGroup(t *testing.T) {
 	b := startBroker(t, "broker.shards=2", "memory.limit=512MiB")
 	admin := newClient(t, b)
 	createTopic(t, admin, "dead", 1)
-	b.pulsectl("", "topic", "create", "jobs", "--partitions", "4", "--config",
+	b.pulsectl("", "topic", "create", "jobs", "--partitions", "4", "--replication-factor", "1",
+		"--config",
 		"dead.letter.topic=dead")
 	shareFromTheStart(t, admin)
 	spread(t, b, "jobs", "a", "b", "again", "bad")

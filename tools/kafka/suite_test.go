@@ -20,11 +20,11 @@ var (
 )
 
 // row is a line of a table in the folder suites: a test, and "passed" or why not.
-var row = regexp.MustCompile("(?m)^\\| `(\\w+)` \\| (.*) \\|$")
+var row = regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\| (.*) \\|$")
 
 // runSuite runs the tests that a table names. passed is what the output of one says then.
 func runSuite(t *testing.T, table string, passed func(name string) *regexp.Regexp,
-	command func(ctx context.Context, name string) *exec.Cmd) {
+	command func(ctx context.Context, t *testing.T, name string) *exec.Cmd) {
 	text, err := os.ReadFile(table)
 	must(t, err)
 	var writing sync.Mutex
@@ -38,7 +38,7 @@ func runSuite(t *testing.T, table string, passed func(name string) *regexp.Regex
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), 8*answerWait)
 			defer cancel()
-			out, err := command(ctx, name).CombinedOutput()
+			out, err := command(ctx, t, name).CombinedOutput()
 			must(t, os.WriteFile(filepath.Join(t.ArtifactDir(), "output"), out, 0o644))
 			if err != nil || !passed(name).Match(out) {
 				t.Fatalf("%v\n%s", err, out[max(0, len(out)-2000):])
@@ -59,12 +59,19 @@ func runSuite(t *testing.T, table string, passed func(name string) *regexp.Regex
 // asKafka are the settings in which the suites expect Kafka's behaviour.
 var asKafka = []string{"memory.limit=2GiB", "partitions.default-count=4"}
 
+const adminSecret = "a-secret-of-this-test-alone"
+
+// startGuarded starts a broker that requires logins and has the user admin.
+func startGuarded(t *testing.T) *broker {
+	file := filepath.Join(t.TempDir(), "admin")
+	must(t, os.WriteFile(file, []byte("admin:"+adminSecret), 0o600))
+	return startBroker(t, "security.admin-file="+file)
+}
+
 func TestSuiteOfFranzGo(t *testing.T) {
-	const login = "admin:a-secret-of-this-test-alone"
-	admin := filepath.Join(t.TempDir(), "admin")
-	must(t, os.WriteFile(admin, []byte(login), 0o600))
-	b := startBroker(t, append(asKafka, "producer.max-batch-bytes=8MiB")...)
-	guarded := startBroker(t, "security.admin-file="+admin)
+	installed(t) // its timeouts are too short to run beside all other packages'
+	b := startBroker(t, append(asKafka, "producer.max-batch-bytes=16MiB")...)
+	guarded := startGuarded(t)
 	program := filepath.Join(t.TempDir(), "kgo.test")
 	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-o", program,
 		"github.com/twmb/franz-go/pkg/kgo").CombinedOutput(); err != nil {
@@ -72,11 +79,12 @@ func TestSuiteOfFranzGo(t *testing.T) {
 	}
 	runSuite(t, "suites/franz-go.md", func(name string) *regexp.Regexp {
 		return regexp.MustCompile("--- PASS: " + name + " ")
-	}, func(ctx context.Context, name string) *exec.Cmd {
+	}, func(ctx context.Context, _ *testing.T, name string) *exec.Cmd {
 		c := exec.CommandContext(ctx, program, "-test.v", "-test.run", "^"+name+"$")
 		c.Env = append(os.Environ(), "KGO_SEEDS="+b.kafka, "KGO_TEST_RF=1",
 			"KGO_TEST_RECORDS=20000",
-			"KGO_LOG_LEVEL=none", "KGO_TEST_SCRAM="+login, "KGO_TEST_SCRAM_SEEDS="+guarded.kafka)
+			"KGO_LOG_LEVEL=none", "KGO_TEST_SCRAM=admin:"+adminSecret,
+			"KGO_TEST_SCRAM_SEEDS="+guarded.kafka)
 		return c
 	})
 }
@@ -86,9 +94,6 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 		t.Skip("make kafka-suites runs this")
 	}
 	source, folder := installed(t)+"/librdkafka", t.TempDir()
-	b := startBroker(t, append(asKafka, "topics.auto-create=true",
-		"kafka.initial-rebalance-delay=3s")...)
-	must(t, os.WriteFile(folder+"/test.conf", []byte("bootstrap.servers="+b.kafka+"\n"), 0o600))
 	must(t, os.Mkdir(folder+"/bin", 0o700))
 	for script, class := range map[string]string{"topics": "TopicCommand",
 		"configs": "ConfigCommand"} {
@@ -97,13 +102,39 @@ func TestSuiteOfLibrdkafka(t *testing.T) {
 				strings.Join(java(t, "kafka", "org.apache.kafka.tools."+class), "' '")), 0o700))
 	}
 	runSuite(t, "suites/librdkafka.md", func(name string) *regexp.Regexp {
-		return regexp.MustCompile(name + ` *\| +PASSED`)
-	}, func(ctx context.Context, name string) *exec.Cmd {
-		c := exec.CommandContext(ctx, "./test-runner", "-Q", "-L") // quick, and not the local tests
+		if _, subtest, ok := strings.Cut(name, "/"); ok {
+			return regexp.MustCompile(subtest + `.*: PASS`)
+		}
+		// One that took no time has left out all its parts.
+		return regexp.MustCompile(name + ` *\| +PASSED \| +[0.]*[1-9]`)
+	}, func(ctx context.Context, t *testing.T, name string) *exec.Cmd {
+		address, scenario := brokerForLibrdkafka(t, name)
+		conf := filepath.Join(t.TempDir(), "test.conf")
+		must(t,
+			os.WriteFile(conf, []byte("test.timeout.multiplier=3\nbootstrap.servers="+address+"\n"),
+				0o600))
+		// -L: only tests that use a broker
+		c := exec.CommandContext(ctx, "./test-runner", "-L", "-p1")
 		c.Dir = source + "/tests"
 		c.Env = append(os.Environ(), "TESTS="+name[:4], "TEST_KAFKA_VERSION=4.2.0", "CI=true",
-			"RDKAFKA_TEST_CONF="+folder+"/test.conf", "KAFKA_PATH="+folder, "BROKERS="+b.kafka,
-			"LD_LIBRARY_PATH="+source+"/src:"+source+"/src-cpp")
+			"RDKAFKA_TEST_CONF="+conf, "KAFKA_PATH="+folder, "TEST_SCENARIO="+scenario,
+			"BROKERS="+address, "LD_LIBRARY_PATH="+source+"/src:"+source+"/src-cpp")
+		if _, subtest, ok := strings.Cut(name, "/"); ok {
+			c.Env = append(c.Env, "SUBTESTS=do_test_"+subtest+":")
+		}
 		return c
 	})
+}
+
+// brokerForLibrdkafka starts what a test expects. Each has its own: their patterns match each
+// other's topics.
+func brokerForLibrdkafka(t *testing.T, name string) (address, scenario string) {
+	switch name {
+	case "0107_topic_recreate", "0111_delay_create_topics":
+		return startCluster(t)[0].kafka, "noautocreate"
+	case "0045_subscribe_update_topic_remove", "0045_subscribe_update_non_exist_and_partchange":
+		return startBroker(t, asKafka...).kafka, "noautocreate"
+	}
+	return startBroker(t, append(asKafka, "topics.auto-create=true",
+		"kafka.initial-rebalance-delay=3s")...).kafka, "default"
 }

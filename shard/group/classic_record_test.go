@@ -1,0 +1,52 @@
+package group
+
+import (
+	"bytes"
+	"encoding/hex"
+	"testing"
+)
+
+// Golden records: a stable classic group with one member, and a queue group with settings.
+var kafkaRecords = []string{
+	"0100020200" + "01" + "0161000163016801904ea09c0102000000" + "00" +
+		"0301" + "08636f6e73756d6572" + "0572616e6765" + "01" + "020102" + "010572616e6765" +
+		"0109",
+	"0101000005" + "0000" + "00000001" + "00003a98",
+}
+
+func TestRecordsOfKafkasGroups(t *testing.T) {
+	var groups []*Group
+	for _, text := range kafkaRecords {
+		record, _ := hex.DecodeString(text)
+		g, err := parseRecord("g", record, 1)
+		if err != nil || !bytes.Equal(g.AppendRecord(nil), record) || g.Weight() < len(record) {
+			t.Fatalf("%s: %+v, %v", text, g, err)
+		}
+		groups = append(groups, g)
+	}
+	if c, m := groups[0].classic, groups[0].Members[0].classic; c.phase != classicStable ||
+		c.generation != 1 || c.leader != "a" || c.protocol != "range" ||
+		string(m.assignment) != "\x01\x02" {
+		t.Errorf("%+v, %+v", c, m)
+	}
+	if s := groups[1].shareSettings; s.Earliest != 1 || s.LeaseMillis != 15_000 {
+		t.Errorf("%+v", s)
+	}
+}
+
+func FuzzRecordsOfKafkasGroups(f *testing.F) {
+	for _, text := range kafkaRecords {
+		record, _ := hex.DecodeString(text)
+		f.Add(record)
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if g, err := parseRecord("g", b, 1); err == nil {
+			g.AppendRecord(nil)
+			g.subscribed()
+		}
+		if offset, epoch, metadata, code := parseOffset(b); code == 0 &&
+			!bytes.Equal(appendOffset(offset, epoch, metadata), b) {
+			t.Errorf("the offset %x is written otherwise", b)
+		}
+	})
+}
