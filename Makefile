@@ -53,6 +53,14 @@ run: ## Build and start a broker on 127.0.0.1:9090 that keeps its data in ./data
 demo: build ## Start a broker on free ports, move a million verified messages, say how fast, clean up
 	@cd "$(ROOT)" && go run ./tools/demo
 
+.PHONY: cluster
+cluster: build ## Start three brokers on 127.0.0.1:9090, 9190 and 9290 that keep their data in ./data-cluster
+	@cd "$(ROOT)" && go build -o bin/demo ./tools/demo && exec bin/demo -cluster data-cluster
+
+.PHONY: demo-cluster
+demo-cluster: build ## Kill a leader of three brokers under a producer, verify, say for how long nobody could write
+	@cd "$(ROOT)" && go run ./tools/demo -failover
+
 .PHONY: test
 test: check ## Check the source and run every test of every module
 	@failed=; for module in $(MODULES); do cd "$(ROOT)/$$module" || exit 1; \
@@ -143,7 +151,7 @@ bench: build ## Measure the speed table: make bench RUNS=3 ROWS=batch-sync,singl
 .PHONY: bench-peers
 bench-peers: build ## Measure PulseMQ beside other brokers: make bench-peers RUNS=3 DIR=/mnt/nvme OUT=results
 	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
-	@cd "$(ROOT)" && bin/peers -programs bin -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)"
+	@cd "$(ROOT)" && bin/peers -programs bin -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)" $(if $(CONTESTS),-contests $(CONTESTS))
 
 .PHONY: bench-kafka
 bench-kafka: build ## Measure PulseMQ beside Kafka, with Kafka's own load programs: make bench-kafka RUNS=3 DIR=/mnt/nvme

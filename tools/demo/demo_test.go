@@ -137,5 +137,20 @@ func TestRealPrograms(t *testing.T) {
 	if !strings.Contains(out.String(), "20000 messages are stored") {
 		t.Error(out.String())
 	}
+	if err := demoFailover(t.Context(), &out, bin); err != nil ||
+		!strings.Contains(out.String(), "nothing was lost") {
+		t.Errorf("%v\n%s", err, out.String())
+	}
+	c, err := process.NewCluster(filepath.Join(bin, "pulsemq"), t.TempDir(), clusterNodes,
+		process.Small...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	interrupted, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	if err := serveCluster(interrupted, &out, bin, c); err != nil ||
+		!strings.Contains(out.String(), "PULSECTL_BROKERS="+c.Brokers()) {
+		t.Errorf("%v\n%s", err, out.String())
+	}
 	nothingLeft(t, bin, temporary)
 }

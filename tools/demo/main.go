@@ -1,7 +1,8 @@
 // Demo shows on this machine what PulseMQ does: it starts a broker of its own on free ports with a
 // temporary data folder, sends it a million messages, reads all of them back and verifies each,
 // says how fast that was, and leaves nothing behind. It is what make demo runs after it has built
-// the programs.
+// the programs. With -failover it kills a node of a cluster instead (make demo-cluster), and with
+// -cluster it runs three nodes to try things with (make cluster).
 package main
 
 import (
@@ -18,6 +19,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 const (
@@ -32,9 +35,23 @@ const (
 func main() {
 	bin := flag.String("bin", "bin", "`folder` of the programs pulsemq and pulsebench")
 	messages := flag.Int("messages", messagesDefault, "how many messages to move")
+	failover := flag.Bool("failover", false, "kill a leader of a cluster under a producer")
+	folder := flag.String("cluster", "", "run three nodes with their data in this `folder`")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := demo(ctx, os.Stdout, *bin, *messages)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM,
+		syscall.SIGHUP)
+	var err error
+	switch {
+	case *failover:
+		err = demoFailover(ctx, os.Stdout, *bin)
+	case *folder != "":
+		var c *process.Cluster
+		if c, err = localCluster(*bin, *folder); err == nil {
+			err = serveCluster(ctx, os.Stdout, *bin, c)
+		}
+	default:
+		err = demo(ctx, os.Stdout, *bin, *messages)
+	}
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)

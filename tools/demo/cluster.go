@@ -1,0 +1,157 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/sdk"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+const (
+	clusterNodes = 3
+
+	// The first node of make cluster has a broker's usual ports, each next one those portStep
+	// above.
+	portClients, portPeers, portKafka, portAdmin = 9090, 9091, 9092, 9080
+	portStep                                     = 100
+
+	// restartAfter is how long a node that has ended stays away: time to look at the others.
+	restartAfter = 20 * time.Second
+
+	// steadyFor is how long the demo writes before and after the kill.
+	steadyFor = time.Second
+)
+
+// sharing are the settings of nodes that share one machine.
+var sharing = []string{"--set", "broker.pin-threads=false", "--set", "broker.shards=1",
+	"--set", "broker.reactors=1", "--set", "memory.limit=1GiB",
+	"--set", "storage.journal-size=64MiB", "--set", "storage.journal-file-size=16MiB"}
+
+// localCluster lays out three nodes on the usual ports.
+func localCluster(bin, folder string) (*process.Cluster, error) {
+	c, err := process.NewCluster(filepath.Join(bin, "pulsemq"), folder, clusterNodes, sharing...)
+	if err != nil {
+		return nil, err
+	}
+	for i, n := range c.Nodes {
+		at := func(port int) string { return fmt.Sprint("127.0.0.1:", port+i*portStep) }
+		n.Clients, n.Peers, n.Operators = at(portClients), at(portPeers), at(portAdmin)
+		n.Arguments = append(n.Arguments, "--set", fmt.Sprint("kafka.port=", portKafka+i*portStep))
+	}
+	return c, nil
+}
+
+// serveCluster runs a cluster until ctx ends, and starts nodes again that end before.
+func serveCluster(ctx context.Context, out io.Writer, bin string, c *process.Cluster) error {
+	defer c.Destroy()
+	if err := c.Start(); err != nil {
+		return err
+	}
+	for _, n := range c.Nodes {
+		fmt.Fprintf(out, "node %d: clients %s, operators http://%s, process %d, log %s\n", n.ID,
+			n.Clients, n.Admin, n.PID(), n.Log)
+	}
+	fmt.Fprintf(out, `
+Try, in another terminal:
+  export PULSECTL_BROKERS=%[1]s
+  %[2]s topic create orders --partitions 6
+  seq 1000 | %[2]s produce orders
+  kill -9 %[3]d    # node 1; it is started again after %[4]v
+  %[2]s consume orders | wc -l
+  %[2]s cluster partitions
+  %[2]s cluster health --exit-when-healthy
+Ctrl-C stops the nodes; their data stays.
+`, c.Brokers(), filepath.Join(bin, "pulsectl"), c.Nodes[0].PID(), restartAfter)
+	failures := make([]error, len(c.Nodes))
+	var all sync.WaitGroup
+	for i, n := range c.Nodes {
+		all.Go(func() { failures[i] = supervise(ctx, out, c, n) })
+	}
+	all.Wait()
+	return errors.Join(failures...)
+}
+
+func supervise(ctx context.Context, out io.Writer, c *process.Cluster, n *process.Node) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return n.Terminate()
+		case <-n.Exited():
+			fmt.Fprintf(out, "node %d has ended\n", n.ID)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(restartAfter):
+		}
+		if err := c.Launch(n); err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "node %d starts again as process %d\n", n.ID, n.PID())
+	}
+}
+
+// demoFailover kills a leader under a producer, and cleans up whatever happens.
+func demoFailover(ctx context.Context, out io.Writer, bin string) (err error) {
+	folder, err := os.MkdirTemp("", "pulsemq-demo-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	c, err := process.NewCluster(filepath.Join(bin, "pulsemq"), folder, clusterNodes, sharing...)
+	if err != nil {
+		return err
+	}
+	defer c.Destroy()
+	if err := c.Start(); err != nil {
+		return err
+	}
+	client, err := pulsemq.Connect(ctx, c.Brokers())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	controller, err := sdk.Settled(ctx, client.Admin())
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "Three brokers are one cluster at %s.\n", c.Brokers())
+	canary, err := sdk.StartCanary(ctx, client,
+		pulsemq.TopicSpec{Name: "demo", Partitions: partitions, Replicas: clusterNodes}, 0)
+	if err != nil {
+		return err
+	}
+	defer canary.Stop()
+	fmt.Fprintf(out,
+		"Writing to %d partitions; a message counts once two of three nodes have synced it.\n",
+		partitions)
+	time.Sleep(steadyFor)
+	fmt.Fprintf(out, "kill -9 of node %d, which leads partitions and is the controller too.\n",
+		controller)
+	outage, err := canary.Outage(ctx, c.Nodes[controller-1].Kill)
+	if err != nil {
+		return err
+	}
+	time.Sleep(steadyFor)
+	messages, err := canary.Verify(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, `
+For %d ms nobody could write to its partitions; then the producer went on by itself.
+%d messages were acknowledged, and the other two nodes have each, once and in order: nothing was lost.
+
+Look at next:
+  make cluster                  three brokers to try things with
+  docs/operations/cluster.md    running a cluster
+`, outage.Milliseconds(), messages)
+	return nil
+}
