@@ -40,6 +40,11 @@ func StartBroker(program, folder string, more ...string) (*Server, error) {
 	return s, nil
 }
 
+// NodeServer is a running node of a cluster, which whoever has started it also ends.
+func NodeServer(n *process.Node) *Server {
+	return &Server{Address: n.Clients, Admin: n.Admin, Data: n.Data, process: n.Process}
+}
+
 // StartEcho starts this program as an echo server.
 func StartEcho(folder string, arguments ...string) (*Server, error) {
 	program, err := os.Executable()

@@ -55,23 +55,8 @@ const (
 // contests are all that there are.
 func contests() []Contest {
 	return []Contest{
-		{
-			Name: "singles", Workload: "256 B single messages, 64 connections x 32 in flight, each acknowledged",
-			Shapes: func(s Settings) (Workload, Workload) {
-				w := Workload{RecordBytes: 256, BatchRecords: 1, Connections: 64, InFlight: 32,
-					Duration: s.Duration}
-				return w, w
-			},
-			Contestants: func(s Settings) []Contestant {
-				all := []Contestant{ours(s)}
-				for _, n := range s.Streams {
-					all = append(all, jetstreamOf(natsAlwaysName, nats.SyncAlways, n, false),
-						jetstreamOf(natsName, nats.SyncDefault, n, false))
-				}
-				return all
-			},
-			Floors: map[string]float64{natsAlwaysName: 100, natsName: 5},
-		},
+		singles("singles", "each acknowledged", 1,
+			map[string]float64{natsAlwaysName: 100, natsName: 5}),
 		{
 			Name: "batches", Workload: "256 B messages in batches: ours of 1000, theirs as their client makes them",
 			Shapes: func(s Settings) (Workload, Workload) {
@@ -80,28 +65,54 @@ func contests() []Contest {
 				return w, w
 			},
 			Contestants: func(s Settings) []Contestant {
-				all := []Contestant{ours(s)}
+				all := []Contestant{ours(s, 1)}
 				for _, n := range s.Streams {
-					all = append(all, jetstreamOf(natsFastName, nats.SyncDefault, n, true))
+					all = append(all, jetstreamOf(natsFastName,
+						jetstream{sync: nats.SyncDefault, streams: n, nodes: 1, fast: true}))
 				}
 				return all
 			},
 			Floors: map[string]float64{natsFastName: 15},
 		},
+		singles("cluster", "three replicas on three nodes", 3,
+			map[string]float64{natsAlwaysName: 30, natsName: 3}),
 	}
 }
 
-func ours(s Settings) Contestant {
+func singles(name, detail string, nodes int, floors map[string]float64) Contest {
+	return Contest{
+		Name: name, Workload: "256 B single messages, 64 connections x 32 in flight, " + detail,
+		Shapes: func(s Settings) (Workload, Workload) {
+			w := Workload{RecordBytes: 256, BatchRecords: 1, Connections: 64, InFlight: 32,
+				Duration: s.Duration}
+			return w, w
+		},
+		Contestants: func(s Settings) []Contestant {
+			all := []Contestant{ours(s, nodes)}
+			for _, n := range s.Streams {
+				all = append(all,
+					jetstreamOf(natsAlwaysName, jetstream{sync: nats.SyncAlways, streams: n,
+						nodes: nodes}),
+					jetstreamOf(natsName, jetstream{sync: nats.SyncDefault, streams: n,
+						nodes: nodes}))
+			}
+			return all
+		},
+		Floors: floors,
+	}
+}
+
+func ours(s Settings, nodes int) Contestant {
 	return Contestant{Name: ourName, Detail: fmt.Sprintf("%d partitions", partitions),
 		Make: func() Peer {
 			return &pulsemq{programs: s.Programs, durability: "sync",
-				partitions: partitions}
+				partitions: partitions, nodes: nodes}
 		}}
 }
 
-func jetstreamOf(name, sync string, streams int, fast bool) Contestant {
-	return Contestant{Name: name, Detail: fmt.Sprintf("%d streams", streams),
-		Make: func() Peer { return &jetstream{sync: sync, streams: streams, fast: fast} }}
+func jetstreamOf(name string, j jetstream) Contestant {
+	return Contestant{Name: name, Detail: fmt.Sprintf("%d streams", j.streams),
+		Make: func() Peer { return new(j) }}
 }
 
 // Standing is what a contestant came to.

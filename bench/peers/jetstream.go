@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 )
@@ -14,9 +15,10 @@ import (
 type jetstream struct {
 	sync    string // nats.SyncAlways or nats.SyncDefault
 	streams int
+	nodes   int  // each has a replica
 	fast    bool // fast batch publish instead of single messages
 
-	server    *server
+	servers   servers
 	runs      int
 	prepared  *nats.Streams
 	published nats.Published
@@ -27,13 +29,20 @@ func (j *jetstream) Start(ctx context.Context, folder string) error {
 	if err != nil {
 		return err
 	}
-	j.server, err = startServer(ctx, program, "serve-nats", filepath.Join(folder, "nats"), j.sync)
+	j.servers, err = startServers(ctx, program, j.nodes,
+		func(node int, routes, _ []string) []string {
+			return slices.Concat([]string{"serve-nats",
+				filepath.Join(folder, nats.ServerName(node)),
+				j.sync},
+				routes[node:], routes[:node])
+		})
 	return err
 }
 
 func (j *jetstream) Prepare(ctx context.Context, _ Workload) (err error) {
 	j.runs++
-	j.prepared, err = nats.Create(ctx, j.server.address, fmt.Sprintf("peers-%d", j.runs), j.streams,
+	j.prepared, err = nats.Create(ctx, j.servers.addresses(), fmt.Sprintf("peers-%d", j.runs),
+		j.streams,
 		j.fast)
 	return err
 }
@@ -57,9 +66,4 @@ func (j *jetstream) Verify(ctx context.Context, _ Outcome) error {
 	return errors.Join(j.prepared.Verify(ctx, j.published), j.prepared.Remove(ctx))
 }
 
-func (j *jetstream) Stop() error {
-	if j.server == nil {
-		return nil
-	}
-	return j.server.stop()
-}
+func (j *jetstream) Stop() error { return j.servers.stop() }

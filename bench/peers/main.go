@@ -23,8 +23,8 @@ const runsMax = 100
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if len(os.Args) == 4 && os.Args[1] == "serve-nats" {
-		exit(nats.Serve(ctx, os.Stderr, os.Args[2], os.Args[3]))
+	if len(os.Args) >= 4 && os.Args[1] == "serve-nats" {
+		exit(nats.Serve(ctx, os.Stderr, os.Args[2], os.Args[3], os.Args[4:]))
 	}
 	if len(os.Args) > 1 && os.Args[1] == "kafka" {
 		exit(runKafka(ctx, os.Args[2:], os.Stdout, os.Stderr))
@@ -59,7 +59,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 		"`time` of a run before each that does not count")
 	streams := flags.String("streams", "1,8,128",
 		"`numbers` of JetStream's streams to try; the best of them counts")
-	names := flags.String("contests", "singles,batches", "`names` of contests")
+	names := flags.String("contests", "singles,batches,cluster", "`names` of contests")
 	folder := flags.String("out", "", "`folder` for peers.md and peers.json")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -95,6 +95,8 @@ func again(flags *flag.FlagSet) string {
 			return
 		case "runs":
 			makes += " RUNS=" + f.Value.String()
+		case "contests":
+			makes += " CONTESTS=" + f.Value.String()
 		default:
 			plain = false
 		}
@@ -134,7 +136,8 @@ func (s *Settings) choose(streams, names string) (chosen []Contest, err error) {
 			}
 		}
 		if !found {
-			faults = append(faults, fmt.Errorf("-contests %s: there are singles and batches", name))
+			faults = append(faults,
+				fmt.Errorf("-contests %s: there are singles, batches and cluster", name))
 		}
 	}
 	for _, program := range []string{"pulsemq", "pulsebench"} {

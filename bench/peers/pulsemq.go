@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -17,14 +18,24 @@ type pulsemq struct {
 	programs   string // folder
 	durability string
 	partitions int
+	nodes      int // each has a replica
 
-	server *server
-	topics int
+	servers servers
+	topics  int
 }
 
 func (p *pulsemq) Start(ctx context.Context, folder string) (err error) {
-	p.server, err = startServer(ctx, filepath.Join(p.programs, "pulsemq"), "--data-dir",
-		filepath.Join(folder, "data"), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0")
+	p.servers, err = startServers(ctx, filepath.Join(p.programs, "pulsemq"), p.nodes,
+		func(node int, peers, clients []string) []string {
+			arguments := []string{"--data-dir", filepath.Join(folder, fmt.Sprint("data-", node)),
+				"--listen", clients[node], "--admin", "127.0.0.1:0", "--set", "kafka.port=off"}
+			if p.nodes == 1 {
+				return arguments
+			}
+			return append(arguments, "--set", fmt.Sprint("broker.node-id=", node+1),
+				"--set", "cluster.listen="+peers[node], "--set", "broker.pin-threads=false",
+				"--set", "cluster.seeds="+strings.Join(peers, ","))
+		})
 	return err
 }
 
@@ -36,7 +47,7 @@ func (p *pulsemq) Prepare(context.Context, Workload) error { return nil }
 func (p *pulsemq) Publish(ctx context.Context, w Workload) (Outcome, error) {
 	p.topics++
 	command := exec.CommandContext(ctx, filepath.Join(p.programs, "pulsebench"), "produce",
-		"--brokers", p.server.address,
+		"--brokers", p.servers[0].address, "--replicas", strconv.Itoa(p.nodes),
 		"--topic", fmt.Sprintf("peers-%d", p.topics), "--partitions", strconv.Itoa(p.partitions),
 		"--durability", p.durability,
 		"--record-size", strconv.Itoa(w.RecordBytes), "--batch-records",
@@ -76,9 +87,4 @@ func (p *pulsemq) Publish(ctx context.Context, w Workload) (Outcome, error) {
 // Verify has nothing left to do.
 func (p *pulsemq) Verify(context.Context, Outcome) error { return nil }
 
-func (p *pulsemq) Stop() error {
-	if p.server == nil {
-		return nil
-	}
-	return p.server.stop()
-}
+func (p *pulsemq) Stop() error { return p.servers.stop() }

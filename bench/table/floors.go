@@ -25,6 +25,12 @@ const (
 	figurePause   = "latest record of a partition that stays"
 	figureLeft    = "heap above what it was before"
 	figureAnswers = "until every partition answers"
+
+	figureFactor   = "of factor 1"
+	figureAbove99  = "broker's p99 above the raw p99"
+	figureKill     = "kill -9"
+	figureSilent   = "silent node"
+	figureTransfer = "planned transfer"
 )
 
 // floor is what the median of a row's figure is held against.
@@ -66,6 +72,16 @@ var floors = []floor{
 	{"idle", figureResident, report.UnitMemory, report.AtMost(100)},
 	{"idle-partitions", figureResident, report.UnitMemory, report.AtMost(500)},
 	{"restart", figureAnswers, report.UnitSeconds, report.AtMost(5)},
+	{"cluster-batch", figureFactor, report.UnitShare, report.AtLeast(0.33)},
+	{"cluster-single", figureFactor, report.UnitShare, report.AtLeast(0.45)},
+	{"cluster-wide", figureFactor, report.UnitShare, report.AtLeast(0.35)},
+	{"cluster-one", figureAbove, report.UnitMillis, report.AtMost(0.5)},
+	{"cluster-one", figureAbove99, report.UnitMillis, report.AtMost(2)},
+	{"cluster-failover", figureKill, report.UnitMillis, report.AtMost(1000)},
+	{"cluster-failover", figureSilent, report.UnitMillis, report.AtMost(5000)},
+	{"cluster-failover", figureTransfer, report.UnitMillis, report.AtMost(50)},
+	{"cluster-idle", figureProcessor, report.UnitCores, report.AtMost(0.01)},
+	{"cluster-idle", figureResident, report.UnitMemory, report.AtMost(500)},
 }
 
 // floorOf finds one; nil when there is none.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/bench/ceiling"
+	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
@@ -16,26 +17,31 @@ var oneArgs = []string{"produce", "--record-size=256", "--batch-records=1", "--c
 // measureOne measures one write with its fdatasync on the bare disk, and one request at a broker,
 // in turns.
 func measureOne(ctx context.Context, t *Table, row *report.Row) error {
+	broker, err := t.broker()
+	if err != nil {
+		return err
+	}
+	defer broker.Destroy()
+	return errors.Join(t.againstRaw(ctx, row, broker, oneArgs), broker.Stop())
+}
+
+func (t *Table) againstRaw(ctx context.Context, row *report.Row, broker *host.Server,
+	args []string) error {
 	file, err := (ceiling.Disk{Folder: t.Folder, FileBytes: t.FileBytes,
 		Duration: t.Duration}).Open(ctx)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	broker, err := t.broker()
-	if err != nil {
-		return err
-	}
-	defer broker.Destroy()
 	row.Commands = append(row.Commands,
-		again(append(oneArgs[:len(oneArgs):len(oneArgs)], lasting(t.Duration)...)))
+		again(with(args, lasting(t.Duration)...)))
 	if t.Warmup > 0 {
-		if _, err := t.measure(ctx, side{server: broker, args: with(oneArgs, lasting(t.Warmup)...),
+		if _, err := t.measure(ctx, side{server: broker, args: with(args, lasting(t.Warmup)...),
 			stall: true}); err != nil {
 			return fmt.Errorf("warm up: %w", err)
 		}
 	}
-	var raw, above []float64
+	var raw, above, above99 []float64
 	var results []*report.Result
 	for i := range t.Runs {
 		bare, err := file.Measure(ctx, ceiling.Access{Operation: ceiling.WriteSync,
@@ -44,7 +50,7 @@ func measureOne(ctx context.Context, t *Table, row *report.Row) error {
 			return err
 		}
 		result, err := t.measure(ctx, side{server: broker,
-			args: with(oneArgs, lasting(t.Duration)...)})
+			args: with(args, lasting(t.Duration)...)})
 		if err != nil {
 			return err
 		}
@@ -53,14 +59,16 @@ func measureOne(ctx context.Context, t *Table, row *report.Row) error {
 			return fmt.Errorf("not one write ended in %v", t.Duration)
 		}
 		raw, above = append(raw, rawLatency.P50), append(above, result.Latency.P50-rawLatency.P50)
+		above99 = append(above99, result.Latency.P99-rawLatency.P99)
 		results = append(results, result)
 		t.progress(row, i, "p50 %.3f ms raw, %.3f ms at the broker", rawLatency.P50,
 			result.Latency.P50)
 	}
 	row.Add(figureAbove, report.UnitMillis, above, floorOf(row.Name, figureAbove))
+	row.Add(figureAbove99, report.UnitMillis, above99, floorOf(row.Name, figureAbove99))
 	row.Add("raw write+fdatasync, p50", report.UnitMillis, raw, nil)
 	latencies(row, results)
 	row.Add("broker", report.UnitRecords,
 		each(results, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
-	return errors.Join(broker.Stop())
+	return nil
 }

@@ -32,7 +32,7 @@ var (
 
 // rows are all rows, in their order.
 func rows() []Row {
-	return []Row{
+	return append([]Row{
 		{Name: "batch-none", workload: "256 B x 1000 per batch, 128 partitions, `none`",
 			measure: batched("none")},
 		{Name: "batch-batch", workload: "256 B x 1000 per batch, 128 partitions, `batch`",
@@ -77,7 +77,7 @@ func rows() []Row {
 		{Name: "restart",
 			workload: "2,000 partitions with data, kill -9, start until every partition answers produce and fetch",
 			measure:  measureRestart, alone: true},
-	}
+	}, clusterRows()...)
 }
 
 // paired is a row of echo and broker in turns.
@@ -92,7 +92,7 @@ func with(args []string, more ...string) []string {
 	return append(args[:len(args):len(args)], more...)
 }
 
-// Rows finds rows by their names; none names all.
+// Rows finds rows by their names; none names all, and "cluster" those of three nodes.
 func Rows(names []string) ([]Row, error) {
 	all := rows()
 	if len(names) == 0 {
@@ -100,6 +100,10 @@ func Rows(names []string) ([]Row, error) {
 	}
 	var chosen []Row
 	for _, name := range names {
+		if name == clusterRowsName {
+			chosen = append(chosen, clusterRows()...)
+			continue
+		}
 		found := false
 		for _, row := range all {
 			if row.Name == name {

@@ -175,7 +175,8 @@ func TestEveryRowMeasures(t *testing.T) {
 	program := filepath.Join(programs, "pulsemq")
 	dir, out := t.TempDir(), t.TempDir()
 	rows := slices.DeleteFunc(table.RowNames(), func(name string) bool {
-		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync"}, name)
+		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync",
+			"cluster-batch", "cluster-wide"}, name)
 	})
 	code, stdout, stderr := call(t, "table", "--program", program, "--dir", dir, "--out", out,
 		"--runs", "1", "--duration", "200ms", "--warmup", "50ms",

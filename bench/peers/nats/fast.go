@@ -42,7 +42,7 @@ func (s *Streams) Fast(ctx context.Context, load Load) (Published, error) {
 
 func (s *Streams) fastOne(ctx context.Context, number uint32, name string, load Load,
 	end time.Time) (sent uint64, err error) {
-	conn, err := nats.Connect("nats://" + s.address)
+	conn, err := nats.Connect("nats://" + s.leaders[number])
 	if err != nil {
 		return 0, err
 	}

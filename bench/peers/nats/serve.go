@@ -8,13 +8,15 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
 
 const (
-	startWait = 30 * time.Second
+	startWait  = 30 * time.Second
+	retryPause = 100 * time.Millisecond
 
 	// Names of sync_interval.
 	SyncAlways  = "always"
@@ -23,8 +25,9 @@ const (
 
 // Serve runs a server with JetStream in a folder until ctx ends. It says in one line of JSON where
 // it listens. The settings go through a file, as those of any server do, so that everything that is
-// not named is its own default.
-func Serve(ctx context.Context, log io.Writer, folder, syncInterval string) error {
+// not named is its own default. routes are where the nodes of a cluster reach each other, this
+// one's first; it has the name of its folder.
+func Serve(ctx context.Context, log io.Writer, folder, syncInterval string, routes []string) error {
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return err
 	}
@@ -40,6 +43,10 @@ func Serve(ctx context.Context, log io.Writer, folder, syncInterval string) erro
 	file := filepath.Join(folder, "server.conf")
 	text := fmt.Sprintf("listen: \"127.0.0.1:-1\"\njetstream {\n  store_dir: %q\n%s}\n",
 		filepath.Join(folder, "store"), setting)
+	if len(routes) > 1 {
+		text += fmt.Sprintf("server_name: %q\ncluster {\n  name: peers\n  listen: %q\n  routes: [\"nats://%s\"]\n}\n",
+			filepath.Base(folder), routes[0], strings.Join(routes[1:], `", "nats://`))
+	}
 	if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
 		return err
 	}
@@ -58,6 +65,9 @@ func Serve(ctx context.Context, log io.Writer, folder, syncInterval string) erro
 	if !s.ReadyForConnections(startWait) {
 		return errors.New("the server does not take connections")
 	}
+	for len(routes) > 1 && !s.JetStreamIsCurrent() && ctx.Err() == nil {
+		time.Sleep(retryPause)
+	}
 	line, err := json.Marshal(map[string]string{"msg": "ready", "address": s.Addr().String(),
 		"version": server.VERSION})
 	if err != nil {
@@ -67,3 +77,6 @@ func Serve(ctx context.Context, log io.Writer, folder, syncInterval string) erro
 	<-ctx.Done()
 	return nil
 }
+
+// ServerName is the name of a node, and of its folder.
+func ServerName(node int) string { return fmt.Sprint("nats-", node) }

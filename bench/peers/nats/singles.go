@@ -34,7 +34,7 @@ func (s *Streams) Singles(ctx context.Context, load Load) (Published, error) {
 		}
 	}()
 	for i := range load.Connections {
-		w, err := dial(ctx, s.address, s.conn.NewInbox())
+		w, err := dial(ctx, s.leaders[i%len(s.leaders)], s.conn.NewInbox())
 		if err != nil {
 			return Published{}, err
 		}

@@ -3,6 +3,7 @@ package nats
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -10,19 +11,20 @@ import (
 
 // Streams are the streams of one run, each with one subject of its name.
 type Streams struct {
-	address string
+	leaders []string // where the server that leads each stream listens
 	conn    *nats.Conn
 	js      jetstream.JetStream
 	names   []string
 }
 
 // Create makes as many streams as there are, on files.
-func Create(ctx context.Context, address, prefix string, count int, fast bool) (*Streams, error) {
-	conn, err := nats.Connect("nats://" + address)
+func Create(ctx context.Context, addresses []string, prefix string, count int, fast bool) (*Streams,
+	error) {
+	conn, err := nats.Connect("nats://" + addresses[0])
 	if err != nil {
 		return nil, err
 	}
-	s := &Streams{address: address, conn: conn}
+	s := &Streams{conn: conn}
 	if s.js, err = jetstream.New(conn); err != nil {
 		conn.Close()
 		return nil, err
@@ -30,14 +32,35 @@ func Create(ctx context.Context, address, prefix string, count int, fast bool) (
 	for i := range count {
 		name := fmt.Sprintf("%s-%d", prefix, i)
 		config := jetstream.StreamConfig{Name: name, Subjects: []string{name},
-			Storage: jetstream.FileStorage, AllowBatchPublish: fast}
-		if _, err := s.js.CreateStream(ctx, config); err != nil {
+			Storage: jetstream.FileStorage, AllowBatchPublish: fast, Replicas: len(addresses)}
+		info, err := s.create(ctx, config)
+		if err != nil {
 			conn.Close()
 			return nil, fmt.Errorf("create stream %s: %w", name, err)
 		}
-		s.names = append(s.names, name)
+		leader := addresses[0]
+		for node, address := range addresses {
+			if info.Cluster != nil && info.Cluster.Leader == ServerName(node) {
+				leader = address
+			}
+		}
+		s.names, s.leaders = append(s.names, name), append(s.leaders, leader)
 	}
 	return s, nil
+}
+
+// create tries on while the nodes of a new cluster are still finding each other.
+func (s *Streams) create(ctx context.Context, config jetstream.StreamConfig) (*jetstream.StreamInfo,
+	error) {
+	for deadline := time.Now().Add(startWait); ; time.Sleep(retryPause) {
+		stream, err := s.js.CreateStream(ctx, config)
+		if err == nil {
+			return stream.CachedInfo(), nil
+		}
+		if config.Replicas == 1 || ctx.Err() != nil || time.Now().After(deadline) {
+			return nil, err
+		}
+	}
 }
 
 // Remove deletes the streams and closes the connection.

@@ -1,0 +1,184 @@
+package table
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/bench/report"
+	"github.com/pulsemq/pulsemq/bench/sdk"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+const (
+	// clusterRowsName stands for all of clusterRows.
+	clusterRowsName = "cluster"
+
+	clusterNodes = 3
+)
+
+// clusterRows have three nodes and the client on this machine, and on one disk.
+func clusterRows() []Row {
+	const singles = "256 B single-message requests, 64 connections x 32 in flight"
+	rows := []Row{
+		{Name: "cluster-batch",
+			workload: "256 B x 1000 per batch, 128 partitions, `sync`, factor 3",
+			measure:  factors(batchArgs, 128)},
+		{Name: "cluster-single", workload: singles + ", 128 partitions, `sync`, factor 3",
+			measure: factors(singleArgs, 128)},
+		{Name: "cluster-wide", workload: singles + ", 1,000 partitions, `sync`, factor 3",
+			measure: factors(singleArgs, 1000)},
+		{Name: "cluster-one",
+			workload: "1 in flight, 256 B, `sync`, factor 3, against a raw write+fdatasync",
+			measure:  onCluster(measureClusterOne)},
+		{Name: "cluster-failover",
+			workload: "Go SDK producer, 128 partitions, factor 3: the longest that a message waits",
+			measure:  onCluster(measureFailover)},
+		{Name: "cluster-idle", workload: "10,000 idle partitions, factor 3",
+			measure: onCluster(measureClusterIdle)},
+	}
+	for i := range rows {
+		rows[i].alone = true
+	}
+	return rows
+}
+
+// cluster is the nodes of a row.
+type cluster struct {
+	*process.Cluster
+	client *pulsemq.Client
+}
+
+type measureFunc = func(context.Context, *Table, *report.Row) error
+
+// onCluster is a row that gets a new cluster. The nodes are not pinned: each would take the same
+// processors.
+func onCluster(measure func(context.Context, *Table, *cluster, *report.Row) error) measureFunc {
+	return func(ctx context.Context, t *Table, row *report.Row) error {
+		folder, err := os.MkdirTemp(t.Folder, "pulsebench-cluster-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(folder)
+		c := &cluster{}
+		c.Cluster, err = process.NewCluster(t.Program, folder, clusterNodes,
+			slices.Concat([]string{"--set", "broker.pin-threads=false"}, t.BrokerArguments())...)
+		if err != nil {
+			return err
+		}
+		defer c.Destroy()
+		if err := c.Start(); err != nil {
+			return err
+		}
+		if c.client, err = pulsemq.Connect(ctx, c.Brokers()); err != nil {
+			return err
+		}
+		defer c.client.Close()
+		if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
+			return err
+		}
+		row.Commands = append(row.Commands, again([]string{"table", "--rows=" + row.Name}))
+		return measure(ctx, t, c, row)
+	}
+}
+
+// server is a node as one side of a run. Load is led to the others from there.
+func (c *cluster) server(node int) *host.Server {
+	return host.NodeServer(c.Nodes[node])
+}
+
+// factors is a row of factor 1 and factor 3 in turns, on the same nodes, and of a broker alone.
+func factors(args []string, partitions uint32) measureFunc {
+	args = with(args, "--durability=sync", "--partitions="+number(int64(partitions)))
+	return onCluster(func(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
+		single, err := t.broker()
+		if err != nil {
+			return err
+		}
+		defer single.Destroy()
+		if t.Warmup > 0 {
+			warm := side{server: single, args: with(args, lasting(t.Warmup)...), stall: true}
+			if _, err = t.measure(ctx, warm); err == nil {
+				_, err = c.measure(ctx, t, warm, partitions, clusterNodes)
+			}
+			if err != nil {
+				return fmt.Errorf("warm up: %w", err)
+			}
+		}
+		var alone, one, three []*report.Result
+		var shares []float64
+		run := side{server: single, args: with(args, lasting(t.Duration)...)}
+		for i := range t.Runs {
+			alone, one, three = append(alone, nil), append(one, nil), append(three, nil)
+			if alone[i], err = t.measure(ctx, run); err != nil {
+				return err
+			}
+			if one[i], err = c.measure(ctx, t, run, partitions, 1); err != nil {
+				return err
+			}
+			if three[i], err = c.measure(ctx, t, run, partitions, clusterNodes); err != nil {
+				return err
+			}
+			shares = append(shares, three[i].RecordsPerSecond/one[i].RecordsPerSecond)
+			t.progress(row, i, "%.0f records/s alone, %.0f with factor 1, %.0f with factor 3",
+				alone[i].RecordsPerSecond, one[i].RecordsPerSecond, three[i].RecordsPerSecond)
+		}
+		rate := func(r *report.Result) float64 { return r.RecordsPerSecond }
+		row.Add("factor 3", report.UnitRecords, each(three, rate), nil)
+		row.Add(figureFactor, report.UnitShare, shares, floorOf(row.Name, figureFactor))
+		row.Add("factor 1 on the same nodes", report.UnitRecords, each(one, rate), nil)
+		row.Add("one broker without a cluster", report.UnitRecords, each(alone, rate), nil)
+		latencies(row, three)
+		return nil
+	})
+}
+
+// measure does a run on a new topic whose leaders have all opened their epochs.
+func (c *cluster) measure(ctx context.Context, t *Table, s side, partitions uint32,
+	replicas uint16) (*report.Result, error) {
+	topic := pulsemq.TopicSpec{Name: t.newTopic(), Partitions: partitions, Replicas: replicas}
+	if _, err := c.client.Admin().CreateTopic(ctx, topic); err != nil {
+		return nil, err
+	}
+	if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
+		return nil, err
+	}
+	s.server, s.args = c.server(0), with(s.args, "--topic="+topic.Name)
+	result, err := t.measure(ctx, s)
+	if err == nil {
+		_, err = c.client.Admin().DeleteTopic(ctx, topic.Name)
+	}
+	return result, err
+}
+
+func measureClusterOne(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
+	return t.againstRaw(ctx, row, c.server(0), with(oneArgs, "--replicas=3"))
+}
+
+// measureClusterIdle looks at one node in each run, at each in its turn.
+func measureClusterIdle(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
+	row.Workload = fmt.Sprintf("%d idle partitions, each with a record, factor 3; of one node",
+		t.IdlePartitions)
+	if err := t.createIdle(ctx, c.server(0)); err != nil {
+		return err
+	}
+	if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
+		return err
+	}
+	c.client.Close()
+	var busy, resident []float64
+	for i := range t.Runs {
+		cores, megabytes, err := t.watchIdle(ctx, c.server(i%clusterNodes))
+		if err != nil {
+			return err
+		}
+		busy, resident = append(busy, cores), append(resident, megabytes)
+		t.progress(row, i, "%.3f cores, %.1f MB", cores, megabytes)
+	}
+	row.Add(figureProcessor, report.UnitCores, busy, floorOf(row.Name, figureProcessor))
+	row.Add(figureResident, report.UnitMemory, resident, floorOf(row.Name, figureResident))
+	return nil
+}

@@ -1,0 +1,85 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/report"
+	"github.com/pulsemq/pulsemq/bench/sdk"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+const (
+	failoverPartitions = 128
+
+	// failoverPause is the time between two messages to a partition. A wait may be measured too
+	// short by as much.
+	failoverPause = 5 * time.Millisecond
+
+	// transfersPerRun is how many partitions get another leader; the longest wait counts.
+	transfersPerRun = 10
+)
+
+// measureFailover takes the worst node away: the controller, which leads a third of the partitions
+// too. A process that stands still is as silent to the others as one that is cut off.
+func measureFailover(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
+	topic, admin := t.newTopic(), c.client.Admin()
+	canary, err := sdk.StartCanary(ctx, c.client, pulsemq.TopicSpec{Name: topic,
+		Partitions: failoverPartitions, Replicas: clusterNodes}, failoverPause)
+	if err != nil {
+		return err
+	}
+	defer canary.Stop()
+	start := func(n *process.Node) error { return c.Start(n) }
+	transfer := func(n *process.Node) (err error) {
+		for partition := range uint32(transfersPerRun) {
+			err = errors.Join(err, sdk.Transfer(ctx, admin, topic, partition, uint32(n.ID)),
+				sdk.Transfer(ctx, admin, topic, partition, uint32(n.ID%clusterNodes+1)))
+		}
+		return err
+	}
+	for _, fault := range []struct {
+		figure     string
+		begin, end func(*process.Node) error
+	}{
+		{figureKill, (*process.Node).Kill, start},
+		{figureSilent, (*process.Node).Halt, (*process.Node).Resume},
+		{figureTransfer, transfer, func(*process.Node) error { return nil }},
+		{"SIGTERM", (*process.Node).Terminate, start},
+	} {
+		var waits []float64
+		for i := range t.Runs {
+			n, err := c.balanced(ctx)
+			if err != nil {
+				return err
+			}
+			outage, err := canary.Outage(ctx, func() error { return fault.begin(n) })
+			if err = errors.Join(err, fault.end(n)); err != nil {
+				return err
+			}
+			waits = append(waits, outage.Seconds()*1000)
+			t.progress(row, i, "%s: %v", fault.figure, outage.Round(time.Millisecond))
+		}
+		row.Add(fault.figure, report.UnitMillis, waits, floorOf(row.Name, fault.figure))
+	}
+	_, err = canary.Verify(ctx)
+	return err
+}
+
+// balanced gives each node its share of the leaders, and returns the controller.
+func (c *cluster) balanced(ctx context.Context) (*process.Node, error) {
+	admin := c.client.Admin()
+	if _, err := sdk.Settled(ctx, admin); err != nil {
+		return nil, err
+	}
+	if _, err := admin.AlterCluster(ctx, pulsemq.Balance()); err != nil {
+		return nil, err
+	}
+	controller, err := sdk.Settled(ctx, admin)
+	if err != nil {
+		return nil, err
+	}
+	return c.Nodes[controller-1], nil
+}
