@@ -49,9 +49,8 @@ var biteScenario = scenario{name: "bite",
 
 // lackBite says why such brokers cannot be built and tried here.
 func lackBite(s *stage) error {
-	if _, err := overlay.Root(context.Background()); err != nil {
-		return fmt.Errorf("building a broker that does not sync needs the go command and the source: %w",
-			err)
+	if err := lackSource(s); err != nil {
+		return err
 	}
 	return lackForgetful(s)
 }
@@ -86,7 +85,7 @@ func (b *bite) play(ctx context.Context, s *stage, root string) error {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return err
 	}
-	program, err := b.build(ctx, root, folder)
+	program, err := buildEdited(ctx, root, folder, b.edits)
 	if err != nil {
 		return err
 	}
@@ -120,8 +119,10 @@ func (b *bite) plan(s *stage, program, folder string, rounds int) *plan {
 		faults: []string{"power"}, rounds: rounds, seed: s.seed, say: s.say}
 }
 
-func (b *bite) build(ctx context.Context, root, folder string) (program string, err error) {
-	laid, err := overlay.Write(root, folder, b.edits)
+// buildEdited builds a broker of the source with some edits.
+func buildEdited(ctx context.Context, root, folder string, edits []overlay.Edit) (program string,
+	err error) {
+	laid, err := overlay.Write(root, folder, edits)
 	if err != nil {
 		return "", err
 	}

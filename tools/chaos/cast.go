@@ -50,6 +50,8 @@ var allRoles = []role{
 			"durability": "none"}, sizes: []int{500, 5000}, windows: 60},
 }
 
+const throttleBytes = 20_000
+
 // cast is the topics, their writers and their ledgers.
 type cast struct {
 	client   *pulsemq.Client
@@ -60,15 +62,17 @@ type cast struct {
 	powerCut bool // batch may lose a suffix
 	churn    *churn
 	pace     time.Duration
+	throttle time.Duration  // of a writer, for each message and each throttleBytes of it
 	resting  atomic.Bool    // nothing is sent for the moment
 	refused  map[string]int // messages without an acknowledgement, by topic and error
 	mu       sync.Mutex     // of refused
 }
 
 // newCast connects a cast to a broker. Close it when it is through.
-func newCast(ctx context.Context, address string, roles []role) (*cast, error) {
+func newCast(ctx context.Context, address string, roles []role,
+	options ...pulsemq.ClientOption) (*cast, error) {
 	client, err := pulsemq.Connect(ctx, "mq://"+address,
-		pulsemq.ClientReconnect(10*time.Millisecond, 100*time.Millisecond))
+		append(options, pulsemq.ClientReconnect(10*time.Millisecond, 100*time.Millisecond))...)
 	if err != nil {
 		return nil, err
 	}
@@ -184,6 +188,7 @@ func (c *cast) write(ctx context.Context, r *role, l *ledger, writer uint64, ran
 			key = strconv.Itoa(random.IntN(r.keys))
 			m.Key = []byte(key)
 		}
+		time.Sleep(c.throttle * time.Duration(1+len(m.Value)/throttleBytes))
 		under.Add(1)
 		err := c.producer.SendAsync(context.WithoutCancel(ctx), m,
 			func(result pulsemq.Result, err error) {

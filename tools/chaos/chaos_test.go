@@ -88,8 +88,12 @@ func playShort(t *testing.T, name string) {
 	}
 	t.Logf("seed %d", s.seed)
 	if err := playOne(context.Background(), chosen[0], *s); err != nil {
-		log, _ := os.ReadFile(filepath.Join(s.folder, name, "broker.log"))
-		t.Fatalf("%v\n%s", err, log[max(0, len(log)-8<<10):])
+		logs, _ := filepath.Glob(filepath.Join(s.folder, name, "*.log"))
+		for _, file := range logs {
+			log, _ := os.ReadFile(file)
+			t.Logf("%s ends with\n%s", filepath.Base(file), log[max(0, len(log)-8<<10):])
+		}
+		t.Fatal(err)
 	}
 }
 
@@ -145,3 +149,14 @@ func TestSteady(t *testing.T) { playShort(t, "steady") }
 // What a queue group was told is acked never comes again, however often the broker is killed, and
 // what nobody acks is one dead letter.
 func TestQueueGroupOfAKilledBroker(t *testing.T) { playShort(t, "queue") }
+
+// Three nodes in network namespaces: one is killed, stopped or cut off, and clients go on without a
+// loss, a double or a stale answer.
+func TestClusterUnderLoad(t *testing.T) { playShort(t, "cluster") }
+
+// All nodes lose power at once, and any two have all that was acknowledged. One whose disk stands
+// still gives up its leaders.
+func TestClusterLosesPower(t *testing.T) { playShort(t, "cluster-disk") }
+
+// Two builds serve side by side, and the older one can come back until the level is finalized.
+func TestRollingUpgrade(t *testing.T) { playShort(t, "cluster-upgrade") }

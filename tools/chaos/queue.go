@@ -28,6 +28,15 @@ const (
 	queueSettleWait = 2 * time.Minute
 )
 
+var queueRoles = []role{
+	{name: queueLetters, partitions: 2},
+	{name: queueTopic, partitions: 4,
+		config: map[string]string{"segment.bytes": "1MiB", "max.message.bytes": "512KiB",
+			"dead.letter.topic": queueLetters, "queue.max.deliveries": "3",
+			"queue.ack.timeout.ms": "2000"},
+		sizes: []int{100, 100, 3000}, windows: 30},
+}
+
 // place is where a message lies.
 type place struct {
 	partition uint32
@@ -68,14 +77,7 @@ func playQueue(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer b.end()
-	c, err := newCast(ctx, b.Address, []role{
-		{name: queueLetters, partitions: 2},
-		{name: queueTopic, partitions: 4,
-			config: map[string]string{"segment.bytes": "1MiB", "max.message.bytes": "512KiB",
-				"dead.letter.topic": queueLetters, "queue.max.deliveries": "3",
-				"queue.ack.timeout.ms": "2000"},
-			sizes: []int{100, 100, 3000}, windows: 30},
-	})
+	c, err := newCast(ctx, b.Address, queueRoles)
 	if err != nil {
 		return err
 	}
