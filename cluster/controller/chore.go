@@ -17,7 +17,7 @@ const (
 	yieldsMax = 256
 
 	// yieldWait is after which time a leader that was asked to let another one lead is asked anew.
-	yieldWait = int64(10e9)
+	yieldWait = int64(2e9)
 )
 
 // yield appoints those to whom leaders have yielded.
