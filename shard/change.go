@@ -100,7 +100,7 @@ func (c *change) apply() {
 			orderRun{mail.MessageAssignPartition, 0, len(c.outcome.Partitions)})
 	}
 	a.applied = c
-	if r, ok := c.command.(*cluster.ProducerReserve); ok && r.Node == a.machine.Options.Rules.Node {
+	if r, ok := c.command.(*cluster.ProducerReserve); ok && a.reservedHere(r, c.state) {
 		a.ids.reserved(a.machine, outcome)
 	}
 }

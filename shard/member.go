@@ -170,6 +170,7 @@ func (m *member) Expire() {
 	}
 	m.register()
 	m.publishSilent()
+	m.admin.reserveAhead()
 	if !m.admin.ready && machine.Now >= m.waitsAt {
 		if m.waitsAt > 0 {
 			machine.Ports.Log.Warn("the start waits for other nodes of the cluster",

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -52,6 +54,23 @@ func (a *admin) reserve() *proto.Error {
 func (ids *producerIDs) answer(m *Machine, r *mail.Request) {
 	m.Reply(r, &proto.InitProducerResponse{ProducerID: int64(ids.next)})
 	ids.next++
+}
+
+// reservedHere says whether a block is this data folder's; state is that behind the command. A
+// folder that takes another one's place reads the reservations of the former too, whose ids are in
+// use.
+func (a *admin) reservedHere(r *cluster.ProducerReserve, state *cluster.Metadata) bool {
+	o := &a.machine.Options
+	return r.Node == o.Rules.Node && (a.member == nil || slices.ContainsFunc(state.Nodes(),
+		func(n cluster.Node) bool { return n.Incarnation == o.Incarnation }))
+}
+
+// reserveAhead has a node of a cluster keep ids in stock, so that a new producer waits for no
+// election, and is served without the metadata's majority.
+func (a *admin) reserveAhead() {
+	if a.ready && a.ids.end-a.ids.next < core.ProducerIDBlock/2 {
+		_ = a.reserve() // it is tried again with the next beat
+	}
 }
 
 // reserved takes a block that is durable and answers who waited for it.

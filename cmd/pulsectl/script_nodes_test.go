@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 	"regexp"
 	"strconv"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/pulsemq/pulsemq/bench/link"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
@@ -18,6 +21,7 @@ import (
 //	nodes start ID [FLAG...]  start one again, or the next one; with ! it has to fail, and stderr
 //	                          is its log
 //	nodes stop|kill|wipe ID   SIGTERM, SIGKILL, remove its data folder
+//	nodes producer ID         take a producer id there, which has to be above the last one taken
 //	soon PATTERN ARG...       run pulsectl until its output matches
 
 // soonWait is generous: the machine may be busy with other things.
@@ -51,6 +55,16 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(n.Terminate())
 	case "kill":
 		n.Destroy()
+	case "producer":
+		l, err := link.Dial(context.Background(), n.Clients, "test")
+		ts.Check(err)
+		defer l.Close()
+		var given proto.InitProducerResponse
+		ts.Check(l.Call(context.Background(), &proto.InitProducerRequest{}, &given))
+		if given.ProducerID < b.producerNext {
+			ts.Fatalf("producer id %d comes after %d", given.ProducerID, b.producerNext-1)
+		}
+		b.producerNext = given.ProducerID + 1
 	case "wipe":
 		ts.Check(os.RemoveAll(n.Data))
 	default:

@@ -123,6 +123,7 @@ type scriptBroker struct {
 	program, data string
 	process       *process.Process // nil while there is none
 	cluster       *process.Cluster
+	producerNext  int64
 }
 
 // log is the file that a broker's present life logs to.
