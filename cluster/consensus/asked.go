@@ -46,8 +46,9 @@ type asked struct {
 type pending struct {
 	token    Token
 	deadline uint64
-	at       position // of its entry; index 0: not known yet
-	read     bool     // a confirmation: any entry at the index will do
+	term     core.Term // in which it was asked
+	at       position  // of its entry; index 0: not known yet
+	read     bool      // a confirmation: any entry at the index will do
 }
 
 // heard are the last proposals of another member: as many as it may have under way.
@@ -80,7 +81,7 @@ func (a *asked) init(o *Options) {
 
 func (g *Group) ask(p pending) Token {
 	g.next++
-	p.token, p.deadline = g.next, g.ticks+askedTicks
+	p.token, p.deadline, p.term = g.next, g.ticks+askedTicks, g.current().Term
 	g.pending = append(g.pending, p)
 	return p.token
 }
@@ -306,6 +307,10 @@ func (g *Group) reached(at position, done bool, value any) {
 	*r = result{at, done, value}
 	for i := 0; i < len(g.pending); {
 		switch p := &g.pending[i]; {
+		case !p.read && p.at.Index > at.Index && p.at.Term < at.Term:
+			g.end(i, Outcome{Verdict: Refused}) // terms never fall along a log
+		case p.at.Index == 0 && p.term < at.Term:
+			g.end(i, Outcome{}) // the leader that was asked will hardly answer any more
 		case p.at.Index != at.Index:
 			i++
 		case p.read:

@@ -127,10 +127,14 @@ func TestLeaderDiedElectsAtOnce(t *testing.T) {
 	w.nodes[0].crash(1000)
 	w.wire = nil // what it had sent came before its sockets closed
 	for _, n := range w.nodes[1:] {
+		n.propose()
 		n.LeaderDied(1)
 	}
 	w.until(electionTicks*tickSteps/2, "a leader before anybody's patience ends", func() bool {
 		return w.leader() != nil
+	})
+	w.until(askedTicks*tickSteps/2, "nobody waits for the dead leader's answer", func() bool {
+		return len(w.nodes[1].asked)+len(w.nodes[2].asked) == 0
 	})
 }
 
