@@ -148,12 +148,12 @@ func (l *Link) try(ctx context.Context, a *attempt) {
 	a.wake = wake
 	l.mu.Unlock()
 	var c *conn.Conn
+	slow := time.AfterFunc(anyStagger, func() { l.cluster.Suspect(l.node) })
+	defer slow.Stop()
 	_ = sleep(resting, wait)
 	err := ctx.Err()
 	if err == nil {
-		slow := time.AfterFunc(anyStagger, func() { l.cluster.Suspect(l.node) })
-		c, err = l.dial(ctx)
-		if slow.Stop(); err != nil {
+		if c, err = l.dial(ctx); err != nil {
 			l.cluster.Suspect(l.node)
 		}
 	}

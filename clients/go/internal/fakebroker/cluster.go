@@ -46,6 +46,8 @@ type Cluster struct {
 
 	// PageTopics is the number of topics on a page of METADATA; 0 is all.
 	PageTopics int
+
+	replicas []uint32 // of every partition; nil: its leader alone
 }
 
 // topic is a topic with its logs.
@@ -149,6 +151,22 @@ func (c *Cluster) grow(t *topic, partitions int) {
 		t.partitions = append(t.partitions, newPartition(uint32(i%len(c.nodes)+1)))
 	}
 	c.epoch++
+}
+
+// Replicate has METADATA name every node as a replica of every partition.
+func (c *Cluster) Replicate() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, n := range c.nodes {
+		c.replicas = append(c.replicas, n.ID)
+	}
+}
+
+func (c *Cluster) replicasOf(leader uint32) []uint32 {
+	if c.replicas != nil {
+		return c.replicas
+	}
+	return []uint32{leader}
 }
 
 // Grow adds partitions to a topic.

@@ -217,7 +217,7 @@ func (c *Cluster) metadata(r *proto.MetadataRequest) (proto.Message, error) {
 		for _, p := range t.partitions {
 			mt.Partitions = append(mt.Partitions,
 				proto.MetadataPartition{Leader: p.leader, LeaderEpoch: p.leaderEpoch,
-					Replicas: []uint32{p.leader}})
+					Replicas: c.replicasOf(p.leader)})
 		}
 		m.Topics = append(m.Topics, mt)
 	}
