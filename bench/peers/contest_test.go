@@ -126,7 +126,8 @@ func TestJetStreamTakesPart(t *testing.T) {
 		for _, sync := range []string{nats.SyncAlways, nats.SyncDefault} {
 			w := Workload{RecordBytes: 64, BatchRecords: 1, Connections: 3, InFlight: 4,
 				Duration: 100 * time.Millisecond}
-			o, err := turn(t.Context(), settings(t), &jetstream{sync: sync, streams: 2, nodes: 1, fast: fast},
+			o, err := turn(t.Context(), settings(t),
+				&jetstream{sync: sync, streams: 2, nodes: 1, fast: fast},
 				w)
 			if err != nil || o.Acked == 0 {
 				t.Errorf("sync %s, fast %v: %+v, %v", sync, fast, o, err)
