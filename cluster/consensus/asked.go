@@ -273,7 +273,7 @@ func (g *Group) LeaderDied(node core.NodeID) {
 	rank := uint64(0)
 	for _, voter := range g.members.Voters {
 		if voter == g.node {
-			g.campaignAt = g.ticks + 1 + 2*rank
+			g.campaignIn(1 + 2*rank)
 		}
 		if voter != node {
 			rank++
@@ -298,7 +298,7 @@ func (g *Group) heardCommitted(from core.NodeID, at position) {
 		Term: new(uint64(s.Term)), Commit: new(uint64(at.Index)),
 	})
 	_ = g.raft.ForgetLeader()
-	g.campaignAt = g.ticks + 1
+	g.campaignIn(1)
 }
 
 // reached ends what waited for an entry that has been applied.

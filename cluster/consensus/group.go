@@ -65,7 +65,7 @@ type Group struct {
 	unflushed bool     // something was asked for since then
 
 	ticks       uint64
-	campaignAt  uint64 // since the leader died; 0: not
+	campaign    campaign
 	lag         lag
 	snapshotsAt map[core.NodeID]uint64 // since when a member waits for its snapshot
 
@@ -133,12 +133,7 @@ func (g *Group) alone() bool {
 func (g *Group) Tick() {
 	g.ticks++
 	g.raft.Tick()
-	if g.campaignAt != 0 && g.ticks >= g.campaignAt {
-		g.campaignAt = 0
-		if g.current().Leader == 0 {
-			_ = g.raft.Campaign()
-		}
-	}
+	g.standForElection()
 	g.endChange()
 	g.giveWay()
 	g.resendSnapshots()

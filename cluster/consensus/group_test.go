@@ -138,6 +138,26 @@ func TestLeaderDiedElectsAtOnce(t *testing.T) {
 	})
 }
 
+// The first try meets a voter that still believes in the leader, and that does not stand itself.
+func TestCampaignIsRepeated(t *testing.T) {
+	w := newWorld(t, 1, 3, 3)
+	w.lead(1)
+	w.until(100, "all have the same log", func() bool {
+		return w.nodes[1].Status().Applied == w.nodes[0].last &&
+			w.nodes[2].Status().Applied == w.nodes[0].last
+	})
+	w.nodes[0].crash(1000)
+	n := w.nodes[1]
+	n.LeaderDied(1)
+	n.Tick()
+	w.wire = nil
+	_ = w.nodes[2].raft.ForgetLeader()
+	term := n.Status().Term
+	w.until((electionTicks-3)*tickSteps, "an election before anybody's patience ends", func() bool {
+		return n.Status().Term > term
+	})
+}
+
 // The only voter that is left forgets in a crash that it is, while the former one knows it, has a
 // longer log, and may not lead.
 func TestFormerVoterTellsOfTheChange(t *testing.T) {
