@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -46,15 +47,17 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 }
 
 // Place chooses nodes for a number of new partitions: the least loaded first, one replica in each
-// rack while racks last, and as leader the one that leads least. Where there are fewer nodes than
-// replicas are wished, each gets one. Nodes that are down or drained get only what the others
-// cannot take: two replicas of three go on without either, two of two would not.
+// rack while racks last, and as leader the one that leads least of them, and then of all. Where
+// there are fewer nodes than replicas are wished, each gets one. Nodes that are down or drained get
+// only what the others cannot take: two replicas of three go on without either, two of two would
+// not.
 func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (Placement,
 	*proto.Error) {
 	nodes, reserve := m.planner(up).nodes, slices.Clone(m.nodes)
 	for i := range reserve {
 		reserve[i].Draining = reserve[i].Decommissioning
 	}
+	leads := make([]int, len(nodes)) // of the new partitions
 	placed := make(Placement, partitions)
 	for i := range placed {
 		chosen := choose(nodes, nil, replicas)
@@ -69,12 +72,14 @@ func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (P
 		for _, at := range choose(reserve, chosen, replicas) {
 			nodes[at].Replicas++
 			reserve[at].Replicas++
-			if !nodes[at].Draining && nodes[at].Leaders < nodes[leader].Leaders {
+			if !nodes[at].Draining && cmp.Or(leads[at]-leads[leader],
+				nodes[at].Leaders-nodes[leader].Leaders) < 0 {
 				leader = at
 			}
 			placed[i].Voters = append(placed[i].Voters, nodes[at].ID)
 		}
 		nodes[leader].Leaders++
+		leads[leader]++
 		placed[i].Leader = nodes[leader].ID
 		slices.Sort(placed[i].Voters)
 	}

@@ -104,7 +104,7 @@ func checkPartition(t *rapid.T, load []Node, free []*Node, racks map[string]bool
 		}
 		n.Replicas++
 	}
-	leader.Leaders++
+	leader.Leaders += 1 << 16 // the new partitions weigh more than all others
 }
 
 func TestPlacementSpreads(t *testing.T) {
