@@ -16,6 +16,7 @@ const churnNames = 5
 // churn creates topics, writes a little to each and deletes them, over and over under the same few
 // names.
 type churn struct {
+	rest    time.Duration // behind each step
 	client  *pulsemq.Client
 	turn    int
 	topics  [churnNames]churned
@@ -53,7 +54,7 @@ func (c *churn) run(ctx context.Context) {
 		c.step(call, i)
 		cancel()
 		select {
-		case <-time.After(20 * time.Millisecond):
+		case <-time.After(20*time.Millisecond + c.rest):
 		case <-ctx.Done():
 		}
 	}

@@ -134,12 +134,17 @@ func (r *clusterRun) playHistory(ctx context.Context, first int, rounds []nodeFa
 		return err
 	}
 	for i, fault := range rounds {
+		if i > 0 {
+			if err := r.rebalance(ctx); err != nil {
+				return fmt.Errorf("before round %d: %w", first+i+1, err)
+			}
+		}
 		time.Sleep(time.Duration(r.random.IntN(1000)) * time.Millisecond)
 		n, began := r.Nodes[r.random.IntN(clusterNodes)], time.Now()
 		r.history.hurt()
 		outage, err := fault.play(ctx, r, n)
 		if err == nil {
-			err = r.rebalance(ctx)
+			err = r.settled(ctx)
 		}
 		if err != nil {
 			return fmt.Errorf("round %d, %s of node %d: %w", first+i+1, fault.name, n.ID, err)
@@ -167,9 +172,6 @@ func (r *clusterRun) settled(ctx context.Context) error {
 
 // rebalance gives every node leaders again, so that the next fault meets some.
 func (r *clusterRun) rebalance(ctx context.Context) error {
-	if err := r.settled(ctx); err != nil {
-		return err
-	}
 	return cmp.Or(r.order(ctx, pulsemq.Balance()), r.settled(ctx))
 }
 

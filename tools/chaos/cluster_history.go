@@ -46,7 +46,8 @@ func (h *history) begin(ctx context.Context, r *clusterRun, roles []role) (err e
 		return err
 	}
 	client := h.cast.client
-	h.cast.throttle = 20 * time.Millisecond
+	h.cast.throttle = pick(r.stage, 100*time.Millisecond, 30*time.Millisecond)
+	h.cast.churn.rest = time.Second / 2 // between two new topics the cluster can be seen whole
 	if err := errors.Join(r.settled(ctx), h.cast.create(ctx)); err != nil {
 		return err
 	}
