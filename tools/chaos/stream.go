@@ -40,14 +40,15 @@ func (l *streamLedger) fault(format string, args ...any) {
 	}
 }
 
-// work is a member that commits what each poll has brought.
+// work is a member that commits by hand, and reads on for a moment between two commits: with one
+// for each poll it would fall behind for good on a slow disk.
 func (l *streamLedger) work(ctx context.Context, g *pulsemq.GroupConsumer) {
 	defer func() {
 		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
 		defer cancel()
 		_ = g.Close(ending) // else its session ends
 	}()
-	for {
+	for due := time.Now(); ; {
 		records, err := g.Poll(ctx)
 		for i := 0; i < len(records) && err == nil; i++ {
 			err = l.given(&records[i])
@@ -59,11 +60,15 @@ func (l *streamLedger) work(ctx context.Context, g *pulsemq.GroupConsumer) {
 			l.fault("%w", err)
 			return
 		}
+		if time.Now().Before(due) {
+			continue
+		}
 		if last := &records[len(records)-1]; g.CommitRecord(ctx, last) == nil {
 			l.mu.Lock()
 			l.committed[last.Partition] = max(l.committed[last.Partition], last.Offset+1)
 			l.mu.Unlock()
 		}
+		due = time.Now().Add(50 * time.Millisecond)
 	}
 }
 
@@ -124,8 +129,8 @@ func (l *streamLedger) audit(ctx context.Context, admin *pulsemq.Admin) error {
 		for _, w := range l.written {
 			for offset, s := range w.acked {
 				if at := (place{w.partition, offset}); l.seen[at] != s && len(l.faults) == 0 {
-					return fmt.Errorf("the stream group was given %v at %v; acknowledged was %v",
-						l.seen[at], at, s)
+					return fmt.Errorf("the stream group was given %v at %v; acknowledged was %v; it has read up to %v",
+						l.seen[at], at, s, l.next)
 				}
 			}
 		}
