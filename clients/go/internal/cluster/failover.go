@@ -129,9 +129,14 @@ func (c *Cluster) Moved() <-chan struct{} {
 }
 
 // Leader is the connection to a broker that leads partitions. It does not wait for one any longer
-// when leaders have changed: the caller looks anew.
+// when leaders have changed: the caller looks anew. In a cluster the caller does the backing off,
+// so that it looks at the metadata between two tries.
 func (c *Cluster) Leader(ctx context.Context, role Role, node uint32) (*conn.Conn, error) {
-	return c.Link(role, node).get(ctx, c.Moved())
+	l := c.Link(role, node)
+	if l.Current() == nil && c.Several() {
+		l.hurry()
+	}
+	return l.get(ctx, c.Moved())
 }
 
 var errMoved = fmt.Errorf("%w: leaders have changed while a connection was being made",

@@ -194,6 +194,13 @@ func (c *Cluster) metadata(r *proto.MetadataRequest) (proto.Message, error) {
 			Port: uint16(number)})
 	}
 	names := r.Names
+	for _, id := range r.IDs {
+		for name, t := range c.topics {
+			if t.id == id {
+				names = append(names, name)
+			}
+		}
+	}
 	if r.Selection == proto.TopicSelectionAll {
 		for _, name := range c.names() {
 			if name <= string(r.Cursor) {
