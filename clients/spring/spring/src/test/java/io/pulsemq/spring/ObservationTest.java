@@ -47,6 +47,7 @@ class ObservationTest extends BrokerFixture {
   }
 
   @Test
+  @SuppressWarnings("deprecation") // The meter handler's constructor, under Boot 4.2.
   void sendsAndCallsAreTracedTimedAndCounted() {
     observations
         .observationConfig()

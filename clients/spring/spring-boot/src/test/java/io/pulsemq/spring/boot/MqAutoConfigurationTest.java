@@ -20,7 +20,9 @@ import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -30,10 +32,6 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-import org.springframework.aot.generate.ClassNameGenerator;
-import org.springframework.aot.generate.DefaultGenerationContext;
-import org.springframework.aot.generate.InMemoryGeneratedFiles;
-import org.springframework.aot.hint.predicate.RuntimeHintsPredicates;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
@@ -47,8 +45,9 @@ import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Import;
-import org.springframework.context.aot.ApplicationContextAotGenerator;
-import org.springframework.javapoet.ClassName;
+import org.springframework.context.aot.AbstractAotProcessor;
+import org.springframework.context.aot.ContextAotProcessor;
+import org.springframework.context.support.GenericApplicationContext;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -228,20 +227,31 @@ class MqAutoConfigurationTest {
   }
 
   @Test
-  void aheadOfTimeProcessingGivesNativeHints() throws NoSuchMethodException {
-    var generation =
-        new DefaultGenerationContext(
-            new ClassNameGenerator(ClassName.get(Application.class)), new InMemoryGeneratedFiles());
-    try (var context = new AnnotationConfigApplicationContext()) {
-      context.register(Application.class);
-      new ApplicationContextAotGenerator().processAheadOfTime(context, generation);
+  void aheadOfTimeProcessingGivesNativeHints(@TempDir Path folder) {
+    var settings =
+        AbstractAotProcessor.Settings.builder()
+            .sourceOutput(folder)
+            .resourceOutput(folder)
+            .classOutput(folder)
+            .groupId("g")
+            .artifactId("a")
+            .build();
+    new ContextAotProcessor(Application.class, settings) {
+      @Override
+      protected GenericApplicationContext prepareApplicationContext(Class<?> application) {
+        var context = new AnnotationConfigApplicationContext();
+        context.register(application);
+        return context;
+      }
+    }.process();
+    Path file = folder.resolve("META-INF/native-image/g/a/reachability-metadata.json");
+    Map<String, String> hints = new HashMap<>();
+    for (JsonNode hint : JsonMapper.shared().readTree(file).get("reflection")) {
+      hints.put(hint.path("type").asString(""), hint.path("methods").toString());
     }
-    var reflection = RuntimeHintsPredicates.reflection();
-    assertThat(generation.getRuntimeHints())
-        .matches(reflection.onMethodInvocation(Orders.class, "process"))
-        .matches(
-            reflection.onConstructorInvocation(Order.class.getDeclaredConstructor(String.class)))
-        .matches(reflection.onType(MqProperties.Listener.Retry.class));
+    assertThat(hints.get(Orders.class.getName())).contains("process");
+    assertThat(hints)
+        .containsKeys(Order.class.getName(), MqProperties.Listener.Retry.class.getName());
   }
 
   @Test
