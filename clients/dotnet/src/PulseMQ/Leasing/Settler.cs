@@ -123,7 +123,7 @@ internal sealed class Settler(
             catch (MqException e) when (e.Retriable && !deadline.Passed)
             {
                 var pause = cluster.Metadata.Recover(ownership.Partition, e, backoff);
-                if (e.Kind != ErrorKind.Connection && e.Code != Code.Overloaded)
+                if (e.Kind != ErrorKind.Connection && e.Code is not (Code.Overloaded or Code.NotLeader))
                 {
                     throw;
                 }

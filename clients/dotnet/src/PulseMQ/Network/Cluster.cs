@@ -41,7 +41,7 @@ internal sealed class Cluster
     public Task<Connection> Node(uint node, Lane lane) =>
         node != 0
             ? Pool.To(node, lane)
-            : throw new MqException(Code.PartitionUnavailable, "the partition has no leader now");
+            : throw new MqException(Code.NotLeader, "the partition has no leader now");
 
     public async Task<T> CallLeader<T>(Partition partition, Lane lane, Action<Writer> request)
         where T : IMessage<T> => await (await Leader(partition, lane)).Connection.Call<T>(request);

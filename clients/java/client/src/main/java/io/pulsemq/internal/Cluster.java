@@ -105,8 +105,7 @@ public final class Cluster {
   private CompletableFuture<Connection> node(long node, Lane lane) {
     return node != 0
         ? pool.to(node, lane)
-        : failedFuture(
-            new MqException(Code.PARTITION_UNAVAILABLE, "the partition has no leader now"));
+        : failedFuture(new MqException(Code.NOT_LEADER, "the partition has no leader now"));
   }
 
   /** The partition whose leader coordinates the group, as far as that is known. */

@@ -155,7 +155,10 @@ final class Settler {
   }
 
   private void failed(MqException failure) {
-    boolean again = failure.kind() == Kind.CONNECTION || failure.code() == Code.OVERLOADED;
+    boolean again =
+        failure.kind() == Kind.CONNECTION
+            || failure.code() == Code.OVERLOADED
+            || failure.code() == Code.NOT_LEADER;
     if (!again || sent.stream().allMatch(outcome -> outcome.deadline.passed())) {
       fail(sent, failure);
       sent = List.of();
