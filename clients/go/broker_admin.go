@@ -2,6 +2,8 @@ package pulsemq
 
 import (
 	"context"
+	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -10,7 +12,12 @@ import (
 // docs/protocol/describe_broker.md names the reports.
 func (a *Admin) DescribeBroker(ctx context.Context, node uint32, report string,
 	query []byte) ([]byte, error) {
-	answer, err := askNode[proto.DescribeBrokerResponse](ctx, a, node,
+	// Who asks how a broker is must not wait out the back-off of one that is down.
+	live, err := a.client.cluster.Link(cluster.RoleProduce, node).Probe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := conn.Call[proto.DescribeBrokerResponse](ctx, live,
 		&proto.DescribeBrokerRequest{Report: report, Query: query})
 	if err != nil {
 		return nil, err

@@ -18,6 +18,7 @@ type clientConfig struct {
 	version        string
 	lazy           bool
 	security       clientSecurity
+	tracer         Tracer                // nil for none
 	onConnection   func(ConnectionEvent) // nil for none
 	dialTimeout    time.Duration
 	requestTimeout time.Duration

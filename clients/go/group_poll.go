@@ -146,7 +146,7 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 			most = min(most, g.atHand.most)
 			g.mu.Unlock()
 		}
-		t, err := g.reader.poll(ctx, most, g.events)
+		t, err := g.reader.pollTraced(ctx, g.group, most, g.events)
 		var about *PartitionError
 		switch {
 		case errors.Is(err, errWoken):

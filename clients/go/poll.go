@@ -13,7 +13,7 @@ import (
 // a PartitionError when something is to be told about a partition; ErrEndOfLog with
 // ConsumerStopAtEnd; ErrClosed; or the error of ctx.
 func (k *Consumer) Poll(ctx context.Context) ([]Record, error) {
-	t, err := k.poll(ctx, k.config.pollRecords, nil)
+	t, err := k.pollTraced(ctx, "", k.config.pollRecords, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (k *Consumer) Poll(ctx context.Context) ([]Record, error) {
 func (k *Consumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		for {
-			t, err := k.poll(ctx, k.config.pollRecords, nil)
+			t, err := k.pollTraced(ctx, "", k.config.pollRecords, nil)
 			var about *PartitionError
 			switch {
 			case k.loopOver(ctx, err):

@@ -136,6 +136,13 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 // for ever if it is full of results that wait for this very callback: give it a context that ends,
 // or use ProducerBufferBlock(false).
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Result, error)) error {
+	if p.client.config.tracer != nil {
+		return p.sendTraced(ctx, m, done)
+	}
+	return p.sendAsync(ctx, m, done)
+}
+
+func (p *Producer) sendAsync(ctx context.Context, m *Message, done func(Result, error)) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -50,6 +51,7 @@ type QueueConsumer struct {
 	left     []*QueueMessage
 	pace     pace
 	polls    int       // calls of Poll that wait
+	wanted   int       // messages that they wait for, with QueueOnDemand
 	polled   time.Time // when one has ended last
 	handlers int       // calls of Handle that run
 	// with QueueAtMostOnce: acknowledged, and not handed out
@@ -122,6 +124,8 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 func (q *QueueConsumer) Poll(ctx context.Context) (*QueueMessage, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.demand(1)
+	defer q.demand(-1)
 	return q.wait(ctx)
 }
 
@@ -135,6 +139,8 @@ func (q *QueueConsumer) PollBatch(ctx context.Context, most int) ([]*QueueMessag
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.demand(most)
+	defer q.demand(-most)
 	q.pace.atLeast(most)
 	for l := range q.all {
 		l.change()
@@ -151,6 +157,26 @@ func (q *QueueConsumer) PollBatch(ctx context.Context, most int) ([]*QueueMessag
 		messages = append(messages, m)
 	}
 	return messages, nil
+}
+
+// demand changes how many messages are waited for, with QueueOnDemand. Credit cannot be taken back,
+// so what it still brings is released.
+func (q *QueueConsumer) demand(change int) {
+	if !q.config.onDemand {
+		return
+	}
+	q.wanted += change
+	q.ready = slices.DeleteFunc(q.ready, func(m *QueueMessage) bool {
+		return m.settled || m.lost != nil
+	})
+	for len(q.ready) > q.wanted {
+		m := q.ready[len(q.ready)-1]
+		m.lease.release(m)
+		q.ready = q.ready[:len(q.ready)-1]
+	}
+	for l := range q.all {
+		l.change()
+	}
 }
 
 // wait is Poll, with the lock held.

@@ -101,7 +101,7 @@ func (m *QueueMessage) handle(ctx context.Context,
 		cancel(m.lost)
 	}
 	m.consumer.mu.Unlock()
-	err := handle(ctx, m)
+	err := m.process(ctx, handle)
 	if m.consumer.config.atMostOnce {
 		m.consumer.mu.Lock()
 		m.consumer.pace.handled(m, time.Since(m.begun))

@@ -117,8 +117,12 @@ func (l *leasing) drop(m *QueueMessage) {
 func (l *leasing) credit() int {
 	p := &l.consumer.pace
 	owed := p.credit - l.open - len(l.held)
+	small := owed*creditFraction < p.credit && (l.open > 0 || len(l.held) >= p.least)
+	if q := l.consumer; q.config.onDemand {
+		owed, small = q.wanted-l.open-len(q.ready), false
+	}
 	if owed <= 0 || l.retired || l.consumer.closed || l.resuming > 0 || len(l.resumes) > 0 ||
-		owed*creditFraction < p.credit && (l.open > 0 || len(l.held) >= p.least) {
+		small {
 		return 0
 	}
 	return owed
@@ -136,7 +140,7 @@ func (l *leasing) message(add []readPartition, remove []proto.TopicPartition) pr
 	if l.id == 0 {
 		m.Group, m.MemberID = l.consumer.group, l.member
 	}
-	if l.consumer.pace.fixed == 0 {
+	if l.consumer.pace.fixed == 0 && !l.consumer.config.onDemand {
 		m.Workers = uint32(l.consumer.pace.least)
 	}
 	l.open += credit
@@ -225,6 +229,7 @@ func (l *leasing) push(payload []byte) {
 			q.ready = append(q.ready, m)
 		}
 	}
+	q.demand(0)
 	q.ackAhead()
 	q.leaseLasts(timeout)
 	q.signal()

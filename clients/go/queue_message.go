@@ -111,6 +111,9 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 		}
 		m.until = time.Now().Add(length)
 	}
+	if tracer := q.client.config.tracer; tracer != nil && m.settled {
+		s.traced = tracer.Settle(q.group, &m.Record, outcome.String())
+	}
 	if m.lost != nil {
 		s.finish(m.lost)
 	} else {
@@ -188,12 +191,14 @@ type QueueOutcome struct {
 	outcome  proto.Settlement
 	delay    uint32 // milliseconds
 	reason   string
-	alone    bool  // a request with others was refused: it is sent again, as the only range
-	resumes  bool  // an extension over another connection than the one that leased the message
-	again    error // why it is sent once more; it may have reached the broker before
-	over     bool
-	err      error
-	done     chan struct{} // made by who waits
+	alone    bool // a request with others was refused: it is sent again, as the only range
+	// an extension over another connection than the one that leased the message
+	resumes bool
+	again   error       // why it is sent once more; it may have reached the broker before
+	traced  func(error) // nil without a Tracer
+	over    bool
+	err     error
+	done    chan struct{} // made by who waits
 }
 
 // Wait waits until the broker has the outcome on disk. ErrLeaseLost says that the message was
@@ -229,6 +234,9 @@ func (s *QueueOutcome) finish(err error) {
 		err = s.again
 	}
 	s.over, s.err = true, err
+	if s.traced != nil {
+		s.traced(err)
+	}
 	if s.done != nil {
 		close(s.done)
 	}

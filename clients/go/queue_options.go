@@ -19,6 +19,7 @@ type queueConfig struct {
 	start       Start
 	startNone   bool
 	atMostOnce  bool
+	onDemand    bool
 	onError     func(*QueueMessage, error)
 }
 
@@ -64,6 +65,11 @@ func QueueConcurrency(n int) QueueOption { return func(c *queueConfig) { c.concu
 // so that none waits here for long while another member is idle. When the process dies each of them
 // counts as delivered, begun or not; but none that is on its last delivery waits behind another.
 func QueuePrefetch(n int) QueueOption { return func(c *queueConfig) { c.prefetch = n } }
+
+// QueueOnDemand leases nothing ahead: only as many messages as calls of Poll and PollBatch wait
+// for, however many are worked on. It costs a round trip for each call, and is for gateways, whose
+// workers may never ask again. It takes the place of QueuePrefetch.
+func QueueOnDemand() QueueOption { return func(c *queueConfig) { c.onDemand = true } }
 
 // QueueAckTimeout is how long the broker waits for a sign of life about a message before it gives
 // it to somebody else; the topic's queue.ack.timeout.ms by default. Leases of messages that are
@@ -122,6 +128,9 @@ func (c *queueConfig) validate(group string) error {
 		faults = append(faults,
 			fmt.Errorf("QueueAckTimeout %v: 100ms to 24h is allowed, or 0 for the topic's",
 				c.ackTimeout))
+	}
+	if c.onDemand && c.atMostOnce {
+		faults = append(faults, errors.New("QueueOnDemand and QueueAtMostOnce exclude each other"))
 	}
 	if c.handleMax < time.Second {
 		faults = append(faults, fmt.Errorf("QueueHandleTimeout %v: at least 1s is allowed",

@@ -83,6 +83,7 @@ var folderRules = []folderRule{
 		[]string{"github.com/twmb/franz-go/pkg/kmsg"}},
 	{"netio/peer", []string{"core", "netio/secure", "cluster/link", "ring/mail"},
 		[]string{"golang.org/x/sys", "github.com/panjf2000/gnet/v2"}},
+	{"clients/go/otel", []string{"proto", "clients/go"}, []string{"go.opentelemetry.io/otel"}},
 	{"admin/report", nil, nil},
 	{"admin/history", nil, nil},
 	{"admin/words", nil, nil},

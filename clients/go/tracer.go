@@ -1,0 +1,70 @@
+package pulsemq
+
+import (
+	"context"
+	"time"
+)
+
+// Tracer is told what a client's producers and consumers do. Package otel has one for
+// OpenTelemetry. Its methods and the functions that they return are called from several goroutines,
+// and must neither block nor call the client.
+type Tracer interface {
+	// Send is called before a message is taken. It returns the headers to send in place of the
+	// message's own, and a function that gets the result.
+	Send(ctx context.Context, m *Message) ([]Header, func(Result, error))
+
+	// Receive is called with the records that a poll of a Consumer or GroupConsumer has waited for
+	// since began. They are of one partition; group is empty for a Consumer.
+	Receive(ctx context.Context, group string, began time.Time, records []Record)
+
+	// Process is called before the function of QueueConsumer.Handle, which gets the context.
+	Process(ctx context.Context, group string, r *Record) (context.Context, func(error))
+
+	// Settle is called when a message of a queue group gets an outcome, such as "ack". The function
+	// gets the broker's answer.
+	Settle(group string, r *Record, outcome string) func(error)
+}
+
+// ClientTracer traces all producers and consumers of the client; by default nothing is traced.
+func ClientTracer(t Tracer) ClientOption { return func(c *clientConfig) { c.tracer = t } }
+
+func (p *Producer) sendTraced(ctx context.Context, m *Message, done func(Result, error)) error {
+	headers, end := p.client.config.tracer.Send(ctx, m)
+	traced := *m
+	traced.Headers = headers
+	err := p.sendAsync(ctx, &traced, func(r Result, err error) {
+		if end(r, err); done != nil {
+			done(r, err)
+		}
+	})
+	if err != nil {
+		end(Result{}, err)
+	}
+	return err
+}
+
+// pollTraced is poll for the application.
+func (k *Consumer) pollTraced(ctx context.Context, group string, most int,
+	wake <-chan struct{}) (taken, error) {
+	tracer := k.client.config.tracer
+	if tracer == nil {
+		return k.poll(ctx, most, wake)
+	}
+	began := time.Now()
+	t, err := k.poll(ctx, most, wake)
+	if len(t.records) > 0 {
+		tracer.Receive(ctx, group, began, t.records)
+	}
+	return t, err
+}
+
+// process runs the function of Handle.
+func (m *QueueMessage) process(ctx context.Context,
+	handle func(context.Context, *QueueMessage) error) (err error) {
+	if tracer := m.consumer.client.config.tracer; tracer != nil {
+		var end func(error)
+		ctx, end = tracer.Process(ctx, m.consumer.group, &m.Record)
+		defer func() { end(err) }()
+	}
+	return handle(ctx, m)
+}
