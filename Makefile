@@ -110,6 +110,7 @@ cross: ## Build and vet for linux amd64 and arm64, and for macOS
 		echo "== $$target $$module"; \
 		(cd "$(ROOT)/$$module" && export CGO_ENABLED=0 GOOS=$${target%/*} GOARCH=$${target#*/} && go build ./... && go vet ./...) || exit 1; \
 	done; done
+	@echo "== windows/amd64 pulsectl" && cd "$(ROOT)" && GOOS=windows go build -o /dev/null ./cmd/pulsectl
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz target for a while: make fuzz FOR=10m
@@ -162,6 +163,36 @@ bench-kafka: build ## Measure PulseMQ beside Kafka, with Kafka's own load progra
 .PHONY: sim
 sim: ## Simulate brokers, clients, faults from seeds: make sim NODES=3 SEED=7 RUNS=1
 	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 GOGC=400 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS)
+
+.PHONY: console
+console: ## Build the web console's files anew; needs Node
+	@cd "$(ROOT)/admin/console" && npm ci --silent && npm run --silent format && npm run --silent build
+
+.PHONY: console-check
+console-check: ## Lint the web console and test it in Chromium
+	@cd "$(ROOT)/admin/console" && npm ci --silent && npm run --silent check && npm test
+
+.PHONY: upgrade-check
+upgrade-check: ## Take a data folder from each earlier release to this one and back
+	@cd "$(ROOT)" && go test ./tools/upgrade -releases releases.txt
+
+.PHONY: deploy-check
+deploy-check: ## Try image, packages, unit, chart and rules: make deploy-check ONLY=chart
+	@"$(ROOT)/deploy/check" $(ONLY)
+
+ENGINE         ?= docker
+RELEASE_CONFIG ?= deploy/packages/goreleaser.yaml
+
+.PHONY: image
+image: ## Build the container image pulsemq: make image ENGINE=podman
+	@cd "$(ROOT)" && deploy/image/context.sh bin/image && \
+		$(ENGINE) build --platform "linux/$$(go env GOARCH)" --tag pulsemq bin/image
+
+.PHONY: release
+release: ## Build archives, deb, rpm, SBOMs and checksums into bin/release; needs goreleaser and syft
+	@cd "$(ROOT)" && RELEASE=$$(sed -n 's/^const Release = "\(.*\)"/\1/p' core/version.go) \
+		goreleaser release --clean --skip=publish --config "$(RELEASE_CONFIG)" \
+		$$(git describe --tags --exact-match >/dev/null 2>&1 || echo --snapshot)
 
 .PHONY: clean
 clean: ## Remove what was built; data folders stay

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -33,6 +34,8 @@ type Port struct {
 	listener net.Listener
 	tls      *tls.Config // nil: plain
 	address  string      // as configured
+
+	api atomic.Pointer[http.Handler] // nil until the broker serves
 }
 
 // MetricsPage writes the page in the Prometheus text format.
@@ -58,7 +61,7 @@ func New(o Options) *Port {
 	admin := &o.Config
 	a := &Port{log: o.Log, address: net.JoinHostPort(admin.Host, strconv.Itoa(admin.Port))}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", serveIndex)
+	a.mountWeb(mux, admin)
 	mux.HandleFunc("GET /healthz", o.Health.serveAlive)
 	mux.HandleFunc("GET /readyz", o.Health.serveReady)
 	mux.HandleFunc("GET /version", serveVersion)
@@ -81,7 +84,7 @@ func New(o Options) *Port {
 		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	}
 	a.server = &http.Server{
-		Handler:           o.Guard.routes(mux),
+		Handler:           a.checkHost(admin, o.Guard.routes(mux)),
 		ReadHeaderTimeout: adminReadHeaderTime,
 		ReadTimeout:       adminReadTime,
 		WriteTimeout:      adminWriteTime,
@@ -128,7 +131,7 @@ func (a *Port) Shutdown(ctx context.Context) error {
 func serveIndex(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	_, _ = fmt.Fprintf(w,
-		"PulseMQ %s\n\n/metrics   for Prometheus\n/healthz   does it live\n/readyz    does it serve, and how far is its start\n/version   the build\n/config    the settings in effect\n/debug/pprof/   profiles, with admin.pprof\n",
+		"PulseMQ %s\n\n/console/  for people, with admin.console\n/api/v1/   for programs: /api/v1/openapi.json\n/metrics   for Prometheus\n/healthz   does it live\n/readyz    does it serve, and how far is its start\n/version   the build\n/config    the settings in effect\n/debug/pprof/   profiles, with admin.pprof\n",
 		core.Version)
 }
 

@@ -176,6 +176,13 @@ func (g *Guard) routes(next http.Handler) http.Handler {
 	// These ask the broker as their caller, whose rights decide there.
 	mux.Handle("/api/", next)
 	mux.Handle("/console/", next)
+	mux.HandleFunc("/{$}", func(w http.ResponseWriter, r *http.Request) {
+		if fromBrowser(r) { // it is only led to the console
+			next.ServeHTTP(w, r)
+		} else {
+			g.Require(proto.RightOperate, next).ServeHTTP(w, r)
+		}
+	})
 	probe := func(w http.ResponseWriter, r *http.Request) {
 		if g.Required() {
 			w = statusOnly{w}

@@ -28,6 +28,12 @@ type groupSum struct {
 	samples samples
 }
 
+// backlog is a group's lag without the windows of a queue: behind one job that waits for its retry
+// the lag grows, though all others are done.
+type backlog struct {
+	Records int64 `group:"pulsemq_group_backlog_records The lag of a stream group; of a queue group, the records that it has not leased yet."`
+}
+
 // add takes what a shard knows. What it does not name belongs to groups that come behind
 // groupSeriesMax others.
 func (g *groupSums) add(s *shard.Snapshot) {
@@ -38,10 +44,13 @@ func (g *groupSums) add(s *shard.Snapshot) {
 	g.groups += s.Groups
 	for i := range s.Lags {
 		g.sum(s.Lags[i].Group).samples.add(&s.Lags[i], ofGroup)
+		g.sum(s.Lags[i].Group).samples.add(&backlog{s.Lags[i].Records}, ofGroup)
 	}
 	g.others.samples.add(&s.LagOthers, ofGroup)
+	g.others.samples.add(&backlog{s.LagOthers.Records - s.QueueOthers.Records}, ofGroup)
 	for i := range s.Queues {
 		g.sum(s.Queues[i].Group).samples.add(&s.Queues[i], ofGroup)
+		g.sum(s.Queues[i].Group).samples.add(&backlog{-s.Queues[i].Records}, ofGroup)
 	}
 	if s.QueueOthers.Windows > 0 {
 		g.others.samples.add(&s.QueueOthers, ofGroup)
@@ -60,6 +69,7 @@ func (g *groupSums) sum(name string) *groupSum {
 		s = &groupSum{name: name}
 		s.samples.add(&group.Members{}, ofGroup)
 		s.samples.add(&group.Lag{}, ofGroup)
+		s.samples.add(&backlog{}, ofGroup)
 		g.byName[name] = s
 	}
 	return s

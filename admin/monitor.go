@@ -167,7 +167,8 @@ func (m *Monitor) past(q report.HistoryQuery) (h report.History, err error) {
 			return h, proto.CodeInvalidRequest.Errorf("series %.100q has no history", name)
 		}
 		values, step := m.history.Window(key, time.Duration(q.Seconds)*time.Second)
-		h.Series = append(h.Series, report.Series{StepSeconds: int(step.Seconds()), Values: values})
+		h.Series = append(h.Series, report.Series{StepSeconds: int(step.Seconds()),
+			LastSeconds: m.history.LastStep(step).Seconds(), Values: values})
 	}
 	return h, nil
 }

@@ -28,7 +28,7 @@ func (m *Monitor) status() report.Status {
 	for _, name := range m.history.Subjects("pulsemq_topic_partitions") {
 		s.Topics = append(s.Topics, report.TopicActivity{Name: name,
 			Traffic:    m.traffic("topic_", name),
-			Partitions: int(m.last("topic_partitions", name)),
+			Partitions: int(m.last("topic_partitions", name) - m.last("topic_followers", name)),
 			SizeBytes:  int64(m.last("topic_size_bytes", name))})
 	}
 	return s
@@ -43,6 +43,8 @@ func (m *Monitor) broker() report.Broker {
 		Connections:      int(m.last("connections", "")),
 		Partitions:       int(m.last("partitions", "")),
 		GroupsMoving:     int(m.last("groups_moving", "")),
+		Leaders:          int(m.last("leaders", "")),
+		UnderReplicated:  int(m.last("under_replicated_partitions", "")),
 		MemoryLimitBytes: int64(m.last("memory_limit_bytes", "")),
 		PayloadBytes:     int64(m.last("arena_in_use_bytes", "")),
 		DiskTotalBytes:   int64(m.last("disk_total_bytes", "")),
@@ -81,9 +83,10 @@ func (m *Monitor) groups() (list []report.GroupActivity) {
 		list = append(list, report.GroupActivity{Name: name, Queue: queue,
 			Members:    int(m.last("group_size", name)),
 			Lag:        int64(m.last("group_lag_records", name)),
+			Backlog:    int64(m.last("group_backlog_records", name)),
 			LagSeconds: m.last("group_lag_seconds", name),
 			Growth: history.PerSecond(
-				m.history.Delta(seriesKey("group_lag_records", name), trendWindow)),
+				m.history.Delta(seriesKey("group_backlog_records", name), trendWindow)),
 			Topics: map[string]int64{}})
 	}
 	for reader, lag := range m.readers {

@@ -93,6 +93,10 @@ type AdminConfig struct {
 	Pprof bool
 
 	SampleInterval time.Duration
+	Console        bool
+	Anonymous      AnonymousAccess
+	AllowedHosts   string // with commas between them
+	TraceURL       string
 }
 
 // StorageConfig is the data folder and how it is written, read and kept.

@@ -262,6 +262,8 @@ func store(target any, v value) {
 		*p = Durability(v.number)
 	case *DiskChoice:
 		*p = DiskChoice(v.number)
+	case *AnonymousAccess:
+		*p = AnonymousAccess(v.number)
 	case *LogFormat:
 		*p = LogFormat(v.number)
 	case *CleanupPolicy:
@@ -303,6 +305,8 @@ func load(target any) value {
 	case *Durability:
 		return value{number: int64(*p)}
 	case *DiskChoice:
+		return value{number: int64(*p)}
+	case *AnonymousAccess:
 		return value{number: int64(*p)}
 	case *LogFormat:
 		return value{number: int64(*p)}

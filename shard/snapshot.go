@@ -22,7 +22,7 @@ type PartitionSnapshot struct {
 	Producers      int   `topic:"pulsemq_topic_producers Idempotent producers remembered, summed over partitions."`
 	Damages        int   `topic:"pulsemq_topic_damages Damaged ranges by topic."`
 	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that cannot serve."`
-	Follower       bool  // this node keeps a replica and does not serve it
+	Follower       bool  `topic:"pulsemq_topic_followers Partitions of which this node keeps a replica that it does not serve."`
 }
 
 // Snapshot is a picture of a shard for other threads. It is never changed.

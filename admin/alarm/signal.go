@@ -32,7 +32,7 @@ type condition struct {
 	function  function
 	series    string // a metric, perhaps with one label: a_total{code="OVERLOADED"}
 	minutes   int    // of the window
-	operator  string // ">", "<" or "=="
+	operator  string // ">", "<", "==" or "!="
 	threshold float64
 }
 
@@ -77,6 +77,8 @@ func (c condition) holds(value float64) bool {
 	switch c.operator {
 	case ">":
 		return value > c.threshold
+	case "!=":
+		return value != c.threshold
 	case "<":
 		return value < c.threshold
 	}

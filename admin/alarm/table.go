@@ -42,6 +42,12 @@ var Table = []*Alarm{down, {
 	Next:    "Read why in the log, mend it, and restart the node.",
 	when:    positive("pulsemq_topic_partitions_unavailable"),
 }, {
+	Name: "NoLeader", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Partitions of node %s have no leader",
+	Meaning: "for a minute it has not been able to serve some that it is to lead",
+	Next:    "Bring a majority of their replicas back.",
+	when:    []condition{{lowest, "pulsemq_leaderless_partitions", 1, ">", 0}},
+}, {
 	Name: "GroupWithoutMembers", Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "%s has no members",
 	Meaning: "nobody has read for a minute, and records are older than that",
@@ -56,11 +62,12 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "GroupFallsBehind", Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "%s falls behind",
-	Meaning: "it has members, is more than a minute behind, and its lag has grown in 5 minutes",
+	Meaning: "it has members, is more than a minute behind, and its backlog has grown in 5 minutes",
 	Next:    "Add members, or look at what slows them.",
 	when: []condition{
 		{last, "pulsemq_group_lag_seconds", 0, ">", 60},
-		{delta, "pulsemq_group_lag_records", 5, ">", 0},
+		{delta, "pulsemq_group_backlog_records", 5, ">", 0},
+		{lowest, "pulsemq_group_backlog_records", 1, ">", 0},
 		{highest, "pulsemq_group_size", 1, ">", 0}},
 	detail: func(v []float64) string {
 		return words.Seconds(v[0]) + " behind, " + words.Count(v[1]) + " more unread within 5 min"
@@ -77,6 +84,12 @@ var Table = []*Alarm{down, {
 	Meaning: "a client was answered INTERNAL in the last hour",
 	Next:    "Report it, with the log.",
 	when:    []condition{{increase, `pulsemq_request_failures_total{code="INTERNAL"}`, 60, ">", 0}},
+}, {
+	Name: "UnderReplicated", Severity: Watch, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Partitions of node %s lack replicas",
+	Meaning: "a follower has not been in sync for a minute",
+	Next:    "See which with pulsectl cluster partitions --unhealthy.",
+	when:    []condition{{lowest, "pulsemq_under_replicated_partitions", 1, ">", 0}},
 }, {
 	Name: "DiskFillsUp", Severity: Watch, Scope: Node, Page: "operations/retention.md",
 	Summary: "The disk of node %s is full within 4 h",
@@ -102,8 +115,23 @@ var Table = []*Alarm{down, {
 	Summary: "Node %s refuses requests",
 	Meaning: "clients were answered OVERLOADED in the last 5 minutes",
 	Next:    "See whether disk, processor or memory is short.",
-	when:    []condition{{increase, `pulsemq_request_failures_total{code="OVERLOADED"}`, 5, ">", 0}},
-	detail:  counted("%s answered OVERLOADED in the last 5 min"),
+	when: []condition{{increase, `pulsemq_request_failures_total{code="OVERLOADED"}`, 5, ">",
+		0}},
+	detail: counted("%s answered OVERLOADED in the last 5 min"),
+}, {
+	Name: "CertificateExpires", Severity: Watch, Scope: Node, Page: "operations/security.md",
+	Summary: "A certificate of node %s runs out",
+	Meaning: "it has less than 7 days left",
+	Next:    "Replace its files; the broker reads them anew.",
+	when: []condition{
+		{last, "pulsemq_certificate_expires_seconds", 0, "!=", 0},
+		{last, "pulsemq_certificate_expires_seconds", 0, "<", 7 * 24 * 60 * 60}},
+}, {
+	Name: "Unprotected", Severity: Watch, Scope: Node, Page: "operations/security.md",
+	Summary: "Node %s is not protected",
+	Meaning: "others reach it without TLS or without a login",
+	Next:    "Turn both on, or say in its settings that this is meant.",
+	when:    positive("pulsemq_unprotected"),
 }, {
 	Name: "ClockJumped", Severity: Watch, Scope: Node, Page: "operations/retention.md",
 	Summary: "The clock of node %s has jumped",
@@ -123,7 +151,7 @@ var Table = []*Alarm{down, {
 	Next:    "Raise storage.scrub-rate.",
 	when:    positive("pulsemq_scrub_late"),
 }, {
-	Name: "UpgradeNotFinal", Severity: Watch, Scope: Node, Page: "compatibility.md",
+	Name: "UpgradeNotFinal", Severity: Watch, Scope: Node, Page: "operations/upgrading.md",
 	Summary: "The upgrade of node %s is not final",
 	Meaning: "its new features are off, and the release before can still start",
 	Next:    "When you will not go back, run pulsectl upgrade finalize.",

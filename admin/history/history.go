@@ -67,7 +67,8 @@ func (s *Store) Add(now time.Duration, values map[Key]float64) {
 		}
 	}
 	for key, value := range values {
-		counter := strings.HasSuffix(key.Metric, "_total") || strings.HasSuffix(key.Metric, "_bucket")
+		counter := strings.HasSuffix(key.Metric, "_total") ||
+			strings.HasSuffix(key.Metric, "_bucket")
 		one := s.series[key]
 		if one == nil {
 			if one = s.begin(key); one == nil {
@@ -79,13 +80,11 @@ func (s *Store) Add(now time.Duration, values map[Key]float64) {
 			}
 		}
 		if counter {
-			if before := s.newest[key]; value >= before { // else it has begun anew
-				value -= before
-			}
-			value /= (now - s.now).Seconds()
+			// A topic's sum falls when a partition leaves the node; the rest of it is not new.
+			value = max(0, value-s.newest[key]) / (now - s.now).Seconds()
 		}
 		for i := range one.rings {
-			one.rings[i].fill(s.now, now, value, counter)
+			one.rings[i].fill(s.now, now, s.newest[key], value, counter)
 		}
 	}
 	s.now, s.newest = now, values
@@ -138,12 +137,15 @@ func (s *Store) Window(key Key, span time.Duration) (values []float32, step time
 	return rings[0].read(max(one.since, s.now-span+1), s.now), rings[0].step
 }
 
+// LastStep is the time that the newest value of a Window has had of its step.
+func (s *Store) LastStep(step time.Duration) time.Duration { return (s.now-1)%max(step, 1) + 1 }
+
 // Increase is by how much a counter has grown in about the last span, and in what time exactly.
 func (s *Store) Increase(key Key, span time.Duration) (sum float64, in time.Duration) {
 	values, step := s.Window(key, span)
 	for i, v := range values {
 		if i == len(values)-1 {
-			step = (s.now-1)%step + 1
+			step = s.LastStep(step)
 		}
 		sum += float64(v) * step.Seconds()
 		in += step
@@ -158,7 +160,7 @@ func (s *Store) Delta(key Key, span time.Duration) (change float64, in time.Dura
 		return 0, 0
 	}
 	return float64(values[len(values)-1] - values[0]),
-		time.Duration(len(values)-2)*step + (s.now-1)%step + 1
+		time.Duration(len(values)-2)*step + s.LastStep(step)
 }
 
 // PerSecond makes a rate of what Increase or Delta return.

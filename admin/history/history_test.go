@@ -35,6 +35,10 @@ func TestAGaugeHasNoValuesFromBeforeItWasThere(t *testing.T) {
 	if got := PerSecond(s.Delta(key, time.Hour)); got != 3 {
 		t.Errorf("it grows by %v a second", got)
 	}
+	s.Add(95*time.Second, map[Key]float64{key: 125}) // between two steps
+	if values, _ := s.Window(key, time.Hour); !slices.Equal(values, []float32{50, 80, 110, 125}) {
+		t.Errorf("values are %v", values)
+	}
 }
 
 func TestMemoryIsBoundedWhileSeriesComeAndGo(t *testing.T) {

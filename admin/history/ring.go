@@ -12,17 +12,18 @@ func (r *ring) span() time.Duration { return r.step * time.Duration(len(r.values
 
 func (r *ring) slot(t time.Duration) int { return int((t - 1) / r.step) }
 
-// fill says what the value was between two samples. A slot that has begun before takes the new
-// value, or the mean of both over time.
-func (r *ring) fill(from, to time.Duration, value float64, mean bool) {
+// fill takes the time between two samples. A rate was its value all the while, and a slot has its
+// mean; a gauge has moved evenly from its value before, and a slot has that at its end.
+func (r *ring) fill(from, to time.Duration, before, value float64, rate bool) {
 	last := r.slot(to)
 	for n := max(r.slot(from+1), last-len(r.values)+1); n <= last; n++ {
 		at, begin := &r.values[n%len(r.values)], time.Duration(n)*r.step
-		before := 0.0
-		if mean && from > begin {
-			before = float64(from-begin) / float64(min(to-begin, r.step))
+		end := min(begin+r.step, to)
+		weight := float64(to-end) / float64(to-from)
+		if rate {
+			before, weight = float64(*at), float64(max(from-begin, 0))/float64(end-begin)
 		}
-		*at = float32(before*float64(*at) + (1-before)*value)
+		*at = float32(value + weight*(before-value))
 	}
 }
 

@@ -44,7 +44,7 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 	for i, b := range brokers {
 		asking.Go(func() {
 			document, err := a.DescribeBroker(ctx, b.NodeID, name, encoded)
-			if !errors.Is(err, pulsemq.ErrUnreachable) {
+			if !pulsemq.Retriable(err) {
 				time.AfterFunc(stragglerWait, cancel)
 			}
 			if err == nil {

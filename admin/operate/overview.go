@@ -36,8 +36,9 @@ func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
 	for _, one := range answers {
 		b := &one.document.Broker
 		if one.err != nil {
-			*b = report.Broker{Node: one.NodeID, Stages: []report.Stage{}, Threads: []report.Thread{},
-				Error: strings.ReplaceAll(one.err.Error(), "pulsemq: ", "")}
+			*b = report.Broker{Node: one.NodeID, Stages: []report.Stage{},
+				Threads: []report.Thread{},
+				Error:   strings.ReplaceAll(one.err.Error(), "pulsemq: ", "")}
 		}
 		b.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 		all = append(all, one.document)
@@ -66,6 +67,7 @@ func merge(all []report.Status) Overview {
 			g.Members += others.Members
 			g.Lag += others.Lag
 			g.LagSeconds = max(g.LagSeconds, others.LagSeconds)
+			g.Backlog += others.Backlog
 			g.Growth += others.Growth
 			g.Arrivals += others.Arrivals
 			for topic, lag := range others.Topics {

@@ -21,6 +21,7 @@ type History struct {
 // Series are values at even distances. The last one is of now.
 type Series struct {
 	StepSeconds int       `json:"step_seconds"`
+	LastSeconds float64   `json:"last_seconds" doc:"Between the last two values: the newest step is not over."`
 	Values      []float32 `json:"values" doc:"Oldest first, fewer than asked for when the series is younger. Counters are per second."`
 }
 

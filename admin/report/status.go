@@ -56,6 +56,9 @@ type Broker struct {
 	Partitions   int `json:"partitions"`
 	GroupsMoving int `json:"groups_moving"`
 
+	Leaders         int `json:"leaders" doc:"Partitions that it leads in a cluster."`
+	UnderReplicated int `json:"under_replicated" doc:"Those of them with a replica that is not in sync."`
+
 	MemoryLimitBytes int64   `json:"memory_limit_bytes"`
 	PayloadBytes     int64   `json:"payload_bytes" doc:"Memory that holds records."`
 	DiskTotalBytes   int64   `json:"disk_total_bytes"`
@@ -87,7 +90,7 @@ type TopicActivity struct {
 	Traffic
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
-	SizeBytes  int64  `json:"size_bytes"`
+	SizeBytes  int64  `json:"size_bytes" doc:"Of all replicas."`
 }
 
 // GroupActivity is how a group keeps up.
@@ -97,7 +100,8 @@ type GroupActivity struct {
 	Members    int              `json:"members"`
 	Lag        int64            `json:"lag" doc:"Records that it has not committed."`
 	LagSeconds float64          `json:"lag_seconds" doc:"Age of the oldest of them."`
-	Growth     float64          `json:"growth" doc:"Change of lag per second in the last minute."`
+	Backlog    int64            `json:"backlog" doc:"The lag, without what a queue group has leased already."`
+	Growth     float64          `json:"growth" doc:"Change of the backlog per second in the last minute."`
 	Arrivals   float64          `json:"arrivals" doc:"Records per second into its topics in that time."`
 	Topics     map[string]int64 `json:"topics" doc:"The topics that it reads, each with its lag."`
 }

@@ -33,7 +33,8 @@ the errors that it was sent. A client has several connections.`,
 					return err
 				}
 				if more := list.Total - len(list.Items); more > 0 {
-					defer fmt.Fprintf(s.err, "pulsectl: %d more; -n and --match choose others\n", more)
+					defer fmt.Fprintf(s.err, "pulsectl: %d more; -n and --match choose others\n",
+						more)
 				}
 				if s.output == outputJSON {
 					return printJSON(s, list.Items...)

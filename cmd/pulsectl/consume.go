@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -112,7 +113,7 @@ type recordPrinter interface {
 }
 
 func (s *session) consume(ctx context.Context, f *consumeFlags) error {
-	from, err := parsePlace("--from", f.from, time.Now())
+	from, err := operate.ParsePlace("--from", f.from, time.Now())
 	if err != nil {
 		return err
 	}
@@ -128,10 +129,10 @@ func (s *session) consume(ctx context.Context, f *consumeFlags) error {
 		printer = &formatPrinter{format: format, out: bufio.NewWriterSize(s.out, outputBufferBytes)}
 	}
 	if f.group != "" && f.queue {
-		return s.consumeQueue(ctx, f, from.start(), printer)
+		return s.consumeQueue(ctx, f, from.Start(), printer)
 	}
 	if f.group != "" {
-		return s.consumeGroup(ctx, f, from.start(), printer)
+		return s.consumeGroup(ctx, f, from.Start(), printer)
 	}
 	client, err := s.connect(ctx)
 	if err != nil {
@@ -147,7 +148,7 @@ func (s *session) consume(ctx context.Context, f *consumeFlags) error {
 		return err
 	}
 	defer consumer.Close()
-	if err := s.assign(ctx, consumer, f, from.start()); err != nil {
+	if err := s.assign(ctx, consumer, f, from.Start()); err != nil {
 		return err
 	}
 	err = s.printRecords(ctx, consumer, printer, f)

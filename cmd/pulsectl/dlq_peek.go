@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -85,7 +86,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 	if err != nil {
 		return err
 	}
-	from, err := parsePlace("--from", f.from, time.Now())
+	from, err := operate.ParsePlace("--from", f.from, time.Now())
 	if err != nil {
 		return err
 	}
@@ -102,7 +103,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 	defer consumer.Close()
 	if err := s.assign(ctx, consumer,
 		&consumeFlags{topic: f.topic, partition: f.partition, partitionGiven: f.partitionGiven},
-		from.start()); err != nil {
+		from.Start()); err != nil {
 		return err
 	}
 	show := newPeekPrinter(s)
@@ -119,8 +120,8 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 			return errors.Join(err, show.finish())
 		}
 		for i := range records {
-			l := letterOf(&records[i])
-			if left == 0 || !allHold(filters, &l) {
+			l := operate.NewLetter(&records[i])
+			if left == 0 || !operate.AllHold(filters, &l) {
 				continue
 			}
 			left--
@@ -143,21 +144,21 @@ func newPeekPrinter(s *session) *peekPrinter {
 	return &peekPrinter{session: s, lines: newRecordLines(s.out)}
 }
 
-func (p *peekPrinter) print(l *letter) error {
+func (p *peekPrinter) print(l *operate.Letter) error {
 	if p.session.output == outputJSON {
-		if l.foreign != nil {
+		if l.Foreign != nil {
 			return p.lines.printWith(l.Record, "dead_letter", nil)
 		}
-		o := &l.provenance
+		o := &l.Provenance
 		return p.lines.printWith(l.Record, "dead_letter",
 			&peekedLetter{o.Topic, o.Partition, o.Offset, o.Timestamp, o.Group, o.Attempts,
 				o.Reason, o.Text})
 	}
 	origin, group, attempts, reason := "-", "-", "-", "no dead letter: "
-	if l.foreign != nil {
-		reason += l.foreign.Error()
+	if l.Foreign != nil {
+		reason += l.Foreign.Error()
 	} else {
-		o := &l.provenance
+		o := &l.Provenance
 		origin = fmt.Sprintf("%s/%d@%d", cell([]byte(o.Topic)), o.Partition, o.Offset)
 		group, attempts, reason = cell([]byte(o.Group)), strconv.FormatUint(uint64(o.Attempts), 10),
 			o.Reason

@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -39,26 +41,15 @@ dead-letter topic is refused.`,
 }
 
 func (s *session) purge(ctx context.Context, a *pulsemq.Admin, topic string, execute bool) error {
-	d, err := a.DescribeTopic(ctx, topic)
+	records, err := operate.Purge(ctx, a, topic, execute)
+	if errors.Is(err, operate.ErrNoDeadLetters) {
+		return fmt.Errorf("%w; pulsectl dlq list shows which are, and pulsectl topic trim deletes records of any topic",
+			err)
+	}
 	if err != nil {
 		return err
 	}
-	if err := mustBeDeadLetters(ctx, a, topic); err != nil {
-		return err
-	}
-	done := purged{Topic: topic, Executed: execute}
-	for _, p := range d.Partitions {
-		if p.Err != nil {
-			return fmt.Errorf("partition %d: %w", p.Number, p.Err)
-		}
-		if execute && p.HighWatermark > p.LogStartOffset {
-			if _, err := a.DeleteRecords(ctx, topic, p.Number, p.HighWatermark); err != nil {
-				return fmt.Errorf("partition %d: %w; %s of other partitions were deleted", p.Number,
-					err, counted(done.Records, "letter"))
-			}
-		}
-		done.Records += p.HighWatermark - p.LogStartOffset
-	}
+	done := purged{topic, records, execute}
 	if s.output == outputJSON {
 		return printJSON(s, done)
 	}

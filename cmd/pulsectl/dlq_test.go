@@ -12,6 +12,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
@@ -109,10 +110,10 @@ func TestFilters(t *testing.T) {
 			t.Errorf("--filter %s is accepted", text)
 		}
 	}
-	l := &letter{Record: &pulsemq.Record{Key: []byte("k"),
+	l := &operate.Letter{Record: &pulsemq.Record{Key: []byte("k"),
 		Headers: []pulsemq.Header{{Key: "a", Value: []byte("1")},
 			{Key: "a", Value: []byte("2=3")}}},
-		provenance: deadletter.Provenance{Topic: "orders", Partition: 4, Group: "billing",
+		Provenance: deadletter.Provenance{Topic: "orders", Partition: 4, Group: "billing",
 			Attempts: 5, Reason: "rejected", Text: "no: customer"}}
 	for text, want := range map[string]bool{
 		"topic=orders": true, "topic=order": false, "partition=4": true, "partition=04": false,
@@ -127,35 +128,13 @@ func TestFilters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := allHold(filters, l); got != want {
+		if got := operate.AllHold(filters, l); got != want {
 			t.Errorf("--filter %s holds: %v", text, got)
 		}
 	}
 	both, err := parseFilters([]string{"group=billing", "attempts=4"})
-	if err != nil || allHold(both, l) || !allHold(nil, l) {
+	if err != nil || operate.AllHold(both, l) || !operate.AllHold(nil, l) {
 		t.Errorf("all must hold; %v", err)
-	}
-}
-
-// What makes a replay is in the name of its group, and nothing else.
-func TestReplayGroups(t *testing.T) {
-	a, b := letterFilter{"group", "a"}, letterFilter{"reason", "b"}
-	same := replayGroup("t", "", []letterFilter{a, b})
-	if again := replayGroup("t", "", []letterFilter{b, a}); again != same {
-		t.Errorf("%s and %s", again, same)
-	}
-	seen := map[string]bool{same: true}
-	for _, other := range []string{replayGroup("t", "", nil),
-		replayGroup("t", "", []letterFilter{a}), replayGroup("t", "x", []letterFilter{a, b}),
-		replayGroup("u", "", []letterFilter{a, b}),
-		replayGroup("t", "", []letterFilter{{"group", `a" "reason"="b`}})} {
-		if seen[other] {
-			t.Errorf("%s is that of another", other)
-		}
-		seen[other] = true
-	}
-	if long := replayGroup(strings.Repeat("t", 249), "", nil); len(long) > 200 {
-		t.Errorf("%d bytes", len(long))
 	}
 }
 

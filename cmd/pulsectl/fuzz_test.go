@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -46,10 +47,10 @@ func FuzzMoment(f *testing.F) {
 	}
 	now := time.Unix(1_700_000_000, 0)
 	f.Fuzz(func(t *testing.T, text string) {
-		if at, err := parseMoment("--at", text, now); err == nil && at.IsZero() {
+		if at, err := operate.ParseMoment("--at", text, now); err == nil && at.IsZero() {
 			t.Fatalf("%q is no time at all", text)
 		}
-		_, _ = parsePlace("--from", text, now)
+		_, _ = operate.ParsePlace("--from", text, now)
 	})
 }
 

@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -85,12 +84,19 @@ at the new place.`,
 }
 
 func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekFlags) error {
-	var to place
+	seek := operate.Seek{Group: f.group, Topic: f.topic, Partition: operate.AllPartitions,
+		Shift: f.shift, Force: f.force, Execute: f.execute}
+	offset := int64(0)
 	if f.toGiven {
-		var err error
-		if to, err = parsePlace("--to", f.to, time.Now()); err != nil {
+		to, err := operate.ParsePlace("--to", f.to, time.Now())
+		if err != nil {
 			return err
 		}
+		seek.To = &to
+		offset, _ = to.Offset()
+	}
+	if f.partitionGiven {
+		seek.Partition = int64(f.partition)
 	}
 	if _, err := a.DescribeGroup(ctx, f.group); err != nil &&
 		!(f.create && errors.Is(err, pulsemq.ErrUnknownGroup)) {
@@ -99,90 +105,25 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 		}
 		return err
 	}
-	d, err := a.DescribeTopic(ctx, f.topic)
+	moves, err := seek.Run(ctx, a)
 	if err != nil {
 		return err
 	}
-	committed := map[uint32]int64{}
-	offsets, err := a.GroupOffsets(ctx, f.group)
-	if err != nil {
-		return err
-	}
-	for _, o := range offsets {
-		if o.Topic == f.topic && o.Committed >= 0 {
-			committed[o.Partition] = o.Committed
-		}
-	}
-	timed := map[uint32]int64{}
-	if f.toGiven && to.kind != placeOffset {
-		found, err := a.ListOffsets(ctx, f.topic, to.spec())
-		if err != nil {
-			return err
-		}
-		for _, o := range found {
-			if o.Err != nil {
-				return fmt.Errorf("partition %d: %w", o.Partition, o.Err)
-			}
-			if o.Found() {
-				timed[o.Partition] = o.Offset
-			}
-		}
-	}
-	targets := map[uint32]int64{}
-	for _, p := range d.Partitions {
-		if f.partitionGiven && p.Number != f.partition {
-			continue
-		}
-		if p.Err != nil {
-			return fmt.Errorf("partition %d: %w", p.Number, p.Err)
-		}
-		target := to.offset
-		switch at, known := timed[p.Number]; {
-		case f.shiftGiven:
-			before, has := committed[p.Number]
-			if !has {
-				continue // there is nothing to shift
-			}
-			target = before + f.shift
-		case to.kind != placeOffset && known:
-			target = at
-		case to.kind != placeOffset:
-			target = p.HighWatermark
-		}
-		targets[p.Number] = min(max(target, p.LogStartOffset), p.HighWatermark)
-	}
-	if f.partitionGiven && int(f.partition) >= len(d.Partitions) {
-		return usagef("-p %d: topic %s has %s", f.partition, f.topic,
-			counted(len(d.Partitions), "partition"))
-	}
-	if f.toGiven && to.kind == placeOffset && to.offset >= unixSecondsMin &&
-		!slices.ContainsFunc(d.Partitions, func(p pulsemq.PartitionDescription) bool {
-			return p.HighWatermark >= to.offset
-		}) {
+	if offset >= operate.UnixSecondsMin &&
+		!slices.ContainsFunc(moves, func(m operate.Move) bool { return m.To >= offset }) {
 		fmt.Fprintf(s.err,
 			"pulsectl: --to %d is an offset, and no partition has come that far; a time is written --to @%[1]d\n",
-			to.offset)
+			offset)
 	}
-	if f.execute && len(targets) > 0 {
-		if err := a.SeekGroup(ctx, f.group, f.topic, targets, f.force); err != nil {
-			return err
-		}
-	}
-	return s.printSought(f, targets, committed)
+	return s.printSought(f, moves)
 }
 
-func (s *session) printSought(f *groupSeekFlags, targets, committed map[uint32]int64) error {
+func (s *session) printSought(f *groupSeekFlags, moves []operate.Move) error {
 	var all []soughtPartition
 	var rows [][]string
-	for _, number := range slices.Sorted(maps.Keys(targets)) {
-		before, has := committed[number]
-		if !has {
-			before = -1
-		}
-		all = append(all, soughtPartition{f.group, f.topic, number, before, targets[number],
-			f.execute})
-		rows = append(rows, []string{strconv.FormatUint(uint64(number), 10),
-			strconv.FormatInt(before, 10), strconv.FormatInt(targets[number], 10)})
+	for _, m := range moves {
+		all = append(all, soughtPartition{f.group, f.topic, m.Partition, m.From, m.To, f.execute})
+		rows = append(rows, []string{fmt.Sprint(m.Partition), fmt.Sprint(m.From), fmt.Sprint(m.To)})
 	}
 	if s.output == outputJSON {
 		return printJSON(s, all...)

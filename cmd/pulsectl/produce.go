@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -149,7 +150,8 @@ func (f *produceFlags) template() (pulsemq.Message, error) {
 	}
 	if f.timestampGiven {
 		var err error
-		if m.Timestamp, err = parseMoment("--timestamp", f.timestamp, time.Now()); err != nil {
+		if m.Timestamp, err = operate.ParseMoment("--timestamp", f.timestamp,
+			time.Now()); err != nil {
 			return m, err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cmd/internal/credentials"
 	"github.com/pulsemq/pulsemq/core"
@@ -67,7 +68,8 @@ func execute(ctx context.Context, s streams, args []string) int {
 		return exitFindings
 	}
 	fmt.Fprintf(s.err, "pulsectl: %s%s\n", call.tell(err), call.suggest(ctx, cmd, err))
-	if usage := (usageError{}); errors.As(err, &usage) || !call.started {
+	if usage := (usageError{}); errors.As(err, &usage) || errors.As(err, &operate.InputError{}) ||
+		!call.started {
 		fmt.Fprintf(s.err, "%s --help shows how it is used.\n", cmd.CommandPath())
 		return exitUsage
 	}
@@ -124,7 +126,8 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 		newQueue(call), newDLQ(call), newScrub(call), newCluster(call), newDebug(call))
 	root.AddCommand(securityCommands(call)...)
 	root.SetFlagErrorFunc(flagFault)
-	root.AddCommand(newHealth(call), newConnections(call), newEvents(call), newUpgrade(call))
+	root.AddCommand(newHealth(call), newConnections(call), newEvents(call), newTop(call),
+		newWebConsole(call), newBackup(call), newRestore(call), newUpgrade(call))
 	root.SetGlobalNormalizationFunc(withKafkaFlags)
 	call.watch(root)
 	return root

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -52,7 +53,7 @@ func inputError(line int, err error) error {
 
 // inputMoment reads the time of a message. A wrong one is no wrong call.
 func inputMoment(text string, now time.Time) (time.Time, error) {
-	moment, err := parseMoment("timestamp", text, now)
+	moment, err := operate.ParseMoment("timestamp", text, now)
 	if err != nil {
 		err = errors.New(err.Error())
 	}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/term"
@@ -18,13 +17,6 @@ import (
 func isTerminal(stream any) bool {
 	file, is := stream.(*os.File)
 	return is && term.IsTerminal(int(file.Fd()))
-}
-
-// typed says whether a person typed this very command. A script that runs in a terminal has that as
-// its standard input, too, but its commands share its process group, whereas a shell gives each
-// that is typed a group of its own.
-func (s *session) typed() bool {
-	return isTerminal(s.in) && syscall.Getpgrp() == os.Getpid()
 }
 
 // ask puts a question on standard error and says whether the answer begins with a y.

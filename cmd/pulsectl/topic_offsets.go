@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -48,7 +49,7 @@ exact to the record.
 			var atGiven bool
 			if atGiven = cmd.Flags().Changed("at"); atGiven {
 				var err error
-				if moment, err = parseMoment("--at", at, time.Now()); err != nil {
+				if moment, err = operate.ParseMoment("--at", at, time.Now()); err != nil {
 					return err
 				}
 			}

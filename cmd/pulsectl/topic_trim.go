@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -32,7 +33,7 @@ PLACE is an offset, @TIME, the first message at or after it, or end, which leave
 		Args:              oneArgument("NAME"),
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			to, err := parsePlace("--before", keep, time.Now())
+			to, err := operate.ParsePlace("--before", keep, time.Now())
 			if err != nil {
 				return err
 			}
@@ -82,9 +83,9 @@ PLACE is an offset, @TIME, the first message at or after it, or end, which leave
 
 // offsetAt is the offset of a place in a partition: its end for a time that no record has reached.
 func (s *session) offsetAt(ctx context.Context, topic string, partition uint32,
-	at place) (offset int64, err error) {
-	if at.kind == placeOffset {
-		return at.offset, nil
+	at operate.Place) (offset int64, err error) {
+	if offset, is := at.Offset(); is {
+		return offset, nil
 	}
 	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
 		// The end first: what arrives in between is kept.
@@ -92,7 +93,7 @@ func (s *session) offsetAt(ctx context.Context, topic string, partition uint32,
 		if err != nil {
 			return err
 		}
-		found, err := a.ListOffsets(ctx, topic, at.spec())
+		found, err := a.ListOffsets(ctx, topic, at.Spec())
 		if err != nil {
 			return err
 		}

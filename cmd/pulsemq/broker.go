@@ -89,11 +89,13 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		}
 		return err
 	}
+	newNotifier().send("READY=1\nSTATUS=ready")
 	select {
 	case <-ctx.Done():
 	case <-b.node.Failed():
 	}
 	began := time.Now()
+	newNotifier().send("STOPPING=1")
 	log.Info("stopping")
 	if err := b.stop(); err != nil {
 		return err
@@ -112,6 +114,7 @@ func (b *broker) start(ctx context.Context) error {
 	health := admin.NewHealth(b.alive)
 	metrics := newMetricsPage()
 	b.progress = newStartProgress(health, b.log)
+	go newNotifier().watch(ctx, health.Progress, b.alive)
 	admin := admin.New(admin.Options{Config: b.config.Admin, Metrics: metrics, Health: health,
 		Log: b.log, Settings: b.config.List(nil), Guard: b.security.guard()})
 	if err := admin.Start(); err != nil {
@@ -164,7 +167,7 @@ func (b *broker) start(ctx context.Context) error {
 		b.log.Warn("network.advertised-host is not set: clients are told the address at which they reach the broker, which is wrong behind a mapped port",
 			"host", b.config.Network.Host)
 	}
-	metrics.show(b.metrics(b.config.Metrics.PerTopic))
+	metrics.show(b.metrics(b.config.Metrics.PerTopic, sampleWait))
 	b.serveOperators(time.Since(began))
 	b.progress.ready(b.partitions)
 	if b.config.Log.Format == core.LogText && forPeople(os.Stderr, core.LogAuto) {
@@ -206,11 +209,11 @@ func (b *broker) alive() error {
 	return errors.Join(b.node.Err(), b.server.Alive())
 }
 
-func (b *broker) metrics(perTopic bool) *admin.Metrics {
+func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	var shards []admin.ShardSource
 	for i := range b.config.Broker.Shards {
 		shards = append(shards, &shardSamples{node: b.node, shard: i, choice: b.folder.Choice(),
-			clock: b.clock, scrub: b.config.Storage.ScrubInterval})
+			clock: b.clock, wait: wait, scrub: b.config.Storage.ScrubInterval})
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample,

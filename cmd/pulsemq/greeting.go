@@ -15,6 +15,7 @@ import (
 type greeting struct {
 	clients, admin string // addresses
 	kafka          string // that for clients of Kafka; empty when they are not served
+	console        bool
 	dataDir        string
 	journalBytes   core.Size
 	pulsectl       string // as it is called from here
@@ -24,7 +25,7 @@ type greeting struct {
 func newGreeting(c *core.Config, clients, admin, program string) greeting {
 	clients, admin = here(clients), here(admin)
 	g := greeting{clients: clients, admin: admin, dataDir: c.Storage.DataDir,
-		journalBytes: journalBytes(c), pulsectl: "pulsectl"}
+		journalBytes: journalBytes(c), pulsectl: "pulsectl", console: c.Admin.Console}
 	if absolute, err := filepath.Abs(g.dataDir); err == nil {
 		g.dataDir = absolute
 	}
@@ -56,9 +57,12 @@ func here(address string) string {
 }
 
 func (g greeting) String() string {
-	kafka := ""
+	more := ""
+	if g.console {
+		more = "\n  console   http://" + g.admin + "/"
+	}
 	if g.kafka != "" {
-		kafka = "\n  kafka     " + g.kafka
+		more += "\n  kafka     " + g.kafka
 	}
 	return fmt.Sprintf(`
 PulseMQ %s serves on %s
@@ -74,7 +78,7 @@ Try it in another terminal:
 
 Ctrl-C stops it.
 
-`, core.Version, g.clients, g.dataDir, g.journalBytes, g.admin, g.pulsectl, kafka)
+`, core.Version, g.clients, g.dataDir, g.journalBytes, g.admin, g.pulsectl, more)
 }
 
 // journalBytes is what the journals of all shards take on the disk, from the first start on.

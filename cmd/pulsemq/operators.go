@@ -1,18 +1,24 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin"
+	"github.com/pulsemq/pulsemq/admin/api"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // operators is what the broker keeps for those who run it.
 type operators struct {
 	events  admin.Events
 	monitor *admin.Monitor
+	api     *api.API
 	cancel  context.CancelFunc // ends what runs; nil before the broker serves
 	running sync.WaitGroup
 }
@@ -29,13 +35,43 @@ func (b *broker) serveOperators(startTime time.Duration) {
 	o := &b.operators
 	var ctx context.Context
 	ctx, o.cancel = context.WithCancel(context.Background())
-	sources := admin.MonitorSources{Config: b.config, Metrics: b.metrics(true), Server: b.server,
-		Events: &o.events, StartTime: startTime}
+	sources := admin.MonitorSources{Config: b.config, Metrics: b.metrics(true, historyWait),
+		Server: b.server, Events: &o.events, StartTime: startTime}
 	o.running.Go(func() { o.monitor.Run(ctx, sources) })
+
+	anonymous := core.AnonymousView
+	if b.admin.OnLoopback() {
+		anonymous = core.AnonymousAll
+	}
+	o.api = api.New(api.Options{Connect: b.connectAs, TraceURL: b.config.Admin.TraceURL,
+		Anonymous: cmp.Or(b.config.Admin.Anonymous, anonymous)})
+	b.admin.ServeAPI(o.api)
+}
+
+// connectAs opens a client of this broker for a caller of the API, at the port that all clients
+// use.
+func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Client, error) {
+	options := append(b.security.clientOptions(), pulsemq.ClientName("admin-api"),
+		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
+	switch required, given := b.security.Logins.Required(b.security.policy()),
+		login != (api.Login{}); {
+	case required && !given:
+		return nil, proto.CodeUnauthenticated.Errorf("log in with a user and secret, or a token")
+	case given && !required:
+		// The client would connect without proving it, and the caller be beyond admin.anonymous.
+		return nil, proto.CodeUnauthenticated.Errorf("this broker has no logins")
+	case login.User != "":
+		options = append(options, pulsemq.ClientUser(login.User, login.Secret))
+	case given:
+		options = append(options,
+			pulsemq.ClientToken(func(context.Context) (string, error) { return login.Token, nil }))
+	}
+	return pulsemq.Connect(ctx, here(addressOf(b.server.Addresses())), options...)
 }
 
 func (o *operators) stop() {
 	if o.cancel != nil {
+		o.api.Close()
 		o.cancel()
 		o.running.Wait()
 	}

@@ -18,6 +18,7 @@ type shardSamples struct {
 	shard  int
 	choice disk.Choice
 	clock  core.Clock
+	wait   time.Duration
 	scrub  time.Duration                  // storage.scrub-interval
 	last   atomic.Pointer[shard.Snapshot] // that this reader was given
 }
@@ -32,6 +33,9 @@ const (
 	// old one is shown.
 	sampleWait = 50 * time.Millisecond
 	samplePoll = time.Millisecond
+
+	// historyWait is longer: there an old snapshot would show as a pause and a burst.
+	historyWait = 2 * time.Second
 )
 
 // newest asks the shard for a snapshot and waits a moment for it: else each page
@@ -43,7 +47,7 @@ func (s *shardSamples) newest() *shard.Snapshot {
 	}
 	for began, pause := time.Now(), samplePoll; ; pause *= 2 {
 		snapshot, fresh := s.node.SnapshotSince(s.shard, asked)
-		if fresh || time.Since(began) > sampleWait {
+		if fresh || time.Since(began) > s.wait {
 			s.last.Store(snapshot)
 			return snapshot
 		}

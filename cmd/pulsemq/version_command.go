@@ -1,23 +1,46 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"runtime"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 func newVersion() *cobra.Command {
-	return &cobra.Command{
+	var output string
+	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), versionText())
-			return err
+			switch output {
+			case "json":
+				return json.NewEncoder(cmd.OutOrStdout()).Encode(thisBuild())
+			case "text":
+				_, err := fmt.Fprintln(cmd.OutOrStdout(), versionText())
+				return err
+			}
+			return fmt.Errorf("--output %q: allowed are text and json", output)
 		},
 	}
+	cmd.Flags().StringVarP(&output, "output", "o", "text",
+		"text, or json with the feature level, settings and commands that it knows")
+	return cmd
+}
+
+func thisBuild() report.Build {
+	b := report.Build{Version: core.Version, LevelMax: int(core.LevelNewest),
+		Settings: core.KeyNames(), Commands: map[string][2]uint8{}}
+	for _, c := range proto.Commands() {
+		b.Commands[c.Command.String()] = [2]uint8{c.VersionMin, c.VersionMax}
+	}
+	return b
 }
 
 func versionText() string {

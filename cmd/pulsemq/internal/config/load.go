@@ -2,6 +2,7 @@ package config
 
 import (
 	"net"
+	"os"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -48,6 +49,8 @@ func Load(s Sources, machine core.Machine) (*Loaded, core.Faults) {
 	}
 	gather(readAddress("--listen", s.Listen, "network.host", "network.port"))
 	gather(readAddress("--admin", s.Admin, "admin.host", "admin.port"))
+	host, _ := os.Hostname() // without one it does not end in a number
+	gather(nil, nodeIDFromHost(l.Settings, host))
 
 	var wrong core.Faults
 	if l.Config, wrong = core.ParseConfig(l.Settings, machine); wrong != nil {

@@ -1,8 +1,7 @@
-package main
+package operate
 
 import (
 	"errors"
-	"io"
 	"strings"
 	"testing"
 	"time"
@@ -34,20 +33,20 @@ func TestMoment(t *testing.T) {
 		"1700000000123456":          second.Add(123456 * time.Microsecond),
 		"1700000000123456789":       second.Add(123456789),
 	} {
-		got, err := parseMoment("--at", text, now)
+		got, err := ParseMoment("--at", text, now)
 		if err != nil || !got.Equal(want) {
 			t.Errorf("%q is %v (%v), want %v", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "@", "yesterday", "1h", "-", "-5", "+5", "17000000000.5",
 		"1700000000.1h", "1.5", "17000000001234567890", "2026-02-30", "31.01.2026", "01/02/2026"} {
-		if _, err := parseMoment("--at", text, now); !errors.As(err, &usageError{}) {
+		if _, err := ParseMoment("--at", text, now); !errors.As(err, &InputError{}) {
 			t.Errorf("%q: %v, want a usage error", text, err)
 		}
 	}
 	for _, text := range []string{"2026-01-31T12:00:00", "2026-01-31 12:00",
 		"2026-01-31 12:00:00.5"} {
-		if _, err := parseMoment("--at", text, now); !errors.As(err, &usageError{}) ||
+		if _, err := ParseMoment("--at", text, now); !errors.As(err, &InputError{}) ||
 			!strings.Contains(err.Error(), "time zone") {
 			t.Errorf("%q: %v, want a usage error that asks for the time zone", text, err)
 		}
@@ -68,70 +67,13 @@ func TestPlace(t *testing.T) {
 		"2023-11-14":           pulsemq.StartTime(time.UnixMilli(1_699_920_000_000)),
 		"2023-11-14T22:13:20Z": pulsemq.StartTime(time.Unix(1_700_000_000, 0)),
 	} {
-		if got, err := parsePlace("--from", text, now); err != nil || got.start() != want {
-			t.Errorf("%q is %v (%v), want %v", text, got.start(), err, want)
+		if got, err := ParsePlace("--from", text, now); err != nil || got.Start() != want {
+			t.Errorf("%q is %v (%v), want %v", text, got.Start(), err, want)
 		}
 	}
 	for _, text := range []string{"", "-1", "middle", "@", "1.5", "@middle"} {
-		if _, err := parsePlace("--from", text, now); !errors.As(err, &usageError{}) {
+		if _, err := ParsePlace("--from", text, now); !errors.As(err, &InputError{}) {
 			t.Errorf("%q: %v, want a usage error", text, err)
 		}
-	}
-}
-
-func TestLines(t *testing.T) {
-	long := strings.Repeat("x", 3<<20)
-	for input, want := range map[string][]string{
-		"":                          nil,
-		"\n":                        {""},
-		"a\nb":                      {"a", "b"},
-		"a\r\n\n\xff\n":             {"a\r", "", "\xff"},
-		long + "\n" + long + "\nz":  {long, long, "z"},
-		"short\n" + long + "\nlast": {"short", long, "last"},
-	} {
-		lines := newLineReader(strings.NewReader(input))
-		var got []string
-		for {
-			line, err := lines.next()
-			if err == io.EOF {
-				break
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			got = append(got, string(line))
-		}
-		if strings.Join(got, "|") != strings.Join(want, "|") || len(got) != len(want) ||
-			lines.number != len(want) {
-			t.Errorf("%d bytes of input make %d lines, want %d", len(input), len(got), len(want))
-		}
-	}
-}
-
-func TestFill(t *testing.T) {
-	f := produceFlags{topic: "t", input: inputLines, keySeparator: "::", separatorGiven: true,
-		nullValue: "NULL", nullGiven: true}
-	for _, c := range []struct {
-		line, key, value string
-		null             bool
-	}{
-		{"a::b::c", "a", "b::c", false},
-		{"::", "", "", false},
-		{"k::NULL", "k", "", true},
-	} {
-		m, err := f.template()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := f.fill(&m, []byte(c.line)); err != nil {
-			t.Fatal(err)
-		}
-		if string(m.Key) != c.key || m.Key == nil || string(m.Value) != c.value ||
-			(m.Value == nil) != c.null {
-			t.Errorf("%q becomes key %q value %q (null %v)", c.line, m.Key, m.Value, m.Value == nil)
-		}
-	}
-	if err := f.fill(&pulsemq.Message{}, []byte("no separator")); err == nil {
-		t.Error("a line without the separator is taken")
 	}
 }

@@ -1,0 +1,203 @@
+// Package api is the admin API: HTTP and JSON below /api/v1.
+//
+// It is a client of the broker like any other, with a connection for each login. So it has no way
+// into shards and no rights of its own, finds the leaders of a cluster by itself, and runs as well
+// in pulsectl console as in the broker. Its Go types are the source of docs/api/openapi.yaml and of
+// the console's types.
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"reflect"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Prefix begins every path.
+const Prefix = "/api/v1"
+
+const (
+	requestTime  = 45 * time.Second // above the longest wait for jobs
+	bodyBytesMax = 4 << 20
+
+	// requestsMax bounds the requests under way; readsMax those that go through records, which
+	// take memory and processor time of the broker's process.
+	requestsMax = 1024
+	readsMax    = 8
+)
+
+// Options makes an API.
+type Options struct {
+	// Connect opens a client with a caller's login, which is zero for a caller without one.
+	Connect func(context.Context, Login) (*pulsemq.Client, error)
+	// Anonymous bounds what callers without a login may do; the broker may allow them less.
+	Anonymous core.AnonymousAccess
+	// TraceURL is where the console links traces to, with {trace} for the id; "": nowhere.
+	TraceURL string
+}
+
+// API is the handler.
+type API struct {
+	options Options
+	handler http.Handler
+	routes  huma.API
+
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	callers                callers
+	sessions               sessions
+	replays                replays
+	requests, reads, tails limit
+}
+
+// New makes an API. It has to be closed.
+func New(o Options) *API {
+	a := &API{options: o, requests: make(limit, requestsMax), reads: make(limit, readsMax),
+		tails: make(limit, readsMax)}
+	a.ctx, a.cancel = context.WithCancel(context.Background())
+	a.callers.connect = o.Connect
+
+	config := huma.DefaultConfig("PulseMQ admin API", "1")
+	config.Info.Description = "Whatever destroys or moves something is a dry run without execute."
+	// Its page of docs would load scripts from the internet.
+	config.DocsPath, config.SchemasPath, config.CreateHooks = "", "", nil
+	config.OpenAPIPath = Prefix + "/openapi"
+	config.RejectUnknownQueryParameters = true
+	config.Components.SecuritySchemes = map[string]*huma.SecurityScheme{
+		"user": {Type: "http", Scheme: "basic"}, "token": {Type: "http", Scheme: "bearer"}}
+	config.Security = []map[string][]string{{}, {"user": {}}, {"token": {}}}
+	mux := http.NewServeMux()
+	a.routes, a.handler = humago.New(mux, config), http.NewCrossOriginProtection().Handler(mux)
+	a.brokerRoutes()
+	a.topicRoutes()
+	a.messageRoutes()
+	a.groupRoutes()
+	a.jobRoutes()
+	a.deadLetterRoutes()
+	a.sessionRoutes()
+	a.accessRoutes()
+	return a
+}
+
+// OpenAPI describes the routes.
+func (a *API) OpenAPI() *huma.OpenAPI { return a.routes.OpenAPI() }
+
+// exchange is the HTTP side of a request, for handlers that need more of it than their input.
+type exchange struct {
+	w http.ResponseWriter
+	r *http.Request
+}
+
+func exchangeOf(ctx context.Context) exchange { return ctx.Value(exchange{}).(exchange) }
+
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if err := a.requests.enter(); err != nil {
+		WriteProblem(w, err)
+		return
+	}
+	defer a.requests.leave()
+	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), exchange{}, exchange{w, r}))
+	defer cancel()
+	defer context.AfterFunc(a.ctx, cancel)()
+	a.handler.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// Close ends streams and replays, gives leased jobs back, and closes every client.
+func (a *API) Close() {
+	a.replays.mu.Lock() // none begins from here on
+	a.cancel()
+	a.replays.mu.Unlock()
+	a.running.Wait()
+	a.callers.close()
+}
+
+// What a route needs of a caller without a login.
+const (
+	view = core.AnonymousView
+	all  = core.AnonymousAll
+)
+
+// operation describes a route such as "GET /topics".
+func operation(pattern, id, summary string) huma.Operation {
+	method, path, _ := strings.Cut(pattern, " ")
+	return huma.Operation{Method: method, Path: Prefix + path, OperationID: id, Summary: summary,
+		Tags: []string{strings.Split(path, "/")[1]}, MaxBodyBytes: bodyBytesMax}
+}
+
+// register adds a route whose handler acts through its caller's client.
+func register[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
+	handle func(context.Context, *caller, *In) (*Out, error)) {
+	huma.Register(a.routes, op, func(ctx context.Context, in *In) (*Out, error) {
+		e := exchangeOf(ctx)
+		// The body has been read; a deadline that passed now would cancel the request.
+		_ = http.NewResponseController(e.w).SetReadDeadline(time.Time{})
+		ctx, cancel := context.WithTimeout(ctx, requestTime)
+		defer cancel()
+		c, err := a.admit(ctx, e.r, needs)
+		if err != nil {
+			return nil, problemOf(err)
+		}
+		defer c.release()
+		out, err := handle(ctx, c, in)
+		if err != nil {
+			return nil, problemOf(err)
+		}
+		return out, nil
+	})
+}
+
+// response is an answer with a body of JSON.
+type response[T any] struct {
+	Status int
+	Body   T
+}
+
+// route is register for the usual handler, which has one status when it succeeds.
+func route[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
+	handle func(context.Context, *caller, *In) (Out, error)) {
+	register(a, needs, op, func(ctx context.Context, c *caller, in *In) (*response[Out], error) {
+		body, err := handle(ctx, c, in)
+		return &response[Out]{cmp.Or(op.DefaultStatus, http.StatusOK), body}, err
+	})
+}
+
+// alsoAnswers documents another status with a body of type T.
+func alsoAnswers[T any](a *API, op huma.Operation, status int, mediaType string) huma.Operation {
+	describe := func(text, mediaType string, t reflect.Type) *huma.Response {
+		return &huma.Response{Description: text, Content: map[string]*huma.MediaType{
+			mediaType: {Schema: a.OpenAPI().Components.Schemas.Schema(t, true, "")}}}
+	}
+	op.Responses = map[string]*huma.Response{
+		strconv.Itoa(status): describe(http.StatusText(status), mediaType, reflect.TypeFor[T]()),
+		"default":            describe("Error", problemType, reflect.TypeFor[Problem]()),
+	}
+	return op
+}
+
+// limit bounds how many do something at a time. Nobody waits for it.
+type limit chan struct{}
+
+func (l limit) enter() error {
+	select {
+	case l <- struct{}{}:
+		return nil
+	default:
+		return pulsemq.ErrOverloaded.Errorf("%d such requests are under way; try again", cap(l))
+	}
+}
+
+func (l limit) leave() { <-l }

@@ -1,0 +1,114 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/admin/report"
+)
+
+// Health is the answer for scripts and probes.
+type Health struct {
+	Healthy  bool            `json:"healthy" doc:"No finding has the severity act."`
+	Findings []alarm.Finding `json:"findings"`
+}
+
+// Closed is a connection that was closed, or would be.
+type Closed struct {
+	Connection report.Connection `json:"connection"`
+	Executed   bool              `json:"executed"`
+}
+
+func (a *API) brokerRoutes() {
+	route(a, view, operation("GET /overview", "getOverview",
+		"Findings, and the figures of brokers, topics and groups"), getOverview)
+	register(a, view, alsoAnswers[Health](a, operation("GET /health", "getHealth",
+		"The findings; 503 when one needs action"), 503, "application/json"), getHealth)
+	route(a, view, operation("GET /history", "getHistory", "The recent past of series"), getHistory)
+	route(a, view, operation("GET /events", "listEvents",
+		"What was changed and what went wrong, the newest first"), listEvents)
+	route(a, view, operation("GET /brokers", "listBrokers", "List the brokers"), listBrokers)
+	route(a, view, operation("GET /brokers/{node}/settings", "listSettings",
+		"A broker's settings in effect"), listSettings)
+	route(a, view, operation("GET /brokers/{node}/restart", "checkRestart",
+		"Whether a broker can be restarted now"), checkRestart)
+	route(a, view, operation("GET /connections", "listConnections", "Who is connected"),
+		listConnections)
+	route(a, all, operation("DELETE /connections/{id}", "closeConnection", "Close a connection"),
+		closeConnection)
+}
+
+func getOverview(ctx context.Context, c *caller, _ *struct{}) (operate.Overview, error) {
+	return operate.GetOverview(ctx, c.Admin())
+}
+
+func getHealth(ctx context.Context, c *caller, _ *struct{}) (*response[Health], error) {
+	o, err := operate.GetOverview(ctx, c.Admin())
+	if alarm.Urgent(o.Findings) {
+		return &response[Health]{http.StatusServiceUnavailable, Health{false, o.Findings}}, err
+	}
+	return &response[Health]{http.StatusOK, Health{true, o.Findings}}, err
+}
+
+func getHistory(ctx context.Context, c *caller, in *struct {
+	Series  []string `query:"series,explode" required:"true" maxItems:"100" doc:"A metric, and behind a colon its topic or group: pulsemq_group_lag_seconds:billing."`
+	Seconds int      `query:"seconds" default:"600" minimum:"1" maximum:"86400"`
+	Node    uint32   `query:"node" doc:"One broker in place of all together."`
+}) (report.History, error) {
+	return operate.GetHistory(ctx, c.Admin(), in.Node,
+		report.HistoryQuery{Series: in.Series, Seconds: in.Seconds})
+}
+
+func listEvents(ctx context.Context, c *caller, in *struct {
+	Limit int `query:"limit" default:"100" minimum:"1" maximum:"1000"`
+}) (List[report.Event], error) {
+	events, err := operate.ListEvents(ctx, c.Admin())
+	return listOf(events[:min(len(events), in.Limit)]), err
+}
+
+func listBrokers(ctx context.Context, c *caller, _ *struct{}) (List[report.Broker], error) {
+	o, err := operate.GetOverview(ctx, c.Admin())
+	return listOf(o.Brokers), err
+}
+
+func listSettings(ctx context.Context, c *caller, in *struct {
+	Node uint32 `path:"node"`
+}) (List[report.Setting], error) {
+	settings, err := operate.ListSettings(ctx, c.Admin())
+	if err == nil && settings[in.Node] == nil {
+		err = problemf(http.StatusNotFound, "no node %d answers", in.Node)
+	}
+	return listOf(settings[in.Node]), err
+}
+
+func checkRestart(ctx context.Context, c *caller, in *struct {
+	Node uint32 `path:"node"`
+}) (operate.Verdict, error) {
+	o, err := operate.GetOverview(ctx, c.Admin())
+	if err == nil && !slices.ContainsFunc(o.Brokers, func(b report.Broker) bool {
+		return b.Node == in.Node
+	}) {
+		err = problemf(http.StatusNotFound, "there is no node %d", in.Node)
+	}
+	return operate.CheckRestart(&o, in.Node), err
+}
+
+func listConnections(ctx context.Context, c *caller, in *struct {
+	Match string `query:"match" doc:"Only those with this in name, user, address or id."`
+	Topic string `query:"topic" doc:"Only those that have produced to it."`
+	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
+}) (report.Connections, error) {
+	return operate.ListConnections(ctx, c.Admin(),
+		report.ConnectionQuery{Text: in.Match, Topic: in.Topic, Limit: in.Limit})
+}
+
+func closeConnection(ctx context.Context, c *caller, in *struct {
+	ID      string `path:"id"`
+	Execute bool   `query:"execute"`
+}) (Closed, error) {
+	found, err := operate.CloseConnection(ctx, c.Admin(), in.ID, in.Execute)
+	return Closed{found, in.Execute}, err
+}

@@ -1,0 +1,216 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// GroupPath names the group of a route.
+type GroupPath struct {
+	Group string `path:"group"`
+}
+
+// ListedGroup is a group in short.
+type ListedGroup struct {
+	Name    string `json:"name"`
+	Kind    string `json:"kind" doc:"stream or queue."`
+	State   string `json:"state" doc:"empty, settled or moving."`
+	Members int    `json:"members"`
+}
+
+// Group is a group with its members and how far it has come.
+type Group struct {
+	Name       string           `json:"name"`
+	Kind       string           `json:"kind"`
+	State      string           `json:"state"`
+	Lag        int64            `json:"lag"`
+	Members    []Member         `json:"members"`
+	Partitions []GroupPartition `json:"partitions"`
+	Queue      *Queue           `json:"queue,omitempty"`
+}
+
+// Member is one of a Group.
+type Member struct {
+	ID           string  `json:"id"`
+	Client       string  `json:"client"`
+	Address      string  `json:"address"`
+	Partitions   int     `json:"partitions"`
+	HeardSeconds float64 `json:"heard_seconds"`
+}
+
+// GroupPartition is how far a Group has come in a partition.
+type GroupPartition struct {
+	Topic     string `json:"topic"`
+	Partition uint32 `json:"partition"`
+	Committed int64  `json:"committed" doc:"-1: nothing."`
+	End       int64  `json:"end"`
+	Lag       int64  `json:"lag"`
+	Error     string `json:"error,omitempty"`
+}
+
+// Queue counts the records of a queue group by their state.
+type Queue struct {
+	Available uint64    `json:"available"`
+	Leased    uint64    `json:"leased"`
+	Delayed   uint64    `json:"delayed"`
+	Dying     uint64    `json:"dying"`
+	Dead      uint64    `json:"dead"`
+	Blockers  []Blocker `json:"blockers" doc:"The oldest records that are not settled."`
+}
+
+// Blocker is a record that is not settled.
+type Blocker struct {
+	Topic     string `json:"topic"`
+	Partition uint32 `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Attempt   int    `json:"attempt"`
+	State     string `json:"state"`
+	Member    string `json:"member,omitempty"`
+	Reason    string `json:"reason,omitempty"`
+}
+
+// Seek says where a group goes on.
+type Seek struct {
+	Topic     string  `json:"topic"`
+	Partition *uint32 `json:"partition,omitempty" doc:"One in place of all."`
+	To        string  `json:"to,omitempty" doc:"start, end, an offset, or a time such as -1h."`
+	Shift     int64   `json:"shift,omitempty" doc:"In place of to: by so many offsets."`
+	Force     bool    `json:"force,omitempty" doc:"Remove the members; else there must be none."`
+	Execute   bool    `json:"execute,omitempty"`
+}
+
+// Confirmation turns a dry run into the change.
+type Confirmation struct {
+	Execute bool `json:"execute,omitempty"`
+}
+
+func (a *API) groupRoutes() {
+	route(a, view, operation("GET /groups", "listGroups", "List the groups"), listGroups)
+	route(a, view, operation("GET /groups/{group}", "getGroup", "Describe a group"), getGroup)
+	route(a, all, operation("DELETE /groups/{group}", "deleteGroup",
+		"Delete a group without members"), deleteGroup)
+	route(a, all, operation("POST /groups/{group}/seek", "seekGroup",
+		"Set how far a group has come"), seekGroup)
+	route(a, all, operation("POST /groups/{group}/discard", "discardDead",
+		"Take the dead records out of a queue group"), discardDead)
+}
+
+func listGroups(ctx context.Context, c *caller, in *Paging) (List[ListedGroup], error) {
+	var items []ListedGroup
+	for g, err := range c.Admin().ListGroups(ctx) {
+		if err != nil {
+			return List[ListedGroup]{}, err
+		}
+		items = append(items, ListedGroup{g.Group, g.Kind.String(), g.State.String(), g.Members})
+	}
+	return pageOf(in, items, func(g ListedGroup) string { return g.Name }), nil
+}
+
+func getGroup(ctx context.Context, c *caller, in *GroupPath) (Group, error) {
+	d, err := c.Admin().DescribeGroup(ctx, in.Group)
+	if err != nil {
+		return Group{}, err
+	}
+	g := Group{Name: in.Group, Kind: d.Kind.String(), State: d.State.String(), Members: []Member{},
+		Partitions: []GroupPartition{}}
+	for _, m := range d.Members {
+		g.Members = append(g.Members,
+			Member{m.ID, m.ClientName, m.Host, len(m.Partitions), m.Heard.Seconds()})
+	}
+	offsets, err := c.Admin().GroupOffsets(ctx, in.Group)
+	for _, o := range offsets {
+		g.Lag += o.Lag()
+		g.Partitions = append(g.Partitions, GroupPartition{o.Topic, o.Partition, o.Committed,
+			o.HighWatermark, o.Lag(), textOf(o.Err)})
+	}
+	slices.SortFunc(g.Partitions, func(a, b GroupPartition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	if err == nil && d.Kind == pulsemq.GroupQueue {
+		g.Queue, err = getQueue(ctx, c, in.Group)
+	}
+	return g, err
+}
+
+func getQueue(ctx context.Context, c *caller, group string) (*Queue, error) {
+	q := &Queue{Blockers: []Blocker{}}
+	partitions, err := c.Admin().DescribeQueue(ctx, group)
+	for _, p := range partitions {
+		q.Available += p.Available
+		q.Leased += p.Leased
+		q.Delayed += p.Delayed
+		q.Dying += p.Dying
+		q.Dead += p.Dead
+		for _, b := range p.Blockers {
+			q.Blockers = append(q.Blockers, Blocker{p.Topic, p.Partition, b.Offset, b.Attempt,
+				b.State.String(), b.MemberID, b.Reason})
+		}
+	}
+	return q, err
+}
+
+func deleteGroup(ctx context.Context, c *caller, in *struct {
+	GroupPath
+	Execute bool `query:"execute"`
+}) (Effect, error) {
+	g, err := getGroup(ctx, c, &in.GroupPath)
+	switch {
+	case err != nil:
+	case len(g.Members) > 0:
+		err = pulsemq.ErrGroupNotEmpty.Errorf("group %q has members: stop them first", in.Group)
+	case in.Execute:
+		err = c.Admin().DeleteGroup(ctx, in.Group)
+	}
+	return Effect{Records: g.Lag, Executed: in.Execute}, err
+}
+
+func seekGroup(ctx context.Context, c *caller, in *struct {
+	GroupPath
+	Body Seek
+}) (Effect, error) {
+	b := &in.Body
+	seek := operate.Seek{Group: in.Group, Topic: b.Topic, Partition: chosen(b.Partition),
+		Shift: b.Shift, Force: b.Force, Execute: b.Execute}
+	if (b.To == "") == (b.Shift == 0) {
+		return Effect{}, operate.Inputf("give either to or shift")
+	}
+	if b.To != "" {
+		to, err := operate.ParsePlace("to", b.To, time.Now())
+		if err != nil {
+			return Effect{}, err
+		}
+		seek.To = &to
+	}
+	if _, err := c.Admin().DescribeGroup(ctx, in.Group); err != nil {
+		return Effect{}, err
+	}
+	moves, err := seek.Run(ctx, c.Admin())
+	return Effect{operate.Distance(moves), moves, b.Execute}, err
+}
+
+func discardDead(ctx context.Context, c *caller, in *struct {
+	GroupPath
+	Body Confirmation
+}) (Effect, error) {
+	effect := Effect{Executed: in.Body.Execute}
+	if _, err := c.Admin().DescribeGroup(ctx, in.Group); err != nil {
+		return effect, err
+	}
+	partitions, err := c.Admin().DescribeQueue(ctx, in.Group)
+	for _, p := range partitions {
+		dead := int(p.Dead)
+		if err = p.Err; err == nil && dead > 0 && effect.Executed {
+			dead, err = c.Admin().DiscardDead(ctx, in.Group, p.Topic, p.Partition, p.LowOffset,
+				p.HighOffset)
+		}
+		if effect.Records += int64(dead); err != nil {
+			break
+		}
+	}
+	return effect, err
+}

@@ -1,0 +1,27 @@
+package api
+
+import (
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// CheckHost refuses requests for other hosts than IP addresses, localhost and the allowed names.
+// Without it any web page could reach a port on loopback, by having its own name resolve to
+// 127.0.0.1 (DNS rebinding).
+func CheckHost(allowed []string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host := (&url.URL{Host: r.Host}).Hostname()
+		is := func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), host) }
+		if _, err := netip.ParseAddr(host); err != nil && host != "" && !is("localhost") &&
+			!slices.ContainsFunc(allowed, is) {
+			WriteProblem(w, problemf(http.StatusForbidden,
+				"host %.100q: use an IP address or localhost, or add it to admin.allowed-hosts",
+				host))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

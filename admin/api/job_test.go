@@ -1,0 +1,125 @@
+package api
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+)
+
+func (u *user) lease(group, topic string, count int) (jobs []Job) {
+	u.Helper()
+	for len(jobs) < count {
+		more := decode[List[Job]](u, fmt.Sprintf(
+			`POST /groups/%s/lease {"topic":%q,"max":%d,"wait_seconds":30,"lease_seconds":600}`,
+			group, topic, count-len(jobs))).Items
+		if jobs = append(jobs, more...); len(more) == 0 {
+			u.Fatalf("%d of %d jobs have come", len(jobs), count)
+		}
+	}
+	return jobs
+}
+
+func settling(group string, job Job, outcome string) string {
+	return fmt.Sprintf(`POST /groups/%s/settle {"jobs":[{"receipt":%q,"outcome":%q,"reason":%q}]}`,
+		group, job.Receipt, outcome, *job.Text)
+}
+
+func TestJobsAreLeasedAndSettled(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t","settings":{"queue.backoff.ms":"1ms"}}`, "201")
+	u.expect(`POST /groups/g/lease {"topic":"typo"}`, "404")
+	u.produce("t", "a", "b", "c")
+	a := u.lease("g", "t", 1)[0]
+	u.expect(settling("other", a, "ack"), `409 .*LEASE_LOST`)
+	u.expect(settling("g", a, "extend"), "204")
+	u.expect(settling("g", a, "ack"), "204")
+	u.expect(settling("g", a, "ack"), `409 .*body.jobs\[0\]`)
+	u.expect("GET /groups/g", `200 .*"queue":{"available":2,"leased":0`) // none is leased ahead
+
+	two := u.lease("g", "t", 2)
+	u.expect(settling("g", two[0], "reject"), "204")
+	u.expect(settling("g", two[1], "release"), "204")
+	u.expect(`POST /groups/g/lease {"topic":"t","lease_seconds":1,"wait_seconds":30}`,
+		`200 .*"attempt":1,.*"value":"c"`)
+	again := u.lease("g", "t", 1)[0] // once that lease has run out
+	u.expect(settling("g", again, "nack"), "204")
+	if third := u.lease("g", "t", 1)[0]; again.Attempt != 2 || third.Attempt != 3 {
+		t.Errorf("attempts are %d and %d", again.Attempt, third.Attempt)
+	}
+	u.await("GET /health", `200 .*"g has given up records"`)
+	u.await("GET /topics/t/groups", `200 .*"backlog":0,`) // neither dead nor leased ones count
+	u.expect(`POST /groups/g/discard {}`, `200 {"records":1,"executed":false}`)
+	u.expect(`POST /groups/g/discard {"execute":true}`, `200 {"records":1,"executed":true}`)
+	u.expect(`POST /groups/g/discard {}`, `200 {"records":0,`)
+	u.expect("DELETE /groups/g", `409 .*GROUP_NOT_EMPTY`)
+}
+
+func TestARequestThatWaitedInVainKeepsNoJobFromOthers(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t","settings":{"queue.ack.timeout.ms":"1h"}}`, "201")
+	u.expect(`POST /groups/g/lease {"topic":"t","max":5,"wait_seconds":1}`, `200 {"items":\[\]}`)
+	u.produce("t", "a", "b")
+	for _, job := range u.with("Authorization", "Bearer another").lease("g", "t", 2) {
+		if job.Attempt != 1 {
+			t.Errorf("attempt %d", job.Attempt)
+		}
+		u.expect(settling("g", job, "ack"), "409") // the receipt is another caller's
+	}
+}
+
+func TestWorkersShareJobs(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t","partitions":4}`, "201")
+	u.produce("t", make([]string, 120)...)
+	var seen sync.Map
+	var workers sync.WaitGroup
+	for range 4 {
+		workers.Go(func() {
+			for range 10 {
+				for _, job := range u.lease("g", "t", 3) {
+					if _, twice := seen.LoadOrStore(*job.Key, true); twice {
+						t.Errorf("job %s has come twice", *job.Key)
+					}
+					u.expect(settling("g", job, "ack"), "204")
+				}
+			}
+		})
+	}
+	workers.Wait()
+	u.expect("GET /groups/g", `200 [^[]*"lag":0,`)
+}
+
+func TestDeadLettersAreReplayedByReasonAndOnce(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"dead"}`, "201")
+	u.expect(`POST /topics {"name":"t","settings":{"dead.letter.topic":"dead"}}`, "201")
+	u.produce("t", "no address", "too large", "no address")
+	for _, job := range u.lease("g", "t", 3) {
+		u.expect(settling("g", job, "reject"), "204")
+	}
+	u.await("GET /dead-letters", `200 .*"sources":\["t"\],"records":3`)
+	u.expect("GET /dead-letters/dead", `200 [^}]*"text":"no address","letters":2,.*"reasons":2`)
+	const replay = `POST /dead-letters/dead/replay {"filters":{"text":"no address"}`
+	u.expect(replay+"}", `200 .*"targets":\[{"topic":"t","records":2}\].*"executed":false`)
+	var id string
+	for _, sent := range []string{"2", "0"} {
+		id = decode[Replay](u, replay+`,"execute":true}`).ID
+		u.await("GET /replays/"+id, `200 .*"state":"done".*"records":`+sent+`,"targets"`)
+	}
+	u.with("Authorization", "Bearer another").expect("GET /replays/"+id, "404")
+	u.expect("GET /topics/t", `200 .*"records":5,`)
+
+	// Its place is a group like any other.
+	u.expect("GET /groups?match=dlq", `200 .*"name":"`+id)
+	u.expect(`POST /groups/`+id+`/seek {"topic":"dead","to":"start"}`, `200 .*"from":3,"to":0`)
+	u.expect(`POST /groups/`+id+`/seek {"topic":"dead","shift":-1,"execute":true}`,
+		`200 .*"from":3,"to":2`)
+	u.expect("DELETE /groups/"+id, `200 {"records":1,"executed":false}`)
+	u.expect("DELETE /groups/"+id+"?execute=true", "200")
+	u.expect(`POST /groups/`+id+`/seek {"topic":"dead","to":"end","execute":true}`, "404")
+
+	u.expect(`POST /dead-letters/t/purge {"execute":true}`, `404 .*is no dead-letter topic`)
+	u.expect(`POST /dead-letters/dead/purge {}`, `200 {"records":3,"executed":false}`)
+	u.expect(`POST /dead-letters/dead/purge {"execute":true}`, `200 {"records":3,`)
+	u.expect("GET /dead-letters/dead", `200 {"items":\[\]`)
+}

@@ -1,0 +1,32 @@
+package api
+
+import (
+	"slices"
+	"strings"
+)
+
+// List is the answer of routes that list something.
+type List[T any] struct {
+	Items []T    `json:"items"`
+	Next  string `json:"next,omitempty" doc:"Give it as after for the next page; absent on the last."`
+}
+
+func listOf[T any](items []T) List[T] { return List[T]{Items: append([]T{}, items...)} }
+
+// Paging chooses a page of a list that is sorted by name.
+type Paging struct {
+	Match string `query:"match" doc:"Only those with this in their name."`
+	After string `query:"after"`
+	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
+}
+
+func pageOf[T any](p *Paging, items []T, name func(T) string) List[T] {
+	items = slices.DeleteFunc(items, func(item T) bool {
+		return name(item) <= p.After || !strings.Contains(name(item), p.Match)
+	})
+	slices.SortFunc(items, func(a, b T) int { return strings.Compare(name(a), name(b)) })
+	if len(items) > p.Limit {
+		return List[T]{items[:p.Limit], name(items[p.Limit-1])}
+	}
+	return listOf(items)
+}

@@ -1,0 +1,184 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// Selection chooses records of a topic.
+type Selection struct {
+	TopicPath
+	Partition int64  `query:"partition" default:"-1" minimum:"-1" doc:"One in place of all."`
+	Filter    string `query:"filter" maxLength:"1000" doc:"Terms that must all hold: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."`
+}
+
+// NewMessage is a message to send.
+type NewMessage struct {
+	operate.Content
+	Partition *uint32 `json:"partition,omitempty" doc:"Without it the key chooses."`
+}
+
+// NewMessages are sent in their order.
+type NewMessages struct {
+	Messages []NewMessage `json:"messages" minItems:"1" maxItems:"1000"`
+}
+
+// Stored says where a message is.
+type Stored struct {
+	Partition  uint32 `json:"partition"`
+	Offset     int64  `json:"offset"`
+	Durability string `json:"durability"`
+}
+
+func (a *API) messageRoutes() {
+	route(a, all, operation("GET /topics/{topic}/messages", "searchMessages",
+		"Look through records, for about 2 s or 32 MiB in each answer"), a.search)
+	route(a, all, operation("POST /topics/{topic}/messages", "produce",
+		"Send messages; an error lists those that were not acknowledged"), produce)
+	register(a, all, alsoAnswers[string](a,
+		operation("GET /topics/{topic}/messages/{partition}/{offset}", "getValue",
+			"The whole value of a record, as it is"), 200, "application/octet-stream"), a.getValue)
+	register(a, all, alsoAnswers[operate.Arrivals](a, operation("GET /topics/{topic}/tail", "tail",
+		"What arrives, as server-sent events; an event named problem ends them"), 200,
+		"text/event-stream"), a.tail)
+}
+
+func (a *API) search(ctx context.Context, c *caller, in *struct {
+	Selection
+	From  string `query:"from" default:"end" doc:"From end it goes backwards; from start, an offset or a time forwards."`
+	After string `query:"after"`
+	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
+}) (operate.Found, error) {
+	from, fromErr := operate.ParsePlace("from", in.From, time.Now())
+	filter, filterErr := operate.ParseFilter(in.Filter)
+	if err := errors.Join(fromErr, filterErr); err != nil {
+		return operate.Found{}, err
+	}
+	if err := a.reads.enter(); err != nil {
+		return operate.Found{}, err
+	}
+	defer a.reads.leave()
+	s := operate.Search{Topic: in.Topic, Partition: in.Partition, From: from,
+		Backward: from == operate.End, Cursor: in.After, Filter: filter, Limit: in.Limit}
+	return s.Run(ctx, c.Client)
+}
+
+func produce(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Body NewMessages
+}) (List[Stored], error) {
+	messages := in.Body.Messages
+	producer, err := c.producer()
+	if err != nil {
+		return List[Stored]{}, err
+	}
+	stored, errs := make([]Stored, len(messages)), make([]error, len(messages))
+	var results sync.WaitGroup
+	for i := range messages {
+		results.Add(1)
+		done := func(r pulsemq.Result, err error) {
+			stored[i], errs[i] = Stored{r.Partition, r.Offset, r.Durability.String()}, err
+			results.Done()
+		}
+		m, err := messages[i].to(in.Topic)
+		if err == nil {
+			err = producer.SendAsync(ctx, m, done)
+		}
+		if err != nil {
+			done(pulsemq.Result{}, err)
+		}
+	}
+	results.Wait() // no longer than the producer's delivery timeout
+	return listOf(stored), partly("messages", errs)
+}
+
+func (n *NewMessage) to(topic string) (m *pulsemq.Message, err error) {
+	bytesOf := func(v operate.Value) []byte {
+		if v.Text != nil && v.Base64 != nil {
+			err = operate.Inputf("a key or value is given both as text and in Base64")
+		}
+		return v.Bytes()
+	}
+	m = &pulsemq.Message{Topic: topic, Value: bytesOf(n.Value),
+		Key: bytesOf(operate.Value{Text: n.Key, Base64: n.KeyBase64})}
+	for _, h := range n.Headers {
+		m.Headers = append(m.Headers, pulsemq.Header{Key: h.Key, Value: bytesOf(h.Value)})
+	}
+	if n.Partition != nil {
+		m.Partition = pulsemq.PartitionNumber(*n.Partition)
+	}
+	return m, err
+}
+
+func (a *API) getValue(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Partition uint32 `path:"partition"`
+	Offset    int64  `path:"offset" minimum:"0"`
+}) (*huma.StreamResponse, error) {
+	if err := a.reads.enter(); err != nil {
+		return nil, err
+	}
+	defer a.reads.leave()
+	r, err := operate.GetRecord(ctx, c.Client, in.Topic, in.Partition, in.Offset)
+	return &huma.StreamResponse{Body: func(h huma.Context) {
+		h.SetHeader("Content-Type", "application/octet-stream")
+		h.SetHeader("Content-Disposition", "attachment") // it may be a page with scripts
+		_, _ = h.BodyWriter().Write(r.Value)
+	}}, err
+}
+
+func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamResponse, error) {
+	filter, err := operate.ParseFilter(in.Filter)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.tails.enter(); err != nil {
+		return nil, err
+	}
+	t, err := operate.NewTail(ctx, c.Client, in.Topic, in.Partition, filter)
+	if err != nil {
+		a.tails.leave()
+		return nil, err
+	}
+	c.retain()
+	return &huma.StreamResponse{Body: func(h huma.Context) {
+		defer a.tails.leave()
+		defer c.release()
+		defer t.Close()
+		e := exchangeOf(ctx)
+		e.w.Header().Set("Content-Type", "text/event-stream")
+		arrived := operate.Arrivals{Items: []operate.Message{}}
+		for sendEvent(e.w, "message", arrived) == nil {
+			arrived, err = t.Next(h.Context())
+			if login, _ := a.loginOf(e.r); login.digest() != c.login {
+				err = problemf(http.StatusUnauthorized, "the session has ended")
+			}
+			if err != nil {
+				_ = sendEvent(e.w, "problem", problemOf(err))
+				return
+			}
+		}
+	}}, nil
+}
+
+// sendEvent gives each event its own time to be written: the server's is for whole answers.
+func sendEvent(w http.ResponseWriter, name string, data any) error {
+	encoded, err := json.Marshal(data)
+	if err != nil {
+		return err
+	}
+	stream := http.NewResponseController(w)
+	_ = stream.SetWriteDeadline(time.Now().Add(requestTime))
+	_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", name, encoded)
+	return errors.Join(err, stream.Flush())
+}

@@ -1,0 +1,148 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const problemType = "application/problem+json"
+
+// Problem is an error as RFC 9457 has it.
+type Problem struct {
+	Status int     `json:"status"`
+	Title  string  `json:"title"`
+	Detail string  `json:"detail"`
+	Code   string  `json:"code,omitempty" doc:"The protocol's code, such as UNKNOWN_TOPIC: docs/protocol/errors.md."`
+	Errors []Fault `json:"errors,omitempty"`
+}
+
+// Fault is what is wrong with one part of a request.
+type Fault struct {
+	Location string `json:"location" example:"body.messages[2]"`
+	Message  string `json:"message"`
+}
+
+func init() {
+	huma.DefaultArrayNullable = false
+	// The library's own errors repeat what was given, which may be a secret.
+	huma.NewError = func(status int, detail string, errs ...error) huma.StatusError {
+		p := problemf(status, "%s", detail)
+		for _, err := range errs {
+			if d, ok := errors.AsType[*huma.ErrorDetail](err); ok {
+				p.Errors = append(p.Errors, Fault{d.Location, d.Message})
+			}
+		}
+		return p
+	}
+}
+
+func problemf(status int, format string, args ...any) *Problem {
+	return &Problem{Status: status, Title: http.StatusText(status),
+		Detail: fmt.Sprintf(format, args...)}
+}
+
+func (p *Problem) Error() string { return p.Detail }
+
+// GetStatus is for huma.
+func (p *Problem) GetStatus() int { return p.Status }
+
+// ContentType is for huma.
+func (p *Problem) ContentType(string) string { return problemType }
+
+// GetHeaders is for huma.
+func (p *Problem) GetHeaders() http.Header {
+	switch p.Status {
+	case http.StatusServiceUnavailable:
+		return http.Header{"Retry-After": {"1"}}
+	case http.StatusUnauthorized: // Basic would have browsers ask in a window of their own
+		return http.Header{"Www-Authenticate": {`Bearer realm="PulseMQ"`}}
+	}
+	return nil
+}
+
+// WriteProblem answers a request with an error.
+func WriteProblem(w http.ResponseWriter, err error) {
+	p := problemOf(err)
+	maps.Copy(w.Header(), p.GetHeaders())
+	w.Header().Set("Content-Type", problemType)
+	w.WriteHeader(p.Status)
+	_ = json.NewEncoder(w).Encode(p) // a client that is gone needs no answer
+}
+
+// statuses are those of the codes that are neither retriable nor about a wrong value.
+var statuses = map[proto.Code]int{
+	proto.CodeUnauthenticated:   http.StatusUnauthorized,
+	proto.CodeNotAllowed:        http.StatusForbidden,
+	proto.CodeUnknownTopic:      http.StatusNotFound,
+	proto.CodeUnknownGroup:      http.StatusNotFound,
+	proto.CodeOffsetOutOfRange:  http.StatusNotFound,
+	proto.CodeTopicExists:       http.StatusConflict,
+	proto.CodeGroupNotEmpty:     http.StatusConflict,
+	proto.CodeGroupKindMismatch: http.StatusConflict,
+	proto.CodeLeaseLost:         http.StatusConflict,
+	proto.CodeBatchTooLarge:     http.StatusRequestEntityTooLarge,
+	proto.CodeStorageFull:       http.StatusInsufficientStorage,
+	proto.CodeInternal:          http.StatusInternalServerError,
+	proto.CodeCorruptRecord:     http.StatusInternalServerError,
+}
+
+func problemOf(err error) *Problem {
+	if p, is := errors.AsType[*Problem](err); is {
+		return p
+	}
+	code, coded := proto.CodeOf(err)
+	status := http.StatusInternalServerError
+	switch {
+	case coded && statuses[code] != 0:
+		status = statuses[code]
+	case pulsemq.Retriable(err), errors.Is(err, context.Canceled),
+		errors.Is(err, pulsemq.ErrClosed):
+		status = http.StatusServiceUnavailable
+	case coded, errors.As(err, &operate.InputError{}):
+		status = http.StatusUnprocessableEntity
+	case errors.Is(err, operate.ErrNoConnection), errors.Is(err, operate.ErrNoDeadLetters):
+		status = http.StatusNotFound
+	case errors.Is(err, context.DeadlineExceeded):
+		status = http.StatusGatewayTimeout
+	}
+	p := problemf(status, "%s", textOf(err))
+	if coded {
+		p.Code = code.String()
+	}
+	return p
+}
+
+// textOf is an error without the name of the client library; "" for none.
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	return strings.ReplaceAll(err.Error(), "pulsemq: ", "")
+}
+
+// partly is the problem of a request with a list of which some items failed; nil when none did.
+func partly(list string, errs []error) error {
+	first := cmp.Or(errs...)
+	if first == nil {
+		return nil
+	}
+	p := problemOf(first)
+	for i, err := range errs {
+		if err != nil {
+			p.Errors = append(p.Errors, Fault{fmt.Sprintf("body.%s[%d]", list, i), textOf(err)})
+		}
+	}
+	return p
+}

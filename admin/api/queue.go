@@ -1,0 +1,166 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// Bounds for each caller.
+const (
+	queueMembersMax = 64
+	heldJobsMax     = 10_000
+
+	// memberIdleTime is how long a member without jobs and requests stays in its group.
+	memberIdleTime = 30 * time.Second
+)
+
+// queues stands in for workers that speak HTTP, which have no connection that could be a member of
+// a group. A member leases only what a request waits for, and keeps each lease alive for as long as
+// the worker has asked.
+type queues struct {
+	mu      sync.Mutex
+	members map[queueKey]*queueMember
+	held    map[string]*heldJob // by receipt
+}
+
+type queueKey struct{ group, topic string }
+
+type queueMember struct {
+	queueKey
+	caller   *caller
+	consumer *pulsemq.QueueConsumer
+	users    int // requests and held jobs; -1 once it has left
+	idle     *time.Timer
+}
+
+type heldJob struct {
+	member  *queueMember
+	message *pulsemq.QueueMessage
+	lease   time.Duration
+	expiry  *time.Timer
+}
+
+// joinQueue returns the caller's member of a group, which has to be released.
+func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, error) {
+	// A member would wait for a misspelt topic for ever.
+	if _, err := c.Admin().ListOffsets(ctx, key.topic, pulsemq.OffsetLatest(), 0); err != nil {
+		return nil, err
+	}
+	q := &c.queues
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	m := q.members[key]
+	switch {
+	case len(q.held) >= heldJobsMax:
+		return nil, pulsemq.ErrOverloaded.Errorf("%d jobs are leased: settle some", len(q.held))
+	case m != nil:
+		m.users++
+		return m, nil
+	case len(q.members) >= queueMembersMax:
+		return nil, pulsemq.ErrOverloaded.Errorf("one login leases from %d queues at most",
+			queueMembersMax)
+	case q.members == nil:
+		q.members, q.held = map[queueKey]*queueMember{}, map[string]*heldJob{}
+	}
+	consumer, err := c.NewQueueConsumer(key.group, pulsemq.QueueTopics(key.topic),
+		pulsemq.QueueOnDemand(), pulsemq.QueueHandleTimeout(7*24*time.Hour),
+		pulsemq.QueueOnError(func(*pulsemq.QueueMessage, error) {})) // settling tells
+	if err != nil {
+		return nil, operate.Inputf("%w", err)
+	}
+	c.retain()
+	m = &queueMember{queueKey: key, caller: c, consumer: consumer, users: 1}
+	m.idle = time.AfterFunc(memberIdleTime, m.leave)
+	q.members[key] = m
+	return m, nil
+}
+
+func (m *queueMember) release() {
+	q := &m.caller.queues
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch m.users--; {
+	case m.users > 0:
+	case q.members[m.queueKey] == m:
+		m.idle.Reset(memberIdleTime)
+	default:
+		m.idle.Reset(0)
+	}
+}
+
+// retire has the next request join anew, after an error that may be for good.
+func (m *queueMember) retire() {
+	q := &m.caller.queues
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	maps.DeleteFunc(q.members, func(_ queueKey, other *queueMember) bool { return other == m })
+}
+
+// leave ends a member that nothing uses.
+func (m *queueMember) leave() {
+	q := &m.caller.queues
+	q.mu.Lock()
+	unused := m.users == 0
+	if unused {
+		m.users = -1
+		maps.DeleteFunc(q.members, func(_ queueKey, other *queueMember) bool { return other == m })
+	}
+	q.mu.Unlock()
+	if unused {
+		ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+		defer cancel()
+		_ = m.consumer.Close(ctx) // else its session times out
+		m.caller.release()
+	}
+}
+
+// hold keeps a message until it is settled or its lease is over, and returns its receipt.
+func (m *queueMember) hold(message *pulsemq.QueueMessage, lease time.Duration) string {
+	q, receipt := &m.caller.queues, rand.Text()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	m.users++
+	q.held[receipt] = &heldJob{m, message, lease, time.AfterFunc(lease, func() {
+		q.settle(m.group, Outcome{Receipt: receipt, Outcome: "nack", Reason: "the lease ran out"})
+	})}
+	return receipt
+}
+
+// settle sends an outcome on its way; nil when the receipt is not one of a held job.
+func (q *queues) settle(group string, o Outcome) *pulsemq.QueueOutcome {
+	seconds := time.Duration(o.Seconds) * time.Second
+	q.mu.Lock()
+	job := q.held[o.Receipt]
+	if job == nil || job.member.group != group {
+		q.mu.Unlock()
+		return nil
+	}
+	if running := job.expiry.Stop(); o.Outcome == "extend" {
+		defer q.mu.Unlock()
+		if !running {
+			return nil
+		}
+		job.lease = cmp.Or(seconds, job.lease)
+		job.expiry.Reset(job.lease)
+		return job.message.Extend(0)
+	}
+	delete(q.held, o.Receipt)
+	q.mu.Unlock()
+	defer job.member.release()
+	switch o.Outcome {
+	case "ack":
+		return job.message.Ack()
+	case "reject":
+		return job.message.Reject(o.Reason)
+	case "release":
+		return job.message.Release()
+	}
+	return job.message.Nack(seconds, o.Reason)
+}

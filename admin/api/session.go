@@ -1,0 +1,129 @@
+package api
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+)
+
+const (
+	sessionTime = 12 * time.Hour
+	sessionsMax = 1024
+)
+
+// sessions keep the logins of browsers in memory, so that no page has to keep a secret.
+type sessions struct {
+	mu       sync.Mutex
+	byCookie map[digest]session
+}
+
+type session struct {
+	login Login
+	ends  time.Time
+}
+
+// Session is what the console has to know before it shows anything.
+type Session struct {
+	LoggedIn bool   `json:"logged_in"`
+	User     string `json:"user,omitempty"`
+	ViewOnly bool   `json:"view_only" doc:"Without a login this port shows no messages and changes nothing."`
+	TraceURL string `json:"trace_url,omitempty"`
+}
+
+func (a *API) sessionRoutes() {
+	route(a, view, operation("GET /session", "getSession", "Who the caller is"),
+		func(ctx context.Context, c *caller, _ *struct{}) (Session, error) {
+			login, _ := a.loginOf(exchangeOf(ctx).r)
+			_, err := c.Admin().Brokers(ctx) // the login may have ended, or be required by now
+			anonymous := login == Login{}
+			return Session{LoggedIn: !anonymous, User: login.User, TraceURL: a.options.TraceURL,
+				ViewOnly: anonymous && a.options.Anonymous < all}, err
+		})
+	huma.Register(a.routes, operation("POST /session", "logIn", "Log a browser in for 12 hours"),
+		func(ctx context.Context, in *struct{ Body Login }) (*struct{}, error) {
+			if (in.Body.User == "") == (in.Body.Token == "") {
+				return nil, problemf(http.StatusUnprocessableEntity, "give either user or token")
+			}
+			ctx, cancel := context.WithTimeout(ctx, requestTime)
+			defer cancel()
+			c, err := a.callers.acquire(ctx, in.Body)
+			if err == nil {
+				_, err = c.Admin().Brokers(ctx) // its client may be from before the login ended
+				c.release()
+			}
+			if err != nil {
+				return nil, problemOf(err)
+			}
+			a.sessions.begin(exchangeOf(ctx), in.Body)
+			return nil, nil
+		})
+	huma.Register(a.routes, operation("DELETE /session", "logOut", "Log a browser out"),
+		func(ctx context.Context, _ *struct{}) (*struct{}, error) {
+			a.sessions.end(exchangeOf(ctx))
+			return nil, nil
+		})
+}
+
+// cookieFor is the session's cookie without its value. Browsers take __Host- over TLS only.
+func cookieFor(r *http.Request) *http.Cookie {
+	c := &http.Cookie{Name: "pulsemq", Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode}
+	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
+		c.Name, c.Secure = "__Host-pulsemq", true
+	}
+	return c
+}
+
+func cookieOf(r *http.Request) digest {
+	c, err := r.Cookie(cookieFor(r).Name)
+	if err != nil {
+		return digest{}
+	}
+	return sha256.Sum256([]byte(c.Value))
+}
+
+// find is the login of a request's session; zero without one.
+func (s *sessions) find(r *http.Request) Login {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if found := s.byCookie[cookieOf(r)]; time.Now().Before(found.ends) {
+		return found.login
+	}
+	return Login{}
+}
+
+// begin makes a session. When there are too many, the oldest one ends.
+func (s *sessions) begin(e exchange, login Login) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byCookie == nil {
+		s.byCookie = map[digest]session{}
+	}
+	delete(s.byCookie, cookieOf(e.r))
+	maps.DeleteFunc(s.byCookie, func(_ digest, one session) bool {
+		return time.Now().After(one.ends)
+	})
+	if len(s.byCookie) >= sessionsMax {
+		delete(s.byCookie, slices.MinFunc(slices.Collect(maps.Keys(s.byCookie)),
+			func(a, b digest) int { return s.byCookie[a].ends.Compare(s.byCookie[b].ends) }))
+	}
+	c := cookieFor(e.r)
+	c.Value, c.MaxAge = rand.Text()+rand.Text(), int(sessionTime.Seconds())
+	s.byCookie[sha256.Sum256([]byte(c.Value))] = session{login, time.Now().Add(sessionTime)}
+	http.SetCookie(e.w, c)
+}
+
+func (s *sessions) end(e exchange) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.byCookie, cookieOf(e.r))
+	c := cookieFor(e.r)
+	c.MaxAge = -1
+	http.SetCookie(e.w, c)
+}

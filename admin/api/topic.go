@@ -1,0 +1,209 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/admin/report"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// TopicPath names the topic of a route.
+type TopicPath struct {
+	Topic string `path:"topic"`
+}
+
+// ListedTopic is a topic in short.
+type ListedTopic struct {
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions"`
+}
+
+// Topic is a topic with its partitions and settings.
+type Topic struct {
+	Name       string         `json:"name"`
+	Replicas   uint16         `json:"replicas"`
+	Records    int64          `json:"records" doc:"Offsets between the partitions' starts and ends."`
+	SizeBytes  uint64         `json:"size_bytes"`
+	Partitions []Partition    `json:"partitions"`
+	Settings   []TopicSetting `json:"settings"`
+}
+
+// Partition is one of a Topic.
+type Partition struct {
+	Partition uint32    `json:"partition"`
+	Leader    uint32    `json:"leader"`
+	Replicas  []uint32  `json:"replicas,omitempty"`
+	Start     int64     `json:"start"`
+	End       int64     `json:"end"`
+	SizeBytes uint64    `json:"size_bytes"`
+	Verified  time.Time `json:"verified,omitzero" required:"false" doc:"What was sealed then has been read again since."`
+	Verifying bool      `json:"verifying,omitempty"`
+	Damages   []Damage  `json:"damages,omitempty"`
+	Error     string    `json:"error,omitempty" doc:"Why it cannot be asked."`
+}
+
+// Damage is a range of records that the disk has lost.
+type Damage struct {
+	Base int64  `json:"base"`
+	Next int64  `json:"next"`
+	Text string `json:"text"`
+}
+
+// TopicSetting is a setting of a Topic.
+type TopicSetting struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+	Own   bool   `json:"own" doc:"Set on the topic, and not the broker's default."`
+	Doc   string `json:"doc"`
+}
+
+// NewTopic is a topic to create.
+type NewTopic struct {
+	Name       string            `json:"name"`
+	Partitions uint32            `json:"partitions,omitempty"`
+	Replicas   uint16            `json:"replicas,omitempty"`
+	Settings   map[string]string `json:"settings,omitempty"`
+}
+
+// TopicChange is what to change of a topic: all of it, or nothing.
+type TopicChange struct {
+	Partitions uint32            `json:"partitions,omitempty" doc:"More than it has."`
+	Set        map[string]string `json:"set,omitempty"`
+	Unset      []string          `json:"unset,omitempty"`
+}
+
+// Trim says which records to delete.
+type Trim struct {
+	Before    string  `json:"before" doc:"The first record to keep: an offset, a time such as -1h or 2026-01-31T12:00:00Z, or end."`
+	Partition *uint32 `json:"partition,omitempty" doc:"One in place of all."`
+	Execute   bool    `json:"execute,omitempty"`
+}
+
+// Effect is what a change has done, or would do.
+type Effect struct {
+	Records  int64          `json:"records" doc:"That are deleted or passed over; negative: read again."`
+	Moves    []operate.Move `json:"moves,omitempty"`
+	Executed bool           `json:"executed"`
+}
+
+func (a *API) topicRoutes() {
+	create := operation("POST /topics", "createTopic", "Create a topic")
+	create.DefaultStatus = http.StatusCreated
+	route(a, view, operation("GET /topics", "listTopics", "List the topics"), listTopics)
+	route(a, all, create, createTopic)
+	route(a, view, operation("GET /topics/{topic}", "getTopic", "Describe a topic"), getTopic)
+	route(a, all, operation("PATCH /topics/{topic}", "alterTopic",
+		"Change settings or add partitions"), alterTopic)
+	route(a, all, operation("DELETE /topics/{topic}", "deleteTopic",
+		"Delete a topic with its records"), deleteTopic)
+	route(a, view, operation("GET /topics/{topic}/groups", "listReaders", "Who reads a topic"),
+		listReaders)
+	route(a, all, operation("POST /topics/{topic}/trim", "trimTopic", "Delete old records"),
+		trimTopic)
+	route(a, all, operation("POST /topics/{topic}/verify", "verifyTopic",
+		"Have the stored records read again"), verifyTopic)
+}
+
+func listTopics(ctx context.Context, c *caller, in *Paging) (List[ListedTopic], error) {
+	var items []ListedTopic
+	topics, err := c.Admin().ListTopics(ctx)
+	for _, t := range topics {
+		if !operate.Internal(t.Name) {
+			items = append(items, ListedTopic{t.Name, len(t.Partitions)})
+		}
+	}
+	return pageOf(in, items, func(t ListedTopic) string { return t.Name }), err
+}
+
+func getTopic(ctx context.Context, c *caller, in *TopicPath) (Topic, error) {
+	d, err := c.Admin().DescribeTopic(ctx, in.Topic)
+	t := Topic{Name: d.Name, Replicas: d.Replicas}
+	for _, p := range d.Partitions {
+		one := Partition{Partition: p.Number, Leader: p.Leader, Replicas: p.Replicas,
+			Start: p.LogStartOffset, End: p.HighWatermark, SizeBytes: p.SizeBytes,
+			Error: textOf(p.Err)}
+		if s := p.Storage; s != nil {
+			one.Verified, one.Verifying = s.VerifiedSince.UTC(), s.Verifying
+			for _, damage := range s.Damages {
+				one.Damages = append(one.Damages, Damage{damage.Base, damage.Next, damage.Text})
+			}
+		}
+		t.Records += one.End - one.Start
+		t.SizeBytes += one.SizeBytes
+		t.Partitions = append(t.Partitions, one)
+	}
+	for _, s := range d.Config {
+		t.Settings = append(t.Settings,
+			TopicSetting{s.Key, s.Value, s.Source == pulsemq.ConfigSourceTopic, s.Doc})
+	}
+	return t, err
+}
+
+func createTopic(ctx context.Context, c *caller, in *struct{ Body NewTopic }) (ListedTopic, error) {
+	t, err := c.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: in.Body.Name,
+		Partitions: in.Body.Partitions, Replicas: in.Body.Replicas, Config: in.Body.Settings})
+	return ListedTopic{t.Name, int(t.Partitions)}, err
+}
+
+func alterTopic(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Body TopicChange
+}) (ListedTopic, error) {
+	partitions, err := c.Admin().AlterTopic(ctx, in.Topic,
+		pulsemq.TopicChange{Set: in.Body.Set, Unset: in.Body.Unset, Partitions: in.Body.Partitions})
+	return ListedTopic{in.Topic, int(partitions)}, err
+}
+
+func deleteTopic(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Execute bool `query:"execute"`
+}) (Effect, error) {
+	t, err := getTopic(ctx, c, &in.TopicPath)
+	if err == nil && in.Execute {
+		_, err = c.Admin().DeleteTopic(ctx, in.Topic)
+	}
+	return Effect{Records: t.Records, Executed: in.Execute}, err
+}
+
+func listReaders(ctx context.Context, c *caller, in *TopicPath) (List[report.GroupActivity],
+	error) {
+	if _, err := getTopic(ctx, c, in); err != nil {
+		return List[report.GroupActivity]{}, err
+	}
+	o, err := operate.GetOverview(ctx, c.Admin())
+	return listOf(slices.DeleteFunc(o.Groups, func(g report.GroupActivity) bool {
+		_, reads := g.Topics[in.Topic]
+		return !reads
+	})), err
+}
+
+func trimTopic(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Body Trim
+}) (Effect, error) {
+	before, err := operate.ParsePlace("before", in.Body.Before, time.Now())
+	if err != nil {
+		return Effect{}, err
+	}
+	moves, err := operate.Trim(ctx, c.Admin(), in.Topic, chosen(in.Body.Partition), before,
+		in.Body.Execute)
+	return Effect{operate.Distance(moves), moves, in.Body.Execute}, err
+}
+
+func verifyTopic(ctx context.Context, c *caller, in *TopicPath) (Topic, error) {
+	if _, err := c.Admin().VerifyTopic(ctx, in.Topic); err != nil {
+		return Topic{}, err
+	}
+	return getTopic(ctx, c, in)
+}
+
+func chosen(partition *uint32) int64 {
+	if partition == nil {
+		return operate.AllPartitions
+	}
+	return int64(*partition)
+}

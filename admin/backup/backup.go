@@ -1,0 +1,226 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// Job is a backup or a restore.
+type Job struct {
+	Client  *pulsemq.Client
+	Folder  string
+	Topics  []string      // none: all
+	Timeout time.Duration // of each step
+
+	// SkipDamaged has a backup go on behind records that the broker's disk has lost.
+	SkipDamaged bool
+
+	// Copied counts the records so far; any goroutine may read it.
+	Copied atomic.Int64
+}
+
+// within runs one step.
+func within[T any](ctx context.Context, j *Job, step func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
+	defer cancel()
+	return step(ctx)
+}
+
+// Backup adds to the folder what it does not have yet, up to where each partition ends now. With
+// an error it returns the topics that were completed.
+func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
+	if err := os.MkdirAll(j.Folder, 0o700); err != nil {
+		return nil, err
+	}
+	locked, err := lock(j.Folder)
+	if err != nil {
+		return nil, err
+	}
+	defer locked.Close()
+	m, err := readManifest(j.Folder)
+	if errors.Is(err, fs.ErrNotExist) {
+		m = &Manifest{Format: Format}
+		err = m.write(j.Folder)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// Places before ends: a restored group reads some records again, and misses none.
+	began := time.Now().UTC()
+	groups, err := j.groupsByTopic(ctx)
+	if err != nil {
+		return nil, err
+	}
+	topics, err := j.describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range topics {
+		t := m.topic(d.Name)
+		if t == nil {
+			t = &Topic{Name: d.Name, ID: d.ID.String()}
+			m.Topics = append(m.Topics, t)
+		}
+		t.Time, t.Groups = began, groups[d.ID]
+		s, err := j.backUpTopic(ctx, t, &d)
+		if err == nil {
+			err = m.write(j.Folder)
+		}
+		if err != nil {
+			return done, fmt.Errorf("topic %s: %w", d.Name, err)
+		}
+		done = append(done, s)
+	}
+	return done, nil
+}
+
+func (j *Job) describe(ctx context.Context) (topics []pulsemq.TopicDescription, err error) {
+	names := slices.Compact(slices.Sorted(slices.Values(j.Topics)))
+	if len(names) == 0 {
+		listed, err := within(ctx, j, j.Client.Admin().ListTopics)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range listed {
+			if !operate.Internal(t.Name) {
+				names = append(names, t.Name)
+			}
+		}
+	}
+	for _, name := range names {
+		d, err := within(ctx, j, func(ctx context.Context) (pulsemq.TopicDescription, error) {
+			return j.Client.Admin().DescribeTopic(ctx, name)
+		})
+		if err != nil {
+			return nil, err
+		}
+		topics = append(topics, d)
+	}
+	return topics, nil
+}
+
+func (j *Job) listGroups(ctx context.Context) (groups []pulsemq.GroupListing, err error) {
+	for g, err := range j.Client.Admin().ListGroups(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		groups = append(groups, g)
+	}
+	return groups, nil
+}
+
+func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, error) {
+	byTopic := map[pulsemq.TopicID][]Group{}
+	groups, err := within(ctx, j, j.listGroups)
+	for _, g := range groups {
+		offsets, err := within(ctx, j, func(ctx context.Context) ([]pulsemq.GroupOffset, error) {
+			return j.Client.Admin().GroupOffsets(ctx, g.Group)
+		})
+		committed := map[pulsemq.TopicID]map[uint32]int64{}
+		for _, o := range offsets {
+			if err = cmp.Or(err, o.Err); o.Committed < 0 {
+				continue
+			}
+			if committed[o.TopicID] == nil {
+				committed[o.TopicID] = map[uint32]int64{}
+				byTopic[o.TopicID] = append(byTopic[o.TopicID],
+					Group{g.Group, g.Kind == pulsemq.GroupQueue, committed[o.TopicID]})
+			}
+			committed[o.TopicID][o.Partition] = o.Committed
+		}
+		if err != nil {
+			return nil, fmt.Errorf("group %q: %w", g.Group, err)
+		}
+	}
+	return byTopic, err
+}
+
+func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescription) (Summary,
+	error) {
+	if t.ID != d.ID.String() {
+		return Summary{}, errors.New("the folder has another topic of this name: use a new folder")
+	}
+	t.Settings = map[string]string{}
+	for _, c := range d.Config {
+		if c.Source == pulsemq.ConfigSourceTopic {
+			t.Settings[c.Key] = c.Value
+		}
+	}
+	folder := filepath.Join(j.Folder, t.ID)
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return Summary{}, err
+	}
+	before, missed := t.summary().Records, int64(0)
+	for i, p := range d.Partitions {
+		if i == len(t.Partitions) {
+			t.Partitions = append(t.Partitions, Partition{Next: p.LogStartOffset})
+		}
+		w, err := newWriter(t.file(j.Folder, i), &t.Partitions[i])
+		if err != nil {
+			return Summary{}, err
+		}
+		n, err := j.copyPartition(ctx, w, d.Name, &p)
+		if err = errors.Join(err, w.close()); err != nil {
+			return Summary{}, fmt.Errorf("partition %d: %w", i, err)
+		}
+		missed += n
+		w.Next = p.HighWatermark
+	}
+	s := t.summary()
+	s.Copied, s.Missed = s.Records-before, missed
+	return s, syncFolder(folder)
+}
+
+// copyPartition returns how many offsets could not be read any more.
+func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
+	p *pulsemq.PartitionDescription) (missed int64, err error) {
+	switch {
+	case p.Err != nil, w.Next == p.HighWatermark:
+		return 0, p.Err
+	case w.Next > p.HighWatermark:
+		return 0, fmt.Errorf("it ends at %d and the backup at %d: use a new folder",
+			p.HighWatermark,
+			w.Next)
+	}
+	consumer, err := j.Client.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerReuse(),
+		pulsemq.ConsumerSkipCorrupt(j.SkipDamaged),
+		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest))
+	if err != nil {
+		return 0, err
+	}
+	defer consumer.Close()
+	from := max(w.Next, p.LogStartOffset)
+	_, err = within(ctx, j, func(ctx context.Context) (any, error) {
+		return nil, consumer.AssignPartition(ctx, topic, p.Number, pulsemq.StartOffset(from))
+	})
+	for missed = from - w.Next; err == nil; {
+		var records []pulsemq.Record
+		records, err = within(ctx, j, consumer.Poll)
+		if gap, is := errors.AsType[*pulsemq.PartitionError](err); is && !gap.Stopped &&
+			gap.Next > gap.Base {
+			missed, err = missed+gap.Next-gap.Base, nil
+		}
+		for i := 0; i < len(records) && err == nil; i++ {
+			if records[i].Offset >= p.HighWatermark {
+				return missed, nil
+			}
+			j.Copied.Add(1)
+			err = w.add(&records[i])
+		}
+	}
+	if errors.Is(err, pulsemq.ErrEndOfLog) {
+		err = nil
+	}
+	return missed, err
+}

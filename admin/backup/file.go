@@ -1,0 +1,119 @@
+package backup
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// What a batch holds at most, unless one record is larger.
+const (
+	batchBytes   = 256 << 10
+	batchRecords = 1000
+)
+
+// writer appends records to a partition's file.
+type writer struct {
+	*Partition
+	file    *os.File
+	builder proto.BatchBuilder
+	base    int64 // of the batch that is being built
+}
+
+// newWriter cuts off what a backup has written that did not end.
+func newWriter(name string, p *Partition) (*writer, error) {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	size, err := f.Seek(0, io.SeekEnd)
+	if err == nil && size < p.Bytes {
+		err = fmt.Errorf("%s has %d of its %d bytes: back up into a new folder", name, size,
+			p.Bytes)
+	}
+	if err == nil {
+		err = f.Truncate(p.Bytes)
+	}
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	w := &writer{Partition: p, file: f}
+	w.builder.Reset(proto.CodecZstd)
+	return w, nil
+}
+
+func (w *writer) add(r *pulsemq.Record) error {
+	record := proto.Record{Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
+	for _, h := range r.Headers {
+		record.Headers = append(record.Headers, proto.Header{Key: []byte(h.Key), Value: h.Value})
+	}
+	count := w.builder.Count()
+	if r.Offset != w.base+int64(count) || count == batchRecords ||
+		w.builder.BytesWith(&record) > batchBytes {
+		if err := w.flush(); err != nil {
+			return err
+		}
+		w.base = r.Offset
+	}
+	return w.builder.Append(&record)
+}
+
+func (w *writer) flush() error {
+	if w.builder.Count() == 0 {
+		return nil
+	}
+	batch, err := w.builder.Build()
+	if err != nil {
+		return err
+	}
+	batch.SetBaseOffset(w.base)
+	_, err = w.file.WriteAt(batch, w.Bytes)
+	w.Bytes += int64(len(batch))
+	w.Records += int64(batch.Count())
+	w.CRC = crc32.Update(w.CRC, crc32.IEEETable, batch)
+	w.BatchBytesMax = max(w.BatchBytesMax, len(batch))
+	w.builder.Reset(proto.CodecZstd)
+	return err
+}
+
+func (w *writer) close() error { return errors.Join(w.flush(), w.file.Sync(), w.file.Close()) }
+
+// readBatches passes on the batches of a partition's file, and fails when it is not whole.
+func readBatches(name string, p *Partition, each func(proto.Batch) error) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	in, sum := bufio.NewReader(f), uint32(0)
+	for at := int64(0); at < p.Bytes; {
+		head, _ := in.Peek(proto.BatchHeaderBytes) // what is too short is no batch below
+		size, _ := proto.BatchBytes(head)
+		data, err := io.ReadAll(io.LimitReader(in, min(size, int64(p.BatchBytesMax))))
+		if err != nil {
+			return err
+		}
+		batch, err := proto.ParseBatch(data)
+		if err == nil {
+			err = batch.ValidateCRC()
+		}
+		if err != nil {
+			return fmt.Errorf("%s is damaged at byte %d: %w", name, at, err)
+		}
+		at, sum = at+size, crc32.Update(sum, crc32.IEEETable, batch)
+		if err := each(batch); err != nil {
+			return err
+		}
+	}
+	if sum != p.CRC {
+		return fmt.Errorf("%s is damaged: its checksum is not the manifest's", name)
+	}
+	return nil
+}

@@ -1,0 +1,24 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// lock keeps other backups out of a folder until it is closed, or the process ends: Windows does
+// not remove a file that is open.
+func lock(folder string) (*os.File, error) {
+	name := filepath.Join(folder, "lock")
+	_ = os.Remove(name)
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		err = fmt.Errorf("another backup writes to %s", folder)
+	}
+	return f, err
+}
+
+// syncFolder does nothing: Windows has no call for it.
+func syncFolder(string) error { return nil }

@@ -1,0 +1,211 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	deadLetterKey = "dead.letter.topic"
+	pollTime      = 20 * time.Millisecond
+)
+
+// Verify reads all that the folder has of the job's topics. It needs no client.
+func (j *Job) Verify(ctx context.Context) (done []Summary, err error) {
+	topics, err := j.verified(ctx)
+	for _, t := range topics {
+		done = append(done, t.summary())
+	}
+	return done, err
+}
+
+func (j *Job) verified(ctx context.Context) ([]*Topic, error) {
+	m, err := readManifest(j.Folder)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range j.Topics {
+		if m.topic(name) == nil {
+			return nil, fmt.Errorf("%s has no topic %q", j.Folder, name)
+		}
+	}
+	topics := slices.DeleteFunc(m.Topics, func(t *Topic) bool {
+		return len(j.Topics) > 0 && !slices.Contains(j.Topics, t.Name)
+	})
+	for _, t := range topics {
+		for i := range t.Partitions {
+			err := readBatches(t.file(j.Folder, i), &t.Partitions[i],
+				func(proto.Batch) error { return ctx.Err() })
+			if err != nil {
+				return nil, fmt.Errorf("topic %s: %w", t.Name, err)
+			}
+		}
+	}
+	return topics, nil
+}
+
+// Restore makes the topics anew, with their records and their groups' places. Before it changes
+// anything it verifies the files, and that nothing is in the way. With an error it returns the
+// topics that were completed.
+func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
+	topics, err := j.verified(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// A dead-letter topic has to be there before a topic names it.
+	slices.SortStableFunc(topics, func(a, b *Topic) int {
+		return strings.Compare(a.Settings[deadLetterKey], b.Settings[deadLetterKey])
+	})
+	if err := j.checkRoom(ctx, topics); err != nil {
+		return nil, fmt.Errorf("nothing was restored: %w", err)
+	}
+	for _, t := range topics {
+		if err := j.restoreTopic(ctx, t); err != nil {
+			return done, fmt.Errorf("topic %s is not complete, delete it before you try again: %w",
+				t.Name, err)
+		}
+		s := t.summary()
+		s.Copied = s.Records
+		done = append(done, s)
+	}
+	return done, nil
+}
+
+func (j *Job) checkRoom(ctx context.Context, topics []*Topic) error {
+	existing, topicsErr := within(ctx, j, j.Client.Admin().ListTopics)
+	groups, groupsErr := within(ctx, j, j.listGroups)
+	if err := cmp.Or(topicsErr, groupsErr); err != nil {
+		return err
+	}
+	there := map[string]bool{}
+	for _, t := range existing {
+		there[t.Name] = true
+	}
+	for _, t := range topics {
+		if there[t.Name] {
+			return fmt.Errorf("topic %s exists: delete it, or name the others", t.Name)
+		}
+		there[t.Name] = true
+		if dead := t.Settings[deadLetterKey]; dead != "" && !there[dead] {
+			return fmt.Errorf("topic %s needs its dead-letter topic %s: restore or create that too",
+				t.Name, dead)
+		}
+		for _, g := range t.Groups {
+			if slices.ContainsFunc(groups, func(l pulsemq.GroupListing) bool {
+				return l.Group == g.Name && l.Members > 0
+			}) {
+				return fmt.Errorf("group %q has members: stop them first", g.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// loadingSettings are a topic's while it is filled: records keep their times, and none is refused
+// or dropped.
+func (t *Topic) loadingSettings() map[string]string {
+	largest := batchBytes
+	for _, p := range t.Partitions {
+		largest = max(largest, p.BatchBytesMax)
+	}
+	return map[string]string{"durability": "sync", "message.timestamp.type": "create",
+		"retention.ms": "unlimited", "retention.bytes": "unlimited",
+		"max.message.bytes": strconv.Itoa(largest)}
+}
+
+func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
+	settings, final := map[string]string{}, pulsemq.TopicChange{Set: map[string]string{}}
+	maps.Copy(settings, t.Settings)
+	for key, value := range t.loadingSettings() {
+		if own, has := t.Settings[key]; has {
+			final.Set[key] = own
+		} else {
+			final.Unset = append(final.Unset, key)
+		}
+		settings[key] = value
+	}
+	_, err := within(ctx, j, func(ctx context.Context) (any, error) {
+		return j.Client.Admin().CreateTopic(ctx,
+			pulsemq.TopicSpec{Name: t.Name, Partitions: uint32(len(t.Partitions)),
+				Config: settings})
+	})
+	for i := 0; i < len(t.Partitions) && err == nil; i++ {
+		err = j.restorePartition(ctx, t, uint32(i))
+	}
+	for i := 0; i < len(t.Groups) && err == nil; i++ {
+		err = j.restoreGroup(ctx, t.Name, t.Groups[i])
+	}
+	if err != nil {
+		return err
+	}
+	_, err = within(ctx, j, func(ctx context.Context) (any, error) {
+		return j.Client.Admin().AlterTopic(ctx, t.Name, final)
+	})
+	return err
+}
+
+// restorePartition also translates the groups' places. Offsets begin at 0 and have no gaps, so a
+// place becomes the number of records before it.
+func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) error {
+	places, next := make([]int64, len(t.Groups)), int64(0)
+	err := readBatches(t.file(j.Folder, int(number)), &t.Partitions[number],
+		func(b proto.Batch) error {
+			count := int64(b.Count())
+			for i, g := range t.Groups {
+				places[i] += min(max(g.Committed[number]-b.BaseOffset(), 0), count)
+			}
+			b.SetBaseOffset(0)
+			base, err := within(ctx, j, func(ctx context.Context) (int64, error) {
+				for ; ; time.Sleep(pollTime) {
+					// A batch that was stored twice by this shows in its offset.
+					base, err := j.Client.Admin().AppendBatch(ctx, t.Name, number, b)
+					if !pulsemq.Retriable(err) || errors.Is(err, pulsemq.ErrStorageFull) ||
+						ctx.Err() != nil {
+						return base, err
+					}
+				}
+			})
+			if err == nil && base != next {
+				err = fmt.Errorf("partition %d has records that the restore did not expect: stop producers",
+					number)
+			}
+			next += count
+			j.Copied.Add(count)
+			return err
+		})
+	for i, g := range t.Groups {
+		if _, has := g.Committed[number]; has {
+			g.Committed[number] = places[i]
+		}
+	}
+	return err
+}
+
+func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {
+	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
+	defer cancel()
+	if g.Queue { // a group has the kind of its first member; this one leases nothing
+		member, err := j.Client.NewQueueConsumer(g.Name, pulsemq.QueueTopics(topic),
+			pulsemq.QueueOnDemand())
+		if err != nil {
+			return err
+		}
+		for member.MemberID() == "" && ctx.Err() == nil {
+			time.Sleep(pollTime)
+		}
+		if err := cmp.Or(member.Close(ctx), ctx.Err()); err != nil {
+			return fmt.Errorf("join queue group %q: %w", g.Name, err)
+		}
+	}
+	return j.Client.Admin().SeekGroup(ctx, g.Name, topic, g.Committed, false)
+}

@@ -1,0 +1,19 @@
+// Writes dist/, which is committed so that building the broker needs Go alone. sources.sha256 lets
+// a Go test see that it was built from the sources beside it.
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { build } from "esbuild";
+
+await build({
+  entryPoints: ["src/main.ts", "src/style.css", "src/index.html", "src/icon.svg"],
+  loader: { ".html": "copy", ".svg": "copy" },
+  outdir: "dist",
+  bundle: true,
+  minify: true,
+  format: "esm",
+});
+
+const hash = createHash("sha256");
+const sources = readdirSync("src", { recursive: true }).filter((name) => name.includes("."));
+for (const name of sources.sort()) hash.update(readFileSync(`src/${name}`));
+writeFileSync("dist/sources.sha256", `${hash.digest("hex")}\n`);

@@ -1,0 +1,109 @@
+// The keyboard, and finding things by name.
+import { html, render } from "lit-html";
+import { call, ifAllowed } from "./api";
+import { close, show } from "./dialog";
+import { table } from "./parts";
+import { href } from "./state";
+import { reason } from "./words";
+
+export const sections: [key: string, title: string, path: string][] = [
+  ["o", "Overview", ""],
+  ["t", "Topics", "topics"],
+  ["g", "Groups", "groups"],
+  ["d", "Dead letters", "dead-letters"],
+  ["l", "Latency", "latency"],
+  ["c", "Clients", "clients"],
+  ["n", "Nodes", "nodes"],
+  ["e", "Events", "events"],
+  ["a", "Access", "access"],
+];
+
+export function help(): void {
+  const keys = [
+    ["/", "Find a topic, group or client"],
+    ["j k", "Next row, row before"],
+    ["Enter", "Open the row"],
+    ["c", "Copy the message's value"],
+    ...sections.map(([key, title]) => [`g ${key}`, title]),
+  ];
+  const rows = keys.map(([key, does]) => html`<dt><kbd>${key}</kbd></dt><dd>${does}</dd>`);
+  show({ title: "Keys", body: html`<dl class="pairs">${rows}</dl>` });
+}
+
+interface Match {
+  name: string;
+  kind: string;
+  to: string;
+}
+
+async function matches(match: string): Promise<Match[]> {
+  const query = { match, limit: 6 };
+  const [topics, groups, clients] = await Promise.all([
+    call("listTopics", query),
+    call("listGroups", query),
+    ifAllowed(call("listConnections", query)),
+  ]);
+  const names = [...new Set(clients?.items.map((c) => c.name))].filter((name) => name);
+  return [
+    ...topics.items.map(({ name }) => ({ name, kind: "topic", to: href(["topics", name]) })),
+    ...groups.items.map(({ name }) => ({ name, kind: "group", to: href(["groups", name]) })),
+    ...names.map((name) => ({ name, kind: "client", to: href(["clients"], { match: name }) })),
+  ];
+}
+
+export function find(): void {
+  const results = document.createElement("div");
+  const list = (found: Match[]): unknown =>
+    table(found, (m) => m.to, "Nothing has this in its name.", [
+      ["Name", (m) => html`<a href=${m.to} @click=${close}>${m.name}</a>`],
+      ["Kind", (m) => m.kind, "number"],
+    ]);
+  const typed = async (event: Event): Promise<void> => {
+    const input = event.target as HTMLInputElement;
+    const text = input.value;
+    const found = await matches(text).then(list, reason);
+    if (input.value === text) render(found, results);
+  };
+  show({
+    title: "Find a topic, group or client",
+    body: html`<label class="field">Part of its name
+      <input name="name" autocomplete="off" @input=${typed}></label>${results}`,
+    submit: [
+      "Open the first",
+      async (fields) => {
+        const [first] = await matches(fields("name"));
+        if (!first) throw new Error("There is nothing to open.");
+        location.hash = first.to;
+      },
+    ],
+  });
+}
+
+function moveFocus(by: number): void {
+  const rows = [...document.querySelectorAll("main :is(tbody tr, .findings li):has(a, button)")];
+  const at = rows.findIndex((row) => row.contains(document.activeElement));
+  rows[Math.max(0, at + by)]?.querySelector<HTMLElement>("a, button")?.focus();
+}
+
+const commands: Record<string, () => void> = {
+  "/": find,
+  "?": help,
+  j: () => moveFocus(1),
+  k: () => moveFocus(-1),
+  c: () => document.getElementById("copy")?.click(),
+};
+
+let afterG = false;
+
+export function onKey(event: KeyboardEvent): void {
+  const typing = (event.target as Element).closest("input, textarea, select, dialog[open]");
+  if (typing || event.ctrlKey || event.metaKey || event.altKey) return;
+  const section = afterG && sections.find(([key]) => key === event.key);
+  afterG = !afterG && event.key === "g";
+  if (section) {
+    location.hash = href([section[2]]);
+  } else if (event.key in commands) {
+    event.preventDefault();
+    commands[event.key]?.();
+  }
+}

@@ -1,0 +1,111 @@
+// Chooses the page by the address, and keeps it fresh.
+import { html, nothing, render } from "lit-html";
+import { keyed } from "lit-html/directives/keyed.js";
+import { call, ifAllowed, past, Refusal } from "./api";
+import { frame } from "./frame";
+import { onKey, sections } from "./keys";
+import { accessPage } from "./pages/access";
+import { clientsPage } from "./pages/clients";
+import { deadLettersPage } from "./pages/dead-letters";
+import { eventsPage } from "./pages/events";
+import { groupPage } from "./pages/group";
+import { groupsPage } from "./pages/groups";
+import { latencyPage } from "./pages/latency";
+import { loginView } from "./pages/login";
+import { nodesPage } from "./pages/nodes";
+import { overviewPage } from "./pages/overview";
+import { topicPage } from "./pages/topic";
+import { topicsPage } from "./pages/topics";
+import { headline } from "./parts";
+import { type Page, parseRoute, type Route, state, type View } from "./state";
+import { clock, reason } from "./words";
+
+const refreshMs = 2000;
+
+function pageOf(route: Route): Page {
+  const pages = new Map<string, (route: Route) => Page>([
+    ["", overviewPage],
+    ["topics", route.name ? topicPage : topicsPage],
+    ["groups", route.name ? groupPage : groupsPage],
+    ["dead-letters", deadLettersPage],
+    ["latency", latencyPage],
+    ["clients", clientsPage],
+    ["nodes", nodesPage],
+    ["events", eventsPage],
+    ["access", accessPage],
+  ]);
+  return (
+    pages.get(route.section)?.(route) ?? (async () => () => headline("There is no such page."))
+  );
+}
+
+let leaving = new AbortController();
+let route: Route;
+let page: Page;
+let shown: { view: View; at: number } | undefined;
+let problem: unknown;
+let live = true;
+let round = 0;
+let timer = 0;
+
+function content(): unknown {
+  if (problem instanceof Refusal && problem.status === 401) return loginView();
+  if (!shown) return problem ? headline("This cannot be shown.", reason(problem)) : nothing;
+  const notice = html`<p class="notice act" role="alert">
+    ${reason(problem)}. What you see is of ${clock(shown.at)}.</p>`;
+  return html`${problem ? notice : nothing}${shown.view()}`;
+}
+
+function draw(): void {
+  const all = frame(route.section, live, keyed(route, content()));
+  render(all, document.getElementById("console") as HTMLElement);
+}
+
+async function loadShared(): Promise<void> {
+  try {
+    state.session = await call("getSession", {});
+    [state.overview, state.pulse] = await Promise.all([
+      ifAllowed(call("getOverview", {})),
+      past(["messages_produced_total", "messages_consumed_total"], 600),
+    ]);
+    live = true;
+  } catch (error) {
+    live = false;
+    throw error;
+  }
+}
+
+/** Of rounds that overlap only the newest is shown. */
+async function update(shared = true): Promise<void> {
+  const mine = ++round;
+  clearTimeout(timer);
+  try {
+    if (shared || !live) await loadShared();
+    const view = await page();
+    if (mine === round) [shown, problem] = [{ view, at: Date.now() }, undefined];
+  } catch (error) {
+    if (mine === round) problem = error;
+  }
+  if (mine !== round) return;
+  if (!document.hidden) timer = setTimeout(update, refreshMs);
+  draw();
+}
+
+function navigate(): void {
+  leaving.abort();
+  leaving = new AbortController();
+  route = parseRoute(leaving.signal);
+  [page, shown, problem] = [pageOf(route), undefined, undefined];
+  const title = sections.find(([, , path]) => path === route.section)?.[1];
+  document.title = [route.name, title, "PulseMQ"].filter((part) => part).join(" · ");
+  draw();
+  document.querySelector("main")?.focus({ preventScroll: true });
+  update(!state.overview);
+}
+
+addEventListener("hashchange", navigate);
+addEventListener("keydown", onKey);
+addEventListener("redraw", draw);
+addEventListener("refresh", () => update());
+document.addEventListener("visibilitychange", () => update());
+navigate();

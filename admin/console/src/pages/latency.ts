@@ -1,0 +1,128 @@
+import { html, svg, type TemplateResult } from "lit-html";
+import { past } from "../api";
+import { bar, heatMap, spanChoice } from "../chart";
+import { columns, headline, section, table } from "../parts";
+import type { Broker, Stage, Thread } from "../schema";
+import { overview, type Page, state } from "../state";
+import { descending, percent, seconds } from "../words";
+
+/** Those of pulsemq_stage_seconds. */
+const bounds = [
+  1e-4,
+  2e-4,
+  5e-4,
+  0.001,
+  0.002,
+  0.005,
+  0.01,
+  0.02,
+  0.05,
+  0.1,
+  0.2,
+  0.5,
+  1,
+  2,
+  5,
+  10,
+  30,
+  Infinity,
+];
+
+const stageNames: Record<string, string> = {
+  produce: "produce, in all",
+  ring: "waiting for the shard",
+  write: "until written",
+  sync: "until on disk",
+  shard: "until it leaves the shard",
+  fetch: "fetch, with its wait",
+};
+
+/** Quantiles of several nodes cannot be added up: each stage is that of its slowest node. */
+export function slowestStages(brokers: Broker[]): Stage[] {
+  const all = descending(
+    brokers.flatMap((b) => b.stages),
+    (s) => s.p99,
+  );
+  return Object.keys(stageNames).flatMap((name) => all.find((s) => s.name === name) ?? []);
+}
+
+export function stageSection(stages: Stage[]): TemplateResult {
+  const title = `Where time goes${overview().brokers.length > 1 ? ", on the slowest node" : ""}`;
+  if (stages.length === 0)
+    return section(title, "", html`<p class="quiet">No requests lately.</p>`);
+  const low = Math.floor(Math.log10(Math.min(...stages.map((s) => s.p50))));
+  const high = Math.floor(Math.log10(Math.max(...stages.map((s) => s.p999)))) + 1;
+  const x = (s: number): number => ((Math.log10(s) - low) * 100) / (high - low);
+  const decades = Array.from({ length: high - low + 1 }, (_, i) => Number(`1e${low + i}`));
+  const said = (s: Stage): string =>
+    `${stageNames[s.name]}: half within ${seconds(s.p50)}, 99 % within ${seconds(s.p99)}`;
+  const decade = (s: number): unknown => svg`<line x1="${x(s)}%" x2="${x(s)}%" y2="100%" />
+    <text x="${x(s)}%" y="-6" text-anchor="middle">${seconds(s)}</text>`;
+  const stage = (s: Stage, i: number): unknown => svg`<g transform="translate(0 ${14 + i * 27})">
+    <title>${said(s)}</title><text x="-170" dy="4">${stageNames[s.name]}</text>
+    <line class="axis" x1="${x(s.p50)}%" x2="${x(s.p999)}%" stroke-width="3" />
+    <rect x="${x(s.p99)}%" y="-6" width="2.5" height="12" />
+    <circle class=${s.name === "fetch" ? "out" : "in"} cx="${x(s.p50)}%" r="4.5" /></g>`;
+  return section(
+    title,
+    "● half, ▮ 99 %, line to 99.9 %",
+    html`<svg class="chart stages" height=${stages.length * 27} role="img"
+      aria-label=${stages.map(said).join("; ")}>${decades.map(decade)}${stages.map(stage)}</svg>`,
+  );
+}
+
+export function threadSection(threads: Thread[]): TemplateResult {
+  return section(
+    "How busy threads are",
+    "in the last 10 s",
+    table(threads, (t) => t.name, "", [
+      ["Thread", (t) => t.name],
+      ["Busy", (t) => percent(t.busy), "number"],
+      ["(Share)", (t) => bar(t.busy, "in")],
+    ]),
+  );
+}
+
+function verdict(stages: Stage[], threads: Thread[]): TemplateResult {
+  const [produce, ring, sync] = ["produce", "ring", "sync"].map((name) =>
+    stages.find((s) => s.name === name),
+  );
+  if (!produce) return headline("Nothing has been produced lately.");
+  const facts = `Half of the produce requests are answered within ${seconds(produce.p50)}, 99 % within ${seconds(produce.p99)}.`;
+  const busy = threads.find((t) => t.busy > 0.85);
+  if (busy) return headline(`The processor sets the pace: ${busy.name} hardly rests.`, facts);
+  if (ring && ring.p50 > produce.p50 / 2) return headline("Requests wait for their shard.", facts);
+  if (sync && sync.p50 > produce.p50 / 2) {
+    const slowest = overview().brokers.length > 1 ? "Disks and replication set" : "The disk sets";
+    return headline(`${slowest} the pace.`, facts);
+  }
+  return headline("No one stage sets the pace.", facts);
+}
+
+export function latencyPage(): Page {
+  const buckets = (stage: string): string[] =>
+    bounds.map((b) => `stage_seconds_bucket:${stage}/${b === Infinity ? "+Inf" : b}`);
+  return async () => {
+    const { brokers } = overview();
+    const [produce, sync] = await Promise.all([
+      past(buckets("produce"), state.span),
+      past(buckets("sync"), state.span),
+    ]);
+    const stages = slowestStages(brokers);
+    const threads = brokers.flatMap((b) =>
+      b.threads.map((t) =>
+        brokers.length > 1 ? { ...t, name: `${t.name} of node ${b.node}` } : t,
+      ),
+    );
+    return () => html`${verdict(stages, threads)}
+      ${columns(
+        section(
+          "Time to acknowledge",
+          "stronger is more requests",
+          heatMap("Produce", produce, bounds),
+        ),
+        section("Time until on disk", spanChoice(), heatMap("Sync", sync, bounds)),
+      )}
+      ${columns(stageSection(stages), threadSection(threads))}`;
+  };
+}

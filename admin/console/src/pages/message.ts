@@ -1,0 +1,87 @@
+// One message, beside the list.
+import { html, nothing, type TemplateResult } from "lit-html";
+import { url } from "../api";
+import { code } from "../parts";
+import type { Message } from "../schema";
+import { redraw, state } from "../state";
+import { bytes } from "../words";
+
+let form = "JSON";
+
+export function place(m: Message): string {
+  return `${m.partition}@${m.offset}`;
+}
+
+/** Bytes on one line. Null, empty and binary ones are told apart. */
+export function brief(text?: string, base64?: string, most = 300): TemplateResult {
+  if (text) return code(text.length > most ? `${text.slice(0, most)}…` : text);
+  if (base64) return html`<small>Base64</small> ${brief(base64, undefined, most)}`;
+  return html`<small>${text === "" ? "empty" : "null"}</small>`;
+}
+
+/** Indents JSON without parsing its numbers, which would round those above 2^53. */
+function indented(text: string): string | undefined {
+  try {
+    JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  let depth = 0;
+  const line = (by: number): string => {
+    depth += by;
+    return `\n${"  ".repeat(Math.min(depth, 20))}`;
+  };
+  return text.replace(/"(?:\\.|[^"\\])*"|\{\}|\[\]|[{}[\],:]|\s+/g, (token) => {
+    if (token === "{" || token === "[") return token + line(1);
+    if (token === "}" || token === "]") return line(-1) + token;
+    if (token === ",") return token + line(0);
+    return token === ":" ? ": " : token.trim();
+  });
+}
+
+function hex(m: Message): string {
+  const all = m.value_base64
+    ? Array.from(atob(m.value_base64), (c) => c.charCodeAt(0))
+    : [...new TextEncoder().encode(m.value)];
+  return all.map((b, i) => b.toString(16).padStart(2, "0") + (i % 16 === 15 ? "\n" : " ")).join("");
+}
+
+function traceLink(m: Message): unknown {
+  const parent = m.headers?.find((h) => h.key === "traceparent")?.value;
+  const id = parent?.match(/^[0-9a-f]{2}-([0-9a-f]{32})-/)?.[1];
+  const to = id && state.session?.trace_url?.replaceAll("{trace}", id);
+  return to ? html` · <a href=${to} target="_blank" rel="noreferrer">Open its trace</a>` : nothing;
+}
+
+export function messageDetail(topic: string, m: Message): TemplateResult {
+  const forms = Object.entries({
+    JSON: indented(m.value ?? ""),
+    Text: m.value,
+    Hex: hex(m),
+  }).filter(([, text]) => text);
+  const [current, text = ""] = forms.find(([name]) => name === form) ?? forms[0] ?? [];
+  const button = (name: string): TemplateResult => {
+    const choose = (): void => {
+      form = name;
+      redraw();
+    };
+    return html`<button class="plain" aria-pressed=${name === current} @click=${choose}>${name}</button>`;
+  };
+  const copy = (): Promise<void> => navigator.clipboard.writeText(m.value ?? text);
+  const whole = url("getValue", { topic, partition: m.partition, offset: m.offset });
+  return html`<section class="detail" aria-label="The chosen message">
+    <div class="row"><h2>${place(m)}</h2>
+      <span class="right quiet">${forms.map(([name]) => button(name))}
+        <button id="copy" class="plain" ?hidden=${!navigator.clipboard || m.cut} @click=${copy}>
+          Copy <kbd>c</kbd></button></span></div>
+    <dl class="pairs">
+      <dt>time</dt><dd>${code(m.time)}</dd>
+      <dt>key</dt><dd>${brief(m.key, m.key_base64)}</dd>
+      ${m.headers?.map((h) => html`<dt>${h.key}</dt><dd>${brief(h.value, h.value_base64, 1100)}</dd>`)}
+    </dl>
+    ${m.cut ? html`<p class="notice">Only the first 64 KiB are shown. All of it is stored.</p>` : nothing}
+    <pre>${text}</pre>
+    <small><a href=${whole} download="${topic}-${place(m)}">Download ${bytes(m.value_bytes)}</a>
+      ${traceLink(m)}</small>
+  </section>`;
+}

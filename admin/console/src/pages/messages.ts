@@ -1,0 +1,182 @@
+// Search and live tail. The query is part of the address, so that a search can be passed on.
+import { html, nothing, type TemplateResult } from "lit-html";
+import { call, url } from "../api";
+import { field, fieldsOf, show } from "../dialog";
+import { action, rowsMax, table } from "../parts";
+import type { Arrivals, Found, Message, Topic } from "../schema";
+import { href, type Route, redraw, type View } from "../state";
+import { clock, descending, exact, reason } from "../words";
+import { brief, messageDetail, place } from "./message";
+
+class Browser {
+  messages: Message[] = [];
+  chosen?: Message;
+  looked = 0;
+  found?: Found;
+  problem = "";
+  sampled = false;
+  stream?: EventSource;
+  private round = 0;
+
+  constructor(
+    readonly topic: string,
+    public query: { from: string; partition: string; filter: string },
+  ) {}
+
+  private get selection(): { topic: string; partition: number; filter: string } {
+    const { partition, filter } = this.query;
+    return { topic: this.topic, partition: Number(partition || -1), filter };
+  }
+
+  stop(): void {
+    this.round++;
+    this.stream?.close();
+    this.stream = undefined;
+  }
+
+  private reset(): void {
+    this.stop();
+    [this.messages, this.looked, this.problem, this.sampled] = [[], 0, "", false];
+    this.chosen = this.found = undefined;
+  }
+
+  async search(after?: string): Promise<void> {
+    if (!after) this.reset();
+    const mine = ++this.round;
+    const query = { ...this.selection, from: this.query.from, after, limit: 50 };
+    const found = await call("searchMessages", query).catch(reason);
+    if (mine !== this.round) return;
+    if (typeof found === "string") {
+      this.problem = found;
+    } else {
+      this.found = found;
+      this.looked += found.looked;
+      this.messages = [...this.messages, ...found.items].slice(-rowsMax);
+      this.chosen ??= found.items[0];
+    }
+    redraw();
+  }
+
+  follow(): void {
+    this.reset();
+    const end = (problem: string): void => {
+      this.stop();
+      this.problem = problem;
+      redraw();
+    };
+    this.stream = new EventSource(url("tail", this.selection));
+    this.stream.addEventListener("problem", (event) => end(JSON.parse(event.data).detail));
+    this.stream.onerror = () => end("The live tail was refused, or has been cut off.");
+    this.stream.onmessage = (event) => {
+      const arrived: Arrivals = JSON.parse(event.data);
+      const newest = descending(arrived.items.reverse(), (m) => Date.parse(m.time));
+      this.messages = [...newest, ...this.messages].slice(0, rowsMax);
+      this.looked += arrived.looked;
+      this.sampled ||= arrived.sampled;
+      this.chosen ??= newest[0];
+      redraw();
+    };
+  }
+}
+
+/** A search always says how far it has looked. */
+function progress(b: Browser): unknown {
+  const looked = `${exact(b.looked)} looked through`;
+  const sample = b.sampled ? " More arrive than a page can show: this is a sample." : "";
+  if (b.problem) return html`<span class="act" role="alert">${b.problem}</span>`;
+  if (b.stream) return b.stream.readyState ? `Live: ${looked}.${sample}` : "Connecting…";
+  if (!b.found) return b.looked ? `Paused: ${looked}.${sample}` : "";
+  const { next, reached, left } = b.found;
+  if (!next) return `${looked}: that is all.`;
+  const way = ["", "end"].includes(b.query.from) ? "back" : "up";
+  return html`${looked}, ${way} to ${reached && clock(reached)}; ${exact(left)} are left.
+    <button @click=${() => b.search(next)}>Look further</button>`;
+}
+
+function send(b: Browser): void {
+  show({
+    title: `Send a message to ${b.topic}`,
+    body: html`${field("Key", "key", "none")}
+      <label class="field">Value <textarea name="value" rows="7"></textarea></label>
+      <label class="field">Headers
+        <textarea name="headers" rows="2" placeholder="name=value, one a line"></textarea></label>`,
+    submit: [
+      "Send",
+      async (fields) => {
+        const lines = [...fields("headers").matchAll(/^([^=\n]+)=?(.*)$/gm)];
+        const headers = lines.map(([, key = "", value]) => ({ key, value }));
+        const message = { key: fields("key") || undefined, value: fields("value"), headers };
+        await call("produce", { topic: b.topic, body: { messages: [message] } });
+        if (!b.stream) b.search();
+      },
+    ],
+  });
+}
+
+function controls(b: Browser, t: Topic): TemplateResult {
+  const submit = (event: SubmitEvent): void => {
+    const fields = fieldsOf(event);
+    b.query = { from: fields("from"), partition: fields("partition"), filter: fields("filter") };
+    history.replaceState(null, "", href(["topics", t.name, "messages"], b.query));
+    if (event.submitter?.id !== "live") b.search();
+    else if (b.stream) b.stop();
+    else b.follow();
+    redraw();
+  };
+  const option = (n: string): TemplateResult =>
+    html`<option value=${n} ?selected=${n === b.query.partition}>partition ${n}</option>`;
+  return html`<form class="row" @submit=${submit}>
+    <input name="from" size="24" value=${b.query.from} aria-label="From"
+      placeholder="from end, start, -1h, an offset">
+    <select name="partition" aria-label="Partition"><option value="">all partitions</option>
+      ${t.partitions.map((p) => option(String(p.partition)))}</select>
+    <input name="filter" type="search" value=${b.query.filter} aria-label="Filter"
+      placeholder="text  key:customer-7  header:source=shop  value.amount>300">
+    <button>Search</button>
+    <button id="live" aria-pressed=${Boolean(b.stream)}>
+      <span class="in" aria-hidden="true">${b.stream ? "●" : "○"}</span> Live</button>
+    ${action("Send a message", () => send(b), "primary")}
+  </form>`;
+}
+
+export function messageHref(topic: string, partition: number, offset: number): string {
+  return href(["topics", topic, "messages"], { partition: `${partition}`, from: `${offset}` });
+}
+
+function list(b: Browser): TemplateResult {
+  const choose = (m: Message) => (event: Event) => {
+    event.preventDefault();
+    b.chosen = m;
+    redraw();
+  };
+  return table(b.messages, place, b.found ? "No message was found." : "", [
+    ["Time", (m) => html`<small class="number">${clock(m.time, true)}</small>`],
+    [
+      "Place",
+      (m) => html`<a href=${messageHref(b.topic, m.partition, m.offset)}
+        aria-current=${m === b.chosen} @focus=${choose(m)} @click=${choose(m)}>${place(m)}</a>`,
+    ],
+    ["Key", (m) => brief(m.key, m.key_base64, 24)],
+    [
+      "Value",
+      (m) => html`<span @click=${choose(m)}>${brief(m.value, m.value_base64)}</span>`,
+      "clipped",
+    ],
+    ["Bytes", (m) => exact(m.value_bytes), "number"],
+  ]);
+}
+
+export function messagesView(t: Topic, route: Route): View {
+  const given = (name: string): string => route.query.get(name) ?? "";
+  const b = new Browser(t.name, {
+    from: given("from"),
+    partition: given("partition"),
+    filter: given("filter"),
+  });
+  route.left.addEventListener("abort", () => b.stop());
+  b.search();
+  return () => html`${controls(b, t)} <div class="row quiet">${progress(b)}</div>
+    <div class="split">
+      <div>${list(b)}</div>${b.chosen ? messageDetail(t.name, b.chosen) : nothing}
+    </div>`;
+}

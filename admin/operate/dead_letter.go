@@ -1,0 +1,109 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// DeadLetterTopic is a topic that others name as theirs.
+type DeadLetterTopic struct {
+	Topic   string   `json:"topic"`
+	Sources []string `json:"sources"`
+	Records int64    `json:"records"` // offsets from the log's start to its end
+
+	Partitions []pulsemq.PartitionDescription `json:"-"`
+}
+
+// describersMax bounds the topics that are described at a time.
+const describersMax = 16
+
+// DeadLetterTopics are the topics that others name, by name.
+func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic, error) {
+	var mu sync.Mutex
+	var failed error
+	found := map[string]*DeadLetterTopic{}
+	descriptions := map[string][]pulsemq.PartitionDescription{}
+	var work sync.WaitGroup
+	room := make(chan struct{}, describersMax)
+	for topic, err := range a.Topics(ctx) {
+		if err != nil {
+			work.Wait()
+			return nil, err
+		}
+		room <- struct{}{}
+		work.Go(func() {
+			defer func() { <-room }()
+			d, err := a.DescribeTopic(ctx, topic.Name)
+			mu.Lock()
+			defer mu.Unlock()
+			if errors.Is(err, pulsemq.ErrUnknownTopic) {
+				return // it was deleted in this moment
+			}
+			if err != nil {
+				failed = errors.Join(failed, err)
+				return
+			}
+			descriptions[topic.Name] = d.Partitions
+			if name := settingOf(&d, "dead.letter.topic"); name != "" {
+				if found[name] == nil {
+					found[name] = &DeadLetterTopic{Topic: name}
+				}
+				found[name].Sources = append(found[name].Sources, topic.Name)
+			}
+		})
+	}
+	work.Wait()
+	if failed != nil {
+		return nil, failed
+	}
+	var all []*DeadLetterTopic
+	for name, d := range found {
+		slices.Sort(d.Sources)
+		d.Partitions = descriptions[name]
+		for _, p := range d.Partitions {
+			if p.Err != nil {
+				return nil, fmt.Errorf("topic %s partition %d: %w", name, p.Number, p.Err)
+			}
+			d.Records += p.HighWatermark - p.LogStartOffset
+		}
+		all = append(all, d)
+	}
+	slices.SortFunc(all, func(a, b *DeadLetterTopic) int {
+		return strings.Compare(a.Topic, b.Topic)
+	})
+	return all, nil
+}
+
+func settingOf(d *pulsemq.TopicDescription, key string) string {
+	for _, c := range d.Config {
+		if c.Key == key {
+			return c.Value
+		}
+	}
+	return ""
+}
+
+// ErrNoDeadLetters says that no other topic names a topic: its records are somebody's data.
+var ErrNoDeadLetters = errors.New("is no dead-letter topic: no topic has it as dead.letter.topic")
+
+// Purge counts the letters of a dead-letter topic, and deletes them with execute.
+func Purge(ctx context.Context, a *pulsemq.Admin, topic string, execute bool) (int64, error) {
+	if _, err := a.DescribeTopic(ctx, topic); err != nil {
+		return 0, err
+	}
+	all, err := DeadLetterTopics(ctx, a)
+	if err != nil {
+		return 0, err
+	}
+	if !slices.ContainsFunc(all, func(d *DeadLetterTopic) bool { return d.Topic == topic }) {
+		return 0, fmt.Errorf("topic %s %w", topic, ErrNoDeadLetters)
+	}
+	moves, err := Trim(ctx, a, topic, AllPartitions, End, execute)
+	return Distance(moves), err
+}

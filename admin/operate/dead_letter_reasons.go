@@ -1,0 +1,84 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+const (
+	// reasonLettersMax bounds the letters that are read for their reasons: the newest ones.
+	reasonLettersMax = 20_000
+	reasonsMax       = 50
+)
+
+// Reason is why some letters died.
+type Reason struct {
+	Topic   string    `json:"topic" doc:"Where they died."`
+	Group   string    `json:"group"`
+	Reason  string    `json:"reason"`
+	Text    string    `json:"text" doc:"What the member said."`
+	Letters int64     `json:"letters"`
+	First   time.Time `json:"first"`
+	Newest  time.Time `json:"newest"`
+}
+
+// Reasons are the letters of a topic by why they died.
+type Reasons struct {
+	Items   []Reason `json:"items" doc:"The 50 most frequent."`
+	Reasons int      `json:"reasons" doc:"How many different ones were found."`
+	Records int64    `json:"records" doc:"That the topic holds."`
+	Looked  int64    `json:"looked" doc:"That were read for this answer, from among the newest 20,000."`
+}
+
+// CountReasons reads the newest letters of a dead-letter topic.
+func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons, error) {
+	all := Reasons{Items: []Reason{}}
+	partitions, err := partitionsOf(ctx, c.Admin(), topic, AllPartitions)
+	if err != nil {
+		return all, err
+	}
+	places, read := map[Reason]int{}, 0
+	count := func(r *pulsemq.Record) bool {
+		all.Looked++
+		read += recordBytes(r)
+		if l := NewLetter(r); l.Foreign == nil {
+			p, at := &l.Provenance, jsonTime(r.Timestamp)
+			key := Reason{Topic: p.Topic, Group: p.Group, Reason: p.Reason, Text: p.Text}
+			if _, known := places[key]; !known {
+				places[key] = len(all.Items)
+				all.Items = append(all.Items, key)
+			}
+			all.Items[places[key]].add(at)
+		}
+		return read < searchBytes
+	}
+	share := int64(reasonLettersMax/len(partitions) + 1)
+	for _, p := range partitions {
+		all.Records += p.HighWatermark - p.LogStartOffset
+		base := max(p.LogStartOffset, p.HighWatermark-share)
+		if base == p.HighWatermark || read >= searchBytes {
+			continue
+		}
+		if err := readRange(ctx, c, topic, p.Number, base, p.HighWatermark, count); err != nil {
+			return all, err
+		}
+	}
+	slices.SortStableFunc(all.Items, func(a, b Reason) int {
+		return cmp.Compare(b.Letters, a.Letters)
+	})
+	all.Reasons, all.Items = len(all.Items), all.Items[:min(len(all.Items), reasonsMax)]
+	return all, nil
+}
+
+func (r *Reason) add(at time.Time) {
+	if r.Letters++; r.Letters == 1 || at.Before(r.First) {
+		r.First = at
+	}
+	if at.After(r.Newest) {
+		r.Newest = at
+	}
+}

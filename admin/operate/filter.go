@@ -1,0 +1,128 @@
+package operate
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// Filter chooses records: all of its terms must hold.
+type Filter []func(*pulsemq.Record) bool
+
+var (
+	filterTerm       = regexp.MustCompile(`(?:[^\s"]|"[^"]*")+`)
+	filterComparison = regexp.MustCompile(`^value\.([^<>=!]+)(<=|>=|!=|<|>|=)(.*)$`)
+)
+
+// ParseFilter reads terms with spaces between them; double quotes keep spaces inside a term.
+//
+//	TEXT               is part of the key, the value or a header's value
+//	key:TEXT           is the key
+//	header:NAME=TEXT   the record has this header; without =TEXT with any value
+//	value.a.0.b>300    a member of a JSON value compares so: = != < <= > >=
+func ParseFilter(text string) (Filter, error) {
+	if strings.Count(text, `"`)%2 != 0 {
+		return nil, Inputf("filter %q: a double quote is not closed", text)
+	}
+	var filter Filter
+	for _, quoted := range filterTerm.FindAllString(text, -1) {
+		term := strings.ReplaceAll(quoted, `"`, "")
+		switch parts := filterComparison.FindStringSubmatch(term); {
+		case strings.HasPrefix(quoted, "key:"):
+			filter = append(filter, func(r *pulsemq.Record) bool {
+				return r.Key != nil && string(r.Key) == term[len("key:"):]
+			})
+		case strings.HasPrefix(quoted, "header:"):
+			filter = append(filter, hasHeader(strings.Cut(term[len("header:"):], "=")))
+		case !strings.HasPrefix(quoted, "value."):
+			filter = append(filter, contains([]byte(term)))
+		case parts == nil:
+			return nil, Inputf("filter %q: compare with = != < <= > or >=, without spaces", quoted)
+		default:
+			filter = append(filter, compares(strings.Split(parts[1], "."), parts[2], parts[3]))
+		}
+	}
+	return filter, nil
+}
+
+// Holds says whether a record is chosen.
+func (f Filter) Holds(r *pulsemq.Record) bool {
+	return !slices.ContainsFunc(f, func(term func(*pulsemq.Record) bool) bool { return !term(r) })
+}
+
+func contains(text []byte) func(*pulsemq.Record) bool {
+	return func(r *pulsemq.Record) bool {
+		return bytes.Contains(r.Value, text) || bytes.Contains(r.Key, text) ||
+			slices.ContainsFunc(r.Headers, func(h pulsemq.Header) bool {
+				return bytes.Contains(h.Value, text)
+			})
+	}
+}
+
+func hasHeader(name, value string, exact bool) func(*pulsemq.Record) bool {
+	return func(r *pulsemq.Record) bool {
+		return slices.ContainsFunc(r.Headers, func(h pulsemq.Header) bool {
+			return h.Key == name && (!exact || string(h.Value) == value)
+		})
+	}
+}
+
+func compares(path []string, operator, operand string) func(*pulsemq.Record) bool {
+	return func(r *pulsemq.Record) bool {
+		found := member(r.Value, path)
+		if found == nil {
+			return false
+		}
+		text := string(found)
+		if found[0] == '"' && json.Unmarshal(found, &text) != nil {
+			return false
+		}
+		switch order, comparable := compare(text, operand); {
+		case operator == "!=":
+			return !comparable || order != 0
+		case !comparable:
+			return false
+		default:
+			return strings.Contains(operator, [...]string{"<", "=", ">"}[order+1])
+		}
+	}
+}
+
+// member is the JSON at a path, nil when there is none.
+func member(value json.RawMessage, path []string) json.RawMessage {
+	for _, step := range path {
+		var object map[string]json.RawMessage
+		var array []json.RawMessage
+		i, err := strconv.Atoi(step)
+		switch {
+		case json.Unmarshal(value, &object) == nil:
+			value = object[step]
+		case err == nil && json.Unmarshal(value, &array) == nil && i >= 0 && i < len(array):
+			value = array[i]
+		default:
+			return nil
+		}
+	}
+	return value
+}
+
+// compare orders two numbers, or two texts. Whole numbers are exact: ids pass 2^53.
+func compare(a, b string) (order int, comparable bool) {
+	i, errA := strconv.ParseInt(a, 10, 64)
+	j, errB := strconv.ParseInt(b, 10, 64)
+	if errA == nil && errB == nil {
+		return cmp.Compare(i, j), true
+	}
+	x, errA := strconv.ParseFloat(a, 64)
+	y, errB := strconv.ParseFloat(b, 64)
+	if errB == nil {
+		return cmp.Compare(x, y), errA == nil
+	}
+	return strings.Compare(a, b), true
+}

@@ -1,0 +1,40 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// InputError is a request that cannot be right as it was given.
+type InputError struct{ error }
+
+func (e InputError) Unwrap() error { return e.error }
+
+// Inputf makes an InputError.
+func Inputf(format string, args ...any) error { return InputError{fmt.Errorf(format, args...)} }
+
+// AllPartitions stands where one partition of a topic may be chosen.
+const AllPartitions = -1
+
+// partitionsOf are the chosen partitions of a topic. It fails when one of them cannot be asked.
+func partitionsOf(ctx context.Context, a *pulsemq.Admin, topic string,
+	partition int64) ([]pulsemq.PartitionDescription, error) {
+	d, err := a.DescribeTopic(ctx, topic)
+	switch {
+	case err != nil:
+		return nil, err
+	case partition >= int64(len(d.Partitions)):
+		return nil, Inputf("partition %d: topic %s has 0 to %d", partition, topic,
+			len(d.Partitions)-1)
+	case partition >= 0:
+		d.Partitions = d.Partitions[partition : partition+1]
+	}
+	for _, p := range d.Partitions {
+		if p.Err != nil {
+			return nil, fmt.Errorf("partition %d: %w", p.Number, p.Err)
+		}
+	}
+	return d.Partitions, nil
+}

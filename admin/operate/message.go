@@ -1,0 +1,147 @@
+package operate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// ShownBytesMax is how much of a record a search shows.
+const ShownBytesMax = 64 << 10
+
+// Value is bytes in JSON: text when they are UTF-8, else Base64, and neither when they are null.
+type Value struct {
+	Text   *string `json:"value,omitempty" doc:"When it is UTF-8. Without this and value_base64 it is null."`
+	Base64 []byte  `json:"value_base64,omitempty"`
+}
+
+// Bytes are the value's.
+func (v Value) Bytes() []byte {
+	if v.Text != nil {
+		return append([]byte{}, *v.Text...)
+	}
+	return v.Base64
+}
+
+// Header is a header of a record.
+type Header struct {
+	Key string `json:"key"`
+	Value
+}
+
+// Content is what a producer gives a record.
+type Content struct {
+	Key       *string `json:"key,omitempty" doc:"When it is UTF-8. Without this and key_base64 it is null."`
+	KeyBase64 []byte  `json:"key_base64,omitempty"`
+	Value
+	Headers []Header `json:"headers,omitempty"`
+}
+
+// Message is a stored record in JSON.
+type Message struct {
+	Partition uint32    `json:"partition"`
+	Offset    int64     `json:"offset"`
+	Time      time.Time `json:"time"`
+	Content
+	ValueBytes int  `json:"value_bytes" doc:"Size of the whole value."`
+	Cut        bool `json:"cut,omitempty" doc:"Only the first 64 KiB are shown; all of it is stored."`
+}
+
+// timeMax is the last that JSON's times can say.
+var timeMax = time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
+
+func jsonTime(t time.Time) time.Time {
+	return time.UnixMilli(min(t.UnixMilli(), timeMax.UnixMilli())).UTC()
+}
+
+// NewMessage copies up to so many bytes of a record.
+func NewMessage(r *pulsemq.Record, room int) Message {
+	m := Message{Partition: r.Partition, Offset: r.Offset, Time: jsonTime(r.Timestamp),
+		ValueBytes: len(r.Value)}
+	take := func(b []byte) Value {
+		text := b != nil && utf8.Valid(b)
+		if len(b) > room {
+			b, m.Cut = b[:room], true
+		}
+		if room -= len(b); text {
+			return Value{Text: new(strings.ToValidUTF8(string(b), ""))}
+		}
+		return Value{Base64: bytes.Clone(b)}
+	}
+	key := take(r.Key)
+	m.Key, m.KeyBase64 = key.Text, key.Base64
+	for _, h := range r.Headers {
+		if len(h.Key)+headerBytes > room {
+			m.Cut = true
+			break
+		}
+		room -= len(h.Key) + headerBytes
+		m.Headers = append(m.Headers, Header{strings.Clone(h.Key), take(h.Value)})
+	}
+	m.Value = take(r.Value)
+	return m
+}
+
+// headerBytes is about what an empty header takes in memory.
+const headerBytes = 64
+
+func recordBytes(r *pulsemq.Record) int {
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value) + headerBytes
+	}
+	return size
+}
+
+// readRange passes on the records of a partition from base up to next, while each returns true.
+// What is damaged or has been deleted meanwhile is passed over.
+func readRange(ctx context.Context, c *pulsemq.Client, topic string, partition uint32,
+	base, next int64, each func(*pulsemq.Record) bool) error {
+	consumer, err := c.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerSkipCorrupt(true),
+		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest), pulsemq.ConsumerFetchWait(0),
+		pulsemq.ConsumerFetchRecords(int(min(max(next-base, 1), 1<<20))),
+		pulsemq.ConsumerBufferBytes(1<<20))
+	if err != nil {
+		return err
+	}
+	defer consumer.Close()
+	if err := consumer.AssignPartition(ctx, topic, partition,
+		pulsemq.StartOffset(base)); err != nil {
+		return err
+	}
+	for r, err := range consumer.Records(ctx) {
+		switch {
+		case passedOver(err):
+		case err != nil:
+			return err
+		case r.Offset < base, r.Offset >= next, !each(r), r.Offset == next-1:
+			return nil
+		}
+	}
+	return nil
+}
+
+// passedOver says whether a consumer only tells of records that it has left out.
+func passedOver(err error) bool {
+	about, is := errors.AsType[*pulsemq.PartitionError](err)
+	return is && !about.Stopped
+}
+
+// GetRecord reads one record.
+func GetRecord(ctx context.Context, c *pulsemq.Client, topic string, partition uint32,
+	offset int64) (found *pulsemq.Record, err error) {
+	err = readRange(ctx, c, topic, partition, offset, offset+1, func(r *pulsemq.Record) bool {
+		found = r
+		return false
+	})
+	if err == nil && found == nil {
+		err = pulsemq.ErrOffsetOutOfRange.Errorf("partition %d has no record at offset %d",
+			partition, offset)
+	}
+	return found, err
+}

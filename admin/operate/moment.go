@@ -1,0 +1,85 @@
+package operate
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Unix times are told apart by their size: each unit covers 1973 to 5138 (nanoseconds to 2262,
+// where their numbers end) and the ranges do not touch. What is smaller counts milliseconds from
+// 1970 on.
+const (
+	UnixSecondsMin = 100_000_000
+	unixMillisMin  = UnixSecondsMin * 1000
+	unixMicrosMin  = unixMillisMin * 1000
+	unixNanosMin   = unixMicrosMin * 1000
+
+	secondsDigits = 10 // of this age
+)
+
+func unixMoment(number int64) time.Time {
+	switch {
+	case number >= unixNanosMin:
+		return time.Unix(0, number)
+	case number >= unixMicrosMin:
+		return time.UnixMicro(number)
+	case number >= UnixSecondsMin && number < unixMillisMin:
+		return time.Unix(number, 0)
+	}
+	return time.UnixMilli(number)
+}
+
+var (
+	momentLayouts = []string{time.RFC3339Nano, "2006-01-02T15:04Z07:00", time.DateOnly}
+	// with or without a fraction
+	zonelessLayouts = []string{"2006-01-02T15:04:05", "2006-01-02T15:04"}
+)
+
+// ParseMoment reads a TIME. It may begin with the @ that tells a Unix time from an offset where
+// both are allowed. flag is what it was given for.
+func ParseMoment(flag, text string, now time.Time) (time.Time, error) {
+	moment := strings.TrimPrefix(text, "@")
+	if moment == "now" {
+		return now, nil
+	}
+	if number, err := strconv.ParseInt(moment, 10, 64); err == nil && number >= 0 &&
+		moment[0] != '+' {
+		return unixMoment(number), nil
+	}
+	if whole, fraction, is := strings.Cut(moment, "."); is && len(whole) == secondsDigits {
+		// seconds, as many languages give them
+		if d, err := time.ParseDuration("0." + fraction + "s"); err == nil {
+			if seconds, err := strconv.ParseInt(whole, 10, 64); err == nil &&
+				seconds >= UnixSecondsMin {
+				return time.Unix(seconds, int64(d)), nil
+			}
+		}
+	}
+	if ago, back := strings.CutPrefix(moment, "-"); back {
+		if d, err := core.ParseDuration(ago); err == nil {
+			return now.Add(-d), nil
+		}
+	}
+	if len(moment) > len(time.DateOnly) && moment[len(time.DateOnly)] == ' ' {
+		// as programs print it for people
+		moment = moment[:len(time.DateOnly)] + "T" + moment[len(time.DateOnly)+1:]
+	}
+	for _, layout := range momentLayouts {
+		if t, err := time.Parse(layout, moment); err == nil && t.UnixMilli() < 0 {
+			return time.UnixMilli(0), nil // no record is older
+		} else if err == nil {
+			return t, nil
+		}
+	}
+	for _, layout := range zonelessLayouts {
+		if _, err := time.Parse(layout, moment); err == nil {
+			return time.Time{}, Inputf("%s %q: its time zone is missing; for UTC give %sZ", flag,
+				text, moment)
+		}
+	}
+	return time.Time{}, Inputf("%s %q: give RFC 3339 (2026-01-31T12:00:00Z), a date (2026-01-31), a time back from now (-1h, -30m, -7d) or a Unix time",
+		flag, text)
+}

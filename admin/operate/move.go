@@ -1,0 +1,134 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// Move is how an offset of one partition changes.
+type Move struct {
+	Partition uint32 `json:"partition"`
+	From      int64  `json:"from" doc:"-1 where a group has committed nothing."`
+	To        int64  `json:"to"`
+}
+
+// Seek sets how far a group has come in a topic.
+type Seek struct {
+	Group, Topic string
+	Partition    int64  // or AllPartitions
+	To           *Place // nil: by Shift
+	Shift        int64
+	Force        bool // remove the members
+	Execute      bool
+}
+
+// Run returns the moves, and makes them with Execute. A group that does not exist is made.
+func (s Seek) Run(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
+	partitions, err := partitionsOf(ctx, a, s.Topic, s.Partition)
+	if err != nil {
+		return nil, err
+	}
+	offsets, err := a.GroupOffsets(ctx, s.Group)
+	if err != nil {
+		return nil, err
+	}
+	committed, targets := map[uint32]int64{}, map[uint32]int64{}
+	for _, o := range offsets {
+		if o.Topic == s.Topic && o.Committed >= 0 {
+			committed[o.Partition] = o.Committed
+		}
+	}
+	if s.To != nil {
+		if targets, err = s.To.resolve(ctx, a, s.Topic, partitions); err != nil {
+			return nil, err
+		}
+	}
+	moves := []Move{}
+	for _, p := range partitions {
+		before, has := committed[p.Number]
+		switch {
+		case !has && s.To == nil:
+			continue // there is nothing to shift
+		case !has:
+			before = -1
+		case s.To == nil:
+			targets[p.Number] = before + min(max(s.Shift, p.LogStartOffset-before),
+				p.HighWatermark-before)
+		}
+		moves = append(moves, Move{p.Number, before, targets[p.Number]})
+	}
+	if s.Execute && len(moves) > 0 {
+		err = a.SeekGroup(ctx, s.Group, s.Topic, targets, s.Force)
+	}
+	return moves, err
+}
+
+// Trim returns how the starts of a topic's partitions move when the records before a place are
+// deleted, and deletes them with execute. With an error it returns what was done before.
+func Trim(ctx context.Context, a *pulsemq.Admin, topic string, partition int64, before Place,
+	execute bool) ([]Move, error) {
+	partitions, err := partitionsOf(ctx, a, topic, partition)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range partitions {
+		// A Unix time without its @ must not delete everything.
+		if offset, is := before.Offset(); is && offset > p.HighWatermark {
+			return nil, Inputf("offset %d: partition %d ends at %d", offset, p.Number,
+				p.HighWatermark)
+		}
+	}
+	targets, err := before.resolve(ctx, a, topic, partitions)
+	if err != nil {
+		return nil, err
+	}
+	var moves []Move
+	for _, p := range partitions {
+		move := Move{p.Number, p.LogStartOffset, targets[p.Number]}
+		if execute && move.To > move.From {
+			if _, err := a.DeleteRecords(ctx, topic, p.Number, move.To); err != nil {
+				return moves, fmt.Errorf("partition %d: %w; %d records of others were deleted",
+					p.Number, err, Distance(moves))
+			}
+		}
+		moves = append(moves, move)
+	}
+	return moves, nil
+}
+
+// Distance is the number of offsets that moves pass over.
+func Distance(moves []Move) (sum int64) {
+	for _, m := range moves {
+		sum += m.To - m.From
+	}
+	return sum
+}
+
+// resolve finds the place in each partition, or the nearest that it holds.
+func (p Place) resolve(ctx context.Context, a *pulsemq.Admin, topic string,
+	partitions []pulsemq.PartitionDescription) (map[uint32]int64, error) {
+	var timed []pulsemq.PartitionOffset
+	if p.kind == placeMoment {
+		var err error
+		if timed, err = a.ListOffsets(ctx, topic, p.Spec()); err != nil {
+			return nil, err
+		}
+	}
+	offsets := map[uint32]int64{}
+	for _, d := range partitions {
+		offset := d.HighWatermark
+		switch {
+		case p.kind == placeStart, p.kind == placeOffset:
+			offset = p.offset
+		case int(d.Number) >= len(timed):
+		case timed[d.Number].Err != nil:
+			return nil, fmt.Errorf("partition %d: %w", d.Number, timed[d.Number].Err)
+		case timed[d.Number].Found():
+			offset = timed[d.Number].Offset
+		}
+		offsets[d.Number] = min(max(offset, d.LogStartOffset), d.HighWatermark)
+	}
+	return offsets, nil
+}

@@ -1,0 +1,324 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/alarm"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+const (
+	// ReplayRoundMax bounds the letters that are sent before how far it came is committed, and with
+	// that the records that come twice after a replay was killed.
+	ReplayRoundMax = 500
+	// replayRoundTime is the longest that letters wait for that.
+	replayRoundTime = time.Second
+	// replayTopicBytesMax is how much of a topic's name is in the name of its replay's group, which
+	// is bounded.
+	replayTopicBytesMax = 150
+)
+
+// ReplayOptions says which dead letters go where.
+type ReplayOptions struct {
+	Topic   string
+	To      string // "": each to the topic that it died in
+	Filters []LetterFilter
+	Rate    int // records a second at most; 0: no limit
+	Execute bool
+	Timeout time.Duration // of each step
+
+	// PassedOver is told of letters that are damaged or were deleted meanwhile. It may be nil.
+	PassedOver func(error)
+}
+
+// replayGroup names the group that keeps how far a replay has come. What makes the replay is in its
+// name.
+func replayGroup(topic, to string, filters []LetterFilter) string {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%q %q", topic, to)
+	sorted := slices.Clone(filters)
+	slices.SortFunc(sorted, func(a, b LetterFilter) int {
+		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.value, b.value))
+	})
+	for _, filter := range sorted {
+		fmt.Fprintf(h, " %q=%q", filter.name, filter.value)
+	}
+	return fmt.Sprintf("%s%.*s.%016x", alarm.ReplayGroupPrefix, replayTopicBytesMax, topic,
+		h.Sum64())
+}
+
+// Replayed is what a replay has done, or would do.
+type Replayed struct {
+	Topic    string         `json:"topic"`
+	Group    string         `json:"group"`
+	Before   int64          `json:"before"` // letters that the same replay had behind it
+	Records  int64          `json:"records"`
+	Targets  []ReplayTarget `json:"targets"`
+	Filtered int64          `json:"filtered"` // letters that the filters leave out
+	Foreign  int64          `json:"foreign"`  // records that are no dead letters
+	Executed bool           `json:"executed"`
+}
+
+// ReplayTarget is a topic that letters go to.
+type ReplayTarget struct {
+	Topic   string `json:"topic"`
+	Records int64  `json:"records"`
+	Missing bool   `json:"-"` // there is no such topic
+}
+
+// Replay is one run through the letters of a topic.
+type Replay struct {
+	options  ReplayOptions
+	consumer *pulsemq.Consumer
+	client   *pulsemq.Client
+	producer *pulsemq.Producer // nil in a dry run
+	topics   map[string]int    // all that there are, with their partitions
+	done     Replayed
+	targets  map[string]int64
+
+	letters   int64        // that there are to go through
+	passed    atomic.Int64 // letters gone through
+	begun     time.Time
+	round     int              // letters sent since the last commit
+	committed time.Time        // when that was
+	positions map[uint32]int64 // to be committed
+	failed    chan error       // of a record that was not stored; the first is enough
+	broken    bool             // such a one is in the round, or what is stored is not known
+}
+
+// NewReplay finds out where the same replay has ended. It has to be closed.
+func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*Replay, error) {
+	if o.To == o.Topic {
+		return nil, Inputf("%s is the topic of the letters itself", o.To)
+	}
+	consumer, err := client.NewConsumer(pulsemq.ConsumerStopAtEnd(),
+		pulsemq.ConsumerSkipCorrupt(true), pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest),
+		pulsemq.ConsumerBufferBytes(4<<20))
+	if err != nil {
+		return nil, err
+	}
+	r := &Replay{options: o, client: client, consumer: consumer, topics: map[string]int{},
+		targets: map[string]int64{}, begun: time.Now(), committed: time.Now(),
+		positions: map[uint32]int64{}, failed: make(chan error, 1),
+		done: Replayed{Topic: o.Topic, Group: replayGroup(o.Topic, o.To, o.Filters),
+			Targets: []ReplayTarget{}, Executed: o.Execute}}
+	if err := r.assign(ctx); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
+}
+
+// Group is the one that keeps how far it has come.
+func (r *Replay) Group() string { return r.done.Group }
+
+// Progress may be called from any goroutine.
+func (r *Replay) Progress() (passed, letters int64) { return r.passed.Load(), r.letters }
+
+// Run sends the letters, or counts them. It says what was done also with an error.
+func (r *Replay) Run(ctx context.Context) (done *Replayed, err error) {
+	if !r.options.Execute {
+		err = r.read(ctx)
+		r.done.Records = int64(r.round)
+	} else if r.producer, err = r.client.NewProducer(); err == nil {
+		err = r.end(ctx, r.read(ctx))
+	}
+	for _, topic := range slices.Sorted(maps.Keys(r.targets)) {
+		r.done.Targets = append(r.done.Targets,
+			ReplayTarget{topic, r.targets[topic], r.topics[topic] == 0})
+	}
+	return &r.done, err
+}
+
+// Close ends it.
+func (r *Replay) Close() { r.consumer.Close() }
+
+// assign begins each partition where the same replay ended.
+func (r *Replay) assign(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
+	defer cancel()
+	admin := r.client.Admin()
+	for topic, err := range admin.Topics(ctx) {
+		if err != nil {
+			return err
+		}
+		r.topics[topic.Name] = len(topic.Partitions)
+	}
+	d, err := admin.DescribeTopic(ctx, r.options.Topic)
+	if err != nil {
+		return err
+	}
+	if _, known := r.topics[r.options.To]; !known && r.options.To != "" {
+		return pulsemq.ErrUnknownTopic.Errorf("there is no topic %q to send them to", r.options.To)
+	}
+	before := map[uint32]int64{}
+	offsets, err := admin.GroupOffsets(ctx, r.done.Group)
+	if err != nil {
+		return err
+	}
+	for _, o := range offsets {
+		if o.TopicID == d.ID && o.Committed >= 0 {
+			before[o.Partition] = o.Committed
+		}
+	}
+	for _, p := range d.Partitions {
+		if p.Err != nil {
+			return fmt.Errorf("partition %d: %w", p.Number, p.Err)
+		}
+		from := min(max(before[p.Number], p.LogStartOffset), p.HighWatermark)
+		r.done.Before += from - p.LogStartOffset
+		r.letters += p.HighWatermark - from
+		if err := r.consumer.AssignPartition(ctx, r.options.Topic, p.Number,
+			pulsemq.StartOffset(from)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read goes through the letters until their end.
+func (r *Replay) read(ctx context.Context) error {
+	for {
+		records, err := r.consumer.Poll(ctx)
+		if errors.Is(err, pulsemq.ErrEndOfLog) {
+			return nil
+		}
+		if passedOver(err) {
+			if r.options.PassedOver != nil {
+				r.options.PassedOver(err)
+			}
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		for i := range records {
+			if err := r.one(ctx, &records[i]); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// one sends a letter, or counts what would be sent.
+func (r *Replay) one(ctx context.Context, record *pulsemq.Record) error {
+	r.passed.Add(1)
+	l := NewLetter(record)
+	switch {
+	case l.Foreign != nil:
+		r.done.Foreign++
+	case !AllHold(r.options.Filters, &l):
+		r.done.Filtered++
+	default:
+		if err := r.send(ctx, &l); err != nil {
+			return err
+		}
+	}
+	if !r.options.Execute {
+		return nil
+	}
+	r.positions[record.Partition] = record.Offset + 1
+	if r.round < ReplayRoundMax && time.Since(r.committed) < replayRoundTime {
+		return nil
+	}
+	return r.commit(ctx)
+}
+
+func (r *Replay) send(ctx context.Context, l *Letter) error {
+	m := pulsemq.Message{Topic: cmp.Or(r.options.To, l.Provenance.Topic), Key: l.Key,
+		Value:   l.Value,
+		Headers: l.own(), Timestamp: time.UnixMilli(l.Provenance.Timestamp)}
+	partitions, known := r.topics[m.Topic]
+	if !known && r.options.Execute {
+		return fmt.Errorf("the letter at offset %d of partition %d came from topic %q, which does not exist: create it, send the letters elsewhere, or choose others by a filter",
+			l.Offset, l.Partition, m.Topic)
+	}
+	if r.options.To == "" && int64(l.Provenance.Partition) < int64(partitions) {
+		m.Partition = pulsemq.PartitionNumber(l.Provenance.Partition)
+	}
+	if r.options.Execute {
+		if err := r.pace(ctx); err != nil {
+			return err
+		}
+		err := r.producer.SendAsync(ctx, &m, func(_ pulsemq.Result, err error) {
+			if err != nil {
+				select {
+				case r.failed <- err:
+				default:
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	r.round++
+	r.targets[m.Topic]++
+	return nil
+}
+
+// pace waits until the rate allows another record.
+func (r *Replay) pace(ctx context.Context) error {
+	if r.options.Rate == 0 {
+		return ctx.Err()
+	}
+	sent := r.done.Records + int64(r.round)
+	wait := time.Until(r.begun.Add(time.Duration(float64(sent) / float64(r.options.Rate) *
+		float64(time.Second))))
+	select {
+	case <-time.After(wait):
+		return ctx.Err()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// commit waits until what was sent is stored, and keeps how far that is. An interruption does not
+// end it: what is sent already would be sent again.
+func (r *Replay) commit(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.options.Timeout)
+	defer cancel()
+	if err := r.producer.Flush(ctx); err != nil {
+		r.broken = true
+		return err
+	}
+	select {
+	case err := <-r.failed:
+		r.broken = true
+		return err
+	default:
+	}
+	if len(r.positions) > 0 {
+		if err := r.client.Admin().SeekGroup(ctx, r.done.Group, r.options.Topic, r.positions,
+			false); err != nil {
+			return fmt.Errorf("keep how far the replay has come: %w", err)
+		}
+	}
+	r.done.Records += int64(r.round)
+	r.round, r.committed = 0, time.Now()
+	clear(r.positions)
+	return nil
+}
+
+// end commits what is under way, also of a replay that was interrupted or met a letter that it
+// cannot send.
+func (r *Replay) end(ctx context.Context, err error) error {
+	if !r.broken {
+		err = errors.Join(err, r.commit(ctx))
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.options.Timeout)
+	defer cancel()
+	if closeErr := r.producer.Close(ctx); err == nil {
+		err = closeErr
+	}
+	return err
+}

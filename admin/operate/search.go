@@ -1,0 +1,185 @@
+package operate
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// What one answer of a search may cost.
+const (
+	searchTime          = 2 * time.Second
+	searchBytes         = 32 << 20 // read
+	searchShownBytes    = 4 << 20
+	searchPartitionsMax = 256
+
+	chunkRecordsMax = 8192
+	chunkShownBytes = 256 << 10
+)
+
+// Search goes through the records of a topic, its partitions merged by time.
+type Search struct {
+	Topic     string
+	Partition int64 // or AllPartitions
+	From      Place
+	Backward  bool
+	Cursor    string // of an earlier answer; it replaces From
+	Filter    Filter
+	Limit     int
+}
+
+// Found is one answer of a search.
+type Found struct {
+	Items   []Message  `json:"items"`
+	Looked  int64      `json:"looked" doc:"Records that this answer has looked through."`
+	Reached *time.Time `json:"reached,omitempty" doc:"The time of the last of them."`
+	Left    int64      `json:"left" doc:"Offsets that are still to look through."`
+	Next    string     `json:"next,omitempty" doc:"Give it as after to go on; absent at the end."`
+}
+
+// scan is one partition of a search. Places lie between records: place n is before offset n.
+type scan struct {
+	partition uint32
+	done      int64 // the place up to which records have been merged
+	read      int64 // and up to which they are in ahead
+	end       int64
+	chunk     int64 // offsets that the next read takes
+	ahead     []scanned
+}
+
+type scanned struct {
+	offset  int64
+	time    time.Time
+	message *Message // nil when the filter leaves it out
+	bytes   int      // of that
+}
+
+// Run looks until it has Limit messages, has spent its budget, or is at the end.
+func (s *Search) Run(ctx context.Context, c *pulsemq.Client) (Found, error) {
+	scans, err := s.begin(ctx, c.Admin())
+	if err != nil {
+		return Found{}, err
+	}
+	found := Found{Items: []Message{}}
+	deadline, read, shown := time.Now().Add(searchTime), 0, 0
+merge:
+	for len(found.Items) < s.Limit && shown < searchShownBytes {
+		var next *scan
+		for _, p := range scans {
+			for len(p.ahead) == 0 && p.read != p.end {
+				if found.Looked > 0 && (read >= searchBytes || time.Now().After(deadline)) {
+					break merge
+				}
+				n, err := s.fill(ctx, c, p)
+				if read += n; err != nil {
+					return Found{}, err
+				}
+			}
+			if len(p.ahead) > 0 &&
+				(next == nil || p.ahead[0].time.Before(next.ahead[0].time) != s.Backward) {
+				next = p
+			}
+		}
+		if next == nil {
+			break
+		}
+		r := &next.ahead[0]
+		if next.ahead, next.done = next.ahead[1:], r.offset; !s.Backward {
+			next.done++
+		}
+		found.Looked++
+		if found.Reached = &r.time; r.message != nil {
+			found.Items = append(found.Items, *r.message)
+			shown += r.bytes
+		}
+	}
+	found.Next, found.Left = cursorOf(scans)
+	return found, nil
+}
+
+func (s *Search) begin(ctx context.Context, a *pulsemq.Admin) (scans []*scan, err error) {
+	partitions, err := partitionsOf(ctx, a, s.Topic, s.Partition)
+	if err != nil {
+		return nil, err
+	}
+	if len(partitions) > searchPartitionsMax {
+		return nil, Inputf("topic %s has %d partitions and a search takes %d: choose one", s.Topic,
+			len(partitions), searchPartitionsMax)
+	}
+	places, err := s.From.resolve(ctx, a, s.Topic, partitions)
+	if err != nil {
+		return nil, err
+	}
+	cursor := strings.Split(s.Cursor, ".")
+	for i, p := range partitions {
+		at, end := places[p.Number], p.HighWatermark
+		if s.Cursor != "" && i < len(cursor) { // the others were added since
+			if at, err = strconv.ParseInt(cursor[i], 36, 64); err != nil {
+				return nil, Inputf("%.40q is not the next of an earlier answer", s.Cursor)
+			}
+			at = min(max(at, p.LogStartOffset), p.HighWatermark)
+		}
+		if s.Backward {
+			end = p.LogStartOffset
+		}
+		scans = append(scans, &scan{partition: p.Number, done: at, read: at, end: end,
+			chunk: int64(s.Limit/len(partitions) + 1)})
+	}
+	return scans, nil
+}
+
+// fill reads a partition's next chunk and says how many bytes that were. Logs are read forwards
+// only, so going backwards takes chunks, which grow while records are small.
+func (s *Search) fill(ctx context.Context, c *pulsemq.Client, p *scan) (read int, err error) {
+	p.done = p.read
+	base, next := p.read, min(p.read+p.chunk, p.end)
+	if s.Backward {
+		base, next = max(p.read-p.chunk, p.end), p.read
+	}
+	shown := 0
+	err = readRange(ctx, c, s.Topic, p.partition, base, next, func(r *pulsemq.Record) bool {
+		one := scanned{offset: r.Offset, time: jsonTime(r.Timestamp)}
+		if read += recordBytes(r); s.Filter.Holds(r) {
+			one.message, one.bytes = new(NewMessage(r, ShownBytesMax)),
+				min(recordBytes(r), ShownBytesMax)
+		}
+		p.ahead = append(p.ahead, one)
+		// What is too much to hold is left for the next chunk, at the end that is merged last.
+		for shown += one.bytes; shown > chunkShownBytes; p.ahead = p.ahead[1:] {
+			if !s.Backward {
+				next = r.Offset + 1
+				return false
+			}
+			shown, base = shown-p.ahead[0].bytes, p.ahead[0].offset+1
+			p.ahead[0].message = nil
+		}
+		return true
+	})
+	if p.read = next; s.Backward {
+		p.read = base
+		slices.Reverse(p.ahead)
+	}
+	if p.chunk = next - base; read < chunkShownBytes {
+		p.chunk = min(4*p.chunk, chunkRecordsMax)
+	}
+	return read, err
+}
+
+func cursorOf(scans []*scan) (cursor string, left int64) {
+	var places []string
+	for _, p := range scans {
+		if len(p.ahead) == 0 {
+			p.done = p.read
+		}
+		left += max(p.end-p.done, p.done-p.end)
+		places = append(places, strconv.FormatInt(p.done, 36))
+	}
+	if left == 0 {
+		return "", 0
+	}
+	return strings.Join(places, "."), left
+}

@@ -1,0 +1,96 @@
+package operate
+
+import (
+	"context"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// What a tail may cost in each round. A topic that is faster is sampled.
+const (
+	tailRound    = 500 * time.Millisecond
+	tailBytes    = 2 << 20
+	tailMessages = 50
+)
+
+// Arrivals are the records of one round of a Tail.
+type Arrivals struct {
+	Items   []Message `json:"items"`
+	Looked  int64     `json:"looked"`
+	Sampled bool      `json:"sampled" doc:"More arrived than a tail takes, and it has jumped to the end."`
+}
+
+// Tail follows the end of a topic.
+type Tail struct {
+	client    *pulsemq.Client
+	topic     string
+	partition int64
+	filter    Filter
+	consumer  *pulsemq.Consumer
+}
+
+// NewTail begins behind what is there when it returns. It has to be closed.
+func NewTail(ctx context.Context, c *pulsemq.Client, topic string, partition int64,
+	filter Filter) (*Tail, error) {
+	t := &Tail{client: c, topic: topic, partition: partition, filter: filter}
+	if err := t.toEnd(ctx); err != nil {
+		t.Close()
+		return nil, err
+	}
+	return t, nil
+}
+
+func (t *Tail) toEnd(ctx context.Context) error {
+	t.Close()
+	partitions, err := partitionsOf(ctx, t.client.Admin(), t.topic, t.partition)
+	if err != nil {
+		return err
+	}
+	t.consumer, err = t.client.NewConsumer(pulsemq.ConsumerMode(pulsemq.ConsumerPush),
+		pulsemq.ConsumerBufferBytes(tailBytes), pulsemq.ConsumerSkipCorrupt(true),
+		pulsemq.ConsumerReset(pulsemq.ConsumerResetLatest))
+	for _, p := range partitions {
+		if err == nil {
+			err = t.consumer.AssignPartition(ctx, t.topic, p.Number,
+				pulsemq.StartOffset(p.HighWatermark))
+		}
+	}
+	return err
+}
+
+// Next takes one round, and returns what has arrived in it.
+func (t *Tail) Next(ctx context.Context) (Arrivals, error) {
+	round, cancel := context.WithTimeout(ctx, tailRound)
+	defer cancel()
+	arrived, read := Arrivals{Items: []Message{}}, 0
+	for r, err := range t.consumer.Records(round) {
+		if passedOver(err) {
+			continue
+		}
+		if err != nil {
+			return arrived, err
+		}
+		chosen := t.filter.Holds(r)
+		if arrived.Sampled = read > tailBytes ||
+			chosen && len(arrived.Items) == tailMessages; arrived.Sampled {
+			break
+		}
+		arrived.Looked++
+		if read += recordBytes(r); chosen {
+			arrived.Items = append(arrived.Items, NewMessage(r, ShownBytesMax))
+		}
+	}
+	if <-round.Done(); arrived.Sampled {
+		return arrived, t.toEnd(ctx)
+	}
+	return arrived, ctx.Err()
+}
+
+// Close ends it.
+func (t *Tail) Close() {
+	if t.consumer != nil {
+		t.consumer.Close()
+		t.consumer = nil
+	}
+}

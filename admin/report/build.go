@@ -1,0 +1,9 @@
+package report
+
+// Build is what a broker's program can do: the output of pulsemq version -o json.
+type Build struct {
+	Version  string              `json:"version"`
+	LevelMax int                 `json:"level_max"` // the newest feature level that it reads
+	Settings []string            `json:"settings"`
+	Commands map[string][2]uint8 `json:"commands"` // the oldest and newest version of each
+}

@@ -1,0 +1,61 @@
+package admin
+
+import (
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/admin/api"
+	"github.com/pulsemq/pulsemq/admin/console"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// mountWeb adds console and API. Neither needs a guard: the console is files that are the same
+// everywhere, and the API logs each caller in at the broker.
+func (a *Port) mountWeb(mux *http.ServeMux, admin *core.AdminConfig) {
+	if admin.Console {
+		mux.Handle("GET "+console.Path, console.Handler())
+	}
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
+		if fromBrowser(r) {
+			w.Header().Set("Location", "."+console.Path)
+			w.WriteHeader(http.StatusFound)
+			return
+		}
+		serveIndex(w, r)
+	})
+	mux.HandleFunc(api.Prefix+"/", func(w http.ResponseWriter, r *http.Request) {
+		if handler := a.api.Load(); handler != nil {
+			(*handler).ServeHTTP(w, r)
+			return
+		}
+		api.WriteProblem(w,
+			proto.CodePartitionUnavailable.Errorf("the broker starts; /readyz says how far it is"))
+	})
+}
+
+func fromBrowser(r *http.Request) bool {
+	return strings.Contains(r.Header.Get("Accept"), "text/html")
+}
+
+// ServeAPI is called once the broker serves clients.
+func (a *Port) ServeAPI(handler http.Handler) { a.api.Store(&handler) }
+
+// OnLoopback says whether only this machine reaches the port.
+func (a *Port) OnLoopback() bool {
+	return a.listener != nil && a.listener.Addr().(*net.TCPAddr).IP.IsLoopback()
+}
+
+// checkHost holds every page to the allowed names on loopback. Elsewhere it holds the API to them:
+// Prometheus and probes ask for the other pages by names that nobody has told the broker.
+func (a *Port) checkHost(admin *core.AdminConfig, pages http.Handler) http.Handler {
+	checked := api.CheckHost(append(strings.Split(admin.AllowedHosts, ","), admin.Host), pages)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if a.OnLoopback() || strings.HasPrefix(r.URL.Path, api.Prefix) {
+			checked.ServeHTTP(w, r)
+		} else {
+			pages.ServeHTTP(w, r)
+		}
+	})
+}

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/api"
+	web "github.com/pulsemq/pulsemq/admin/console"
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func newWebConsole(s *session) *cobra.Command {
+	var port uint16
+	cmd := &cobra.Command{
+		Use:   "console",
+		Short: "Serve the web console on this machine",
+		Long: `Serves console and admin API on 127.0.0.1 until it is interrupted, for brokers whose admin port
+you cannot reach. It acts with this command's login, so the address that it prints has a key:
+other users of the machine do not get in.`,
+		Example: "  pulsectl console --brokers mq.example.org:9090",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.serveConsole(cmd.Context(), port)
+		},
+	}
+	cmd.Flags().Uint16Var(&port, "port", 0, "the port to listen on (default: any free one)")
+	return cmd
+}
+
+func (s *session) serveConsole(ctx context.Context, port uint16) error {
+	// A wrong address is told here, and not in the browser.
+	if err := s.admin(ctx, func(context.Context, *pulsemq.Admin) error { return nil }); err != nil {
+		return err
+	}
+	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	if err != nil {
+		return err
+	}
+	routes := api.New(api.Options{Anonymous: core.AnonymousAll,
+		Connect: func(ctx context.Context, login api.Login) (*pulsemq.Client, error) {
+			if login != (api.Login{}) {
+				return nil, operate.Inputf("pulsectl console takes the login of its command line")
+			}
+			return s.connect(ctx)
+		}})
+	defer routes.Close()
+	// The key is a part of the path: a cookie would go to every port of the machine.
+	key, mux := "/"+rand.Text(), http.NewServeMux()
+	mux.Handle(key+api.Prefix+"/", http.StripPrefix(key, routes))
+	mux.Handle("GET "+key+web.Path, http.StripPrefix(key, web.Handler()))
+	server := &http.Server{Handler: api.CheckHost(nil, mux), ReadHeaderTimeout: s.timeout}
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	fmt.Fprintf(s.out, "http://%s%s%s\n", l.Addr(), key, web.Path)
+	if err := server.Serve(l); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}

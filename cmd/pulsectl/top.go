@@ -1,0 +1,176 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	tea "charm.land/bubbletea/v2"
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/admin/report"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func newTop(s *session) *cobra.Command {
+	var every time.Duration
+	var count uint
+	cmd := &cobra.Command{
+		Use:   "top",
+		Short: "Watch traffic, findings, topics, groups and clients",
+		Long: `Shows the cluster live. Keys: t topics, g groups, c clients, s another order, / filter,
+p pause, q quit. Without a terminal, or with -n, it prints one picture after the other; with
+-o json each is a line.`,
+		Example: "  pulsectl top\n  pulsectl top -n 1 -o json",
+		Args:    noArgument,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if every <= 0 {
+				return usagef("--every %v: it is more than 0", every)
+			}
+			ctx := cmd.Context()
+			client, err := s.connect(ctx)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			m := &topModel{every: every, width: 100, height: 40,
+				take: func() topPicture { return s.takePicture(ctx, client.Admin()) }}
+			if count > 0 || s.output == outputJSON || !isTerminal(s.out) || !isTerminal(s.in) {
+				err = s.printPictures(ctx, m, count)
+			} else {
+				m.colour = true
+				s.outage.mute() // the picture says when brokers are gone
+				_, err = tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(s.in),
+					tea.WithOutput(s.out)).Run()
+			}
+			if ctx.Err() != nil {
+				return nil
+			}
+			return err
+		},
+	}
+	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "how long to wait between pictures")
+	cmd.Flags().UintVarP(&count, "count", "n", 0, "print so many pictures and end")
+	return cmd
+}
+
+// topPicture is all that top shows at one time.
+type topPicture struct {
+	operate.Overview
+	pulse   report.History // in and out
+	clients report.Connections
+	err     error
+}
+
+func (s *session) takePicture(ctx context.Context, a *pulsemq.Admin) (p topPicture) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	var errs [3]error
+	var asking sync.WaitGroup
+	asking.Go(func() { p.Overview, errs[0] = operate.GetOverview(ctx, a) })
+	asking.Go(func() {
+		p.pulse, errs[1] = operate.GetHistory(ctx, a, 0, report.HistoryQuery{Seconds: 600,
+			Series: []string{"pulsemq_messages_produced_total", "pulsemq_messages_consumed_total"}})
+	})
+	p.clients, errs[2] = operate.ListConnections(ctx, a,
+		report.ConnectionQuery{Limit: report.ConnectionsMax})
+	asking.Wait()
+	p.err = cmp.Or(errs[:]...)
+	return p
+}
+
+func (s *session) printPictures(ctx context.Context, m *topModel, count uint) (err error) {
+	for n := uint(1); ; n++ {
+		switch m.picture = m.take(); {
+		case m.picture.err != nil:
+			return m.picture.err
+		case s.output == outputJSON:
+			err = printJSON(s, m.picture.Overview)
+		default:
+			_, err = fmt.Fprintln(s.out, strings.Join(m.lines(), "\n"))
+		}
+		if err != nil || n == count {
+			return err
+		}
+		select {
+		case <-time.After(m.every):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// topModel reacts to pictures and keys.
+type topModel struct {
+	take  func() topPicture
+	every time.Duration
+
+	picture        topPicture
+	width, height  int
+	colour         bool
+	list           string // "t", "g" or "c"; "": topics and groups
+	order          int    // of topOrders
+	filter         string
+	typing, paused bool
+}
+
+func (m *topModel) Init() tea.Cmd { return func() tea.Msg { return m.take() } }
+
+func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	switch msg := msg.(type) {
+	case topPicture:
+		if m.picture.err = msg.err; msg.err == nil && !m.paused {
+			m.picture = msg
+		}
+		return m, tea.Tick(m.every, func(time.Time) tea.Msg { return m.take() })
+	case tea.WindowSizeMsg:
+		m.width, m.height = msg.Width, msg.Height
+	case tea.KeyPressMsg:
+		return m, m.press(msg.String(), msg.Text)
+	}
+	return m, nil
+}
+
+func (m *topModel) press(key, text string) tea.Cmd {
+	switch {
+	case key == "ctrl+c", key == "q" && !m.typing:
+		return tea.Quit
+	case key == "esc":
+		m.typing, m.filter, m.list = false, "", ""
+	case key == "enter":
+		m.typing = false
+	case m.typing && key == "backspace":
+		_, size := utf8.DecodeLastRuneInString(m.filter)
+		m.filter = m.filter[:len(m.filter)-size]
+	case m.typing:
+		m.filter += text
+	case key == "/":
+		m.typing = true
+	case key == "t", key == "g", key == "c":
+		m.list = key
+	case key == "s":
+		m.order = (m.order + 1) % len(topOrders)
+	case key == "p":
+		m.paused = !m.paused
+	}
+	return nil
+}
+
+func (m *topModel) View() tea.View {
+	keys := "t topics  g groups  c clients  s by " + topOrders[m.order] + "  p pause  q quit  / " +
+		m.filter
+	switch {
+	case m.typing:
+		keys = "filter: " + m.filter + "_"
+	case m.paused:
+		keys = "PAUSED  " + keys
+	}
+	v := tea.NewView(strings.Join(append(m.lines(), m.paint(faint, keys)), "\n"))
+	v.AltScreen = true
+	return v
+}

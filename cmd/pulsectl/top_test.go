@@ -1,0 +1,48 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	tea "charm.land/bubbletea/v2"
+
+	"github.com/pulsemq/pulsemq/admin/report"
+)
+
+func TestTopFollowsKeysAndFitsItsTerminal(t *testing.T) {
+	p := topPicture{pulse: report.History{Series: []report.Series{{Values: []float32{0, 9}}, {}}}}
+	p.Brokers = []report.Broker{{Node: 1}}
+	p.Groups = []report.GroupActivity{{Name: "billing\x1b[2J"}}
+	for i := range 50 {
+		p.Topics = append(p.Topics, report.TopicActivity{Name: fmt.Sprintf("topic-%02d", i),
+			SizeBytes: int64(i), Traffic: report.Traffic{MessagesIn: float64(50 - i)}})
+	}
+	m := &topModel{}
+	m.Update(tea.WindowSizeMsg{Width: 80, Height: 24})
+	m.Update(p)
+	for _, step := range []struct{ keys, shows, hides string }{
+		{"", "▁█", "\x1b"},
+		{"t", "topic-00", "billing"},
+		{"s", "topic-49", "topic-00"},
+		{"/ c - 0 q backspace 7 enter", "topic-07", "topic-49"},
+		{"esc g", "billing", "topic-"},
+	} {
+		for key := range strings.FieldsSeq(step.keys) {
+			if m.press(key, key) != nil {
+				t.Fatalf("%s quits", key)
+			}
+		}
+		screen := strings.Join(m.lines(), "\n")
+		if !strings.Contains(screen, step.shows) || strings.Contains(screen, step.hides) ||
+			len(m.lines()) >= 24 {
+			t.Errorf("after %q:\n%s", step.keys, screen)
+		}
+	}
+	m.Update(topPicture{err: errors.New("gone")})
+	if screen := strings.Join(m.lines(), "\n"); strings.Contains(screen, "All is well") ||
+		!strings.Contains(screen, "not live: gone") {
+		t.Errorf("without a broker:\n%s", screen)
+	}
+}

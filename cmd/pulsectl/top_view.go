@@ -1,0 +1,159 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/admin/words"
+)
+
+// Attributes of a terminal's text.
+const (
+	bold   = "1"
+	faint  = "2"
+	red    = "31"
+	green  = "32"
+	yellow = "33"
+	blue   = "34"
+)
+
+const topFindingsMax = 5
+
+// topOrders are those of the lists. For groups the first two are seconds and records behind.
+var topOrders = []string{"activity", "size", "name"}
+
+func (m *topModel) paint(attribute, text string) string {
+	if text = printable(text); m.colour {
+		return "\x1b[" + attribute + "m" + text + "\x1b[0m"
+	}
+	return text
+}
+
+func (m *topModel) lines() []string {
+	lines := append(m.vitalSigns(), "")
+	for i, f := range m.picture.Findings {
+		colour, shape := yellow, "▲"
+		if i == topFindingsMax {
+			lines = append(lines, "pulsectl health lists more")
+			break
+		} else if f.Severity == alarm.Act {
+			colour, shape = red, "■"
+		}
+		lines = append(lines, m.paint(colour, shape+" "+f.Summary+": "+f.Detail))
+	}
+	if err := m.picture.err; err != nil {
+		lines = append(lines, m.paint(red, "■ not live: "+err.Error()))
+	} else if len(m.picture.Findings) == 0 && len(m.picture.Brokers) > 0 {
+		lines = append(lines, "All is well.")
+	}
+	lines = append(lines, "")
+	room := m.height - len(lines) - 1
+	switch m.list {
+	case "t":
+		return append(lines, m.topics(room)...)
+	case "g":
+		return append(lines, m.groups(room)...)
+	case "c":
+		return append(lines, m.table(room, connectionColumns,
+			connectionRows(m.picture.clients.Items))...)
+	}
+	topics := m.topics(room / 2)
+	return slices.Concat(lines, topics, m.groups(room-len(topics)))
+}
+
+func (m *topModel) vitalSigns() []string {
+	p := &m.picture
+	if len(p.Brokers) == 0 {
+		return nil
+	}
+	var slowest report.Stage
+	var risk, free int64
+	for _, b := range p.Brokers {
+		risk, free = risk+b.AtRiskBytes, free+b.DiskFreeBytes
+		for _, stage := range b.Stages {
+			if stage.Name == "produce" && stage.P99 > slowest.P99 {
+				slowest = stage
+			}
+		}
+	}
+	lines := []string{m.paint(bold, "PulseMQ") +
+		fmt.Sprintf("  %s, %s, %s free, %s not synced  %s UTC",
+			counted(len(p.Brokers), "node"), counted(p.clients.Total, "connection"),
+			words.Bytes(float64(free)), words.Bytes(float64(risk)), p.Time.Format(time.TimeOnly))}
+	way := func(colour, name string, messages, bytes float64, past report.Series) {
+		head := fmt.Sprintf("%-3s %7s/s %9s/s  ", name, words.Count(messages), words.Bytes(bytes))
+		lines = append(lines, head+m.paint(colour, blocks(past.Values, m.width-len(head))))
+	}
+	way(green, "in", p.MessagesIn, p.BytesIn, p.pulse.Series[0])
+	way(blue, "out", p.MessagesOut, p.BytesOut, p.pulse.Series[1])
+	if slowest.Name != "" {
+		lines = append(lines, fmt.Sprintf("acknowledged: half within %s, 99 %% within %s",
+			words.Seconds(slowest.P50), words.Seconds(slowest.P99)))
+	}
+	return lines
+}
+
+// blocks draws the newest values, one a column.
+func blocks(values []float32, width int) string {
+	values = values[len(values)-min(len(values), max(width, 0)):]
+	heights, drawn := []rune("▁▂▃▄▅▆▇█"), make([]rune, len(values))
+	most := slices.Max(append([]float32{1}, values...))
+	for i, v := range values {
+		drawn[i] = heights[int(max(v, 0)/most*7+0.5)]
+	}
+	return string(drawn)
+}
+
+// ordered sorts a list that is in the order of names by one of each item's figures, descending.
+func ordered[T any](list []T, order int, figures func(T) [3]float64) []T {
+	return slices.SortedStableFunc(slices.Values(list), func(a, b T) int {
+		return cmp.Compare(figures(b)[order], figures(a)[order])
+	})
+}
+
+func (m *topModel) topics(room int) []string {
+	var rows [][]string
+	for _, t := range ordered(m.picture.Topics, m.order, func(t report.TopicActivity) [3]float64 {
+		return [3]float64{t.MessagesIn, float64(t.SizeBytes)}
+	}) {
+		rows = append(rows, []string{t.Name, strconv.Itoa(t.Partitions), words.Count(t.MessagesIn),
+			words.Count(t.MessagesOut), words.Bytes(float64(t.SizeBytes))})
+	}
+	return m.table(room, []string{"TOPIC", "PARTITIONS", "IN/S", "OUT/S", "STORED"}, rows)
+}
+
+func (m *topModel) groups(room int) []string {
+	var rows [][]string
+	for _, g := range ordered(m.picture.Groups, m.order, func(g report.GroupActivity) [3]float64 {
+		return [3]float64{g.LagSeconds, float64(g.Lag)}
+	}) {
+		rows = append(rows, []string{printable(g.Name), strconv.Itoa(g.Members),
+			words.Seconds(g.LagSeconds), words.Count(float64(g.Lag)),
+			fmt.Sprintf("%+.0f", g.Growth),
+			strings.Join(slices.Sorted(maps.Keys(g.Topics)), ",")})
+	}
+	return m.table(room, []string{"GROUP", "MEMBERS", "BEHIND", "UNREAD", "GROWTH/S", "READS"},
+		rows)
+}
+
+// table takes so many lines at most, with an empty one at its end.
+func (m *topModel) table(room int, header []string, rows [][]string) []string {
+	rows = slices.DeleteFunc(rows, func(row []string) bool {
+		return !strings.Contains(strings.Join(row, " "), m.filter)
+	})
+	if fit := max(room-3, 0); len(rows) > fit+1 {
+		rows = append(rows[:fit], []string{fmt.Sprintf("and %d more", len(rows)-fit)})
+	}
+	var text strings.Builder
+	_ = (&session{out: &text}).table(header, rows) // a builder takes all
+	lines := strings.Split(text.String(), "\n")
+	lines[0] = m.paint(bold, lines[0])
+	return lines
+}

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin"
+)
+
+// notifyEvery is how often systemd is told how a start goes on.
+const notifyEvery = time.Second
+
+// notifier tells systemd how the broker is, as sd_notify(3) describes. Without systemd it does
+// nothing.
+type notifier struct {
+	socket   string
+	watchdog time.Duration // 0: systemd has none
+}
+
+func newNotifier() notifier {
+	microseconds, _ := strconv.ParseInt(os.Getenv("WATCHDOG_USEC"), 10, 64)
+	return notifier{os.Getenv("NOTIFY_SOCKET"), time.Duration(microseconds) * time.Microsecond}
+}
+
+// send gives up silently: systemd acts on what it does not hear.
+func (n notifier) send(state string) {
+	if n.socket == "" {
+		return
+	}
+	if c, err := net.Dial("unixgram", n.socket); err == nil {
+		_ = c.SetDeadline(time.Now().Add(notifyEvery))
+		_, _ = io.WriteString(c, state)
+		c.Close()
+	}
+}
+
+// watch asks for more time while the broker starts, and then feeds the watchdog while it is alive.
+func (n notifier) watch(ctx context.Context, progress func() admin.Progress, alive func() error) {
+	for pause := notifyEvery; n.socket != ""; {
+		switch p := progress(); {
+		case !p.Ready:
+			n.send(fmt.Sprintf("STATUS=%s, %d of %d partitions\nEXTEND_TIMEOUT_USEC=%d", p.Stage,
+				p.PartitionsDone, p.PartitionsTotal, time.Minute.Microseconds()))
+		case n.watchdog <= 0:
+			return
+		case alive() == nil:
+			n.send("WATCHDOG=1\nSTATUS=ready")
+			pause = n.watchdog / 4
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+)
+
+type panel struct {
+	title, unit string
+	queries     []query
+}
+
+// query has NODES, TOPICS or GROUPS where the dashboard's variables choose series.
+type query struct{ legend, expression string }
+
+func rateBy(label, series string) string {
+	return fmt.Sprintf("sum by (%s) (rate(pulsemq_%s[$__rate_interval]))", label, series)
+}
+
+func sumBy(label, series string) string {
+	return fmt.Sprintf("sum by (%s) (pulsemq_%s)", label, series)
+}
+
+func each(label, expression string) []query {
+	return []query{{"{{" + label + "}}", "topk(20, " + expression + ")"}}
+}
+
+func quantile(q, stages string) string {
+	return fmt.Sprintf("histogram_quantile(%s, %s)", q,
+		rateBy("le, stage", `stage_seconds_bucket{NODES,stage=~"`+stages+`"}`))
+}
+
+var panels = []panel{
+	{"Messages", "cps", []query{{"in", rateBy("job", "messages_produced_total{NODES}")},
+		{"out", rateBy("job", "messages_consumed_total{NODES}")}}},
+	{"Bytes", "binBps", []query{{"in", rateBy("job", "bytes_produced_total{NODES}")},
+		{"out", rateBy("job", "bytes_consumed_total{NODES}")}}},
+	{"Errors sent to clients", "cps",
+		each("code", rateBy("code", "request_failures_total{NODES}"))},
+	{"Time to acknowledge", "s", []query{{"half", quantile("0.5", "produce")},
+		{"99 %", quantile("0.99", "produce")}}},
+	{"Stages, 99 %", "s", each("stage", quantile("0.99", "ring|write|sync|shard"))},
+	{"Busy threads", "percentunit", []query{
+		{"{{instance}} shard {{shard}}", rateBy("instance, shard",
+			"shard_busy_seconds_total{NODES}")},
+		{"{{instance}} reactor {{reactor}}",
+			rateBy("instance, reactor", "reactor_busy_seconds_total{NODES}")}}},
+	{"Groups: time behind", "s", each("group",
+		"max by (group) (pulsemq_group_lag_seconds{GROUPS})")},
+	{"Groups: unread", "short", each("group", sumBy("group", "group_lag_records{GROUPS}"))},
+	{"Groups: members", "short", each("group", sumBy("group", "group_size{GROUPS}"))},
+	{"Topics: in", "cps", each("topic", rateBy("topic", "topic_messages_produced_total{TOPICS}"))},
+	{"Topics: stored", "bytes", each("topic", sumBy("topic", "topic_size_bytes{TOPICS}"))},
+	{"Queues", "cps", []query{{"acknowledged", rateBy("job", "queue_acked_total{NODES}")},
+		{"delivered again", rateBy("job", "queue_redelivered_total{NODES}")},
+		{"dead letters", rateBy("job", "dead_letters_total{NODES}")}}},
+	{"Free disk space", "bytes", each("instance", "pulsemq_disk_free_bytes{NODES}")},
+	{"Accepted and not synced", "bytes",
+		each("instance", sumBy("instance", "at_risk_bytes{NODES}"))},
+	{"Records in memory", "bytes", each("instance", "pulsemq_arena_in_use_bytes{NODES}")},
+	{"Connections", "short", each("instance", "pulsemq_connections{NODES}")},
+	{"Partitions in trouble", "short", []query{
+		{"under-replicated", sumBy("job", "under_replicated_partitions{NODES}")},
+		{"without a leader", sumBy("job", "leaderless_partitions{NODES}")}}},
+	{"Replicas: time behind", "s",
+		each("instance", "max by (instance) (pulsemq_replication_lag_seconds{NODES})")},
+}
+
+const nodes = `job=~"$job",instance=~"$instance"`
+
+var selectors = strings.NewReplacer("NODES", nodes, "TOPICS", nodes+`,topic=~"$topic"`,
+	"GROUPS", nodes+`,group=~"$group"`)
+
+type object = map[string]any
+
+func dashboard() object {
+	source := object{"type": "prometheus", "uid": "${datasource}"}
+	variables := []object{{"name": "datasource", "type": "datasource", "query": "prometheus"},
+		{"name": "job", "type": "query", "datasource": source, "refresh": 2,
+			"query": "label_values(pulsemq_info, job)"}}
+	for _, v := range [][2]string{{"instance", "pulsemq_info"},
+		{"topic", "pulsemq_topic_partitions"},
+		{"group", "pulsemq_group_size"}} {
+		variables = append(variables, object{"name": v[0], "type": "query", "datasource": source,
+			"query":   fmt.Sprintf(`label_values(%s{job=~"$job"}, %s)`, v[1], v[0]),
+			"refresh": 2, "multi": true, "includeAll": true, "allValue": ".*"})
+	}
+	var drawn []object
+	for i, p := range panels {
+		var targets []object
+		for n, q := range p.queries {
+			targets = append(targets, object{"refId": string(rune('A' + n)),
+				"legendFormat": q.legend,
+				"expr":         selectors.Replace(q.expression)})
+		}
+		drawn = append(drawn, object{"id": i + 1, "type": "timeseries", "title": p.title,
+			"datasource": source, "targets": targets,
+			"gridPos":     object{"x": i % 3 * 8, "y": i / 3 * 8, "w": 8, "h": 8},
+			"fieldConfig": object{"defaults": object{"unit": p.unit, "min": 0}}})
+	}
+	return object{"uid": "pulsemq", "title": "PulseMQ", "description": notice, "schemaVersion": 39,
+		"refresh": "30s", "graphTooltip": 1, "time": object{"from": "now-1h", "to": "now"},
+		"templating": object{"list": variables}, "panels": drawn}
+}

@@ -1,0 +1,188 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/history"
+	"github.com/pulsemq/pulsemq/admin/report"
+)
+
+const root = "../../"
+
+func TestGeneratedFilesAreFreshAndNameRealMetrics(t *testing.T) {
+	all, err := files()
+	listed, listErr := os.ReadFile(root + "docs/operations/metrics.md") // is held against the page
+	if err = errors.Join(err, listErr); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range all {
+		if got, _ := os.ReadFile(root + name); !bytes.Equal(got, want) {
+			t.Errorf("%s is stale: run make generate", name)
+		}
+		for _, metric := range regexp.MustCompile(`pulsemq_\w+`).FindAllString(string(want), -1) {
+			if !bytes.Contains(listed, []byte("`"+strings.TrimSuffix(metric, "_bucket")+"`")) {
+				t.Errorf("%s names %s, which no broker has", name, metric)
+			}
+		}
+	}
+}
+
+// Made-up series have a sample every 10 s for 70 minutes.
+const samples = 420
+
+// series begins at a value and changes by a step with each sample, up to sample number until.
+type series struct {
+	node        int
+	name, label string // the label as name=value
+	first, step float64
+	until       int
+}
+
+func steady(name, label string, value float64) series { return series{1, name, label, value, 0, 0} }
+
+// group has its lag on node 1 and its coordinator on node 2.
+func group(name string, members, seconds, growth float64) []series {
+	label := "group=" + name
+	return []series{steady("group_size", label, 0), {2, "group_size", label, members, 0, 0},
+		steady("group_lag_seconds", label, seconds), {2, "group_lag_seconds", label, seconds, 0, 0},
+		{1, "group_lag_records", label, 5000, growth, samples},
+		{1, "group_backlog_records", label, 5000, growth, samples}}
+}
+
+// scenarios are named by the one alarm that fires, or say why none does.
+var scenarios = map[string][]series{
+	"DiskFull":             {steady("storage_full", "", 1)},
+	"DiskFailing":          {{1, "storage_failures_total", "", 0, 1, 100}},
+	"Damage":               {steady("topic_damages", "topic=t", 2)},
+	"PartitionUnavailable": {steady("topic_partitions_unavailable", "topic=t", 1)},
+	"NoLeader":             {steady("leaderless_partitions", "", 1)},
+	"UnderReplicated":      {steady("under_replicated_partitions", "", 1)},
+	"GroupWithoutMembers":  group("g", 0, 300, 5),
+	"GroupFallsBehind":     group("g", 2, 300, 5),
+	"QueueBlocked":         {steady("group_queue_windows_full", "group=g", 1)},
+	"InternalError":        {{1, "request_failures_total", "code=INTERNAL", 0, 1, samples}},
+	"Overloaded":           {{1, "request_failures_total", "code=OVERLOADED", 0, 1, samples}},
+	"DiskFillsUp":          {{1, "disk_free_bytes", "", 1500, -1, samples}},
+	"DeadLetters":          {{1, "dead_letters_total", "", 0, 1, samples - 30}},
+	"DeadRecords":          {steady("group_queue_dead_records", "group=g", 1)},
+	"CertificateExpires":   {steady("certificate_expires_seconds", "", 3600)},
+	"Unprotected": {steady("unprotected", "", 1),
+		steady("certificate_expires_seconds", "", 0)},
+	"ClockJumped":     {steady("clock_jumped", "", 1)},
+	"UringRefused":    {steady("disk_io_uring_refused", "", 1)},
+	"ScrubLate":       {steady("scrub_late", "", 1)},
+	"UpgradeNotFinal": {steady("feature_levels_ahead", "", 1)},
+	"NodeDown":        {{2, "info", "", 1, 0, 0}},
+
+	"a group catches up":        group("g", 2, 300, -5),
+	"a job waits for its retry": group("g", 2, 300, 5)[:5], // without the backlog
+	"ages are not added up":     group("g", 2, 40, 5),
+	"a replay has no members":   group(alarm.ReplayGroupPrefix+"t.1", 0, 300, 5),
+	"the disk lasts five hours": {{1, "disk_free_bytes", "", 2220, -1, samples}},
+	"dead letters came earlier": {{1, "dead_letters_total", "", 0, 1, samples - 70}},
+	"other errors are normal":   {{1, "request_failures_total", "code=NOT_LEADER", 0, 1, samples}},
+}
+
+func TestEachAlarmFiresForItsOwnTroubleOnly(t *testing.T) {
+	for _, a := range alarm.Table {
+		if scenarios[a.Name] == nil {
+			t.Errorf("%s has no scenario", a.Name)
+		}
+	}
+	for name, all := range scenarios {
+		brokers := []report.Status{measure(1, all), measure(2, all)}
+		if name == "NodeDown" {
+			brokers[1].Broker.Error = "refused"
+		}
+		found := alarm.Judge(brokers)
+		if quiet := strings.Contains(name, " "); quiet && len(found) > 0 ||
+			!quiet && (len(found) != 1 || found[0].Alarm != name) {
+			t.Errorf("%s: %+v", name, found)
+		}
+	}
+}
+
+func measure(node int, all []series) report.Status {
+	h := history.New(func(key history.Key) []history.Resolution {
+		if alarm.NeedsHistory(key) {
+			return history.Day
+		}
+		return nil
+	})
+	for i := 1; i <= samples; i++ {
+		values := map[history.Key]float64{}
+		for _, s := range all {
+			if _, subject, _ := strings.Cut(s.label, "="); s.node == node {
+				key := history.Key{Metric: "pulsemq_" + s.name, Subject: subject}
+				values[key] = s.first + s.step*float64(min(i, s.until))
+			}
+		}
+		h.Add(time.Duration(i)*10*time.Second, values)
+	}
+	return report.Status{Broker: report.Broker{Node: uint32(node)}, Signals: alarm.Measure(h)}
+}
+
+func TestPrometheusFiresAlike(t *testing.T) {
+	var tests []object
+	for name, all := range scenarios {
+		var input, firing []object
+		for _, s := range all {
+			label, value, _ := strings.Cut(cmp.Or(s.label, "shard=0"), "=")
+			input = append(input, object{
+				"series": fmt.Sprintf(`pulsemq_%s{job="mq",instance="%d",%s=%q}`, s.name, s.node,
+					label, value),
+				"values": fmt.Sprintf("%g%+gx%d %g+0x%d", s.first, s.step, s.until,
+					s.first+s.step*float64(s.until), samples)})
+		}
+		// Only in the scenario NodeDown has this target ever been a broker.
+		input = append(input, object{"series": `up{job="mq",instance="2"}`, "values": "0+0x420"})
+		if !strings.Contains(name, " ") {
+			firing = []object{{"labels": `{alertname="PulseMQ` + name + `"}`, "value": 1}}
+		}
+		tests = append(tests, object{"name": name, "interval": "10s", "input_series": input,
+			"promql_expr_test": []object{{"expr": "count by (alertname) (ALERTS)",
+				"eval_time":   "70m",
+				"exp_samples": firing}}})
+	}
+	file, _ := filepath.Abs(root + "deploy/prometheus/rules.yaml")
+	promtool(t, "test", object{"rule_files": []string{file}, "evaluation_interval": "10m",
+		"tests": tests})
+}
+
+func TestPrometheusReadsTheDashboardsQueries(t *testing.T) {
+	var records []object
+	for _, p := range panels {
+		for _, q := range p.queries {
+			records = append(records, object{"record": fmt.Sprint("query", len(records)),
+				"expr": strings.ReplaceAll(selectors.Replace(q.expression), "$__rate_interval",
+					"1m")})
+		}
+	}
+	promtool(t, "check", object{"groups": []object{{"name": "dashboard", "rules": records}}})
+}
+
+func promtool(t *testing.T, verb string, input object) {
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Skip("promtool is not installed; make deploy-check brings it")
+	}
+	name := filepath.Join(t.TempDir(), "input.yaml")
+	text, err := json.Marshal(input)
+	if err = errors.Join(err, os.WriteFile(name, text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("promtool", verb, "rules", name).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
