@@ -139,7 +139,7 @@ var Table = []*Alarm{down, {
 	Next:    "Check its time service.",
 	when:    positive("pulsemq_clock_jumped"),
 }, {
-	Name: "UringRefused", Severity: Watch, Scope: Node, Page: "operations/tuning.md",
+	Name: "UringRefused", Severity: Watch, Scope: Node, Page: "operations/deploying.md",
 	Summary: "Node %s cannot use io_uring",
 	Meaning: "worker threads do the disk's work, which is slower",
 	Next:    "In a container, use the image's seccomp profile.",

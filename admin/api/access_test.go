@@ -2,14 +2,19 @@ package api
 
 import (
 	"cmp"
+	"crypto/x509"
 	"encoding/base64"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // everyRequest is a valid one for each route that acts at the broker, by the operation's id.
@@ -116,4 +121,19 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 	must(0, client.Admin().RotateSecret(t.Context(), "viewer", pulsemq.NewSecret(), 0))
 	stays.await("GET /session", "401")
 	viewer.await("GET /overview", "401")
+}
+
+func TestTheAPIReachesItsBrokerWithTLSAndBehindAMappedPort(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	files := secure.FilesOf(folder, "broker")
+	must(0, must(secure.OpenAuthority(folder)).Issue(files, []string{"mq.test"}, time.Hour,
+		x509.ExtKeyUsageServerAuth))
+	_, outside, _ := net.SplitHostPort(must(process.FreeAddress()))
+	u := userOf(t, startBroker(t, "tls.cert-file="+files.Cert, "tls.key-file="+files.Key,
+		"network.advertised-port="+outside))
+	u.expect("GET /health", `200 .*"alarm":"CertificateExpires"`)
+	u.expect(`POST /topics {"name":"t"}`, "201")
+	u.produce("t", "a")
+	u.expect("GET /topics/t/messages", `200 .*"value":"a"`)
 }

@@ -1,0 +1,105 @@
+// A real broker and a real browser.
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { createInterface } from "node:readline";
+import axe from "axe-core";
+import { chromium } from "playwright-core";
+
+const folder = mkdtempSync(`${tmpdir()}/console-`);
+const children = [];
+process.on("exit", () => {
+  for (const child of children) child.kill("SIGKILL");
+  rmSync(folder, { recursive: true, maxRetries: 5 });
+});
+execFileSync("go", ["build", "-o", folder, "./cmd/pulsemq", "./cmd/pulsectl", "./tools/traffic"], {
+  cwd: "../..",
+});
+
+export function start(program, ...args) {
+  const child = spawn(`${folder}/${program}`, args, { env: { HOME: folder } });
+  children.push(child);
+  return child;
+}
+
+export async function firstLine(child, stream, text) {
+  let said = "";
+  const found = new Promise((resolve) => {
+    createInterface(child[stream]).on("line", (line) => {
+      said += `${line}\n`;
+      if (line.includes(text)) resolve(line);
+    });
+  });
+  return Promise.race([found, once(child, "close").then(() => assert.fail(said))]);
+}
+
+export async function startBroker() {
+  const data = mkdtempSync(`${folder}/data-`);
+  const settings = `storage.data-dir=${data} network.port=0 admin.port=0 kafka.port=off
+    broker.shards=1 broker.reactors=1 broker.pin-threads=false memory.limit=256MiB storage.disk=posix
+    storage.journal-size=16MiB storage.journal-file-size=4MiB storage.min-free=1MiB
+    admin.trace-url=http://traces.test/{trace}`;
+  const child = start("pulsemq", ...settings.split(/\s+/).map((setting) => `--set=${setting}`));
+  const { address, admin } = JSON.parse(await firstLine(child, "stderr", '"msg":"ready"'));
+  const ctl = (args) =>
+    execFileSync(`${folder}/pulsectl`, [`--brokers=unix:${data}/admin.sock`, ...args.split(" ")], {
+      encoding: "utf8",
+      stdio: "pipe",
+    });
+  return { child, address, ctl, url: `http://${admin}/` };
+}
+
+const browser = await chromium.launch({
+  executablePath: process.env.CHROMIUM ?? execFileSync("which", ["chromium"]).toString().trim(),
+});
+
+export async function stop() {
+  await browser.close();
+  for (const child of children) child.kill("SIGKILL");
+}
+
+/** Opens a page that fails its test by an exception, a broken policy, or a foreign request. */
+export async function open(t, url) {
+  const page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
+  const faults = [];
+  page.setDefaultTimeout(60_000);
+  page.on("pageerror", (error) => faults.push(error.stack));
+  page.on("request", (r) => r.url().startsWith(new URL(url).origin) || faults.push(r.url()));
+  page.on("console", (m) => {
+    if (m.type() === "error" && !m.text().startsWith("Failed to load")) faults.push(m.text());
+  });
+  t.after(async () => {
+    await page.close();
+    assert.deepEqual(faults, []);
+  });
+  await page.goto(url);
+  await page.evaluate(axe.source);
+  return {
+    page,
+    go: (hash) => page.evaluate((to) => location.assign(`#/${to}`), hash),
+    see: (text) => page.getByText(text).filter({ visible: true }).first().waitFor(),
+    press: (name) => page.getByRole("button", { name, exact: true }).last().click(),
+    fill: (label, text) => page.getByLabel(label).last().fill(text),
+    accessible: () => accessible(page),
+  };
+}
+
+async function accessible(page) {
+  for (const [colorScheme, options] of [
+    ["light", {}],
+    ["dark", { runOnly: ["color-contrast"] }],
+  ]) {
+    await page.emulateMedia({ colorScheme });
+    const found = await page.evaluate(async (o) => {
+      const { violations } = await globalThis.axe.run({
+        ...o,
+        resultTypes: ["violations"],
+        preload: false,
+      });
+      return violations.map((v) => `${v.id}: ${v.nodes[0].html}`);
+    }, options);
+    assert.deepEqual(found, [], `${page.url()}, ${colorScheme}: ${found}`);
+  }
+}

@@ -1,0 +1,27 @@
+{{- if gt (int .Values.replicas) 1 }}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "pulsemq.name" . }}
+  labels: {{- include "pulsemq.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "pulsemq.labels" . | nindent 6 }}
+---
+# The port between nodes is for them alone.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "pulsemq.name" . }}
+  labels: {{- include "pulsemq.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "pulsemq.labels" . | nindent 6 }}
+  ingress:
+    - ports: [{port: clients}, {port: kafka}, {port: admin}]
+    - ports: [{port: nodes}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "pulsemq.labels" . | nindent 14 }}
+{{- end }}

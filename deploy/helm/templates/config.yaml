@@ -1,0 +1,21 @@
+{{- $name := include "pulsemq.name" . }}
+{{- $hosts := printf "%[1]s,%[1]s.%[2]s,%[1]s.%[2]s.svc" $name .Release.Namespace }}
+{{- $config := dict "broker.node-id" "hostname" "admin.allowed-hosts" $hosts }}
+{{- if gt (int .Values.replicas) 1 }}
+  {{- /* Three seeds at most, so that adding a node restarts no other. */}}
+  {{- $seeds := list }}
+  {{- range until (int (min .Values.replicas 3)) }}
+    {{- $seeds = append $seeds (printf "%s-%d.%s:9091" $name . (include "pulsemq.domain" $)) }}
+  {{- end }}
+  {{- $_ := set $config "cluster.seeds" (join "," $seeds) }}
+{{- end }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  labels: {{- include "pulsemq.labels" . | nindent 4 }}
+data:
+  pulsemq.yaml: |
+    {{- range $key, $value := mergeOverwrite $config .Values.config }}
+    {{ $key }}: {{ toJson $value }}
+    {{- end }}

@@ -1,0 +1,102 @@
+{{- $name := include "pulsemq.name" . }}
+{{- $scheme := include "pulsemq.scheme" . | upper }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "pulsemq.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-nodes
+  # No node of a cluster is ready before most of them run.
+  podManagementPolicy: Parallel
+  # Time for a restarted node's replicas to catch up before the next one goes.
+  minReadySeconds: 30
+  selector:
+    matchLabels: {{- include "pulsemq.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "pulsemq.labels" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ include (print .Template.BasePath "/config.yaml") . | sha256sum }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 120
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      imagePullSecrets: [{{ range .Values.image.pullSecrets }}{name: {{ quote . }}}, {{ end }}]
+      topologySpreadConstraints:
+        {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "pulsemq.labels" $ | nindent 14 }}
+        {{- end }}
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        {{- with .Values.seccompProfile }}
+        seccompProfile: {type: Localhost, localhostProfile: {{ quote . }}}
+        {{- else }}
+        seccompProfile: {type: RuntimeDefault}
+        {{- end }}
+      containers:
+        - name: broker
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          args:
+            - --config=/etc/pulsemq/pulsemq.yaml
+            # The image's environment would win over the file.
+            - --set=security.login={{ get .Values.config "security.login" | default "required" }}
+            {{- if not (hasKey .Values.config "network.advertised-host") }}
+            - --set=network.advertised-host=$(POD).{{ include "pulsemq.domain" . }}
+            {{- end }}
+            {{- if gt (int .Values.replicas) 1 }}
+            - --set=cluster.advertised=$(POD).{{ include "pulsemq.domain" . }}:9091
+            {{- with .Values.nodeCertificates }}
+            - --set=cluster.ca-file=/secrets/{{ . }}/ca.pem
+            - --set=cluster.cert-file=/secrets/{{ . }}/$(POD).pem
+            - --set=cluster.key-file=/secrets/{{ . }}/$(POD).key
+            {{- end }}
+            {{- end }}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          ports:
+            - {name: admin, containerPort: 9080}
+            - {name: clients, containerPort: 9090}
+            - {name: nodes, containerPort: 9091}
+            - {name: kafka, containerPort: 9092}
+          # /healthz answers during a long recovery too, so there is no startup probe.
+          livenessProbe:
+            httpGet: {path: /healthz, port: admin, scheme: {{ $scheme }}}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin, scheme: {{ $scheme }}}
+            periodSeconds: 3
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/pulsemq}
+            - {name: config, mountPath: /etc/pulsemq}
+            {{- range $i, $secret := .Values.secrets }}
+            - {name: secret-{{ $i }}, mountPath: /secrets/{{ $secret }}}
+            {{- end }}
+      volumes:
+        - {name: config, configMap: {name: {{ $name }}}}
+        {{- range $i, $secret := .Values.secrets }}
+        - {name: secret-{{ $i }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        {{- with .Values.storage.class }}
+        storageClassName: {{ quote . }}
+        {{- end }}

@@ -1,0 +1,16 @@
+#!/bin/sh
+# Fills the folder $1 with what the image is built from. GOARCH chooses another processor.
+set -eu
+mkdir -p "$1/empty"
+context=$(cd "$1" && pwd)
+cd "$(dirname "$0")/../.."
+
+CGO_ENABLED=0 GOOS=linux go build -trimpath -ldflags '-s -w' -o "$context/" \
+	./cmd/pulsemq ./cmd/pulsectl
+cp deploy/image/Dockerfile "$context/"
+for bundle in "${CA_BUNDLE:-}" /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt \
+	/etc/ssl/cert.pem; do
+	[ -f "$bundle" ] && exec cp "$bundle" "$context/ca-certificates.crt"
+done
+echo "no certificate authorities were found: name a PEM file in CA_BUNDLE" >&2
+exit 1

@@ -1,0 +1,166 @@
+package upgrade
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+var releases = flag.String("releases", "", "the file that lists the releases to build")
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func TestFromEachReleaseAndBack(t *testing.T) {
+	if *releases == "" {
+		t.Skip("it needs the repository's history: make upgrade-check")
+	}
+	current := t.TempDir()
+	must(0, process.Build(current, "pulsemq", "pulsectl"))
+	for line := range strings.Lines(string(must(os.ReadFile(*releases)))) {
+		if fields := strings.Fields(line); fields[0] != "#" {
+			t.Run(fields[0], func(t *testing.T) {
+				thereAndBack(t, build(t, fields[0]), current,
+					core.Level(must(strconv.Atoi(fields[1]))))
+			})
+		}
+	}
+}
+
+// build returns a folder with the programs of a commit.
+func build(t *testing.T, commit string) string {
+	folder := t.TempDir()
+	const script = `git -C ../.. archive "$1" | tar -x -C "$2" && cd "$2" &&
+		go build -o bin/ ./cmd/pulsemq ./cmd/pulsectl`
+	if out, err := exec.Command("sh", "-c", script, "sh", commit,
+		folder).CombinedOutput(); err != nil {
+		t.Fatalf("build %s: %v\n%s", commit, err, out)
+	}
+	return folder + "/bin"
+}
+
+// site is one data folder and address, whichever release serves them.
+type site struct {
+	*testing.T
+	folder, address string
+	broker          *process.Process
+}
+
+func (s *site) start(programs string) (err error) {
+	arguments := append([]string{"--data-dir", s.folder + "/data", "--listen", s.address,
+		"--admin", "127.0.0.1:0"}, process.Small...)
+	if exec.Command(programs+"/pulsemq", "config", "check", "--set",
+		"kafka.port=off").Run() == nil {
+		arguments = append(arguments, "--set", "kafka.port=off")
+	}
+	if s.broker, err = process.Start(programs+"/pulsemq", s.folder+"/log",
+		arguments...); err == nil {
+		s.Cleanup(s.broker.Destroy)
+	}
+	return err
+}
+
+func (s *site) ctl(programs, arguments string) string {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, programs+"/pulsectl",
+		append(strings.Fields(arguments), "--brokers", s.address)...)
+	cmd.Stderr = s.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		s.Fatalf("%s: %v\n%s\n%s", cmd, err, out, s.broker.Said())
+	}
+	return string(out)
+}
+
+func numbers(from, to int) string {
+	var b strings.Builder
+	for n := from; n < to; n++ {
+		fmt.Fprintln(&b, n)
+	}
+	return b.String()
+}
+
+// produce sends 0, 1, 2 and so on through every restart. stop returns how many.
+func (s *site) produce() (stop func() int) {
+	client := must(pulsemq.Connect(s.Context(), s.address))
+	producer := must(client.NewProducer(pulsemq.ProducerDeliveryTimeout(5 * time.Minute)))
+	var stopped atomic.Bool
+	var sending sync.WaitGroup
+	sent := 0
+	sending.Go(func() {
+		for ; !stopped.Load(); sent++ {
+			m := pulsemq.Message{Topic: "numbers", Value: []byte(strconv.Itoa(sent))}
+			if _, err := producer.Send(s.Context(), &m); err != nil {
+				s.Errorf("send %d: %v", sent, err)
+				return
+			}
+			time.Sleep(time.Millisecond) // bounds the load
+		}
+	})
+	s.Cleanup(func() { sending.Wait(); client.Close() })
+	return func() int { stopped.Store(true); sending.Wait(); return sent }
+}
+
+func thereAndBack(t *testing.T, old, current string, level core.Level) {
+	s := &site{T: t, folder: t.TempDir(), address: must(process.FreeAddress())}
+	must(0, s.start(old))
+	s.ctl(old, "topic create numbers --partitions 1")
+	s.ctl(current, "upgrade check --with "+current+"/pulsemq")
+	stop := s.produce()
+
+	// Each release follows the other's clean stop and its crash, and serves the other's pulsectl.
+	const share = 20
+	for round, programs := range []string{old, current, old, current, old, current} {
+		other := map[string]string{old: current, current: old}[programs]
+		s.ctl(other, fmt.Sprintf("topic create made-%d --config retention.ms=1h", round))
+		s.ctl(other, "consume numbers --from end --follow -n 50") // this life has stored some too
+		for _, group := range []string{"stream", "jobs --queue"} {
+			got := s.ctl(other, fmt.Sprintf("consume numbers -n %d -g %s", share, group))
+			if got != numbers(round*share, (round+1)*share) {
+				t.Fatalf("round %d: group %s goes on with\n%s", round, group, got)
+			}
+		}
+		if round/2 == 1 {
+			must(0, s.broker.Kill())
+		} else {
+			must(0, s.broker.Terminate())
+		}
+		must(0, s.start(other))
+	}
+	all := numbers(0, stop())
+	if s.ctl(old, "consume numbers") != all ||
+		strings.Count(s.ctl(old, "topic list"), "made-") != 6 {
+		t.Fatal("the earlier release does not have all that was acknowledged, each once")
+	}
+	must(0, s.broker.Terminate())
+
+	must(0, s.start(current))
+	s.ctl(current, "upgrade check --with "+current+"/pulsemq")
+	s.ctl(current, "upgrade finalize --execute")
+	must(0, s.broker.Terminate())
+	if level < core.LevelNewest && s.start(old) == nil {
+		t.Fatal("the earlier release starts on a level that it does not know")
+	}
+	must(0, s.start(current))
+	if s.ctl(old, "consume numbers") != all {
+		t.Fatal("records are missing after the upgrade is final")
+	}
+}
