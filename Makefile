@@ -146,8 +146,12 @@ sim: RUNS ?= 200
 sim: NODES ?= 1
 
 .PHONY: bench
-bench: build ## Measure the speed table: make bench RUNS=3 ROWS=batch-sync,single-sync DIR=/mnt/nvme OUT=results
+bench: build ## Measure the speed table: make bench RUNS=3 ROWS=batch-sync,single-sync DIR=/mnt/nvme OUT=results, or ROWS=sdks
+ifeq ($(ROWS),sdks)
+	@cd "$(ROOT)" && go run ./bench/languages -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)" $(ONLY)
+else
 	@cd "$(ROOT)" && bin/pulsebench table --dir "$(DIR)" --runs $(RUNS) --out "$(OUT)" $(if $(ROWS),--rows $(ROWS))
+endif
 
 .PHONY: bench-peers
 bench-peers: build ## Measure PulseMQ beside other brokers: make bench-peers RUNS=3 DIR=/mnt/nvme OUT=results

@@ -50,6 +50,8 @@ func (k *kit) atClose(cleanup func()) {
 }
 
 func (k *kit) close() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	for _, cleanup := range k.cleanups {
 		cleanup()
 	}

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"regexp"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/goadapter"
@@ -49,6 +51,14 @@ func conform(sdk string, command []string, only string, verbose, write bool) err
 		return err
 	}
 	defer k.close()
+	interrupted := make(chan os.Signal, 1)
+	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM)
+	defer signal.Stop(interrupted)
+	go func() { // brokers have process groups of their own, and would stay behind
+		<-interrupted
+		k.close()
+		os.Exit(1)
+	}()
 	var tested adapter = new(goadapter.Adapter)
 	if len(command) > 0 {
 		program, err := startAdapter(command)

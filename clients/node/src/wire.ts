@@ -1,7 +1,7 @@
 /**
- * Reading and writing of payloads, as docs/protocol/types.md describes them. The modules in protocol/
- * are generated and use nothing but this one. Whatever a broker sends is checked before memory is
- * taken for it.
+ * Reading and writing of payloads, as docs/protocol/types.md describes them. The modules in
+ * protocol/ are generated and use nothing but this one. Whatever a broker sends is checked before
+ * memory is taken for it.
  */
 
 /** Bytes that do not follow the protocol. */

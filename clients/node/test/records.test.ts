@@ -33,15 +33,13 @@ void test('batches are read', () => {
     const bytes = Buffer.from(vector.batch, 'hex');
     const plain = decompress(bytes.readUInt8(22) & 7, bytes.subarray(61));
     assert.equal(plainCrc32c(plain), parseInt(vector.records_crc, 16), vector.name);
-    const records = new Batch(bytes)
-      .records(place)
-      .map((r) => ({
-        offset: String(r.offset),
-        timestamp: String(r.timestamp),
-        key: hex(r.key),
-        value: hex(r.value),
-        headers: r.headers.map(([k, v]) => ({ key: hex(Buffer.from(k)), value: hex(v) })),
-      }));
+    const records = new Batch(bytes).records(place).map((r) => ({
+      offset: String(r.offset),
+      timestamp: String(r.timestamp),
+      key: hex(r.key),
+      value: hex(r.value),
+      headers: r.headers.map(([k, v]) => ({ key: hex(Buffer.from(k)), value: hex(v) })),
+    }));
     const golden = vector.records?.map((r) => ({ ...r, headers: r.headers ?? [] }));
     if (golden) assert.deepEqual(records, golden);
     assert.throws(() => Batch.split(bytes.subarray(0, -1)), /too early/);

@@ -17,8 +17,8 @@ const fetchWaitShared = 25; // where partitions wait for their turn
 const refetchesMax = 3;
 
 /**
- * Fills ready, with a loop for each partition. A loop whose signal has aborted touches its partition
- * no more: another one may have it by then.
+ * Fills ready, with a loop for each partition. A loop whose signal has aborted touches its
+ * partition no more: another one may have it by then.
  */
 export class Fetcher {
   readonly options: Required<ConsumerOptions>;

@@ -76,8 +76,7 @@ export class Settler {
       );
       return answer.ranges.map(({ error }) => (error.code ? PulseError.refused(error) : undefined));
     } catch (e) {
-      if (e instanceof PulseError && e.details && !again.has(e.code))
-        return ranges.map(() => e);
+      if (e instanceof PulseError && e.details && !again.has(e.code)) return ranges.map(() => e);
       throw e;
     }
   }

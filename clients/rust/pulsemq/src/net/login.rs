@@ -56,7 +56,7 @@ impl Login {
         let challenge = step("SCRAM-SHA-256", format!("n,,n={name},r={nonce}")).await?.data;
         let (last, expected) = scram(&name, secret, &nonce, &String::from_utf8_lossy(&challenge))
             .ok_or_else(|| refuse("the broker's SCRAM challenge is not safe"))?;
-        // The signature is good for this exchange alone, so the time of comparing gives nothing away.
+        // The signature is good for this exchange alone, so timing it gives nothing away.
         if step("", last).await?.data != expected {
             return Err(refuse("the broker has not proved that it knows the secret"));
         }

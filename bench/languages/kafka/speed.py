@@ -1,0 +1,38 @@
+"""What clients/python/examples/speed.py does, with confluent-kafka."""
+
+import sys
+from time import perf_counter
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+
+def main(brokers: str, topic: str, count: int, size: int) -> None:
+    producer = Producer({"bootstrap.servers": brokers, "enable.idempotence": True})
+    producer.list_topics(topic)
+    value = bytes(size)
+    producer.produce(topic, value)  # its producer id comes by a timer, which is not measured
+    producer.flush()
+    left, began = count - 1, perf_counter()
+    while left:
+        try:
+            producer.produce(topic, value)
+            left -= 1
+        except BufferError:
+            producer.poll(0.001)
+    producer.flush()
+    print("produce", perf_counter() - began)
+
+    # By default it pauses for a second whenever its queue is full.
+    settings = {"bootstrap.servers": brokers, "group.id": topic, "fetch.queue.backoff.ms": 1}
+    consumer = Consumer({**settings, "enable.auto.commit": False})
+    consumer.list_topics(topic)
+    consumer.assign([TopicPartition(topic, 0, 0)])
+    consumer.poll()
+    left, began = (count - 1) * size, perf_counter()
+    while left > 0:
+        left -= sum(len(record.value()) for record in consumer.consume(min(left // size, 1000)))
+    print("consume", perf_counter() - began)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4]))

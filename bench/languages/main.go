@@ -1,0 +1,55 @@
+// Languages measures each SDK through its public API, beside a client of Kafka in the same language
+// on the same broker. It is `make bench ROWS=sdks`; the README says what is measured.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const recordBytes = 256
+
+func main() {
+	log.SetFlags(0)
+	var b bench
+	flag.StringVar(&b.broker, "broker", "bin/pulsemq", "the broker's program")
+	flag.StringVar(&b.dir, "dir", ".", "where the broker keeps its data")
+	flag.IntVar(&b.runs, "runs", 5, "how often each is measured")
+	flag.Float64Var(&b.scale, "scale", 1, "a factor for the number of records")
+	out := flag.String("out", "bench/results", "where sdks.md goes")
+	flag.Parse()
+	chosen := slices.DeleteFunc(languages, func(l language) bool {
+		return flag.NArg() > 0 && !slices.Contains(flag.Args(), l.name)
+	})
+	if b.runs < 1 || b.scale <= 0 || len(chosen) < flag.NArg() {
+		log.Fatal("runs and scale are above 0; the languages are python, node, rust, java, dotnet")
+	}
+
+	page := fmt.Sprintf("Thousands of records of %d B per second: median (lowest to highest) of "+
+		"%d runs.\n\n| language | client | produce | consume |\n|---|---|---|---|\n",
+		recordBytes, b.runs)
+	var failed []string
+	for _, l := range chosen {
+		rows, err := b.measure(l)
+		if err != nil {
+			log.Printf("%s: %v", l.name, err)
+			failed = append(failed, l.name)
+		}
+		page += rows
+	}
+	fmt.Print(page)
+	if err := os.MkdirAll(*out, 0o755); err != nil {
+		log.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(*out, "sdks.md"), []byte(page), 0o644); err != nil {
+		log.Fatal(err)
+	}
+	if failed != nil {
+		log.Fatal("not measured: ", strings.Join(failed, ", "))
+	}
+}
