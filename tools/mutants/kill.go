@@ -16,7 +16,7 @@ import (
 )
 
 // testTimeout is how long one test may take: most end in a second.
-const testTimeout = "2m"
+const testTimeout = "5m"
 
 // kill runs the tests of each mutant with its rule in the source and with the rule taken out.
 func kill(ctx context.Context, root string, mutants []mutant, out io.Writer) error {
@@ -89,6 +89,7 @@ func runTest(ctx context.Context, root, folder, test string, flags ...string) er
 		"^" + test + "$"}, flags...)
 	command := exec.CommandContext(ctx, "go", append(arguments, ".")...)
 	command.Dir = folder
+	command.Env = append(command.Environ(), "PULSEMQ_MUTANTS=1") // random tests try for longer
 	said, err := command.CombinedOutput()
 	switch {
 	case bytes.Contains(said, []byte("no tests to run")):

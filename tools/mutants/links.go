@@ -17,6 +17,13 @@ var links = []mutant{
 		Tests: []string{"TestRefusals"},
 	},
 	{
+		Name:  "link-members-only",
+		Rule:  "A node that the metadata have removed takes no part in replication.",
+		Find:  "if peer.Link == link.Control || r.bound(peer) && r.bound(&r.Peers.Self.Hello) {",
+		Put:   "if true {",
+		Tests: []string{"TestRemovedAndReplacedNodesAreCutOff"},
+	},
+	{
 		Name:  "link-credit",
 		Rule:  "A node is sent no more than it has granted, so that a slow one costs no memory.",
 		Find:  "under > c.granted/smallShare && under+uint64(frameBytes)+reserve > c.granted {",

@@ -57,7 +57,7 @@ func (k *client) to(n *node) *peer {
 		p.connect(0)
 		k.peers[n.id] = p
 	}
-// Who waits for a paused node would never come to it with what its successor has said.
+	// Who waits for a paused node would never come to it with what its successor has said.
 	if !p.room(4096) || n.pausedUntil > k.clock.monotonic+wakeTime {
 		return nil
 	}
@@ -94,11 +94,11 @@ func (k *client) refresh(topic string) {
 
 // leader is the connection to a partition's leader, or nil for now.
 func (k *client) leader(topic string, number uint32) *peer {
-for _, n := range k.nodes {
-if n.pausedUntil > k.clock.monotonic && k.to(n) != nil {
-return k.to(n)
-}
-}
+	for _, n := range k.nodes {
+		if n.pausedUntil > k.clock.monotonic && k.to(n) != nil {
+			return k.to(n)
+		}
+	}
 	if !k.healed && k.chance(10) {
 		return k.anyNode() // as on the word of old metadata
 	}

@@ -1,0 +1,48 @@
+package main
+
+// failover are the rules by which shards answer clients while leaders change. Simulated clusters
+// hold them.
+var failover = []mutant{
+	{
+		Name:  "failover-ack-at-commit",
+		Rule:  "A batch is acknowledged when a majority has it, not when the leader's disk has.",
+		Find:  "reached := p.Replica.CommittedOffset(level)\n\tfor a :=",
+		Put:   "reached := p.Log.ReachedOffset(level)\n\tfor a :=",
+		Tests: []string{"TestClustersWithCuts"},
+	},
+	{
+		Name:  "failover-groups-at-commit",
+		Rule:  "Offsets, assignments and leases are told when a majority has them.",
+		Find:  "		return r.log.CommitIndex()\n",
+		Put:   "		return r.log.DurableIndex()\n",
+		Tests: []string{"TestClustersWithCuts"},
+	},
+	{
+		Name:  "failover-maybe-stored",
+		Rule:  "A deposed leader does not say of a batch in its log that it is not stored.",
+		Find:  "p.failAcks(-1, errDeposed)",
+		Put:   "p.failAcks(-1, r.notLeader())",
+		Tests: []string{"TestClustersWithCuts"},
+	},
+	{
+		Name:  "failover-state-before-service",
+		Rule:  "A new leader knows the producers and groups of its whole log before it serves.",
+		Find:  "return p.leading() && l.log.AppliedIndex() >= p.first",
+		Put:   "return p.leading()",
+		Tests: []string{"TestClustersWithCuts"},
+	},
+	{
+		Name:  "failover-doubt-after-pause",
+		Rule:  "A leader that has stood still is confirmed before it refuses anything.",
+		Find:  "m.Now-s.tickedAt >= stallMin {",
+		Put:   "false {",
+		Tests: []string{"TestClustersWithPauses"},
+	},
+	{
+		Name:  "failover-lost-folder",
+		Rule:  "Suspect replicas do not wait for a data folder that is given up.",
+		Find:  "at.Base = withoutLostFolder(metadata, a.Base)",
+		Put:   "at.Base = a.Base",
+		Tests: []string{"TestClustersWithLostDisks"},
+	},
+}

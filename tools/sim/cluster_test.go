@@ -1,0 +1,44 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// checkClusters does a few runs with some kinds of faults, or all. Any change of the broker makes
+// other runs of the same seeds, so tools/mutants has it do enough to meet a missing rule anyway.
+func checkClusters(t *testing.T, nodes int, faults ...string) {
+	runs, flags := uint64(2), ""
+	if os.Getenv("PULSEMQ_MUTANTS") != "" {
+		runs = 100
+	}
+	if faults != nil {
+		flags = " -faults " + strings.Join(faults, ",")
+	}
+	for seed := range runs {
+		if o := simulate(*firstSeed+seed, options{nodes: nodes, only: faults}); o.failed != nil {
+			t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -nodes %d%s -seed %d -v", o.trace,
+				o.failed, nodes, flags, o.seed)
+		}
+	}
+}
+
+func TestClustersWithCrashes(t *testing.T) {
+	checkClusters(t, 3, "kill", "stop", "power", "blackout")
+}
+func TestClustersWithCuts(t *testing.T)   { checkClusters(t, 3, "split", "cut", "delay") }
+func TestClustersWithPauses(t *testing.T) { checkClusters(t, 3, "pause") }
+func TestClustersWithBadDisks(t *testing.T) {
+	checkClusters(t, 3, "stuck", "disk", "full", "flip")
+}
+func TestClustersWithMoves(t *testing.T)     { checkClusters(t, 3, "move", "drain", "exchange") }
+func TestClustersWithLostDisks(t *testing.T) { checkClusters(t, 3, "replace", "blackout") }
+func TestClustersOfFive(t *testing.T)        { checkClusters(t, 5) }
+
+func TestSameSeedSameCluster(t *testing.T) {
+	once, again := simulate(1, options{nodes: 3}), simulate(1, options{nodes: 3})
+	if once.digest != again.digest {
+		t.Errorf("the traces are %x and %x", once.digest, again.digest)
+	}
+}
