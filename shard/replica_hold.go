@@ -28,7 +28,7 @@ const (
 var errOverloadedHeld = port.Overloaded("too many requests wait for leaders of partitions")
 
 var errUnconfirmed = &proto.Error{Code: proto.CodeNotLeader,
-	Text: "the node has stood still, and does not know yet whether it still leads; try again"}
+	Text: "the node was out of touch, and does not know yet whether it still leads; try again"}
 
 type heldRequest struct {
 	mail.Request
@@ -65,9 +65,9 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 	return r.machine().dispatch(r.serving, q)
 }
 
-// doubtLeaders has every leader confirmed before it goes on, after the shard has stood still. One
-// that was replaced meanwhile commits nothing, but would tell clients that the offsets, sequences
-// and groups of its successor do not exist.
+// doubtLeaders has every leader confirmed before it goes on: the shard has stood still or lost a
+// link, and others may take the node for dead. A leader that was replaced commits nothing, but
+// would tell clients that the offsets, sequences and groups of its successor do not exist.
 func (s *replicas) doubtLeaders() {
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil && r.appointment.Voters.Count() > 1 {

@@ -18,13 +18,14 @@ type replicas struct {
 	byID       map[core.PartitionID]*localReplica
 	bySlot     []*localReplica
 
-	moved    core.Queue[*localReplica] // to be settled in this turn
-	yielding []*localReplica           // that wait for their heirs' acks, turn by turn
-	watched  []*localReplica           // that wait for something, tick by tick
-	held     int                       // requests, of all together
-	notes    []byte                    // for the controller, of this turn
-	timer    port.Timer
-	tickedAt int64 // monotonic
+	moved     core.Queue[*localReplica] // to be settled in this turn
+	yielding  []*localReplica           // that wait for their heirs' acks, turn by turn
+	watched   []*localReplica           // that wait for something, tick by tick
+	held      int                       // requests, of all together
+	notes     []byte                    // for the controller, of this turn
+	timer     port.Timer
+	linksLost int   // as last seen
+	tickedAt  int64 // monotonic
 
 	damageLookAt int64 // monotonic
 
@@ -105,6 +106,10 @@ func (s *replicas) servesAll(r *mail.Message) bool {
 
 // flush counts what is committed, goes on with what waited for it, and sends what has gathered.
 func (s *replicas) flush() {
+	if lost := s.replicator.LinksLost(); lost != s.linksLost {
+		s.linksLost = lost
+		s.doubtLeaders()
+	}
 	s.replicator.Flush()
 	for s.moved.Len() > 0 {
 		r := s.moved.Pop()

@@ -121,6 +121,7 @@ func (r *Replicator) Disconnected(node core.NodeID) {
 	}
 	n.shards, n.copied = 0, 0
 	n.session++
+	r.linksLost++
 	n.behind.drop(n.behind.count)
 	for _, c := range n.contacts {
 		for i := range c.packs {
@@ -139,6 +140,9 @@ func (r *Replicator) Disconnected(node core.NodeID) {
 		}
 	}
 }
+
+// LinksLost counts the times that a link of this shard has ended.
+func (r *Replicator) LinksLost() int { return r.linksLost }
 
 // Heard tells that a node lives and hears this one. It is due with each ping: a leader that does
 // not hear of a majority for a second resigns, also when nothing is written.

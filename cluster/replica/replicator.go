@@ -18,9 +18,10 @@ type Replicator struct {
 	slots      map[core.PartitionID]Slot
 	dirty      []Slot // to be settled by the next Flush
 
-	nodes   []*peerNode
-	due     []*contact
-	streams uint32 // the newest follower.stream
+	nodes     []*peerNode
+	due       []*contact
+	streams   uint32 // the newest follower.stream
+	linksLost int
 
 	fills        []*fill
 	fillsWaiting ring[*fill]

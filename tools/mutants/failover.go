@@ -39,6 +39,27 @@ var failover = []mutant{
 		Tests: []string{"TestClustersWithPauses"},
 	},
 	{
+		Name:  "failover-doubt-after-lost-link",
+		Rule:  "A leader whose link has broken is confirmed before it refuses anything.",
+		Find:  "lost != s.linksLost {",
+		Put:   "lost < 0 {",
+		Tests: []string{"TestClustersWithFirewalls"},
+	},
+	{
+		Name:  "failover-newest-is-confirmed",
+		Rule:  "A leader does not say from memory what is newest.",
+		Find:  "return r.serving != nil && (q.Kind == mail.RequestListOffset",
+		Put:   "return false && (q.Kind == mail.RequestListOffset",
+		Tests: []string{"TestClustersWithFirewalls"},
+	},
+	{
+		Name:  "failover-failed-read",
+		Rule:  "Records that another replica has are not called damaged.",
+		Find:  "		if p.LeaveToOthers() {",
+		Put:   "		if false {",
+		Tests: []string{"TestClustersWithFailedReads"},
+	},
+	{
 		Name:  "failover-lost-folder",
 		Rule:  "Suspect replicas do not wait for a data folder that is given up.",
 		Find:  "at.Base = withoutLostFolder(metadata, a.Base)",

@@ -58,6 +58,7 @@ func (w *world) newCluster(size int) *cluster {
 	p.requestSlots, p.answerSlots = cmp.Or(p.requestSlots, 64), cmp.Or(p.answerSlots, 64)
 	p.messageSlots = 8 * cmp.Or(p.messageSlots, 8) // the pings of all nodes have to fit
 	p.light, p.segmentBytes = !w.chance(6), 1<<20  // the least that metadata take
+	p.cacheBytes = pick(w, 32<<10, p.cacheBytes)   // with little, readers go to the disk
 	c.credit = pick[uint32](w, 256<<10, 4<<20, 4<<20)
 	c.network = network{world: w, cuts: map[[2]*node]int{},
 		delayMax: pick[int64](w, 100e3, 1e6, 10e6)}

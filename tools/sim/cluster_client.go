@@ -57,6 +57,10 @@ func (k *client) to(n *node) *peer {
 		p.connect(0)
 		k.peers[n.id] = p
 	}
+	// Such a leader may refuse wrongly (ADR 36). What it says is newest is checked all the same.
+	if n.unawareUntil > k.clock.monotonic && k != k.admin && k.name != "outsider" {
+		return nil
+	}
 	// Who waits for a paused node would never come to it with what its successor has said.
 	if !p.room(4096) || n.pausedUntil > k.clock.monotonic+wakeTime {
 		return nil
@@ -95,7 +99,8 @@ func (k *client) refresh(topic string) {
 // leader is the connection to a partition's leader, or nil for now.
 func (k *client) leader(topic string, number uint32) *peer {
 	for _, n := range k.nodes {
-		if n.pausedUntil > k.clock.monotonic && k.to(n) != nil {
+		now := k.clock.monotonic
+		if (n.pausedUntil > now || n.rejectsUntil > now && k.chance(3)) && k.to(n) != nil {
 			return k.to(n)
 		}
 	}

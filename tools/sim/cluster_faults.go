@@ -21,12 +21,14 @@ var clusterFaults = []clusterFault{
 	{"blackout", (*cluster).blackout},
 	{"split", (*cluster).split},
 	{"cut", (*cluster).cutWays},
+	{"reject", (*cluster).reject},
 	{"reset", (*cluster).resetSockets},
 	{"delay", (*cluster).delay},
 	{"pause", (*cluster).pause},
 	{"clock", (*cluster).setClock},
 	{"stuck", (*cluster).stallDisk},
 	{"disk", func(c *cluster, _ *node) { c.plan.diskFaults = true; c.faults.breakDisk() }},
+	{"read", (*cluster).failReads},
 	{"full", func(c *cluster, _ *node) { c.plan.fullDisk = true; c.faults.fillDisk() }},
 	{"flip", single((*cluster).flipBits)},
 	{"move", (*cluster).move},
@@ -132,6 +134,24 @@ func (c *cluster) cutWays(n *node) {
 	}
 }
 
+// reject is a firewall that resets and refuses a node's connections, so that the others take it for
+// ended at once. The node itself may notice nothing.
+func (c *cluster) reject(n *node) {
+	lasts, unaware := c.outage(), c.chance(2)
+	if n.rejectsUntil = c.clock.monotonic + lasts; unaware {
+		n.unawareUntil = max(c.clock.monotonic, n.pausedUntil) + 2e9
+	}
+	for _, other := range c.nodes {
+		c.cut(n, other, lasts)
+		c.cut(other, n, lasts)
+	}
+	for _, s := range n.sockets {
+		if s.other.reset(); !unaware {
+			s.reset()
+		}
+	}
+}
+
 func (c *cluster) other(n *node) *node {
 	return c.nodes[(int(n.id)+c.random.IntN(len(c.nodes)-1))%len(c.nodes)]
 }
@@ -171,6 +191,15 @@ func (c *cluster) stallDisk(n *node) {
 		Action: mem.FaultDelay, Delay: c.outage()})
 }
 
+// failReads has a consumer begin at the start of a partition whose files one node cannot read.
+func (c *cluster) failReads(n *node) {
+	h := pick(c.world, c.histories()...)
+	c.plan.diskFaults = true
+	c.faults.inject(n, &mem.Fault{Kind: core.DiskRead, Path: fmt.Sprintf("*%x*.log", h.topic.id),
+		Count: 1 + c.random.IntN(4)})
+	c.newReader(h).follow()
+}
+
 // flipBits damages what one node writes to the segments of one topic.
 func (c *cluster) flipBits(n *node) {
 	c.plan.flips = true
@@ -187,7 +216,7 @@ func (c *cluster) heal() {
 	c.healed, c.plan.diskLatencyMax, c.plan.jobDelayMax = true, 200e3, 5e6
 	c.network.cuts, c.network.slow = map[[2]*node]int{}, nil
 	for _, n := range c.nodes {
-		n.downUntil = 0
+		n.downUntil, n.rejectsUntil = 0, 0
 		for _, wire := range n.wires {
 			wire.habit, wire.resetUpAfter = c.habit(), -1
 		}

@@ -46,6 +46,8 @@ func (n *node) dial(l *link.Link) {
 	to := w.nodes[slices.IndexFunc(w.nodes, func(o *node) bool { return o.address() == address })]
 	n.route(w.delay(n), func() {
 		switch {
+		case w.clock.monotonic < to.rejectsUntil:
+			n.router.Peers.Failed(l, syscall.ECONNREFUSED)
 		case !w.passes(n, to) || !w.passes(to, n):
 			n.route(int64(link.SilenceMax), func() { n.router.Peers.Failed(l, syscall.ETIMEDOUT) })
 		case to.router == nil:

@@ -18,11 +18,13 @@ type membership struct {
 	skew   int64 // of its wall clock
 	boots  int   // of its machine
 
-	pausedUntil int64
-	downUntil   int64 // it is not started before
-	held        bool  // nor while this is set
-	leaves      bool  // it is decommissioned, and may end by itself
-	dark        bool  // its machine is off, and refuses no connection
+	rejectsUntil int64
+	unawareUntil int64 // that it may have been deposed
+	pausedUntil  int64
+	downUntil    int64 // it is not started before
+	held         bool  // nor while this is set
+	leaves       bool  // it is decommissioned, and may end by itself
+	dark         bool  // its machine is off, and refuses no connection
 
 	router       *nodes.Router // nil without a process
 	routerKicked bool

@@ -32,9 +32,11 @@ func TestClustersWithPauses(t *testing.T) { checkClusters(t, 3, "pause") }
 func TestClustersWithBadDisks(t *testing.T) {
 	checkClusters(t, 3, "stuck", "disk", "full", "flip")
 }
-func TestClustersWithMoves(t *testing.T)     { checkClusters(t, 3, "move", "drain", "exchange") }
-func TestClustersWithLostDisks(t *testing.T) { checkClusters(t, 3, "replace", "blackout") }
-func TestClustersOfFive(t *testing.T)        { checkClusters(t, 5) }
+func TestClustersWithMoves(t *testing.T)       { checkClusters(t, 3, "move", "drain", "exchange") }
+func TestClustersWithLostDisks(t *testing.T)   { checkClusters(t, 3, "replace", "blackout") }
+func TestClustersWithFirewalls(t *testing.T)   { checkClusters(t, 3, "reject") }
+func TestClustersWithFailedReads(t *testing.T) { checkClusters(t, 3, "read") }
+func TestClustersOfFive(t *testing.T)          { checkClusters(t, 5) }
 
 func TestSameSeedSameCluster(t *testing.T) {
 	once, again := simulate(1, options{nodes: 3}), simulate(1, options{nodes: 3})
