@@ -115,6 +115,27 @@ func TestLeadersOfAnEndedNodeMoveAtOnce(t *testing.T) {
 	}
 }
 
+// A replica resigns without opening when the entries that it lacks are trimmed.
+func TestNewestLogLeadsWhenAnOlderOneCannotOpen(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	id := w.topic("orders", 1, 3).Partitions[0].ID
+	w.until(50, "the partition is led", w.served)
+	a, _ := w.m.Appointment(id)
+	newer, older := w.nodes[a.Leader], w.nodes[a.Leader%3+1]
+	w.nodes[older.id%3+1].last[id], older.last[id], newer.last[id] = 0, 1, 100
+	newer.end()
+	newer.up, newer.unfit = true, true
+	w.until(50, "the newest log leads",
+		func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+			for _, c := range w.commands {
+				if c, ok := c.(*cluster.PartitionsAppoint); ok {
+					older.leads[id] = -c.Items[0].Epoch
+				}
+			}
+			return a.Leader == newer.id && w.serves(id, a)
+		})
+}
+
 func TestSilentNodeIsWaitedFor(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()

@@ -153,6 +153,7 @@ func (c *Controller) close(now int64, m *cluster.Metadata, e *election,
 			continue
 		}
 		epoch, best := a.Epoch, (*claim)(nil)
+		newest := !a.Active && e.behind(id, a.Leader)
 		for i := range e.positions[id] {
 			p := &e.positions[id][i]
 			epoch = max(epoch, p.Promised)
@@ -160,7 +161,7 @@ func (c *Controller) close(now int64, m *cluster.Metadata, e *election,
 				continue
 			}
 			if slices.Contains(a.Voters, p.node) && c.may(p.node, &a, now) &&
-				(best == nil || c.compare(p, best, leads) > 0) {
+				(best == nil || c.compare(p, best, newest, leads) > 0) {
 				best = p
 			}
 		}
@@ -179,13 +180,31 @@ func (e *election) stuck(id core.PartitionID, a *cluster.Appointment) bool {
 		})
 }
 
-// compare is positive when a is to lead rather than b.
-func (c *Controller) compare(a, b *claim, leads map[core.NodeID]int) int {
+// behind says that a node has answered, and another one with a newer log.
+func (e *election) behind(id core.PartitionID, node core.NodeID) bool {
+	all := e.positions[id]
+	i := slices.IndexFunc(all, func(p claim) bool { return p.node == node })
+	return i >= 0 && slices.ContainsFunc(all, func(p claim) bool {
+		return compareLogs(&p, &all[i]) > 0
+	})
+}
+
+func compareLogs(a, b *claim) int {
+	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index))
+}
+
+// compare is positive when a is to lead rather than b. With newest the newer log wins even if it is
+// unfit or suspect: an older one has failed to open, and never will if what it lacks is trimmed,
+// compacted or damaged.
+func (c *Controller) compare(a, b *claim, newest bool, leads map[core.NodeID]int) int {
+	logs := compareLogs(a, b)
+	if newest && logs != 0 {
+		return logs
+	}
 	return cmp.Or(
 		-order(c.nodes[a.node].Unfit, c.nodes[b.node].Unfit),
 		-order(a.Suspect, b.Suspect),
-		cmp.Compare(a.Term, b.Term),
-		cmp.Compare(a.Index, b.Index),
+		logs,
 		cmp.Compare(leads[b.node], leads[a.node]),
 		cmp.Compare(b.node, a.node),
 	)
