@@ -160,6 +160,8 @@ type LogOptions struct {
 	// Replicated makes it one of several copies, whose owner is a ReplicaOwner. It never raises its
 	// term, and its entries count when they are committed. SetOptions does not change it.
 	Replicated bool
+	// Sole tells the recovery of a replicated log that there is no other replica.
+	Sole bool
 	// AlsoDelete has a compacted log deleted by age and size all the same.
 	AlsoDelete bool
 }

@@ -25,7 +25,7 @@ func (r *recovery) merge() error {
 	if err := r.refuseUnread(expected); err != nil {
 		return err
 	}
-	if r.log.replica != nil {
+	if r.log.replica != nil && !r.keepsLostEnd() {
 		expected, next = r.cutLostEnd(expected)
 	} else {
 		expected, next = r.damageEnd(expected, next)
@@ -250,6 +250,9 @@ func (r *recovery) handOn() error {
 		r.replay(&h, f, h.Index <= commit)
 		f.excerpt = nil
 		l.states.bytes += format.FrameHeaderBytes + int64(h.Bytes)
+	}
+	if l.options.Sole {
+		l.appliedAt(l.index, l.end) // a damaged end has no frame that would say so
 	}
 	r.excerpts = nil
 	s.stats.RecoveredFrames += uint64(len(r.accepted))

@@ -23,6 +23,12 @@ func (r *recovery) settleFolder() error {
 	return nil
 }
 
+// keepsLostEnd says that no other replica can bring a lost end back, so that it stays as damage and
+// its offsets are not given again. That takes a whole entry before it, whose term it counts to.
+func (r *recovery) keepsLostEnd() bool {
+	return r.log.options.Sole && (r.log.index > 0 || len(r.accepted) > 0)
+}
+
 // cutLostEnd ends a replicated log behind its last whole frame. What was durable behind that is
 // not kept as damage: the replica would claim entries that it cannot give, and never get them back.
 func (r *recovery) cutLostEnd(expected core.Index) (core.Index, core.Offset) {
@@ -64,9 +70,9 @@ func (r *recovery) removeLostStates() error {
 }
 
 // knownCommit is up to where the log is known to be committed: all of it, when a single broker has
-// written it.
+// written it or it is the only replica.
 func (r *recovery) knownCommit() core.Index {
-	if r.log.replica == nil {
+	if r.log.replica == nil || r.log.options.Sole {
 		return indexMax
 	}
 	c := &r.found.Checkpoint

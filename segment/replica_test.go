@@ -222,6 +222,42 @@ func TestLostDurableEndIsSuspectAndComesBack(t *testing.T) {
 	}
 }
 
+func TestSoleReplicaKeepsItsLostEndAsDamage(t *testing.T) {
+	r := newReplica(t, smallSegments)
+	r.options.log.Sole = true
+	r.lead(1)
+	r.write(8, 70<<10)
+	r.commitAll()
+	r.tick(1e9)
+	r.recycle(5)
+	r.stop()
+	g := r.log.active()
+	g.position = format.FileHeaderBytes
+	if err := errors.Join(r.store.truncateNow(g), r.store.syncFile(g.path)); err != nil {
+		t.Fatal(err)
+	}
+	endsAt := func(end core.Offset) {
+		t.Helper()
+		if r.log.EndOffset() != end || r.log.CommitOffset() != end {
+			t.Fatalf("end %d, committed %d, want %d", r.log.EndOffset(), r.log.CommitOffset(), end)
+		}
+		r.settle()
+	}
+	r.powerCut()
+	if d := r.log.Damaged(); len(d) != 1 || d[0].Start != g.header.BaseOffset || d[0].Next != 8 {
+		t.Fatalf("damaged %+v", d)
+	}
+	endsAt(8)
+	r.restart()
+	endsAt(8)
+	r.lead(2)
+	r.write(2, 10)
+	r.powerCut()
+	endsAt(10)
+	r.restart()
+	endsAt(10)
+}
+
 // That is how an operator has a replica filled anew that cannot be opened.
 func TestReplicaWithoutItsFolderIsEmptyAndSuspect(t *testing.T) {
 	leader, r := newReplica(t, nil), newReplica(t, smallSegments)

@@ -48,7 +48,7 @@ func (r *localReplica) appointed() bool {
 
 func (r *localReplica) logOptions() segment.LogOptions {
 	o := logOptions(r.applied.Topic.Config)
-	o.Replicated = true
+	o.Replicated, o.Sole = true, r.appointment.Sole(r.machine().Options.Rules.Node)
 	return o
 }
 

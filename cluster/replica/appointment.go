@@ -24,6 +24,13 @@ func (a *Appointment) Includes(node core.NodeID) bool {
 	return a.Voters.Has(node) || a.Target.Has(node) || !a.Active && a.Base.Has(node)
 }
 
+// Sole says that a node has the only replica: no other counts, has to be asked or is planned. A
+// node's own durable metadata are new enough for this, since it fills no other before they plan it.
+func (a *Appointment) Sole(node core.NodeID) bool {
+	only := Voters{node}
+	return a.Voters == only && a.Target.Count() == 0 && (a.Active || a.Base == only)
+}
+
 // Appoint takes the metadata's word that this node is to lead. False: it is too old, or this node
 // has promised that epoch or a later one, or has entries of it: a crash may have lost the promise
 // that came with them. Else the new promise has to be durable before others are asked for theirs.
