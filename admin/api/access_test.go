@@ -93,6 +93,12 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 	ops.expect("GET /access", `200 {"caller":"user:ops","complete":true,.*"user:viewer"`)
 
 	as("ops", "another").expect("GET /topics", "401")
+	// A stranger's body is not decoded, but for a short one that logs in.
+	u.expect("POST /topics {malformed", "401")
+	as("ops", "another").expect("POST /topics {malformed", "401")
+	u.expect(`POST /session {"token":"`+strings.Repeat("a", loginBytesMax)+`"}`, "413")
+	nobody.expect(`POST /topics/t/messages {"messages":[1e999`+
+		strings.Repeat(",{}", bodyTokensMax/2)+"]}", "4.*send several requests")
 	for id, request := range everyRequest() {
 		u.expect(request, "401")
 		switch id {

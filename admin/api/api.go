@@ -75,6 +75,7 @@ func New(o Options) *API {
 	config.DocsPath, config.SchemasPath, config.CreateHooks = "", "", nil
 	config.OpenAPIPath = Prefix + "/openapi"
 	config.RejectUnknownQueryParameters = true
+	config.Formats = map[string]huma.Format{"application/json": boundedJSON, "json": boundedJSON}
 	config.Components.SecuritySchemes = map[string]*huma.SecurityScheme{
 		"user": {Type: "http", Scheme: "basic"}, "token": {Type: "http", Scheme: "bearer"}}
 	config.Security = []map[string][]string{{}, {"user": {}}, {"token": {}}}
@@ -141,6 +142,7 @@ func operation(pattern, id, summary string) huma.Operation {
 // register adds a route whose handler acts through its caller's client.
 func register[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
 	handle func(context.Context, *caller, *In) (*Out, error)) {
+	op.Middlewares = append(op.Middlewares, a.admitBody(needs))
 	huma.Register(a.routes, op, func(ctx context.Context, in *In) (*Out, error) {
 		e := exchangeOf(ctx)
 		// The body has been read; a deadline that passed now would cancel the request.
@@ -158,6 +160,21 @@ func register[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation
 		}
 		return out, nil
 	})
+}
+
+// admitBody refuses a caller before its body is read: decoded, one takes many times bodyBytesMax.
+func (a *API) admitBody(needs core.AnonymousAccess) func(huma.Context, func(huma.Context)) {
+	return func(ctx huma.Context, next func(huma.Context)) {
+		if e := exchangeOf(ctx.Context()); e.r.ContentLength != 0 {
+			c, err := a.admit(ctx.Context(), e.r, needs)
+			if err != nil {
+				WriteProblem(e.w, err)
+				return
+			}
+			defer c.release()
+		}
+		next(ctx)
+	}
 }
 
 // response is an answer with a body of JSON.

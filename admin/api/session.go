@@ -16,6 +16,9 @@ import (
 const (
 	sessionTime = 12 * time.Hour
 	sessionsMax = 1024
+
+	// loginBytesMax bounds the only body that is read before a login. The longest token fits.
+	loginBytesMax = 20 << 10
 )
 
 // sessions keep the logins of browsers in memory, so that no page has to keep a secret.
@@ -46,7 +49,9 @@ func (a *API) sessionRoutes() {
 			return Session{LoggedIn: !anonymous, User: login.User, TraceURL: a.options.TraceURL,
 				ViewOnly: anonymous && a.options.Anonymous < all}, err
 		})
-	huma.Register(a.routes, operation("POST /session", "logIn", "Log a browser in for 12 hours"),
+	logIn := operation("POST /session", "logIn", "Log a browser in for 12 hours")
+	logIn.MaxBodyBytes = loginBytesMax
+	huma.Register(a.routes, logIn,
 		func(ctx context.Context, in *struct{ Body Login }) (*struct{}, error) {
 			if (in.Body.User == "") == (in.Body.Token == "") {
 				return nil, problemf(http.StatusUnprocessableEntity, "give either user or token")
