@@ -16,6 +16,7 @@ import (
 type pipe struct {
 	from, to          *Conn
 	sealed, got, room []byte
+	keyLog            bytes.Buffer
 }
 
 func (p *pipe) Room() []byte     { return p.room }
@@ -41,7 +42,8 @@ func newPipe(t *testing.T, version uint16) *pipe {
 		accepted <- err
 	}()
 	p.to, err = Connect(t.Context(), client,
-		&tls.Config{RootCAs: roots, ServerName: "host", MaxVersion: version})
+		&tls.Config{RootCAs: roots, ServerName: "host", MaxVersion: version,
+			KeyLogWriter: &p.keyLog})
 	if err := errors.Join(err, <-accepted); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package security
 
 import (
+	"context"
 	"crypto"
 	"crypto/rand"
 	"crypto/tls"
@@ -13,6 +14,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -162,6 +165,30 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	}
 }
 
+func TestHandshakesInALoopKeepNobodyOut(t *testing.T) {
+	s := prepare(t).start()
+	s.topic("t")
+	ctx, cancel := context.WithCancel(s.ctx)
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	defer cancel()
+	var handshakes atomic.Int32
+	dialer := tls.Dialer{Config: s.tls()}
+	for range 4 {
+		loops.Go(func() {
+			for i := 0; i < 1000 && ctx.Err() == nil; i++ {
+				if c, err := dialer.DialContext(ctx, "tcp", s.Address); err == nil {
+					handshakes.Add(1)
+					c.Close()
+				}
+			}
+		})
+	}
+	s.await("the loops run", func() bool { return handshakes.Load() >= 100 })
+	check(s.send(s.ops, "t", []byte("was connected")))
+	check(s.send(s.client(pulsemq.ClientUser("ops", secret)), "t", []byte("connects now")))
+}
+
 func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
@@ -181,8 +208,10 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 
 	c := must(process.NewCluster(programs+"/pulsemq", s.path("cluster"), 3, s.arguments...))
 	t.Cleanup(c.Destroy)
+	writeCRL(s.path("crl"), nodes)
 	for _, n := range c.Nodes {
 		n.Arguments = append(n.Arguments, set(settings(nodes, n.ID)...)...)
+		n.Arguments = append(n.Arguments, set("cluster.crl-file="+s.path("crl"))...)
 	}
 	check(c.Start())
 	s.Process = c.Nodes[0].Process
@@ -213,4 +242,19 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	defer socket.Close()
 	_, err = socket.Read(make([]byte, 1))
 	s.says(err, "unknown certificate authority")
+
+	// A revoked node loses its links, and gets no new one.
+	files := secure.FilesOf(s.folder, "node-1")
+	config.Certificates[0] = must(tls.LoadX509KeyPair(files.Cert, files.Key))
+	writeCRL(s.path("crl"), nodes, config.Certificates...)
+	s.reload()
+	s.await("the link ends", func() bool {
+		_, since, _ := strings.Cut(s.Said(), "were read anew")
+		return strings.Contains(since, `has ended","node":1`) ||
+			strings.Contains(s.Said(), "node 1 is trusted no more")
+	})
+	revoked := must(tls.Dial("tcp", away.Peers, config))
+	defer revoked.Close()
+	_, err = revoked.Read(make([]byte, 1))
+	s.says(err, "bad certificate")
 }
