@@ -117,8 +117,8 @@ func (p *acker) holdBytes(bytes int64) {
 	p.Shard.Memory.Pending += bytes
 }
 
-// settleAcks answers what has reached the topic's durability.
-func (p *acker) settleAcks() {
+// releaseAcks answers what has reached the topic's durability.
+func (p *acker) releaseAcks() {
 	level := p.Topic.Config.Durability
 	reached := p.Replica.CommittedOffset(level)
 	for a := p.acks.first; a != nil && a.nextOffset <= reached; a = p.acks.first {

@@ -364,15 +364,15 @@ func (a *admin) run() {
 		if a.applied != nil && !a.applied.proceed() {
 			return
 		}
-		if a.queued.Len() == 0 || !a.settled(*a.queued.Front()) {
+		if a.queued.Len() == 0 || !a.committed(*a.queued.Front()) {
 			return
 		}
 		a.queued.Pop().apply()
 	}
 }
 
-// settled says that a change will not be undone.
-func (a *admin) settled(c *change) bool {
+// committed says that a change will not be undone.
+func (a *admin) committed(c *change) bool {
 	if a.member != nil {
 		return c.at <= a.member.marked
 	}
@@ -381,7 +381,7 @@ func (a *admin) settled(c *change) bool {
 
 // busy reports whether there are shards to be told that could be.
 func (a *admin) busy() bool {
-	return a.applied != nil && len(a.applied.untold) > 0 && a.machine.MayAsk()
+	return a.applied != nil && len(a.applied.unsent) > 0 && a.machine.MayAsk()
 }
 
 // stop refuses what waits for ids; changes in the log are finished while the

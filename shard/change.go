@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// change is one metadata command from its append until every shard has obeyed
+// change is one metadata command from its append until every shard has applied it
 // and the view that shows it is published.
 type change struct {
 	admin    *admin
@@ -29,8 +29,8 @@ type change struct {
 	asker   *change // of this node, which has proposed it; nil: another one has, or it is not known
 	over    bool
 	outcome cluster.Change
-	untold  []orderRun // what shards are still to be told
-	pending int        // orders that are not obeyed yet
+	unsent  []orderRun // what shards are still to be told
+	pending int        // orders that are not applied yet
 }
 
 // orderRun is an order for each of the topic's partitions [next, end); of
@@ -48,7 +48,7 @@ type order struct {
 
 var orders = port.NewPool[order]()
 
-// Answered says that it was obeyed.
+// Answered says that it was applied.
 func (o *order) Answered(*mail.Message) {
 	c := o.change
 	c.pending--
@@ -83,20 +83,20 @@ func (c *change) apply() {
 		before, now := outcome.PartitionsBefore, len(topic.Partitions)
 		switch {
 		case outcome.Deleted:
-			c.untold = append(c.untold, orderRun{mail.MessageDeletePartition, 0, now})
+			c.unsent = append(c.unsent, orderRun{mail.MessageDeletePartition, 0, now})
 		case a.member != nil:
 			for i := range topic.Partitions {
 				c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
 			}
 		case outcome.Configured:
-			c.untold = append(c.untold, orderRun{mail.MessageConfigurePartition, 0, before})
+			c.unsent = append(c.unsent, orderRun{mail.MessageConfigurePartition, 0, before})
 			fallthrough
 		default:
-			c.untold = append(c.untold, orderRun{mail.MessageCreatePartition, before, now})
+			c.unsent = append(c.unsent, orderRun{mail.MessageCreatePartition, before, now})
 		}
 	}
 	if a.member != nil && a.machine.registeredIn(c.state) {
-		c.untold = append(c.untold,
+		c.unsent = append(c.unsent,
 			orderRun{mail.MessageAssignPartition, 0, len(c.outcome.Partitions)})
 	}
 	a.applied = c
@@ -106,13 +106,13 @@ func (c *change) apply() {
 }
 
 // proceed tells the shards while there is room, and ends the change when all have
-// obeyed. It returns false while there is something left to do.
+// applied it. It returns false while there is something left to do.
 func (c *change) proceed() bool {
 	a := c.admin
-	for budget := ordersPerTurnMax; len(c.untold) > 0; {
-		run := &c.untold[0]
+	for budget := ordersPerTurnMax; len(c.unsent) > 0; {
+		run := &c.unsent[0]
 		if run.next == run.end {
-			c.untold = c.untold[1:]
+			c.unsent = c.unsent[1:]
 			continue
 		}
 		if budget == 0 || !a.machine.MayAsk() {
@@ -152,7 +152,7 @@ func (c *change) succeed() {
 	}
 }
 
-// tell has the shard of one partition obey.
+// tell has the shard of one partition apply the change.
 func (c *change) tell(kind mail.MessageKind, number int) {
 	m := c.admin.machine
 	at := Place{Topic: c.outcome.Topic, Number: core.PartitionNumber(number)}
@@ -163,7 +163,7 @@ func (c *change) tell(kind mail.MessageKind, number int) {
 	message := mail.Message{Kind: kind, To: m.LocalAddress(id), Epoch: c.outcome.Epoch,
 		Partition: id, Topic: at.Topic, Number: at.Number, Base: at.Base, Target: at.Target}
 	if message.To == m.Address() {
-		m.obey(&message)
+		m.applyOrder(&message)
 		return
 	}
 	o := orders.Take(&m.Shard)

@@ -126,8 +126,8 @@ func (t *producerTable) stored(b producedBatch) (records int, next core.Offset) 
 	return min(int(behind), int(b.span)), newest.offset + core.Offset(newest.span)
 }
 
-// settleDeadLetters answers for what is durable.
-func (p *partition) settleDeadLetters() {
+// ackDeadLetters answers for what is durable.
+func (p *partition) ackDeadLetters() {
 	if len(p.deadLetterWrites) == 0 {
 		return
 	}

@@ -51,7 +51,7 @@
 // # The metadata
 //
 // On the shard that owns it, admin.go takes commands into the metadata's log and change.go has
-// every shard obey them. Nothing of a partition knows of it.
+// every shard apply them. Nothing of a partition knows of it.
 //
 // # Bounds
 //

@@ -28,7 +28,7 @@ func (x *Machine) NewPartition(id core.PartitionID, topic *core.Topic,
 	return x.newPartition(id, topic, number)
 }
 func (x *Machine) Partitions() map[core.PartitionID]*partition { return x.partitions }
-func (x *Machine) Settle()                                     { x.settle() }
+func (x *Machine) Settle()                                     { x.advance() }
 func (x *ack) Duplicate() bool                                 { return x.duplicate }
 func (x *ack) Next() *ack                                      { return x.next }
 func (x *ack) NextOffset() core.Offset                         { return x.nextOffset }

@@ -25,10 +25,10 @@ type Machine struct {
 	partitions map[core.PartitionID]*partition // in a cluster those that it serves
 	replicas   *replicas                       // nil without a cluster
 	// metadata epoch of the newest change that this shard was told
-	obeyed uint64
-	admin  *admin // nil unless this shard owns the metadata partition
+	metadataEpoch uint64
+	admin         *admin // nil unless this shard owns the metadata partition
 
-	moved core.Queue[*partition] // whose log advanced since the last settle
+	moved core.Queue[*partition] // whose log advanced since the last advance
 	// whose next check did not fit the workers' queue
 	stalled  core.Queue[*inspector]
 	delaying core.Queue[*delayer] // with batches that wait for room
@@ -84,7 +84,7 @@ func (m *Machine) Relieve() { m.Store.Relieve() }
 // was appended goes to the disk, and answers go out.
 func (m *Machine) Flush() {
 	m.BeginTurn()
-	m.settle()
+	m.advance()
 	runDelays(&m.delaying)
 	m.runReads()
 	m.queues.RunDeadLetterWriters()
@@ -96,7 +96,7 @@ func (m *Machine) Flush() {
 	m.groups.FlushCursors()
 	m.groups.FlushGroups()
 	m.Store.Flush(m.Now)
-	m.settle()
+	m.advance()
 	m.SendWaiting()
 	if m.fatal == nil {
 		m.fatal = m.Store.Err()
@@ -139,8 +139,8 @@ func (m *Machine) Quiet() bool {
 // Err is why the process must end; nil while all is well.
 func (m *Machine) Err() error { return m.fatal }
 
-// settle answers what the logs that advanced allow, until nothing moves.
-func (m *Machine) settle() {
+// advance answers what the logs that advanced allow, until nothing moves.
+func (m *Machine) advance() {
 	if m.replicas != nil {
 		m.replicas.flush()
 	}
@@ -148,18 +148,19 @@ func (m *Machine) settle() {
 		p := m.moved.Pop()
 		p.moved = false
 		if !p.Gone && p.Log != nil { // a log tells of its recovery before it is handed over
-			p.settle()
+			p.advance()
 		}
 	}
 }
 
-// obey carries out a change of the metadata on this shard. The next change is told when every shard
-// has obeyed, so what comes from one before the newest is late: it was obeyed when it first came.
-func (m *Machine) obey(r *mail.Message) {
-	if r.Epoch < m.obeyed {
+// applyOrder carries out a change of the metadata on this shard. The next change is told when every
+// shard has applied it, so what comes from one before the newest is late: it was applied when it
+// first came.
+func (m *Machine) applyOrder(r *mail.Message) {
+	if r.Epoch < m.metadataEpoch {
 		return
 	}
-	m.obeyed = r.Epoch
+	m.metadataEpoch = r.Epoch
 	p := m.partitions[r.Partition]
 	switch {
 	case r.Kind == mail.MessageAssignPartition:

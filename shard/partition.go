@@ -167,7 +167,7 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 }
 
 // Advanced is the log's word that an offset moved. What follows from it is done
-// when the turn settles, because the log may be in the middle of its own work.
+// when the turn is flushed, because the log may be in the middle of its own work.
 func (p *partition) Advanced(*segment.Log) {
 	if !p.moved {
 		p.moved = true
@@ -175,17 +175,17 @@ func (p *partition) Advanced(*segment.Log) {
 	}
 }
 
-// settle answers acks and trims, and wakes who waits for data.
-func (p *partition) settle() {
+// advance answers acks and trims, and wakes who waits for data.
+func (p *partition) advance() {
 	p.producers.durable(p.Replica.CommittedOffset(core.DurabilitySync))
-	p.settleAcks()
-	p.trims.settle()
+	p.releaseAcks()
+	p.trims.advance()
 	if p.cursors != nil {
-		p.cursors.Settle()
+		p.cursors.Advance()
 	}
-	p.settleDeadLetters()
+	p.ackDeadLetters()
 	if p.coordinator != nil {
-		p.coordinator.Settle()
+		p.coordinator.Advance()
 	}
 	if p.fetches.wake() {
 		p.subscribers.wake()

@@ -146,7 +146,7 @@ func (m *Machine) Message(r *mail.Message) {
 		m.replicas.ordered(r)
 	case mail.MessageCreatePartition, mail.MessageConfigurePartition, mail.MessageDeletePartition,
 		mail.MessageAssignPartition:
-		m.obey(r)
+		m.applyOrder(r)
 		m.AnswerQuestion(r.From, r.Question, mail.Message{})
 	case mail.MessageAwaitMetadata, mail.MessageConsensus, mail.MessageNodeStart, mail.MessageFound,
 		mail.MessageJoin, mail.MessageEnded, mail.MessageReplicaReport,

@@ -31,7 +31,8 @@ type localReplica struct {
 
 	held       core.Queue[heldRequest] // until it serves
 	confirming core.Queue[heldRequest] // until a majority has confirmed that it leads
-	doubt      uint32                  // the round of confirmations that all requests wait for; 0: none
+	// the round of confirmations that all requests wait for; 0: none
+	doubt uint32
 
 	damageYieldAt int64 // monotonic, before which it does not yield for damage again
 
@@ -84,7 +85,7 @@ func (r *localReplica) appoint(a replica.Appointment) {
 		r.resigned, r.holds = false, false
 	}
 	if r.appointed() && a.Leader != r.appointment.Leader {
-		r.replicas.deposedAt = r.machine().obeyed
+		r.replicas.deposedAt = r.machine().metadataEpoch
 	}
 	r.appointment = a
 	if r.log == nil {
@@ -96,7 +97,7 @@ func (r *localReplica) appoint(a replica.Appointment) {
 	r.watch()
 }
 
-// move has the replica settled in this turn, when its log is not in the middle of its own work.
+// move has the replica advanced in this turn, when its log is not in the middle of its own work.
 func (r *localReplica) move() {
 	if !r.moved {
 		r.moved = true
@@ -104,8 +105,8 @@ func (r *localReplica) move() {
 	}
 }
 
-// settle goes on with what waited for the replica to serve, or to know who does.
-func (r *localReplica) settle() {
+// advance goes on with what waited for the replica to serve, or to know who does.
+func (r *localReplica) advance() {
 	if r.serving == nil && r.log != nil && r.log.MayServe() && !r.machine().Stopping {
 		r.serve()
 	}

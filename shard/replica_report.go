@@ -30,7 +30,7 @@ func (r *localReplica) tick() bool {
 	}
 	if r.heir != 0 && r.machine().Now >= r.yieldUntil {
 		r.heir, r.yielded = 0, false
-		r.settle()
+		r.advance()
 	}
 	if !r.keepsUp() {
 		r.endReaders()

@@ -18,7 +18,7 @@ type replicas struct {
 	byID       map[core.PartitionID]*localReplica
 	bySlot     []*localReplica
 
-	moved     core.Queue[*localReplica] // to be settled in this turn
+	moved     core.Queue[*localReplica] // to be advanced in this turn
 	yielding  []*localReplica           // that wait for their heirs' acks, turn by turn
 	watched   []*localReplica           // that wait for something, tick by tick
 	held      int                       // requests, of all together
@@ -114,10 +114,10 @@ func (s *replicas) flush() {
 	for s.moved.Len() > 0 {
 		r := s.moved.Pop()
 		r.moved = false
-		r.settle()
+		r.advance()
 	}
 	s.yielding = slices.DeleteFunc(s.yielding, func(r *localReplica) bool {
-		r.settle()
+		r.advance()
 		return r.heir == 0 || r.yielded
 	})
 	s.sendReport()

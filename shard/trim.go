@@ -51,8 +51,8 @@ func (p *trims) trim(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// settle answers the trims that the log start has reached.
-func (p *trims) settle() {
+// advance answers the trims that the log start has reached.
+func (p *trims) advance() {
 	if len(p.waiting) == 0 {
 		return
 	}

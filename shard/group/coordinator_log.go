@@ -94,7 +94,7 @@ func (c *Coordinator) flush() bool {
 	}
 	clear(c.fresh)
 	c.fresh = core.ShrinkSlice(c.fresh[:0])
-	c.Settle()
+	c.Advance()
 	return true
 }
 
@@ -106,8 +106,8 @@ func appendGroupEntry(b []byte, kind byte, name string, body []byte) []byte {
 	return append(b, body...)
 }
 
-// Settle answers what has become durable.
-func (c *Coordinator) Settle() {
+// Advance answers what has become durable.
+func (c *Coordinator) Advance() {
 	durable := c.partition.Replica.CommittedIndex(core.DurabilitySync)
 	for c.undo.Len() > 0 && c.undo.Front().index <= durable {
 		c.undo.Pop()

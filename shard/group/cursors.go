@@ -288,8 +288,8 @@ func (cs *Cursors) wanted() bool {
 	return len(cs.gathered) > 0 || cs.Queues != nil && cs.Queues.FramesWanted()
 }
 
-// Settle lets entries take effect that have reached their level, and answers.
-func (cs *Cursors) Settle() {
+// Advance lets entries take effect that have reached their level, and answers.
+func (cs *Cursors) Advance() {
 	durable, written := cs.Replica.CommittedIndex(core.DurabilitySync),
 		cs.Replica.CommittedIndex(core.DurabilityBatch)
 	cs.Table.Durable(durable)
@@ -455,7 +455,7 @@ func (cs *Cursors) failWrites(writes []*CursorWrite, err *proto.Error) {
 	}
 }
 
-// Replay learns from a frame what settle would have.
+// Replay learns from a frame what Advance would have.
 func (cs *Cursors) Replay(h *format.FrameHeader, payload []byte) error {
 	return cursor.Parse(payload, func(e *cursor.Entry) error {
 		if cs.Table.Apply(h.Index, e, false) == cursor.Unreadable {

@@ -252,19 +252,19 @@ func (n *Node) Create(name string, partitions uint32, settings ...string) *core.
 	return topic
 }
 
-// obey tells a shard of a change of the metadata, as the shard of the metadata does, at once and
+// order tells a shard of a change of the metadata, as the shard of the metadata does, at once and
 // whatever the disks do.
-func (n *Node) obey(m mail.Message) {
+func (n *Node) order(m mail.Message) {
 	m.From, m.Question, m.Epoch = n.Metadata().Address(), 1, n.View.Epoch()
 	n.Owner(m.Partition).Message(&m)
 }
 
 // Configure gives a partition another configuration.
 func (n *Node) Configure(id core.PartitionID, topic *core.Topic) {
-	n.obey(mail.Message{Kind: mail.MessageConfigurePartition, Partition: id, Topic: topic})
+	n.order(mail.Message{Kind: mail.MessageConfigurePartition, Partition: id, Topic: topic})
 }
 
 // Drop deletes a partition.
 func (n *Node) Drop(id core.PartitionID) {
-	n.obey(mail.Message{Kind: mail.MessageDeletePartition, Partition: id})
+	n.order(mail.Message{Kind: mail.MessageDeletePartition, Partition: id})
 }

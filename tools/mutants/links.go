@@ -40,7 +40,7 @@ var links = []mutant{
 	{
 		Name:  "message-late-change",
 		Rule:  "What a shard is told of a topic late does not undo what came after it.",
-		Find:  "	if r.Epoch < m.obeyed {\n",
+		Find:  "	if r.Epoch < m.metadataEpoch {\n",
 		Put:   "	if false {\n",
 		Tests: []string{"TestTopicsWithFaultyMessages"},
 	},
