@@ -84,7 +84,7 @@ func New(o Options) *Port {
 		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
 	}
 	a.server = &http.Server{
-		Handler:           a.checkHost(admin, o.Guard.routes(mux)),
+		Handler:           checkHost(admin, o.Guard.routes(mux)),
 		ReadHeaderTimeout: adminReadHeaderTime,
 		ReadTimeout:       adminReadTime,
 		WriteTimeout:      adminWriteTime,

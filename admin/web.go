@@ -47,12 +47,12 @@ func (a *Port) OnLoopback() bool {
 	return a.listener != nil && a.listener.Addr().(*net.TCPAddr).IP.IsLoopback()
 }
 
-// checkHost holds every page to the allowed names on loopback. Elsewhere it holds the API to them:
-// Prometheus and probes ask for the other pages by names that nobody has told the broker.
-func (a *Port) checkHost(admin *core.AdminConfig, pages http.Handler) http.Handler {
+// checkHost holds the API to the allowed names. Prometheus, probes and proxies have always asked
+// for the other pages by names that nobody has told the broker.
+func checkHost(admin *core.AdminConfig, pages http.Handler) http.Handler {
 	checked := api.CheckHost(append(strings.Split(admin.AllowedHosts, ","), admin.Host), pages)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if a.OnLoopback() || strings.HasPrefix(r.URL.Path, api.Prefix) {
+		if strings.HasPrefix(r.URL.Path, api.Prefix) {
 			checked.ServeHTTP(w, r)
 		} else {
 			pages.ServeHTTP(w, r)

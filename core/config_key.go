@@ -201,7 +201,7 @@ var keys = append([]Key{
 		func(c *Config) any { return &c.Admin.Anonymous }},
 	{"admin.allowed-hosts", "auto", Domain{Kind: KindText, Noun: "list of host names", Auto: true,
 		Check: hostListProblem},
-		"Names under which the HTTP listener may be asked, with commas between them. `auto` is none: IP addresses, `localhost` and admin.host always may.",
+		"Names under which the admin API may be asked, with commas between them. `auto` is none: IP addresses, `localhost` and admin.host always may.",
 		func(c *Config) any { return &c.Admin.AllowedHosts }},
 	{"admin.trace-url", "auto", Domain{Kind: KindText, Noun: "URL", Auto: true,
 		Check: traceURLProblem},

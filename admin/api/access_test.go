@@ -67,9 +67,8 @@ func TestPagesOfOtherSitesAreKeptOut(t *testing.T) {
 	for host, status := range map[string]string{"other.test:9080": "403",
 		"localhost.other.test": "403",
 		"MQ.test:1":            "200", "localhost": "200", "[::1]:9080": "200"} {
-		for _, path := range []string{Prefix + "/topics", "/config", "/console/"} {
-			u.with("Host", host).expect("GET "+path, status)
-		}
+		u.with("Host", host).expect("GET "+Prefix+"/topics", status)
+		u.with("Host", host).expect("GET /metrics", "200")
 	}
 }
 
