@@ -3,6 +3,7 @@ package replica
 import (
 	"testing"
 
+	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -26,5 +27,18 @@ func TestEntriesAreSentWithoutASlabToGatherIn(t *testing.T) {
 	d.settle()
 	if commit := leader.Replica(0).CommittedIndex(); commit != log.last.Index {
 		t.Errorf("%d of %d entries are committed", commit, log.last.Index)
+	}
+}
+
+// A learner that is removed and planned again within an epoch is not asked by its leader anew.
+func TestOfferTellsANewReplicaWhereItsLeaderIs(t *testing.T) {
+	r := newDirect(2, 1).replicators[1]
+	r.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: voters(1), Target: voters(1, 2),
+		Active: true})
+	leader := r.contact(link.Address{Node: 1})
+	r.offered(leader, stretch{partition: 17, epoch: 5})
+	f := &fill{log: &Replicated{replicator: r}, source: leader}
+	if r.partitions[0].fill = f; !f.wanted() {
+		t.Error("the copy is given up before it begins")
 	}
 }

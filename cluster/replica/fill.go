@@ -52,6 +52,7 @@ func (r *Replicator) offered(c *contact, o stretch) {
 		p.leader = answerTo{c, true}
 		r.touch(s, p)
 	default:
+		p.leader.contact = c // a replica that was made anew has its promise from the metadata alone
 		r.queueFill(p, c, false)
 	}
 }
