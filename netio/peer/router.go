@@ -24,6 +24,7 @@ type Router struct {
 
 	view    core.View
 	cluster link.ClusterID
+	ticks   int
 	seeds   []*seed
 	links   []*link.Link // to the nodes of the metadata
 
@@ -65,6 +66,7 @@ func NewRouter(o NodesOptions) *Router {
 
 // Tick is due before each tick of Peers.
 func (r *Router) Tick() {
+	r.ticks++
 	r.Send()
 	if r.cluster == (link.ClusterID{}) {
 		r.look()
@@ -132,12 +134,26 @@ func (r *Router) Closed(s *link.Session, err error) {
 	switch why.Reason {
 	case link.ReasonNumber, link.ReasonCluster, link.ReasonLevels, link.ReasonIncarnation,
 		link.ReasonStart:
+		if why.Theirs && why.Reason == link.ReasonIncarnation && r.mayBeReplacement() {
+			return
+		}
 		if why.Theirs {
 			r.tell(&mail.Message{Kind: mail.MessageRefused, Body: []byte(why.Text)})
 			return
 		}
 		r.log.Warn("another node is refused", "reason", why.Text)
 	}
+}
+
+// admissionTicks is how long after its start every node that admits this one has said so.
+const admissionTicks = 10
+
+// mayBeReplacement says that a node which refuses this data folder may merely not have heard yet
+// that the former one is given up: another node of the cluster admits it, or may still do so.
+func (r *Router) mayBeReplacement() bool {
+	return r.ticks < admissionTicks || slices.ContainsFunc(r.open, func(c *connection) bool {
+		return c.Dialed() && c.Peer().Epoch > 0
+	})
 }
 
 func (r *Router) forget(c *connection, err error) {

@@ -247,3 +247,21 @@ func TestRemovedAndReplacedNodesAreCutOff(t *testing.T) {
 		}
 	}
 }
+
+// One refusal may be that of a node which has not heard of a replacement yet.
+func TestRefusedFolderEndsANodeOnlyWhenNobodyAdmitsIt(t *testing.T) {
+	p, other := newLinkPair(t), members(2)
+	other.brokers[1].Incarnation[1]++
+	p.ends[0].nodes.Members.Publish(other)
+	refusedAfter := func(ticks int) (refused bool) {
+		p.tick(ticks)
+		in := p.ends[1].rings.In
+		for m, ok := in.Pop(); ok; m, ok = in.Pop() {
+			refused = refused || m.Kind == mail.MessageRefused
+		}
+		return refused
+	}
+	if early, late := refusedAfter(3), refusedAfter(30); early || !late {
+		t.Errorf("refused at once: %v; in the end: %v", early, late)
+	}
+}
