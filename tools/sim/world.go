@@ -207,6 +207,9 @@ func (w *world) tookProducerID(id int64) {
 // when its shard took no more. A read that was under way keeps what it may have found,
 // and dead letters that a worker was making what was read for them.
 func (w *world) stoppedClean(n *node) {
+	if w.cluster != nil && !w.cluster.calm {
+		return // a leader without a majority stops with what it could not commit
+	}
 	for i, s := range n.step.Snapshots() {
 		under := n.answersUnderWay(i)
 		making := (w.queues != nil || w.cluster != nil) &&
