@@ -141,4 +141,20 @@ class ErrorHandlingTest extends BrokerFixture {
     assertThat(take(1)).containsExactly("recovered poison");
     eventually(() -> committed() == 1);
   }
+
+  @Test
+  void aRecordThatOverflowsTheStackIsGivenUpLikeAnyOther() {
+    properties.setErrorHandler(threeAttempts);
+    send("poison", "good");
+    listen(
+        false,
+        text -> {
+          if (text.equals("poison")) {
+            throw new StackOverflowError();
+          }
+          seen.add(text);
+        });
+    assertThat(take(1)).containsExactly("good");
+    assertThat(deadLetter().header("mq-reason").orElseThrow()).contains("StackOverflowError");
+  }
 }

@@ -93,6 +93,29 @@ class LifecycleTest extends BrokerFixture {
     assertThat(take(1)).containsExactly("a");
   }
 
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void theInterruptOfAStopDoesNotReachTheErrorHandler(boolean queue) throws InterruptedException {
+    properties.setShutdownTimeout(Duration.ZERO);
+    properties.setErrorHandler(
+        (delivery, failure) -> {
+          seen.add(failure);
+          return new MqErrorHandler.Recovered();
+        });
+    send("a");
+    MqListenerContainer container =
+        listen(
+            queue,
+            text -> {
+              seen.add(Thread.currentThread());
+              gate.acquire();
+            });
+    var worker = (Thread) take(1).get(0);
+    container.stop();
+    worker.join();
+    assertThat(seen).isEmpty();
+  }
+
   @Test
   void rebalanceListener() {
     properties.setRebalanceListener(

@@ -7,6 +7,7 @@ import io.pulsemq.spring.observation.MqObservations;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -66,6 +67,9 @@ final class Dispatcher {
           .observeChecked(() -> endpoint.listener().onDeliveries(deliveries, acknowledgment));
     } catch (Exception e) {
       return e;
+    } catch (StackOverflowError | AssertionError e) {
+      // One record can cause these, and would stop the container again after every restart.
+      return new ExecutionException(e);
     } finally {
       acknowledgment.caller = null;
     }
@@ -90,6 +94,11 @@ final class Dispatcher {
   private void recover(OpenDelivery delivery, Exception failure) {
     String what =
         endpoint.id() + " failed for " + delivery.record() + " in attempt " + delivery.attempt();
+    if (!delivery.isOpen()) {
+      // A recoverer would give up a record that is done, or that comes again.
+      LOG.warn(what + ", after it was settled or taken away", failure);
+      return;
+    }
     var outcomes = new Outcomes(List.of(delivery));
     MqErrorHandler.Outcome outcome = decide(delivery, failure);
     if (outcome instanceof MqErrorHandler.Retry retry) {

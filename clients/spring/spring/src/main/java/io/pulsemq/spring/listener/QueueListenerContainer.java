@@ -9,6 +9,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -40,8 +41,9 @@ final class QueueListenerContainer extends MqListenerContainer {
       member.pause();
     }
     Set<Worker> open = ConcurrentHashMap.newKeySet();
+    var closed = new AtomicBoolean();
     while (open.size() < properties.concurrency) {
-      open.add(new QueueWorker(member, open));
+      open.add(new QueueWorker(member, open, closed));
     }
     return List.copyOf(open);
   }
@@ -65,17 +67,20 @@ final class QueueListenerContainer extends MqListenerContainer {
   private final class QueueWorker implements Worker {
     private final QueueConsumer member;
     private final Set<Worker> open;
+    private final AtomicBoolean closed;
 
-    QueueWorker(QueueConsumer member, Set<Worker> open) {
+    QueueWorker(QueueConsumer member, Set<Worker> open, AtomicBoolean closed) {
       this.member = member;
       this.open = open;
+      this.closed = closed;
     }
 
     @Override
     public void poll(BooleanSupplier proceed) {
       int max = endpoint.batch() ? properties.maxPollRecords : 1;
       dispatcher.dispatch(
-          member.poll(max, POLL_TIMEOUT).stream().map(Leased::new).toList(), proceed);
+          member.poll(max, POLL_TIMEOUT).stream().map(each -> new Leased(each, closed)).toList(),
+          proceed);
     }
 
     /** The last one closes the member. */
@@ -84,15 +89,18 @@ final class QueueListenerContainer extends MqListenerContainer {
       member.pause();
       if (open.remove(this) && open.isEmpty()) {
         member.close(timeout);
+        closed.set(true);
       }
     }
   }
 
   private static final class Leased extends OpenDelivery {
     private final QueueMessage message;
+    private final AtomicBoolean memberClosed;
 
-    Leased(QueueMessage message) {
+    Leased(QueueMessage message, AtomicBoolean memberClosed) {
       this.message = message;
+      this.memberClosed = memberClosed;
     }
 
     @Override
@@ -113,6 +121,11 @@ final class QueueListenerContainer extends MqListenerContainer {
     @Override
     public boolean isLastAttempt() {
       return message.isLastAttempt();
+    }
+
+    @Override
+    boolean isOpen() {
+      return super.isOpen() && !memberClosed.get();
     }
 
     @Override
