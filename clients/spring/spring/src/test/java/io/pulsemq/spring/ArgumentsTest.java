@@ -154,4 +154,28 @@ class ArgumentsTest extends BrokerFixture {
   void aWrongListenerFailsTheStart(String cause, Object bean) {
     assertThatThrownBy(() -> listen(bean)).hasMessageContainingAll("bean.on", cause);
   }
+
+  @Test
+  void anOptionalPayloadIsReadLikeItsContent() {
+    send("plain text", null);
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}")
+          void on(Optional<String> text) {
+            seen.add(text.orElse("none"));
+          }
+        });
+    assertThat(take(2)).containsExactly("plain text", "none");
+  }
+
+  @Test
+  void aTypeThatJacksonCannotMakeIsNotBlamedOnTheRecord() {
+    send(new Order("a", 1));
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}")
+          void on(Runnable payload) {}
+        });
+    assertThat(deadLetter().header("mq-reason").orElseThrow()).contains("constructor");
+  }
 }

@@ -8,6 +8,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.messaging.converter.MessageConversionException;
 import tools.jackson.core.JacksonException;
 import tools.jackson.core.exc.StreamReadException;
+import tools.jackson.databind.exc.InvalidDefinitionException;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
@@ -42,6 +43,11 @@ public class JsonMqMessageConverter implements MqMessageConverter {
     }
     try {
       return mapper.readValue(record.value(), mapper.constructType(type));
+    } catch (InvalidDefinitionException e) {
+      throw new MessageConversionException(
+          "Jackson cannot make a "
+              + e.getType()
+              + ": check that it has a constructor or creator to use, and its annotations");
     } catch (JacksonException e) {
       // Jackson's own text quotes the payload, which must not get into logs.
       String fault =

@@ -133,6 +133,10 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
   }
 
   private Part payload(ResolvableType type, boolean required) {
+    if (type.toClass() == Optional.class) {
+      Part content = payload(type.getGeneric(), false);
+      return delivery -> Optional.ofNullable(content.of(delivery));
+    }
     return decoding(
         "the value",
         type,
