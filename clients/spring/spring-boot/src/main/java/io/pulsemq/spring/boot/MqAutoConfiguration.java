@@ -121,10 +121,10 @@ public final class MqAutoConfiguration {
       ObjectProvider<RebalanceListener> rebalanceListener) {
     var factory = new MqListenerContainerFactory(client, converter);
     ContainerProperties containers = factory.getContainerProperties();
-    MqPropertiesMapper.consumer(properties.consumer(), containers);
+    MqPropertiesMapper.consumer(properties.consumer(), containers, client);
     MqPropertiesMapper.listener(properties.listener(), containers);
     errorHandler.ifUnique(containers::setErrorHandler);
-    rebalanceListener.ifUnique(containers::setRebalanceListener);
+    rebalanceListener.ifAvailable(containers::setRebalanceListener);
     if (properties.listener().observationEnabled()) {
       observations.ifUnique(containers::setObservationRegistry);
     }

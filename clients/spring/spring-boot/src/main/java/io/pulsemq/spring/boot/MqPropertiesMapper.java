@@ -1,7 +1,9 @@
 package io.pulsemq.spring.boot;
 
 import io.pulsemq.MqClient;
+import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.producer.Producer;
+import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.spring.listener.ContainerProperties;
 import io.pulsemq.spring.listener.DefaultErrorHandler;
 import java.util.List;
@@ -38,25 +40,30 @@ final class MqPropertiesMapper {
     set("producer.delivery-timeout", from.deliveryTimeout(), to::deliveryTimeout);
   }
 
-  static void consumer(MqProperties.Consumer from, ContainerProperties to) {
+  static void consumer(MqProperties.Consumer from, ContainerProperties to, MqClient client) {
     set("consumer.group", from.group(), to::setGroup);
     set("consumer.instance-id", from.instanceId(), to::setInstanceId);
     set("consumer.max-poll-records", from.maxPollRecords(), to::setMaxPollRecords);
-    to.customizeStream(
-        stream -> {
-          stream.start(from.start());
-          set("consumer.buffer-memory", from.bufferMemory().toBytes(), stream::bufferBytes);
-          set("consumer.session-timeout", from.sessionTimeout(), stream::sessionTimeout);
-          set("consumer.max-poll-interval", from.maxPollInterval(), stream::pollInterval);
-          set("consumer.commit-interval", from.commitInterval(), stream::commitInterval);
-        });
-    to.customizeQueue(
-        queue -> {
-          queue.start(from.start());
-          set("consumer.session-timeout", from.sessionTimeout(), queue::sessionTimeout);
-          set("consumer.ack-timeout", from.ackTimeout(), queue::ackTimeout);
-          set("consumer.prefetch", from.prefetch(), queue::prefetch);
-        });
+    to.customizeStream(builder -> stream(from, builder));
+    to.customizeQueue(builder -> queue(from, builder));
+    // Builders that are thrown away: a wrong value fails now, not when a listener starts later.
+    stream(from, client.newGroupConsumer(""));
+    queue(from, client.newQueueConsumer(""));
+  }
+
+  private static void stream(MqProperties.Consumer from, GroupConsumer.Builder to) {
+    to.start(from.start());
+    set("consumer.buffer-memory", from.bufferMemory().toBytes(), to::bufferBytes);
+    set("consumer.session-timeout", from.sessionTimeout(), to::sessionTimeout);
+    set("consumer.max-poll-interval", from.maxPollInterval(), to::pollInterval);
+    set("consumer.commit-interval", from.commitInterval(), to::commitInterval);
+  }
+
+  private static void queue(MqProperties.Consumer from, QueueConsumer.Builder to) {
+    to.start(from.start());
+    set("consumer.session-timeout", from.sessionTimeout(), to::sessionTimeout);
+    set("consumer.ack-timeout", from.ackTimeout(), to::ackTimeout);
+    set("consumer.prefetch", from.prefetch(), to::prefetch);
   }
 
   static void listener(MqProperties.Listener from, ContainerProperties to) {
@@ -64,7 +71,7 @@ final class MqPropertiesMapper {
     to.setAckMode(from.ackMode());
     to.setAutoStartup(from.autoStartup());
     to.setMissingTopicsFatal(from.missingTopicsFatal());
-    to.setShutdownTimeout(from.shutdownTimeout());
+    set("listener.shutdown-timeout", from.shutdownTimeout(), to::setShutdownTimeout);
     MqProperties.Listener.Retry retry = from.retry();
     if (retry != null) {
       var backOff = new ExponentialBackOff(retry.delay().toMillis(), retry.multiplier());

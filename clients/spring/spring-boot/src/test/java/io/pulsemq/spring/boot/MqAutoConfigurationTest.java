@@ -8,6 +8,7 @@ import io.micrometer.core.instrument.binder.MeterBinder;
 import io.pulsemq.MqClient;
 import io.pulsemq.admin.Admin;
 import io.pulsemq.admin.NewTopic;
+import io.pulsemq.consumer.RebalanceListener;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.spring.MqListener;
 import io.pulsemq.spring.MqTemplate;
@@ -126,6 +127,8 @@ class MqAutoConfigurationTest {
     "mq.producer.compression=rar, mq.producer.compression, ZSTD",
     "mq.consumer.session-timeout=1ms, mq.consumer.session-timeout, allowed are",
     "mq.listener.retry.max-attempts=0, mq.listener.retry, the least is 1",
+    "mq.listener.shutdown-timeout=-1s, mq.listener.shutdown-timeout, negative",
+    "mq.consumer.prefetch=0, mq.consumer.prefetch, allowed are",
     "mq.bootstrap-servers=http://a, mq.bootstrap-servers, mq://host:port",
     "mq.security.username=me, mq.security.username, password",
     "mq.security.enabled=true, no TLS with, mq.security.enabled",
@@ -224,6 +227,14 @@ class MqAutoConfigurationTest {
                             .partition()
                             .number())
                     .isEqualTo(2));
+  }
+
+  @Test
+  void twoRebalanceListenersAreRefusedRatherThanIgnored() {
+    runner
+        .withBean("first", RebalanceListener.class, () -> new RebalanceListener() {})
+        .withBean("second", RebalanceListener.class, () -> new RebalanceListener() {})
+        .run(context -> assertThat(context).getFailure().hasMessageContaining("first,second"));
   }
 
   @Test

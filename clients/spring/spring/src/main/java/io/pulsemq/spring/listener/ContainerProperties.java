@@ -66,6 +66,8 @@ public final class ContainerProperties implements Cloneable {
 
   /** How long a stop waits for listeners before it interrupts them; 20 seconds by default. */
   public void setShutdownTimeout(Duration timeout) {
+    Assert.isTrue(
+        !timeout.isNegative(), "shutdownTimeout is " + timeout + ": it may not be negative");
     shutdownTimeout = timeout;
   }
 
