@@ -53,6 +53,9 @@ type member struct {
 	start     uint64 // of the data folder, this one included
 	began     bool   // start is durable
 
+	// expected are the seeds with which this start has founded the cluster, until they register.
+	expected []core.NodeID
+
 	records core.Queue[*memberRecord] // that the log has not taken
 	written core.Queue[*memberRecord] // that are not durable
 	marked  core.Index                // durably known as applied
@@ -146,7 +149,12 @@ func (m *member) begin(kept consensus.Kept) {
 }
 
 // show lets this node's threads know the newest state.
-func (m *member) show() { m.admin.machine.Ports.Members.Publish(m.admin.metadata.View()) }
+func (m *member) show() {
+	m.expected = slices.DeleteFunc(m.expected, func(id core.NodeID) bool {
+		return m.admin.metadata.Node(id) != nil
+	})
+	m.admin.machine.Ports.Members.Publish(m.admin.metadata.View())
+}
 
 // boot begins to take part, when the store takes records.
 func (m *member) boot() { m.Expire() }
@@ -246,6 +254,7 @@ func (m *member) receive(r *mail.Message) {
 		}
 	case mail.MessageFound:
 		if m.group == nil && m.kept.Promise == (consensus.Promise{}) {
+			m.expected = slices.Compact(slices.Sorted(slices.Values(parseNodeIDs(r.Body))))
 			m.found()
 		}
 	case mail.MessageJoin:

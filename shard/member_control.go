@@ -34,16 +34,20 @@ type control struct {
 
 // pinged notes that a node lives.
 func (m *member) pinged(r *mail.Message) {
-	node, now := r.From.Node, m.admin.machine.Now
-	hears := make([]core.NodeID, 0, len(r.Body)/4)
-	for b := r.Body; len(b) >= 4; b = b[4:] {
-		hears = append(hears, core.NodeID(binary.BigEndian.Uint32(b)))
-	}
+	node, now, hears := r.From.Node, m.admin.machine.Now, parseNodeIDs(r.Body)
 	m.heard[node], m.hears[node] = now, hears
 	delete(m.gone, node)
 	if m.controller != nil {
 		m.controller.Heard(controller.Report{Node: node, Heard: hears}, now)
 	}
+}
+
+func parseNodeIDs(b []byte) []core.NodeID {
+	ids := make([]core.NodeID, 0, len(b)/4)
+	for ; len(b) >= 4; b = b[4:] {
+		ids = append(ids, core.NodeID(binary.BigEndian.Uint32(b)))
+	}
+	return ids
 }
 
 // nodeEnded goes on without a node at once: nobody has to wait for its silence.

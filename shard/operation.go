@@ -49,6 +49,12 @@ func (a *admin) describeCluster(r *mail.Request, body *proto.DescribeClusterRequ
 			State: nodeState(&n), Heard: rules.Up(n.ID), Voter: slices.Contains(voters, n.ID),
 			LevelMax: uint16(n.Level), Leaders: uint32(n.Leaders), Replicas: uint32(n.Replicas)})
 	}
+	if a.member != nil {
+		for _, id := range a.member.expected { // a cluster that is half founded must not look whole
+			response.Nodes = append(response.Nodes,
+				proto.ClusterNode{NodeID: uint32(id), State: proto.NodeStateActive})
+		}
+	}
 	if body.Moves {
 		response.Moves = listMoves(m.Pending(rules.Up))
 	}

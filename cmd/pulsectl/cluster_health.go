@@ -42,6 +42,8 @@ func (c *clusterState) health() clusterHealth {
 		switch {
 		case n.State == pulsemq.NodeVacant:
 			problem("node %d waits to be started with an empty data folder", n.ID)
+		case n.Address == "" && n.State == pulsemq.NodeActive:
+			problem("node %d has not joined yet", n.ID)
 		case n.Err != nil:
 			problem("node %d does not answer at %s", n.ID, n.Address)
 		case !n.Up:

@@ -18,6 +18,7 @@ import (
 //
 //	nodes found COUNT         start so many, which are each other's seeds; the first has the data
 //	                          folder of the script's broker. Sets PULSECTL_BROKERS to all
+//	nodes found COUNT but-last  the last answers as a seed, and joins only at its next start
 //	nodes start ID [FLAG...]  start one again, or the next one; with ! it has to fail, and stderr
 //	                          is its log
 //	nodes stop|kill|wipe ID   SIGTERM, SIGKILL, remove its data folder
@@ -36,7 +37,12 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(err)
 		ts.Defer(b.cluster.Destroy)
 		b.cluster.Nodes[0].Data = b.data
-		ts.Check(b.cluster.Start())
+		joining := b.cluster.Nodes
+		if len(args) > 2 {
+			launchWithoutSeeds(ts, b.cluster, joining[number-1])
+			joining = joining[:number-1]
+		}
+		ts.Check(b.cluster.Start(joining...))
 	} else if number > len(b.cluster.Nodes) {
 		_, err = b.cluster.Add()
 		ts.Check(err)
@@ -70,6 +76,16 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 	default:
 		ts.Fatalf("usage: nodes found|start|stop|kill|wipe NUMBER")
 	}
+}
+
+// launchWithoutSeeds starts a node whose only seed does not answer.
+func launchWithoutSeeds(ts *testscript.TestScript, c *process.Cluster, n *process.Node) {
+	unused, err := process.FreeAddress()
+	ts.Check(err)
+	arguments := n.Arguments
+	n.Arguments = append(n.Arguments, "--set", "cluster.seeds="+unused)
+	ts.Check(c.Launch(n))
+	n.Arguments = arguments
 }
 
 func cmdSoon(ts *testscript.TestScript, _ bool, args []string) {

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ func (r *Router) look() {
 		r.dialSeeds()
 	}
 	here, all, lowest := false, true, true
+	var others []byte
 	for _, s := range r.seeds {
 		var why *link.Refusal
 		if !s.self && errors.As(s.link.Err(), &why) && why.Reason == link.ReasonSelf {
@@ -40,10 +42,11 @@ func (r *Router) look() {
 			return
 		default:
 			lowest = lowest && r.options.Node < session.Peer().Node
+			others = binary.BigEndian.AppendUint32(others, uint32(session.Peer().Node))
 		}
 	}
 	if here && all && lowest {
-		r.tell(&mail.Message{Kind: mail.MessageFound})
+		r.tell(&mail.Message{Kind: mail.MessageFound, Body: others})
 	}
 }
 

@@ -76,6 +76,7 @@ const (
 // What the connections with other nodes tell the shard of the metadata.
 const (
 	// MessageFound says that no seed belongs to a cluster, and that this node is to found one.
+	// Body has the ids of the other seeds, u32 each.
 	MessageFound MessageKind = 0x8100 + iota
 	// MessageJoin says that a seed belongs to a cluster.
 	MessageJoin
