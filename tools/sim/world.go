@@ -73,7 +73,6 @@ func newWorld(seed uint64, o options) *world {
 	return w
 }
 
-func (w *world) at(at int64, do func())      { w.agenda.add(at, nil, do) }
 func (w *world) after(wait int64, do func()) { w.agenda.add(w.clock.monotonic+wait, nil, do) }
 func (w *world) between(least, most int64) int64 {
 	return least + w.random.Int64N(max(1, most-least))
