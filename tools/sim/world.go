@@ -104,7 +104,8 @@ func (s *source) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// eventsMax bounds a run: one that goes round in circles is a failure.
+// eventsMax bounds a run: one that goes round in circles is a failure. A cluster needs fewer,
+// unless it has few workers: a shard polls while their queue is full.
 const eventsMax, clusterEventsMax = 20_000_000, 1_000_000
 
 // until lets things happen until a time, or until something is true.
@@ -118,7 +119,7 @@ func (w *world) until(at int64, enough func() bool) bool {
 			return false
 		}
 		if w.counts.turns++; w.counts.turns > eventsMax ||
-			w.cluster != nil && w.counts.turns > clusterEventsMax {
+			w.cluster != nil && w.plan.jobsMax == 0 && w.counts.turns > clusterEventsMax {
 			w.fail("the run goes on and on")
 			return false
 		}
