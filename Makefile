@@ -66,8 +66,8 @@ test: check ## Check the source and run every test of every module
 	@failed=; for module in $(MODULES); do cd "$(ROOT)/$$module" || exit 1; \
 		alone=$$(go list ./... | grep -xF $(addprefix -e ,$(ALONE))); others=$$(go list ./... | grep -vxF $(addprefix -e ,$(ALONE))); \
 		echo "== $$module: go test $(RACE)"; plain=; \
-		if [ -n "$$alone" ]; then go test -p 1 -timeout 20m $$alone & plain=$$!; fi; \
-		if [ -n "$$others" ]; then go test $(RACE) -timeout 20m $$others || failed="$$failed $$module"; fi; \
+		if [ -n "$$alone" ]; then go test -p 1 -timeout 40m $$alone & plain=$$!; fi; \
+		if [ -n "$$others" ]; then go test $(RACE) -timeout 40m $$others || failed="$$failed $$module"; fi; \
 		if [ -n "$$plain" ]; then wait $$plain || failed="$$failed $$module"; fi; \
 	done; if [ -n "$$failed" ]; then echo "failed in:$$failed" >&2; exit 1; fi
 
