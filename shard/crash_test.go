@@ -222,7 +222,8 @@ func TestFullDisk(t *testing.T) {
 }
 
 func TestDamageNamesTheRange(t *testing.T) {
-	p := &port.Partition{Topic: &core.Topic{Name: "orders"}, Number: 7, Shard: &port.Shard{}}
+	p := &port.Partition{Number: 7, Shard: &port.Shard{},
+		Topic: &core.Topic{Name: "orders", Partitions: make([]core.TopicPartition, 8)}}
 	err := p.ReadError(&segment.Read{Err: &segment.CorruptError{Start: 5, Next: 9,
 		Cause: errors.New("payload checksum")}})
 	if err.Code != proto.CodeCorruptRecord || err.Damage == nil ||
