@@ -2,6 +2,7 @@ package report
 
 import (
 	"os"
+	"regexp"
 	"runtime"
 	"strings"
 	"time"
@@ -27,6 +28,9 @@ type Environment struct {
 	Command    string `json:"command"` // repeats the run
 }
 
+// placeKey matches the settings that name an address or a path.
+var placeKey = regexp.MustCompile(`(hosts?|port|dir|file|url|issuer|listen|seeds|advertised)$`)
+
 // Public is the environment as a page may show it that others read: without what names this
 // machine, its folders and its addresses. command stands for the arguments, which name them too.
 func (e Environment) Public(command string) Environment {
@@ -36,8 +40,7 @@ func (e Environment) Public(command string) Environment {
 	e.Broker.Addresses, e.Broker.ClusterID = "", ""
 	settings := make(map[string]string)
 	for key, value := range e.Broker.Settings {
-		if key != "storage.data-dir" && !strings.HasSuffix(key, "host") &&
-			!strings.HasSuffix(key, "port") {
+		if !placeKey.MatchString(key) {
 			settings[key] = value
 		}
 	}
