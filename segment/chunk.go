@@ -197,3 +197,12 @@ func (d *chunkDeque) findOffset(offset core.Offset) int {
 func (d *chunkDeque) findIndex(index core.Index) int {
 	return sort.Search(d.len(), func(i int) bool { return d.at(i).lastIndex >= index })
 }
+
+func (l *Log) chunkWithSnapshot() *chunk {
+	for i := range l.chunks.len() {
+		if c := l.chunks.at(i); c.snapshot != nil {
+			return c
+		}
+	}
+	return nil
+}

@@ -173,3 +173,26 @@ func (r *logReplica) cut(next core.Index) {
 		r.commit, r.commitOffset = r.lastBefore(next)
 	}
 }
+
+// frameClosed takes note of the last frame in a chunk of a replicated log.
+func (s *logLists) frameClosed(c *chunk, at int) {
+	l, frame := c.log, c.slab.Bytes[at:c.used]
+	l.replica.unapplied.push(l.owner, frame)
+	if !l.follows {
+		c.slab.Retain()
+		s.closed = append(s.closed, closedFrame{l, frame, c.slab})
+	}
+}
+
+// tellClosed hands the frames of this turn to the owners that still lead their epochs.
+func (s *logLists) tellClosed() {
+	for i := 0; i < len(s.closed); i++ { // an owner may append from within
+		c := s.closed[i]
+		if l, f := c.log, readFrameFields(c.frame); !l.follows && l.term == f.term {
+			l.replica.owner.Closed(f.term, f.index, c.frame, c.slab)
+		}
+		c.slab.Release()
+	}
+	clear(s.closed)
+	s.closed = s.closed[:0]
+}

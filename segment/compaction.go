@@ -253,3 +253,6 @@ func (j *compactSwap) Done() {
 	c.swaps = c.swaps[1:]
 	s.swapNext()
 }
+
+// postponeCompaction lets no pass begin before a time, monotonic.
+func (l *Log) postponeCompaction(until int64) { l.compaction.at = max(l.compaction.at, until) }

@@ -73,15 +73,6 @@ func (s *Store) dropStep(l *Log) bool {
 	return true
 }
 
-func (l *Log) chunkWithSnapshot() *chunk {
-	for i := range l.chunks.len() {
-		if c := l.chunks.at(i); c.snapshot != nil {
-			return c
-		}
-	}
-	return nil
-}
-
 // folderRemove is the job that removes a partition's folder.
 type folderRemove struct {
 	store *Store

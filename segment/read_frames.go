@@ -56,7 +56,7 @@ func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 		s.tails.cache.read(s.mono)
 		s.logs.activate(l)
 		// A pass would take away what this replica is about to ask for.
-		l.compaction.at = max(l.compaction.at, s.mono+catchUpNanos)
+		l.postponeCompaction(s.mono + catchUpNanos)
 		r.fromDisk()
 	}
 }
@@ -250,8 +250,11 @@ func (r *frameRead) end(err error) {
 			r.reads.files.release(g)
 		}
 		if err != nil && !errors.Is(err, ErrStoreBusy) &&
-			slices.ContainsFunc(r.log.damaged, func(d DamageRange) bool { return d.File == g.path }) {
-			err = errors.Join(ErrFramesGone, err) // it has failed before; a copy gets past the place
+			slices.ContainsFunc(r.log.damaged, func(d DamageRange) bool {
+				return d.File == g.path
+			}) {
+			// it has failed before; a copy gets past the place
+			err = errors.Join(ErrFramesGone, err)
 		}
 		g.readers--
 		r.reads.removals.unused(g)

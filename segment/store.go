@@ -42,30 +42,6 @@ type Store struct {
 	stopUnclean bool // it has given up checkpoints
 }
 
-// Clean says whether the shard's last stop was a clean one.
-func (s *Store) Clean() bool { return s.replay == nil || s.replay.Clean }
-
-// Start ends the start-up phase: every log of this shard is open or quarantined.
-func (s *Store) Start() {
-	core.Assert(!s.started, "a store starts once")
-	s.started = true
-	if r := s.replay; !r.Clean && r.Sequence > 0 {
-		// Also when nothing was cut: who looks at a start after a crash wants to read that it
-		// was one, and what came back.
-		s.log.Info("recovered after an end that was not clean", "logs", len(s.logs.byID), "frames",
-			s.stats.RecoveredFrames, "bytes", s.stats.RecoveredBytes,
-			"torn_groups", r.TornGroups, "tails_cut", s.stats.TailsCut, "damages",
-			s.stats.Damages+s.stats.JournalDamages,
-			"took_ms", (s.ports.Clock.Monotonic()-s.mono)/1e6)
-	}
-	s.dropUnopened()
-	s.removeCopies()
-	s.replay.source.Close()
-	s.replay = nil
-	s.journal.start()
-	s.scrubber.resume()
-}
-
 // Err is not nil once a journal write or sync has failed. Nothing in doubt is
 // acked any more and the process must end.
 func (s *Store) Err() error {
@@ -75,60 +51,12 @@ func (s *Store) Err() error {
 	return nil
 }
 
-// CreateLog makes the log of a new partition. Its files appear with the first write. Only a
-// replicated one may have the id of a log that was dropped; nothing of that comes back.
-func (s *Store) CreateLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
-	core.Assert(s.logs.byID[id.Partition] == nil, "a partition has one log")
-	if o.Replicated && (s.unopened[id.Partition] ||
-		s.replay != nil && s.replay.Partitions[id.Partition] != nil) {
-		delete(s.unopened, id.Partition)
-		s.DropLog(&Log{id: id, replica: &logReplica{before: s.leaving[id.Partition]}}, nil)
-	}
-	l := s.newLog(id, o, owner)
-	l.generation, l.generationStart = 1, 1
-	l.nextSegment = 1
-	if l.replica != nil {
-		l.replica.before = s.leaving[id.Partition]
-	}
-	s.reopened(l)
-	return l
-}
-
 // reopened has a log go on under its new generation.
 func (s *Store) reopened(l *Log) {
 	if l.replica != nil {
 		s.logs.checkpointFirst(l, nil)
 	} else {
 		s.ports.Replicas.Reopened(s, l)
-	}
-}
-
-func (s *Store) newLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
-	l := &Log{id: id, options: o.withDefaults(), owner: owner, tail: logTail{size: tailBytesMin}}
-	l.usedAt = s.mono
-	if o.Replicated {
-		replicaOwner, ok := owner.(ReplicaOwner)
-		core.Assert(ok, "the owner of a replicated log is a ReplicaOwner")
-		l.replica, l.follows = &logReplica{owner: replicaOwner}, true
-	}
-	s.logs.byID[id.Partition] = l
-	s.scrubber.add(id.Partition)
-	return l
-}
-
-// SetOptions changes a log's settings. Raising the durability first syncs what
-// is at risk: by the prefix rule no later frame is acked as durable before.
-func (s *Store) SetOptions(l *Log, o LogOptions) {
-	raised := o.Durability > l.options.Durability
-	o.Replicated = l.options.Replicated
-	l.options = o.withDefaults()
-	l.retention.aged, l.retention.at = agePoint{}, 0
-	if g := l.active(); g != nil {
-		g.rollAt = 0
-		s.logs.activate(l) // the new settings may want something removed of a log at rest
-	}
-	if raised {
-		s.logs.requestSyncAll(l)
 	}
 }
 

@@ -31,7 +31,8 @@ func TestLaterGenerationCapsMarks(t *testing.T) {
 // Of two checkpoints the later one knows what was cut between them.
 func TestCheckpointsOfTwoGenerations(t *testing.T) {
 	entry := func(g core.Generation, start, durable core.Index) *format.Checkpoint {
-		return &format.Checkpoint{Partition: 16, Term: 1, Flags: format.CheckpointReplicated, Generation: g,
+		return &format.Checkpoint{Partition: 16, Term: 1, Flags: format.CheckpointReplicated,
+			Generation:      g,
 			GenerationStart: start,
 			Durable:         durable, Sealed: format.SealedPoint{Segment: 1, Index: durable}}
 	}

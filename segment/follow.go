@@ -1,0 +1,133 @@
+package segment
+
+import (
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// How frames come into a replicated log: it opens an epoch of its own, or follows another replica.
+
+// OpenEpoch appends the first entry of an epoch that this replica leads, also on a full disk. The
+// log takes appends from here on, until the next Promise, Resign or roll-back.
+func (s *Store) OpenEpoch(l *Log, term core.Term, payload []byte) (core.Index, error) {
+	core.Assert(term > l.term && term <= core.TermMax, "an epoch is opened once, behind older ones")
+	if err := s.takesFrames(l); err != nil {
+		return 0, err
+	}
+	s.Resign(l)
+	s.separate(l)
+	before := l.term
+	l.term, l.follows = term, false
+	if err := s.appendFrame(l, format.FrameMembership, payload, core.DurabilitySync,
+		frameOpening); err != nil {
+		l.term, l.follows = before, true
+		return 0, err
+	}
+	l.replica.first, l.reserveIndex = l.index, l.index
+	s.appended(l, core.DurabilitySync, int64(len(payload)))
+	return l.index, nil
+}
+
+// Resign ends the appends of a replicated log. What it has taken stays.
+func (s *Store) Resign(l *Log) {
+	l.follows = true
+	if c := l.chunks.last(); c != nil && c.frameOpen {
+		s.tails.closeFrame(c)
+	}
+}
+
+// Follow appends a copy of a frame that another replica has written, and whose checksums the caller
+// has verified. An error leaves everything as it was. A full disk refuses records only.
+func (s *Store) Follow(l *Log, h *format.FrameHeader, payload []byte) error {
+	if err := s.followable(l, h, payload); err != nil {
+		return err
+	}
+	s.separate(l)
+	c := s.followChunk(l, h)
+	if c == nil {
+		s.stats.Busy++
+		return ErrStoreBusy
+	}
+	own, at := *h, c.used
+	own.Generation = l.generation
+	own.Put(c.slab.Bytes[at:])
+	copy(c.slab.Bytes[at+format.FrameHeaderBytes:], payload)
+	level := l.options.Durability
+	switch h.Kind {
+	case format.FrameData:
+		c.maxTimestamp = max(c.maxTimestamp, format.PayloadMaxTimestamp(payload))
+	case format.FrameControl:
+		if start, err := format.ParseLogStart(payload); err == nil && start > l.start {
+			l.trims = append(l.trims, trim{index: h.Index, start: min(start, l.end)})
+		}
+		level = core.DurabilitySync
+	case format.FrameMembership:
+		level = core.DurabilitySync
+	}
+	if h.Kind != format.FrameData {
+		l.reserveIndex = h.Index
+	}
+	l.term = h.Term
+	s.frameAdded(l, c, at, format.FrameHeaderBytes+len(payload), level, h.Next(), 0)
+	if c.direct {
+		s.tails.closeChunk(c)
+		l.largeBytes += len(payload)
+	}
+	s.stats.AppendBytes += uint64(len(payload))
+	s.appended(l, level, int64(len(payload)))
+	l.replica.commitTo(impliedCommit(h.Kind, h.Index))
+	return nil
+}
+
+// followable says why a frame of another replica cannot be appended.
+func (s *Store) followable(l *Log, h *format.FrameHeader, payload []byte) error {
+	if err := s.takesFrames(l); err != nil {
+		return err
+	}
+	core.Assert(l.follows, "a log that leads follows nobody")
+	if h.Partition != l.id.Partition || h.Index != l.index+1 || h.BaseOffset != l.end ||
+		h.Term < max(l.term, 1) || h.Term > core.TermMax || int(h.Bytes) != len(payload) ||
+		!format.FrameIndexed(h.Kind) {
+		return fmt.Errorf("%w: %s of partition %d, index %d, term %d, offset %d behind index %d, term %d, offset %d",
+			ErrFrameNonsense, h.Kind, h.Partition, h.Index, h.Term, h.BaseOffset, l.index, l.term,
+			l.end)
+	}
+	if s.full && h.Kind == format.FrameData {
+		return core.ErrDiskFull
+	}
+	return s.hasRoom(l)
+}
+
+// followChunk is the chunk for a frame of another replica; nil without memory. A large one gets its
+// own, so that it can go straight to the segment.
+func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
+	n := int(h.Bytes)
+	if n < core.DirectWriteBytesMin ||
+		h.Kind != format.FrameData && n <= s.journal.frameBytesMax() {
+		return s.tails.chunk(l, format.FrameHeaderBytes+n)
+	}
+	end := int(format.AlignUp(int64(core.BatchRoomBytes + n)))
+	slab := s.ports.Slabs.Get(end)
+	if slab == nil {
+		s.tails.evict(max(int64(end), relieveBytes))
+		if slab = s.ports.Slabs.Get(end); slab == nil {
+			return nil
+		}
+	}
+	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
+		s.tails.closeChunk(c)
+	}
+	c := s.tails.newChunk(l, slab, 0, end)
+	c.direct = true
+	return c
+}
+
+// separate begins a new chunk for frames that have to wait for a checkpoint. The older ones must
+// not wait with them: the journal may need them in the segment to make room for that checkpoint.
+func (s *Store) separate(l *Log) {
+	if c := l.chunks.last(); l.opening == l.index+1 && c != nil && c.state == chunkOpen {
+		s.tails.closeChunk(c)
+	}
+}
