@@ -212,3 +212,62 @@ func (c *change) Expire() {
 		c.admin.machine.Refuse(&c.request, port.ErrTimedOutRequest)
 	}
 }
+
+// changeGroup is a request that needs several changes.
+type changeGroup struct {
+	port.RequestTimeout
+	left int
+	err  *proto.Error
+}
+
+func (g *changeGroup) answer() {
+	switch {
+	case !g.Stop():
+	case g.err != nil:
+		g.Shard.Refuse(&g.Request, g.err)
+	default:
+		g.Shard.Reply(&g.Request, nil)
+	}
+}
+
+// submit appends a command to the log. It is applied when it is durable and all
+// before it are done.
+func (a *admin) submit(c *change) *proto.Error {
+	if a.queued.Len() >= changesMax {
+		return errOverloadedAdmin
+	}
+	if a.member == nil {
+		next, err := a.append(cluster.AppendCommand(nil, c.command), makesRoom(c.command))
+		if err != nil {
+			return err
+		}
+		c.next = next
+	}
+	if c.answered = c.request.Kind != mail.RequestAdmin; !c.answered {
+		a.machine.Wheel.Arm(&c.timer, c, c.deadline)
+	}
+	if a.member != nil {
+		a.member.propose(c)
+		return nil
+	}
+	a.queued.Push(c)
+	return nil
+}
+
+// makesRoom says that a command is taken while the disk is full: deleting a topic and lowering its
+// retention are the ways out, and a right must be revocable at any time.
+func makesRoom(command cluster.Command) bool {
+	switch command.(type) {
+	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter:
+		return true
+	}
+	return false
+}
+
+// committed says that a change will not be undone.
+func (a *admin) committed(c *change) bool {
+	if a.member != nil {
+		return c.at <= a.member.marked
+	}
+	return c.next <= a.replica.CommittedOffset(core.DurabilitySync)
+}

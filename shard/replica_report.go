@@ -15,14 +15,6 @@ import (
 // yieldMax is how long a leader takes nothing new while its heir is not appointed.
 const yieldMax = int64(700 * time.Millisecond)
 
-// watch has the replica looked at with every tick, until it waits for nothing.
-func (r *localReplica) watch() {
-	if !r.watched {
-		r.watched = true
-		r.replicas.watched = append(r.replicas.watched, r)
-	}
-}
-
 // tick says whether the replica still waits for something.
 func (r *localReplica) tick() bool {
 	if r.removed {

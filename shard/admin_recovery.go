@@ -1,0 +1,188 @@
+package shard
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// The metadata as the owner of its log: how it is recovered, and what a state file holds of it.
+
+// OpenMetadata recovers the metadata partition's log on the shard that owns it.
+// It blocks on files: start-up only. With it, Metadata tells which partitions there are.
+func (m *Machine) OpenMetadata() error {
+	a := &admin{machine: m, metadata: cluster.NewMetadata(m.Options.Metadata)}
+	a.member = &member{admin: a}
+	log, err := m.Store.OpenLog(segment.LogIdentity{Partition: core.MetadataPartition},
+		metadataLogOptions, a)
+	if err == nil {
+		err = a.replayErr
+	}
+	if err == nil {
+		err = metadataDamage(log)
+	}
+	if err != nil {
+		return fmt.Errorf("recover the metadata: %w", err)
+	}
+	a.replica, m.admin = replica.New(m.Store, log), a
+	if err := a.member.open(); err != nil {
+		return err
+	}
+	if err := a.metadata.Readable(); err != nil {
+		return err
+	}
+	if m.Options.Cluster == nil {
+		a.member = nil
+	}
+	a.serving = true
+	return nil
+}
+
+// metadataDamage refuses a metadata log with a hole. Partition ids follow from the
+// order of the commands: without one of them, later topics would be given the ids,
+// and with them the records, of others.
+func metadataDamage(log *segment.Log) error {
+	for _, d := range log.Damaged() {
+		return fmt.Errorf("the metadata log is damaged at offsets [%d, %d), so topics cannot be told apart: restore the data folder from a copy: %w",
+			d.Start, d.Next, d.Cause)
+	}
+	return nil
+}
+
+// metadataLogOptions keep the log short: each segment begins with a snapshot, so
+// that old ones may go.
+var metadataLogOptions = segment.LogOptions{
+	Durability:     core.DurabilitySync,
+	RetentionNanos: -1,
+	RetentionBytes: 64 << 20,
+	SegmentBytes:   16 << 20,
+	SegmentNanos:   int64(30 * 24 * time.Hour),
+}
+
+// Boot registers this node with its data folder and then publishes the first
+// view. Ready tells when that is done. It is called once, after all partitions
+// are open and the store has started.
+func (m *Machine) Boot() error {
+	a := m.admin
+	if a == nil {
+		return nil
+	}
+	if refused := a.bootLevel(); refused != nil {
+		return fmt.Errorf("finalize the feature level of a new data folder: %w", refused)
+	}
+	if a.member != nil {
+		a.member.boot()
+		return nil
+	}
+	command, err := a.metadata.PlanRegister(m.Options.Rules.Node, m.Options.Incarnation)
+	if err != nil {
+		return fmt.Errorf("register this node: %w", err)
+	}
+	if command == nil {
+		a.publish()
+		return nil
+	}
+	if refused := a.submit(&change{admin: a, command: command}); refused != nil {
+		return fmt.Errorf("register this node: %w", refused)
+	}
+	return nil
+}
+
+// Advanced is picked up by run, once in each turn.
+func (a *admin) Advanced(*segment.Log) {}
+
+// RolledBack fails the commands that were not durable. The state needs no
+// rebuilding: it never held them.
+func (a *admin) RolledBack(_ *segment.Log, next core.Offset, err error) {
+	if a.member != nil { // it has promised what is gone; the next start finds what is left
+		a.machine.fatal = fmt.Errorf("write the metadata: %w", err)
+		return
+	}
+	for n := a.queued.Len(); n > 0; n-- {
+		c := a.queued.Pop()
+		if c.next <= next {
+			a.queued.Push(c)
+			continue
+		}
+		c.fail(port.StorageError(err))
+	}
+}
+
+// Snapshot appends the state at the log's end: what was applied, and what is in
+// the log behind it.
+func (a *admin) Snapshot(b []byte) []byte {
+	if a.member != nil && (a.serving || a.member.start > 0) {
+		return a.member.appendState(b)
+	}
+	at := a.metadata.Clone()
+	for i := range a.queued.Len() {
+		_, _ = at.Apply((*a.queued.At(i)).command)
+	}
+	return at.AppendSnapshot(b)
+}
+
+// Restore begins a recovery.
+func (a *admin) Restore(state []byte) error {
+	if a.serving {
+		return nil
+	}
+	a.metadata = cluster.NewMetadata(a.machine.Options.Metadata)
+	a.member = &member{admin: a}
+	if len(state) == 0 {
+		return nil
+	}
+	if isMemberState(state) {
+		return a.member.restoreState(state)
+	}
+	return a.metadata.Restore(state)
+}
+
+// Excerpt is what Replay needs of a frame: all of it.
+func (a *admin) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
+	return append(b, payload...)
+}
+
+// Replay applies the commands of a frame. The first one that this build does not
+// know ends the recovery: OpenMetadata reports it.
+func (a *admin) Replay(h *format.FrameHeader, payload []byte) {
+	if a.serving || h.Kind != format.FrameData || a.replayErr != nil {
+		return
+	}
+	for len(payload) > 0 {
+		batch, rest, err := proto.NextBatch(payload)
+		core.Assert(err == nil, "the log replays whole batches")
+		if a.replayErr = a.replayBatch(batch); a.replayErr != nil {
+			return
+		}
+		payload = rest
+	}
+}
+
+func (a *admin) replayBatch(batch proto.Batch) error {
+	it := &a.machine.Records
+	for _ = it.Reset(batch, core.BatchBytesMax); it.Next(); {
+		value := it.Record().Value
+		if isMemberRecord(value) {
+			if err := a.member.replay(value); err != nil {
+				return fmt.Errorf("metadata log, offset %d: %w", it.Record().Offset, err)
+			}
+			continue
+		}
+		command, err := cluster.ParseCommand(value)
+		if err != nil {
+			return fmt.Errorf("metadata log, offset %d: %w", it.Record().Offset, err)
+		}
+		_, _ = a.metadata.Apply(command) // a refusal was a refusal then, too
+	}
+	if err := it.Err(); err != nil {
+		return fmt.Errorf("metadata log, batch at offset %d: %w", batch.BaseOffset(), err)
+	}
+	return nil
+}

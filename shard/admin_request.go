@@ -1,0 +1,140 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// What clients ask of the metadata.
+
+// receiveAdmin takes one command for the metadata.
+func (m *Machine) receiveAdmin(r *mail.Request) {
+	a := m.admin
+	core.Assert(a != nil, "reactors send metadata commands to the shard that owns the metadata")
+	if m.Stopping {
+		m.Refuse(r, port.ErrShuttingDown)
+		return
+	}
+	if body, ok := r.Body.(*proto.DescribeClusterRequest); ok {
+		a.describeCluster(r, body)
+		return
+	}
+	if _, producer := r.Body.(*proto.InitProducerRequest); a.member != nil && !producer {
+		a.member.confirm(r)
+		return
+	}
+	a.receive(r)
+}
+
+// receive judges a command by the state, which has everything that was done before it.
+func (a *admin) receive(r *mail.Request) {
+	m := a.machine
+	var err *proto.Error
+	switch body := r.Body.(type) {
+	case *proto.CreateTopicRequest:
+		err = a.create(r, body)
+	case *proto.DeleteTopicRequest:
+		err = a.delete(r, body)
+	case *proto.AlterTopicRequest:
+		err = a.alter(r, body)
+	case *proto.AlterClusterRequest:
+		err = a.alterCluster(r, body)
+	case *access.Alteration:
+		err = a.alterAccess(r, body)
+	case *proto.InitProducerRequest:
+		err = a.initProducer(r)
+	case *proto.MetadataRequest:
+		a.autoCreate(r, body)
+	case *mail.GroupsTopicWanted:
+		a.createGroups(r)
+	default:
+		err = proto.CodeUnknownCommand.Errorf("the metadata has no command of type %T", r.Body)
+	}
+	if err != nil {
+		m.Refuse(r, err)
+	}
+}
+
+func (a *admin) create(r *mail.Request, body *proto.CreateTopicRequest) *proto.Error {
+	command, err := a.metadata.PlanCreate(body, a.machine.Ports.TopicIDs(), a.machine.Options.Rules)
+	if err != nil {
+		return err
+	}
+	topic := core.Topic{Replicas: int(command.Replicas)}
+	response := &proto.CreateTopicResponse{Partitions: command.Partitions,
+		Replicas: uint16(topic.Factor(a.metadata.NodesStaying()))}
+	if body.ValidateOnly {
+		a.machine.Reply(r, response)
+		return nil
+	}
+	response.TopicID = command.Topic
+	return a.submit(newChange(a, r, command, response, body.TimeoutMs))
+}
+
+func (a *admin) delete(r *mail.Request, body *proto.DeleteTopicRequest) *proto.Error {
+	command, err := a.metadata.PlanDelete(body)
+	if err != nil {
+		return err
+	}
+	return a.submit(newChange(a, r, command, &proto.DeleteTopicResponse{TopicID: command.Topic},
+		body.TimeoutMs))
+}
+
+func (a *admin) alter(r *mail.Request, body *proto.AlterTopicRequest) *proto.Error {
+	command, topic, err := a.metadata.PlanAlter(body, a.machine.Options.Rules)
+	if err != nil {
+		return err
+	}
+	response := &proto.AlterTopicResponse{TopicID: topic.ID,
+		Partitions: max(uint32(len(topic.Partitions)), command.Partitions)}
+	if body.ValidateOnly {
+		a.machine.Reply(r, response)
+		return nil
+	}
+	return a.submit(newChange(a, r, command, response, body.TimeoutMs))
+}
+
+// autoCreate makes those of the names that do not exist. Names that cannot be
+// made are left out: the reactor finds that they are not there and says so.
+func (a *admin) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
+	group := &changeGroup{}
+	a.machine.Await(&group.RequestTimeout, r)
+	for _, name := range body.Names {
+		command, err := a.metadata.PlanCreate(&proto.CreateTopicRequest{Name: name},
+			a.machine.Ports.TopicIDs(), a.machine.Options.Rules)
+		if err != nil {
+			continue
+		}
+		c := &change{admin: a, command: command, group: group}
+		if err := a.submit(c); err != nil {
+			group.err = err
+			break
+		}
+		group.left++
+	}
+	if group.left == 0 {
+		group.answer()
+	}
+}
+
+// createGroups makes the topic that keeps the groups. It may be there or on its way.
+func (a *admin) createGroups(r *mail.Request) {
+	group := &changeGroup{}
+	a.machine.Await(&group.RequestTimeout, r)
+	command, err := a.metadata.PlanGroups(a.machine.Ports.TopicIDs(), a.machine.Options.Rules)
+	if err == nil {
+		group.left = 1
+		if err = a.submit(&change{admin: a, command: command, group: group}); err != nil {
+			group.left = 0
+		}
+	}
+	if err != nil && err.Code != proto.CodeTopicExists {
+		group.err = err
+	}
+	if group.left == 0 {
+		group.answer()
+	}
+}

@@ -1,0 +1,75 @@
+package shard
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/consensus"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// How a member begins: with what its log has kept, or by founding a cluster.
+
+// open goes on where the last start has ended, before partitions are opened.
+func (m *member) open() error {
+	a := m.admin
+	options := &a.machine.Options
+	if options.Cluster == nil {
+		if m.start > 0 {
+			return errors.New("this data folder belongs to a node of a cluster: set cluster.listen, as it was before")
+		}
+		return nil
+	}
+	m.proposed, m.heard = make(map[consensus.Token]*change), make(map[core.NodeID]int64)
+	m.hears, m.gone = make(map[core.NodeID][]core.NodeID), make(map[core.NodeID]bool)
+	m.start++
+	options.Rules.Down = m.down
+	switch {
+	case m.kept.Snapshot.Index > 0:
+		m.begin(m.kept)
+	case !options.Cluster.Seeds:
+		m.found()
+	case !a.metadata.Unused():
+		return errors.New("this data folder has topics, so it can found a cluster and not join one: start it once with cluster.listen and without cluster.seeds")
+	default:
+		a.metadata = cluster.NewMetadata(m.options())
+		m.show()
+	}
+	if _, err := a.metadata.PlanRegister(options.Rules.Node, options.Incarnation); err != nil {
+		return err
+	}
+	// Behind what founds a cluster: a state that is taken between the two would lack the topics.
+	m.records.Push(&memberRecord{value: binary.BigEndian.AppendUint64(
+		[]byte{memberRecordVersion, recordStart}, m.start)})
+	return nil
+}
+
+// found begins a cluster with what this node has.
+func (m *member) found() {
+	options := &m.admin.machine.Options
+	m.clusterID = options.Metadata.ClusterID
+	state := m.admin.metadata.Clone()
+	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: core.LevelCluster},
+		cluster.PlanDefaults(options.Metadata.Defaults)} {
+		_, err := state.Apply(c)
+		core.Assert(err == nil, "a single node can found a cluster")
+	}
+	w := &consensus.Write{Promise: consensus.Promise{Term: 1, Commit: 1},
+		Snapshot: &consensus.Snapshot{Index: 1, Term: 1,
+			Members: consensus.Members{Voters: []core.NodeID{options.Rules.Node}},
+			State:   m.encode(state)}}
+	m.write(w, false)
+	m.begin(consensus.Kept{Snapshot: *w.Snapshot, Promise: w.Promise})
+}
+
+func (m *member) begin(kept consensus.Kept) {
+	options := &m.admin.machine.Options
+	m.group = consensus.New(consensus.Options{
+		Node: options.Rules.Node, Incarnation: options.Incarnation, Start: m.start,
+		Storage: m, Links: m, Machine: m,
+	}, kept)
+	m.marked, _ = m.group.Position()
+	m.marking = m.marked
+	m.show()
+}

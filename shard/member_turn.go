@@ -1,0 +1,184 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/consensus"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// What a member does with its beat, its messages and each turn.
+
+// boot begins to take part, when the store takes records.
+func (m *member) boot() { m.Expire() }
+
+// Expire is the beat.
+func (m *member) Expire() {
+	machine := m.admin.machine
+	if machine.Stopping {
+		return
+	}
+	machine.Wheel.Arm(&m.timer, m, machine.Now+int64(memberTick))
+	if m.group != nil {
+		m.group.Tick()
+		m.stepDue = true
+	}
+	m.register()
+	m.publishSilent()
+	m.admin.reserveAhead()
+	if !m.admin.ready && machine.Now >= m.waitsAt {
+		if m.waitsAt > 0 {
+			machine.Ports.Log.Warn("the start waits for other nodes of the cluster",
+				"reason", m.waitsFor())
+		}
+		m.waitsAt = machine.Now + int64(waitsEvery)
+	}
+}
+
+// waitsFor says what keeps this node from being ready.
+func (m *member) waitsFor() string {
+	switch {
+	case m.group == nil:
+		return "it belongs to no cluster, and not all of cluster.seeds answer"
+	case m.group.Status().Leader == 0:
+		return "most of the nodes that decide about the metadata have to be up"
+	}
+	return "the cluster has not registered it yet"
+}
+
+// register tells the cluster that this node has started, until it knows.
+func (m *member) register() {
+	machine := m.admin.machine
+	if !m.began || m.registered() || machine.Now < m.registerAt {
+		return
+	}
+	m.registerAt = machine.Now + int64(registerEvery)
+	options := &machine.Options
+	if err := m.admin.metadata.Retired(options.Rules.Node, options.Incarnation); err != nil {
+		machine.fatal = errors.New(err.Text)
+		return
+	}
+	command := &cluster.NodeStart{Node: options.Rules.Node, Incarnation: options.Incarnation,
+		Start: m.start, Level: core.LevelNewest, ReplicasMax: core.PartitionsPerNodeMax,
+		Listeners: options.Cluster.Listeners, Shards: uint16(options.Shards),
+		Rack: options.Cluster.Rack}
+	if m.group != nil && m.group.Status().Leader != 0 {
+		m.propose(&change{admin: m.admin, command: command, answered: true})
+		return
+	}
+	// Who does not belong to the group yet, or is looked for at an address that it had before,
+	// hears of no leader. Any node passes it on.
+	machine.Tell(&mail.Message{Kind: mail.MessageNodeStart, From: machine.Address(),
+		Body: cluster.AppendCommand(nil, command)})
+}
+
+// receive takes what other nodes, and the connections with them, tell.
+func (m *member) receive(r *mail.Message) {
+	machine := m.admin.machine
+	if machine.Stopping {
+		return
+	}
+	switch r.Kind {
+	case mail.MessageConsensus:
+		if m.group == nil {
+			return
+		}
+		err := m.group.Step(r.From.Node, r.Body)
+		if errors.Is(err, consensus.ErrTailLost) {
+			machine.fatal = err
+		} else if err != nil {
+			machine.Ports.Log.Warn("a message of another node makes no sense",
+				"node", int(r.From.Node), "error", err)
+		}
+	case mail.MessageNodeStart:
+		command, err := cluster.ParseCommand(r.Body)
+		if start, ok := command.(*cluster.NodeStart); err == nil && ok && m.group != nil &&
+			start.Node == r.From.Node &&
+			m.admin.metadata.Retired(start.Node, start.Incarnation) == nil {
+			if n := m.admin.metadata.Node(start.Node); n == nil || n.Start < start.Start {
+				_, _ = m.group.Propose(r.Body) // it says so again until it is known
+			}
+		}
+	case mail.MessageFound:
+		if m.group == nil && m.kept.Promise == (consensus.Promise{}) {
+			m.expected = slices.Compact(slices.Sorted(slices.Values(parseNodeIDs(r.Body))))
+			m.found()
+		}
+	case mail.MessageJoin:
+		if m.group == nil {
+			m.begin(m.kept)
+		}
+	case mail.MessageAwaitMetadata:
+		if len(m.awaiting) < awaitingMax { // else it is asked again
+			m.awaiting = append(m.awaiting, *r)
+		}
+	case mail.MessageHeard:
+		m.pinged(r)
+	case mail.MessageEnded:
+		m.nodeEnded(r.From.Node)
+	case mail.MessageReplicaReport:
+		m.reported(r)
+	case mail.MessageRefused:
+		if !m.registered() {
+			machine.fatal = fmt.Errorf("this node is not taken into the cluster: %s", r.Body)
+		}
+	}
+}
+
+// run does what the turn has brought.
+func (m *member) run() {
+	a := m.admin
+	if a.machine.Stopping {
+		return
+	}
+	m.keep()
+	if m.group != nil {
+		m.proposeAgain()
+		for i := 0; i < len(m.ended); i++ { // what ends may propose anew
+			m.end(m.ended[i])
+		}
+		m.ended = m.ended[:0]
+		m.runController()
+		m.group.Flush()
+		m.mark()
+	}
+	m.keep()
+	if !a.ready && m.registered() && a.applied == nil && a.queued.Len() == 0 {
+		a.publish()
+	}
+	if view := a.machine.Ports.View(); len(m.awaiting) > 0 && view != nil {
+		m.awaiting = slices.DeleteFunc(m.awaiting, func(r mail.Message) bool {
+			seen := view.Epoch() >= r.Epoch
+			if seen {
+				a.machine.AnswerQuestion(r.From, r.Question, mail.Message{})
+			}
+			return seen
+		})
+	}
+}
+
+// stop refuses what waits for the group.
+func (m *member) stop() {
+	for _, r := range m.asking {
+		if r.Stop() {
+			m.admin.machine.Refuse(&r.Request, port.ErrShuttingDown)
+		}
+	}
+	m.asking = nil
+	var unanswered []*change
+	for _, token := range slices.Sorted(maps.Keys(m.proposed)) {
+		unanswered = append(unanswered, m.proposed[token])
+	}
+	for _, c := range append(unanswered, m.again...) {
+		if _, start := c.command.(*cluster.NodeStart); !start {
+			c.fail(port.ErrTimedOutRequest)
+		}
+	}
+	m.proposed, m.again = nil, nil
+}

@@ -1,0 +1,31 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// applyOrder carries out a change of the metadata on this shard. The next change is told when every
+// shard has applied it, so what comes from one before the newest is late: it was applied when it
+// first came.
+func (m *Machine) applyOrder(r *mail.Message) {
+	if r.Epoch < m.metadataEpoch {
+		return
+	}
+	m.metadataEpoch = r.Epoch
+	p := m.partitions[r.Partition]
+	switch {
+	case r.Kind == mail.MessageAssignPartition:
+		m.replicas.assign(Place{Topic: r.Topic, Number: r.Number, Base: r.Base, Target: r.Target})
+	case r.Kind == mail.MessageDeletePartition && m.replicas != nil:
+		m.replicas.delete(r.Partition)
+	case r.Kind == mail.MessageCreatePartition && p == nil:
+		p = m.newPartition(r.Partition, r.Topic, r.Number)
+		log := m.Store.CreateLog(p.identity(), logOptions(r.Topic.Config), p)
+		p.begin(log, replica.New(m.Store, log))
+	case r.Kind == mail.MessageConfigurePartition && p != nil:
+		p.configure(r.Topic)
+	case r.Kind == mail.MessageDeletePartition && p != nil:
+		p.drop()
+	}
+}

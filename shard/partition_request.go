@@ -1,0 +1,59 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/group"
+)
+
+// receive takes a request for the partition, which can serve. After an error it is still the
+// caller's.
+func (p *partition) receive(r *mail.Request) *proto.Error {
+	switch r.Kind {
+	case mail.RequestProduce:
+		return p.produce(r)
+	case mail.RequestFetch:
+		return p.fetches.fetch(r)
+	case mail.RequestSubscribe:
+		return p.subscribers.subscribe(r)
+	case mail.RequestListOffset:
+		return listOffset(&p.Partition, r, &p.machine.lookups)
+	case mail.RequestDescribe, mail.RequestVerify:
+		describe(&p.Partition, r)
+		return nil
+	case mail.RequestReplicas:
+		p.describeReplicas(r)
+		return nil
+	case mail.RequestTrim:
+		return p.trims.trim(r)
+	}
+	return p.receiveOfGroup(r)
+}
+
+// receiveOfGroup takes a request about a group. Groups live on partitions of core.GroupsTopic, and
+// what they read on all others.
+func (p *partition) receiveOfGroup(r *mail.Request) *proto.Error {
+	switch coordinator := r.Kind == mail.RequestGroup; {
+	case coordinator && p.coordinator == nil:
+		return proto.CodeInvalidRequest.Errorf("partition %d of topic %s keeps no groups", p.Number,
+			p.Topic.Name)
+	case !coordinator && p.coordinator != nil:
+		return group.ErrGroupsTopic
+	}
+	switch r.Kind {
+	case mail.RequestGroup:
+		p.coordinator.Receive(r)
+	case mail.RequestCursor:
+		p.cursorsFor().Receive(r)
+	case mail.RequestLease:
+		p.queuesFor().Lease(r)
+	case mail.RequestSettle:
+		p.queuesFor().Settle(r)
+	case mail.RequestQueue:
+		p.queuesFor().Describe(r)
+	default:
+		core.Assert(false, "a reactor sends requests of known kinds")
+	}
+	return nil
+}

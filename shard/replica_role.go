@@ -1,0 +1,82 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// How a replica begins to lead, steps down and leaves.
+
+// appoint takes the metadata's word on who leads and keeps the partition.
+func (r *localReplica) appoint(a replica.Appointment) {
+	if a.Epoch != r.appointment.Epoch {
+		r.resigned, r.holds = false, false
+	}
+	if r.appointed() && a.Leader != r.appointment.Leader {
+		r.replicas.deposedAt = r.machine().metadataEpoch
+	}
+	r.appointment = a
+	if r.log == nil {
+		r.resigned = r.appointed()
+	} else {
+		r.replicas.replicator.Appointed(r.log.Slot, a)
+	}
+	r.move()
+	r.watch()
+}
+
+// advance goes on with what waited for the replica to serve, or to know who does.
+func (r *localReplica) advance() {
+	if r.serving == nil && r.log != nil && r.log.MayServe() && !r.machine().Stopping {
+		r.serve()
+	}
+	if r.heir != 0 && !r.yielded && r.log.HoldsAll(r.heir) {
+		r.yielded = true
+		r.report()
+	}
+	if !r.pauses() {
+		r.release(&r.held, func(*heldRequest) bool { return true })
+	}
+}
+
+// serve begins to take requests.
+func (r *localReplica) serve() {
+	r.endReaders()
+	m, from := r.machine(), r.applied
+	p := m.newPartition(from.ID, from.Topic, from.Number)
+	err := p.Restore(from.Snapshot(nil))
+	core.Assert(err == nil, "a state that was written can be read")
+	p.local, p.Stats, p.Unavailable, r.serving = r, from.Stats, from.replayErr, p
+	p.begin(from.Log, r.log.Replica())
+	m.counts.Elections++
+	r.damageYieldAt = m.Now + int64(replica.DamageKnownAfter)
+}
+
+// stepDown ends an epoch that this node has led.
+func (r *localReplica) stepDown() {
+	r.log.Resign()
+	r.heir, r.yielded, r.doubt = 0, false, 0
+	if p := r.serving; p != nil {
+		r.serving, r.applied.Stats = nil, p.Stats
+		// Other replicas may have these batches and commit them: NOT_LEADER would say that they are
+		// not stored.
+		p.failAcks(-1, errDeposed)
+		p.retire(r.notLeader())
+	}
+	r.release(&r.confirming, func(*heldRequest) bool { return true })
+	r.move()
+}
+
+// remove deletes the replica with its files.
+func (r *localReplica) remove() {
+	s := r.replicas
+	r.removed = true
+	r.endReaders()
+	delete(s.byID, r.applied.ID)
+	if log := r.log; log != nil {
+		log.Remove()
+		s.bySlot[log.Slot], r.log = nil, nil
+		s.machine.Store.DropLog(r.applied.Log, func() {})
+	}
+	r.move()
+}

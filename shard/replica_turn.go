@@ -1,0 +1,149 @@
+package shard
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster/controller"
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// What moves the replicas of a shard: the metadata, turns and ticks, and the word of the replicator.
+
+func newReplicas(m *Machine) *replicas {
+	s := &replicas{machine: m, byID: make(map[core.PartitionID]*localReplica)}
+	s.replicator = replica.NewReplicator(m.Options.Rules.Node,
+		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s})
+	return s
+}
+
+// start gives the replicas that have recovered their roles, when the store takes promises.
+func (s *replicas) start() {
+	s.deposedAt = s.machine.Ports.Members.Load().Epoch()
+	for _, r := range sortedByID(s.byID) {
+		r.appoint(r.appointment)
+	}
+	s.Expire()
+}
+
+// assign makes this shard agree with what the metadata say of a partition.
+func (s *replicas) assign(at Place) {
+	m, a := s.machine, at.appointment()
+	r := s.byID[at.Topic.Partitions[at.Number].ID]
+	if m.Stopping || r == nil && !a.Includes(m.Options.Rules.Node) {
+		return
+	}
+	if r == nil {
+		r = s.add(at)
+		r.begin(m.Store.CreateLog(r.applied.identity(), r.logOptions(), r))
+	}
+	r.configure(at.Topic)
+	r.appoint(a)
+}
+
+// delete removes the replica of a deleted topic.
+func (s *replicas) delete(id core.PartitionID) {
+	r := s.byID[id]
+	if r == nil {
+		return
+	}
+	if p := r.serving; p != nil {
+		r.serving, r.doubt = nil, 0
+		p.retire(p.deleted())
+	}
+	r.remove()
+}
+
+// flush counts what is committed, goes on with what waited for it, and sends what has gathered.
+func (s *replicas) flush() {
+	if lost := s.replicator.LinksLost(); lost != s.linksLost {
+		s.linksLost = lost
+		s.doubtLeaders()
+	}
+	s.replicator.Flush()
+	for s.moved.Len() > 0 {
+		r := s.moved.Pop()
+		r.moved = false
+		r.advance()
+	}
+	s.yielding = slices.DeleteFunc(s.yielding, func(r *localReplica) bool {
+		r.advance()
+		return r.heir == 0 || r.yielded
+	})
+	s.sendReport()
+}
+
+func (s *replicas) busy() bool { return s.replicator.Busy() || s.moved.Len() > 0 }
+
+// Expire is the tick.
+func (s *replicas) Expire() {
+	m := s.machine
+	m.Wheel.Arm(&s.timer, s, m.Now+int64(replica.TickInterval))
+	s.replicator.Tick(m.Now)
+	s.yieldDamaged()
+	if m.Now-s.tickedAt >= stallMin {
+		s.doubtLeaders()
+	}
+	s.tickedAt = m.Now
+	s.tickWatched()
+	if s.leaving || m.Store.Full() || s.replicator.Stalled() {
+		s.note(controller.Note{Kind: controller.NoteUnfit})
+	}
+}
+
+func (s *replicas) tickWatched() {
+	s.watched = slices.DeleteFunc(s.watched, func(r *localReplica) bool {
+		r.watched = r.tick()
+		return !r.watched
+	})
+}
+
+// Leads tells that a replica has opened its epoch, or leads no longer.
+func (s *replicas) Leads(slot replica.Slot, leads bool) {
+	r := s.bySlot[slot]
+	if r.watch(); !leads {
+		r.stepDown()
+	}
+}
+
+// Resigned has the controller appoint somebody.
+func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
+	if r := s.bySlot[slot]; epoch == r.appointment.Epoch && !r.resigned {
+		r.resigned = true
+		r.report()
+		r.move()
+		r.watch()
+	}
+}
+
+// Committed lets the log apply what is committed, and the leader answer for it.
+func (s *replicas) Committed(slot replica.Slot) {
+	r := s.bySlot[slot]
+	r.log.Commit()
+	if p := cmp.Or(r.serving, r.readers); p != nil {
+		p.Advanced(p.Log)
+	}
+}
+
+// Holds has the controller make an epoch active.
+func (s *replicas) Holds(slot replica.Slot, epoch core.Term) {
+	if r := s.bySlot[slot]; epoch == r.appointment.Epoch {
+		r.holds = true
+		r.report()
+	}
+}
+
+// Newest answers who has asked what is newest.
+func (s *replicas) Newest(slot replica.Slot, round uint32) {
+	r := s.bySlot[slot]
+	s.Committed(slot)
+	if r.doubt != 0 && r.doubt <= round {
+		r.doubt = 0
+		r.move()
+	}
+	r.release(&r.confirming, func(h *heldRequest) bool { return h.round <= round })
+}
+
+// Left removes a replica that has moved to another node.
+func (s *replicas) Left(slot replica.Slot) { s.bySlot[slot].remove() }
