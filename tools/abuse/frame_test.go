@@ -45,7 +45,10 @@ func (b *broker) truncated(t *testing.T) {
 			if h.Command != proto.CommandError {
 				t.Errorf("%s, cut to %d bytes: answered with %v", r.name, h.RequestID-1000,
 					h.Command)
-			} else if code := refusal(p).Code; code != proto.CodeMalformedRequest && code != proto.CodeCorruptBatch {
+			} else if code := refusal(p).Code; code != proto.CodeMalformedRequest && code != proto.CodeCorruptBatch &&
+				// Who may not change users is told so before the request is read.
+				(code != proto.CodeNotAllowed ||
+					proto.Command(r.frame[5]) != proto.CommandAlterAccess) {
 				t.Errorf("%s, cut to %d bytes: refused with %v", r.name, h.RequestID-1000, code)
 			}
 			refused++

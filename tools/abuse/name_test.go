@@ -76,7 +76,8 @@ func (b *broker) outside(t *testing.T) {
 		t.Error(err)
 	}
 	for _, e := range inside {
-		if name := e.Name(); !slices.Contains([]string{"meta", "topics", "LOCK", "quarantine"},
+		if name := e.Name(); !slices.Contains([]string{"meta", "topics", "LOCK", "quarantine",
+			"admin.sock"},
 			name) && !strings.HasPrefix(name, "layout-") {
 			t.Errorf("in the data folder lies %q", name)
 		}

@@ -234,6 +234,9 @@ func TestDocLinks(t *testing.T) {
 			if page == "" {
 				page = filepath.Base(f.path)
 			}
+			if strings.HasPrefix(page, "../") {
+				continue // not generated here; tools/house follows it
+			}
 			if !headings[page][anchor] {
 				t.Errorf("%s: the link %q leads nowhere", f.path, link)
 			}
