@@ -50,8 +50,13 @@
 //
 // # The metadata
 //
-// On the shard that owns it, admin.go takes commands into the metadata's log and change.go has
-// every shard apply them. Nothing of a partition knows of it.
+// On the shard that owns it, admin_request.go plans commands, and change.go takes them into the
+// metadata's log and has every shard apply them (order.go). Nothing of a partition knows of it.
+//
+// # In a cluster
+//
+// The files named member are this node's part in the metadata group and run its controller. Those
+// named replica keep a partition's copy and decide whether it serves: begin with replica.go.
 //
 // # Bounds
 //

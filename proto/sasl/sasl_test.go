@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/xdg-go/scram"
-
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -18,10 +16,8 @@ func TestClientChecksTheBroker(t *testing.T) {
 		sent     int // 1: the proof is kept back
 	}{{"", "", 2}, {"v=6", "v=7", 2}, {"r=r", "r=x", 1}, {"4096", "4095", 1},
 		{"4096", "65537", 1}} {
-		client, _ := scram.SHA256.NewClient("user", "pencil", "")
-		client.WithNonceGenerator(func() string { return "rOprNGfwEbeRWgbNEkqO" })
 		answers, sent := strings.Fields(strings.Replace(server, c.old, c.new, 1)), 0
-		_, err := converse(client.NewConversation(),
+		_, err := converse("user", "pencil", "rOprNGfwEbeRWgbNEkqO",
 			func(*proto.AuthRequest) (*proto.AuthResponse, error) {
 				sent++
 				return &proto.AuthResponse{Done: true, Data: []byte(answers[sent-1])}, nil
