@@ -25,7 +25,7 @@
 //
 // # Who a connection is
 //
-// Logins, rights and quotas lie below the sessions, so that all protocols share them: security.go
+// Logins, rights and quotas lie below the sessions, so that all protocols share them: admission.go
 // holds each connection against the policy, login.go runs the steps of a login beside the reactor,
 // rights.go answers the sessions, quota.go delays. local.go is the socket in the data folder.
 //

@@ -16,7 +16,6 @@ const (
 	// SocketName is the Unix socket in the data folder. Its clients may do everything without a
 	// login: they could read and write the folder anyway.
 	SocketName = "admin.sock"
-	viaSocket  = "socket"
 
 	// socketPathBytesMax is what the address of a Unix socket holds on every system.
 	socketPathBytesMax = 103

@@ -42,16 +42,6 @@ type LoginStep struct {
 // LoggedIn says whether requests are served: there was a login, or none is required.
 func (c *Conn) LoggedIn() bool { return c.Principal != stranger }
 
-var nobody = &access.Identity{Name: Anonymous.Name}
-
-// Identity is who the connection has proved to be.
-func (c *Conn) Identity() *access.Identity {
-	if c.login.identity == nil {
-		return nobody
-	}
-	return c.login.identity
-}
-
 // Mechanisms are the ways to log in; nil where no login is required.
 func (c *Conn) Mechanisms() []string {
 	if g := &c.reactor.gate; g.required {
@@ -154,4 +144,16 @@ func (c *Conn) become(id *access.Identity) *proto.Error {
 		c.endLogin(rightTaken)
 	}
 	return nil
+}
+
+func (c *Conn) endLogin(why string) {
+	c.Audit(core.AuditLogin, core.AuditEnded, "", why)
+	c.dismiss(proto.CodeLoginEnded.Errorf("%s; connect anew", why))
+}
+
+func (c *Conn) dismiss(why *proto.Error) {
+	if s, ok := c.session.(Guarded); ok && c.Open() {
+		s.EndLogin(why)
+	}
+	c.End()
 }

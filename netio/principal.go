@@ -1,8 +1,6 @@
 package netio
 
 import (
-	"strings"
-
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -41,32 +39,6 @@ var (
 	stranger = &Principal{Name: Anonymous.Name, permissions: new(access.Permissions)}
 )
 
-// enter counts a connection of an identity, and says how many it has on all reactors.
-func (g *gate) enter(id *access.Identity) (p *Principal, connections int) {
-	key := id.Name + "\n" + strings.Join(id.Groups, "\n")
-	if p = g.principals[key]; p == nil {
-		p = &Principal{Name: id.Name, permissions: stranger.permissions, key: key, identity: id,
-			used:       make(map[object]access.Rights),
-			usedTopics: make(map[core.PartitionID]access.Rights)}
-		g.principals[key] = p
-	}
-	p.connections++
-	p.follow(g.policy)
-	p.meter, connections = g.meters.enter(p.Name)
-	return p, connections
-}
-
-// leave undoes enter.
-func (g *gate) leave(p *Principal) {
-	if p.identity == nil {
-		return
-	}
-	g.meters.leave(p.Name, p.quota != proto.AccessQuota{})
-	if p.connections--; p.connections == 0 {
-		delete(g.principals, p.key)
-	}
-}
-
 // follow takes what a policy says of the principal.
 func (p *Principal) follow(policy *access.Policy) {
 	if p.policy == policy {
@@ -88,3 +60,6 @@ func (p *Principal) follow(policy *access.Policy) {
 		p.used[o] = rights & next.On(o.resource, o.name)
 	}
 }
+
+// viaSocket is how a client has come that needs no login: by the socket in the data folder.
+const viaSocket = "socket"

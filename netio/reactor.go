@@ -1,6 +1,8 @@
 package netio
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -151,55 +153,8 @@ func (r *Reactor) LendBuffer() []byte { return r.buffers.lend() }
 // TakeBuffer takes back what LendBuffer has lent, also when it has grown; nil is none.
 func (r *Reactor) TakeBuffer(b []byte) { r.buffers.take(b) }
 
-// Open takes a new connection and has its session made. The caller passes on what arrives and
-// calls Lost when the connection is gone.
-func (r *Reactor) Open(socket core.Conn, kind Kind, address Address) *Conn {
-	r.begin()
-	var number uint32
-	if n := len(r.free); n > 0 {
-		number = r.free[n-1]
-		r.free = r.free[:n-1]
-	} else {
-		number = uint32(len(r.slots))
-		r.slots = append(r.slots, slot{})
-	}
-	place := &r.slots[number]
-	place.serial++
-	c := &Conn{
-		reactor:   r,
-		socket:    socket,
-		ref:       mail.ConnRef{Slot: number, Serial: place.serial},
-		Address:   address,
-		Principal: Anonymous,
-		heard:     r.awake,
-		opened:    r.now,
-	}
-	place.conn = c
-	r.Stats.ConnectionsOpened++
-	r.Stats.Connections++
-	c.expectLogin()
-	c.session = kind.Open(c)
-	return c
-}
+// Policy is the users and grants at the current event.
+func (r *Reactor) Policy() *access.Policy { return r.gate.policy }
 
-// conn finds who an answer is for; nil when the connection is gone.
-func (r *Reactor) conn(ref mail.ConnRef) *Conn {
-	if int(ref.Slot) >= len(r.slots) {
-		return nil
-	}
-	place := &r.slots[ref.Slot]
-	if place.serial != ref.Serial {
-		return nil
-	}
-	return place.conn
-}
-
-// release frees the slot of a connection that is gone.
-func (r *Reactor) release(c *Conn) {
-	place := &r.slots[c.ref.Slot]
-	core.Assert(place.conn == c, "a slot is released by its connection")
-	place.conn = nil
-	r.free = append(r.free, c.ref.Slot)
-	r.Stats.Connections--
-	r.Stats.ConnectionsClosed++
-}
+// Wall is the time of day, by which credentials end.
+func (r *Reactor) Wall() time.Time { return time.Unix(0, r.clock.Now()) }

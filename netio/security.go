@@ -1,7 +1,7 @@
 package netio
 
 import (
-	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -65,12 +65,6 @@ func (g *gate) follow(view core.View) {
 	}
 }
 
-// Policy is the users and grants at the current event.
-func (r *Reactor) Policy() *access.Policy { return r.gate.policy }
-
-// Wall is the time of day, by which credentials end.
-func (r *Reactor) Wall() time.Time { return time.Unix(0, r.clock.Now()) }
-
 // proof is what a connection has shown before its first frame.
 type proof struct {
 	identity *access.Identity // by a certificate, or as the owner of the data folder; may be nil
@@ -92,115 +86,30 @@ type standing struct {
 	failures uint8
 }
 
-// expectLogin takes all rights from a new connection where logins are required.
-func (c *Conn) expectLogin() {
-	g := &c.reactor.gate
-	if !g.required {
-		return
-	}
-	c.Principal = stranger
-	most := c.reactor.settings.StrangersMax
-	if g.strangers.Push(c.ref); g.strangers.Len() > most {
-		if oldest := c.reactor.conn(g.strangers.Pop()); oldest != nil && !oldest.LoggedIn() {
-			oldest.dismiss(tooManyConnections(most, "so many wait for their login"))
-			oldest.ended -= lingerTime // the next tick frees its place
-		}
-	}
-}
-
-// admit is called before the session sees bytes or an answer, so that they meet the newest policy.
-func (c *Conn) admit() {
-	if c.login.policy != c.reactor.gate.policy {
-		c.review()
-	}
-	if !c.LoggedIn() && c.received > strangerBytesMax {
-		c.dismiss(ErrLoginRequired)
-	}
-}
-
-// review holds a connection against the policy, the certificates and the time. It is called at each
-// tick, which bounds how long access lingers.
-func (c *Conn) review() {
-	r, l := c.reactor, &c.login
-	g := &r.gate
-	l.policy = g.policy
-	if g.Security == nil || !c.Open() || !g.required && l.proof.identity == nil {
-		return
-	}
-	_, guarded := c.session.(Guarded)
-	switch why := c.certificateEnded(); {
-	case g.required && !guarded:
-		c.End()
-	case why != "":
-		c.endLogin(why)
-	case l.identity != nil:
-		c.reviewLogin()
-	case l.proof.identity != nil && (g.required || l.proof.identity.Via == viaSocket):
-		if e := c.become(l.proof.identity); e != nil {
-			c.dismiss(e)
-		}
-	case !g.required:
-	case c.Principal == Anonymous:
-		c.endLogin("logins are required from now on")
-	case time.Duration(r.now-c.opened)+l.proof.took >= g.Timeout:
-		c.dismiss(proto.CodeConnectionIdle.Errorf("no login within %v", g.Timeout))
-	}
-}
-
-// certificateEnded says why the client's certificate holds no longer, or "".
-func (c *Conn) certificateEnded() string {
-	p := &c.login.proof
-	if p.chains == nil {
-		return ""
-	}
-	if newest := c.reactor.gate.TLS.Current(); newest != p.trust {
-		if p.trust = newest; !newest.Trusts(p.chains) {
-			return "the certificate is trusted no more"
-		}
-	}
-	if !c.reactor.Wall().Before(p.identity.Expires) {
-		return "the certificate has expired"
-	}
-	return ""
-}
-
-func (c *Conn) reviewLogin() {
-	l := &c.login
-	c.Principal.follow(l.policy)
-	if why := l.policy.Ended(l.identity, c.reactor.Wall()); why != "" {
-		c.endLogin(why)
-	} else if l.reads && l.narrowed != c.Principal.narrowed {
-		// Subscriptions, long polls and leases of every protocol end with their connection, and the
-		// client's next one is judged anew.
-		c.endLogin(rightTaken)
-	}
-	l.narrowed = c.Principal.narrowed
-}
-
 const rightTaken = "a right to read was taken away"
 
-func (c *Conn) endLogin(why string) {
-	c.Audit(core.AuditLogin, core.AuditEnded, "", why)
-	c.dismiss(proto.CodeLoginEnded.Errorf("%s; connect anew", why))
-}
-
-func (c *Conn) dismiss(why *proto.Error) {
-	if s, ok := c.session.(Guarded); ok && c.Open() {
-		s.EndLogin(why)
+// enter counts a connection of an identity, and says how many it has on all reactors.
+func (g *gate) enter(id *access.Identity) (p *Principal, connections int) {
+	key := id.Name + "\n" + strings.Join(id.Groups, "\n")
+	if p = g.principals[key]; p == nil {
+		p = &Principal{Name: id.Name, permissions: stranger.permissions, key: key, identity: id,
+			used:       make(map[object]access.Rights),
+			usedTopics: make(map[core.PartitionID]access.Rights)}
+		g.principals[key] = p
 	}
-	c.End()
+	p.connections++
+	p.follow(g.policy)
+	p.meter, connections = g.meters.enter(p.Name)
+	return p, connections
 }
 
-// Audit writes a line about the connection, unless it is anonymous because no login is required.
-func (c *Conn) Audit(event, outcome, object, detail string) {
-	if c.Principal != Anonymous {
-		c.audit(c.Identity(), core.AuditEvent{Event: event, Outcome: outcome, Object: object,
-			Detail: detail})
+// leave undoes enter.
+func (g *gate) leave(p *Principal) {
+	if p.identity == nil {
+		return
 	}
-}
-
-func (c *Conn) audit(who *access.Identity, e core.AuditEvent) {
-	e.Principal, e.Via, e.Remote = who.Name, who.Via, c.Remote()
-	e.Conn = fmt.Sprintf("%d.%d.%d", c.reactor.index, c.ref.Slot, c.ref.Serial)
-	c.reactor.gate.Audit.Record(e)
+	g.meters.leave(p.Name, p.quota != proto.AccessQuota{})
+	if p.connections--; p.connections == 0 {
+		delete(g.principals, p.key)
+	}
 }

@@ -58,49 +58,6 @@ type served struct {
 // higher beginning for a broker without compression. So it is with SaslHandshake 0.
 var apis []served
 
-// The table is filled here because ApiVersions, which is in it, reads it.
-func init() {
-	apis = []served{
-		{apiProduce, 0, 12, 9, nil},
-		{apiFetch, 4, 17, 12, func(s *session, x *exchange) { s.fetch.begin(x) }},
-		{apiListOffsets, 1, 10, 6, decoded((*session).listOffsets)},
-		{apiMetadata, 0, 13, 9, decoded((*session).metadata)},
-		{apiOffsetCommit, 2, 9, 8, decoded((*session).offsetCommit)},
-		{apiOffsetFetch, 1, 9, 6, decoded((*session).offsetFetch)},
-		{apiFindCoordinator, 0, 6, 3, decoded((*session).findCoordinator)},
-		{apiJoinGroup, 0, 9, 6, decoded((*session).joinGroup)},
-		{apiHeartbeat, 0, 4, 4, decoded((*session).heartbeat)},
-		{apiLeaveGroup, 0, 5, 4, decoded((*session).leaveGroup)},
-		{apiSyncGroup, 0, 5, 4, decoded((*session).syncGroup)},
-		{apiDescribeGroups, 0, 6, 5, decoded((*session).describeGroups)},
-		{apiListGroups, 0, 5, 3, decoded((*session).listGroups)},
-		{apiSASLHandshake, 0, 1, 2, decoded((*session).saslHandshake)},
-		{apiVersions, 0, 4, 3, (*session).versions},
-		{apiCreateTopics, 2, 7, 5, decoded((*session).createTopics)},
-		{apiDeleteTopics, 1, 6, 4, decoded((*session).deleteTopics)},
-		{apiDeleteRecords, 0, 2, 2, decoded((*session).deleteRecords)},
-		{apiInitProducerID, 0, 4, 2, decoded((*session).initProducerID)},
-		{apiOffsetForLeaderEpoch, 2, 4, 4, decoded((*session).offsetForLeaderEpoch)},
-		{apiDescribeConfigs, 1, 4, 4, decoded((*session).describeConfigs)},
-		{apiAlterConfigs, 0, 2, 2, decoded((*session).alterConfigs)},
-		{apiDescribeLogDirs, 1, 4, 2, decoded((*session).describeLogDirs)},
-		{apiSASLAuthenticate, 0, 2, 2, decoded((*session).saslAuthenticate)},
-		{apiCreatePartitions, 0, 3, 2, decoded((*session).createPartitions)},
-		{apiDeleteGroups, 0, 2, 2, decoded((*session).deleteGroups)},
-		{apiIncrementalAlterConfigs, 0, 1, 1, decoded((*session).incrementalAlterConfigs)},
-		{apiOffsetDelete, 0, 0, 1, decoded((*session).offsetDelete)},
-		{apiDescribeCluster, 0, 2, 0, decoded((*session).describeCluster)},
-		{apiConsumerHeartbeat, 0, 1, 0, decoded((*session).consumerHeartbeat)},
-		{apiDescribeConsumerGroups, 0, 1, 0, decoded((*session).describeConsumerGroups)},
-		{apiDescribeTopicPartitions, 0, 0, 0, decoded((*session).describeTopicPartitions)},
-		{apiShareHeartbeat, 1, 1, 0, decoded((*session).shareHeartbeat)},
-		{apiDescribeShareGroups, 1, 1, 0, decoded((*session).describeShareGroups)},
-		{apiShareFetch, 1, 2, 0, decoded((*session).shareFetch)},
-		{apiShareAcknowledge, 1, 2, 0, decoded((*session).shareAcknowledge)},
-		{apiDescribeShareOffsets, 0, 0, 0, decoded((*session).describeShareOffsets)},
-	}
-}
-
 // servedOf finds an api; nil is one that is not served.
 func servedOf(a api) *served {
 	for i := range apis {

@@ -1,5 +1,5 @@
 // Package kafka speaks Kafka's protocol, so that its clients work unchanged. docs/kafka.md says
-// what they find and what not; api.go lists the requests and what serves each.
+// what they find and what not; handlers.go lists the requests and what serves each.
 //
 //	size i32 | api i16 | version i16 | correlation i32 | client id | fields
 //
@@ -9,7 +9,7 @@
 // partitions at once (watch.go). Everything else is rare; package kmsg reads and writes it, and a
 // plan (plan.go) asks the shards. Groups live in package shard/group.
 //
-// Answers go out in the order of the requests (exchange.go).
+// Answers go out in the order of the requests (pipeline.go).
 //
 // # What is bounded, and what happens at the bound
 //

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A request needs the rights of the native command that does the same (docs/protocol/rights.md).
@@ -172,4 +172,18 @@ func (s *session) logChange(message string, fields ...any) {
 	}
 	s.conn.Audit(core.AuditChange, core.AuditOK, fmt.Sprintf("%v:%v", fields[0], fields[1]), detail)
 	s.reactor.log.Info(message, append(fields, "protocol", "kafka", "remote", s.conn.Remote())...)
+}
+
+// partition finds a partition that this node leads.
+func (s *session) partition(topic judged, number int32) (*core.TopicPartition, *proto.Error) {
+	switch {
+	case s.reactor.Phase() != netio.Serving:
+		return nil, errShuttingDown
+	case topic.err != nil:
+		return nil, topic.err
+	case number < 0 || int(number) >= len(topic.Partitions):
+		return nil, errUnknownPartition
+	}
+	p := &topic.Partitions[number]
+	return p, s.reactor.Leads(p)
 }

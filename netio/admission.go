@@ -1,0 +1,94 @@
+package netio
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// When a connection is let in, and whether it may stay.
+
+// expectLogin takes all rights from a new connection where logins are required.
+func (c *Conn) expectLogin() {
+	g := &c.reactor.gate
+	if !g.required {
+		return
+	}
+	c.Principal = stranger
+	most := c.reactor.settings.StrangersMax
+	if g.strangers.Push(c.ref); g.strangers.Len() > most {
+		if oldest := c.reactor.conn(g.strangers.Pop()); oldest != nil && !oldest.LoggedIn() {
+			oldest.dismiss(tooManyConnections(most, "so many wait for their login"))
+			oldest.ended -= lingerTime // the next tick frees its place
+		}
+	}
+}
+
+// admit is called before the session sees bytes or an answer, so that they meet the newest policy.
+func (c *Conn) admit() {
+	if c.login.policy != c.reactor.gate.policy {
+		c.review()
+	}
+	if !c.LoggedIn() && c.received > strangerBytesMax {
+		c.dismiss(ErrLoginRequired)
+	}
+}
+
+// review holds a connection against the policy, the certificates and the time. It is called at each
+// tick, which bounds how long access lingers.
+func (c *Conn) review() {
+	r, l := c.reactor, &c.login
+	g := &r.gate
+	l.policy = g.policy
+	if g.Security == nil || !c.Open() || !g.required && l.proof.identity == nil {
+		return
+	}
+	_, guarded := c.session.(Guarded)
+	switch why := c.certificateEnded(); {
+	case g.required && !guarded:
+		c.End()
+	case why != "":
+		c.endLogin(why)
+	case l.identity != nil:
+		c.reviewLogin()
+	case l.proof.identity != nil && (g.required || l.proof.identity.Via == viaSocket):
+		if e := c.become(l.proof.identity); e != nil {
+			c.dismiss(e)
+		}
+	case !g.required:
+	case c.Principal == Anonymous:
+		c.endLogin("logins are required from now on")
+	case time.Duration(r.now-c.opened)+l.proof.took >= g.Timeout:
+		c.dismiss(proto.CodeConnectionIdle.Errorf("no login within %v", g.Timeout))
+	}
+}
+
+// certificateEnded says why the client's certificate holds no longer, or "".
+func (c *Conn) certificateEnded() string {
+	p := &c.login.proof
+	if p.chains == nil {
+		return ""
+	}
+	if newest := c.reactor.gate.TLS.Current(); newest != p.trust {
+		if p.trust = newest; !newest.Trusts(p.chains) {
+			return "the certificate is trusted no more"
+		}
+	}
+	if !c.reactor.Wall().Before(p.identity.Expires) {
+		return "the certificate has expired"
+	}
+	return ""
+}
+
+func (c *Conn) reviewLogin() {
+	l := &c.login
+	c.Principal.follow(l.policy)
+	if why := l.policy.Ended(l.identity, c.reactor.Wall()); why != "" {
+		c.endLogin(why)
+	} else if l.reads && l.narrowed != c.Principal.narrowed {
+		// Subscriptions, long polls and leases of every protocol end with their connection, and the
+		// client's next one is judged anew.
+		c.endLogin(rightTaken)
+	}
+	l.narrowed = c.Principal.narrowed
+}

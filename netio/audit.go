@@ -1,0 +1,32 @@
+package netio
+
+import (
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Audit writes a line about the connection, unless it is anonymous because no login is required.
+func (c *Conn) Audit(event, outcome, object, detail string) {
+	if c.Principal != Anonymous {
+		c.audit(c.Identity(), core.AuditEvent{Event: event, Outcome: outcome, Object: object,
+			Detail: detail})
+	}
+}
+
+func (c *Conn) audit(who *access.Identity, e core.AuditEvent) {
+	e.Principal, e.Via, e.Remote = who.Name, who.Via, c.Remote()
+	e.Conn = fmt.Sprintf("%d.%d.%d", c.reactor.index, c.ref.Slot, c.ref.Serial)
+	c.reactor.gate.Audit.Record(e)
+}
+
+var nobody = &access.Identity{Name: Anonymous.Name}
+
+// Identity is who the connection has proved to be.
+func (c *Conn) Identity() *access.Identity {
+	if c.login.identity == nil {
+		return nobody
+	}
+	return c.login.identity
+}

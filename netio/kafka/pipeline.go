@@ -1,0 +1,80 @@
+package kafka
+
+import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Requests are answered in the order in which they came.
+
+// begin takes a request among those that are answered. It returns nil when there are too many.
+func (s *session) begin(h header) *exchange {
+	if s.exchanges.Len() >= exchangesMax {
+		s.end("it has more requests unanswered than the broker keeps", nil)
+		return nil
+	}
+	x := s.reactor.lendExchange()
+	x.header, x.received = h, s.reactor.Now()
+	x.number = (s.first + uint32(s.exchanges.Len())) & numberMask
+	s.exchanges.Push(x)
+	return x
+}
+
+// more counts one more topic or batch of a request, of which there may be too many.
+func (s *session) more() {
+	if s.parts++; s.parts > partsMax {
+		s.end("it has more batches unanswered than the broker keeps", nil)
+	}
+}
+
+// advance answers what can be answered, and begins the next request when its turn has come.
+func (s *session) advance() {
+	defer s.regulate()
+	for !s.ended && s.call == nil && s.exchanges.Len() > 0 {
+		x := *s.exchanges.Front()
+		if x.api == apiProduce {
+			if !x.arrived || x.waiting > 0 {
+				return
+			}
+			s.answerProduce(x)
+			s.answered()
+			continue
+		}
+		// A quota of bytes holds up no heartbeat.
+		if s.conn.Congested() || commandOf(x.api) == proto.CommandFetch && s.conn.Full() {
+			return // until the client has read
+		}
+		s.serve(x)
+	}
+}
+
+// answered takes the oldest exchange off, whose answer has been sent.
+func (s *session) answered() {
+	if s.ended {
+		return
+	}
+	x := s.exchanges.Pop()
+	s.first = (s.first + 1) & numberMask
+	s.parts -= len(x.topics) + len(x.parts)
+	s.reactor.Stats.Answered(commandOf(x.api), s.reactor.Now()-x.received)
+	s.reactor.takeExchange(x)
+}
+
+// answer answers the oldest exchange. Answers without records go the same way as those with them,
+// and not before those as Conn.Send would have it.
+func (s *session) answer(m kmsg.Response) {
+	x := *s.exchanges.Front()
+	if x.api != apiVersions {
+		m.SetVersion(x.version)
+	}
+	b := s.conn.Head()
+	w := writer{b: b, flexible: x.flexible && x.api != apiVersions}
+	w.begin(x.header)
+	w.b = m.AppendTo(w.b)
+	binary.BigEndian.PutUint32(w.b[len(b):], uint32(len(w.b)-len(b)-4))
+	s.conn.SendRecords(w.b, netio.Records{})
+	s.answered()
+}
