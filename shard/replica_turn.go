@@ -9,7 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// What moves the replicas of a shard: the metadata, turns and ticks, and the word of the replicator.
+// What moves the replicas of a shard: the metadata, turns and ticks, and the word of the
+// replicator.
 
 func newReplicas(m *Machine) *replicas {
 	s := &replicas{machine: m, byID: make(map[core.PartitionID]*localReplica)}
