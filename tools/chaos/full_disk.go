@@ -187,7 +187,9 @@ func (f *fullness) probe(ctx context.Context, l *ledger, size int) (int64, error
 
 // work does on a full disk all that has to work there.
 func (f *fullness) work(ctx context.Context) error {
-	if err := f.refused(ctx); err != nil {
+	// Retention may have given back space for what was written last.
+	if err := eventually(ctx, fullDiskNotice,
+		func() error { return errors.Join(f.disk.fill(), f.refused(ctx)) }); err != nil {
 		return err
 	}
 	if _, err := f.cast.verify(ctx); err != nil {

@@ -94,7 +94,8 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 			served, refused)
 	}
 	for code, n := range refused {
-		if !code.Retriable() {
+		// The flood reads from offset 0, which retention takes on a fast machine.
+		if !code.Retriable() && code != proto.CodeOffsetOutOfRange {
 			return fmt.Errorf("%d were refused for good with %v", n, code)
 		}
 	}
