@@ -53,8 +53,9 @@ type Read struct {
 	Stored int64
 	Err    error
 
-	copySlab *core.Slab
-	copyAt   int
+	copySlab   *core.Slab
+	copyAt     int
+	copySlices int // how many Slices there were at the last copy
 }
 
 // Reset forgets the result and keeps the memory of its lists.
@@ -126,7 +127,6 @@ func (r *Read) take(f *frameFields, payload []byte, limit core.Offset) (run []by
 // small frames is one slice and not hundreds. False: no memory for it.
 func (s *environment) copySmall(r *Read, run []byte) bool {
 	if len(run) >= readCopyBytesMax {
-		r.copySlab = nil
 		return false
 	}
 	if r.copySlab == nil || r.copyAt+len(run) > len(r.copySlab.Bytes) {
@@ -136,8 +136,11 @@ func (s *environment) copySmall(r *Read, run []byte) bool {
 			return false
 		}
 		r.Slabs = append(r.Slabs, slab)
-		r.Slices = append(r.Slices, slab.Bytes[:0])
 		r.copySlab, r.copyAt = slab, 0
+	}
+	if r.copyAt == 0 || len(r.Slices) != r.copySlices { // or a long run stands between
+		r.Slices = append(r.Slices, nil)
+		r.copySlices = len(r.Slices)
 	}
 	copy(r.copySlab.Bytes[r.copyAt:], run)
 	start := r.copyAt - len(r.Slices[len(r.Slices)-1])
