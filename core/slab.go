@@ -61,6 +61,12 @@ func (s *Slab) Release() {
 	}
 }
 
+// Scarce says that the slab's home is running out of memory, if that can tell.
+func (s *Slab) Scarce() bool {
+	home, ok := s.home.(interface{ Scarce() bool })
+	return ok && home.Scarce()
+}
+
 // Recall takes the only reference back without sending the slab home, for a source
 // whose own thread returns a slab that it never handed to another.
 func (s *Slab) Recall() {

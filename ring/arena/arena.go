@@ -52,7 +52,7 @@ func (a *Arena) Get(n int) *core.Slab {
 
 // Put sends a slab home. core.Slab calls it on the releasing thread.
 func (a *Arena) Put(slab *core.Slab) {
-	a.space.spoil(slab)
+	a.space.released(slab)
 	a.arrive(a.space.pageOf(slab))
 }
 
@@ -63,6 +63,7 @@ func (a *Arena) arrive(page uint32) {
 // Discard takes back a slab that the owner got and never handed over. Owner only.
 func (a *Arena) Discard(slab *core.Slab) {
 	slab.Recall()
+	a.space.out.Add(-int64(len(slab.Bytes)))
 	if len(slab.Bytes) > core.SlabClassBytesMax {
 		a.space.putLarge(a.space.largeOf(slab).page)
 		return
@@ -109,3 +110,6 @@ func (a *Arena) Spoil() { a.space.spoils = true }
 // Abandon gives the address space back although slabs are out: what the end of a
 // process does, for a simulated one.
 func (a *Arena) Abandon() error { return a.space.abandon() }
+
+// Scarce says that little of the budget is left.
+func (a *Arena) Scarce() bool { return a.space.scarce() }

@@ -17,23 +17,32 @@ const (
 	blockNone = -1
 )
 
-// classCount is the number of size classes: the powers of two from SlabBytesMin
-// to SlabClassBytesMax.
-const classCount = 10
+// classSlabs is how many slabs a block of each size class has. Batches from DirectWriteBytesMin on
+// stay in their slabs, so there the steps are small: 1,000 records of 256 bytes are just too many
+// for 256 KiB.
+var classSlabs = [...]int{512, 256, 128, 64, 32, 28, 24, 20, 16, 14, 12, 10, 8, 7, 6, 5, 4, 3, 2, 1}
 
-// The classes fill a block exactly, from 512 small slabs to one that is the block.
-const (
-	_ = uint(core.SlabBytesMin<<(classCount-1) - core.SlabClassBytesMax)
-	_ = uint(core.SlabClassBytesMax - core.SlabBytesMin<<(classCount-1))
-	_ = uint(blockBytes - core.SlabClassBytesMax)
-)
+const classCount = len(classSlabs)
+
+// The largest class is the block.
+const _ = uint(blockBytes-core.SlabClassBytesMax) + uint(core.SlabClassBytesMax-blockBytes)
+
+// classBytes is the size of the slabs of each class, in whole pages.
+var classBytes = func() (bytes [classCount]int) {
+	for class, slabs := range classSlabs {
+		bytes[class] = slabsPerBlockMax / slabs * core.SlabBytesMin
+	}
+	return bytes
+}()
 
 // classOf is the class of the smallest slab that holds n bytes.
 func classOf(n int) int {
-	return bits.Len(uint(core.SlabClassBytes(n)/core.SlabBytesMin)) - 1
+	class := 0
+	for classBytes[class] < n {
+		class++
+	}
+	return class
 }
-
-func classBytes(class int) int { return core.SlabBytesMin << class }
 
 // block is one huge page.
 //
@@ -56,7 +65,8 @@ type block struct {
 // carve makes a free block a block of a class with all slabs at home.
 func (b *block) carve(class int, bytes []byte, home core.SlabHome) {
 	if b.slabs[class] == nil {
-		b.slabs[class] = core.NewSlabs(bytes, classBytes(class), home)
+		b.slabs[class] = core.NewSlabs(bytes[:classSlabs[class]*classBytes[class]],
+			classBytes[class], home)
 	}
 	b.class = int8(class)
 	b.touched = true

@@ -21,7 +21,7 @@ type large struct {
 
 // Put sends the slab home. core.Slab calls it.
 func (l *large) Put(slab *core.Slab) {
-	l.space.spoil(slab)
+	l.space.released(slab)
 	l.space.home.arrive(l.page)
 }
 
@@ -48,6 +48,7 @@ func (s *space) getLarge(n int) *core.Slab {
 
 func (s *space) issueLarge(l *large) *core.Slab {
 	l.out = true
+	s.out.Add(int64(len(l.slab.Bytes)))
 	s.inUse.Add(int64(len(l.blocks)) * blockBytes)
 	return l.slab.Issue()
 }
@@ -141,3 +142,6 @@ func (s *space) dropLarge(at int) {
 }
 
 func (s *space) giveBlocks(l *large) { s.freeUntouched = append(s.freeUntouched, l.blocks...) }
+
+// Scarce says that little of the budget is left.
+func (l *large) Scarce() bool { return l.space.scarce() }

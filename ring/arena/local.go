@@ -27,7 +27,7 @@ func (l *Local) Get(n int) *core.Slab { return l.space.get(n) }
 
 // Put takes a slab home. core.Slab calls it.
 func (l *Local) Put(slab *core.Slab) {
-	l.space.spoil(slab)
+	l.space.released(slab)
 	l.arrive(l.space.pageOf(slab))
 }
 
@@ -49,3 +49,6 @@ func (l *Local) Spoil() { l.space.spoils = true }
 // Abandon gives the address space back although slabs are out: what the end of a
 // process does, for a simulated one.
 func (l *Local) Abandon() error { return l.space.abandon() }
+
+// Scarce says that little of the budget is left.
+func (l *Local) Scarce() bool { return l.space.scarce() }

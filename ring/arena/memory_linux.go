@@ -16,3 +16,6 @@ func preferHuge(bytes []byte) { _ = unix.Madvise(bytes, unix.MADV_HUGEPAGE) }
 func release(bytes []byte) bool { return unix.Madvise(bytes, unix.MADV_DONTNEED) == nil }
 
 func unreserve(mapping []byte) error { return unix.Munmap(mapping) }
+
+// populate makes memory resident. Before Linux 5.14 it fails, and the first write does that.
+func populate(bytes []byte) { _ = unix.Madvise(bytes, unix.MADV_POPULATE_WRITE) }

@@ -16,3 +16,5 @@ func preferHuge([]byte) {}
 func release(bytes []byte) bool { return unix.Madvise(bytes, unix.MADV_FREE) == nil }
 
 func unreserve(mapping []byte) error { return unix.Munmap(mapping) }
+
+func populate([]byte) {}

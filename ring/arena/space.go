@@ -9,6 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
+// roomyBlocks is from how many blocks on an arena can afford one for each size class, and some that
+// are prefaulted. A smaller one has the powers of two alone.
+const roomyBlocks = 128
+
 // space is the budget: its mapping, its blocks and their lists. One thread uses it.
 type space struct {
 	mapping []byte // as the kernel gave it
@@ -22,6 +26,11 @@ type space struct {
 	// Free blocks, as stacks. Those with resident memory are used first.
 	freeTouched, freeUntouched []int32
 	larges                     []*large // nil: a free place
+
+	prefaulter *prefaulter // nil in a small one
+
+	// Bytes of slabs that are out. Unlike inUse it falls on the thread that releases them.
+	out atomic.Int64
 
 	// Gauges. The owner writes them, metrics read them.
 	inUse, touched atomic.Int64
@@ -60,6 +69,9 @@ func newSpace(budgetBytes int64, home home) (*space, error) {
 	}
 	s.base = uintptr(unsafe.Pointer(unsafe.SliceData(s.bytes)))
 	preferHuge(s.bytes)
+	if count >= roomyBlocks {
+		s.prefaulter = newPrefaulter()
+	}
 	for class := range s.partial {
 		s.partial[class] = blockNone
 	}
@@ -78,6 +90,9 @@ func (s *space) get(n int) *core.Slab {
 		}
 		return s.getLarge(n)
 	}
+	if len(s.blocks) < roomyBlocks {
+		n = core.SlabClassBytes(n)
+	}
 	class := classOf(n)
 	number := s.partial[class]
 	if number == blockNone {
@@ -92,13 +107,15 @@ func (s *space) get(n int) *core.Slab {
 		}
 		s.blocks[number].carve(class, s.blockBytes(number), s.home)
 		s.link(number)
+		s.prefault()
 	}
 	b := &s.blocks[number]
 	slab := b.take()
 	if b.full() {
 		s.unlink(number)
 	}
-	s.inUse.Add(int64(classBytes(class)))
+	s.inUse.Add(int64(classBytes[class]))
+	s.out.Add(int64(len(slab.Bytes)))
 	return slab.Issue()
 }
 
@@ -112,8 +129,8 @@ func (s *space) put(page uint32) {
 	b := &s.blocks[number]
 	core.Assert(b.class != classFree, "a slab comes home to a carved block")
 	wasFull := b.full()
-	b.give(int(page%slabsPerBlockMax) >> b.class)
-	s.inUse.Add(-int64(classBytes(int(b.class))))
+	b.give(int(page%slabsPerBlockMax) * core.SlabBytesMin / classBytes[b.class])
+	s.inUse.Add(-int64(classBytes[b.class]))
 	switch {
 	case b.used == 0:
 		if !wasFull {
@@ -162,6 +179,10 @@ func (s *space) close() error {
 
 // abandon gives the address space back whoever still uses it.
 func (s *space) abandon() error {
+	if s.prefaulter != nil {
+		s.prefaulter.stop()
+		s.prefaulter = nil
+	}
 	err := unreserve(s.mapping)
 	for _, l := range s.larges {
 		if l != nil {
@@ -174,8 +195,12 @@ func (s *space) abandon() error {
 // spoilByte fills slabs that came home to an arena that spoils them.
 const spoilByte = 0xdb
 
-// spoil overwrites a slab on its way home.
-func (s *space) spoil(slab *core.Slab) {
+// scarce says that less than a quarter is left. Any thread may ask.
+func (s *space) scarce() bool { return s.out.Load() > int64(len(s.bytes))/4*3 }
+
+// released takes note of a slab on its way home, and spoils it if that is wanted.
+func (s *space) released(slab *core.Slab) {
+	s.out.Add(-int64(len(slab.Bytes)))
 	if !s.spoils {
 		return
 	}
@@ -190,7 +215,11 @@ func (s *space) blockBytes(number int32) []byte {
 }
 
 func (s *space) popFree() int32 {
-	for _, stack := range []*[]int32{&s.freeTouched, &s.freeUntouched} {
+	stacks := [...]*[]int32{&s.freeTouched, &s.freeUntouched}
+	if s.prefaulting() {
+		stacks[0], stacks[1] = stacks[1], stacks[0]
+	}
+	for _, stack := range stacks {
 		if last := len(*stack) - 1; last >= 0 {
 			number := (*stack)[last]
 			*stack = (*stack)[:last]
