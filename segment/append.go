@@ -21,7 +21,9 @@ func (s *Store) Append(l *Log, e *Entry) error {
 		}
 	}
 	var err error
-	if int(e.Bytes) >= core.DirectWriteBytesMin {
+	if s.scarce(l, e) {
+		err = ErrStoreBusy
+	} else if int(e.Bytes) >= core.DirectWriteBytesMin {
 		err = s.appendDirect(l, e)
 	} else if err = s.appendTail(l, e); err == nil {
 		e.Slab.Release()
@@ -95,16 +97,27 @@ func (s *Store) takesFrames(l *Log) error {
 // hasRoom says why memory takes no more of a log at the moment.
 func (s *Store) hasRoom(l *Log) error {
 	switch {
-	case l.pending.count >= pendingFramesMax:
+	case s.unsyncedFrames(l) >= pendingFramesMax:
 		s.logs.requestSync(l) // only a sync makes room
 		s.stats.Busy++
 		return ErrStoreBusy
-	case l.dirtyBytes >= logDirtyBytesMax || s.tails.cache.overfull(s.options.CacheBytes) ||
+	case l.dirtyBytes >= logDirtyBytesMax && !s.tails.cache.burst.takes(s.environment, l) ||
+		s.tails.cache.overfull(s.options.CacheBytes) ||
 		s.journal.err != nil:
 		s.stats.Busy++
 		return ErrStoreBusy
 	}
 	return nil
+}
+
+// scarce says that an entry has to wait for the log's writes, since the memory in which it would
+// stay runs short. What is left of that is for the batches that are on their way.
+func (s *Store) scarce(l *Log, e *Entry) bool {
+	slab := l.tail.slab
+	if int(e.Bytes) >= core.DirectWriteBytesMin {
+		slab = e.Slab
+	}
+	return l.dirtyBytes > s.options.FlushBytes && slab != nil && slab.Scarce()
 }
 
 // appended keeps the books of a log that got a frame.
@@ -130,7 +143,7 @@ func (s *Store) appended(l *Log, level core.Durability, bytes int64) {
 		l.listed.unsynced = true
 		s.logs.unsynced = append(s.logs.unsynced, l)
 	}
-	if l.unsynced >= l.options.FlushBytes || l.pending.count >= pendingFramesMax/2 {
+	if s.unsyncedBytes(l) >= l.options.FlushBytes || s.unsyncedFrames(l) >= pendingFramesMax/2 {
 		s.logs.requestSync(l)
 	}
 }

@@ -7,6 +7,7 @@ type cache struct {
 	oldest, newest *chunk
 	bytes          int64 // of closed chunks and of what open tails hold
 	tails          int64 // of bytes, what open tails hold
+	burst          burst // of bytes, what the budget does not count
 	tailNext       int   // where evictOpen goes on in the active logs
 	evicting       bool
 	shedAt         *chunk // where shed goes on; nil: at the oldest
@@ -60,6 +61,7 @@ func (k *cache) read(now int64) { k.readUntil = now + unreadNanos }
 
 // remove forgets a chunk; one that is open was never added.
 func (k *cache) remove(c *chunk) {
+	k.burst.remove(c)
 	k.bytes -= c.charged
 	c.charged = 0
 	if k.shedAt == c {
@@ -78,11 +80,14 @@ func (k *cache) remove(c *chunk) {
 	c.older, c.newer = nil, nil
 }
 
+// budgeted is what counts against the budget.
+func (k *cache) budgeted() int64 { return k.bytes - k.burst.bytes }
+
 // overfull says that chunks which cannot be given up yet, or open tails, hold twice the
 // budget. A few open tails are always allowed: what is appended needs one.
 func (k *cache) overfull(budget int64) bool {
 	most := 2 * budget
-	return k.bytes-k.tails > most || k.tails > max(most, tailsLeast)
+	return k.budgeted()-k.tails > most || k.tails > max(most, tailsLeast)
 }
 
 // chargeTail counts the memory that a log's open tail holds: that of thousands of

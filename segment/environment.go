@@ -25,7 +25,8 @@ type environment struct {
 
 	started  bool
 	stopping bool
-	full     bool // the disk has no room: appends are refused
+	full     bool  // the disk has no room: appends are refused
+	room     int64 // what Stats.SegmentBytes is when the free space of the last look is used up
 	salts    uint64
 	stats    Stats
 }

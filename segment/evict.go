@@ -8,11 +8,11 @@ import (
 // was not durable yet may be by then.
 func (s *tails) bound() {
 	k := &s.cache
-	if over := k.bytes - s.options.CacheBytes; over > 0 {
+	if over := k.budgeted() - s.options.CacheBytes; over > 0 {
 		s.evict(over)
 		return
 	}
-	if over := k.bytes - unreadBytes; over > 0 && s.mono >= k.readUntil {
+	if over := k.budgeted() - unreadBytes; over > 0 && s.mono >= k.readUntil {
 		s.shed(over)
 	}
 }

@@ -17,6 +17,9 @@ const (
 	// copyForwardBytesMax is below how many unsealed bytes in a file that is recycled
 	// a partition's frames are copied to the head instead of flushing its segment.
 	copyForwardBytesMax = 64 << 10
+
+	// lingerBytesMax is how much is worth a write at once.
+	lingerBytesMax = 256 << 10
 )
 
 // journalFile is one file of the shard's journal.
@@ -84,6 +87,9 @@ type journal struct {
 	written  uint64 // every group up to here has been written
 	synced   uint64
 
+	issuedAt    int64  // monotonic, of the last group
+	issuedBytes uint64 // what the store had been given by then
+
 	groups   []*journalGroup // idle ones
 	inFlight int
 	flight   []*journalGroup // those in flight, in order of their sequences
@@ -144,7 +150,7 @@ func (j *journal) issueDue() {
 	if g := j.held; g != nil && !j.submit(g) {
 		return
 	}
-	for j.err == nil && !j.syncing && j.inFlight < journalGroupsMax &&
+	for j.err == nil && !j.syncing && !j.lingers() && j.inFlight < journalGroupsMax &&
 		(j.inFlight == 0 || !j.wantsSync()) {
 		g := j.gather()
 		if g == nil {
@@ -162,6 +168,23 @@ func (j *journal) issueDue() {
 		}
 		j.syncBare()
 	}
+}
+
+// lingers says that the next group waits for more frames, since no acknowledgement and no reader
+// waits for it. A write for each message of a none topic would take more of the processors than the
+// message.
+func (j *journal) lingers() bool {
+	if j.mono-j.issuedAt >= j.options.LingerNanos || j.closing != nil ||
+		j.mono < j.tails.cache.readUntil ||
+		j.stats.AppendBytes-j.issuedBytes >= lingerBytesMax {
+		return false
+	}
+	for _, l := range j.logs.placing {
+		if l.options.Durability != core.DurabilityNone {
+			return false
+		}
+	}
+	return !j.wantsSync()
 }
 
 // wantsSync says whether the next group needs a sync, which must cover what was
@@ -397,6 +420,7 @@ func (j *journal) issue(g *journalGroup) {
 	g.sync = g.sync || j.logs.journalSync
 	core.Assert(!g.sync || j.inFlight == 0, "a sync group is issued after its predecessors")
 	j.sequence++
+	j.issuedAt, j.issuedBytes = j.mono, j.stats.AppendBytes
 	g.sequence = j.sequence
 	end := int(format.AlignUp(int64(g.used)))
 	clear(g.slab.Bytes[g.used:end])

@@ -16,13 +16,15 @@ type logTail struct {
 
 // logWriting is what is to be written to a log's segments. It belongs to writers.
 type logWriting struct {
-	writer      *writer    // nil while idle
-	flushIndex  core.Index // chunks up to here are wanted in the segment
-	syncIndex   core.Index // and durable in it up to here
-	makeFailed  bool       // the last try to make a segment's file failed
-	extentLeast bool       // a file may not become as large as an extent makes it
-	rollWanted  bool
-	retryAt     int64 // monotonic; the writer waits until then after a failure
+	writer        *writer    // nil while idle
+	flushIndex    core.Index // chunks up to here are wanted in the segment
+	syncIndex     core.Index // and durable in it up to here
+	bypassIndex   core.Index // of the last frame that does not go through the journal
+	queued, paced bool       // it waits for its turn with the pacer; it has that turn
+	makeFailed    bool       // the last try to make a segment's file failed
+	extentLeast   bool       // a file may not become as large as an extent makes it
+	rollWanted    bool
+	retryAt       int64 // monotonic; the writer waits until then after a failure
 }
 
 // logStates says when a log's next state is due. It belongs to snapshots.

@@ -51,6 +51,12 @@ type Options struct {
 	ScrubNanos int64
 	// FlushBytes is how much of a partition's tail gathers before it goes to its segment.
 	FlushBytes int64
+	// LingerNanos is the least time between two journal groups that hold nothing but frames of none
+	// topics. Who sets it calls Flush that often after an append.
+	LingerNanos int64
+	// BurstBytes is how much memory beside CacheBytes none topics may fill while they are ahead of
+	// the disk, and BurstNanos by how much of its time they may be. 0 is no burst.
+	BurstBytes, BurstNanos int64
 	// RetainNanos is the time between two looks for segments past their retention.
 	RetainNanos int64
 	// CompactNanos is the least time between two passes over one compacted log.

@@ -28,7 +28,7 @@ func (s *Store) placeDirect() {
 	kept := s.logs.placing[:0]
 	for _, l := range s.logs.placing {
 		tooLarge := l.largeBytes > s.journal.frameBytesMax()
-		ready := l.largeBytes == 0 || l.segmentReady()
+		ready := l.largeBytes == 0 || l.segmentReady() || s.behind(l)
 		if !ready { // its file is begun, and until it is there the journal takes what comes
 			l.writing.flushIndex = max(l.writing.flushIndex, l.index)
 			s.logs.kick(l)
@@ -47,6 +47,7 @@ func (s *Store) placeDirect() {
 		}
 		l.placed, l.largeBytes, l.placeSync = l.index, 0, false
 		l.writing.flushIndex = max(l.writing.flushIndex, l.index)
+		l.writing.bypassIndex = l.index
 		l.listed.placing = false
 		s.logs.kick(l)
 	}

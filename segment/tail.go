@@ -10,7 +10,7 @@ const (
 	// slabs move: small while it is idle, so that ten thousand idle ones take 40 MiB,
 	// large while it is busy.
 	tailBytesMin = 4 << 10
-	tailBytesMax = 512 << 10
+	tailBytesMax = 256 << 10
 )
 
 // tails is the memory in which logs gather what is appended, and keep it for readers.
@@ -90,6 +90,9 @@ func (s *tails) closeChunk(c *chunk) {
 		// it is charged as a chunk from now on
 		s.cache.chargeTail(l, -min(int64(end-c.start), l.tail.charged))
 		s.cache.add(c, int64(end-c.start))
+	}
+	if s.cache.burst.takes(s.environment, l) {
+		s.cache.burst.add(c)
 	}
 	s.bound()
 }

@@ -29,6 +29,9 @@ func (s *Store) Flush(now int64) {
 	if len(s.lookups.waiting) > 0 {
 		s.lookups.step()
 	}
+	s.writers.pacer.hurry = s.stopping || s.full ||
+		len(s.journal.free) == 0 && s.journal.recycle.file != nil ||
+		s.tails.cache.budgeted() > s.options.CacheBytes+s.options.CacheBytes/4
 	s.writers.start()
 	if s.stopping {
 		s.stopStep()

@@ -34,7 +34,7 @@ func (j *spaceJob) Done() {
 		return
 	}
 	// On a small disk the watermarks are parts of it.
-	s.free = j.free
+	s.free, s.room = j.free, j.free+int64(s.stats.SegmentBytes)
 	low, high := min(s.options.FreeBytesLow, j.total/20), min(s.options.FreeBytesHigh, j.total/10)
 	switch {
 	case !s.full && j.free < low:

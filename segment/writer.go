@@ -15,6 +15,9 @@ const (
 	writerChunksMax = 8
 	// writerBytesMax bounds its bytes; one chunk may be larger.
 	writerBytesMax = 8 << 20
+	// spreadBytes is after how much of batch topics a sync follows before its time. It empties the
+	// device's cache, for all files, and writes wait for as long as that takes.
+	spreadBytes = 2 << 20
 	// filesRetryNanos is how long a log waits for a descriptor.
 	filesRetryNanos = 20e6
 )
@@ -31,6 +34,8 @@ type writers struct {
 	saves     *segmentSaves
 	snapshots *snapshots
 	pool      []*writer
+	pacer     pacer
+	unsynced  int64 // bytes of batch topics that were written since the last sync of any segment
 }
 
 type writerStep uint8
@@ -69,6 +74,9 @@ type writer struct {
 // nothing makes room before this one has ended.
 func (s *writers) start() {
 	kicked := len(s.logs.kicked)
+	for l := s.pacer.next(); l != nil; l = s.pacer.next() {
+		s.startOne(l)
+	}
 	for i := range kicked {
 		l := s.logs.kicked[i]
 		l.listed.kicked = false
@@ -79,9 +87,9 @@ func (s *writers) start() {
 	s.logs.kicked = s.logs.kicked[:n]
 }
 
-// writable is how many chunks behind issued may go to the segment now.
+// writable is how many chunks behind issued may go to the segment in the next chain.
 func (l *Log) writable() int {
-	n := l.chunks.len() - l.issued
+	n := min(l.chunks.len()-l.issued, writerChunksMax)
 	for i := 0; i < n; i++ {
 		c := l.chunks.at(l.issued + i)
 		if c.frameOpen || c.empty() || l.opening != 0 && c.lastIndex >= l.opening {
@@ -117,7 +125,7 @@ func (s *writers) startOne(l *Log) {
 	syncOnly := !wanted && l.writing.syncIndex > l.sealed.Index && l.issued > 0 && g != nil &&
 		!g.empty() &&
 		l.lastIssued() > l.sealed.Index
-	if !wanted && !syncOnly {
+	if !wanted && !syncOnly || l.mayWait(s.options.FlushBytes) && !s.pacer.admit(l) {
 		return
 	}
 	w := s.take(l)
@@ -174,6 +182,7 @@ func (w *writer) idle() {
 	l := w.log
 	w.step, w.segment = writerIdle, nil
 	l.writing.writer = nil
+	w.writers.pacer.done(l)
 	w.log = nil
 	w.writers.pool = append(w.writers.pool, w)
 	w.writers.logs.kick(l)
@@ -261,7 +270,7 @@ func (s *writers) writeChunks(w *writer) {
 		return
 	}
 	total := int64(0)
-	n := min(l.writable(), writerChunksMax)
+	n := l.writable()
 	for i := 0; i < n; i++ {
 		c := l.chunks.at(l.issued + i)
 		if c.state == chunkOpen {
@@ -306,15 +315,19 @@ func (s *writers) writeChunks(w *writer) {
 		g.position += int64(c.bytes())
 		g.lastIndex, g.next = c.lastIndex, c.next
 		l.dirtyBytes -= int64(c.bytes())
+		s.tails.cache.burst.remove(c)
 		l.issued++
 		l.takeAlong(c)
-		if c.level == core.DurabilitySync && c.bypass || c.firstIndex <= l.writing.syncIndex {
-			w.sync = true
+		w.sync = w.sync || c.level == core.DurabilitySync && c.bypass
+		if c.level == core.DurabilityBatch {
+			s.unsynced += int64(c.bytes())
 		}
 		s.stats.SegmentWrites++
 		s.stats.SegmentBytes += uint64(c.bytes())
 	}
-	if w.sync {
+	// A sync that was asked for meanwhile goes with this chain: there may never be a pause.
+	if w.sync || l.writing.syncIndex > l.sealed.Index || s.unsynced >= spreadBytes {
+		w.sync, s.unsynced = true, 0
 		w.add(core.DiskOp{Kind: core.DiskSync, File: g.file})
 	}
 	s.submitChain(w)
@@ -327,7 +340,7 @@ func (l *Log) takeAlong(c *chunk) {
 		return
 	}
 	c.bypass = true
-	l.placed = c.lastIndex
+	l.placed, l.writing.bypassIndex = c.lastIndex, c.lastIndex
 	if c.direct {
 		l.largeBytes -= c.used - c.start - 2*format.FrameHeaderBytes
 	}

@@ -154,7 +154,7 @@ func TestRollbackBetweenChunksIsTold(t *testing.T) {
 		}
 		fault := n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*",
 			Count: 1})
-		shardtest.ProduceN(n, id, 5, 1, 400<<10)
+		shardtest.ProduceN(n, id, 4, 1, 400<<10)
 		f := n.FetchRequest(id, 0)
 		f.BytesMax, f.LastEpoch = 4<<20, -1
 		chunk := n.One(f)

@@ -1,0 +1,95 @@
+package segment
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// scarceSlabs come from a home that is running out.
+type scarceSlabs struct{ core.HeapSlabs }
+
+func (s scarceSlabs) Get(n int) *core.Slab {
+	return core.NewSlab(s.HeapSlabs.Get(n).Bytes, s).Issue()
+}
+func (scarceSlabs) Scarce() bool { return true }
+
+// A none topic runs ahead of a disk that does nothing, up to the first of its bounds. It takes
+// nothing from other topics, and a stop writes it all.
+func TestBurstIsBounded(t *testing.T) {
+	const cache, burst, batch = 2 << 20, 40 << 20, 250 << 10
+	for name, c := range map[string]struct {
+		change      func(*rig, *rigOwner)
+		nanos       int64 // between two batches
+		least, most int64
+	}{
+		"by memory":           {func(*rig, *rigOwner) {}, 0, burst * 9 / 10, burst + 2*cache},
+		"by the disk's speed": {func(*rig, *rigOwner) {}, 1e6, cache, 3 * cache},
+		"by the disk's room": {func(r *rig,
+			_ *rigOwner) {
+			r.store.room = burstFreeShare * 8 << 20
+		}, 0,
+			8 << 20, 8<<20 + 3*cache},
+		"by its arena": {func(r *rig, _ *rigOwner) { r.options.slabs = scarceSlabs{} }, 0, batch,
+			cache},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, func(o *rigOptions) {
+				o.log.Durability = core.DurabilityNone
+				o.store.CacheBytes, o.store.BurstBytes, o.store.BurstNanos = cache, burst, 5e9
+			})
+			owners := r.serve(1, 2)
+			o := owners[0]
+			o.append(1, 100)
+			r.tick(1)
+			c.change(r, o)
+			for o.tryAppend(1, batch, core.DurabilityNone) == nil && o.log.unsynced < 2*burst {
+				r.clock.advance(c.nanos)
+				r.store.mono = r.clock.mono
+			}
+			if ahead := o.log.unsynced; ahead < c.least || ahead > c.most {
+				t.Errorf("%d bytes are at risk, want %d to %d", ahead, c.least, c.most)
+			}
+			if c.least > logDirtyBytesMax {
+				if err := owners[1].tryAppend(1, 100, core.DurabilitySync); err != nil {
+					t.Errorf("another log beside the burst: %v", err)
+				}
+			}
+			end := o.log.EndOffset()
+			store := r.store
+			r.stop()
+			if left := store.tails.cache.burst.bytes; left != 0 {
+				t.Errorf("%d bytes count as a burst when all is written", left)
+			}
+			r.start()
+			if got := r.open(1).log.EndOffset(); got != end {
+				t.Errorf("the log ends at %d after a stop, want %d", got, end)
+			}
+		})
+	}
+}
+
+func TestOnlyNoneTopicsLinger(t *testing.T) {
+	for level, want := range map[core.Durability]uint64{
+		core.DurabilityNone: 1, core.DurabilityBatch: 10, core.DurabilitySync: 10,
+	} {
+		r := newRig(t, func(o *rigOptions) { o.log.Durability, o.store.LingerNanos = level, 2e6 })
+		o := r.serve(1)[0]
+		o.append(1, 100)
+		r.settle()
+		before := r.store.stats.JournalGroups
+		for range 10 {
+			o.append(1, 100)
+			r.turn()
+			r.until("the write", func() bool { return r.driver.Pending() == 0 })
+		}
+		r.tick(2e6)
+		if got := r.store.stats.JournalGroups - before; got != want || o.log.written != 11 {
+			t.Errorf("%v: %d groups hold %d of 11 records, want %d groups", level, got,
+				o.log.written, want)
+		}
+		o.check(0)
+		o.append(1, 100)
+		r.until("the write, which a reader waits for", func() bool { return o.log.written == 12 })
+	}
+}
