@@ -122,6 +122,7 @@ type DurabilityConfig struct {
 	Mode       Durability
 	FlushTime  time.Duration
 	FlushBytes Size
+	BurstTime  time.Duration
 }
 
 // PartitionsConfig is the default shape of a topic.

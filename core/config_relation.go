@@ -27,7 +27,7 @@ var relations = append([]Relation{
 				c.Broker.Shards, c.Broker.Reactors, least)
 		}},
 	{"storage.tail-cache", []string{"memory.limit"},
-		"at most a sixteenth of memory.limit: half of the memory that batches come in through, where large ones stay.",
+		"at most a sixteenth of memory.limit: a quarter of the memory that batches come in through, where large ones stay.",
 		func(c *Config) string {
 			if c.Storage.TailCache <= c.Memory.Limit/tailCacheShare {
 				return ""

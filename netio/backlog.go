@@ -8,9 +8,9 @@ import (
 
 const (
 	// backlogRequestsMax bounds the refusable requests that wait for room in the ring
-	// of one shard. With the ring full and this many waiting, the shard is far
+	// of one shard. It is the windows of sixteen connections. With more, the shard is far
 	// behind and OVERLOADED is the honest answer.
-	backlogRequestsMax = 1024
+	backlogRequestsMax = 16384
 
 	// overloadedWaitMs is what a client is told to wait after OVERLOADED: long
 	// enough for a full ring to drain, short enough not to idle a producer.

@@ -15,7 +15,7 @@
 // Conn, Session and Reactor are values that react, like the shard's machine: bytes, answers and
 // ticks go in, writes to a core.Conn and requests in rings come out. They have no goroutine,
 // socket, lock or clock of their own, so that the simulator drives them too. Everything about gnet
-// is in network.go, socket.go, loop.go and wake.go.
+// is in network.go, socket.go, loop.go and package wake.
 //
 // # Between socket and session
 //

@@ -7,17 +7,18 @@ import (
 	"github.com/panjf2000/gnet/v2"
 
 	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/wake"
 )
 
 // loop drives one Reactor from one gnet event loop.
 type loop struct {
-	epoll   int // gnet's descriptor; 0 until a connection is paused
 	reactor *Reactor
 	kinds   []Kind // of the reactor's sessions, by listener
-	wake    *wake
+	wake    *wake.Wake
 	tls     secure.Buffers
 	events  gnet.EventLoop
 	timer   *time.Timer // kicks when the reactor wants a turn later
+	round   int         // events of sockets since the last turn
 	cpu     int         // to run on, -1 for any
 
 	// for the choice of the loop of a new connection
@@ -31,9 +32,27 @@ type loop struct {
 	ticked                                int64        // monotonic, the last tick
 }
 
+const (
+	// smallEventBytes is up to where an event has less work for a shard than waking it is.
+	smallEventBytes = 2 << 10
+
+	// spinRoundMax is above how many events in a round the processor is of more use to others than
+	// for a spin.
+	spinRoundMax = 2
+)
+
+// received ends the event of a socket. Each round of events ends with a turn, and shards are kicked
+// for the first event and in that turn, not for every small one between.
+func (l *loop) received(bytes int) {
+	l.round++
+	l.reactor.kickLater = l.round > 1 && bytes <= smallEventBytes
+	l.later(l.reactor.Flush())
+	l.reactor.kickLater = false
+	l.wake.Kick()
+}
+
 // turn is what a wake-up is for.
 func (l *loop) turn() {
-	l.wake.taken()
 	l.turned.Store(l.reactor.clock.Monotonic())
 	if l.drainDue.Load() {
 		l.reactor.Drain()

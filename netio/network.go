@@ -40,10 +40,9 @@ func (n *network) start(loops []*loop, pin bool) error {
 	n.client = client
 	taken := make(map[gnet.EventLoop]bool)
 	for _, l := range loops {
-		if _, err := client.EnrollContext(l.wake.peer, l); err != nil {
+		if err := l.wake.Enroll(client, l); err != nil {
 			return fmt.Errorf("start reactor %d: %w", l.reactor.index, err)
 		}
-		l.wake.peer = nil
 		core.Assert(!taken[l.events], "each reactor has a loop of its own")
 		taken[l.events] = true
 	}
@@ -102,9 +101,11 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 	switch at := c.Context().(type) {
 	case *loop:
-		_, _ = c.Discard(-1)
+		at.wake.Taken(c)
 		at.turn()
 		at.busySince(at.turned.Load())
+		at.wake.Wait(at.events, at.cpu >= 0 && at.round <= spinRoundMax)
+		at.round = 0
 	case *socket:
 		began := at.loop.reactor.clock.Monotonic()
 		b, _ := c.Next(-1)  // without an error: all that there is
@@ -112,7 +113,7 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 			at.watchReads(false)
 		}
 		at.stream.received(b)
-		at.loop.later(at.loop.reactor.Flush())
+		at.loop.received(len(b))
 		at.loop.busySince(began)
 		if at.closed {
 			return gnet.Close

@@ -3,8 +3,6 @@
 package netio
 
 import (
-	"reflect"
-
 	"golang.org/x/sys/unix"
 )
 
@@ -15,10 +13,6 @@ func (s *socket) watchReads(reads bool) {
 	if s.closed {
 		return
 	}
-	if s.loop.epoll == 0 {
-		poller := reflect.ValueOf(s.loop.events).Elem().FieldByName("poller")
-		s.loop.epoll = int(poller.Elem().FieldByName("fd").Int())
-	}
 	event := unix.EpollEvent{Fd: int32(s.events.Fd())}
 	if reads {
 		event.Events = unix.EPOLLIN | unix.EPOLLPRI
@@ -27,5 +21,5 @@ func (s *socket) watchReads(reads bool) {
 		event.Events |= unix.EPOLLOUT
 	}
 	// It fails for a socket that the loop is closing.
-	_ = unix.EpollCtl(s.loop.epoll, unix.EPOLL_CTL_MOD, s.events.Fd(), &event)
+	_ = unix.EpollCtl(s.loop.wake.Epoll(s.loop.events), unix.EPOLL_CTL_MOD, s.events.Fd(), &event)
 }

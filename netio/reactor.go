@@ -42,8 +42,9 @@ type Reactor struct {
 	blocked []*Conn // whose output did not all fit the socket
 	waiting []*Conn // whose sessions want the next turn
 
-	flushing bool // inside Flush
-	looks    int  // at the blocked connections since one of them was unblocked
+	kickLater bool // a Flush publishes requests and leaves the kick to the next
+	flushing  bool // inside Flush
+	looks     int  // at the blocked connections since one of them was unblocked
 
 	slices  [core.AnswerSlicesMax][]byte
 	returns []returning

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/wake"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -88,7 +89,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 	}
 	settings := NewSettings(o.Config)
 	for i, links := range o.Links {
-		w, err := newWake()
+		w, err := wake.New()
 		if err != nil {
 			s.closeWakes()
 			return nil, err
@@ -321,7 +322,7 @@ func (s *Server) await(ctx context.Context, ask func(*loop), done func(*loop) bo
 func (s *Server) closeWakes() {
 	for _, l := range s.loops {
 		l.timer.Stop()
-		l.wake.close()
+		l.wake.Close()
 	}
 }
 

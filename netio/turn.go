@@ -44,9 +44,10 @@ func (r *Reactor) Flush() (wait int64) {
 		}
 		again = again || backlog.Len() > 0
 		if r.unpublished[i] {
-			r.unpublished[i] = false
 			link.Requests.Publish()
-			link.Shard.Kick()
+			if r.unpublished[i] = r.kickLater; !r.kickLater {
+				link.Shard.Kick()
+			}
 		}
 	}
 	r.flushing = false

@@ -11,6 +11,7 @@ import (
 type Counts struct {
 	Requests, Produces, Fetches uint64
 
+	Delayed    uint64 `metric:"pulsemq_delayed_batches_total Batches that had to wait for room in memory (producer.overload)."`
 	Duplicates uint64 `metric:"pulsemq_duplicates_total Retried batches that had been stored before."`
 	RolledBack uint64 `metric:"pulsemq_rollbacks_total Times that a partition went back to its durable point."`
 	Elections  uint64 `metric:"pulsemq_leader_elections_total Times that this node of a cluster began to lead a partition."`

@@ -14,7 +14,7 @@ import (
 const (
 	// delayedMax bounds the batches of one partition that wait. Their memory is bounded by
 	// the windows of their connections.
-	delayedMax = 4096
+	delayedMax = 16384
 
 	// throttleNanosMax is how long a batch waits under throttle when the partition is about to be
 	// full.
@@ -79,6 +79,7 @@ func (p *delayer) delay(r *mail.Request, due int64) *proto.Error {
 	if d.queue.Len() >= delayedMax {
 		return errOverloadedDelay
 	}
+	p.counts.Delayed++
 	d.queue.Push(delayedBatch{request: *r, due: due})
 	d.arm()
 	return nil

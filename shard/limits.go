@@ -6,7 +6,7 @@ import "github.com/pulsemq/pulsemq/core"
 const (
 	// heldPerPartitionMax bounds the produces of one partition that wait behind one
 	// whose compressed records are being checked.
-	heldPerPartitionMax = 64
+	heldPerPartitionMax = 4096
 
 	// fetchesPerConnectionMax bounds the unanswered fetches of one connection.
 	fetchesPerConnectionMax = 4096

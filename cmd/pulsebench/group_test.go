@@ -10,14 +10,15 @@ import (
 )
 
 // startBroker builds and starts a broker: no fake keeps groups.
-func startBroker(t *testing.T) *host.Server {
+func startBroker(t *testing.T, flags ...string) *host.Server {
 	t.Helper()
 	folder := t.TempDir()
 	if err := process.Build(folder, "pulsemq"); err != nil {
 		t.Fatal(err)
 	}
-	broker, err := host.StartBroker(filepath.Join(folder, "pulsemq"), folder, "--set",
-		"storage.journal-size=64MiB", "--set", "storage.journal-file-size=16MiB")
+	broker, err := host.StartBroker(filepath.Join(folder, "pulsemq"), folder,
+		append([]string{"--set",
+			"storage.journal-size=64MiB", "--set", "storage.journal-file-size=16MiB"}, flags...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,8 +24,8 @@ import (
 )
 
 // windowShare is the part of memory.limit that all connections together may have
-// unanswered; it is the ingest arenas' part too.
-const windowShare = 8
+// unanswered; the ingest arenas hold that in slabs of twice the size, beside what shards keep.
+const windowShare = 16
 
 // broker is the running process: the shards, the clients' listener, the
 // operators' port.

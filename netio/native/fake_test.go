@@ -18,7 +18,7 @@ import (
 const (
 	lingerTime         = int64(2e9)
 	trimIdle           = int64(60e9)
-	backlogRequestsMax = 1024
+	backlogRequestsMax = 16384
 )
 
 // testClock is moved by hand.

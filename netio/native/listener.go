@@ -9,7 +9,7 @@ import (
 )
 
 // NewListener is where native clients connect. The budget bounds the windows of all connections of
-// one reactor together; it is about the memory of its arenas.
+// one reactor together; its arenas have to hold that.
 func NewListener(c *core.Config, windowBudgetBytes int64, log *slog.Logger) netio.Listener {
 	settings := NewSettings(c, windowBudgetBytes)
 	return netio.Listener{

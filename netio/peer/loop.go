@@ -6,17 +6,15 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
-	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
+	"github.com/pulsemq/pulsemq/netio/wake"
 )
 
 // readBufferBytes is what one read of a socket takes at most.
@@ -46,8 +44,7 @@ type Loop struct {
 	listener *net.TCPListener
 	tls      loopTLS
 
-	wake   *os.File    // the loop reads the other end
-	kicked atomic.Bool // a byte is under way there
+	wake *wake.Wake
 
 	current *conn // whose event it is; of the loop's thread
 
@@ -87,19 +84,12 @@ func (l *Loop) begin() error {
 		return err
 	}
 	l.client = client
-	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
-	if err == nil {
-		first, second := os.NewFile(uintptr(pair[0]), "first"),
-			os.NewFile(uintptr(pair[1]), "second")
-		defer first.Close()
-		l.wake = second
-		var socket net.Conn
-		if socket, err = net.FileConn(first); err == nil {
-			_, err = client.EnrollContext(socket, l)
+	if l.wake, err = wake.New(); err == nil {
+		if err = l.wake.Enroll(client, l); err != nil {
+			l.wake.Close()
 		}
 	}
 	if err != nil {
-		l.wake.Close()
 		_ = client.Stop()
 	}
 	return err
@@ -121,13 +111,7 @@ func (l *Loop) run(f func()) error {
 }
 
 // Kick has the loop call Kicked. Any thread may call it; unlike Do it allocates nothing.
-func (l *Loop) Kick() {
-	if !l.kicked.Load() && !l.kicked.Swap(true) {
-		_, _ = l.wake.Write(wakeByte) // never full; when it is closed there is nobody to wake
-	}
-}
-
-var wakeByte = []byte{1}
+func (l *Loop) Kick() { l.wake.Kick() }
 
 // flush ends an event.
 func (l *Loop) flush() {
@@ -271,13 +255,17 @@ func (e *events) OnOpen(socket gnet.Conn) ([]byte, gnet.Action) {
 func (e *events) OnTraffic(socket gnet.Conn) gnet.Action {
 	c, ok := socket.Context().(*conn)
 	if !ok {
-		_, _ = socket.Discard(-1)
-		e.loop.kicked.Store(false) // before the look, so that what is staged after it kicks again
+		e.loop.wake.Taken(socket)
 		call(e.loop.options.Kicked)
 		e.loop.flush()
+		e.loop.wake.Wait(e.loop.events, false)
 		return gnet.None
 	}
-	return e.during(c, c.traffic)
+	action := e.during(c, c.traffic)
+	if action == gnet.None {
+		e.loop.wake.Wait(e.loop.events, false)
+	}
+	return action
 }
 
 // during runs a connection's own event, and closes it when the event has.

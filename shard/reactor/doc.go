@@ -16,5 +16,5 @@
 // thread takes about 100 µs to come back. How long it spins adapts to whether
 // spinning has paid, and its bound depends on how many processors there are: a
 // spinning shard on a machine of two takes one of them from the reactor that it
-// waits for.
+// waits for. While it is parked, others may take its turns: inline.go.
 package reactor

@@ -2,6 +2,7 @@ package reactor
 
 import (
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,11 +50,18 @@ type Loop struct {
 	id      core.ShardID
 	machine *shard.Machine
 	driver  core.DiskDriver
+	disk    *diskQueue
 	waker   waker
 	workers *Workers
 	memory  []*arena.Local // the shard's own
+	yield   ring.Yielder
 	clock   core.Clock
-	spin    spinner
+	spin    ring.Spinner
+
+	// owner is held by who takes turns: the shard's thread, unless that is parked.
+	owner   sync.Mutex
+	parked  atomic.Bool
+	wakesAt int64 // monotonic, the end of the park
 
 	spinLimit atomic.Int64 // the bound of spins; benchmarks change it
 	workedAt  int64        // monotonic, of the last turn with work
@@ -75,103 +83,6 @@ type Loop struct {
 	snapshotted int64
 	urgent      atomic.Bool // and cannot do with one that is less than snapshotEvery old
 	busy        int64       // nanoseconds
-}
-
-// outlet is the machine's way out. Answers are staged and shown to each reactor
-// once per turn, with one kick.
-type outlet struct {
-	links    []*mail.Link
-	answered []bool // by reactor: staged and not shown
-	messages []*ring.SPSC[mail.Message]
-	wakers   []waker // of the shards
-	posted   []bool  // by shard
-	// intercept takes messages instead of the rings; nil outside of simulations
-	intercept func(mail.Message)
-
-	// Of a node of a cluster.
-	node   core.NodeID
-	shard  core.ShardID
-	nodes  *mail.Nodes
-	peers  *peerLinks
-	beyond bool // messages for other nodes are staged
-	views  *mail.Views
-}
-
-func newOutlet(links []*mail.Link, messages []*ring.SPSC[mail.Message], wakers []waker,
-	views *mail.Views) *outlet {
-	return &outlet{links: links, answered: make([]bool, len(links)), messages: messages,
-		wakers: wakers,
-		posted: make([]bool, len(messages)), views: views}
-}
-
-// Answer stages an answer for a reactor.
-func (o *outlet) Answer(reactor int, a *mail.Answer) bool {
-	if !o.links[reactor].Answers.Stage(*a) {
-		o.flushAnswers() // what was staged before must be seen, or room never comes
-		return false
-	}
-	o.answered[reactor] = true
-	return true
-}
-
-// Message stages a message for another shard.
-func (o *outlet) Message(m *mail.Message) bool {
-	if o.nodes != nil && m.To.Node != o.node {
-		return o.leave(m)
-	}
-	if o.intercept != nil {
-		o.intercept(*m)
-		return true
-	}
-	to := m.To.Shard
-	if !o.messages[to].Stage(*m) {
-		return false
-	}
-	o.posted[to] = true
-	return true
-}
-
-// leave stages a message for another node. What it says is copied: the shard may need the memory
-// before the message is sent.
-func (o *outlet) leave(m *mail.Message) bool {
-	body := m.AppendBody(make([]byte, 0, 64+len(m.Body)+len(m.Batch)+len(m.Group)))
-	staged := o.nodes.Shards[o.shard].Out.Stage(mail.Message{Kind: m.Kind, From: m.From, To: m.To,
-		Body: body})
-	o.beyond = o.beyond || staged
-	return staged
-}
-
-// Publish shows a new view to all reactors.
-func (o *outlet) Publish(v core.View) { o.views.Publish(v) }
-
-func (o *outlet) flushAnswers() {
-	for i, staged := range o.answered {
-		if staged {
-			o.answered[i] = false
-			o.links[i].Answers.Publish()
-			o.links[i].Reactor.Kick()
-		}
-	}
-}
-
-func (o *outlet) flush() {
-	o.flushAnswers()
-	for i, staged := range o.posted {
-		if staged {
-			o.posted[i] = false
-			o.messages[i].Publish()
-			o.wakers[i].Kick()
-		}
-	}
-}
-
-// flushNodes shows what is staged for other nodes, with one kick.
-func (o *outlet) flushNodes() {
-	if o.peers != nil && (o.peers.flush() || o.beyond) {
-		o.beyond = false
-		o.nodes.Shards[o.shard].Out.Publish()
-		o.nodes.Kicker.Kick()
-	}
 }
 
 // run takes turns until the shard has stopped. An error is fatal for the process.
@@ -231,14 +142,7 @@ func (l *Loop) turn() (worked bool, err error) {
 			worked = true
 		}
 	}
-	for n := len(l.completions); n == len(l.completions); {
-		n = l.driver.Reap(l.completions[:])
-		for i, op := range l.completions[:n] {
-			l.completions[i] = nil
-			m.Complete(op)
-		}
-		worked = worked || n > 0
-	}
+	worked = !l.disk.inline && l.reap() || worked
 	if worked {
 		l.workedAt = l.clock.Monotonic()
 	}
@@ -251,12 +155,29 @@ func (l *Loop) turn() (worked bool, err error) {
 		return worked, fmt.Errorf("shard %d: %w", l.id, err)
 	}
 	l.out.flushNodes() // first, so that the disks of all replicas work at the same time
+	l.out.flush()      // and no answer waits for a system call
+	l.publishSnapshot()
+	if l.disk.inline {
+		return worked, nil
+	}
 	if err := l.driver.Flush(); err != nil {
 		return worked, fmt.Errorf("shard %d: hand operations to the disk: %w", l.id, err)
 	}
-	l.out.flush()
-	l.publishSnapshot()
 	return worked, nil
+}
+
+// reap gives the machine the operations that have ended, and says whether there were any.
+func (l *Loop) reap() (found bool) {
+	for n := len(l.completions); n == len(l.completions); {
+		n = l.driver.Reap(l.completions[:])
+		l.disk.pass()
+		for i, op := range l.completions[:n] {
+			l.completions[i] = nil
+			l.machine.Complete(op)
+		}
+		found = found || n > 0
+	}
+	return found
 }
 
 // receive takes requests of one reactor, where they lie: each is a few cache lines
@@ -315,29 +236,14 @@ func (l *Loop) waiting() bool {
 
 // rest spins for a while and then parks, until there may be work.
 func (l *Loop) rest() error {
-	l.spin.limit = l.spinLimit.Load()
-	if l.spin.current > 0 {
-		start := l.clock.Monotonic()
-		for {
-			if l.waiting() {
-				l.spin.paid()
-				return nil
-			}
-			if l.driver.Pending() > 0 {
-				if n := l.driver.Reap(l.completions[:]); n > 0 {
-					for i, op := range l.completions[:n] {
-						l.completions[i] = nil
-						l.machine.Complete(op)
-					}
-					l.spin.paid()
-					return nil
-				}
-			}
-			if l.clock.Monotonic()-start > l.spin.current {
-				break
-			}
+	l.spin.Limit = time.Duration(l.spinLimit.Load())
+	start := l.clock.Monotonic()
+	now := start
+	for ; now-start < int64(l.spin.Time()); now = l.clock.Monotonic() {
+		if l.waiting() || l.driver.Pending() > 0 && l.reap() {
+			l.spin.Paid()
+			return nil
 		}
-		l.spin.vain()
 	}
 	timeout := l.sleep()
 	if timeout == 0 {
@@ -348,12 +254,29 @@ func (l *Loop) rest() error {
 	if l.waiting() {
 		return nil
 	}
-	start := l.clock.Monotonic()
-	if err := l.driver.Park(timeout); err != nil {
+	l.lend(now + timeout)
+	l.yield.Idle(now)
+	err := l.driver.Park(timeout)
+	l.reclaim()
+	if err != nil {
 		return fmt.Errorf("shard %d: park: %w", l.id, err)
 	}
-	l.spin.parked(l.clock.Monotonic() - start)
+	l.spin.Parked(time.Duration(l.clock.Monotonic() - start))
 	return nil
+}
+
+// lend lets other threads take turns while the shard's is parked, at most until a time.
+func (l *Loop) lend(until int64) {
+	l.wakesAt = until
+	l.owner.Unlock()
+	l.parked.Store(true)
+}
+
+// reclaim ends that, behind the turn that is under way.
+func (l *Loop) reclaim() {
+	l.parked.Store(false)
+	l.owner.Lock()
+	l.disk.pass()
 }
 
 // sleep is how long an idle loop may sleep.

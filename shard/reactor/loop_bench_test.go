@@ -18,7 +18,7 @@ import (
 // many per second with a window, and how long one takes alone, for several
 // bounds of the spin.
 func BenchmarkLoop(b *testing.B) {
-	for _, spin := range []time.Duration{0, spinShort, 50 * time.Microsecond, spinLong} {
+	for _, spin := range []time.Duration{0, 50 * time.Microsecond, spinLong} {
 		for _, window := range []int{1, 16, 512} {
 			b.Run(fmt.Sprintf("spin=%v/window=%d", spin, window), func(b *testing.B) {
 				folder, err := disk.Open(b.TempDir(), core.DiskAuto)

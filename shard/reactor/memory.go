@@ -10,6 +10,7 @@ type budget struct {
 	reads  int64 // another, for reads alone: what they have when tails hold all of local
 	cache  int64 // part of local that keeps written frames for readers
 	hold   int64 // what a machine lets batches and answers hold
+	burst  int64 // what none topics may hold beyond the cache, in ingest and local
 
 	// Of a node of a cluster.
 	links  int64  // arena of one shard, for batches of other nodes until its next turn
@@ -22,6 +23,9 @@ const (
 
 	// localMin holds the journal groups in flight, a largest tail slab and a few reads.
 	localMin = 8 * core.SlabClassBytesMax
+
+	// burstAbove is what memory.limit keeps from bursts: a small broker's heap needs it.
+	burstAbove = 1 << 30
 
 	// readsMin holds a largest answer that is read while one is sent.
 	readsMin = 2 * core.SlabClassBytesMax
@@ -46,7 +50,7 @@ func ingestLeast(c *core.Config, pairs int64) int64 {
 	return max(slab+core.SlabClassBytesMax, min(2*slab, int64(c.Memory.Limit)/2/pairs))
 }
 
-// share divides: an eighth of the limit for batches on their way in, the tail
+// share divides: a quarter of the limit for batches on their way in, the tail
 // cache as configured, and an eighth for reads and journal groups.
 //
 // A quarter of that eighth is for reads alone. The tails of a busy producer take
@@ -61,7 +65,7 @@ func share(c *core.Config) budget {
 	shards, pairs := int64(c.Broker.Shards), int64(c.Broker.Shards)*int64(c.Broker.Reactors)
 	limit := int64(c.Memory.Limit)
 	b := budget{
-		ingest: max(ingestLeast(c, pairs), limit/8/pairs),
+		ingest: max(ingestLeast(c, pairs), limit/4/pairs),
 		hold:   max(localMin, limit/4/shards),
 	}
 	b.cache = min(int64(c.Storage.TailCache)/shards, b.ingest*int64(c.Broker.Reactors)/2)
@@ -70,6 +74,11 @@ func share(c *core.Config) budget {
 	if c.Cluster.Enabled() { // a sixteenth, for two nodes that send at once
 		b.links = max(2*creditMin, limit/16/shards)
 		b.credit = uint32(min(b.links/2, creditMax))
+	} else { // most for large batches, which also use what the cache leaves of ingest
+		part := max(0, limit-burstAbove) / 16
+		b.ingest += 4 * part / pairs
+		b.local += part / shards
+		b.burst = 6 * part / shards
 	}
 	return b
 }

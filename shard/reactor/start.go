@@ -135,6 +135,7 @@ func (n *Node) openFolder(random io.Reader) error {
 // wire makes the rings and arenas between all threads; the wakers are there.
 func (n *Node) wire() error {
 	shards, reactors := n.options.Config.Broker.Shards, n.options.Config.Broker.Reactors
+	n.loops = make([]*Loop, shards)
 	for range reactors {
 		links := make([]*mail.Link, shards)
 		for i := range links {
@@ -146,8 +147,9 @@ func (n *Node) wire() error {
 			links[i] = &mail.Link{
 				Requests: ring.NewSPSC[mail.Request](n.slots.requests),
 				Answers:  ring.NewSPSC[mail.Answer](n.slots.answers),
-				Shard:    n.wakers[i], Arena: memory,
+				Arena:    memory,
 			}
+			links[i].Shard = inlineKicker{n.wakers[i], &n.loops[i], links[i].Requests}
 		}
 		n.Links = append(n.Links, links)
 	}
@@ -174,8 +176,9 @@ func (n *Node) wire() error {
 				Sent:     mail.NewPackets(n.slots.messages),
 				Received: mail.NewPackets(n.slots.messages),
 				Arena:    memory,
-				Shard:    n.wakers[i],
 			})
+			link := &n.nodes.Shards[i]
+			link.Shard = inlineKicker{n.wakers[i], &n.loops[i], link.Received}
 		}
 	}
 	return nil
@@ -185,7 +188,6 @@ func (n *Node) wire() error {
 // recovers the metadata, all open their partitions, all serve.
 func (n *Node) launch() error {
 	shards := n.options.Config.Broker.Shards
-	n.loops = make([]*Loop, shards)
 	steps := newSteps(shards)
 	for i := range shards {
 		n.threads.Add(1)

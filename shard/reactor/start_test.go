@@ -549,26 +549,6 @@ func (w *countingWaker) Announce() {}
 func (w *countingWaker) Retract()  {}
 func (w *countingWaker) FD() int   { return -1 }
 
-func TestSpinnerAdapts(t *testing.T) {
-	s := newSpinner(spinLong)
-	for range 20 {
-		s.vain()
-	}
-	if s.current != 0 {
-		t.Errorf("still spins %d ns on an idle shard", s.current)
-	}
-	s.parked(int64(time.Second))
-	if s.current != 0 {
-		t.Error("a long park is no reason to spin")
-	}
-	for range 20 {
-		s.parked(int64(spinLong) / 2)
-	}
-	if s.current != int64(spinLong) {
-		t.Errorf("spins %d ns although parks are short", s.current)
-	}
-}
-
 // The tail cache keeps slabs of the arena that batches come in through. One slab
 // pins its whole block of memory to one size, so that few of them can keep every
 // batch of another size out: the shard has to give some up when it is told.
@@ -577,15 +557,15 @@ func TestStarvedReactorIsRelieved(t *testing.T) {
 	r := reactors[0]
 	partition := r.create("t", 1).Partitions[0].ID
 	link := node.Links[0][0]
-	const large, small = 512 << 10, 128 << 10
+	const large, small = 256 << 10, 128 << 10
 	var slabs []*core.Slab
 	for slab := link.Arena.Get(large); slab != nil; slab = link.Arena.Get(large) {
 		slabs = append(slabs, slab)
 	}
 	var sent []uint64
 	for i, slab := range slabs {
-		if i%4 == 0 { // one of each block
-			sent = append(sent, r.produceIn(partition, strings.Repeat("x", 300<<10), slab))
+		if i%8 == 0 { // one of each block
+			sent = append(sent, r.produceIn(partition, strings.Repeat("x", 150<<10), slab))
 		} else {
 			link.Arena.Discard(slab)
 		}

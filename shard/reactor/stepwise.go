@@ -31,6 +31,10 @@ type StepOptions struct {
 	Credit                                  uint32 // of a link
 	// Unspoiled saves the time for overwriting memory that is given back.
 	Unspoiled bool
+	// Inline lets who kicks a sleeping shard take its turn, as in a node with threads.
+	Inline bool
+	// BurstBytes is what none topics may hold beyond the cache.
+	BurstBytes int64
 }
 
 // Stepwise is a node without threads: the caller gives each shard its turns and
@@ -39,6 +43,7 @@ type StepOptions struct {
 type Stepwise struct {
 	*Node
 	unspoiled bool
+	inline    bool
 }
 
 // StartStepwise recovers the data folder as Start does and begins to serve; the
@@ -49,6 +54,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 		cmp.Or(o.AnswerSlots, n.slots.answers), cmp.Or(o.MessageSlots, n.slots.messages)}
 	n.budget = budget{
 		ingest: cmp.Or(o.IngestBytes, n.budget.ingest), local: cmp.Or(o.LocalBytes, n.budget.local),
+		burst: cmp.Or(o.BurstBytes, n.budget.burst),
 		reads: n.budget.reads, links: n.budget.links, credit: cmp.Or(o.Credit, n.budget.credit),
 		cache: cmp.Or(o.CacheBytes, n.budget.cache), hold: cmp.Or(o.HoldBytes, n.budget.hold),
 	}
@@ -61,7 +67,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 		return nil, err
 	}
 	shards := o.Config.Broker.Shards
-	s := &Stepwise{n, o.Unspoiled}
+	s := &Stepwise{n, o.Unspoiled, o.Inline}
 	n.intercept = o.Intercept
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
@@ -84,7 +90,6 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 // bringUp is what the threads of a node do together, one after the other.
 func (s *Stepwise) bringUp() error {
 	n := s.Node
-	n.loops = make([]*Loop, len(n.wakers))
 	for i := range n.loops {
 		loop, err := n.open(core.ShardID(i))
 		if err != nil {
@@ -138,6 +143,9 @@ func (s *Stepwise) Ready() bool {
 // disk ends before. An error is fatal for the process.
 func (s *Stepwise) Turn(id core.ShardID) (sleep int64, ended bool, err error) {
 	l := s.loops[id]
+	if l.parked.Load() {
+		l.reclaim()
+	}
 	l.waker.Retract()
 	idle, ended, err := l.step()
 	if err != nil {
@@ -151,6 +159,8 @@ func (s *Stepwise) Turn(id core.ShardID) (sleep int64, ended bool, err error) {
 		if l.waiting() {
 			l.waker.Retract()
 			sleep = 0
+		} else if s.inline {
+			l.lend(l.clock.Monotonic() + sleep)
 		}
 	}
 	return sleep, false, nil
@@ -167,6 +177,9 @@ func (s *Stepwise) Deliver(m mail.Message) bool {
 
 // Jobs is how many jobs wait for RunJob.
 func (s *Stepwise) Jobs() int { return len(s.pool.queue) }
+
+// JobsOut is how many jobs of a shard have not come back to it.
+func (s *Stepwise) JobsOut(shard int) int { return s.loops[shard].workers.taken }
 
 // RunJob does the oldest job that was submitted.
 func (s *Stepwise) RunJob() bool {

@@ -77,8 +77,9 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	n.locals = append(n.locals, memory, reads)
 	n.mu.Unlock()
 	workers := n.pool.Workers(n.wakers[id])
+	disk := &diskQueue{driver: driver}
 	store, err := segment.OpenStore(n.folder, id, segment.Ports{
-		Disk: driver, FS: n.options.Disks.FS(), Clock: n.options.Clock, Workers: workers,
+		Disk: disk, FS: n.options.Disks.FS(), Clock: n.options.Clock, Workers: workers,
 		Slabs: memory, ReadSlabs: reads, Log: n.options.Log, Replicas: replica.Solo{},
 	}, n.storeOptions())
 	if err != nil {
@@ -108,13 +109,12 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	}
 	m := shard.New(ports, n.machineOptions(id))
 	loop := &Loop{
-		id: id, machine: m, driver: driver, waker: n.wakers[id], workers: workers,
+		id: id, machine: m, driver: driver, disk: disk, waker: n.wakers[id], workers: workers,
 		memory: []*arena.Local{memory, reads}, clock: n.options.Clock,
 		links: links, messages: in, out: out,
 	}
-	spin := spinMax(runtime.NumCPU(), shards+reactors)
-	loop.spin = newSpinner(spin)
-	loop.spinLimit.Store(int64(spin))
+	loop.owner.Lock()
+	loop.spinLimit.Store(int64(spinMax(runtime.NumCPU(), shards+reactors)))
 	if core.ShardOf(core.MetadataPartition, shards) == id {
 		n.progress(Progress{Shard: id, Stage: "metadata"})
 		if err := m.OpenMetadata(); err != nil {
@@ -144,7 +144,11 @@ func (n *Node) storeOptions() segment.Options {
 		Together: n.together, RetainNanos: int64(storage.RetentionInterval),
 		CompactNanos:   int64(storage.CompactionInterval),
 		ClockJumpNanos: int64(storage.ClockJumpMax),
-		BootID:         n.options.BootID,
+		LingerNanos:    parkBusyMax,
+		BurstBytes:     n.budget.burst,
+		BurstNanos: int64(min(n.options.Config.Durability.BurstTime,
+			n.options.Config.Broker.ShutdownTimeout/4)),
+		BootID: n.options.BootID,
 	}
 }
 

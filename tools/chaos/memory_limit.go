@@ -33,7 +33,7 @@ func lackMemoryLimit(s *stage) error { return lackLauncher(s) }
 
 func playMemoryLimit(ctx context.Context, s *stage) error {
 	b := newBroker(s, fmt.Sprintf("memory.limit=%dMiB", memoryBytes>>20),
-		"network.slow-reader-timeout=5s")
+		"network.slow-reader-timeout=5s", "producer.overload=reject")
 	group, err := newMemoryGroup(memoryBytes + memorySlack)
 	if err != nil {
 		s.say("no control group bounds the broker, so only its own account does: %v", err)

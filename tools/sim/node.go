@@ -101,6 +101,9 @@ func (n *node) start() {
 	n.reactorDue, n.kicked, n.jobDue = make([]int64, reactors), make([]bool, reactors), false
 	w.note("start", int64(n.id), int64(n.life), int64(shards), int64(reactors))
 	life := n.life
+	if w.seed%3 == 0 {
+		n.config.Producer.Overload = core.OverloadReject
+	}
 	options := reactor.StepOptions{
 		Options: reactor.Options{Config: &n.config, Disks: disks{n}, Clock: n, Log: n.log()},
 		Random:  w.source(), Kicked: func(id core.ShardID) {
@@ -113,6 +116,7 @@ func (n *node) start() {
 		JobsMax:     p.jobsMax,
 		IngestBytes: p.ingestBytes, LocalBytes: p.localBytes, HoldBytes: p.holdBytes,
 		CacheBytes: p.cacheBytes, Unspoiled: p.light,
+		Inline: w.seed%2 == 1, BurstBytes: int64(w.seed%5) << 19,
 	}
 	n.join(&options)
 	step, err := reactor.StartStepwise(options)
@@ -124,7 +128,7 @@ func (n *node) start() {
 	n.step = step
 	for i, links := range step.Links {
 		for _, link := range links {
-			link.Reactor = &kicker{n, life, i}
+			link.Reactor, link.Shard = &kicker{n, life, i}, shardKicker{n, link.Shard}
 		}
 	}
 	for i := range n.shardDue {
@@ -149,6 +153,18 @@ func (n *node) startFailed(err error) {
 		return
 	}
 	n.restart(w.between(10e6, 100e6))
+}
+
+// shardKicker looks at what a kick has done: it may take the shard's turn itself.
+type shardKicker struct {
+	node  *node
+	shard mail.Kicker
+}
+
+func (k shardKicker) Kick() {
+	k.shard.Kick()
+	k.node.work()
+	k.node.watchView()
 }
 
 // turnAt has a shard take its turn at a time, or before when it is due earlier.

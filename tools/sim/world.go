@@ -205,7 +205,7 @@ func (w *world) tookProducerID(id int64) {
 // stoppedClean looks at what a node that has stopped still holds. An answer may be on
 // its way: an answer that came after the connections were closed, or one given back
 // when its shard took no more. A read that was under way keeps what it may have found,
-// and dead letters that a worker was making what was read for them.
+// and dead letters and leases that a worker was making what was read for them.
 func (w *world) stoppedClean(n *node) {
 	if w.cluster != nil && !w.cluster.calm {
 		return // a leader without a majority stops with what it could not commit
@@ -213,7 +213,7 @@ func (w *world) stoppedClean(n *node) {
 	for i, s := range n.step.Snapshots() {
 		under := n.answersUnderWay(i)
 		making := (w.queues != nil || w.cluster != nil) &&
-			(s.MemoryAnswers-under)%core.AnswerChunkBytesMax == 0
+			((s.MemoryAnswers-under)%core.AnswerChunkBytesMax == 0 || n.step.JobsOut(i) > 0)
 		if s.MemoryPending != 0 || s.MemoryAnswers != under && s.Store.ReadsUnderWay == 0 &&
 			!making {
 			w.fail("shard %d of %v holds %d bytes of batches and %d of answers after its stop, %d of them are in a ring",

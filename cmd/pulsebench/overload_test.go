@@ -1,0 +1,19 @@
+package main
+
+import "testing"
+
+// Clients that keep to their windows are delayed by a broker with little memory, never refused.
+func TestFullSpeedIsNotRefused(t *testing.T) {
+	broker := startBroker(t, "--set", "producer.partition-max=2MiB")
+	for _, level := range []string{"none", "batch", "sync"} {
+		code, stdout, stderr := call(t, "produce", "--brokers", broker.Address, "--topic", level,
+			"--durability", level, "--partitions", "1", "--connections", "8", "--in-flight", "64",
+			"--record-size", "26KB", "--batch-records", "10", "--records", "5000", "--json", "-")
+		if code != exitOK {
+			t.Fatalf("%s: exit code %d: %s", level, code, stderr)
+		}
+		if o := resultOf(t, stdout); o.Errors != 0 || o.Records != 5000 {
+			t.Errorf("%s: %d requests were refused, %d records stored", level, o.Errors, o.Records)
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package reactor
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// outlet is the machine's way out. Answers are staged and shown to each reactor
+// once per turn, with one kick.
+type outlet struct {
+	links    []*mail.Link
+	answered []bool // by reactor: staged and not shown
+	messages []*ring.SPSC[mail.Message]
+	wakers   []waker // of the shards
+	posted   []bool  // by shard
+	// intercept takes messages instead of the rings; nil outside of simulations
+	intercept func(mail.Message)
+
+	// Of a node of a cluster.
+	node   core.NodeID
+	shard  core.ShardID
+	nodes  *mail.Nodes
+	peers  *peerLinks
+	beyond bool // messages for other nodes are staged
+	views  *mail.Views
+}
+
+func newOutlet(links []*mail.Link, messages []*ring.SPSC[mail.Message], wakers []waker,
+	views *mail.Views) *outlet {
+	return &outlet{links: links, answered: make([]bool, len(links)), messages: messages,
+		wakers: wakers,
+		posted: make([]bool, len(messages)), views: views}
+}
+
+// Answer stages an answer for a reactor.
+func (o *outlet) Answer(reactor int, a *mail.Answer) bool {
+	if !o.links[reactor].Answers.Stage(*a) {
+		o.flushAnswers() // what was staged before must be seen, or room never comes
+		return false
+	}
+	o.answered[reactor] = true
+	return true
+}
+
+// Message stages a message for another shard.
+func (o *outlet) Message(m *mail.Message) bool {
+	if o.nodes != nil && m.To.Node != o.node {
+		return o.leave(m)
+	}
+	if o.intercept != nil {
+		o.intercept(*m)
+		return true
+	}
+	to := m.To.Shard
+	if !o.messages[to].Stage(*m) {
+		return false
+	}
+	o.posted[to] = true
+	return true
+}
+
+// leave stages a message for another node. What it says is copied: the shard may need the memory
+// before the message is sent.
+func (o *outlet) leave(m *mail.Message) bool {
+	body := m.AppendBody(make([]byte, 0, 64+len(m.Body)+len(m.Batch)+len(m.Group)))
+	staged := o.nodes.Shards[o.shard].Out.Stage(mail.Message{Kind: m.Kind, From: m.From, To: m.To,
+		Body: body})
+	o.beyond = o.beyond || staged
+	return staged
+}
+
+// Publish shows a new view to all reactors.
+func (o *outlet) Publish(v core.View) { o.views.Publish(v) }
+
+func (o *outlet) flushAnswers() {
+	for i, staged := range o.answered {
+		if staged {
+			o.answered[i] = false
+			o.links[i].Answers.Publish()
+			o.links[i].Reactor.Kick()
+		}
+	}
+}
+
+func (o *outlet) flush() {
+	o.flushAnswers()
+	for i, staged := range o.posted {
+		if staged {
+			o.posted[i] = false
+			o.messages[i].Publish()
+			o.wakers[i].Kick()
+		}
+	}
+}
+
+// flushNodes shows what is staged for other nodes, with one kick.
+func (o *outlet) flushNodes() {
+	if o.peers != nil && (o.peers.flush() || o.beyond) {
+		o.beyond = false
+		o.nodes.Shards[o.shard].Out.Publish()
+		o.nodes.Kicker.Kick()
+	}
+}
