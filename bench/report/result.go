@@ -14,7 +14,9 @@ type Workload struct {
 	Client     string `json:"client"`  // raw or sdk
 	Topic      string `json:"topic"`
 	Partitions int    `json:"partitions"`
-	Durability string `json:"durability"` // the topic's setting
+	Replicas   int    `json:"replicas"`
+	CountOnly  bool   `json:"count_only,omitempty"` // nothing was read back
+	Durability string `json:"durability"`           // the topic's setting
 	// the lowest that an acknowledgement named; empty when none did
 	Reached      string  `json:"durability_reached"`
 	Acks         string  `json:"acks,omitempty"`      // of what was sent
@@ -53,13 +55,21 @@ type Result struct {
 	// read, and of no run of this program
 	ForeignRecords int64   `json:"foreign_records"`
 	Seconds        float64 `json:"seconds"`
+	Usage
+	ReadBack    *ReadBack   `json:"read_back,omitempty"`
+	Workload    Workload    `json:"workload"`
+	Environment Environment `json:"environment"`
+}
+
+// Usage is what is observed while the measured part of a run goes on.
+type Usage struct {
 	// processor time that pulsebench itself took meanwhile
 	CPUSeconds float64 `json:"cpu_seconds"`
 	// the same of the broker, where it could be read
-	BrokerCPUSeconds float64     `json:"broker_cpu_seconds,omitempty"`
-	ReadBack         *ReadBack   `json:"read_back,omitempty"`
-	Workload         Workload    `json:"workload"`
-	Environment      Environment `json:"environment"`
+	BrokerCPUSeconds float64    `json:"broker_cpu_seconds,omitempty"`
+	ResidentPeak     int64      `json:"resident_peak_bytes"` // of pulsebench itself
+	BrokerResources  *Resources `json:"broker_resources,omitempty"`
+	Timeline         Timeline   `json:"records_by_second,omitempty"`
 }
 
 // ReadBack is how fast the log was read to verify it.

@@ -33,6 +33,10 @@ func (r *Result) WriteTable(w io.Writer) error {
 		row("", "%.2f s of the broker, %.0f %% of a core", r.BrokerCPUSeconds,
 			100*r.BrokerCPUSeconds/max(r.Seconds, 1e-9))
 	}
+	r.resourceRows(row)
+	if len(r.Timeline) > 1 {
+		row("second by second", "%s", r.Timeline.summary())
+	}
 	r.latencyRow(row, load.LatencyOf, r.Latency)
 	if r.ProduceLatency != nil {
 		r.latencyRow(row, "from the time a batch was due to its acknowledgement", r.ProduceLatency)
@@ -42,7 +46,12 @@ func (r *Result) WriteTable(w io.Writer) error {
 			grouped(r.ReadBack.Records), r.ReadBack.Seconds,
 			grouped(int64(r.ReadBack.RecordsPerSecond)), r.ReadBack.MegabytesPerSecond)
 	}
-	row("verified", "%s", r.Verified)
+	if load.CountOnly {
+		row("counted", "%d too few, %d too many by the offsets; nothing was read back",
+			r.Verified.Lost, r.Verified.Duplicated)
+	} else {
+		row("verified", "%s", r.Verified)
+	}
 	for _, place := range r.Damages {
 		row("", "%s", place)
 	}
@@ -88,6 +97,26 @@ func (r *Result) WriteTable(w io.Writer) error {
 // JSON has all of them.
 var settingsShown = []string{"broker.shards", "broker.reactors", "memory.limit",
 	"storage.journal-size", "storage.tail-cache", "storage.disk"}
+
+func (r *Result) resourceRows(row func(string, string, ...any)) {
+	size := func(n int64) string { return bytesText(float64(n)) }
+	rate := func(n int64) float64 { return float64(n) / 1e6 / max(r.Seconds, 1e-9) }
+	row("resident", "%s of pulsebench itself at most", size(r.ResidentPeak))
+	lag := ""
+	if b := r.BrokerResources; b == nil {
+		row("", "the broker's memory, network and disk are read at the port that --admin names")
+	} else {
+		row("", "%s of the broker at the end", size(b.Resident))
+		row("network", "%.1f MB/s to the broker, %.1f MB/s from it", rate(b.NetworkReceived),
+			rate(b.NetworkSent))
+		row("disk", "%.1f MB/s written, %.1f MB/s read; %s not durable at the end",
+			rate(b.DiskWritten), rate(b.DiskRead), size(b.AtRisk))
+		if r.Workload.Replicas > 1 {
+			lag = fmt.Sprintf("; the broker's followers lack %s at the end", size(b.ReplicationLag))
+		}
+	}
+	row("replicas", "%d of each partition%s", r.Workload.Replicas, lag)
+}
 
 func (r *Result) latencyRow(row func(string, string, ...any), of string, l *Latency) {
 	if l == nil {

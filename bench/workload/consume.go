@@ -52,8 +52,7 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 		return nil, nil, err
 	}
 	defer reading.Close()
-	start := w.Clock()
-	if err := r.watch("consuming", reading.Tallies(),
+	if err := r.watch(ctx, "consuming", reading.Tallies(),
 		func() error { return runFor(ctx, reading, w.ReadDuration) }); err != nil {
 		return nil, nil, err
 	}
@@ -72,8 +71,8 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 	if filled {
 		bytes = read.Records.Load() * int64(w.RecordBytes)
 	}
-	result.SetRates(read.Records.Load(), bytes, took(read, start))
-	result.CPUSeconds, result.BrokerCPUSeconds = r.busy.Seconds(), r.serverBusy.Seconds()
+	result.SetRates(read.Records.Load(), bytes, took(read, r.began))
+	result.Usage = r.usage
 	result.Latency = report.LatencyOf(read.Latency)
 	result.Workload.LatencyOf = "from FETCH to the end of its answer"
 	if w.Rate > 0 {
@@ -94,13 +93,6 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 	return result, read.Latency, nil
 }
 
-const (
-	// shownWait is how long a broker may take to show what it has acknowledged, and shownCheck how
-	// often it is asked.
-	shownWait  = 5 * time.Second
-	shownCheck = 10 * time.Millisecond
-)
-
 // fillTopic produces what is to be read, and returns where the logs end then.
 func (r *Run) fillTopic(ctx context.Context, result *report.Result) ([]int64, error) {
 	if r.Records == 0 {
@@ -115,15 +107,7 @@ func (r *Run) fillTopic(ctx context.Context, result *report.Result) ([]int64, er
 		return nil, fmt.Errorf("fill topic %q: %w", r.topic.Name, err)
 	}
 	r.sent(result, sent)
-	// At durability none the log ends, for readers, behind what has been written; the rest follows
-	// soon.
-	for deadline := time.Now().Add(shownWait); ; {
-		to, err := r.topic.Offsets(ctx, core.Version, proto.OffsetKindLatest)
-		if err != nil || between(r.from, to) >= sent.Records.Load() || time.Now().After(deadline) {
-			return to, err
-		}
-		time.Sleep(shownCheck)
-	}
+	return r.awaitEnds(ctx, sent.Records.Load())
 }
 
 // openWhole connects what reads the topic up to an offset of each partition.
@@ -170,14 +154,6 @@ func runFor(ctx context.Context, r load.Runner, duration time.Duration) error {
 		return err
 	}
 	return nil
-}
-
-// between is how many offsets lie between two places in every partition.
-func between(from, to []int64) (n int64) {
-	for p := range from {
-		n += max(to[p]-from[p], 0)
-	}
-	return n
 }
 
 // shorten moves the ends so that about as many records are left, from each partition as many as it

@@ -26,7 +26,7 @@ func (r *Run) EndToEnd(ctx context.Context) (*report.Result, *hdrhistogram.Histo
 		return nil, nil, err
 	}
 	defer reading.Close()
-	if err := r.watch("end to end", reading.Tallies(),
+	if err := r.watch(ctx, "end to end", reading.Tallies(),
 		func() error { return load.EndToEnd(ctx, sending, reading, r.ledger) }); err != nil {
 		return nil, nil, fmt.Errorf("%d records were acknowledged: %w", r.ledger.Acked(), err)
 	}
@@ -41,7 +41,7 @@ func (r *Run) EndToEnd(ctx context.Context) (*report.Result, *hdrhistogram.Histo
 	}
 	result.SetRates(read.Records.Load(), read.Records.Load()*int64(w.RecordBytes),
 		took(read, sending.Start()))
-	result.CPUSeconds, result.BrokerCPUSeconds = r.busy.Seconds(), r.serverBusy.Seconds()
+	result.Usage = r.usage
 	result.Latency = report.LatencyOf(read.EndToEnd)
 	result.Workload.LatencyOf = "from the time a batch was due to be sent until it was read"
 	if w.SDK {

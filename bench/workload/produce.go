@@ -22,8 +22,17 @@ func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histog
 	}
 	result := r.result("produce")
 	r.sent(result, sent)
-	result.CPUSeconds, result.BrokerCPUSeconds = r.busy.Seconds(), r.serverBusy.Seconds()
-	if !w.Blind {
+	result.Usage = r.usage
+	if w.CountOnly {
+		to, err := r.awaitEnds(ctx, sent.Records.Load())
+		if err != nil {
+			return nil, nil, err
+		}
+		excess := between(r.from, to) - sent.Records.Load()
+		result.Verified.Lost = uint64(max(-excess, 0))
+		result.Verified.Duplicated = uint64(max(excess, 0))
+		result.Workload.CountOnly = true
+	} else if !w.Blind {
 		read, readTook, err := r.readBack(ctx)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%d records were acknowledged; reading them back: %w",
@@ -53,7 +62,7 @@ func (r *Run) send(ctx context.Context) (*load.Tally, time.Duration, error) {
 		return nil, 0, err
 	}
 	defer sending.Close()
-	if err := r.watch("producing", sending.Tallies(),
+	if err := r.watch(ctx, "producing", sending.Tallies(),
 		func() error { return sending.Run(ctx) }); err != nil {
 		return nil, 0, err
 	}
@@ -64,15 +73,14 @@ func (r *Run) send(ctx context.Context) (*load.Tally, time.Duration, error) {
 // readBack reads what the run has written.
 func (r *Run) readBack(ctx context.Context) (*load.Tally, time.Duration, error) {
 	var tally *load.Tally
-	start := r.Clock()
-	err := r.watch("reading back", nil, func() (err error) {
+	err := r.watch(ctx, "reading back", nil, func() (err error) {
 		tally, err = load.ReadBack(ctx, r.readingSpec(), r.ledger)
 		return err
 	})
 	if err != nil {
 		return nil, 0, err
 	}
-	return tally, took(tally, start), nil
+	return tally, took(tally, r.began), nil
 }
 
 // took is the time from a start to the last good answer; 0 when there was none.

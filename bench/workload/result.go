@@ -16,7 +16,7 @@ func (r *Run) result(command string) *report.Result {
 	result.Workload = report.Workload{
 		Command: command, Client: "raw", Topic: r.topic.Name, Partitions: len(r.topic.Partitions),
 		Durability: r.topic.Config(proto.TopicConfigDurability), RecordBytes: r.RecordBytes,
-		Compression: r.Codec.String(), Rate: r.Rate,
+		Compression: r.Codec.String(), Rate: r.Rate, Replicas: int(r.topic.Replicas),
 	}
 	if r.SDK {
 		result.Workload.Client = "sdk"

@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"io"
-	"time"
 
 	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/ledger"
@@ -40,10 +39,9 @@ type Run struct {
 	from     []int64           // where the logs ended before it, by partition
 	template *payload.Template // of raw batches; nil with the Go client
 	ledger   *ledger.Ledger
-	busy     time.Duration // processor time of what is measured
-
-	serverBusy time.Duration     // the same of the other side, when it is known
-	settings   map[string]string // of the broker, when its metrics port is known
+	began    int64             // on the clock: what was watched last
+	usage    report.Usage      // of the same
+	settings map[string]string // of the broker, when its metrics port is known
 }
 
 // Open finds or creates the topic and notes where its logs end. How far the run is shows on
@@ -118,32 +116,6 @@ func (r *Run) readingSpec() load.ReadingSpec {
 		Hidden: r.Acks == proto.AcksNone ||
 			r.topic.Config(proto.TopicConfigDurability) == proto.DurabilityNone.String(),
 	}
-}
-
-// serverNow is the processor time of the other side so far; 0 when it is not known.
-func (r *Run) serverNow() time.Duration {
-	if r.ServerTime == nil {
-		return 0
-	}
-	return r.ServerTime()
-}
-
-// watch shows on a terminal what tallies come to while do runs, and notes the processor time that
-// it takes.
-func (r *Run) watch(what string, tallies []*load.Tally, do func() error) error {
-	progress := report.StartProgress(report.Terminal(r.progress), what,
-		func() (records, errors int64) {
-			for _, t := range tallies {
-				records += t.Records.Load()
-				errors += t.Errors.Load()
-			}
-			return records, errors
-		})
-	defer progress.Stop()
-	before, serverBefore := report.ProcessorTime(), r.serverNow()
-	err := do()
-	r.busy, r.serverBusy = report.ProcessorTime()-before, r.serverNow()-serverBefore
-	return err
 }
 
 // Delete removes the topic if the run has created it.

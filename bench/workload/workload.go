@@ -5,6 +5,7 @@
 //	workload.go  what a run is asked for
 //	run.go       its topic, what sends and what reads
 //	produce.go   sending, and reading back; consume.go reading a topic; endtoend.go both at once
+//	usage.go     what both sides use meanwhile; offsets.go where the logs end
 //	result.go    what is told of it
 package workload
 
@@ -60,7 +61,8 @@ type Workload struct {
 	Clock       load.Clock
 	Environment report.Environment
 
-	Blind bool // nothing is kept that could be read back
+	CountOnly bool // what was produced is counted by the offsets instead of being read back
+	Blind     bool // nothing is kept that could be read back
 	// processor time of the other side, asked for right before and after what is measured; nil when
 	// nobody can say
 	ServerTime func() time.Duration

@@ -31,6 +31,8 @@ a broker that stalls is seen in everything that had to wait for it.`,
 	}
 	w.addShared(cmd)
 	w.addSending(cmd)
+	cmd.Flags().BoolVar(&w.CountOnly, "count-only", false,
+		"compare offsets instead of reading back: for a run that outlasts the topic's retention")
 	complete(cmd)
 	return cmd
 }

@@ -85,7 +85,7 @@ func (w *runFlags) addShared(cmd *cobra.Command) {
 	flags.StringVar(&w.dataFolder, "data-dir", "",
 		"`folder` of the broker's data when it is on this machine: the report names its file system")
 	flags.StringVar(&w.Admin, "admin", "",
-		"the broker's metrics port, `HOST:PORT`: the report then has its settings and its processor time")
+		"the broker's metrics port, `HOST:PORT`: the report then has its settings and its use of processors, memory, network and disk")
 	flags.BoolVar(&w.SDK, "sdk", false, "go through the Go client record by record")
 }
 

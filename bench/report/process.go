@@ -1,6 +1,7 @@
 package report
 
 import (
+	"runtime"
 	"syscall"
 	"time"
 )
@@ -13,4 +14,16 @@ func ProcessorTime() time.Duration {
 		return 0
 	}
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// ResidentPeak is the most memory that this process has had so far, in bytes.
+func ResidentPeak() int64 {
+	var usage syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {
+		return 0
+	}
+	if runtime.GOOS == "darwin" {
+		return int64(usage.Maxrss)
+	}
+	return int64(usage.Maxrss) << 10
 }

@@ -1,0 +1,27 @@
+package report
+
+// Resources is what one broker has used during a run beside its processors, by its own metrics.
+// Whatever other clients did meanwhile is part of it.
+type Resources struct {
+	Resident        int64 `json:"resident_bytes"`         // at the end
+	NetworkReceived int64 `json:"network_received_bytes"` // from clients
+	NetworkSent     int64 `json:"network_sent_bytes"`
+	DiskWritten     int64 `json:"disk_written_bytes"`
+	DiskRead        int64 `json:"disk_read_bytes"`
+	AtRisk          int64 `json:"at_risk_bytes"`         // accepted and not durable at the end
+	ReplicationLag  int64 `json:"replication_lag_bytes"` // what its followers lack at the end
+}
+
+// ResourcesBetween compares the metrics before and after a run.
+func ResourcesBetween(before, after map[string]float64) *Resources {
+	increase := func(name string) int64 { return int64(max(after[name]-before[name], 0)) }
+	return &Resources{
+		Resident:        int64(after["process_resident_memory_bytes"]),
+		NetworkReceived: increase("pulsemq_network_bytes_received_total"),
+		NetworkSent:     increase("pulsemq_network_bytes_sent_total"),
+		DiskWritten:     increase("pulsemq_disk_written_bytes_total"),
+		DiskRead:        increase("pulsemq_disk_read_bytes_total"),
+		AtRisk:          int64(after["pulsemq_at_risk_bytes"]),
+		ReplicationLag:  int64(after["pulsemq_replication_lag_bytes"]),
+	}
+}

@@ -1,0 +1,42 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// Timeline is the rate of records in each whole second of a run.
+type Timeline []float64
+
+// RecordTimeline calls count at each tick until stop is called. It divides by the time that has
+// passed on the clock, in nanoseconds, so that a tick that is handled late makes no peak.
+func RecordTimeline(ticks <-chan time.Time, clock, count func() int64) (stop func() Timeline) {
+	done := make(chan Timeline)
+	last, before := clock(), count()
+	go func() {
+		var rates Timeline
+		for {
+			select {
+			case done <- rates:
+				return
+			case <-ticks:
+				now, records := clock(), count()
+				if took := time.Duration(now - last); took >= time.Second/2 {
+					rates = append(rates, math.Round(float64(records-before)/took.Seconds()))
+					last, before = now, records
+				}
+			}
+		}
+	}()
+	return func() Timeline { return <-done }
+}
+
+// summary says how even a timeline is that is not empty.
+func (t Timeline) summary() string {
+	sorted := slices.Sorted(slices.Values(t))
+	n := len(sorted)
+	return fmt.Sprintf("slowest %s, median %s, fastest %s records/s", grouped(int64(sorted[0])),
+		grouped(int64(sorted[(n-1)/2]+sorted[n/2])/2), grouped(int64(sorted[n-1])))
+}

@@ -1,0 +1,61 @@
+package workload
+
+import (
+	"context"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/bench/load"
+	"github.com/pulsemq/pulsemq/bench/report"
+)
+
+// watch shows on a terminal what tallies come to while do runs, and notes what both sides use
+// meanwhile.
+func (r *Run) watch(ctx context.Context, what string, tallies []*load.Tally,
+	do func() error) error {
+	count := func() (records, errors int64) {
+		for _, t := range tallies {
+			records += t.Records.Load()
+			errors += t.Errors.Load()
+		}
+		return records, errors
+	}
+	defer report.StartProgress(report.Terminal(r.progress), what, count).Stop()
+	metricsBefore := r.metrics(ctx)
+	before, serverBefore := report.ProcessorTime(), r.serverNow()
+	seconds := time.NewTicker(time.Second)
+	defer seconds.Stop()
+	timeline := report.RecordTimeline(seconds.C, r.Clock, func() int64 {
+		records, _ := count()
+		return records
+	})
+	r.began = r.Clock()
+	err := do()
+	r.usage = report.Usage{Timeline: timeline(), ResidentPeak: report.ResidentPeak(),
+		CPUSeconds:       (report.ProcessorTime() - before).Seconds(),
+		BrokerCPUSeconds: (r.serverNow() - serverBefore).Seconds()}
+	if after := r.metrics(ctx); metricsBefore != nil && after != nil {
+		r.usage.BrokerResources = report.ResourcesBetween(metricsBefore, after)
+	}
+	return err
+}
+
+// metrics are the broker's now; nil when they cannot be read, which does not spoil a run.
+func (r *Run) metrics(ctx context.Context) host.Page {
+	if r.Admin == "" {
+		return nil
+	}
+	page, err := host.ReadPage(ctx, r.Admin)
+	if err != nil {
+		return nil
+	}
+	return page
+}
+
+// serverNow is the processor time of the other side so far; 0 when it is not known.
+func (r *Run) serverNow() time.Duration {
+	if r.ServerTime == nil {
+		return 0
+	}
+	return r.ServerTime()
+}
