@@ -156,7 +156,8 @@ endif
 .PHONY: bench-peers
 bench-peers: build ## Measure PulseMQ beside other brokers: make bench-peers RUNS=3 DIR=/mnt/nvme OUT=results
 	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
-	@cd "$(ROOT)" && bin/peers -programs bin -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)" $(if $(CONTESTS),-contests $(CONTESTS))
+	@cd "$(ROOT)" && bin/peers -programs bin -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)" $(if $(CONTESTS),-contests $(CONTESTS)) \
+		$(if $(PEERS),-peers $(PEERS)) $(if $(IGGY),-iggy "$(IGGY)") $(if $(KAFKA),-kafka "$(KAFKA)")
 
 .PHONY: bench-kafka
 bench-kafka: build ## Measure PulseMQ beside Kafka, with Kafka's own load programs: make bench-kafka RUNS=3 DIR=/mnt/nvme

@@ -52,9 +52,7 @@ func (all servers) addresses() (list []string) {
 
 func (all servers) stop() (err error) {
 	for _, s := range all {
-		if s != nil {
-			err = errors.Join(err, s.stop())
-		}
+		err = errors.Join(err, s.kill())
 	}
 	return err
 }

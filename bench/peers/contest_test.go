@@ -83,16 +83,11 @@ func TestTurnStopsWhatItStarted(t *testing.T) {
 func TestBestOfANameIsHeldAgainstTheFloor(t *testing.T) {
 	rate := func(n int64) func() Peer { return func() Peer { return &scripted{acked: n} } }
 	c := Contest{
-		Shapes: func(s Settings) (Workload, Workload) {
-			w := Workload{Duration: s.Duration}
-			return w, w
-		},
-		Contestants: func(Settings) []Contestant {
-			return []Contestant{{"ours", "", rate(1000)}, {"theirs", "1", rate(10)},
-				{"theirs", "8", rate(200)}, {"other", "1", rate(100)},
-				{"broken", "1", func() Peer { return &scripted{acked: 1, fail: "verify"} }}}
-		},
-		Floors: map[string]float64{"theirs": 6, "other": 6},
+		Shape: Workload{Duration: time.Second},
+		Contestants: []Contestant{{"a", "ours", 1, rate(1000)}, {"b", "theirs", 1, rate(10)},
+			{"b", "theirs", 8, rate(200)}, {"c", "other", 1, rate(100)},
+			{"d", "broken", 1, func() Peer { return &scripted{acked: 1, fail: "verify"} }}},
+		Floors: []Floor{{"a", "b", rateTimes, 6}, {"a", "c", rateTimes, 6}},
 	}
 	s := settings(t)
 	s.Runs = 3
@@ -112,12 +107,35 @@ func TestBestOfANameIsHeldAgainstTheFloor(t *testing.T) {
 	if err := errors.Join(result.WriteTable(&text), result.WriteMarkdown(&text)); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| theirs | 8 | 200 | 200 to 200 | - | 5.00 x | at least 6 x | not met |",
-		"| other | 1 | 100 | 100 to 100 | - | 10.00 x | at least 6 x | met |",
-		"failed: what was acknowledged does not verify"} {
-		if !strings.Contains(text.String(), want) {
-			t.Errorf("%q is not in\n%s", want, text.String())
+	wantIn(t, text.String(), "| theirs | 8 partitions | 200 | 200 to 200 |",
+		"| 5.00 x | a: at least 6 x | 5 x (5 to 5), not met |",
+		"| 10.00 x | a: at least 6 x | 10 x (10 to 10), met |",
+		"failed: what was acknowledged does not verify")
+}
+
+func wantIn(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, want := range parts {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is not in\n%s", want, text)
 		}
+	}
+}
+
+// endless publishes until it is interrupted.
+type endless struct{ scripted }
+
+func (*endless) Publish(ctx context.Context, _ Workload) (Outcome, error) {
+	<-ctx.Done()
+	return Outcome{}, errors.New("killed")
+}
+
+func TestShortDiskEndsATurn(t *testing.T) {
+	s, p := settings(t), new(endless)
+	s.KeepFree = 1 << 62
+	_, err := turn(t.Context(), s, p, Workload{Duration: time.Hour})
+	if !errors.Is(err, errDiskShort) || !slices.Contains(p.calls, "stop") {
+		t.Errorf("%v, the calls are %v", err, p.calls)
 	}
 }
 
@@ -168,10 +186,11 @@ func TestOursTakesPart(t *testing.T) {
 			t.Fatalf("%v: %s", err, text)
 		}
 	}
+	const chosen = "batches,burst:none,clients:batch,singles:echo"
 	var table, log bytes.Buffer
 	err := run(t.Context(), []string{"-programs", programs, "-dir", t.TempDir(), "-runs", "1",
-		"-duration", "100ms", "-warmup", "0", "-streams", "1", "-contests", "batches", "-out",
-		out}, &table, &log)
+		"-duration", "100ms", "-warmup", "0", "-streams", "1", "-contests", chosen,
+		"-rest", "0", "-keep-free", "1MiB", "-burst", "8MiB", "-out", out}, &table, &log)
 	if err != nil {
 		t.Fatalf("%v: %s", err, log.String())
 	}
@@ -197,20 +216,17 @@ func TestOursTakesPart(t *testing.T) {
 			t.Errorf("%s names this machine: it says %s", "peers.md or peers.json", secret)
 		}
 	}
-	if want := "bin/peers -contests=batches -duration=100ms -runs=1 -streams=1 -warmup=0s"; !strings.Contains(string(page),
-		want) {
-		t.Errorf("the page is repeated with something else than %s:\n%s", want, page)
-	}
-	if !strings.Contains(table.String(), ourName) ||
-		!strings.Contains(table.String(), natsFastName) {
-		t.Errorf("the table is\n%s", table.String())
-	}
+	wantIn(t, string(page), "bin/peers -burst=8MiB -contests="+chosen+" -duration=100ms")
+	wantIn(t, table.String(), "PulseMQ, sync", "fast batch publish", "PulseMQ, none",
+		"PulseMQ, batch", "echo over loopback")
 }
 
 func TestEveryFaultAtOnce(t *testing.T) {
 	err := run(t.Context(), []string{"-programs", t.TempDir(), "-runs", "0", "-streams", "x",
-		"-contests", "none", "-duration", "0"}, new(bytes.Buffer), new(bytes.Buffer))
-	for _, want := range []string{"-runs", "-streams", "-contests", "-duration", "make build"} {
+		"-contests", "none,burst:nats", "-duration", "0", "-peers", "kafka,other", "-burst", "1",
+		"-iggy", t.TempDir()}, new(bytes.Buffer), new(bytes.Buffer))
+	for _, want := range []string{"-runs", "-streams", "-contests", "-duration", "make build",
+		"with -kafka", "peer other", "-burst", "iggy-server", "none of [nats]"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v does not name %s", err, want)
 		}
@@ -219,22 +235,19 @@ func TestEveryFaultAtOnce(t *testing.T) {
 
 // The page that explains the benchmarks names the floors that contests are held against.
 func TestFloorsAreThoseOfTheDocs(t *testing.T) {
-	text, err := os.ReadFile("../../docs/benchmarks/README.md")
+	text, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	words := strings.Join(strings.Fields(string(text)), " ")
-	for _, c := range contests() {
-		for name, times := range c.Floors {
-			want := map[string]string{
-				natsAlwaysName: "at least %v times as much as with its `sync_interval: always`",
-				natsName:       "%v times as much as with its default settings",
-				natsFastName:   "at least %v times as much as the best of its fast batch publish with 1, 8 and 128 streams",
-			}[name]
-			if want == "" || !strings.Contains(words, fmt.Sprintf(want, times)) {
-				t.Errorf("docs/benchmarks/README.md does not say that the floor against %s is %v times",
-					name, times)
+	for _, c := range contests(settings(t)) {
+		_, row, _ := strings.Cut(string(text), "\n| `"+c.Name+"` |")
+		row, _, _ = strings.Cut(row, "\n")
+		for _, f := range c.Floors {
+			want := fmt.Sprintf("`%s` %s %g %s", f.Ours, f.Figure.words, f.Bound, f.Figure.unit)
+			if f.Against != f.Ours {
+				want += " (`" + f.Against + "`)"
 			}
+			wantIn(t, row, want)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (j *jetstream) Publish(ctx context.Context, w Workload) (Outcome, error) {
 		return Outcome{}, err
 	}
 	return Outcome{Acked: j.published.Acked, Took: j.published.Took, P50: j.published.P50,
-		P99: j.published.P99, Detail: fmt.Sprintf("%d streams", j.streams)}, nil
+		P99: j.published.P99, P999: j.published.P999}, nil
 }
 
 func (j *jetstream) Verify(ctx context.Context, _ Outcome) error {

@@ -10,15 +10,12 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime/debug"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 )
-
-const runsMax = 100
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -44,7 +41,7 @@ func exit(err error) {
 }
 
 // run is one call.
-func run(ctx context.Context, args []string, out, log io.Writer) error {
+func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
 	flags.SetOutput(log)
 	s := Settings{Say: func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) }}
@@ -57,14 +54,31 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 		"`time` before each turn in which the drive forgets what the one before has left")
 	flags.DurationVar(&s.Warmup, "warmup", 2*time.Second,
 		"`time` of a run before each that does not count")
-	streams := flags.String("streams", "1,8,128",
-		"`numbers` of JetStream's streams to try; the best of them counts")
-	names := flags.String("contests", "singles,batches,cluster", "`names` of contests")
+	var c choice
+	flags.StringVar(&c.streams, "streams", "1,8,128",
+		"`numbers` of JetStream's streams to try, and of our partitions in a cluster; the best counts")
+	flags.StringVar(&c.contests, "contests", "",
+		"`names` of contests, each with its own peers if written as burst:none+iggy "+
+			"(default: those of NATS; with -iggy or -kafka the short ones of these)")
+	flags.StringVar(&c.peers, "peers", "",
+		"`keys` of those who take part (default: all): "+strings.Join(peerKeys, ","))
+	flags.StringVar(&c.burst, "burst", "4000000000", "`size` of the values of a burst")
+	flags.StringVar(&c.keepFree, "keep-free", "5GiB", "stop when the disk has less than this `size`")
+	flags.DurationVar(&s.Sustained, "sustained", 5*time.Minute, "`time` of a sustained run")
+	flags.StringVar(&s.Iggy, "iggy", "", "`folder` of iggy-server and iggy-bench")
+	s.Kafka = new(kafkaJVMs)
+	defer func() { err = errors.Join(err, s.Kafka.stop()) }()
+	flags.StringVar(&s.Kafka.clients, "kafka", "", "`folder` that tools/kafka/install has filled")
+	flags.DurationVar(&s.Kafka.warmup, "jvm-warmup", 20*time.Second,
+		"`time` of load that Kafka and its client get once for each size of batch")
+	set := flags.String("set", "", "`KEY=VALUE,...` for PulseMQ's brokers")
+	markdown := flags.Bool("markdown", false, "print peers.md instead of plain tables")
 	folder := flags.String("out", "", "`folder` for peers.md and peers.json")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	chosen, err := s.choose(*streams, *names)
+	s.Set = strings.FieldsFunc(*set, func(r rune) bool { return r == ',' })
+	chosen, err := s.choose(c)
 	if err != nil {
 		return err
 	}
@@ -74,13 +88,15 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", contest.Name, err)
 		}
-		result.Contests = append(result.Contests,
-			Table{Name: contest.Name, Workload: contest.Workload, Standings: standings})
+		result.add(Table{Name: contest.Name, Workload: contest.Workload, Standings: standings})
 		if *folder != "" { // after each, so that what was measured is there when a later one fails
 			if err := result.save(*folder); err != nil {
 				return err
 			}
 		}
+	}
+	if *markdown {
+		return result.WriteMarkdown(out)
 	}
 	return result.WriteTable(out)
 }
@@ -90,63 +106,23 @@ func run(ctx context.Context, args []string, out, log io.Writer) error {
 func again(flags *flag.FlagSet) string {
 	makes, own, plain := "make bench-peers", "bin/peers", true
 	flags.Visit(func(f *flag.Flag) {
+		value := f.Value.String()
 		switch f.Name {
-		case "programs", "dir", "out":
+		case "programs", "dir", "out", "markdown":
 			return
-		case "runs":
-			makes += " RUNS=" + f.Value.String()
-		case "contests":
-			makes += " CONTESTS=" + f.Value.String()
+		case "iggy", "kafka":
+			value = "FOLDER"
+		case "runs", "contests", "peers":
 		default:
 			plain = false
 		}
-		own += " -" + f.Name + "=" + f.Value.String()
+		makes += " " + strings.ToUpper(f.Name) + "=" + value
+		own += " -" + f.Name + "=" + value
 	})
 	if plain {
 		return makes
 	}
 	return own
-}
-
-// choose validates what was asked for, every fault at once.
-func (s *Settings) choose(streams, names string) (chosen []Contest, err error) {
-	var faults []error
-	if s.Runs < 1 || s.Runs > runsMax {
-		faults = append(faults, fmt.Errorf("-runs %d: 1 to %d is allowed", s.Runs, runsMax))
-	}
-	if s.Duration <= 0 || s.Warmup < 0 || s.Rest < 0 {
-		faults = append(faults,
-			fmt.Errorf("-duration %v is more than 0, -warmup %v and -rest %v are 0 or more",
-				s.Duration, s.Warmup, s.Rest))
-	}
-	for text := range strings.SplitSeq(streams, ",") {
-		n, err := strconv.Atoi(strings.TrimSpace(text))
-		if err != nil || n < 1 || n > 1000 {
-			faults = append(faults,
-				fmt.Errorf("-streams %s: numbers of 1 to 1000, separated by commas", streams))
-			break
-		}
-		s.Streams = append(s.Streams, n)
-	}
-	for name := range strings.SplitSeq(names, ",") {
-		found := false
-		for _, c := range contests() {
-			if c.Name == strings.TrimSpace(name) {
-				chosen, found = append(chosen, c), true
-			}
-		}
-		if !found {
-			faults = append(faults,
-				fmt.Errorf("-contests %s: there are singles, batches and cluster", name))
-		}
-	}
-	for _, program := range []string{"pulsemq", "pulsebench"} {
-		if _, err := os.Stat(filepath.Join(s.Programs, program)); err != nil {
-			faults = append(faults, fmt.Errorf("-programs %s: %w; make build builds them",
-				s.Programs, err))
-		}
-	}
-	return chosen, errors.Join(faults...)
 }
 
 // save writes the page and its data.

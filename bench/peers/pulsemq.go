@@ -9,15 +9,18 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
+
+	"github.com/pulsemq/pulsemq/bench/report"
+	"github.com/pulsemq/pulsemq/bench/sdk"
+	client "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// pulsemq is PulseMQ, driven by pulsebench: prebuilt batches over raw connections, read back and
-// verified by itself.
+// pulsemq is PulseMQ, driven and verified by pulsebench.
 type pulsemq struct {
-	programs   string // folder
+	selfChecked
+	programs   string   // folder
+	set        []string // KEY=VALUE
 	durability string
-	partitions int
 	nodes      int // each has a replica
 
 	servers servers
@@ -25,49 +28,68 @@ type pulsemq struct {
 }
 
 func (p *pulsemq) Start(ctx context.Context, folder string) (err error) {
+	// The nodes share what one broker takes by default: half of the machine.
+	memory := int64(report.NewEnvironment("", "").Memory) / 2 / int64(p.nodes)
 	p.servers, err = startServers(ctx, filepath.Join(p.programs, "pulsemq"), p.nodes,
 		func(node int, peers, clients []string) []string {
-			arguments := []string{"--data-dir", filepath.Join(folder, fmt.Sprint("data-", node)),
-				"--listen", clients[node], "--admin", "127.0.0.1:0", "--set", "kafka.port=off"}
-			if p.nodes == 1 {
-				return arguments
+			set := []string{"kafka.port=off", "storage.retention-interval=1s"}
+			if p.nodes > 1 {
+				set = append(set, fmt.Sprint("broker.node-id=", node+1),
+					"cluster.listen="+peers[node], "cluster.seeds="+strings.Join(peers, ","),
+					"broker.pin-threads=false", fmt.Sprintf("memory.limit=%dMiB", memory>>20))
 			}
-			return append(arguments, "--set", fmt.Sprint("broker.node-id=", node+1),
-				"--set", "cluster.listen="+peers[node], "--set", "broker.pin-threads=false",
-				"--set", "cluster.seeds="+strings.Join(peers, ","))
+			arguments := []string{"--data-dir", filepath.Join(folder, fmt.Sprint("data-", node)),
+				"--listen", clients[node], "--admin", "127.0.0.1:0"}
+			for _, setting := range append(set, p.set...) {
+				arguments = append(arguments, "--set", setting)
+			}
+			return arguments
 		})
 	return err
 }
 
-// Prepare does nothing: pulsebench creates the topic.
-func (p *pulsemq) Prepare(context.Context, Workload) error { return nil }
+func (p *pulsemq) topic() string { return fmt.Sprint("peers-", p.topics) }
+
+// Prepare creates the topic. In a cluster it waits until every replica follows its leader, as
+// JetStream's streams have their leaders before their time counts.
+func (p *pulsemq) Prepare(ctx context.Context, w Workload) error {
+	c, err := client.Connect(ctx, p.servers[0].address)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	settle := func() (err error) {
+		if p.nodes > 1 {
+			_, err = sdk.Settled(ctx, c.Admin())
+		}
+		return err
+	}
+	if err := settle(); err != nil {
+		return err
+	}
+	p.topics++
+	config := map[string]string{"durability": p.durability}
+	if w.RetentionBytes > 0 {
+		config["retention.bytes"] = fmt.Sprint(w.RetentionBytes)
+	}
+	if _, err := c.Admin().CreateTopic(ctx, client.TopicSpec{Name: p.topic(), Config: config,
+		Partitions: uint32(w.Partitions), Replicas: uint16(p.nodes)}); err != nil {
+		return err
+	}
+	return settle()
+}
 
 // Publish publishes and verifies: pulsebench does both, and fails when the log does not hold what
 // was acknowledged.
 func (p *pulsemq) Publish(ctx context.Context, w Workload) (Outcome, error) {
-	p.topics++
-	command := exec.CommandContext(ctx, filepath.Join(p.programs, "pulsebench"), "produce",
-		"--brokers", p.servers[0].address, "--replicas", strconv.Itoa(p.nodes),
-		"--topic", fmt.Sprintf("peers-%d", p.topics), "--partitions", strconv.Itoa(p.partitions),
-		"--durability", p.durability,
-		"--record-size", strconv.Itoa(w.RecordBytes), "--batch-records",
-		strconv.Itoa(w.BatchRecords),
-		"--connections", strconv.Itoa(w.Connections), "--in-flight", strconv.Itoa(w.InFlight),
-		"--duration", w.Duration.String(), "--json", "-")
+	command := exec.CommandContext(ctx, filepath.Join(p.programs, "pulsebench"), p.arguments(w)...)
 	var errors bytes.Buffer
 	command.Stderr = &errors
 	text, err := command.Output()
 	if err != nil {
 		return Outcome{}, fmt.Errorf("pulsebench: %w: %s", err, errors.Bytes())
 	}
-	var result struct {
-		Records  int64
-		Seconds  float64
-		Latency  struct{ P50, P99 float64 } `json:"latency_ms"`
-		Workload struct {
-			Reached string `json:"durability_reached"`
-		}
-	}
+	var result report.Result
 	if err := json.Unmarshal(text, &result); err != nil {
 		return Outcome{}, fmt.Errorf("pulsebench says %s: %w", text, err)
 	}
@@ -75,16 +97,28 @@ func (p *pulsemq) Publish(ctx context.Context, w Workload) (Outcome, error) {
 		return Outcome{}, fmt.Errorf("asked for durability %s, acknowledged was %q", p.durability,
 			result.Workload.Reached)
 	}
-	millis := func(ms float64) time.Duration {
-		return time.Duration(ms * float64(time.Millisecond))
-	}
-	return Outcome{Acked: result.Records,
-		Took: time.Duration(result.Seconds * float64(time.Second)), P50: millis(result.Latency.P50),
-		P99:    millis(result.Latency.P99),
-		Detail: fmt.Sprintf("%d partitions", p.partitions)}, nil
+	return outcomeOf(&result), nil
 }
 
-// Verify has nothing left to do.
-func (p *pulsemq) Verify(context.Context, Outcome) error { return nil }
+func (p *pulsemq) arguments(w Workload) []string {
+	list := []string{"produce", "--brokers", p.servers[0].address, "--topic", p.topic(),
+		"--record-size", strconv.Itoa(w.RecordBytes), "--json", "-"}
+	if w.BatchRecords == 0 {
+		list = append(list, "--sdk", "--producers", strconv.Itoa(w.Connections))
+	} else {
+		list = append(list, "--batch-records", strconv.Itoa(w.BatchRecords),
+			"--connections", strconv.Itoa(w.Connections), "--in-flight", strconv.Itoa(w.InFlight))
+	}
+	if w.Duration > 0 {
+		list = append(list, "--duration", w.Duration.String())
+	}
+	if w.Records > 0 {
+		list = append(list, "--records", fmt.Sprint(w.Records))
+	}
+	if w.Records > 0 || w.RetentionBytes > 0 {
+		list = append(list, "--count-only")
+	}
+	return list
+}
 
 func (p *pulsemq) Stop() error { return p.servers.stop() }

@@ -21,8 +21,8 @@ const (
 	logLinesMax = 20
 )
 
-// server is a broker's process. Its standard error has a line
-// {"msg":"ready","address":"HOST:PORT"}, or the one with which Kafka says so.
+// server is a broker's process. Its output has a line
+// {"msg":"ready","address":"HOST:PORT"}, or the one with which Kafka or Iggy says so.
 type server struct {
 	address string
 	command *exec.Cmd
@@ -32,13 +32,18 @@ type server struct {
 }
 
 func startServer(ctx context.Context, program string, arguments ...string) (*server, error) {
-	s := &server{command: exec.Command(program, arguments...), exited: make(chan struct{})}
+	return startCommand(ctx, exec.Command(program, arguments...))
+}
+
+func startCommand(ctx context.Context, command *exec.Cmd) (*server, error) {
+	s, program := &server{command: command, exited: make(chan struct{})}, command.Path
 	// the terminal's interrupt is not its business
 	s.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	output, err := s.command.StderrPipe()
 	if err != nil {
 		return nil, err
 	}
+	command.Stdout = command.Stderr
 	if err := s.command.Start(); err != nil {
 		return nil, err
 	}
@@ -73,7 +78,8 @@ func (s *server) follow(output io.Reader, ready chan<- string) {
 		}
 		var line struct{ Msg, Address string }
 		if json.Unmarshal(lines.Bytes(), &line) == nil && line.Msg == "ready" ||
-			strings.HasSuffix(lines.Text(), "Kafka Server started") {
+			strings.HasSuffix(lines.Text(), "Kafka Server started") ||
+			strings.Contains(lines.Text(), "listeners started") {
 			select {
 			case ready <- line.Address:
 			default: // it has said so before
@@ -85,14 +91,22 @@ func (s *server) follow(output io.Reader, ready chan<- string) {
 }
 
 // stop ends the process with SIGTERM, and with SIGKILL when that does not do.
-func (s *server) stop() error {
+func (s *server) stop() error { return s.end(syscall.SIGTERM) }
+
+// kill spares the time of an orderly end where the data is removed anyway.
+func (s *server) kill() error { return s.end(syscall.SIGKILL) }
+
+func (s *server) end(signal syscall.Signal) error {
+	if s == nil { // it never started
+		return nil
+	}
 	select {
 	case <-s.exited:
 		return fmt.Errorf("%s ended by itself (%v):\n%s", s.command.Path, s.err,
 			strings.Join(s.log, "\n"))
 	default:
 	}
-	if err := s.command.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := s.command.Process.Signal(signal); err != nil {
 		return err
 	}
 	timeout := time.NewTimer(stopWait)

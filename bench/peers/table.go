@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -91,35 +92,59 @@ func (r *Result) WriteJSON(w io.Writer) error {
 	return encoder.Encode(r)
 }
 
+func (r *Result) add(table Table) {
+	r.Contests = append(r.Contests, table)
+	for _, s := range table.Standings {
+		if !strings.Contains(r.Versions, s.Version) {
+			r.Versions += ", " + s.Version
+		}
+	}
+}
+
+var heads = []string{"broker", "spread over", "messages/s", "spread", "p50 / p99 / p99.9",
+	"slowest second", "refused", "ours is", "floor", "measured"}
+
 // columns are a standing's cells, the same for people and Markdown.
 func (s *Standing) columns() []string {
 	if s.Failed != "" {
 		reason, _, _ := strings.Cut(s.Failed, "\n")
-		return []string{s.Name, s.Detail, "failed: " + strings.ReplaceAll(reason, "|", "/"), "", "",
-			"", "", ""}
+		cells := make([]string, len(heads))
+		copy(cells, []string{s.Name, s.Detail, "failed: " + strings.ReplaceAll(reason, "|", "/")})
+		return cells
 	}
-	name, ratio, floor, verdict := s.Name, fmt.Sprintf("%.2f x", s.Ratio), "", ""
-	if s.Best && s.Floor > 0 {
-		floor, verdict = fmt.Sprintf("at least %g x", s.Floor), "not met"
-		if s.FloorMet {
-			verdict = "met"
-		}
-	}
-	latency := "-"
+	latency, slowest, refused := "-", "-", ""
 	if p50 := median(s.P50); p50 > 0 {
-		latency = fmt.Sprintf("%.2f / %.2f ms", p50, median(s.P99))
+		latency = fmt.Sprintf("%.3f / %.2f / %.1f ms", p50, median(s.P99), median(s.P999))
 	}
-	return []string{name, s.Detail, grouped(s.Median), spread(s.Rates), latency, ratio, floor,
-		verdict}
+	if shares := s.slowestSeconds(); len(shares) > 0 {
+		slowest = fmt.Sprintf("%.0f %%", 100*median(shares))
+	}
+	if s.Refused > 0 {
+		refused = grouped(float64(s.Refused))
+	}
+	var floors, measured []string
+	for _, v := range s.Verdicts {
+		floors, measured = append(floors, v.Floor), append(measured, v.text())
+	}
+	return []string{s.Name, s.Detail, grouped(s.Median), spread(s.Rates), latency, slowest, refused,
+		fmt.Sprintf("%.2f x", s.Ratio), strings.Join(floors, "; "), strings.Join(measured, "; ")}
 }
 
-var heads = []string{"broker", "spread over", "messages/s", "spread", "p50 / p99", "ours is",
-	"floor", ""}
+func (v Verdict) text() string {
+	text := fmt.Sprintf("%.3g %s", median(v.Values), v.Unit)
+	if len(v.Values) > 1 {
+		text += fmt.Sprintf(" (%.3g to %.3g)", slices.Min(v.Values), slices.Max(v.Values))
+	}
+	if v.Met {
+		return text + ", met"
+	}
+	return text + ", not met"
+}
 
 // WriteTable prints the contests for people.
 func (r *Result) WriteTable(w io.Writer) error {
 	for _, table := range r.Contests {
-		fmt.Fprintf(w, "\n%s; %s of %g s\n", table.Workload, medians(r.Runs), r.Seconds)
+		fmt.Fprintf(w, "\n%s; %s\n", table.Workload, medians(r.Runs))
 		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(t, strings.Join(heads, "\t"))
 		for i := range table.Standings {
@@ -136,17 +161,20 @@ func (r *Result) WriteTable(w io.Writer) error {
 func (r *Result) WriteMarkdown(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b,
-		"# Beside other brokers\n\n%s, %s; each broker shares this one machine with its load client.\n%s.\nMeasured %s, %s of %g s, taken in turns. ",
+		"# Beside other brokers\n\n%s, %s; each broker shares this one machine with its load client.\n%s.\nMeasured %s, %s, taken in turns, of %g s unless the workload says otherwise.\n",
 		r.Machine, r.Files, r.Versions, r.Time.Format("2006-01-02 15:04 UTC"), medians(r.Runs),
 		r.Seconds)
-	fmt.Fprintf(&b,
-		"Every acknowledged message was read back. What ours is, is the\nmedian of the ratios of each turn; of a broker with several numbers of streams the best is held against the floor.\n\n```\n%s\n```\n",
-		r.Command)
+	b.WriteString("\"Ours is\" compares the first broker of a workload with the row, and a floor " +
+		"the durability that it names.\nBoth are medians of the ratios of each run; of several " +
+		"numbers of streams or partitions the best counts.\n" +
+		"The slowest second is a share of its run's rate.\n")
+	fmt.Fprintf(&b, "\n```\n%s\n```\n\n| workload | %s |\n|%s\n", r.Command,
+		strings.Join(heads, " | "), strings.Repeat("---|", 1+len(heads)))
 	for _, table := range r.Contests {
-		fmt.Fprintf(&b, "\n## %s\n\n| %s |\n|%s\n", table.Workload, strings.Join(heads, " | "),
-			strings.Repeat("---|", len(heads)))
-		for i := range table.Standings {
-			fmt.Fprintf(&b, "| %s |\n", strings.Join(table.Standings[i].columns(), " | "))
+		workload := table.Workload
+		for _, s := range table.Standings {
+			fmt.Fprintf(&b, "| %s | %s |\n", workload, strings.Join(s.columns(), " | "))
+			workload = ""
 		}
 	}
 	_, err := io.WriteString(w, b.String())

@@ -18,10 +18,10 @@ type Load struct {
 
 // Published is what was acknowledged.
 type Published struct {
-	Acked     int64
-	ByCounter []uint64 // of each producer: how many it has sent, all of them acknowledged
-	Took      time.Duration
-	P50, P99  time.Duration
+	Acked          int64
+	ByCounter      []uint64 // of each producer: how many it has sent, all of them acknowledged
+	Took           time.Duration
+	P50, P99, P999 time.Duration
 }
 
 // Singles publishes messages one by one on as many connections, each of which keeps as many
@@ -66,6 +66,7 @@ func (s *Streams) Singles(ctx context.Context, load Load) (Published, error) {
 	}
 	if slices.Sort(waits); len(waits) > 0 {
 		sum.P50, sum.P99 = waits[len(waits)/2], waits[len(waits)*99/100]
+		sum.P999 = waits[len(waits)*999/1000]
 	}
 	return sum, nil
 }

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"context"
+	"io"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/ceiling"
+	"github.com/pulsemq/pulsemq/bench/load"
+	"github.com/pulsemq/pulsemq/bench/report"
+	"github.com/pulsemq/pulsemq/bench/workload"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// What the machine does without a broker takes its turns as a broker does.
+
+const (
+	recordOverhead = 8 // about what a record of a batch takes beside its value
+	journalBytes   = 64 << 20
+	segmentBytes   = 1 << 30
+
+	// diskTimeMax is enough to outlast the cache of most drives.
+	diskTimeMax = 20 * time.Second
+)
+
+// disk makes one direct write for each request: single messages over a file that exists, as a
+// journal is written, and batches into new files, as segments are.
+type disk struct {
+	selfChecked
+	operation ceiling.Operation
+	folder    string
+}
+
+func (d *disk) Start(_ context.Context, folder string) error {
+	d.folder = folder
+	return nil
+}
+
+func (d *disk) Publish(ctx context.Context, w Workload) (o Outcome, _ error) {
+	measure := ceiling.NewFiles{Folder: d.folder, Files: w.Partitions,
+		FileBytes: segmentBytes}.Measure
+	if w.BatchRecords == 1 {
+		file, err := ceiling.Disk{Folder: d.folder, FileBytes: journalBytes}.Open(ctx)
+		if err != nil {
+			return Outcome{}, err
+		}
+		defer file.Close()
+		measure = file.Measure
+	}
+	access := ceiling.Access{Operation: d.operation, InFlight: w.Connections,
+		Bytes: ceiling.Align(w.BatchRecords * (w.RecordBytes + recordOverhead))}
+	latency := load.NewLatency()
+	for duration := min(w.Duration, diskTimeMax); o.Took < duration; { // new files get full
+		m, err := measure(ctx, access, duration-o.Took)
+		if err != nil {
+			return Outcome{}, err
+		}
+		o.Acked += m.Operations * int64(w.BatchRecords)
+		o.Took += m.Took
+		latency.Merge(m.Latency)
+	}
+	o.setLatency(report.LatencyOf(latency))
+	return o, nil
+}
+
+func (d *disk) Stop() error { return nil }
+
+// echo is pulsebench's server that acknowledges and keeps nothing.
+type echo struct {
+	selfChecked
+	programs string // folder
+	server   *server
+}
+
+func (e *echo) Start(ctx context.Context, _ string) (err error) {
+	e.server, err = startServer(ctx, filepath.Join(e.programs, "pulsebench"), "echo",
+		"--listen", "127.0.0.1:0", "--partitions", strconv.Itoa(partitions))
+	return err
+}
+
+func (e *echo) Publish(ctx context.Context, w Workload) (Outcome, error) {
+	spec := workload.Workload{Brokers: e.server.address, TopicName: "peers", Blind: true,
+		Acks: proto.AcksDurable, RecordBytes: w.RecordBytes, BatchRecords: w.BatchRecords,
+		Connections: w.Connections, InFlight: w.InFlight, Duration: w.Duration}
+	spec.Begin("")
+	run, err := spec.Open(ctx, io.Discard)
+	if err != nil {
+		return Outcome{}, err
+	}
+	result, _, err := run.Produce(ctx)
+	if err != nil {
+		return Outcome{}, err
+	}
+	return outcomeOf(result), nil
+}
+
+func (e *echo) Stop() error { return e.server.kill() }

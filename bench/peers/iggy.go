@@ -1,0 +1,131 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"time"
+)
+
+const (
+	// iggyProbeBatches is what all producers together send to learn the rate.
+	iggyProbeBatches = 512
+
+	// iggyForesight is how long a rate is trusted: it falls once the page cache is full.
+	iggyForesight = 10 * time.Second
+
+	// iggySegmentSlack allows for segments that close a batch past their size; without it
+	// retention would keep one segment less than the other brokers do.
+	iggySegmentSlack = 64 << 20
+)
+
+// iggy is Apache Iggy with its default durability, driven by its own iggy-bench over TCP.
+type iggy struct {
+	selfChecked
+	programs string // absolute folder of iggy-server and iggy-bench
+
+	folder, address, password string
+	server                    *server
+	rate                      float64 // messages a second in the last call of iggy-bench
+	stored                    int64   // by the server's count after it
+}
+
+func (g *iggy) Start(ctx context.Context, folder string) error {
+	addresses, err := freeAddresses(1)
+	if err != nil {
+		return err
+	}
+	g.folder, g.address, g.password = folder, addresses[0], rand.Text()
+	command := exec.Command(filepath.Join(g.programs, "iggy-server"))
+	// Neither the caller's environment nor a file of settings gets a say.
+	command.Dir = folder
+	command.Env = []string{"IGGY_ENV_PATH=" + os.DevNull, "IGGY_SYSTEM_PATH=data",
+		"IGGY_ROOT_USERNAME=peers", "IGGY_ROOT_PASSWORD=" + g.password,
+		"IGGY_TCP_ADDRESS=" + g.address, "IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false",
+		"IGGY_WEBSOCKET_ENABLED=false", "IGGY_CLUSTER_ENABLED=false",
+		"IGGY_TELEMETRY_ENABLED=false", "IGGY_DATA_MAINTENANCE_MESSAGES_INTERVAL=1s"}
+	g.server, err = startCommand(ctx, command)
+	return err
+}
+
+// Publish turns a time into a number of messages, which is all that iggy-bench takes. A long run
+// is a few calls, each for half of the time that is left, and has the latencies of the longest.
+func (g *iggy) Publish(ctx context.Context, w Workload) (sum Outcome, _ error) {
+	if w.Records > 0 {
+		return g.send(ctx, w, w.Records)
+	}
+	if g.rate == 0 {
+		if _, err := g.send(ctx, w, int64(iggyProbeBatches*w.BatchRecords)); err != nil {
+			return Outcome{}, err
+		}
+	}
+	var longest time.Duration
+	for left := w.Duration; left > min(w.Duration/2, iggyForesight); left = w.Duration - sum.Took {
+		if left > iggyForesight {
+			left = max(min(left/2, 4*sum.Took), iggyForesight)
+		}
+		o, err := g.send(ctx, w, int64(g.rate*left.Seconds()))
+		if err != nil {
+			return Outcome{}, err
+		}
+		sum.Acked, sum.Took = sum.Acked+o.Acked, sum.Took+o.Took
+		sum.BySecond, sum.Version = append(sum.BySecond, o.BySecond...), o.Version
+		if o.Took > longest {
+			longest, sum.P50, sum.P99, sum.P999 = o.Took, o.P50, o.P99, o.P999
+		}
+	}
+	return sum, nil
+}
+
+// send is one call of iggy-bench.
+func (g *iggy) send(ctx context.Context, w Workload, records int64) (Outcome, error) {
+	command := exec.CommandContext(ctx, filepath.Join(g.programs, "iggy-bench"),
+		g.arguments(w, records)...)
+	command.Dir, command.Env = g.folder, []string{"RUST_LOG=warn"}
+	defer os.RemoveAll(filepath.Join(g.folder, "reports"))
+	said, err := command.CombinedOutput()
+	reports, _ := filepath.Glob(filepath.Join(g.folder, "reports", "*", "report.json"))
+	if err != nil || len(reports) != 1 {
+		return Outcome{}, fmt.Errorf("iggy-bench has left %d reports (%v):\n%s", len(reports), err,
+			said)
+	}
+	text, err := os.ReadFile(reports[0])
+	if err != nil {
+		return Outcome{}, err
+	}
+	o, stored, err := parseIggyReport(text)
+	if err == nil && w.RetentionBytes == 0 { // its count is of what retention has left
+		err = o.counts(stored - g.stored)
+	}
+	g.rate, g.stored = o.PerSecond(), stored
+	return o, err
+}
+
+func (g *iggy) arguments(w Workload, records int64) []string {
+	batches := max(records/int64(w.Connections*w.BatchRecords), 2) // of each producer
+	list := []string{"--username", "peers", "--password", g.password, "--reuse-streams",
+		"--message-size", strconv.Itoa(w.RecordBytes),
+		"--messages-per-batch", strconv.Itoa(w.BatchRecords),
+		"--message-batches", fmt.Sprint(batches),
+		"--sampling-time", "1s", "--moving-average-window", "1"}
+	topicPartitions := 1
+	if w.Partitions == w.Connections {
+		list = append(list, "pinned-producer")
+	} else {
+		topicPartitions = w.Partitions
+		list = append(list, "balanced-producer", "--partitions", strconv.Itoa(w.Partitions))
+	}
+	if w.RetentionBytes > 0 {
+		list = append(list, "--max-topic-size",
+			fmt.Sprint(int64(topicPartitions)*(w.RetentionBytes+iggySegmentSlack), "B"))
+	}
+	return append(list, "--producers", strconv.Itoa(w.Connections),
+		"tcp", "--server-address", g.address, "--nodelay",
+		"output", "--output-dir", "reports", "--identifier", "peers")
+}
+
+func (g *iggy) Stop() error { return g.server.kill() }

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/host"
+)
+
+const (
+	// warmupRecords bounds the warm-up of a burst or a long run, which would otherwise use up the
+	// memory or the disk that the run is given.
+	warmupRecords = 1_000_000
+
+	diskCheck = 250 * time.Millisecond
+)
+
+var errDiskShort = errors.New("the disk runs short")
+
+// turn is one run of one contestant: a new process with new data, a warm-up, and what counts.
+func turn(ctx context.Context, s Settings, p Peer, w Workload) (o Outcome, err error) {
+	select {
+	case <-ctx.Done():
+		return Outcome{}, context.Cause(ctx)
+	case <-time.After(s.Rest):
+	}
+	folder, err := os.MkdirTemp(s.Folder, "pulsemq-peers-")
+	if err != nil {
+		return Outcome{}, err
+	}
+	defer func() { err = errors.Join(err, p.Stop(), os.RemoveAll(folder)) }()
+	ctx, cancel := context.WithCancelCause(ctx)
+	used := make(chan uint64)
+	go func() { used <- watchDisk(ctx, s, cancel) }()
+	defer func() {
+		if ctx.Err() != nil {
+			err = context.Cause(ctx) // rather than that a client was killed
+		}
+		cancel(nil)
+		o.DiskBytes = <-used
+	}()
+	if err := p.Start(ctx, folder); err != nil {
+		return Outcome{}, err
+	}
+	if s.Warmup > 0 {
+		warmup := w
+		warmup.Duration = s.Warmup
+		if w.Records > 0 || w.RetentionBytes > 0 {
+			warmup.Records = warmupRecords
+		}
+		if _, err := measure(ctx, s, p, warmup); err != nil {
+			return Outcome{}, err
+		}
+	}
+	return measure(ctx, s, p, w)
+}
+
+func measure(ctx context.Context, s Settings, p Peer, w Workload) (Outcome, error) {
+	if err := p.Prepare(ctx, w); err != nil {
+		return Outcome{}, fmt.Errorf("prepare: %w", err)
+	}
+	if s.Rest > 0 && w.BatchRecords != 1 { // the turn before has removed gigabytes
+		if err := host.Quiet(ctx, s.Folder); err != nil {
+			return Outcome{}, err
+		}
+	}
+	o, err := p.Publish(ctx, w)
+	if err != nil {
+		return Outcome{}, fmt.Errorf("publish: %w", err)
+	}
+	if o.Acked == 0 {
+		return Outcome{}, errors.New("nothing was acknowledged")
+	}
+	if err := p.Verify(ctx, o); err != nil {
+		return Outcome{}, fmt.Errorf("what was acknowledged does not verify: %w", err)
+	}
+	return o, nil
+}
+
+// watchDisk ends a turn that leaves too little room. It returns the most that the room has shrunk.
+func watchDisk(ctx context.Context, s Settings, cancel context.CancelCauseFunc) (used uint64) {
+	for most := uint64(0); ; {
+		free, err := host.FreeBytes(s.Folder)
+		if err == nil && free < uint64(s.KeepFree) {
+			err = fmt.Errorf("%w: %.1f GB are free, -keep-free is %v; make room or name another -dir",
+				errDiskShort, float64(free)/1e9, s.KeepFree)
+		}
+		if err != nil {
+			cancel(err)
+			return used
+		}
+		most = max(most, free)
+		used = max(used, most-free)
+		select {
+		case <-ctx.Done():
+			return used
+		case <-time.After(diskCheck):
+		}
+	}
+}
