@@ -12,8 +12,11 @@ import (
 )
 
 const (
-	// iggyProbeBatches is what all producers together send to learn the rate.
-	iggyProbeBatches = 512
+	// iggyLogin allows for hashing one producer's password, which holds up a shard of the server.
+	iggyLogin = 25 * time.Millisecond
+
+	// iggyPinnedMax is how many producers begin at nearly the same time in spite of that.
+	iggyPinnedMax = 8
 
 	// iggyForesight is how long a rate is trusted: it falls once the page cache is full.
 	iggyForesight = 10 * time.Second
@@ -59,9 +62,7 @@ func (g *iggy) Publish(ctx context.Context, w Workload) (sum Outcome, _ error) {
 		return g.send(ctx, w, w.Records)
 	}
 	if g.rate == 0 {
-		if _, err := g.send(ctx, w, int64(iggyProbeBatches*w.BatchRecords)); err != nil {
-			return Outcome{}, err
-		}
+		g.rate = min(1e4*float64(w.BatchRecords), 1e6) // a guess that sizes the first call
 	}
 	var longest time.Duration
 	for left := w.Duration; left > min(w.Duration/2, iggyForesight); left = w.Duration - sum.Took {
@@ -97,12 +98,22 @@ func (g *iggy) send(ctx context.Context, w Workload, records int64) (Outcome, er
 	if err != nil {
 		return Outcome{}, err
 	}
-	o, stored, err := parseIggyReport(text)
+	o, stored, err := parseIggyReport(text, iggyBalanced(w))
 	if err == nil && w.RetentionBytes == 0 { // its count is of what retention has left
-		err = o.counts(stored - g.stored)
+		grown := stored - g.stored
+		if w.BatchRecords == 1 { // what was sent during the logins is not reported
+			grown = min(grown, o.Acked)
+		}
+		err = o.counts(grown)
 	}
 	g.rate, g.stored = o.PerSecond(), stored
 	return o, err
+}
+
+// iggyBalanced reports whether producers share all partitions and one number of messages, so that
+// they end together. Otherwise each is pinned to a partition and has a number of its own.
+func iggyBalanced(w Workload) bool {
+	return w.Partitions != w.Connections || w.Connections > iggyPinnedMax
 }
 
 func (g *iggy) arguments(w Workload, records int64) []string {
@@ -112,8 +123,12 @@ func (g *iggy) arguments(w Workload, records int64) []string {
 		"--messages-per-batch", strconv.Itoa(w.BatchRecords),
 		"--message-batches", fmt.Sprint(batches),
 		"--sampling-time", "1s", "--moving-average-window", "1"}
+	if w.BatchRecords == 1 { // or the first requests would wait behind the logins of others
+		list = append(list, "--warmup-time",
+			fmt.Sprint(int64(w.Connections)*iggyLogin.Milliseconds(), "ms"))
+	}
 	topicPartitions := 1
-	if w.Partitions == w.Connections {
+	if !iggyBalanced(w) {
 		list = append(list, "pinned-producer")
 	} else {
 		topicPartitions = w.Partitions

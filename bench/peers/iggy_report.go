@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/pulsemq/pulsemq/bench/report"
 )
@@ -39,15 +40,21 @@ type iggyReport struct {
 	} `json:"individual_metrics"`
 }
 
-// parseIggyReport also returns how many messages the server holds. The rate is all messages over
-// the time of the slowest producer, as for every contestant. The report's own total adds up the
-// rates of the producers, which is too much when some finish early.
-func parseIggyReport(text []byte) (o Outcome, stored int64, _ error) {
+// parseIggyReport also returns how many messages the server holds. Each producer has its own
+// clock. Their rates add up when they end together; when some finish early and leave the machine
+// to the others, the rate is all messages over the time of the slowest.
+func parseIggyReport(text []byte, endTogether bool) (o Outcome, stored int64, _ error) {
 	var r iggyReport
 	if err := json.Unmarshal(text, &r); err != nil {
 		return Outcome{}, 0, fmt.Errorf("iggy-bench's report: %w", err)
 	}
+	rate, shortest := 0.0, math.Inf(1)
 	for _, p := range r.Producers {
+		if p.Summary.Seconds <= 0 {
+			continue // the others had sent everything before it began
+		}
+		rate += float64(p.Summary.Messages) / p.Summary.Seconds
+		shortest = min(shortest, p.Summary.Seconds)
 		o.Acked += p.Summary.Messages
 		o.Took = max(o.Took, fromMillis(1000*p.Summary.Seconds))
 	}
@@ -56,10 +63,13 @@ func parseIggyReport(text []byte) (o Outcome, stored int64, _ error) {
 		return Outcome{}, 0, errors.New("iggy-bench's report lacks messages, times or " +
 			"latencies; bench/peers/README.md names the version that is known to work")
 	}
+	if endTogether {
+		o.Took = fromMillis(1000 * float64(o.Acked) / rate)
+	}
 	group := r.Groups[0]
 	o.setLatency(&report.Latency{P50: group.Latency.Percentiles.P50,
 		P99: group.Latency.Percentiles.P99, P999: group.Summary.P999})
-	o.BySecond = make([]float64, int(o.Took.Seconds()))
+	o.BySecond = make([]float64, int(shortest)) // while all of them sent
 	for _, p := range group.Rates.Points {
 		if at := int(p.Second); at >= 0 && at < len(o.BySecond) {
 			o.BySecond[at] = p.Value

@@ -16,8 +16,8 @@ const iggySample = `{"server_stats": {"messages_count": 1200, "iggy_server_versi
  "latency_distribution": {"percentiles": {"p50_ms": 0.5, "p99_ms": 2}},
  "avg_throughput_msg_ts": {"points": [{"time_s": 0, "value": 900}, {"time_s": 2, "value": 299},
   {"time_s": 3, "value": 1}]}}],
-"individual_metrics": [{"summary": {"total_time_secs": 3, "total_messages": 600}},
- {"summary": {"total_time_secs": 1, "total_messages": 600}}]}`
+"individual_metrics": [{"summary": {"total_time_secs": 6, "total_messages": 600}},
+ {"summary": {"total_time_secs": 3, "total_messages": 600}}]}`
 
 // fakeIggy has scripts for programs, which write down in their folder how they were called.
 func fakeIggy(t *testing.T, report string) *iggy {
@@ -47,7 +47,7 @@ func TestIggyTakesPart(t *testing.T) {
 	t.Setenv("IGGY_CONFIG_PATH", "of-the-caller")
 	g := fakeIggy(t, iggySample)
 	o, err := turn(t.Context(), settings(t), g, iggyBurst)
-	if err != nil || o.PerSecond() != 400 || millis(o.P50) != 0.5 || millis(o.P99) != 2 ||
+	if err != nil || o.PerSecond() != 200 || millis(o.P50) != 0.5 || millis(o.P99) != 2 ||
 		millis(o.P999) != 8 || !slices.Equal(o.BySecond, []float64{900, 0, 299}) {
 		t.Errorf("%+v, %v", o, err)
 	}
@@ -60,11 +60,21 @@ func TestIggyTakesPart(t *testing.T) {
 	}
 }
 
+func TestIggysLoginsDoNotCount(t *testing.T) {
+	g := fakeIggy(t, strings.Replace(iggySample, "1200", "1500", 1))
+	o, err := turn(t.Context(), settings(t), g,
+		Workload{BatchRecords: 1, Connections: 64, Partitions: 64, Records: 1200})
+	if err != nil || o.PerSecond() != 300 {
+		t.Errorf("%+v, %v", o, err)
+	}
+	wantIn(t, g.called("iggy-bench"), "--warmup-time 1600ms balanced-producer --partitions 64")
+}
+
 func TestIggyGoesOnUntilTheTimeIsOver(t *testing.T) {
 	g, w := fakeIggy(t, iggySample), iggyBurst
 	w.Records, w.Duration, w.RetentionBytes = 0, time.Minute, 1<<30
 	o, err := turn(t.Context(), settings(t), g, w)
-	if err != nil || (w.Duration-o.Took).Abs() > iggyForesight || o.PerSecond() != 400 {
+	if err != nil || (w.Duration-o.Took).Abs() > iggyForesight || o.PerSecond() != 200 {
 		t.Errorf("%+v, %v", o, err)
 	}
 	wantIn(t, g.called("iggy-bench"), "--max-topic-size 1140850688B")

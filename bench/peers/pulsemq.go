@@ -5,10 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/bench/sdk"
@@ -45,7 +47,28 @@ func (p *pulsemq) Start(ctx context.Context, folder string) (err error) {
 			}
 			return arguments
 		})
+	if err == nil {
+		awaitJournals(ctx, folder)
+	}
 	return err
+}
+
+// awaitJournals returns when a folder grows no more. A new broker serves while it still fills its
+// journal with zeros, and every sync of a short run would wait behind those writes.
+func awaitJournals(ctx context.Context, folder string) {
+	for before := int64(0); ctx.Err() == nil; time.Sleep(150 * time.Millisecond) {
+		var size int64
+		_ = filepath.Walk(folder, func(_ string, info fs.FileInfo, err error) error {
+			if err == nil { // files are renamed meanwhile
+				size += info.Size()
+			}
+			return nil
+		})
+		if size < before+1<<20 {
+			return
+		}
+		before = size
+	}
 }
 
 func (p *pulsemq) topic() string { return fmt.Sprint("peers-", p.topics) }
