@@ -36,7 +36,8 @@ func (s Settings) peer(key string, nodes, streams int) (name string, _ Peer) {
 	switch key {
 	case "none", "batch", "sync":
 		return "PulseMQ, " + key,
-			&pulsemq{programs: s.Programs, set: s.Set, durability: key, nodes: nodes}
+			&pulsemq{programs: s.Programs, set: s.Set, durability: key, nodes: nodes,
+				spare: s.spareFolder()}
 	case "iggy":
 		return "Apache Iggy, unsynced", &iggy{programs: s.Iggy}
 	case "kafka":

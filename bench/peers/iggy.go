@@ -18,6 +18,10 @@ const (
 	// iggyPinnedMax is how many producers begin at nearly the same time in spite of that.
 	iggyPinnedMax = 8
 
+	// iggySinglesMin for each balanced producer lasts until all have begun. iggy-bench fails when
+	// nothing is left for one of them.
+	iggySinglesMin = 1500
+
 	// iggyForesight is how long a rate is trusted: it falls once the page cache is full.
 	iggyForesight = 10 * time.Second
 
@@ -116,8 +120,14 @@ func iggyBalanced(w Workload) bool {
 	return w.Partitions != w.Connections || w.Connections > iggyPinnedMax
 }
 
+// warmsItself is true where the time allowed for logins is a warm-up of its own.
+func (g *iggy) warmsItself(w Workload) bool { return w.BatchRecords == 1 && iggyBalanced(w) }
+
 func (g *iggy) arguments(w Workload, records int64) []string {
 	batches := max(records/int64(w.Connections*w.BatchRecords), 2) // of each producer
+	if g.warmsItself(w) {
+		batches = max(batches, iggySinglesMin)
+	}
 	list := []string{"--username", "peers", "--password", g.password, "--reuse-streams",
 		"--message-size", strconv.Itoa(w.RecordBytes),
 		"--messages-per-batch", strconv.Itoa(w.BatchRecords),

@@ -67,7 +67,8 @@ func TestIggysLoginsDoNotCount(t *testing.T) {
 	if err != nil || o.PerSecond() != 300 {
 		t.Errorf("%+v, %v", o, err)
 	}
-	wantIn(t, g.called("iggy-bench"), "--warmup-time 1600ms balanced-producer --partitions 64")
+	wantIn(t, g.called("iggy-bench"), "--message-batches 1500 ",
+		"--warmup-time 1600ms balanced-producer --partitions 64")
 }
 
 func TestIggyGoesOnUntilTheTimeIsOver(t *testing.T) {

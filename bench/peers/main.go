@@ -67,7 +67,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	flags.DurationVar(&s.Sustained, "sustained", 5*time.Minute, "`time` of a sustained run")
 	flags.StringVar(&s.Iggy, "iggy", "", "`folder` of iggy-server and iggy-bench")
 	s.Kafka = new(kafkaJVMs)
-	defer func() { err = errors.Join(err, s.Kafka.stop()) }()
+	defer func() { err = errors.Join(err, s.Kafka.stop(), os.RemoveAll(s.spareFolder())) }()
 	flags.StringVar(&s.Kafka.clients, "kafka", "", "`folder` that tools/kafka/install has filled")
 	flags.DurationVar(&s.Kafka.warmup, "jvm-warmup", 20*time.Second,
 		"`time` of load that Kafka and its client get once for each size of batch")

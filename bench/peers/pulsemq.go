@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -22,14 +23,20 @@ type pulsemq struct {
 	selfChecked
 	programs   string   // folder
 	set        []string // KEY=VALUE
+	spare      string   // where an emptied data folder waits for the next turn
 	durability string
 	nodes      int // each has a replica
 
 	servers servers
 	topics  int
+	data    string // folder of the first node
+	light   bool   // the load has written so little that the folder can be emptied at once
 }
 
 func (p *pulsemq) Start(ctx context.Context, folder string) (err error) {
+	if p.data = filepath.Join(folder, "data-0"); p.nodes == 1 {
+		_ = os.Rename(p.spare, p.data) // without one the broker makes a new one
+	}
 	// The nodes share what one broker takes by default: half of the machine.
 	memory := int64(report.NewEnvironment("", "").Memory) / 2 / int64(p.nodes)
 	p.servers, err = startServers(ctx, filepath.Join(p.programs, "pulsemq"), p.nodes,
@@ -56,7 +63,8 @@ func (p *pulsemq) Start(ctx context.Context, folder string) (err error) {
 // awaitJournals returns when a folder grows no more. A new broker serves while it still fills its
 // journal with zeros, and every sync of a short run would wait behind those writes.
 func awaitJournals(ctx context.Context, folder string) {
-	for before := int64(0); ctx.Err() == nil; time.Sleep(150 * time.Millisecond) {
+	const pauseMax = 300 * time.Millisecond // between two of its writes
+	for before := int64(0); ctx.Err() == nil; time.Sleep(pauseMax) {
 		var size int64
 		_ = filepath.Walk(folder, func(_ string, info fs.FileInfo, err error) error {
 			if err == nil { // files are renamed meanwhile
@@ -120,6 +128,7 @@ func (p *pulsemq) Publish(ctx context.Context, w Workload) (Outcome, error) {
 		return Outcome{}, fmt.Errorf("asked for durability %s, acknowledged was %q", p.durability,
 			result.Workload.Reached)
 	}
+	p.light = p.nodes == 1 && w.BatchRecords == 1 && w.InFlight == 1
 	return outcomeOf(&result), nil
 }
 
@@ -144,4 +153,28 @@ func (p *pulsemq) arguments(w Workload) []string {
 	return list
 }
 
-func (p *pulsemq) Stop() error { return p.servers.stop() }
+// Stop keeps the folder of a light load without its topics: to create a journal takes longer than
+// a short run does.
+func (p *pulsemq) Stop() error {
+	if !p.light || p.deleteTopics() != nil {
+		return p.servers.stop()
+	}
+	if err := p.servers[0].stop(); err != nil {
+		return err
+	}
+	return os.Rename(p.data, p.spare)
+}
+
+func (p *pulsemq) deleteTopics() error {
+	ctx, cancel := context.WithTimeout(context.Background(), stopWait)
+	defer cancel()
+	c, err := client.Connect(ctx, p.servers[0].address)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for ; p.topics > 0 && err == nil; p.topics-- {
+		_, err = c.Admin().DeleteTopic(ctx, p.topic())
+	}
+	return err
+}

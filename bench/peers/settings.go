@@ -1,6 +1,9 @@
 package main
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -24,4 +27,9 @@ type Settings struct {
 	Rest    time.Duration
 	Streams []int // of JetStream; the best of them counts
 	Say     func(format string, args ...any)
+}
+
+// spareFolder is where a data folder of ours lies between turns.
+func (s Settings) spareFolder() string {
+	return filepath.Join(s.Folder, fmt.Sprint("pulsemq-peers-spare-", os.Getpid()))
 }

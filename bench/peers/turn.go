@@ -45,7 +45,8 @@ func turn(ctx context.Context, s Settings, p Peer, w Workload) (o Outcome, err e
 	if err := p.Start(ctx, folder); err != nil {
 		return Outcome{}, err
 	}
-	if s.Warmup > 0 {
+	own, may := p.(interface{ warmsItself(Workload) bool })
+	if s.Warmup > 0 && !(may && own.warmsItself(w)) {
 		warmup := w
 		warmup.Duration = s.Warmup
 		if w.Records > 0 || w.RetentionBytes > 0 {
