@@ -15,8 +15,8 @@ const (
 	// iggyLogin allows for hashing one producer's password, which holds up a shard of the server.
 	iggyLogin = 25 * time.Millisecond
 
-	// iggyPinnedMax is how many producers begin at nearly the same time in spite of that.
-	iggyPinnedMax = 8
+	// iggyPinnedMax is how many producers begin and end at nearly the same time by themselves.
+	iggyPinnedMax = 4
 
 	// iggySinglesMin for each balanced producer lasts until all have begun. iggy-bench fails when
 	// nothing is left for one of them.
