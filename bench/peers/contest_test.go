@@ -191,7 +191,8 @@ func TestOursTakesPart(t *testing.T) {
 	err := run(t.Context(), []string{"-programs", programs, "-dir", t.TempDir(), "-runs", "1",
 		"-duration", "100ms", "-warmup", "0", "-streams", "1", "-contests", chosen,
 		"-rest", "0", "-keep-free", "1MiB", "-burst", "8MiB",
-		"-set", "storage.journal-size=16MiB,storage.journal-file-size=4MiB", "-out", out}, &table, &log)
+		"-set", "storage.journal-size=16MiB,storage.journal-file-size=4MiB", "-out",
+		out}, &table, &log)
 	if err != nil {
 		t.Fatalf("%v: %s", err, log.String())
 	}

@@ -63,7 +63,8 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	flags.StringVar(&c.peers, "peers", "",
 		"`keys` of those who take part (default: all): "+strings.Join(peerKeys, ","))
 	flags.StringVar(&c.burst, "burst", "4000000000", "`size` of the values of a burst")
-	flags.StringVar(&c.keepFree, "keep-free", "5GiB", "stop when the disk has less than this `size`")
+	flags.StringVar(&c.keepFree, "keep-free", "5GiB",
+		"stop when the disk has less than this `size`")
 	flags.DurationVar(&s.Sustained, "sustained", 5*time.Minute, "`time` of a sustained run")
 	flags.StringVar(&s.Iggy, "iggy", "", "`folder` of iggy-server and iggy-bench")
 	s.Kafka = new(kafkaJVMs)
