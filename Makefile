@@ -13,6 +13,9 @@ MODULES := $(shell cd "$(ROOT)" && find . -name go.mod -not -path '*/testdata/*'
 # The race detector needs a C compiler; without one the tests run without it.
 RACE := $(shell cc="$$(go env CC)"; command -v $${cc%% *} >/dev/null 2>&1 && [ "$$(go env CGO_ENABLED)" = 1 ] && echo -race)
 
+# The detector has each process sleep a second before it exits, and the tests of pulsectl start hundreds.
+export GORACE ?= atexit_sleep_ms=0
+
 # Packages in which nothing runs beside anything else, neither in the code nor in the tests, as tools/house checks: the
 # race detector has nothing to find there, and takes many times as long. What runs their code in several threads, as
 # shard/reactor and netio do, is tested with it.

@@ -96,5 +96,8 @@ func cmdSoon(ts *testscript.TestScript, _ bool, args []string) {
 			return
 		}
 	}
-	ts.Fatalf("no match for %s\n%s", args[0], ts.Value(brokerKey{}).(*scriptBroker).cluster.Said())
+	if c := ts.Value(brokerKey{}).(*scriptBroker).cluster; c != nil {
+		ts.Logf("%s", c.Said())
+	}
+	ts.Fatalf("no match for %s", args[0])
 }
