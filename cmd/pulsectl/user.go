@@ -52,6 +52,10 @@ From then on brokers require logins, unless they have security.login=none.`,
   pulsectl user create billing`,
 		Args: oneArgument("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if _, err := os.Lstat(secret.save); err == nil {
+				return usagef("--save %s: it exists, and may hold another secret; name a new file",
+					secret.save)
+			}
 			if administrator {
 				roles = append(roles, access.RoleAdmin)
 			}
