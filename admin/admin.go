@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -54,6 +55,8 @@ type Options struct {
 	Settings []core.ConfigValue
 	// Guard has the TLS and the logins of the port; nil leaves it plain and open.
 	Guard *Guard
+	// Connections bounds those that are open; 0 is ConnectionsMax.
+	Connections int
 }
 
 // New prepares the port; Start opens it.
@@ -90,6 +93,7 @@ func New(o Options) *Port {
 		WriteTimeout:      adminWriteTime,
 		IdleTimeout:       adminIdleTime,
 		MaxHeaderBytes:    adminHeaderBytesMax,
+		ConnState:         newConnectionLimit(cmp.Or(o.Connections, ConnectionsMax)).note,
 		ErrorLog:          slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 	}
 	if o.Guard != nil && o.Guard.TLS != nil {

@@ -116,7 +116,8 @@ func (b *broker) start(ctx context.Context) error {
 	b.progress = newStartProgress(health, b.log)
 	go newNotifier().watch(ctx, health.Progress, b.alive)
 	admin := admin.New(admin.Options{Config: b.config.Admin, Metrics: metrics, Health: health,
-		Log: b.log, Settings: b.config.List(nil), Guard: b.security.guard()})
+		Log: b.log, Settings: b.config.List(nil), Guard: b.security.guard(),
+		Connections: b.share.operators})
 	if err := admin.Start(); err != nil {
 		return err
 	}

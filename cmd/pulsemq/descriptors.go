@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pulsemq/pulsemq/admin"
 	"github.com/pulsemq/pulsemq/core"
 )
 
@@ -14,8 +15,9 @@ import (
 // connections would leave the disk none, and every partition would stand still.
 const (
 	// descriptorsOwn are the process's: standard streams, folder and lock, listeners,
-	// pollers, the operators' port.
+	// pollers, and operatorsLeast connections of the operators' port.
 	descriptorsOwn = 32
+	operatorsLeast = 8
 
 	// descriptorsOfShard are a shard's besides its journal and its segments: ring,
 	// waker, and what its workers open for a moment.
@@ -33,16 +35,19 @@ const (
 type descriptors struct {
 	segmentFiles int // of each shard
 	connections  int
+	operators    int // connections of the operators' port
 }
 
-// shareDescriptors divides a limit: a quarter of what is left for segments, an
-// eighth for refused connections that are being told so, the rest for connections.
+// shareDescriptors divides a limit: a quarter of what is left for segments, a sixteenth for
+// operators, an eighth for refused connections that are being told so, the rest for connections.
 func shareDescriptors(limit int, c *core.Config) (descriptors, error) {
 	shards := c.Broker.Shards
 	own := descriptorsOwn + shards*(descriptorsOfShard+int(c.Storage.JournalSize/c.Storage.JournalFileSize))
 	left := limit - own
 	d := descriptors{segmentFiles: min(max(left/4/shards, segmentFilesMin), segmentFilesMax)}
 	left -= shards * d.segmentFiles
+	d.operators = min(operatorsLeast+max(left, 0)/16, admin.ConnectionsMax)
+	left -= d.operators - operatorsLeast
 	d.connections = left - left/8
 	if d.connections < connectionsLeast {
 		return d, fmt.Errorf("the limit of file descriptors is %d; at least %d are needed: raise it (ulimit -n, LimitNOFILE=)",

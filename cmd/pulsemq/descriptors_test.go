@@ -22,7 +22,8 @@ func TestDescriptorsAreShared(t *testing.T) {
 				refused = limit
 				continue
 			}
-			used := descriptorsOwn + shards*(descriptorsOfShard+8+d.segmentFiles) + d.connections
+			used := descriptorsOwn + shards*(descriptorsOfShard+8+d.segmentFiles) + d.connections +
+				d.operators - operatorsLeast
 			if used > limit || d.segmentFiles < segmentFilesMin ||
 				d.connections < connectionsLeast {
 				t.Fatalf("%d shards share %d descriptors as %+v, which is %d", shards, limit, d,
