@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/api"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/login"
@@ -119,6 +120,26 @@ func (g *Guard) identify(r *http.Request, policy *access.Policy) (*access.Identi
 	defer g.mu.Unlock()
 	g.proved[key] = id
 	return id, nil
+}
+
+// Certificate is the login at the API that a request's client certificate makes; zero without one,
+// and where no login is required.
+func (g *Guard) Certificate(r *http.Request) (api.Login, error) {
+	if !g.Required() {
+		return api.Login{}, nil
+	}
+	id, err := g.certificate(r, g.Policy())
+	if err == errNoCredentials {
+		return api.Login{}, nil
+	}
+	if err != nil {
+		return api.Login{}, proto.CodeUnauthenticated.Errorf("%v", err)
+	}
+	login := api.Login{User: id.Name}
+	for _, c := range r.TLS.VerifiedChains[0] {
+		login.Chain += string(c.Raw)
+	}
+	return login, nil
 }
 
 // certificate is asked with every request, because a connection outlives a revocation.

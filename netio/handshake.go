@@ -64,6 +64,10 @@ func (h *handshakes) awaitToken(hello *tls.ClientHelloInfo) (*tls.Config, error)
 	select {
 	case h.tokens <- struct{}{}:
 		time.AfterFunc(time.Second, func() { <-h.tokens })
+		if d := h.security.Delegation; d != nil &&
+			slices.Contains(hello.SupportedProtos, secure.DelegationProtocol) {
+			return d.Server(), nil
+		}
 		return h.security.TLS.Current().Server, nil
 	case <-hello.Context().Done():
 		return nil, hello.Context().Err()
@@ -127,17 +131,28 @@ func (h *handshakes) run(one *handshake, conn net.Conn, s *socket) error {
 	defer h.end(one)
 	began := time.Now()
 	secured, err := secure.Accept(one.ctx, conn, h.config)
+	var chains secure.Chains
+	if err == nil {
+		chains, err = h.chainsOf(secured.State())
+	}
 	if err == nil {
 		secured.Attach(&s.loop.tls, s.Write)
 		s.stream = &tlsStream{socket: s, tls: secured}
-		s.proof = proof{chains: secured.State().VerifiedChains, trust: h.security.TLS.Current(),
-			took: time.Since(began)}
+		s.proof = proof{chains: chains, trust: h.security.TLS.Current(), took: time.Since(began)}
 		s.proof.identity, err = s.proof.trust.Identity(s.proof.chains)
 	}
 	if err != nil && err != io.EOF { // which is a load balancer's probe
 		h.failed(s.remote, err)
 	}
 	return err
+}
+
+// chainsOf are those of the certificate that a connection logs in with, if any.
+func (h *handshakes) chainsOf(state tls.ConnectionState) (secure.Chains, error) {
+	if state.NegotiatedProtocol == secure.DelegationProtocol {
+		return h.security.Delegation.Verify(state.PeerCertificates)
+	}
+	return state.VerifiedChains, nil
 }
 
 // failed counts. Strangers cause failures, so the log gets one line a minute.

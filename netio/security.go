@@ -32,6 +32,8 @@ type Security struct {
 	Logins *login.Authenticator
 	TLS    *secure.Store // nil: the listeners are plain
 	Audit  core.Auditor
+	// Delegation is nil unless clients log in by certificate.
+	Delegation *secure.Delegation
 	// Timeout is the time from accept to login.
 	Timeout time.Duration
 

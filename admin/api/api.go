@@ -40,6 +40,8 @@ const (
 type Options struct {
 	// Connect opens a client with a caller's login, which is zero for a caller without one.
 	Connect func(context.Context, Login) (*pulsemq.Client, error)
+	// Certificate is the login of a request that has no other, or zero. It may be nil.
+	Certificate func(*http.Request) (Login, error)
 	// Anonymous bounds what callers without a login may do; the broker may allow them less.
 	Anonymous core.AnonymousAccess
 	// TraceURL is where the console links traces to, with {trace} for the id; "": nowhere.

@@ -27,6 +27,9 @@ type Login struct {
 	User   string `json:"user,omitempty" maxLength:"255"`
 	Secret string `json:"secret,omitempty" maxLength:"1024"`
 	Token  string `json:"token,omitempty" maxLength:"16384" doc:"In place of user and secret."`
+
+	// Chain has the certificates that TLS has proved, in DER, the caller's first. No body sets it.
+	Chain string `json:"-"`
 }
 
 // digest names a login without being one, and can be compared in any time.
@@ -78,7 +81,10 @@ func (a *API) admit(ctx context.Context, r *http.Request, needs core.AnonymousAc
 func (a *API) loginOf(r *http.Request) (Login, error) {
 	header := r.Header.Get("Authorization")
 	if header == "" {
-		return a.sessions.find(r), nil
+		if login := a.sessions.find(r); login != (Login{}) || a.options.Certificate == nil {
+			return login, nil
+		}
+		return a.options.Certificate(r)
 	}
 	if user, secret, ok := r.BasicAuth(); ok && user != "" {
 		return Login{User: user, Secret: secret}, nil

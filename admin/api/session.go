@@ -34,10 +34,11 @@ type session struct {
 
 // Session is what the console has to know before it shows anything.
 type Session struct {
-	LoggedIn bool   `json:"logged_in"`
-	User     string `json:"user,omitempty"`
-	ViewOnly bool   `json:"view_only" doc:"Without a login this port shows no messages and changes nothing."`
-	TraceURL string `json:"trace_url,omitempty"`
+	LoggedIn    bool   `json:"logged_in"`
+	User        string `json:"user,omitempty"`
+	Certificate bool   `json:"certificate,omitempty" doc:"The login is a client certificate."`
+	ViewOnly    bool   `json:"view_only" doc:"Without a login this port shows no messages and changes nothing."`
+	TraceURL    string `json:"trace_url,omitempty"`
 }
 
 func (a *API) sessionRoutes() {
@@ -47,7 +48,8 @@ func (a *API) sessionRoutes() {
 			_, err := c.Admin().Brokers(ctx) // the login may have ended, or be required by now
 			anonymous := login == Login{}
 			return Session{LoggedIn: !anonymous, User: login.User, TraceURL: a.options.TraceURL,
-				ViewOnly: anonymous && a.options.Anonymous < all}, err
+				Certificate: login.Chain != "",
+				ViewOnly:    anonymous && a.options.Anonymous < all}, err
 		})
 	logIn := operation("POST /session", "logIn", "Log a browser in for 12 hours")
 	logIn.MaxBodyBytes = loginBytesMax

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"log/slog"
 	"sync"
 	"time"
@@ -44,14 +45,19 @@ func (b *broker) serveOperators(startTime time.Duration) {
 		anonymous = core.AnonymousAll
 	}
 	o.api = api.New(api.Options{Connect: b.connectAs, TraceURL: b.config.Admin.TraceURL,
-		Anonymous: cmp.Or(b.config.Admin.Anonymous, anonymous)})
+		Anonymous:   cmp.Or(b.config.Admin.Anonymous, anonymous),
+		Certificate: b.security.guard().Certificate})
 	b.admin.ServeAPI(o.api)
 }
 
 // connectAs opens a client of this broker for a caller of the API, at the port that all clients
 // use.
 func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Client, error) {
-	options := append(b.security.clientOptions(), pulsemq.ClientName("admin-api"),
+	chain, err := x509.ParseCertificates([]byte(login.Chain))
+	if err != nil {
+		return nil, err
+	}
+	options := append(b.security.clientOptions(chain), pulsemq.ClientName("admin-api"),
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
 	switch required, given := b.security.Logins.Required(b.security.policy()),
 		login != (api.Login{}); {
@@ -60,6 +66,11 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	case given && !required:
 		// The client would connect without proving it, and the caller be beyond admin.anonymous.
 		return nil, proto.CodeUnauthenticated.Errorf("this broker has no logins")
+	case len(chain) > 0:
+		if c := &b.config.Cluster; c.Enabled() && c.CertFile == "" {
+			return nil, proto.CodeUnauthenticated.Errorf(
+				"in a cluster the API takes certificates only with cluster.cert-file: use a secret, a token or pulsectl console")
+		}
 	case login.User != "":
 		options = append(options, pulsemq.ClientUser(login.User, login.Secret))
 	case given:

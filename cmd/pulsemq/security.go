@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/netio/login"
+	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -48,6 +50,11 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 	if s.certificates, err = openCertificates(c, log); err != nil {
 		return nil, err
 	}
+	if all := s.certificates; all.clients != nil && c.TLS.ClientCAFile != "" {
+		if s.Delegation, err = secure.NewDelegation(all.clients, all.nodes, s.member); err != nil {
+			return nil, err
+		}
+	}
 	files := c.Audit
 	if files.Dir == "" {
 		files.Dir = filepath.Join(c.Storage.DataDir, "audit")
@@ -69,6 +76,14 @@ func (s *security) policy() *access.Policy {
 		return access.Of(views.Load())
 	}
 	return nil
+}
+
+// member says whether a node's certificate is of one that belongs to the cluster now.
+func (s *security) member(certificate *x509.Certificate) bool {
+	id, err := peer.NodeOf(certificate)
+	views := s.views.Load()
+	return err == nil && views != nil &&
+		slices.ContainsFunc(views.Load().Brokers(), func(b core.Broker) bool { return b.ID == id })
 }
 
 // guard is that of the operators' port; nil leaves it open.
@@ -177,8 +192,8 @@ func (s *security) sample() admin.SecuritySample {
 }
 
 // clientOptions let a client within this process reach the brokers at plain HOST:PORT addresses.
-// They hold no login.
-func (s *security) clientOptions() []pulsemq.ClientOption {
+// They hold no login but the certificates of a caller, if any.
+func (s *security) clientOptions(caller []*x509.Certificate) []pulsemq.ClientOption {
 	if s.TLS == nil {
 		return nil
 	}
@@ -190,6 +205,9 @@ func (s *security) clientOptions() []pulsemq.ClientOption {
 				VerifyConnection: func(state tls.ConnectionState) error {
 					return s.verifyBroker(host, state.PeerCertificates)
 				}}}
+			if len(caller) > 0 {
+				s.Delegation.OnBehalfOf(caller, dialer.Config)
+			}
 			return dialer.DialContext(ctx, network, address)
 		})}
 }

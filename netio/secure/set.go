@@ -167,7 +167,11 @@ func (s *Set) Identity(chains Chains) (*access.Identity, error) {
 
 // Verify checks a server's certificates as crypto/tls does; with an empty host not its name.
 func Verify(sent []*x509.Certificate, roots *x509.CertPool, host string) (Chains, error) {
-	o := x509.VerifyOptions{Roots: roots, DNSName: host, Intermediates: x509.NewCertPool()}
+	return verifyChain(sent, x509.VerifyOptions{Roots: roots, DNSName: host})
+}
+
+func verifyChain(sent []*x509.Certificate, o x509.VerifyOptions) (Chains, error) {
+	o.Intermediates = x509.NewCertPool()
 	for _, c := range sent[1:] {
 		o.Intermediates.AddCert(c)
 	}
