@@ -57,3 +57,11 @@ func short(n float64) string {
 	}
 	return strings.TrimSuffix(strconv.FormatFloat(n, 'f', 1, 64), ".0")
 }
+
+// Counted is "1 replica" or "3 replicas".
+func Counted[N ~int | ~int64 | ~uint16 | ~uint32 | ~uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
 )
 
 func newCluster(s *session) *cobra.Command {
@@ -28,38 +28,15 @@ node. Commands that look work while any node answers; those that change need a m
 	return cmd
 }
 
-// clusterState is one look at a cluster.
-type clusterState struct {
-	pulsemq.ClusterDescription
-	partitions []pulsemq.PartitionReplicas
-	places     map[partitionName]int // in partitions
-}
-
-type partitionName struct {
-	topic  string
-	number uint32
-}
-
 // lookAtCluster asks all nodes, within the timeout.
-func (s *session) lookAtCluster(ctx context.Context, a *pulsemq.Admin) (*clusterState, error) {
+func (s *session) lookAtCluster(ctx context.Context, a *pulsemq.Admin) (*operate.ClusterState, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	c := &clusterState{places: map[partitionName]int{}}
-	var err error
-	if c.ClusterDescription, err = a.DescribeCluster(ctx); err != nil {
-		return nil, err
-	}
-	if c.partitions, err = a.DescribeReplicas(ctx); err != nil {
-		return nil, err
-	}
-	for i, p := range c.partitions {
-		c.places[partitionName{p.Topic, p.Partition}] = i
-	}
-	return c, nil
+	return operate.LookAtCluster(ctx, a)
 }
 
 // showCluster is a command that looks once.
-func (s *session) showCluster(show func(*clusterState) error) func(*cobra.Command, []string) error {
+func (s *session) showCluster(show func(*operate.ClusterState) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
 		return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 			s.outage.mute()
@@ -72,67 +49,14 @@ func (s *session) showCluster(show func(*clusterState) error) func(*cobra.Comman
 	}
 }
 
-// partition is empty when there is no such partition.
-func (c *clusterState) partition(topic string, number uint32) *pulsemq.PartitionReplicas {
-	if i, ok := c.places[partitionName{topic, number}]; ok {
-		return &c.partitions[i]
-	}
-	return &pulsemq.PartitionReplicas{}
-}
-
-// node has the id 0 when there is no such node.
-func (c *clusterState) node(id uint32) pulsemq.Node {
-	for _, n := range c.Nodes {
-		if n.ID == id {
-			return n
-		}
-	}
-	return pulsemq.Node{}
-}
-
-// clusterInfo is a cluster in JSON output. Partitions include those that keep the groups.
-type clusterInfo struct {
-	Cluster         string `json:"cluster"`
-	Nodes           int    `json:"nodes"`
-	Up              int    `json:"up"`
-	Topics          int    `json:"topics"`
-	Partitions      int    `json:"partitions"`
-	Unavailable     int    `json:"unavailable"`      // without a leader
-	UnderReplicated int    `json:"under_replicated"` // with one
-	Moving          int    `json:"moving"`
-	Controller      uint32 `json:"controller"`
-	Level           uint16 `json:"level"`
-}
-
-func (c *clusterState) info() clusterInfo {
-	info := clusterInfo{Cluster: c.ID, Nodes: len(c.Nodes), Partitions: len(c.partitions),
-		Moving: len(c.Moves), Controller: c.Controller, Level: c.Level}
-	for _, n := range c.Nodes {
-		if n.Up {
-			info.Up++
-		}
-	}
-	for _, p := range c.partitions {
-		if p.Partition == 0 && !core.TopicReserved(p.Topic) {
-			info.Topics++
-		}
-		if p.Leader == 0 {
-			info.Unavailable++
-		} else if p.UnderReplicated() {
-			info.UnderReplicated++
-		}
-	}
-	return info
-}
-
 func newClusterInfo(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "info",
 		Short:   "Show the cluster's id, size and controller",
 		Example: "  pulsectl cluster info\n  pulsectl cluster info -o json",
 		Args:    noArgument,
-		RunE: s.showCluster(func(c *clusterState) error {
-			info := c.info()
+		RunE: s.showCluster(func(c *operate.ClusterState) error {
+			info := c.Info()
 			if s.output == outputJSON {
 				return printJSON(s, info)
 			}
@@ -146,18 +70,6 @@ func newClusterInfo(s *session) *cobra.Command {
 	}
 }
 
-// clusterNode is a node in JSON output.
-type clusterNode struct {
-	Node     uint32 `json:"node"`
-	Address  string `json:"address"`
-	Up       bool   `json:"up"`
-	Leads    int    `json:"leads"`
-	Replicas int    `json:"replicas"`
-	State    string `json:"state"`
-	Role     string `json:"role"`
-	Rack     string `json:"rack"`
-}
-
 func newClusterNodes(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "nodes",
@@ -166,20 +78,13 @@ func newClusterNodes(s *session) *cobra.Command {
 metadata: a majority of the voters, the controller among them, has to be up for any change.`,
 		Example: "  pulsectl cluster nodes\n  pulsectl cluster nodes -o json",
 		Args:    noArgument,
-		RunE: s.showCluster(func(c *clusterState) error {
-			var nodes []clusterNode
+		RunE: s.showCluster(func(c *operate.ClusterState) error {
+			nodes := c.ListNodes()
 			var rows [][]string
-			for _, n := range c.Nodes {
-				role := "learner"
-				if n.ID == c.Controller {
-					role = "controller"
-				} else if n.Voter {
-					role = "voter"
-				}
-				nodes = append(nodes, clusterNode{n.ID, n.Address, n.Up, n.Leaders, n.Replicas,
-					n.State.String(), role, n.Rack})
-				rows = append(rows, []string{nodeList(n.ID), n.Address, nodeStateText(&n),
-					strconv.Itoa(n.Leaders), strconv.Itoa(n.Replicas), role, cmp.Or(n.Rack, "-")})
+			for i, n := range nodes {
+				rows = append(rows, []string{nodeList(n.Node), n.Address,
+					nodeStateText(&c.Nodes[i]), strconv.Itoa(n.Leads), strconv.Itoa(n.Replicas),
+					n.Role, cmp.Or(n.Rack, "-")})
 			}
 			if s.output == outputJSON {
 				return printJSON(s, nodes...)

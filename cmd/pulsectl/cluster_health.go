@@ -10,61 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 // lookEvery is the pause between two looks at a cluster that is watched.
 const lookEvery = 250 * time.Millisecond
-
-// clusterHealth is a verdict in JSON output.
-type clusterHealth struct {
-	Healthy bool `json:"healthy"`
-	clusterInfo
-	Problems []string `json:"problems"`
-}
-
-func (c *clusterState) health() clusterHealth {
-	h := clusterHealth{clusterInfo: c.info(), Problems: []string{}}
-	problem := func(format string, args ...any) {
-		h.Problems = append(h.Problems, fmt.Sprintf(format, args...))
-	}
-	if c.Controller == 0 {
-		problem("there is no controller: until most voters are up and reach each other, no leader is replaced and no topic changed")
-	}
-	voters, staying := 0, 0
-	for _, n := range c.Nodes {
-		if n.Voter {
-			voters++
-		}
-		if n.State == pulsemq.NodeActive {
-			staying++
-		}
-		switch {
-		case n.State == pulsemq.NodeVacant:
-			problem("node %d waits to be started with an empty data folder", n.ID)
-		case n.Address == "" && n.State == pulsemq.NodeActive:
-			problem("node %d has not joined yet", n.ID)
-		case n.Err != nil:
-			problem("node %d does not answer at %s", n.ID, n.Address)
-		case !n.Up:
-			problem("node %d answers here, and the controller does not hear it: look at the network between them",
-				n.ID)
-		}
-	}
-	if staying >= 3 && voters < 3 {
-		problem("the metadata have %s of 3 so far", counted(voters, "voter"))
-	}
-	if h.Unavailable > 0 {
-		problem("no leader: %s (pulsectl cluster partitions --unhealthy)",
-			counted(h.Unavailable, "partition"))
-	}
-	if h.UnderReplicated > 0 {
-		problem("under-replicated: %s (pulsectl cluster partitions --unhealthy)",
-			counted(h.UnderReplicated, "partition"))
-	}
-	h.Healthy = len(h.Problems) == 0
-	return h
-}
 
 func newClusterHealth(s *session) *cobra.Command {
 	var watch, untilHealthy bool
@@ -96,7 +47,7 @@ func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) boo
 			client.Close()
 		}
 	}()
-	look := func() (c *clusterState, err error) {
+	look := func() (c *operate.ClusterState, err error) {
 		if client == nil {
 			if client, err = s.connect(ctx); err != nil {
 				return nil, err
@@ -105,15 +56,15 @@ func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) boo
 		}
 		return s.lookAtCluster(ctx, client.Admin())
 	}
-	var last clusterHealth
+	var last operate.ClusterHealth
 	for over := false; !over; over = enough(last.Healthy) || !pause(ctx, lookEvery) {
 		h := last
 		switch c, err := look(); {
 		case ctx.Err() != nil:
 		case err == nil:
-			h = c.health()
+			h = c.Health()
 		case passing(err):
-			h = clusterHealth{Problems: []string{"no node answers at " + s.brokers}}
+			h = operate.ClusterHealth{Problems: []string{"no node answers at " + s.brokers}}
 		default:
 			return err
 		}
@@ -130,7 +81,7 @@ func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) boo
 	return nil
 }
 
-func (s *session) printHealth(h *clusterHealth) error {
+func (s *session) printHealth(h *operate.ClusterHealth) error {
 	if s.output == outputJSON {
 		return printJSON(s, h)
 	}

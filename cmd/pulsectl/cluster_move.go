@@ -5,15 +5,17 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// transferLookEvery is the pause between two looks at a leader that is being transferred.
-const transferLookEvery = 50 * time.Millisecond
+type partitionName struct {
+	topic  string
+	number uint32
+}
 
 // partitionArguments reads TOPIC PARTITION.
 func partitionArguments(args []string) (partitionName, error) {
@@ -48,8 +50,8 @@ others. Naming the nodes that have it calls a move off. It stays there until the
 		return &clusterOrder{
 			change:   pulsemq.MovePartition(p.topic, p.number, nodes),
 			concerns: func(m pulsemq.Move) bool { return p == partitionName{m.Topic, m.Partition} },
-			outcome: func(c *clusterState) (string, error) {
-				now := c.partition(p.topic, p.number)
+			outcome: func(c *operate.ClusterState) (string, error) {
+				now := c.Partition(p.topic, p.number)
 				text := fmt.Sprintf("partition %d of %s is on nodes %s", p.number, p.topic,
 					nodeList(now.Replicas...))
 				switch {
@@ -76,7 +78,7 @@ the replicas of a partition into different racks. The cluster does so by itself 
 }
 
 func balanceOrder(change pulsemq.ClusterChange) *clusterOrder {
-	return &clusterOrder{change: change, outcome: func(c *clusterState) (string, error) {
+	return &clusterOrder{change: change, outcome: func(c *operate.ClusterState) (string, error) {
 		if c.Balancing {
 			return "", nil
 		}
@@ -89,13 +91,13 @@ func replicasOrder(topic string, replicas uint16) *clusterOrder {
 	return &clusterOrder{
 		change:   pulsemq.SetReplicas(topic, replicas),
 		concerns: func(m pulsemq.Move) bool { return m.Topic == topic },
-		outcome: func(c *clusterState) (string, error) {
-			if slices.ContainsFunc(c.partitions, func(p pulsemq.PartitionReplicas) bool {
+		outcome: func(c *operate.ClusterState) (string, error) {
+			if slices.ContainsFunc(c.Partitions, func(p pulsemq.PartitionReplicas) bool {
 				return p.Topic == topic && (len(p.Replicas) != p.Factor || p.Leader == 0)
 			}) {
 				return "", nil
 			}
-			return "each partition has " + counted(c.partition(topic, 0).Factor, "replica"), nil
+			return "each partition has " + counted(c.Partition(topic, 0).Factor, "replica"), nil
 		},
 	}
 }
@@ -123,7 +125,7 @@ and clients follow by themselves. Leaders are spread anew when a node joins or c
 				return err
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
-				if err := transferLeader(ctx, a, p, to); err != nil {
+				if err := operate.TransferLeader(ctx, a, p.topic, p.number, to); err != nil {
 					return err
 				}
 				if s.output == outputJSON {
@@ -139,18 +141,4 @@ and clients follow by themselves. Leaders are spread anew when a node joins or c
 	cmd.Flags().Uint32Var(&to, "to", 0, "the node that is to lead; it has a replica")
 	_ = cmd.MarkFlagRequired("to")
 	return cmd
-}
-
-// transferLeader asks until there is nothing left to do: the cluster does not remember the order.
-func transferLeader(ctx context.Context, a *pulsemq.Admin, p partitionName, to uint32) error {
-	for wait := transferLookEvery; ; wait *= 2 {
-		moves, err := a.AlterCluster(ctx, pulsemq.TransferLeader(p.topic, p.number, to))
-		if len(moves) == 0 {
-			return err
-		}
-		if !pause(ctx, wait) {
-			return fmt.Errorf("node %d still leads; pulsectl cluster partitions shows whether node %d is in sync: %w",
-				moves[0].Leader, to, ctx.Err())
-		}
-	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -45,8 +46,8 @@ A mere restart needs no drain: a node that is stopped hands its leaders over.`,
 			return balanceOrder(pulsemq.UndrainNode(node)), err
 		}
 		return &clusterOrder{change: pulsemq.DrainNode(node), concerns: leaving(node),
-			outcome: func(c *clusterState) (string, error) {
-				n := c.node(node)
+			outcome: func(c *operate.ClusterState) (string, error) {
+				n := c.Node(node)
 				switch {
 				case n.Leaders > 0 && len(c.Moves) > 0:
 					return "", nil
@@ -72,8 +73,8 @@ it off. Then its process ends, and its data folder cannot join again.`,
 	}, func(args []string) (*clusterOrder, error) {
 		node, err := nodeArgument(args[0])
 		return &clusterOrder{change: pulsemq.DecommissionNode(node), concerns: leaving(node),
-			outcome: func(c *clusterState) (string, error) {
-				switch n := c.node(node); {
+			outcome: func(c *operate.ClusterState) (string, error) {
+				switch n := c.Node(node); {
 				case n.ID == 0:
 					return fmt.Sprintf("node %d has left the cluster; its data folder can be deleted",
 						node), nil
@@ -97,8 +98,8 @@ folder up for good. Then start it with an empty one: it is filled from the other
 	}, func(args []string) (*clusterOrder, error) {
 		node, err := nodeArgument(args[0])
 		return &clusterOrder{change: pulsemq.ReplaceNode(node), concerns: leaving(node),
-			outcome: func(c *clusterState) (string, error) {
-				if c.node(node).State == pulsemq.NodeReplacing {
+			outcome: func(c *operate.ClusterState) (string, error) {
+				if c.Node(node).State == pulsemq.NodeReplacing {
 					return "", nil
 				}
 				return fmt.Sprintf("start node %d with an empty data folder; pulsectl cluster health --exit-when-healthy waits until it is filled",

@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -25,7 +25,7 @@ type clusterOrder struct {
 	// concerns says whether a move is part of this order; nil: all are.
 	concerns func(pulsemq.Move) bool
 	// outcome is asked when nothing moves any more. It says what was reached; "": not yet.
-	outcome func(*clusterState) (string, error)
+	outcome func(*operate.ClusterState) (string, error)
 
 	dryRun, noWait bool
 }
@@ -63,21 +63,11 @@ func (s *session) ordering(cmd *cobra.Command,
 
 // orderResult is an order in JSON output.
 type orderResult struct {
-	Executed bool          `json:"executed"`
-	Done     bool          `json:"done"`
-	Result   string        `json:"result"`
-	Bytes    uint64        `json:"bytes"` // to be copied
-	Moves    []plannedMove `json:"moves"`
-}
-
-type plannedMove struct {
-	Topic        string   `json:"topic"`
-	Partition    uint32   `json:"partition"`
-	Leader       uint32   `json:"leader"`
-	NextLeader   uint32   `json:"next_leader,omitempty"`
-	Replicas     []uint32 `json:"replicas"`
-	NextReplicas []uint32 `json:"next_replicas"`
-	Bytes        uint64   `json:"bytes"`
+	Executed bool                  `json:"executed"`
+	Done     bool                  `json:"done"`
+	Result   string                `json:"result"`
+	Bytes    uint64                `json:"bytes"` // to be copied
+	Moves    []operate.PlannedMove `json:"moves"`
 }
 
 // give gives an order, shows what moves unless the output is JSON, and waits for the outcome.
@@ -98,7 +88,7 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (
 		return nil, err
 	}
 	r := &orderResult{Executed: !o.dryRun}
-	if r.Moves, r.Bytes = o.left(c); s.output != outputJSON {
+	if r.Moves, r.Bytes = c.MovesLeft(o.concerns); s.output != outputJSON {
 		err = s.printMoves(r)
 	}
 	switch {
@@ -112,33 +102,6 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (
 		r.Done = true
 	}
 	return r, err
-}
-
-// left are the order's moves, with what their new replicas still lack.
-func (o *clusterOrder) left(c *clusterState) (moves []plannedMove, total uint64) {
-	moves = []plannedMove{}
-	for _, m := range c.Moves {
-		if o.concerns != nil && !o.concerns(m) {
-			continue
-		}
-		p, bytes := c.partition(m.Topic, m.Partition), uint64(0)
-		for _, node := range m.NextReplicas {
-			at := slices.IndexFunc(p.Followers, func(f pulsemq.Follower) bool {
-				return f.Node == node
-			})
-			switch {
-			case slices.Contains(m.Replicas, node):
-			case at >= 0:
-				bytes += min(p.Followers[at].LagBytes, p.SizeBytes)
-			default:
-				bytes += p.SizeBytes
-			}
-		}
-		total += bytes
-		moves = append(moves, plannedMove{m.Topic, m.Partition, m.Leader, m.NextLeader, m.Replicas,
-			m.NextReplicas, bytes})
-	}
-	return moves, total
 }
 
 func (s *session) printMoves(r *orderResult) error {
@@ -172,7 +135,7 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) 
 		case err != nil && !passing(err) && ctx.Err() == nil:
 			return "", err
 		case err == nil && c.Controller != 0:
-			moves, bytes := o.left(c)
+			moves, bytes := c.MovesLeft(o.concerns)
 			if len(moves) == 0 {
 				if result, err := o.outcome(c); result != "" || err != nil {
 					return result, err
@@ -180,7 +143,7 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) 
 			}
 			most = max(most, bytes)
 			text = movesLeft(len(moves), bytes, most-bytes, time.Since(began))
-			if info := c.info(); info.Up < info.Nodes {
+			if info := c.Info(); info.Up < info.Nodes {
 				text += fmt.Sprintf(" (%s down)", counted(info.Nodes-info.Up, "node"))
 			}
 		}

@@ -1,0 +1,164 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sort"
+
+	"github.com/pulsemq/pulsemq/admin/words"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// ClusterState is one look at a cluster.
+type ClusterState struct {
+	pulsemq.ClusterDescription
+	Partitions []pulsemq.PartitionReplicas // by topic and number
+}
+
+// LookAtCluster asks all nodes. It works while any of them answers.
+func LookAtCluster(ctx context.Context, a *pulsemq.Admin) (*ClusterState, error) {
+	d, err := a.DescribeCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	partitions, err := a.DescribeReplicas(ctx)
+	return &ClusterState{d, partitions}, err
+}
+
+// Partition is empty when there is no such partition.
+func (c *ClusterState) Partition(topic string, number uint32) *pulsemq.PartitionReplicas {
+	i, found := sort.Find(len(c.Partitions), func(i int) int {
+		p := &c.Partitions[i]
+		return cmp.Or(cmp.Compare(topic, p.Topic), cmp.Compare(number, p.Partition))
+	})
+	if found {
+		return &c.Partitions[i]
+	}
+	return &pulsemq.PartitionReplicas{}
+}
+
+// Node has the id 0 when there is no such node.
+func (c *ClusterState) Node(id uint32) pulsemq.Node {
+	for _, n := range c.Nodes {
+		if n.ID == id {
+			return n
+		}
+	}
+	return pulsemq.Node{}
+}
+
+// ClusterInfo is a cluster in JSON output. Partitions include those that keep the groups.
+type ClusterInfo struct {
+	Cluster         string `json:"cluster"`
+	Nodes           int    `json:"nodes"`
+	Up              int    `json:"up"`
+	Topics          int    `json:"topics"`
+	Partitions      int    `json:"partitions"`
+	Unavailable     int    `json:"unavailable"`      // without a leader
+	UnderReplicated int    `json:"under_replicated"` // with one
+	Moving          int    `json:"moving"`
+	Controller      uint32 `json:"controller"`
+	Level           uint16 `json:"level"`
+}
+
+// Info counts.
+func (c *ClusterState) Info() ClusterInfo {
+	info := ClusterInfo{Cluster: c.ID, Nodes: len(c.Nodes), Partitions: len(c.Partitions),
+		Moving: len(c.Moves), Controller: c.Controller, Level: c.Level}
+	for _, n := range c.Nodes {
+		if n.Up {
+			info.Up++
+		}
+	}
+	for _, p := range c.Partitions {
+		if p.Partition == 0 && !core.TopicReserved(p.Topic) {
+			info.Topics++
+		}
+		if p.Leader == 0 {
+			info.Unavailable++
+		} else if p.UnderReplicated() {
+			info.UnderReplicated++
+		}
+	}
+	return info
+}
+
+// ClusterNode is a node in JSON output.
+type ClusterNode struct {
+	Node     uint32 `json:"node"`
+	Address  string `json:"address"`
+	Up       bool   `json:"up"`
+	Leads    int    `json:"leads"`
+	Replicas int    `json:"replicas"`
+	State    string `json:"state"`
+	Role     string `json:"role"`
+	Rack     string `json:"rack"`
+}
+
+// ListNodes lists them in the order of Nodes.
+func (c *ClusterState) ListNodes() (nodes []ClusterNode) {
+	for _, n := range c.Nodes {
+		role := "learner"
+		if n.ID == c.Controller {
+			role = "controller"
+		} else if n.Voter {
+			role = "voter"
+		}
+		nodes = append(nodes, ClusterNode{n.ID, n.Address, n.Up, n.Leaders, n.Replicas,
+			n.State.String(), role, n.Rack})
+	}
+	return nodes
+}
+
+// ClusterHealth is a verdict in JSON output.
+type ClusterHealth struct {
+	Healthy bool `json:"healthy"`
+	ClusterInfo
+	Problems []string `json:"problems"`
+}
+
+// Health says whether every node is there and every partition has its replicas.
+func (c *ClusterState) Health() ClusterHealth {
+	h := ClusterHealth{ClusterInfo: c.Info(), Problems: []string{}}
+	problem := func(format string, args ...any) {
+		h.Problems = append(h.Problems, fmt.Sprintf(format, args...))
+	}
+	if c.Controller == 0 {
+		problem("there is no controller: until most voters are up and reach each other, no leader is replaced and no topic changed")
+	}
+	voters, staying := 0, 0
+	for _, n := range c.Nodes {
+		if n.Voter {
+			voters++
+		}
+		if n.State == pulsemq.NodeActive {
+			staying++
+		}
+		switch {
+		case n.State == pulsemq.NodeVacant:
+			problem("node %d waits to be started with an empty data folder", n.ID)
+		case n.Address == "" && n.State == pulsemq.NodeActive:
+			problem("node %d has not joined yet", n.ID)
+		case n.Err != nil:
+			problem("node %d does not answer at %s", n.ID, n.Address)
+		case !n.Up:
+			problem("node %d answers here, and the controller does not hear it: look at the network between them",
+				n.ID)
+		}
+	}
+	if staying >= 3 && voters < 3 {
+		problem("the metadata have %s of 3 so far", words.Counted(voters, "voter"))
+	}
+	if h.Unavailable > 0 {
+		problem("no leader: %s (pulsectl cluster partitions --unhealthy)",
+			words.Counted(h.Unavailable, "partition"))
+	}
+	if h.UnderReplicated > 0 {
+		problem("under-replicated: %s (pulsectl cluster partitions --unhealthy)",
+			words.Counted(h.UnderReplicated, "partition"))
+	}
+	h.Healthy = len(h.Problems) == 0
+	return h
+}

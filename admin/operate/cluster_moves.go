@@ -1,0 +1,70 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// transferLookEvery is the pause between two looks at a leader that is being transferred.
+const transferLookEvery = 50 * time.Millisecond
+
+// PlannedMove is a partition that gets other replicas, or another leader.
+type PlannedMove struct {
+	Topic        string   `json:"topic"`
+	Partition    uint32   `json:"partition"`
+	Leader       uint32   `json:"leader"`
+	NextLeader   uint32   `json:"next_leader,omitempty"`
+	Replicas     []uint32 `json:"replicas"`
+	NextReplicas []uint32 `json:"next_replicas"`
+	Bytes        uint64   `json:"bytes"`
+}
+
+// MovesLeft are the moves that concern an order, or all for nil, with the bytes that their new
+// replicas still lack.
+func (c *ClusterState) MovesLeft(concerns func(pulsemq.Move) bool) (moves []PlannedMove,
+	total uint64) {
+	moves = []PlannedMove{}
+	for _, m := range c.Moves {
+		if concerns != nil && !concerns(m) {
+			continue
+		}
+		p, bytes := c.Partition(m.Topic, m.Partition), uint64(0)
+		for _, node := range m.NextReplicas {
+			at := slices.IndexFunc(p.Followers, func(f pulsemq.Follower) bool {
+				return f.Node == node
+			})
+			switch {
+			case slices.Contains(m.Replicas, node):
+			case at >= 0:
+				bytes += min(p.Followers[at].LagBytes, p.SizeBytes)
+			default:
+				bytes += p.SizeBytes
+			}
+		}
+		total += bytes
+		moves = append(moves, PlannedMove{m.Topic, m.Partition, m.Leader, m.NextLeader, m.Replicas,
+			m.NextReplicas, bytes})
+	}
+	return moves, total
+}
+
+// TransferLeader asks until there is nothing left to do: the cluster does not remember the order.
+func TransferLeader(ctx context.Context, a *pulsemq.Admin, topic string,
+	partition, to uint32) error {
+	for wait := transferLookEvery; ; wait *= 2 {
+		moves, err := a.AlterCluster(ctx, pulsemq.TransferLeader(topic, partition, to))
+		if len(moves) == 0 {
+			return err
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return fmt.Errorf("node %d still leads; pulsectl cluster partitions shows whether node %d is in sync: %w",
+				moves[0].Leader, to, ctx.Err())
+		}
+	}
+}
