@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,17 +21,21 @@ import (
 func newTop(s *session) *cobra.Command {
 	var every time.Duration
 	var count uint
+	var subject topSubject
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Watch traffic, findings, topics, groups and clients",
 		Long: `Shows the cluster live. Keys: t topics, g groups, c clients, s another order, / filter,
-p pause, q quit. Without a terminal, or with -n, it prints one picture after the other; with
--o json each is a line.`,
-		Example: "  pulsectl top\n  pulsectl top -n 1 -o json",
+j and k choose a row, Enter shows its details, Esc goes back, p pause, q quit. Without a
+terminal, or with -n, it prints one picture after the other; with -o json each is a line.`,
+		Example: "  pulsectl top\n  pulsectl top --topic orders\n  pulsectl top -n 1 -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every <= 0 {
 				return usagef("--every %v: it is more than 0", every)
+			}
+			if subject != (topSubject{}) && s.output == outputJSON {
+				return usagef("details have no JSON here: use topic describe or group lag")
 			}
 			ctx := cmd.Context()
 			client, err := s.connect(ctx)
@@ -38,8 +43,10 @@ p pause, q quit. Without a terminal, or with -n, it prints one picture after the
 				return err
 			}
 			defer client.Close()
-			m := &topModel{every: every, width: 100, height: 40,
-				take: func() topPicture { return s.takePicture(ctx, client.Admin()) }}
+			m := &topModel{every: every, width: 100, height: 40, subject: subject,
+				take: func(of topSubject) topPicture {
+					return s.takePicture(ctx, client.Admin(), of)
+				}}
 			if count > 0 || s.output == outputJSON || !isTerminal(s.out) || !isTerminal(s.in) {
 				err = s.printPictures(ctx, m, count)
 			} else {
@@ -56,6 +63,11 @@ p pause, q quit. Without a terminal, or with -n, it prints one picture after the
 	}
 	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "how long to wait between pictures")
 	cmd.Flags().UintVarP(&count, "count", "n", 0, "print so many pictures and end")
+	cmd.Flags().StringVar(&subject.topic, "topic", "",
+		"show this topic's readers, writers and partitions")
+	cmd.Flags().StringVar(&subject.group, "group", "", "show this group's members and partitions")
+	cmd.MarkFlagsMutuallyExclusive("topic", "group")
+	s.completeFlag(cmd, "topic", allTopics)
 	return cmd
 }
 
@@ -64,10 +76,11 @@ type topPicture struct {
 	operate.Overview
 	pulse   report.History // in and out
 	clients report.Connections
+	detail  topDetail
 	err     error
 }
 
-func (s *session) takePicture(ctx context.Context, a *pulsemq.Admin) (p topPicture) {
+func (s *session) takePicture(ctx context.Context, a *pulsemq.Admin, of topSubject) (p topPicture) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	var errs [3]error
@@ -77,6 +90,7 @@ func (s *session) takePicture(ctx context.Context, a *pulsemq.Admin) (p topPictu
 		p.pulse, errs[1] = operate.GetHistory(ctx, a, 0, report.HistoryQuery{Seconds: 600,
 			Series: []string{"pulsemq_messages_produced_total", "pulsemq_messages_consumed_total"}})
 	})
+	asking.Go(func() { p.detail = takeDetail(ctx, a, of) })
 	p.clients, errs[2] = operate.ListConnections(ctx, a,
 		report.ConnectionQuery{Limit: report.ConnectionsMax})
 	asking.Wait()
@@ -86,9 +100,9 @@ func (s *session) takePicture(ctx context.Context, a *pulsemq.Admin) (p topPictu
 
 func (s *session) printPictures(ctx context.Context, m *topModel, count uint) (err error) {
 	for n := uint(1); ; n++ {
-		switch m.picture = m.take(); {
-		case m.picture.err != nil:
-			return m.picture.err
+		switch m.picture = m.take(m.subject); {
+		case m.picture.err != nil, m.picture.detail.err != nil:
+			return cmp.Or(m.picture.err, m.picture.detail.err)
 		case s.output == outputJSON:
 			err = printJSON(s, m.picture.Overview)
 		default:
@@ -107,7 +121,7 @@ func (s *session) printPictures(ctx context.Context, m *topModel, count uint) (e
 
 // topModel reacts to pictures and keys.
 type topModel struct {
-	take  func() topPicture
+	take  func(topSubject) topPicture
 	every time.Duration
 
 	picture        topPicture
@@ -117,9 +131,16 @@ type topModel struct {
 	order          int    // of topOrders
 	filter         string
 	typing, paused bool
+
+	rows    []topSubject // of the lists, as they were drawn last
+	cursor  topSubject   // it stays with its row when the order changes
+	subject topSubject   // whose details are shown
 }
 
-func (m *topModel) Init() tea.Cmd { return func() tea.Msg { return m.take() } }
+func (m *topModel) Init() tea.Cmd {
+	of := m.subject
+	return func() tea.Msg { return m.take(of) }
+}
 
 func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
@@ -127,7 +148,11 @@ func (m *topModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		if m.picture.err = msg.err; msg.err == nil && !m.paused {
 			m.picture = msg
 		}
-		return m, tea.Tick(m.every, func(time.Time) tea.Msg { return m.take() })
+		return m, tea.Tick(m.every, func(now time.Time) tea.Msg { return now })
+	case time.Time:
+		return m, m.Init()
+	case topDetail:
+		m.picture.detail = msg
 	case tea.WindowSizeMsg:
 		m.width, m.height = msg.Width, msg.Height
 	case tea.KeyPressMsg:
@@ -140,19 +165,30 @@ func (m *topModel) press(key, text string) tea.Cmd {
 	switch {
 	case key == "ctrl+c", key == "q" && !m.typing:
 		return tea.Quit
+	case key == "esc" && m.subject != topSubject{}:
+		m.subject = topSubject{}
 	case key == "esc":
 		m.typing, m.filter, m.list = false, "", ""
-	case key == "enter":
+	case m.typing && key == "enter":
 		m.typing = false
 	case m.typing && key == "backspace":
 		_, size := utf8.DecodeLastRuneInString(m.filter)
 		m.filter = m.filter[:len(m.filter)-size]
 	case m.typing:
 		m.filter += text
+	case key == "j", key == "down":
+		m.moveCursor(1)
+	case key == "k", key == "up":
+		m.moveCursor(-1)
+	case key == "enter" && len(m.rows) > 0:
+		m.moveCursor(0)
+		of := m.cursor
+		m.subject = of
+		return func() tea.Msg { return m.take(of).detail }
 	case key == "/":
-		m.typing = true
+		m.typing, m.subject = true, topSubject{}
 	case key == "t", key == "g", key == "c":
-		m.list = key
+		m.list, m.subject = key, topSubject{}
 	case key == "s":
 		m.order = (m.order + 1) % len(topOrders)
 	case key == "p":
@@ -161,9 +197,18 @@ func (m *topModel) press(key, text string) tea.Cmd {
 	return nil
 }
 
+func (m *topModel) moveCursor(by int) {
+	if len(m.rows) > 0 {
+		m.cursor = m.rows[min(max(slices.Index(m.rows, m.cursor)+by, 0), len(m.rows)-1)]
+	}
+}
+
 func (m *topModel) View() tea.View {
-	keys := "t topics  g groups  c clients  s by " + topOrders[m.order] + "  p pause  q quit  / " +
-		m.filter
+	keys := "t topics  g groups  c clients  j k Enter  s by " + topOrders[m.order] +
+		"  p pause  q quit  / " + m.filter
+	if m.subject != (topSubject{}) {
+		keys = "Esc back  p pause  q quit"
+	}
 	switch {
 	case m.typing:
 		keys = "filter: " + m.filter + "_"

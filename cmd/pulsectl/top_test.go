@@ -19,19 +19,26 @@ func TestTopFollowsKeysAndFitsItsTerminal(t *testing.T) {
 		p.Topics = append(p.Topics, report.TopicActivity{Name: fmt.Sprintf("topic-%02d", i),
 			SizeBytes: int64(i), Traffic: report.Traffic{MessagesIn: float64(50 - i)}})
 	}
-	m := &topModel{}
+	m := &topModel{take: func(of topSubject) topPicture {
+		table := topTable{header: []string{"DETAIL"}}
+		table.add("about " + of.topic + of.group)
+		return topPicture{detail: topDetail{of: of, tables: []topTable{table}}}
+	}}
 	m.Update(tea.WindowSizeMsg{Width: 80, Height: 24})
 	m.Update(p)
 	for _, step := range []struct{ keys, shows, hides string }{
 		{"", "▁█", "\x1b"},
 		{"t", "topic-00", "billing"},
+		{"j j j k enter", "about topic-01", "topic-00"},
+		{"esc", "topic-00", "about"},
 		{"s", "topic-49", "topic-00"},
 		{"/ c - 0 q backspace 7 enter", "topic-07", "topic-49"},
 		{"esc g", "billing", "topic-"},
+		{"enter", "about billing", "\x1b"},
 	} {
 		for key := range strings.FieldsSeq(step.keys) {
-			if m.press(key, key) != nil {
-				t.Fatalf("%s quits", key)
+			if cmd := m.press(key, key); cmd != nil {
+				m.Update(cmd().(topDetail)) // none quits
 			}
 		}
 		screen := strings.Join(m.lines(), "\n")

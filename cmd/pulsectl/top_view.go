@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,12 +16,13 @@ import (
 
 // Attributes of a terminal's text.
 const (
-	bold   = "1"
-	faint  = "2"
-	red    = "31"
-	green  = "32"
-	yellow = "33"
-	blue   = "34"
+	bold    = "1"
+	faint   = "2"
+	reverse = "7"
+	red     = "31"
+	green   = "32"
+	yellow  = "33"
+	blue    = "34"
 )
 
 const topFindingsMax = 5
@@ -55,14 +56,16 @@ func (m *topModel) lines() []string {
 	}
 	lines = append(lines, "")
 	room := m.height - len(lines) - 1
+	if m.rows = nil; m.subject != (topSubject{}) {
+		return append(lines, m.details(room)...)
+	}
 	switch m.list {
 	case "t":
 		return append(lines, m.topics(room)...)
 	case "g":
 		return append(lines, m.groups(room)...)
 	case "c":
-		return append(lines, m.table(room, connectionColumns,
-			connectionRows(m.picture.clients.Items))...)
+		return append(lines, m.clients(room)...)
 	}
 	topics := m.topics(room / 2)
 	return slices.Concat(lines, topics, m.groups(room-len(topics)))
@@ -74,13 +77,25 @@ func (m *topModel) vitalSigns() []string {
 		return nil
 	}
 	var slowest report.Stage
+	var busiest report.Thread
 	var risk, free int64
+	var synced, lasts float64
 	for _, b := range p.Brokers {
 		risk, free = risk+b.AtRiskBytes, free+b.DiskFreeBytes
 		for _, stage := range b.Stages {
 			if stage.Name == "produce" && stage.P99 > slowest.P99 {
 				slowest = stage
+			} else if stage.Name == "sync" {
+				synced = max(synced, stage.P99)
 			}
+		}
+		for _, t := range b.Threads {
+			if t.Busy >= busiest.Busy {
+				busiest = report.Thread{Name: fmt.Sprint(t.Name, " of node ", b.Node), Busy: t.Busy}
+			}
+		}
+		if b.DiskSecondsLeft > 0 {
+			lasts = min(cmp.Or(lasts, b.DiskSecondsLeft), b.DiskSecondsLeft)
 		}
 	}
 	lines := []string{m.paint(bold, "PulseMQ") +
@@ -94,10 +109,18 @@ func (m *topModel) vitalSigns() []string {
 	way(green, "in", p.MessagesIn, p.BytesIn, p.pulse.Series[0])
 	way(blue, "out", p.MessagesOut, p.BytesOut, p.pulse.Series[1])
 	if slowest.Name != "" {
-		lines = append(lines, fmt.Sprintf("acknowledged: half within %s, 99 %% within %s",
-			words.Seconds(slowest.P50), words.Seconds(slowest.P99)))
+		text := fmt.Sprintf("acknowledged: half within %s, 99 %% within %s",
+			words.Seconds(slowest.P50), words.Seconds(slowest.P99))
+		if synced > 0 {
+			text += "; on disk: 99 % within " + words.Seconds(synced)
+		}
+		lines = append(lines, text)
 	}
-	return lines
+	text := fmt.Sprintf("busiest thread: %s, %.0f %%", busiest.Name, 100*busiest.Busy)
+	if lasts > 0 {
+		text += "; at this pace a disk is full in " + words.Seconds(lasts)
+	}
+	return append(lines, text)
 }
 
 // blocks draws the newest values, one a column.
@@ -119,41 +142,84 @@ func ordered[T any](list []T, order int, figures func(T) [3]float64) []T {
 }
 
 func (m *topModel) topics(room int) []string {
-	var rows [][]string
-	for _, t := range ordered(m.picture.Topics, m.order, func(t report.TopicActivity) [3]float64 {
+	list := ordered(m.picture.Topics, m.order, func(t report.TopicActivity) [3]float64 {
 		return [3]float64{t.MessagesIn, float64(t.SizeBytes)}
-	}) {
-		rows = append(rows, []string{t.Name, strconv.Itoa(t.Partitions), words.Count(t.MessagesIn),
-			words.Count(t.MessagesOut), words.Bytes(float64(t.SizeBytes))})
-	}
-	return m.table(room, []string{"TOPIC", "PARTITIONS", "IN/S", "OUT/S", "STORED"}, rows)
+	})
+	return m.choices(room, topicTable(list),
+		func(i int) topSubject { return topSubject{topic: list[i].Name} })
 }
 
 func (m *topModel) groups(room int) []string {
-	var rows [][]string
-	for _, g := range ordered(m.picture.Groups, m.order, func(g report.GroupActivity) [3]float64 {
+	list := ordered(m.picture.Groups, m.order, func(g report.GroupActivity) [3]float64 {
 		return [3]float64{g.LagSeconds, float64(g.Lag)}
-	}) {
-		rows = append(rows, []string{printable(g.Name), strconv.Itoa(g.Members),
-			words.Seconds(g.LagSeconds), words.Count(float64(g.Lag)),
-			fmt.Sprintf("%+.0f", g.Growth),
-			strings.Join(slices.Sorted(maps.Keys(g.Topics)), ",")})
+	})
+	return m.choices(room, groupTable(list),
+		func(i int) topSubject { return topSubject{group: list[i].Name} })
+}
+
+func (m *topModel) clients(room int) []string {
+	list := m.picture.clients.Items
+	return m.choices(room, topTable{connectionColumns, connectionRows(list)},
+		func(i int) topSubject { return topSubject{connection: list[i].ID} })
+}
+
+type topTable struct {
+	header []string
+	rows   [][]string
+}
+
+func (t *topTable) add(cells ...any) {
+	var row []string
+	for _, c := range cells {
+		row = append(row, printable(fmt.Sprint(c)))
 	}
-	return m.table(room, []string{"GROUP", "MEMBERS", "BEHIND", "UNREAD", "GROWTH/S", "READS"},
-		rows)
+	t.rows = append(t.rows, row)
+}
+
+func topicTable(list []report.TopicActivity) topTable {
+	table := topTable{header: []string{"TOPIC", "PARTITIONS", "IN/S", "OUT/S", "STORED"}}
+	for _, t := range list {
+		table.add(t.Name, t.Partitions, words.Count(t.MessagesIn), words.Count(t.MessagesOut),
+			words.Bytes(float64(t.SizeBytes)))
+	}
+	return table
+}
+
+func groupTable(list []report.GroupActivity) topTable {
+	table := topTable{header: []string{"GROUP", "MEMBERS", "BEHIND", "UNREAD", "GROWTH/S", "READS"}}
+	for _, g := range list {
+		table.add(g.Name, g.Members, words.Seconds(g.LagSeconds), words.Count(float64(g.Lag)),
+			fmt.Sprintf("%+d", int64(math.Round(g.Growth))),
+			strings.Join(slices.Sorted(maps.Keys(g.Topics)), ","))
+	}
+	return table
+}
+
+// choices draws the rows that the filter leaves, and lets the cursor reach those that fit.
+func (m *topModel) choices(room int, all topTable, subject func(row int) topSubject) []string {
+	t, subjects := topTable{header: all.header}, []topSubject{}
+	for i, row := range all.rows {
+		if strings.Contains(strings.Join(row, " "), m.filter) {
+			t.rows, subjects = append(t.rows, row), append(subjects, subject(i))
+		}
+	}
+	lines, shown := m.table(room, t)
+	if i := slices.Index(subjects[:shown], m.cursor); i >= 0 {
+		lines[1+i] = m.paint(reverse, lines[1+i])
+	}
+	m.rows = append(m.rows, subjects[:shown]...)
+	return lines
 }
 
 // table takes so many lines at most, with an empty one at its end.
-func (m *topModel) table(room int, header []string, rows [][]string) []string {
-	rows = slices.DeleteFunc(rows, func(row []string) bool {
-		return !strings.Contains(strings.Join(row, " "), m.filter)
-	})
-	if fit := max(room-3, 0); len(rows) > fit+1 {
-		rows = append(rows[:fit], []string{fmt.Sprintf("and %d more", len(rows)-fit)})
+func (m *topModel) table(room int, t topTable) (lines []string, shown int) {
+	rows, shown := t.rows, len(t.rows)
+	if fit := max(room-3, 0); shown > fit+1 {
+		rows, shown = append(rows[:fit:fit], []string{fmt.Sprintf("and %d more", shown-fit)}), fit
 	}
 	var text strings.Builder
-	_ = (&session{out: &text}).table(header, rows) // a builder takes all
-	lines := strings.Split(text.String(), "\n")
+	_ = (&session{out: &text}).table(t.header, rows) // a builder takes all
+	lines = strings.Split(text.String(), "\n")
 	lines[0] = m.paint(bold, lines[0])
-	return lines
+	return lines, shown
 }

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/admin/words"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// topSubject is what a row of top stands for; at most one member is set.
+type topSubject struct{ topic, group, connection string }
+
+// topDetail is what brokers are asked only while a subject is shown.
+type topDetail struct {
+	of     topSubject
+	tables []topTable
+	err    error
+}
+
+func takeDetail(ctx context.Context, a *pulsemq.Admin, of topSubject) topDetail {
+	d := topDetail{of: of}
+	switch {
+	case of.topic != "":
+		d.tables, d.err = topicDetail(ctx, a, of.topic)
+	case of.group != "":
+		d.tables, d.err = groupDetail(ctx, a, of.group)
+	case of.connection != "":
+		d.tables, d.err = connectionDetail(ctx, a, of.connection)
+	}
+	return d
+}
+
+// topicDetail has the fullest partitions first, where a hot key shows.
+func topicDetail(ctx context.Context, a *pulsemq.Admin, topic string) ([]topTable, error) {
+	d, err := a.DescribeTopic(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(d.Partitions, func(a, b pulsemq.PartitionDescription) int {
+		return cmp.Compare(b.SizeBytes, a.SizeBytes)
+	})
+	partitions := topTable{header: []string{"PARTITION", "LEADER", "RECORDS", "STORED"}}
+	for _, p := range d.Partitions {
+		if p.Err != nil {
+			partitions.add(p.Number, nodeList(p.Leader), "?", "?")
+			continue
+		}
+		partitions.add(p.Number, p.Leader, p.HighWatermark-p.LogStartOffset,
+			words.Bytes(float64(p.SizeBytes)))
+	}
+	list, err := operate.ListConnections(ctx, a,
+		report.ConnectionQuery{Topic: topic, Limit: report.ConnectionsMax})
+	writers := topTable{header: []string{"WRITER", "USER", "ADDRESS", "IN/S, ALL TOPICS"}}
+	for _, c := range list.Items {
+		writers.add(cmp.Or(c.Name, c.ID), c.User, c.Address, words.Bytes(c.BytesIn))
+	}
+	return []topTable{writers, partitions}, err
+}
+
+func groupDetail(ctx context.Context, a *pulsemq.Admin, group string) ([]topTable, error) {
+	d, err := a.DescribeGroup(ctx, group)
+	if err != nil {
+		return nil, err
+	}
+	members := topTable{header: []string{"MEMBER", "ADDRESS", "PARTITIONS", "HEARD"}}
+	for _, m := range d.Members {
+		members.add(cmp.Or(m.ClientName, m.ID), m.Host, len(m.Partitions),
+			words.Seconds(m.Heard.Seconds())+" ago")
+	}
+	offsets, err := a.GroupOffsets(ctx, group)
+	slices.SortStableFunc(offsets, func(a, b pulsemq.GroupOffset) int {
+		return cmp.Compare(b.Lag(), a.Lag())
+	})
+	partitions := topTable{header: []string{"TOPIC", "PARTITION", "COMMITTED", "END", "UNREAD"}}
+	for _, o := range offsets {
+		if o.Err != nil {
+			partitions.add(o.Topic, o.Partition, "?", "?", "?")
+			continue
+		}
+		partitions.add(o.Topic, o.Partition, o.Committed, o.HighWatermark, o.Lag())
+	}
+	return []topTable{members, partitions}, err
+}
+
+func connectionDetail(ctx context.Context, a *pulsemq.Admin, id string) ([]topTable, error) {
+	c, err := operate.CloseConnection(ctx, a, id, false) // the dry run only finds it
+	more := topTable{header: []string{"VERSION", "IDLE", "RECEIVED", "SENT", "WAITING", "WRITES"}}
+	more.add(c.Version, words.Seconds(c.IdleSeconds), words.Bytes(float64(c.BytesReceived)),
+		words.Bytes(float64(c.BytesSent)), words.Bytes(float64(c.BytesWaiting)),
+		strings.Join(c.Writes, ","))
+	return []topTable{{connectionColumns, connectionRows([]report.Connection{c})}, more}, err
+}
+
+// details begin with the rows of the lists that are about the subject.
+func (m *topModel) details(room int) (lines []string) {
+	p, of := &m.picture, m.subject
+	tables := []topTable{
+		topicTable(slices.DeleteFunc(slices.Clone(p.Topics), func(t report.TopicActivity) bool {
+			return t.Name != of.topic
+		})),
+		groupTable(slices.DeleteFunc(slices.Clone(p.Groups), func(g report.GroupActivity) bool {
+			_, reads := g.Topics[of.topic]
+			return !reads && g.Name != of.group
+		}))}
+	if p.detail.of == of {
+		if p.detail.err != nil {
+			return []string{m.paint(red, "■ "+p.detail.err.Error())}
+		}
+		tables = append(tables, p.detail.tables...)
+	}
+	tables = slices.DeleteFunc(tables, func(t topTable) bool { return len(t.rows) == 0 })
+	for i, t := range tables {
+		drawn, _ := m.table((room-len(lines))/(len(tables)-i), t)
+		lines = append(lines, drawn...)
+	}
+	return lines[:min(len(lines), max(room, 0))]
+}
