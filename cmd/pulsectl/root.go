@@ -8,6 +8,8 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,6 +51,8 @@ type session struct {
 	output  string
 	timeout time.Duration
 	started bool // the arguments were right and a command runs
+
+	socketWarning sync.Once
 }
 
 // execute runs one call and returns its exit code.
@@ -152,10 +156,23 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	defer time.AfterFunc(silentMax, s.outage.silent).Stop()
-	return s.connectTo(ctx, s.brokers, pulsemq.ClientName("pulsectl"),
+	client, err := s.connectTo(ctx, s.brokers, pulsemq.ClientName("pulsectl"),
 		pulsemq.ClientVersion(core.Version),
 		pulsemq.ClientRequestTimeout(s.timeout), pulsemq.ClientDial(s.outage.dial),
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler))) // it tells in its own words
+	if err == nil && strings.HasPrefix(s.brokers, "unix:") {
+		s.socketWarning.Do(func() { s.warnOfSocket(ctx, client) })
+	}
+	return client, err
+}
+
+// warnOfSocket keeps healthy nodes from being taken for dead. The socket is the image's default.
+func (s *session) warnOfSocket(ctx context.Context, client *pulsemq.Client) {
+	if brokers, _ := client.Admin().Brokers(ctx); len(brokers) > 1 {
+		fmt.Fprintf(s.err,
+			"pulsectl: the socket reaches 1 of %d nodes, and the others will seem down; for more than users and grants give --brokers HOST:PORT\n",
+			len(brokers))
+	}
 }
 
 // connectTo is pulsemq.Connect with the TLS and the login of the call.
