@@ -123,9 +123,9 @@ func (g *Guard) identify(r *http.Request, policy *access.Policy) (*access.Identi
 }
 
 // Certificate is the login at the API that a request's client certificate makes; zero without one,
-// and where no login is required.
+// and where neither a login nor a certificate is required.
 func (g *Guard) Certificate(r *http.Request) (api.Login, error) {
-	if !g.Required() {
+	if g == nil || !g.Required() && !g.TLS.Mutual() {
 		return api.Login{}, nil
 	}
 	id, err := g.certificate(r, g.Policy())

@@ -144,6 +144,9 @@ func (m *Metrics) shards(p *page, now time.Time) {
 			for reader, lag := range s.Readers {
 				p.readers[reader] += lag
 			}
+			for _, g := range s.Members {
+				p.members[g.Group] = g.Members
+			}
 		}
 	}
 	m.latencies.write(p, "ring", now, ring...)

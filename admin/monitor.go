@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,6 +36,7 @@ type Monitor struct {
 	history     *history.Store
 	sampled     time.Time
 	readers     map[group.Reader]int64
+	members     map[string]int
 	connections connectionList
 }
 
@@ -43,6 +46,7 @@ type MonitorSources struct {
 	Metrics   *Metrics // its own, with series per topic
 	Server    *netio.Server
 	Events    *Events
+	Log       *slog.Logger
 	StartTime time.Duration // that the start took
 }
 
@@ -77,9 +81,31 @@ func (m *Monitor) sample() {
 	p := newPage()
 	defer p.release()
 	p.values, p.readers = map[history.Key]float64{}, map[group.Reader]int64{}
+	p.members = map[string]int{}
 	m.Metrics.fill(p, time.Now())
+	m.noteMembers(p.members)
 	m.sampled, m.readers = time.Now(), p.readers
 	m.history.Add(m.sampled.Sub(m.began), p.values)
+}
+
+// desertedNamesMax is how many groups one line of the log names.
+const desertedNamesMax = 10
+
+// noteMembers logs the groups whose last member has gone since the sample before. That is one line
+// a sample at most, however often clients come and go. A group that has moved to another
+// coordinator is not among those of now.
+func (m *Monitor) noteMembers(now map[string]int) {
+	var deserted []string
+	for name, members := range now {
+		if members == 0 && m.members[name] > 0 {
+			deserted = append(deserted, name)
+		}
+	}
+	if m.members = now; deserted != nil {
+		slices.Sort(deserted)
+		m.Log.Info("groups have lost their last member", "count", len(deserted),
+			"groups", deserted[:min(len(deserted), desertedNamesMax)])
+	}
 }
 
 // keep says for how long a series is kept.
@@ -145,13 +171,16 @@ func (m *Monitor) describe(ctx context.Context, r *proto.DescribeBrokerRequest) 
 		return m.past(query.HistoryQuery)
 	case report.OfConnections:
 		return m.listConnections(ctx, query.ConnectionQuery)
+	case report.OfCommands:
+		return m.listCommands(ctx)
 	case report.OfEvents:
 		return m.Events.list(), nil
 	case report.OfSettings:
 		return m.settings(), nil
 	}
 	return nil, proto.CodeInvalidRequest.Errorf(
-		"report %.40q: there are status, history, connections, events and settings", r.Report)
+		"report %.40q: there are status, history, connections, commands, events and settings",
+		r.Report)
 }
 
 func (m *Monitor) past(q report.HistoryQuery) (h report.History, err error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/history"
@@ -67,6 +68,33 @@ func (m *Monitor) listConnections(ctx context.Context,
 	list.Total = len(list.Items)
 	list.KeepBusiest(cmp.Or(q.Limit, report.ConnectionsMax))
 	return list, nil
+}
+
+// commandClientsMax bounds the names of one report.CommandUse.
+const commandClientsMax = 5
+
+func (m *Monitor) listCommands(ctx context.Context) ([]report.CommandUse, error) {
+	infos, err := m.Server.Connections(ctx)
+	list := []report.CommandUse{}
+	for _, c := range proto.Commands() {
+		for version := c.VersionMin; c.Request && version <= c.VersionMax; version++ {
+			use := report.CommandUse{Command: c.Name, Version: version}
+			for i := range infos {
+				if infos[i].Commands[c.Command] != version {
+					continue
+				}
+				use.Connections++
+				name := cmp.Or(infos[i].Name, infos[i].Remote)
+				if len(use.Clients) < commandClientsMax && !slices.Contains(use.Clients, name) {
+					use.Clients = append(use.Clients, name)
+				}
+			}
+			if use.Connections > 0 {
+				list = append(list, use)
+			}
+		}
+	}
+	return list, err
 }
 
 func (m *Monitor) closeConnection(ctx context.Context, text string) (bool, error) {

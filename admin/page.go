@@ -32,9 +32,11 @@ const (
 type page struct {
 	families map[string]*family
 
-	// A page for the history has numbers in place of text, and who reads which topic; nil else.
+	// A page for the history has numbers in place of text, who reads which topic, and the sizes of
+	// the groups that this node coordinates; nil else.
 	values  map[history.Key]float64
 	readers map[group.Reader]int64
+	members map[string]int
 }
 
 type family struct {

@@ -15,6 +15,8 @@ type Client struct {
 	Failures      uint32     // errors that it was sent
 	LastFailure   proto.Code // the newest of them
 	Writes        []string   // the first topics that it has produced to
+	// Commands has, by the number of each native command, the version that it sent last; 0: none.
+	Commands [128]uint8
 }
 
 // clientTopicsMax bounds Client.Writes.

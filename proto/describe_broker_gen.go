@@ -4,7 +4,7 @@ package proto
 
 // DescribeBrokerRequest names the report.
 type DescribeBrokerRequest struct {
-	// One of status, history, connections, events and settings.
+	// One of status, history, connections, commands, events and settings.
 	Report string
 	// A JSON object that narrows history and connections; empty for the others.
 	Query []byte

@@ -30,9 +30,10 @@ type Scope string
 
 // The scopes.
 const (
-	Node  Scope = "node"
-	Topic Scope = "topic"
-	Group Scope = "group"
+	Cluster Scope = "cluster"
+	Node    Scope = "node"
+	Topic   Scope = "topic"
+	Group   Scope = "group"
 )
 
 // ReplayGroupPrefix begins the names of the groups that keep how far a replay of dead letters has
@@ -57,7 +58,7 @@ type Alarm struct {
 type Finding struct {
 	Alarm    string   `json:"alarm"`
 	Severity Severity `json:"severity" enum:"act,watch"`
-	Scope    Scope    `json:"scope" enum:"node,topic,group"`
+	Scope    Scope    `json:"scope" enum:"cluster,node,topic,group"`
 	Subject  string   `json:"subject"`
 	Summary  string   `json:"summary"`
 	Detail   string   `json:"detail"`
@@ -120,8 +121,13 @@ func (a *Alarm) judge(brokers []report.Status) (findings []Finding) {
 
 func (a *Alarm) finding(subject, detail string) Finding {
 	return Finding{Alarm: a.Name, Severity: a.Severity, Scope: a.Scope, Subject: subject,
-		Summary: fmt.Sprintf(a.Summary, subject), Detail: detail, Next: a.Next,
+		Summary: a.SummaryOf(subject), Detail: detail, Next: a.Next,
 		Page: "docs/" + a.Page}
+}
+
+// SummaryOf is the Summary about a subject.
+func (a *Alarm) SummaryOf(subject string) string {
+	return strings.Replace(a.Summary, "%s", subject, 1)
 }
 
 // Label is the label of Prometheus that names the alarm's subject.
@@ -138,6 +144,10 @@ func (a *Alarm) PromQL() string {
 		return "max by (job, instance) (max_over_time(up[1m])) == 0\n" +
 			"and max by (job, instance) (last_over_time(pulsemq_info[1d]))"
 	}
+	by := "job"
+	if a.Scope != Cluster {
+		by += ", " + a.Label()
+	}
 	var parts []string
 	for i, c := range a.when {
 		combine := "sum"
@@ -147,7 +157,7 @@ func (a *Alarm) PromQL() string {
 		if a.Scope == Group && i == 0 {
 			c.series += fmt.Sprintf(`{group!~%q}`, regexp.QuoteMeta(ReplayGroupPrefix)+".*")
 		}
-		parts = append(parts, fmt.Sprintf("%s by (job, %s) (%s) %s %v", combine, a.Label(),
+		parts = append(parts, fmt.Sprintf("%s by (%s) (%s) %s %v", combine, by,
 			c.signal(), c.operator, c.threshold))
 	}
 	return strings.Join(parts, "\nand ")

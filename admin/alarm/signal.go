@@ -111,7 +111,7 @@ func Measure(h *history.Store) report.Signals {
 					continue
 				}
 				value := c.measure(h, history.Key{Metric: key.Metric, Subject: subject})
-				if a.Scope == Node {
+				if a.Scope == Node || a.Scope == Cluster {
 					subject = ""
 				}
 				if value != 0 {

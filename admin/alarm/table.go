@@ -97,8 +97,8 @@ var Table = []*Alarm{down, {
 	Next:    "Shorten the retention of the largest topics, or add space.",
 	when:    []condition{{forecast, "pulsemq_disk_free_bytes", 30, "<", 0}},
 }, {
-	Name: "DeadLetters", Severity: Watch, Scope: Node, Page: "operations/queues.md",
-	Summary: "Dead letters arrive on node %s",
+	Name: "DeadLetters", Severity: Watch, Scope: Cluster, Page: "operations/queues.md",
+	Summary: "Dead letters arrive",
 	Meaning: "a queue group gave records up in the last 10 minutes",
 	Next:    "Read why, mend it, replay them.",
 	when:    []condition{{increase, "pulsemq_dead_letters_total", 10, ">", 0}},

@@ -1,8 +1,18 @@
 package api
 
-import "context"
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
 
-// Access is who may do what. pulsectl user and pulsectl grant change it.
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Access is who may do what.
 type Access struct {
 	Caller     string      `json:"caller"`
 	Complete   bool        `json:"complete" doc:"Else only the caller, its groups and its roles are listed."`
@@ -23,10 +33,61 @@ type Grant struct {
 	Resource string `json:"resource"`
 	Name     string `json:"name"`
 	Prefix   bool   `json:"prefix"`
+	Text     string `json:"text" doc:"As grant and revoke take it."`
+}
+
+// NewUser is a user to create.
+type NewUser struct {
+	Name  string   `json:"name"`
+	Roles []string `json:"roles,omitempty" maxItems:"32" doc:"Such as role:viewer."`
+}
+
+// NewRole is a role to create.
+type NewRole struct {
+	Name string `json:"name"`
+}
+
+// Rotation replaces a user's secret.
+type Rotation struct {
+	KeepOldSeconds uint32 `json:"keep_old_seconds,omitempty" doc:"For how long the secret before stays valid."`
+	Confirmation
+}
+
+// Secret is told once: the broker keeps only a verifier of it.
+type Secret struct {
+	Secret   string `json:"secret,omitempty" doc:"Told only this once."`
+	Executed bool   `json:"executed"`
+}
+
+// PrincipalPath names the principal of a route.
+type PrincipalPath struct {
+	Principal string `path:"principal" doc:"With its kind: user:, cert:, token:, group: or role:."`
+}
+
+// PrincipalChange is what to change of a principal: all of it, or nothing.
+type PrincipalChange struct {
+	Grant    []string `json:"grant,omitempty" maxItems:"400" doc:"Roles such as role:viewer, and rights such as produce on topic:orders.*"`
+	Revoke   []string `json:"revoke,omitempty" maxItems:"400"`
+	Disabled *bool    `json:"disabled,omitempty"`
+}
+
+// Deleted is a principal that was deleted, or would be.
+type Deleted struct {
+	Principal Principal `json:"principal"`
+	Executed  bool      `json:"executed"`
 }
 
 func (a *API) accessRoutes() {
 	route(a, all, operation("GET /access", "getAccess", "Users, roles and their rights"), getAccess)
+	route(a, all, creation("POST /users", "createUser", "Create a user, and make up its secret"),
+		createUser)
+	route(a, all, operation("POST /users/{user}/rotate", "rotateSecret",
+		"Give a user a new secret"), rotateSecret)
+	route(a, all, creation("POST /roles", "createRole", "Create a role"), createRole)
+	register(a, all, operation("PATCH /principals/{principal}", "alterPrincipal",
+		"Grant and revoke rights and roles; disable and enable"), alterPrincipal)
+	route(a, all, operation("DELETE /principals/{principal}", "deletePrincipal",
+		"Delete a principal with its grants"), deletePrincipal)
 }
 
 func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
@@ -34,14 +95,106 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 	if err != nil {
 		return Access{}, err
 	}
-	access := Access{d.Caller, d.Complete, []Principal{}}
+	told := Access{d.Caller, d.Complete, []Principal{}}
 	for _, p := range d.Principals {
 		one := Principal{Name: p.Name, Disabled: p.Disabled, Roles: p.Roles}
 		for _, g := range p.Grants {
 			one.Grants = append(one.Grants, Grant{g.Right.String(), g.Resource.String(), g.Name,
-				g.Prefix})
+				g.Prefix, access.GrantText(&g)})
 		}
-		access.Principals = append(access.Principals, one)
+		told.Principals = append(told.Principals, one)
 	}
-	return access, nil
+	return told, nil
+}
+
+// findPrincipal is the dry run of a change: it fails for who may not make one.
+func findPrincipal(ctx context.Context, c *caller, name string) (Principal, error) {
+	told, err := getAccess(ctx, c, nil)
+	if err == nil && !told.Complete {
+		err = pulsemq.ErrNotAllowed.Errorf("%s lacks the right secure on the cluster", told.Caller)
+	}
+	if err != nil {
+		return Principal{}, err
+	}
+	for _, p := range told.Principals {
+		if p.Name == name {
+			return p, nil
+		}
+	}
+	return Principal{}, problemf(http.StatusNotFound, "there is no such principal")
+}
+
+func createUser(ctx context.Context, c *caller, in *struct{ Body NewUser }) (Secret, error) {
+	secret := pulsemq.NewSecret()
+	_, err := c.Admin().CreateUser(ctx, in.Body.Name, secret, in.Body.Roles...)
+	return Secret{secret, true}, err
+}
+
+func rotateSecret(ctx context.Context, c *caller, in *struct {
+	User string `path:"user"`
+	Body Rotation
+}) (Secret, error) {
+	if _, err := findPrincipal(ctx, c, access.User+in.User); err != nil || !in.Body.Execute {
+		return Secret{}, err
+	}
+	secret, keep := pulsemq.NewSecret(), time.Duration(in.Body.KeepOldSeconds)*time.Second
+	return Secret{secret, true}, c.Admin().RotateSecret(ctx, in.User, secret, keep)
+}
+
+func createRole(ctx context.Context, c *caller, in *struct{ Body NewRole }) (Principal, error) {
+	name := access.Role + in.Body.Name
+	return Principal{Name: name},
+		c.Admin().AlterAccess(ctx, pulsemq.AccessChange{Op: proto.AccessOpCreate, Principal: name})
+}
+
+func alterPrincipal(ctx context.Context, c *caller, in *struct {
+	PrincipalPath
+	Body PrincipalChange
+}) (*struct{}, error) {
+	revoked, revokeErr := grantChanges(in.Body.Revoke, proto.AccessOpRevoke, proto.AccessOpUnassign)
+	granted, grantErr := grantChanges(in.Body.Grant, proto.AccessOpGrant, proto.AccessOpAssign)
+	if err := cmp.Or(revokeErr, grantErr); err != nil {
+		return nil, err
+	}
+	changes := append(revoked, granted...)
+	switch disabled := in.Body.Disabled; {
+	case disabled != nil && *disabled:
+		changes = append(changes, pulsemq.AccessChange{Op: proto.AccessOpDisable})
+	case disabled != nil:
+		changes = append(changes, pulsemq.AccessChange{Op: proto.AccessOpEnable})
+	case len(changes) == 0:
+		return nil, operate.Inputf("give grant, revoke or disabled")
+	}
+	for i := range changes {
+		changes[i].Principal = in.Principal
+	}
+	return nil, c.Admin().AlterAccess(ctx, changes...)
+}
+
+func grantChanges(texts []string, ofRight, ofRole proto.AccessOp) ([]pulsemq.AccessChange, error) {
+	var changes []pulsemq.AccessChange
+	for _, text := range texts {
+		if access.Kind(text) == access.Role {
+			changes = append(changes, pulsemq.AccessChange{Op: ofRole, Role: text})
+			continue
+		}
+		g, err := access.ParseGrant(text)
+		if err != nil {
+			return nil, operate.Inputf("%w", err)
+		}
+		changes = append(changes, pulsemq.AccessChange{Op: ofRight, Grant: g})
+	}
+	return changes, nil
+}
+
+func deletePrincipal(ctx context.Context, c *caller, in *struct {
+	PrincipalPath
+	Execute bool `query:"execute"`
+}) (Deleted, error) {
+	p, err := findPrincipal(ctx, c, in.Principal)
+	if err == nil && in.Execute {
+		err = c.Admin().AlterAccess(ctx,
+			pulsemq.AccessChange{Op: proto.AccessOpDelete, Principal: p.Name})
+	}
+	return Deleted{p, in.Execute}, err
 }

@@ -22,8 +22,11 @@ func everyRequest() map[string]string {
 	bodies := map[string]string{"createTopic": `{"name":"n"}`, "trimTopic": `{"before":"end"}`,
 		"produce": `{"messages":[{}]}`, "leaseJobs": `{"topic":"t"}`,
 		"settleJobs": `{"jobs":[{"receipt":"r","outcome":"ack"}]}`,
-		"seekGroup":  `{"topic":"t","to":"end"}`}
+		"seekGroup":  `{"topic":"t","to":"end"}`, "setReplicas": `{"replicas":1}`,
+		"movePartition": `{"to":[1]}`, "transferLeader": `{"to":1}`, "createUser": `{"name":"n"}`,
+		"createRole": `{"name":"n"}`, "alterPrincipal": `{"grant":["role:admin"]}`}
 	names := strings.NewReplacer(Prefix, "", "{topic}", "t", "{group}", "g", "{partition}", "0",
+		"{user}", "viewer", "{principal}", "user:viewer",
 		"{offset}", "0", "{node}", "1", "{id}", "1.0.0.1", "/history",
 		"/history?series=pulsemq_connections")
 	requests := map[string]string{}
@@ -72,16 +75,61 @@ func TestPagesOfOtherSitesAreKeptOut(t *testing.T) {
 	}
 }
 
-func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
-	t.Parallel()
-	const secret = "a secret of more than twenty letters"
+const secret = "a secret of more than twenty letters"
+
+// withLogins is a stranger at a broker whose administrator is ops.
+func withLogins(t *testing.T) *user {
 	file := filepath.Join(t.TempDir(), "admin")
 	must(0, os.WriteFile(file, []byte("ops:"+secret), 0o600))
-	u := userOf(t, startBroker(t, "security.admin-file="+file))
-	as := func(name, secret string) *user {
-		return u.with("Authorization",
-			"Basic "+base64.StdEncoding.EncodeToString([]byte(name+":"+secret)))
-	}
+	return userOf(t, startBroker(t, "security.admin-file="+file))
+}
+
+func (u *user) as(name, secret string) *user {
+	return u.with("Authorization",
+		"Basic "+base64.StdEncoding.EncodeToString([]byte(name+":"+secret)))
+}
+
+func TestAUserFromItsCreationToItsDeletion(t *testing.T) {
+	t.Parallel()
+	ops := withLogins(t).as("ops", secret)
+	const send, change = `POST /topics/t/messages {"messages":[{}]}`, "PATCH /principals/user:shop "
+	ops.expect(`POST /topics {"name":"t"}`, "201")
+	ops.expect("GET /events", `200 .*"topic":"t","user":"user:ops"`)
+	ops.expect(`POST /roles {"name":"writer"}`, "201")
+	ops.expect(`PATCH /principals/role:writer {"grant":["produce on topic:t*"]}`, "204")
+	ops.expect(`PATCH /principals/cert:spiffe:%2F%2Fa%2Fb {"grant":["role:writer"]}`, "204")
+	ops.expect("GET /access", `200 .*"cert:spiffe://a/b".*"text":"produce on topic:t\*"`)
+	shop := ops.as("shop",
+		decode[Secret](ops, `POST /users {"name":"shop","roles":["role:writer"]}`).Secret)
+	ops.expect(`POST /users {"name":"shop"}`, "422")
+	ops.expect(change+`{"revoke":["role:writer"],"grant":["fly on topic:t"]}`, "422 .*no right")
+	ops.expect("POST /users/shop/rotate {}", `200 {"executed":false}`)
+	ops.expect("DELETE /principals/user:shop", `200 .*"executed":false`)
+	shop.expect(send, "200")
+
+	renewed := ops.as("shop", decode[Secret](ops,
+		`POST /users/shop/rotate {"keep_old_seconds":3600,"execute":true}`).Secret)
+	shop.expect(send, "200")
+	renewed.expect(send, "200")
+	ops.expect(change+`{"revoke":["role:writer"]}`, "204")
+	shop.await(send, "403")
+	ops.expect(change+`{"disabled":true}`, "204")
+	shop.await("GET /topics", "401")
+	ops.expect(change+`{"disabled":false}`, "204")
+	shop.await("GET /topics", "200")
+	ops.expect("DELETE /principals/user:shop?execute=true", "200")
+	shop.await("GET /topics", "401")
+	ops.expect("DELETE /principals/user:shop", "404")
+
+	// Who ends its own login is still told the new secret.
+	own := decode[Secret](ops, `POST /users/ops/rotate {"execute":true}`)
+	ops.as("ops", own.Secret).expect("GET /topics", "200")
+}
+
+func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
+	t.Parallel()
+	u := withLogins(t)
+	as := u.as
 	client := must(pulsemq.Connect(t.Context(), u.brokers, pulsemq.ClientUser("ops", secret)))
 	defer client.Close()
 	must(client.Admin().CreateUser(t.Context(), "viewer", secret, "role:viewer"))
@@ -105,7 +153,9 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 		case "tail":
 			viewer.expect(request, "(?s)(403|200.*event: problem.*NOT_ALLOWED)")
 		case "searchMessages", "getValue", "countReasons", "replay", "leaseJobs", "produce",
-			"createTopic", "alterTopic", "verifyTopic":
+			"createTopic", "alterTopic", "verifyTopic", "balance", "drainNode", "undrainNode",
+			"decommissionNode", "replaceNode", "setReplicas", "movePartition", "transferLeader",
+			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal":
 			viewer.expect(request, "403")
 		default:
 			nobody.expect(request, `(40[349]|200 {"items":\[\]})`)

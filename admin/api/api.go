@@ -84,6 +84,7 @@ func New(o Options) *API {
 	mux := http.NewServeMux()
 	a.routes, a.handler = humago.New(mux, config), http.NewCrossOriginProtection().Handler(mux)
 	a.brokerRoutes()
+	a.clusterRoutes()
 	a.topicRoutes()
 	a.messageRoutes()
 	a.groupRoutes()
@@ -139,6 +140,13 @@ func operation(pattern, id, summary string) huma.Operation {
 	method, path, _ := strings.Cut(pattern, " ")
 	return huma.Operation{Method: method, Path: Prefix + path, OperationID: id, Summary: summary,
 		Tags: []string{strings.Split(path, "/")[1]}, MaxBodyBytes: bodyBytesMax}
+}
+
+// creation is an operation that answers 201.
+func creation(pattern, id, summary string) huma.Operation {
+	op := operation(pattern, id, summary)
+	op.DefaultStatus = http.StatusCreated
+	return op
 }
 
 // register adds a route whose handler acts through its caller's client.

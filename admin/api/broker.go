@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"net/http"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/admin/alarm"
 	"github.com/pulsemq/pulsemq/admin/operate"
@@ -87,13 +86,14 @@ func listSettings(ctx context.Context, c *caller, in *struct {
 func checkRestart(ctx context.Context, c *caller, in *struct {
 	Node uint32 `path:"node"`
 }) (operate.Verdict, error) {
-	o, err := operate.GetOverview(ctx, c.Admin())
-	if err == nil && !slices.ContainsFunc(o.Brokers, func(b report.Broker) bool {
-		return b.Node == in.Node
-	}) {
+	m, err := operate.PrepareMaintenance(ctx, c.Admin())
+	if err != nil {
+		return operate.Verdict{}, err
+	}
+	if m.Cluster.Node(in.Node).ID == 0 {
 		err = problemf(http.StatusNotFound, "there is no node %d", in.Node)
 	}
-	return operate.CheckRestart(&o, in.Node), err
+	return m.CheckRestart(in.Node), err
 }
 
 func listConnections(ctx context.Context, c *caller, in *struct {

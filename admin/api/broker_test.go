@@ -222,16 +222,14 @@ func TestAClientIsFoundAndCutOff(t *testing.T) {
 	u.expect("GET /events", `200 .*a connection was closed`)
 }
 
-func TestAClusterIsAddedUpAndALostNodeIsAFinding(t *testing.T) {
-	t.Parallel()
-	c := must(process.NewCluster(programs+"/pulsemq", t.TempDir(), 3, process.Small...))
-	defer c.Destroy()
-	must(0, c.Start())
-	u := userOf(t, c.Nodes[0].Process)
-	u.await(`POST /topics {"name":"t","partitions":6,"replicas":3}`, "(201|409)")
-	u.await("GET /overview", `200 .*"name":"t","partitions":6,`)
-	u.await("GET /brokers/3/restart", `200 {"ok":true`)
-	c.Nodes[2].Destroy()
-	u.await("GET /health", `503 .*"Node 3 does not answer"`)
-	u.await("GET /brokers/2/restart", `200 {"ok":false`)
+func TestAGroupThatLosesItsLastMemberIsAnEvent(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t"}`, "201")
+	client := must(pulsemq.Connect(t.Context(), u.brokers))
+	defer client.Close()
+	member := must(client.NewQueueConsumer("g", pulsemq.QueueTopics("t")))
+	u.await("GET /overview", `200 .*"members":1`)
+	must(0, member.Close(t.Context()))
+	u.await("GET /overview", `200 .*"members":0`)
+	u.expect("GET /events", `200 .*lost their last member","fields":{"count":"1","groups":"\[g\]"`)
 }

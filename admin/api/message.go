@@ -121,9 +121,8 @@ func (n *NewMessage) to(topic string) (m *pulsemq.Message, err error) {
 }
 
 func (a *API) getValue(ctx context.Context, c *caller, in *struct {
-	TopicPath
-	Partition uint32 `path:"partition"`
-	Offset    int64  `path:"offset" minimum:"0"`
+	PartitionPath
+	Offset int64 `path:"offset" minimum:"0"`
 }) (*huma.StreamResponse, error) {
 	if err := a.reads.enter(); err != nil {
 		return nil, err

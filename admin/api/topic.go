@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
@@ -91,10 +90,8 @@ type Effect struct {
 }
 
 func (a *API) topicRoutes() {
-	create := operation("POST /topics", "createTopic", "Create a topic")
-	create.DefaultStatus = http.StatusCreated
 	route(a, view, operation("GET /topics", "listTopics", "List the topics"), listTopics)
-	route(a, all, create, createTopic)
+	route(a, all, creation("POST /topics", "createTopic", "Create a topic"), createTopic)
 	route(a, view, operation("GET /topics/{topic}", "getTopic", "Describe a topic"), getTopic)
 	route(a, all, operation("PATCH /topics/{topic}", "alterTopic",
 		"Change settings or add partitions"), alterTopic)

@@ -1,10 +1,12 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/admin/alarm"
 	"github.com/pulsemq/pulsemq/admin/report"
@@ -30,18 +32,34 @@ func (v *Verdict) note(format string, args ...any) {
 	v.Notes = append(v.Notes, fmt.Sprintf(format, args...))
 }
 
+// Maintenance is what the checks before a restart look at.
+type Maintenance struct {
+	Overview
+	Cluster *ClusterState
+}
+
+// PrepareMaintenance asks every node. The figures of an overview may be a second old, so replicas
+// are asked for as they stand now.
+func PrepareMaintenance(ctx context.Context, a *pulsemq.Admin) (m Maintenance, err error) {
+	if m.Overview, err = GetOverview(ctx, a); err == nil {
+		m.Cluster, err = LookAtCluster(ctx, a)
+	}
+	return m, err
+}
+
 // CheckRestart says whether a node may be restarted now; 0 is any of them.
-func CheckRestart(o *Overview, node uint32) Verdict {
+func (m *Maintenance) CheckRestart(node uint32) Verdict {
 	v := yes()
-	for _, f := range o.Findings {
-		if f.Severity == alarm.Act && f.Scope != alarm.Group {
+	for _, problem := range m.Cluster.Health().Problems {
+		v.object("%s%s.", strings.ToUpper(problem[:1]), problem[1:])
+	}
+	whole := v.OK
+	for _, f := range m.Findings {
+		if f.Severity == alarm.Act && f.Scope != alarm.Group && (whole || f.Alarm != "NodeDown") {
 			v.object("%s: %s.", f.Summary, f.Detail)
 		}
 	}
-	for _, b := range o.Brokers {
-		if b.UnderReplicated > 0 {
-			v.object("Partitions of node %d lack a replica in sync: %d.", b.Node, b.UnderReplicated)
-		}
+	for _, b := range m.Brokers {
 		if b.GroupsMoving > 0 {
 			v.note("Groups of node %d are being rebalanced: %d.", b.Node, b.GroupsMoving)
 		}
@@ -49,17 +67,40 @@ func CheckRestart(o *Overview, node uint32) Verdict {
 			v.note("The last start of node %d took %s.", b.Node, words.Seconds(b.StartSeconds))
 		}
 	}
-	if len(o.Brokers) == 1 {
+	waiting := 0
+	for _, p := range m.Cluster.Partitions {
+		if len(p.Replicas) < 3 && (node == 0 || slices.Contains(p.Replicas, node)) {
+			waiting++
+		}
+	}
+	if len(m.Brokers) == 1 {
 		v.note("It is the only node: clients wait and retry until it is back.")
-	} else {
-		v.note("Partitions with fewer than three replicas wait until their node is back.")
+	} else if waiting > 0 {
+		v.note("Partitions with fewer than three replicas wait until their node is back: %d.",
+			waiting)
 	}
 	return v
 }
 
+// Outdated are the nodes that are not known to run a version, in the order in which to upgrade
+// them: the controller last, so that it changes once.
+func (m *Maintenance) Outdated(version string) []uint32 {
+	nodes, last := []uint32{}, []uint32{}
+	for _, n := range m.Cluster.Nodes {
+		switch {
+		case n.Version == version:
+		case n.ID == m.Cluster.Controller:
+			last = append(last, n.ID)
+		default:
+			nodes = append(nodes, n.ID)
+		}
+	}
+	return append(nodes, last...)
+}
+
 // CheckUpgrade says whether the brokers may be restarted with another build, one after the other.
 func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdict, error) {
-	o, err := GetOverview(ctx, a)
+	m, err := PrepareMaintenance(ctx, a)
 	if errors.Is(err, pulsemq.ErrUnknownCommand) {
 		v := yes()
 		v.note("The broker is release 0.1, whose data and settings every later one takes.")
@@ -70,9 +111,8 @@ func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdi
 		return Verdict{}, err
 	}
 	settings, err := ListSettings(ctx, a)
-	v, level := CheckRestart(&o, 0), 0
-	for _, b := range o.Brokers {
-		level = max(level, b.Level)
+	v, level := m.CheckRestart(0), int(m.Cluster.Level)
+	for _, b := range m.Brokers {
 		for _, s := range settings[b.Node] {
 			if s.Value != s.Default && !slices.Contains(to.Settings, s.Key) {
 				v.object("Node %d has %s=%s, and %s has no such setting.", b.Node, s.Key, s.Value,
@@ -86,12 +126,38 @@ func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdi
 		v.note("%s brings level %d: you can go back until you finalize it.", to.Version,
 			to.LevelMax)
 	}
+	return v, cmp.Or(err, v.checkClients(ctx, a, to))
+}
+
+// checkClients objects to a build that drops what connected clients send. Of other clients nothing
+// is known, so whatever it drops is noted.
+func (v *Verdict) checkClients(ctx context.Context, a *pulsemq.Admin, to report.Build) error {
+	var dropped []string
 	for _, c := range proto.Commands() {
-		if versions, served := to.Commands[c.Command.String()]; !served ||
-			versions[0] > c.VersionMin {
-			v.note("%s does not serve version %d of %v: clients that use it will fail.", to.Version,
-				c.VersionMin, c.Command)
+		if !to.Serves(c.Name, c.VersionMin) {
+			dropped = append(dropped, fmt.Sprint(c.Name, " v", c.VersionMin))
 		}
 	}
-	return v, err
+	if dropped != nil {
+		v.note("%s does not serve %s: clients that connect later and use that will fail.",
+			to.Version, strings.Join(dropped, ", "))
+	}
+	answers, err := askAll[[]report.CommandUse](ctx, a, report.OfCommands, nil)
+	if errors.Is(err, pulsemq.ErrInvalidRequest) {
+		v.note("These brokers do not report which commands their clients use.")
+		return nil
+	}
+	for _, one := range answers {
+		if one.err != nil {
+			v.note("Node %d does not report which commands its clients use.", one.NodeID)
+		}
+		for _, use := range one.document {
+			if !to.Serves(use.Command, use.Version) {
+				v.object("%s does not serve %s v%d, in use by %s of node %d: %s.", to.Version,
+					use.Command, use.Version, words.Counted(use.Connections, "connection"),
+					one.NodeID, strings.Join(use.Clients, ", "))
+			}
+		}
+	}
+	return err
 }

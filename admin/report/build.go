@@ -7,3 +7,9 @@ type Build struct {
 	Settings []string            `json:"settings"`
 	Commands map[string][2]uint8 `json:"commands"` // the oldest and newest version of each
 }
+
+// Serves says whether it takes a version of a command.
+func (b *Build) Serves(command string, version uint8) bool {
+	versions, known := b.Commands[command]
+	return known && versions[0] <= version && version <= versions[1]
+}

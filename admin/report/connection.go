@@ -61,3 +61,11 @@ type Connection struct {
 	LastFailure string   `json:"last_failure,omitempty"`
 	Writes      []string `json:"writes,omitempty" doc:"The first eight topics that it has produced to."`
 }
+
+// CommandUse is a version of a command, and the open connections that have sent it.
+type CommandUse struct {
+	Command     string   `json:"command"`
+	Version     uint8    `json:"version"`
+	Connections int      `json:"connections"`
+	Clients     []string `json:"clients"` // the names of the first few
+}

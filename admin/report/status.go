@@ -9,6 +9,7 @@ const (
 	OfStatus      = "status"      // Status
 	OfHistory     = "history"     // History, for a HistoryQuery
 	OfConnections = "connections" // Connections, for a ConnectionQuery
+	OfCommands    = "commands"    // []CommandUse
 	OfEvents      = "events"      // []Event, the oldest first
 	OfSettings    = "settings"    // []Setting
 )

@@ -29,14 +29,16 @@ node. Commands that look work while any node answers; those that change need a m
 }
 
 // lookAtCluster asks all nodes, within the timeout.
-func (s *session) lookAtCluster(ctx context.Context, a *pulsemq.Admin) (*operate.ClusterState, error) {
+func (s *session) lookAtCluster(ctx context.Context, a *pulsemq.Admin) (*operate.ClusterState,
+	error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	return operate.LookAtCluster(ctx, a)
 }
 
 // showCluster is a command that looks once.
-func (s *session) showCluster(show func(*operate.ClusterState) error) func(*cobra.Command, []string) error {
+func (s *session) showCluster(show func(*operate.ClusterState) error) func(*cobra.Command,
+	[]string) error {
 	return func(cmd *cobra.Command, _ []string) error {
 		return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 			s.outage.mute()

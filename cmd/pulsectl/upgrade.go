@@ -21,7 +21,8 @@ release writes only what the finalized level allows: you can go back until you f
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newUpgradeCheck(s), newUpgradeStatus(s), newUpgradeFinalize(s))
+	cmd.AddCommand(newUpgradeCheck(s), newUpgradeNext(s),
+		newUpgradeStatus(s), newUpgradeFinalize(s))
 	return cmd
 }
 

@@ -21,11 +21,13 @@ func newUpgradeCheck(s *session) *cobra.Command {
 		Short: "Say whether the brokers can be restarted now, or upgraded",
 		Long: `Says yes, or no with the reasons and exit code 3: a node is down, replicas lack, a disk is
 full or damaged. --with names the new pulsemq, which is run as "PROGRAM version -o json":
-then it also checks that this reads the data's feature level and knows every setting in use.`,
+then it also checks that this reads the data's feature level, knows every setting in use, and
+serves the commands that connected clients have sent.`,
 		Example: "  pulsectl upgrade check\n  pulsectl upgrade check --with ./pulsemq-new",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				s.outage.mute()
 				v, err := checkUpgrade(ctx, a, program)
 				if err != nil {
 					return err
@@ -54,8 +56,11 @@ then it also checks that this reads the data's feature level and knows every set
 
 func checkUpgrade(ctx context.Context, a *pulsemq.Admin, program string) (operate.Verdict, error) {
 	if program == "" {
-		o, err := operate.GetOverview(ctx, a)
-		return operate.CheckRestart(&o, 0), err
+		m, err := operate.PrepareMaintenance(ctx, a)
+		if err != nil {
+			return operate.Verdict{}, err
+		}
+		return m.CheckRestart(0), nil
 	}
 	var build report.Build
 	out, err := exec.CommandContext(ctx, program, "version", "-o", "json").Output()

@@ -37,7 +37,7 @@ func (b *broker) serveOperators(startTime time.Duration) {
 	var ctx context.Context
 	ctx, o.cancel = context.WithCancel(context.Background())
 	sources := admin.MonitorSources{Config: b.config, Metrics: b.metrics(true, historyWait),
-		Server: b.server, Events: &o.events, StartTime: startTime}
+		Server: b.server, Events: &o.events, Log: b.log, StartTime: startTime}
 	o.running.Go(func() { o.monitor.Run(ctx, sources) })
 
 	anonymous := core.AnonymousView
@@ -61,16 +61,19 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
 	switch required, given := b.security.Logins.Required(b.security.policy()),
 		login != (api.Login{}); {
-	case required && !given:
-		return nil, proto.CodeUnauthenticated.Errorf("log in with a user and secret, or a token")
-	case given && !required:
-		// The client would connect without proving it, and the caller be beyond admin.anonymous.
-		return nil, proto.CodeUnauthenticated.Errorf("this broker has no logins")
 	case len(chain) > 0:
 		if c := &b.config.Cluster; c.Enabled() && c.CertFile == "" {
 			return nil, proto.CodeUnauthenticated.Errorf(
 				"in a cluster the API takes certificates only with cluster.cert-file: use a secret, a token or pulsectl console")
 		}
+	case b.security.TLS.Mutual():
+		return nil, proto.CodeUnauthenticated.Errorf(
+			"this broker wants a client certificate: give one, with security.admin-port=protected, or use pulsectl console")
+	case required && !given:
+		return nil, proto.CodeUnauthenticated.Errorf("log in with a user and secret, or a token")
+	case given && !required:
+		// The client would connect without proving it, and the caller be beyond admin.anonymous.
+		return nil, proto.CodeUnauthenticated.Errorf("this broker has no logins")
 	case login.User != "":
 		options = append(options, pulsemq.ClientUser(login.User, login.Secret))
 	case given:

@@ -107,11 +107,11 @@ groups:
           description: "At the pace of the last 30 minutes. Shorten the retention of the largest topics, or add space."
       - alert: PulseMQDeadLetters
         expr: |
-          sum by (job, instance) (increase(pulsemq_dead_letters_total[10m])) > 0
+          sum by (job) (increase(pulsemq_dead_letters_total[10m])) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Dead letters arrive on node {{ $labels.instance }}"
+          summary: "Dead letters arrive"
           description: "A queue group gave records up in the last 10 minutes. Read why, mend it, replay them."
       - alert: PulseMQDeadRecords
         expr: |

@@ -188,6 +188,201 @@ components:
         - connection
         - executed
       type: object
+    Cluster:
+      additionalProperties: false
+      properties:
+        bytes:
+          description: That are to be copied.
+          format: int64
+          minimum: 0
+          type: integer
+        health:
+          $ref: "#/components/schemas/ClusterHealth"
+        moves:
+          description: The first 10,000, of all orders that are not through.
+          items:
+            $ref: "#/components/schemas/PlannedMove"
+          type: array
+        nodes:
+          items:
+            $ref: "#/components/schemas/ClusterNode"
+          type: array
+      required:
+        - health
+        - nodes
+        - moves
+        - bytes
+      type: object
+    ClusterFollower:
+      additionalProperties: false
+      properties:
+        in_sync:
+          type: boolean
+        lag_bytes:
+          format: int64
+          minimum: 0
+          type: integer
+        lag_records:
+          format: int64
+          minimum: 0
+          type: integer
+        lag_seconds:
+          format: double
+          type: number
+        node:
+          format: int32
+          minimum: 0
+          type: integer
+        voter:
+          type: boolean
+      required:
+        - node
+        - voter
+        - in_sync
+        - lag_records
+        - lag_bytes
+        - lag_seconds
+      type: object
+    ClusterHealth:
+      additionalProperties: false
+      properties:
+        cluster:
+          type: string
+        controller:
+          format: int32
+          minimum: 0
+          type: integer
+        healthy:
+          type: boolean
+        level:
+          format: int32
+          maximum: 65535
+          minimum: 0
+          type: integer
+        moving:
+          format: int64
+          type: integer
+        nodes:
+          format: int64
+          type: integer
+        partitions:
+          format: int64
+          type: integer
+        problems:
+          items:
+            type: string
+          type: array
+        topics:
+          format: int64
+          type: integer
+        unavailable:
+          format: int64
+          type: integer
+        under_replicated:
+          format: int64
+          type: integer
+        up:
+          format: int64
+          type: integer
+      required:
+        - healthy
+        - problems
+        - cluster
+        - nodes
+        - up
+        - topics
+        - partitions
+        - unavailable
+        - under_replicated
+        - moving
+        - controller
+        - level
+      type: object
+    ClusterNode:
+      additionalProperties: false
+      properties:
+        address:
+          type: string
+        leads:
+          format: int64
+          type: integer
+        node:
+          format: int32
+          minimum: 0
+          type: integer
+        rack:
+          type: string
+        replicas:
+          format: int64
+          type: integer
+        role:
+          type: string
+        state:
+          type: string
+        up:
+          type: boolean
+      required:
+        - node
+        - address
+        - up
+        - leads
+        - replicas
+        - state
+        - role
+        - rack
+      type: object
+    ClusterPartition:
+      additionalProperties: false
+      properties:
+        followers:
+          items:
+            $ref: "#/components/schemas/ClusterFollower"
+          type: array
+        in_sync:
+          items:
+            format: int32
+            minimum: 0
+            type: integer
+          type: array
+        leader:
+          format: int32
+          minimum: 0
+          type: integer
+        leader_epoch:
+          format: int32
+          type: integer
+        moving_to:
+          items:
+            format: int32
+            minimum: 0
+            type: integer
+          type: array
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        replicas:
+          items:
+            format: int32
+            minimum: 0
+            type: integer
+          type: array
+        size_bytes:
+          format: int64
+          minimum: 0
+          type: integer
+        topic:
+          type: string
+      required:
+        - topic
+        - partition
+        - leader
+        - leader_epoch
+        - replicas
+        - in_sync
+        - size_bytes
+        - followers
+      type: object
     Confirmation:
       additionalProperties: false
       properties:
@@ -311,6 +506,17 @@ components:
         - sources
         - records
       type: object
+    Deleted:
+      additionalProperties: false
+      properties:
+        executed:
+          type: boolean
+        principal:
+          $ref: "#/components/schemas/Principal"
+      required:
+        - principal
+        - executed
+      type: object
     Effect:
       additionalProperties: false
       properties:
@@ -381,6 +587,7 @@ components:
           type: string
         scope:
           enum:
+            - cluster
             - node
             - topic
             - group
@@ -442,11 +649,15 @@ components:
           type: string
         right:
           type: string
+        text:
+          description: As grant and revoke take it.
+          type: string
       required:
         - right
         - resource
         - name
         - prefix
+        - text
       type: object
     Group:
       additionalProperties: false
@@ -679,6 +890,19 @@ components:
         items:
           items:
             $ref: "#/components/schemas/Broker"
+          type: array
+        next:
+          description: Give it as after for the next page; absent on the last.
+          type: string
+      required:
+        - items
+      type: object
+    ListClusterPartition:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/ClusterPartition"
           type: array
         next:
           description: Give it as after for the next page; absent on the last.
@@ -919,6 +1143,32 @@ components:
         - from
         - to
       type: object
+    NewFactor:
+      additionalProperties: false
+      properties:
+        execute:
+          type: boolean
+        replicas:
+          format: int32
+          maximum: 65535
+          minimum: 1
+          type: integer
+      required:
+        - replicas
+      type: object
+    NewLeader:
+      additionalProperties: false
+      properties:
+        execute:
+          type: boolean
+        to:
+          description: A node that has a replica.
+          format: int32
+          minimum: 1
+          type: integer
+      required:
+        - to
+      type: object
     NewMessage:
       additionalProperties: false
       properties:
@@ -975,6 +1225,31 @@ components:
           description: A topic in place of the one that each died in.
           type: string
       type: object
+    NewReplicas:
+      additionalProperties: false
+      properties:
+        execute:
+          type: boolean
+        to:
+          description: A node for each replica.
+          items:
+            format: int32
+            minimum: 0
+            type: integer
+          maxItems: 100
+          minItems: 1
+          type: array
+      required:
+        - to
+      type: object
+    NewRole:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+      required:
+        - name
+      type: object
     NewTopic:
       additionalProperties: false
       properties:
@@ -995,6 +1270,40 @@ components:
           type: object
       required:
         - name
+      type: object
+    NewUser:
+      additionalProperties: false
+      properties:
+        name:
+          type: string
+        roles:
+          description: Such as role:viewer.
+          items:
+            type: string
+          maxItems: 32
+          type: array
+      required:
+        - name
+      type: object
+    Order:
+      additionalProperties: false
+      properties:
+        bytes:
+          description: That are to be copied.
+          format: int64
+          minimum: 0
+          type: integer
+        executed:
+          type: boolean
+        moves:
+          description: The first 10,000, of all orders that are not through.
+          items:
+            $ref: "#/components/schemas/PlannedMove"
+          type: array
+      required:
+        - executed
+        - moves
+        - bytes
       type: object
     Outcome:
       additionalProperties: false
@@ -1133,6 +1442,47 @@ components:
         - end
         - size_bytes
       type: object
+    PlannedMove:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          minimum: 0
+          type: integer
+        leader:
+          format: int32
+          minimum: 0
+          type: integer
+        next_leader:
+          format: int32
+          minimum: 0
+          type: integer
+        next_replicas:
+          items:
+            format: int32
+            minimum: 0
+            type: integer
+          type: array
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        replicas:
+          items:
+            format: int32
+            minimum: 0
+            type: integer
+          type: array
+        topic:
+          type: string
+      required:
+        - topic
+        - partition
+        - leader
+        - replicas
+        - next_replicas
+        - bytes
+      type: object
     Principal:
       additionalProperties: false
       properties:
@@ -1150,6 +1500,23 @@ components:
           type: array
       required:
         - name
+      type: object
+    PrincipalChange:
+      additionalProperties: false
+      properties:
+        disabled:
+          type: boolean
+        grant:
+          description: Roles such as role:viewer, and rights such as produce on topic:orders.*
+          items:
+            type: string
+          maxItems: 400
+          type: array
+        revoke:
+          items:
+            type: string
+          maxItems: 400
+          type: array
       type: object
     Problem:
       additionalProperties: false
@@ -1341,6 +1708,28 @@ components:
         - foreign
         - executed
       type: object
+    Rotation:
+      additionalProperties: false
+      properties:
+        execute:
+          type: boolean
+        keep_old_seconds:
+          description: For how long the secret before stays valid.
+          format: int32
+          minimum: 0
+          type: integer
+      type: object
+    Secret:
+      additionalProperties: false
+      properties:
+        executed:
+          type: boolean
+        secret:
+          description: Told only this once.
+          type: string
+      required:
+        - executed
+      type: object
     Seek:
       additionalProperties: false
       properties:
@@ -1390,6 +1779,9 @@ components:
     Session:
       additionalProperties: false
       properties:
+        certificate:
+          description: The login is a client certificate.
+          type: boolean
         logged_in:
           type: boolean
         trace_url:
@@ -1659,6 +2051,105 @@ paths:
       summary: List the brokers
       tags:
         - brokers
+  /api/v1/brokers/{node}/decommission:
+    post:
+      operationId: decommissionNode
+      parameters:
+        - in: path
+          name: node
+          required: true
+          schema:
+            format: int32
+            minimum: 0
+            type: integer
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Confirmation"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Order"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Drain a node and remove it for good
+      tags:
+        - brokers
+  /api/v1/brokers/{node}/drain:
+    post:
+      operationId: drainNode
+      parameters:
+        - in: path
+          name: node
+          required: true
+          schema:
+            format: int32
+            minimum: 0
+            type: integer
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Confirmation"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Order"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Move leaders and replicas away from a node
+      tags:
+        - brokers
+  /api/v1/brokers/{node}/replace:
+    post:
+      operationId: replaceNode
+      parameters:
+        - in: path
+          name: node
+          required: true
+          schema:
+            format: int32
+            minimum: 0
+            type: integer
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Confirmation"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Order"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Give up the data folder of a node that is down
+      tags:
+        - brokers
   /api/v1/brokers/{node}/restart:
     get:
       operationId: checkRestart
@@ -1713,6 +2204,147 @@ paths:
       summary: A broker's settings in effect
       tags:
         - brokers
+  /api/v1/brokers/{node}/undrain:
+    post:
+      operationId: undrainNode
+      parameters:
+        - in: path
+          name: node
+          required: true
+          schema:
+            format: int32
+            minimum: 0
+            type: integer
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Confirmation"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Order"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: End a drain or a decommission, and balance
+      tags:
+        - brokers
+  /api/v1/cluster:
+    get:
+      operationId: getCluster
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Cluster"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Nodes, health, and what moves
+      tags:
+        - cluster
+  /api/v1/cluster/balance:
+    post:
+      operationId: balance
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Confirmation"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Order"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Spread replicas and leaders evenly
+      tags:
+        - cluster
+  /api/v1/cluster/partitions:
+    get:
+      operationId: listReplicas
+      parameters:
+        - description: Only those with this in their name.
+          explode: false
+          in: query
+          name: match
+          schema:
+            description: Only those with this in their name.
+            type: string
+        - explode: false
+          in: query
+          name: after
+          schema:
+            type: string
+        - explode: false
+          in: query
+          name: limit
+          schema:
+            default: 100
+            format: int64
+            maximum: 1000
+            minimum: 1
+            type: integer
+        - explode: true
+          in: query
+          name: topic
+          schema:
+            items:
+              type: string
+            type: array
+        - description: Only those with a replica there.
+          explode: false
+          in: query
+          name: node
+          schema:
+            description: Only those with a replica there.
+            format: int32
+            minimum: 0
+            type: integer
+        - description: Only those that lack a leader or a replica.
+          explode: false
+          in: query
+          name: unhealthy
+          schema:
+            description: Only those that lack a leader or a replica.
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListClusterPartition"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Partitions with their leaders and replicas
+      tags:
+        - cluster
   /api/v1/connections:
     get:
       operationId: listConnections
@@ -2235,6 +2867,66 @@ paths:
       summary: Findings, and the figures of brokers, topics and groups
       tags:
         - overview
+  /api/v1/principals/{principal}:
+    delete:
+      operationId: deletePrincipal
+      parameters:
+        - description: "With its kind: user:, cert:, token:, group: or role:."
+          in: path
+          name: principal
+          required: true
+          schema:
+            description: "With its kind: user:, cert:, token:, group: or role:."
+            type: string
+        - explode: false
+          in: query
+          name: execute
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Deleted"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Delete a principal with its grants
+      tags:
+        - principals
+    patch:
+      operationId: alterPrincipal
+      parameters:
+        - description: "With its kind: user:, cert:, token:, group: or role:."
+          in: path
+          name: principal
+          required: true
+          schema:
+            description: "With its kind: user:, cert:, token:, group: or role:."
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PrincipalChange"
+        required: true
+      responses:
+        "204":
+          description: No Content
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Grant and revoke rights and roles; disable and enable
+      tags:
+        - principals
   /api/v1/replays/{id}:
     get:
       operationId: getReplay
@@ -2260,6 +2952,31 @@ paths:
       summary: How far a replay of this caller has come
       tags:
         - replays
+  /api/v1/roles:
+    post:
+      operationId: createRole
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewRole"
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Principal"
+          description: Created
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Create a role
+      tags:
+        - roles
   /api/v1/session:
     delete:
       operationId: logOut
@@ -2621,6 +3338,113 @@ paths:
       summary: The whole value of a record, as it is
       tags:
         - topics
+  /api/v1/topics/{topic}/partitions/{partition}/move:
+    post:
+      operationId: movePartition
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: partition
+          required: true
+          schema:
+            format: int32
+            minimum: 0
+            type: integer
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewReplicas"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Order"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Move a partition's replicas
+      tags:
+        - topics
+  /api/v1/topics/{topic}/partitions/{partition}/transfer-leader:
+    post:
+      operationId: transferLeader
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: partition
+          required: true
+          schema:
+            format: int32
+            minimum: 0
+            type: integer
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewLeader"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Order"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Let another replica lead, and wait until it does
+      tags:
+        - topics
+  /api/v1/topics/{topic}/replicas:
+    post:
+      operationId: setReplicas
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewFactor"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Order"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Change the number of replicas
+      tags:
+        - topics
   /api/v1/topics/{topic}/tail:
     get:
       operationId: tail
@@ -2720,6 +3544,62 @@ paths:
       summary: Have the stored records read again
       tags:
         - topics
+  /api/v1/users:
+    post:
+      operationId: createUser
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewUser"
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Secret"
+          description: Created
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Create a user, and make up its secret
+      tags:
+        - users
+  /api/v1/users/{user}/rotate:
+    post:
+      operationId: rotateSecret
+      parameters:
+        - in: path
+          name: user
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Rotation"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Secret"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Give a user a new secret
+      tags:
+        - users
 security:
   - {}
   - user: []

@@ -115,6 +115,9 @@ func (s *session) logUnanswered(c *change) {
 
 // log logs something about the client, and who it is.
 func (s *session) log(level slog.Level, message string, attrs []any) {
+	if id := s.conn.Identity(); id.Via != "" {
+		attrs = append(attrs, "user", id.Name)
+	}
 	s.reactor.log.Log(context.Background(), level, message,
 		append(attrs, "client", s.clientName, "remote", s.conn.Remote())...)
 }

@@ -163,6 +163,7 @@ func (s *session) beginFrame() {
 		s.in.skip()
 		return
 	}
+	s.conn.Client.Commands[h.Command&0x7f] = h.Version
 	if !rule.window || !s.charge(h) {
 		return
 	}

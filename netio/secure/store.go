@@ -40,6 +40,9 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
+// Mutual says whether every client needs a certificate. The store may be nil.
+func (s *Store) Mutual() bool { return s != nil && s.options.Mutual }
+
 // Current is another pointer after each change.
 func (s *Store) Current() *Set { return s.current.Load() }
 

@@ -9,7 +9,7 @@ doc: |-
 request:
   doc: Names the report.
   fields:
-    - {name: report, type: string, doc: 'One of status, history, connections, events and settings.'}
+    - {name: report, type: string, doc: 'One of status, history, connections, commands, events and settings.'}
     - {name: query, type: bytes, doc: 'A JSON object that narrows history and connections; empty for the others.'}
 response:
   doc: Carries the report.

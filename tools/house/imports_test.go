@@ -95,7 +95,7 @@ var folderRules = []folderRule{
 		"admin/alarm", "admin/report", "admin/words"}, nil},
 	{"admin/backup", []string{"proto", "clients/go", "admin/operate"}, nil},
 	{"admin/api", []string{"core", "proto", "clients/go", "admin/alarm", "admin/operate",
-		"admin/report"}, []string{"github.com/danielgtaylor/huma/v2"}},
+		"admin/report", "cluster/access"}, []string{"github.com/danielgtaylor/huma/v2"}},
 	{"admin/audit", []string{"core"}, nil},
 	{"admin", []string{"cluster/access", "netio/login", "netio/secure",
 		"core", "proto", "netio", "shard", "shard/group", "admin/..."},

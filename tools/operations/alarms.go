@@ -23,7 +23,7 @@ func rules() []byte {
           summary: %q
           description: %q
 `, a.Name, strings.ReplaceAll(a.PromQL(), "\n", "\n          "), severities[a.Severity],
-			fmt.Sprintf(a.Summary, "{{ $labels."+a.Label()+" }}"),
+			a.SummaryOf("{{ $labels."+a.Label()+" }}"),
 			strings.ToUpper(a.Meaning[:1])+a.Meaning[1:]+". "+a.Next)
 	}
 	return b
@@ -47,7 +47,7 @@ count as one, (others). A broker's own windows begin anew with its start.
 `, notice)
 	for _, a := range alarm.Table {
 		b = fmt.Appendf(b, "| [%s](../%s) | %s | %s: %s | %s |\n", a.Name, a.Page, a.Severity,
-			fmt.Sprintf(a.Summary, map[alarm.Scope]string{alarm.Node: "N", alarm.Topic: "A topic",
+			a.SummaryOf(map[alarm.Scope]string{alarm.Node: "N", alarm.Topic: "A topic",
 				alarm.Group: "A group"}[a.Scope]), a.Meaning, a.Next)
 	}
 	return b

@@ -118,3 +118,10 @@ func TestCertificateAtTheAPIReachesEveryNode(t *testing.T) {
 		}
 	}
 }
+
+func TestTheAPIWhereCertificatesStandInPlaceOfLogins(t *testing.T) {
+	t.Parallel()
+	s := prepare(t)
+	s.Process = must(s.launch("security.login=none", "security.admin-port=protected"))
+	s.says(s.apiAs(s.tls("app"))("POST", "/topics", `{"name":"t"}`), "201 Created")
+}

@@ -1,6 +1,6 @@
 // The one dialog. What destroys or moves shows its dry run here before it is done.
 import { html, nothing, render, type TemplateResult } from "lit-html";
-import { refresh } from "./state";
+import { refresh, state } from "./state";
 import { reason } from "./words";
 
 const dialog = document.querySelector("dialog") as HTMLDialogElement;
@@ -17,6 +17,11 @@ export function fieldsOf(event: Event): Fields {
 export function field(label: string, name: string, hint = "", value = ""): TemplateResult {
   return html`<label class="field">${label}
     <input name=${name} placeholder=${hint} value=${value} autocomplete="off"></label>`;
+}
+
+export function select(label: string, name: string, options: (string | number)[]): TemplateResult {
+  return html`<label class="field">${label}
+    <select name=${name}>${options.map((o) => html`<option>${o}</option>`)}</select></label>`;
 }
 
 export interface Step {
@@ -47,6 +52,7 @@ export function show(step: Step): void {
     try {
       await step.submit?.[1](fields);
       if (shown === step) close();
+      state.changes++;
       refresh();
     } catch (error) {
       draw(false, reason(error));

@@ -41,6 +41,7 @@ function vitalSigns(live: boolean): unknown {
 }
 
 function account(): unknown {
+  if (state.session?.certificate) return state.session.user;
   if (state.session?.logged_in) {
     return html`${state.session.user} <button class="plain" @click=${logOut}>Log out</button>`;
   }

@@ -45,6 +45,7 @@ let page: Page;
 let shown: { view: View; at: number } | undefined;
 let problem: unknown;
 let live = true;
+let sharedAt = 0;
 let round = 0;
 let timer = 0;
 
@@ -68,7 +69,7 @@ async function loadShared(): Promise<void> {
       ifAllowed(call("getOverview", {})),
       past(["messages_produced_total", "messages_consumed_total"], 600),
     ]);
-    live = true;
+    [live, sharedAt] = [true, Date.now()];
   } catch (error) {
     live = false;
     throw error;
@@ -100,7 +101,7 @@ function navigate(): void {
   document.title = [route.name, title, "PulseMQ"].filter((part) => part).join(" · ");
   draw();
   document.querySelector("main")?.focus({ preventScroll: true });
-  update(!state.overview);
+  update(Date.now() - sharedAt > refreshMs);
 }
 
 addEventListener("hashchange", navigate);

@@ -55,6 +55,60 @@ export interface Closed {
   executed: boolean;
 }
 
+export interface Cluster {
+  bytes: number;
+  health: ClusterHealth;
+  moves: PlannedMove[];
+  nodes: ClusterNode[];
+}
+
+export interface ClusterFollower {
+  in_sync: boolean;
+  lag_bytes: number;
+  lag_records: number;
+  lag_seconds: number;
+  node: number;
+  voter: boolean;
+}
+
+export interface ClusterHealth {
+  cluster: string;
+  controller: number;
+  healthy: boolean;
+  level: number;
+  moving: number;
+  nodes: number;
+  partitions: number;
+  problems: string[];
+  topics: number;
+  unavailable: number;
+  under_replicated: number;
+  up: number;
+}
+
+export interface ClusterNode {
+  address: string;
+  leads: number;
+  node: number;
+  rack: string;
+  replicas: number;
+  role: string;
+  state: string;
+  up: boolean;
+}
+
+export interface ClusterPartition {
+  followers: ClusterFollower[];
+  in_sync: number[];
+  leader: number;
+  leader_epoch: number;
+  moving_to?: number[];
+  partition: number;
+  replicas: number[];
+  size_bytes: number;
+  topic: string;
+}
+
 export interface Confirmation {
   execute?: boolean;
 }
@@ -95,6 +149,11 @@ export interface DeadLetterTopic {
   topic: string;
 }
 
+export interface Deleted {
+  executed: boolean;
+  principal: Principal;
+}
+
 export interface Effect {
   executed: boolean;
   moves?: Move[];
@@ -119,7 +178,7 @@ export interface Finding {
   detail: string;
   next: string;
   page: string;
-  scope: "node" | "topic" | "group";
+  scope: "cluster" | "node" | "topic" | "group";
   severity: "act" | "watch";
   subject: string;
   summary: string;
@@ -138,6 +197,7 @@ export interface Grant {
   prefix: boolean;
   resource: string;
   right: string;
+  text: string;
 }
 
 export interface Group {
@@ -211,6 +271,11 @@ export interface Lease {
 
 export interface ListBroker {
   items: Broker[];
+  next?: string;
+}
+
+export interface ListClusterPartition {
+  items: ClusterPartition[];
   next?: string;
 }
 
@@ -299,6 +364,16 @@ export interface Move {
   to: number;
 }
 
+export interface NewFactor {
+  execute?: boolean;
+  replicas: number;
+}
+
+export interface NewLeader {
+  execute?: boolean;
+  to: number;
+}
+
 export interface NewMessage {
   headers?: Header[];
   key?: string;
@@ -319,11 +394,31 @@ export interface NewReplay {
   to?: string;
 }
 
+export interface NewReplicas {
+  execute?: boolean;
+  to: number[];
+}
+
+export interface NewRole {
+  name: string;
+}
+
 export interface NewTopic {
   name: string;
   partitions?: number;
   replicas?: number;
   settings?: Record<string, string>;
+}
+
+export interface NewUser {
+  name: string;
+  roles?: string[];
+}
+
+export interface Order {
+  bytes: number;
+  executed: boolean;
+  moves: PlannedMove[];
 }
 
 export interface Outcome {
@@ -362,11 +457,27 @@ export interface Partition {
   verifying?: boolean;
 }
 
+export interface PlannedMove {
+  bytes: number;
+  leader: number;
+  next_leader?: number;
+  next_replicas: number[];
+  partition: number;
+  replicas: number[];
+  topic: string;
+}
+
 export interface Principal {
   disabled?: boolean;
   grants?: Grant[];
   name: string;
   roles?: string[];
+}
+
+export interface PrincipalChange {
+  disabled?: boolean;
+  grant?: string[];
+  revoke?: string[];
 }
 
 export interface Problem {
@@ -428,6 +539,16 @@ export interface Replayed {
   topic: string;
 }
 
+export interface Rotation {
+  execute?: boolean;
+  keep_old_seconds?: number;
+}
+
+export interface Secret {
+  executed: boolean;
+  secret?: string;
+}
+
 export interface Seek {
   execute?: boolean;
   force?: boolean;
@@ -444,6 +565,7 @@ export interface Series {
 }
 
 export interface Session {
+  certificate?: boolean;
   logged_in: boolean;
   trace_url?: string;
   user?: string;
@@ -528,6 +650,18 @@ export interface Operations {
     input: {  };
     output: ListBroker;
   };
+  decommissionNode: {
+    input: { body: Confirmation; node: number };
+    output: Order;
+  };
+  drainNode: {
+    input: { body: Confirmation; node: number };
+    output: Order;
+  };
+  replaceNode: {
+    input: { body: Confirmation; node: number };
+    output: Order;
+  };
   checkRestart: {
     input: { node: number };
     output: Verdict;
@@ -535,6 +669,22 @@ export interface Operations {
   listSettings: {
     input: { node: number };
     output: ListSetting;
+  };
+  undrainNode: {
+    input: { body: Confirmation; node: number };
+    output: Order;
+  };
+  getCluster: {
+    input: {  };
+    output: Cluster;
+  };
+  balance: {
+    input: { body: Confirmation };
+    output: Order;
+  };
+  listReplicas: {
+    input: { after?: string; limit?: number; match?: string; node?: number; topic?: string[]; unhealthy?: boolean };
+    output: ListClusterPartition;
   };
   listConnections: {
     input: { limit?: number; match?: string; topic?: string };
@@ -604,9 +754,21 @@ export interface Operations {
     input: {  };
     output: Overview;
   };
+  alterPrincipal: {
+    input: { body: PrincipalChange; principal: string };
+    output: undefined;
+  };
+  deletePrincipal: {
+    input: { execute?: boolean; principal: string };
+    output: Deleted;
+  };
   getReplay: {
     input: { id: string };
     output: Replay;
+  };
+  createRole: {
+    input: { body: NewRole };
+    output: Principal;
   };
   getSession: {
     input: {  };
@@ -656,6 +818,18 @@ export interface Operations {
     input: { offset: number; partition: number; topic: string };
     output: string;
   };
+  movePartition: {
+    input: { body: NewReplicas; partition: number; topic: string };
+    output: Order;
+  };
+  transferLeader: {
+    input: { body: NewLeader; partition: number; topic: string };
+    output: Order;
+  };
+  setReplicas: {
+    input: { body: NewFactor; topic: string };
+    output: Order;
+  };
   tail: {
     input: { filter?: string; partition?: number; topic: string };
     output: Arrivals;
@@ -668,13 +842,28 @@ export interface Operations {
     input: { topic: string };
     output: Topic;
   };
+  createUser: {
+    input: { body: NewUser };
+    output: Secret;
+  };
+  rotateSecret: {
+    input: { body: Rotation; user: string };
+    output: Secret;
+  };
 }
 
 export const routes = {
   getAccess: ["GET", "/api/v1/access"],
   listBrokers: ["GET", "/api/v1/brokers"],
+  decommissionNode: ["POST", "/api/v1/brokers/{node}/decommission"],
+  drainNode: ["POST", "/api/v1/brokers/{node}/drain"],
+  replaceNode: ["POST", "/api/v1/brokers/{node}/replace"],
   checkRestart: ["GET", "/api/v1/brokers/{node}/restart"],
   listSettings: ["GET", "/api/v1/brokers/{node}/settings"],
+  undrainNode: ["POST", "/api/v1/brokers/{node}/undrain"],
+  getCluster: ["GET", "/api/v1/cluster"],
+  balance: ["POST", "/api/v1/cluster/balance"],
+  listReplicas: ["GET", "/api/v1/cluster/partitions"],
   listConnections: ["GET", "/api/v1/connections"],
   closeConnection: ["DELETE", "/api/v1/connections/{id}"],
   listDeadLetterTopics: ["GET", "/api/v1/dead-letters"],
@@ -692,7 +881,10 @@ export const routes = {
   getHealth: ["GET", "/api/v1/health"],
   getHistory: ["GET", "/api/v1/history"],
   getOverview: ["GET", "/api/v1/overview"],
+  alterPrincipal: ["PATCH", "/api/v1/principals/{principal}"],
+  deletePrincipal: ["DELETE", "/api/v1/principals/{principal}"],
   getReplay: ["GET", "/api/v1/replays/{id}"],
+  createRole: ["POST", "/api/v1/roles"],
   getSession: ["GET", "/api/v1/session"],
   logIn: ["POST", "/api/v1/session"],
   logOut: ["DELETE", "/api/v1/session"],
@@ -705,7 +897,12 @@ export const routes = {
   searchMessages: ["GET", "/api/v1/topics/{topic}/messages"],
   produce: ["POST", "/api/v1/topics/{topic}/messages"],
   getValue: ["GET", "/api/v1/topics/{topic}/messages/{partition}/{offset}"],
+  movePartition: ["POST", "/api/v1/topics/{topic}/partitions/{partition}/move"],
+  transferLeader: ["POST", "/api/v1/topics/{topic}/partitions/{partition}/transfer-leader"],
+  setReplicas: ["POST", "/api/v1/topics/{topic}/replicas"],
   tail: ["GET", "/api/v1/topics/{topic}/tail"],
   trimTopic: ["POST", "/api/v1/topics/{topic}/trim"],
   verifyTopic: ["POST", "/api/v1/topics/{topic}/verify"],
+  createUser: ["POST", "/api/v1/users"],
+  rotateSecret: ["POST", "/api/v1/users/{user}/rotate"],
 } as const;

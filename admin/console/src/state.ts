@@ -25,9 +25,16 @@ interface State {
   /** How many seconds charts show. */
   span: number;
   utc: boolean;
+  /** Counts what dialogs have submitted. */
+  changes: number;
 }
 
-export const state: State = { pulse: [], span: 600, utc: localStorage.getItem("zone") !== "local" };
+export const state: State = {
+  pulse: [],
+  span: 600,
+  changes: 0,
+  utc: localStorage.getItem("zone") !== "local",
+};
 
 export function overview(): Overview {
   if (!state.overview) {
@@ -61,12 +68,13 @@ export function parseRoute(left: AbortSignal): Route {
   return { section, name, tab, query: new URLSearchParams(query), left };
 }
 
-/** Keeps an answer that is costly for the broker for some seconds. */
+/** Keeps an answer that is costly for the broker for some seconds, or until a change. */
 export function cached<T>(seconds: number, load: () => Promise<T>): () => Promise<T> {
-  let kept: { value: T; until: number } | undefined;
+  let kept: { value: T; until: number; changes: number } | undefined;
   return async () => {
-    if (!kept || Date.now() > kept.until) {
-      kept = { value: await load(), until: Date.now() + seconds * 1000 };
+    const { changes } = state;
+    if (!kept || Date.now() > kept.until || kept.changes !== changes) {
+      kept = { value: await load(), until: Date.now() + seconds * 1000, changes };
     }
     return kept.value;
   };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { firstLine, open, start, startBroker, stop } from "./site.mjs";
+import { firstLine, open, start, startBroker, startCluster, stop } from "./site.mjs";
 
 after(stop);
 const shop = await startBroker();
@@ -60,7 +60,7 @@ test("a topic from its creation to its deletion, and a broker that goes", async 
 test("every page says how things are, and is accessible in light and dark", async (t) => {
   const { go, see, accessible } = await open(t, shop.url);
   const pages = {
-    "": ["Dead letters arrive on node 1", "until on disk"],
+    "": ["Dead letters arrive", "until on disk"],
     topics: [/5 topics hold .*; clicks is the largest/],
     "topics/orders": [/orders takes .* messages a second/, "warehouse", "shop-orders"],
     "topics/orders/messages": [/50 looked through, back to/],
@@ -146,6 +146,91 @@ test("with logins a user sees what the broker allows, and nobody else anything",
   await go("access");
   await see("You are user:reader.");
   await see("consume");
+  assert.equal(await page.getByText("Create a user").count(), 0);
   await press("Log out");
   await see("This broker wants a login.");
+});
+
+test("an administrator lets a user in, and out", async (t) => {
+  const broker = await startBroker();
+  broker.ctl("topic create orders");
+  const [own] = broker.ctl("user create ops --admin").match(/pmq_[\w-]+/);
+  const { page, go, see, press, fill, accessible } = await open(t, broker.url);
+  const told = async () => {
+    const secret = await page.locator("dialog pre").textContent();
+    await press("Close");
+    const headers = { Authorization: `Basic ${btoa(`shop:${secret}`)}` };
+    return async () => (await fetch(`${broker.url}api/v1/topics/orders`, { headers })).status;
+  };
+  await fill("User", "ops");
+  await fill("Secret", own);
+  await press("Log in");
+  await see("Log out");
+  await go("access");
+  await press("Create a user");
+  await fill("Name", "shop");
+  await press("Create");
+  assert.equal(await (await told())(), 403);
+  await see("user:shop has 0 roles and 0 rights.");
+  await press("Grant");
+  await fill("Name of the topic", "ord*");
+  await accessible();
+  await press("Grant");
+  await see("produce on topic:ord*");
+  await accessible();
+  await press("New secret");
+  await press("Make it");
+  assert.equal(await (await told())(), 200);
+  for (const [verb, outcome] of [
+    ["Revoke", "It may do nothing yet."],
+    ["Disable", "user:shop is disabled."],
+  ]) {
+    await press(verb);
+    await press(verb);
+    await see(outcome);
+  }
+  await press("Delete");
+  await press("Delete it");
+  await see("You are user:ops.");
+  assert.doesNotMatch(broker.ctl("user list"), /shop/);
+});
+
+test("a cluster changes a leader, drains a node, and shows one that is lost", async (t) => {
+  const [first, , third] = await startCluster();
+  first.ctl("topic create orders --partitions 3 --replicas 3");
+  first.ctl("cluster balance --execute");
+  const { page, go, see, press, accessible } = await open(t, first.url);
+  await go("nodes");
+  await see("All 3 nodes are up; every replica is in sync.");
+  await go("topics/orders/replicas");
+  await see("in sync");
+  await accessible();
+  await press("Change leader");
+  const to = await page.locator("dialog select").inputValue();
+  await press("Show what would move");
+  await press("Give the order");
+  await page.locator("dialog").waitFor({ state: "hidden" });
+  assert.match(first.ctl("events"), new RegExp(`action=transfer.* node=${to} partition=\\d`));
+  await go("nodes");
+  await press("Balance");
+  await see("0 B to copy.");
+  await accessible();
+  await press("Give the order");
+
+  await page.getByRole("link", { name: "Node 3", exact: true }).click();
+  await press("Drain");
+  await see("to copy.");
+  assert.doesNotMatch(first.ctl("cluster nodes"), /draining/);
+  await press("Give the order");
+  await see("Node 3 is draining, and leads 0 partitions.");
+  await press("Use again");
+  await press("Give the order");
+  await see("Node 3 has served for");
+
+  third.child.kill("SIGKILL");
+  await see("Replace its disk");
+  await go("nodes");
+  await see("1 of 3 nodes is down; every partition serves.");
+  await see("not in sync: 3");
+  await accessible();
 });

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
 import axe from "axe-core";
@@ -35,20 +36,46 @@ export async function firstLine(child, stream, text) {
   return Promise.race([found, once(child, "close").then(() => assert.fail(said))]);
 }
 
-export async function startBroker() {
+export async function startBroker(more = "") {
   const data = mkdtempSync(`${folder}/data-`);
   const settings = `storage.data-dir=${data} network.port=0 admin.port=0 kafka.port=off
     broker.shards=1 broker.reactors=1 broker.pin-threads=false memory.limit=256MiB storage.disk=posix
     storage.journal-size=16MiB storage.journal-file-size=4MiB storage.min-free=1MiB
-    admin.trace-url=http://traces.test/{trace}`;
+    admin.trace-url=http://traces.test/{trace} ${more}`.trim();
   const child = start("pulsemq", ...settings.split(/\s+/).map((setting) => `--set=${setting}`));
   const { address, admin } = JSON.parse(await firstLine(child, "stderr", '"msg":"ready"'));
+  const brokers = more.includes("cluster.") ? address : `unix:${data}/admin.sock`;
   const ctl = (args) =>
-    execFileSync(`${folder}/pulsectl`, [`--brokers=unix:${data}/admin.sock`, ...args.split(" ")], {
+    execFileSync(`${folder}/pulsectl`, [`--brokers=${brokers}`, ...args.split(" ")], {
       encoding: "utf8",
       stdio: "pipe",
+      timeout: 120_000,
     });
   return { child, address, ctl, url: `http://${admin}/` };
+}
+
+/** Free ports below those that the system hands out by itself. */
+async function freeAddresses(count) {
+  const found = [];
+  for (let port = 10_000 + (process.pid % 1900); found.length < count; port++) {
+    const server = createServer().listen(port, "127.0.0.1");
+    if (await once(server, "listening").catch(() => false)) found.push(`127.0.0.1:${port}`);
+    await once(server.close(), "close");
+  }
+  return found;
+}
+
+export async function startCluster() {
+  const seeds = await freeAddresses(6);
+  const ports = seeds.splice(3).map((address) => address.split(":")[1]);
+  const nodes = await Promise.all(
+    seeds.map((own, i) =>
+      startBroker(`broker.node-id=${i + 1} network.port=${ports[i]}
+    cluster.listen=${own} cluster.seeds=${seeds}`),
+    ),
+  );
+  nodes[0].ctl("cluster health --exit-when-healthy");
+  return nodes;
 }
 
 const browser = await chromium.launch({

@@ -87,7 +87,7 @@ export function deadLettersPage(route: Route): Page {
       newest: await ifAllowed(call("searchMessages", { topic, limit: 20 })),
     };
   };
-  let load = cached(15, read);
+  const load = cached(15, read);
   const replay = (filters: Record<string, string>): Promise<void> =>
     preview(
       "Replay dead letters",
@@ -104,9 +104,6 @@ export function deadLettersPage(route: Route): Page {
       "Delete them",
       (execute) => call("purge", { topic, body: { execute } }),
       (effect) => html`<p>${counted(effect.records, "letter")} would be gone for good.</p>`,
-      () => {
-        load = cached(15, read);
-      },
     );
   return async () => {
     const { topics, reasons, newest } = await load();

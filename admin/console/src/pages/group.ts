@@ -1,7 +1,7 @@
 import { html, type TemplateResult } from "lit-html";
 import { call, past } from "../api";
 import { bar, lineChart, spanChoice } from "../chart";
-import { type Fields, field, preview, show } from "../dialog";
+import { type Fields, field, preview, select, show } from "../dialog";
 import {
   action,
   code,
@@ -67,8 +67,7 @@ function seek(g: Group): void {
   };
   show({
     title,
-    body: html`<label class="field">In topic
-        <select name="topic">${topics.map((t) => html`<option>${t}</option>`)}</select></label>
+    body: html`${select("In topic", "topic", topics)}
       ${field("New place", "to", "start, end, an offset, -1h, 2026-01-31T12:00:00Z")}`,
     submit: ["Show what would change", dryRun],
   });

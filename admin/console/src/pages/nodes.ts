@@ -1,7 +1,7 @@
-// The cluster, and one node. A broker that is alone has only the second.
+// One node. A broker that is alone has no page of its cluster.
 import { html, type TemplateResult } from "lit-html";
 import { call, past } from "../api";
-import { bar, lineChart, spanChoice } from "../chart";
+import { lineChart, spanChoice } from "../chart";
 import {
   code,
   columns,
@@ -13,36 +13,12 @@ import {
   section,
   table,
 } from "../parts";
-import type { Broker, Overview, Setting } from "../schema";
-import { href, overview, type Page, type Route, state, type View } from "../state";
-import { bytes, count, counted, exact, percent, seconds } from "../words";
+import type { Broker, Setting } from "../schema";
+import { overview, type Page, type Route, state, type View } from "../state";
+import { bytes, counted, exact, seconds } from "../words";
+import { clusterView, nodeActions } from "./cluster";
 import { threadSection } from "./latency";
 import { described } from "./topic-settings";
-
-function clusterView(o: Overview): View {
-  const down = o.brokers.filter((b) => b.error).length;
-  const all = counted(o.brokers.length, "node");
-  const sentence = down
-    ? `${down} of ${all} ${down > 1 ? "do" : "does"} not answer.`
-    : `All ${all} answer.`;
-  const up = (say: (b: Broker) => unknown) => (b: Broker) => (b.error ? "" : say(b));
-  return () => html`${headline(sentence)} ${findings(o.findings.filter((f) => f.scope === "node"))}
-    ${table(o.brokers, (b) => b.node, "", [
-      ["Node", (b) => html`<a href=${href(["nodes", b.node])}>Node ${b.node}</a>`],
-      ["Address", (b) => code(b.address)],
-      ["Version", (b) => b.version, "prose"],
-      ["Up for", (b) => (b.error ? flagged("act", "down") : seconds(b.uptime_seconds)), "number"],
-      ["Replicas", up((b) => exact(b.partitions)), "number"],
-      ["Leads", up((b) => exact(b.leaders)), "number"],
-      ["Out of sync", up((b) => exact(b.under_replicated)), "number"],
-      ["Connections", up((b) => exact(b.connections)), "number"],
-      ["In /s", up((b) => count(b.messages_in)), "number"],
-      ["Out /s", up((b) => count(b.messages_out)), "number"],
-      ["Busiest thread", up((b) => percent(Math.max(...b.threads.map((t) => t.busy)))), "number"],
-      ["Disk free", up((b) => bytes(b.disk_free_bytes)), "number"],
-      ["Disk used", up((b) => bar(1 - b.disk_free_bytes / b.disk_total_bytes, "in"))],
-    ])}`;
-}
 
 function settingTable(settings: Setting[]): TemplateResult {
   return table(settings, (s) => s.key, "", [
@@ -54,7 +30,15 @@ function settingTable(settings: Setting[]): TemplateResult {
 }
 
 async function nodeView(b: Broker): Promise<View> {
-  if (b.error) return () => headline(`Node ${b.node} does not answer.`, b.error);
+  const cluster = overview().brokers.length > 1 ? await call("getCluster", {}) : undefined;
+  const member = cluster?.nodes.find((n) => n.node === b.node);
+  const actions = member && nodeActions(member);
+  const silent = headline(`Node ${b.node} does not answer.`, b.error);
+  if (b.error) return () => html`${silent} ${actions}`;
+  const sentence =
+    member && member.state !== "active"
+      ? `Node ${b.node} is ${member.state}, and leads ${counted(member.leads, "partition")}.`
+      : `Node ${b.node} has served for ${seconds(b.uptime_seconds)}.`;
   const [settings, restart, [disk, memory]] = await Promise.all([
     call("listSettings", { node: b.node }),
     call("checkRestart", { node: b.node }),
@@ -70,7 +54,7 @@ async function nodeView(b: Broker): Promise<View> {
   const verdict = html`<p><b>${restart.ok ? "Yes." : flagged("act", "Not now.")}</b></p>
     ${[...restart.objections, ...restart.notes].map((text) => html`<p class="quiet">${text}</p>`)}`;
   return () => html`
-    ${headline(`Node ${b.node} has served for ${seconds(b.uptime_seconds)}.`, facts.join(" · "))}
+    ${headline(sentence, facts.join(" · "))} ${actions}
     ${findings(findingsOf("node", String(b.node)))}
     ${figures([
       ["disk", bytes(b.disk_free_bytes), `free of ${bytes(b.disk_total_bytes)}${lasts}`],

@@ -20,6 +20,7 @@ import { href, type Page, type Route, state, type View } from "../state";
 import { bytes, count, counted, exact, sum } from "../words";
 import { groupTable } from "./groups";
 import { messagesView } from "./messages";
+import { replicasView } from "./replicas";
 import { settingsView } from "./topic-settings";
 
 function sentence(t: Topic, activity?: TopicActivity): string {
@@ -109,10 +110,10 @@ async function nowView(t: Topic, activity?: TopicActivity): Promise<View> {
     ${cells(t)} ${damages(t)} ${people}`;
 }
 
-export function topicPage(route: Route): Page {
-  let messages: View | undefined;
-  const places = { Now: "", Messages: "messages", Settings: "settings" };
-  const choice = tabs(
+function choice(route: Route): TemplateResult {
+  const replicas = (state.overview?.brokers.length ?? 0) > 1 && { Replicas: "replicas" };
+  const places = { Now: "", Messages: "messages", ...replicas, Settings: "settings" };
+  return tabs(
     "Topic",
     Object.entries(places).map(([title, tab]) => [
       title,
@@ -120,12 +121,20 @@ export function topicPage(route: Route): Page {
       tab === route.tab,
     ]),
   );
+}
+
+const views = new Map<string, (t: Topic) => View | Promise<View>>([
+  ["replicas", replicasView],
+  ["settings", settingsView],
+]);
+
+export function topicPage(route: Route): Page {
+  let messages: View | undefined;
   return async () => {
     const t = await call("getTopic", { topic: route.name });
     const activity = state.overview?.topics.find((one) => one.name === t.name);
     if (route.tab === "messages") messages ??= messagesView(t, route);
-    const view =
-      messages ?? (route.tab === "settings" ? settingsView(t) : await nowView(t, activity));
-    return () => html`${headline(sentence(t, activity), shape(t))} ${choice} ${view()}`;
+    const view = messages ?? (await (views.get(route.tab)?.(t) ?? nowView(t, activity)));
+    return () => html`${headline(sentence(t, activity), shape(t))} ${choice(route)} ${view()}`;
   };
 }

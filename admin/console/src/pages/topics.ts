@@ -22,7 +22,16 @@ export async function topicTable(rows: Row[]): Promise<TemplateResult> {
     ["In /s", (t) => known(t.messages_in), "number"],
     ["(Trend)", (_, i) => spark(trends[i], "in")],
     ["Out /s", (t) => known(t.messages_out), "number"],
-    ["Stored", (t) => known(t.size_bytes, bytes), "number"],
+    [
+      (state.overview?.brokers.length ?? 0) > 1 ? "With replicas" : "Stored",
+      (t) => known(t.size_bytes, bytes),
+      "number",
+    ],
+    [
+      "(Messages)",
+      (t) => html`<a class="quiet" href=${href(["topics", t.name, "messages"])}>messages</a>`,
+      "number",
+    ],
   ]);
 }
 

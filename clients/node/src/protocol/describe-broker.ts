@@ -3,7 +3,7 @@ import type { Reader, Writer } from '../wire.js';
 
 /** Names the report. */
 export interface DescribeBrokerRequest {
-  /** One of status, history, connections, events and settings. */
+  /** One of status, history, connections, commands, events and settings. */
   report: string;
   /** A JSON object that narrows history and connections; empty for the others. */
   query: Uint8Array;

@@ -7,7 +7,7 @@ namespace PulseMQ.Protocol;
 /// <summary>Names the report.</summary>
 public sealed record DescribeBrokerRequest : IMessage<DescribeBrokerRequest>
 {
-    /// <summary>One of status, history, connections, events and settings.</summary>
+    /// <summary>One of status, history, connections, commands, events and settings.</summary>
     public required string Report { get; init; }
 
     /// <summary>

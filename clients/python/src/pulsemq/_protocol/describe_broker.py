@@ -7,7 +7,7 @@ from pulsemq._wire import Data, Message, Reader, put_bytes
 class DescribeBrokerRequest(Message):
     """Names the report.
 
-    report: One of status, history, connections, events and settings.
+    report: One of status, history, connections, commands, events and settings.
     query: A JSON object that narrows history and connections; empty for the others.
     """
 

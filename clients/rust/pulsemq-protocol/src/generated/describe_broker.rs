@@ -9,7 +9,7 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeBrokerRequest {
-    /// One of status, history, connections, events and settings.
+    /// One of status, history, connections, commands, events and settings.
     pub report: String,
     /// A JSON object that narrows history and connections; empty for the others.
     pub query: Bytes,

@@ -8,7 +8,7 @@ import java.nio.ByteBuffer;
 /**
  * Names the report.
  *
- * @param report One of status, history, connections, events and settings.
+ * @param report One of status, history, connections, commands, events and settings.
  * @param query A JSON object that narrows history and connections; empty for the others.
  */
 public record DescribeBrokerRequest(

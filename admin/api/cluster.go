@@ -1,0 +1,153 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// Cluster is the nodes, how whole the partitions are, and what moves.
+type Cluster struct {
+	Health operate.ClusterHealth `json:"health"`
+	Nodes  []operate.ClusterNode `json:"nodes"`
+	Moves
+}
+
+// Moves are partitions that get other replicas or leaders.
+type Moves struct {
+	Moves []operate.PlannedMove `json:"moves" doc:"The first 10,000, of all orders that are not through."`
+	Bytes uint64                `json:"bytes" doc:"That are to be copied."`
+}
+
+// Order is what the cluster carries out by itself, or would. GET /cluster tells what is left.
+type Order struct {
+	Moves
+	Executed bool `json:"executed"`
+}
+
+// PartitionPath names the partition of a route.
+type PartitionPath struct {
+	TopicPath
+	Partition uint32 `path:"partition"`
+}
+
+// NewReplicas says where a partition is to be.
+type NewReplicas struct {
+	To []uint32 `json:"to" minItems:"1" maxItems:"100" doc:"A node for each replica."`
+	Confirmation
+}
+
+// NewLeader says who is to lead a partition.
+type NewLeader struct {
+	To uint32 `json:"to" minimum:"1" doc:"A node that has a replica."`
+	Confirmation
+}
+
+// NewFactor says how many replicas each partition of a topic is to have.
+type NewFactor struct {
+	Replicas uint16 `json:"replicas" minimum:"1"`
+	Confirmation
+}
+
+func (a *API) clusterRoutes() {
+	route(a, view, operation("GET /cluster", "getCluster", "Nodes, health, and what moves"),
+		getCluster)
+	route(a, view, operation("GET /cluster/partitions", "listReplicas",
+		"Partitions with their leaders and replicas"), listReplicas)
+	route(a, all, operation("POST /cluster/balance", "balance",
+		"Spread replicas and leaders evenly"), balance)
+	a.nodeRoute("drain", "Move leaders and replicas away from a node", pulsemq.DrainNode)
+	a.nodeRoute("undrain", "End a drain or a decommission, and balance", pulsemq.UndrainNode)
+	a.nodeRoute("decommission", "Drain a node and remove it for good", pulsemq.DecommissionNode)
+	a.nodeRoute("replace", "Give up the data folder of a node that is down", pulsemq.ReplaceNode)
+	route(a, all, operation("POST /topics/{topic}/replicas", "setReplicas",
+		"Change the number of replicas"), setReplicas)
+	route(a, all, operation("POST /topics/{topic}/partitions/{partition}/move", "movePartition",
+		"Move a partition's replicas"), movePartition)
+	route(a, all, operation("POST /topics/{topic}/partitions/{partition}/transfer-leader",
+		"transferLeader", "Let another replica lead, and wait until it does"), transferLeader)
+}
+
+func (a *API) nodeRoute(verb, summary string, change func(uint32) pulsemq.ClusterChange) {
+	route(a, all, operation("POST /brokers/{node}/"+verb, verb+"Node", summary),
+		func(ctx context.Context, c *caller, in *struct {
+			Node uint32 `path:"node"`
+			Body Confirmation
+		}) (Order, error) {
+			return order(ctx, c, change(in.Node), in.Body.Execute)
+		})
+}
+
+func getCluster(ctx context.Context, c *caller, _ *struct{}) (Cluster, error) {
+	state, err := operate.LookAtCluster(ctx, c.Admin())
+	if err != nil {
+		return Cluster{}, err
+	}
+	moves, bytes := state.MovesLeft(nil)
+	return Cluster{state.Health(), state.ListNodes(), Moves{moves, bytes}}, nil
+}
+
+func listReplicas(ctx context.Context, c *caller, in *struct {
+	Paging
+	Topic     []string `query:"topic,explode"`
+	Node      uint32   `query:"node" doc:"Only those with a replica there."`
+	Unhealthy bool     `query:"unhealthy" doc:"Only those that lack a leader or a replica."`
+}) (page List[operate.ClusterPartition], err error) {
+	state, err := operate.LookAtCluster(ctx, c.Admin())
+	if err != nil {
+		return page, err
+	}
+	list, err := state.ListPartitions(
+		operate.PartitionFilter{Topics: in.Topic, Node: in.Node, Unhealthy: in.Unhealthy})
+	return pageOf(&in.Paging, list, func(p operate.ClusterPartition) string {
+		return fmt.Sprintf("%s,%05d", p.Topic, p.Partition)
+	}), err
+}
+
+func balance(ctx context.Context, c *caller, in *struct{ Body Confirmation }) (Order, error) {
+	return order(ctx, c, pulsemq.Balance(), in.Body.Execute)
+}
+
+func setReplicas(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Body NewFactor
+}) (Order, error) {
+	return order(ctx, c, pulsemq.SetReplicas(in.Topic, in.Body.Replicas), in.Body.Execute)
+}
+
+func movePartition(ctx context.Context, c *caller, in *struct {
+	PartitionPath
+	Body NewReplicas
+}) (Order, error) {
+	slices.Sort(in.Body.To)
+	return order(ctx, c, pulsemq.MovePartition(in.Topic, in.Partition, in.Body.To), in.Body.Execute)
+}
+
+func transferLeader(ctx context.Context, c *caller, in *struct {
+	PartitionPath
+	Body NewLeader
+}) (Order, error) {
+	o, err := order(ctx, c, pulsemq.TransferLeader(in.Topic, in.Partition, in.Body.To), false)
+	if o.Executed = in.Body.Execute; err == nil && o.Executed {
+		err = operate.TransferLeader(ctx, c.Admin(), in.Topic, in.Partition, in.Body.To)
+	}
+	return o, err
+}
+
+func order(ctx context.Context, c *caller, change pulsemq.ClusterChange,
+	execute bool) (Order, error) {
+	state, err := operate.LookAtCluster(ctx, c.Admin()) // for the sizes
+	if err != nil {
+		return Order{}, err
+	}
+	call := c.Admin().PlanCluster
+	if execute {
+		call = c.Admin().AlterCluster
+	}
+	state.Moves, err = call(ctx, change)
+	moves, bytes := state.MovesLeft(nil)
+	return Order{Moves{moves, bytes}, execute}, err
+}
