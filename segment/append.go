@@ -101,13 +101,21 @@ func (s *Store) hasRoom(l *Log) error {
 		s.logs.requestSync(l) // only a sync makes room
 		s.stats.Busy++
 		return ErrStoreBusy
-	case l.dirtyBytes >= logDirtyBytesMax && !s.tails.cache.burst.takes(s.environment, l) ||
+	case s.needsBurst(l) && !s.tails.cache.burst.takes(s.environment, l) ||
 		s.tails.cache.overfull(s.options.CacheBytes) ||
 		s.journal.err != nil:
 		s.stats.Busy++
 		return ErrStoreBusy
 	}
 	return nil
+}
+
+// needsBurst says that a log may have more in memory only as part of a burst. What a burst does not
+// take counts against the cache, and must not fill that to where it holds up all logs.
+func (s *Store) needsBurst(l *Log) bool {
+	k := &s.tails.cache
+	return l.dirtyBytes >= logDirtyBytesMax ||
+		k.burst.bytes > 0 && s.behind(l) && k.budgeted() > s.options.CacheBytes/4*5
 }
 
 // scarce says that an entry has to wait for the log's writes, since the memory in which it would

@@ -26,7 +26,7 @@ type environment struct {
 	started  bool
 	stopping bool
 	full     bool  // the disk has no room: appends are refused
-	room     int64 // what Stats.SegmentBytes is when the free space of the last look is used up
+	room     int64 // what Stats.SegmentBytes is when the shard's part of the free space is used up
 	salts    uint64
 	stats    Stats
 }

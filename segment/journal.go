@@ -283,6 +283,14 @@ func (j *journal) takeGroup() *journalGroup {
 // Ordinary frames go up to one limit, those that may use the reserve to another.
 // It returns how many logs have frames left.
 func (j *journal) gatherLogs(g *journalGroup, ordinary, reserve int) int {
+	if j.tails.cache.burst.bytes > 0 { // a burst would fill every group, so the others go first
+		g.limit = ordinary
+		for _, l := range j.logs.placing {
+			if l.state == logServing && !j.behind(l) {
+				j.gatherLog(g, l)
+			}
+		}
+	}
 	kept := j.logs.placing[:0]
 	for i, l := range j.logs.placing {
 		if l.state != logServing {

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -46,14 +47,16 @@ func (s *Store) stopStep() {
 func (s *Store) stopStuck() {
 	j := s.journal
 	if len(s.logs.placing)+len(s.logs.checkpoints) == 0 || j.inFlight > 0 || j.syncing ||
-		j.held != nil {
+		j.held != nil || j.prepare.busy && j.prepare.retryAt == 0 {
 		s.stopStuckAt = s.mono + stopStuckNanos
 		return
 	}
 	if s.stopStuckAt == 0 {
 		s.stopStuckAt = s.mono + stopStuckNanos
 	}
-	if s.mono < s.stopStuckAt {
+	// A disk that is only slow makes room with its writes to segments.
+	if s.mono < max(s.stopStuckAt, s.writers.writtenAt+stopStuckNanos) ||
+		slices.ContainsFunc(s.logs.active, func(l *Log) bool { return l.writing.writer != nil }) {
 		return
 	}
 	for i, l := range s.logs.placing {

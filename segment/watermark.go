@@ -33,8 +33,8 @@ func (j *spaceJob) Done() {
 		s.log.Warn("the free space cannot be told", "error", j.err)
 		return
 	}
+	s.free, s.room = j.free, j.free/int64(s.folder.Shards())+int64(s.stats.SegmentBytes)
 	// On a small disk the watermarks are parts of it.
-	s.free, s.room = j.free, j.free+int64(s.stats.SegmentBytes)
 	low, high := min(s.options.FreeBytesLow, j.total/20), min(s.options.FreeBytesHigh, j.total/10)
 	switch {
 	case !s.full && j.free < low:

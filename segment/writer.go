@@ -35,6 +35,7 @@ type writers struct {
 	snapshots *snapshots
 	pool      []*writer
 	pacer     pacer
+	writtenAt int64 // monotonic, of the last chain that succeeded
 	unsynced  int64 // bytes of batch topics that were written since the last sync of any segment
 }
 
@@ -401,6 +402,7 @@ func (s *writers) chainWritten(w *writer) {
 	if len(w.chunks) > 0 {
 		g.allocated = w.allocated
 	}
+	s.writtenAt = s.mono
 	flags := frameWritten
 	if w.sync {
 		flags |= frameDurable

@@ -1,0 +1,76 @@
+package segment
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// burstRig has a none log that is as far ahead as it may be, and another log.
+func burstRig(t *testing.T, batch int, change func(*rigOptions)) (r *rig, ahead, other *rigOwner) {
+	r = newRig(t, func(o *rigOptions) {
+		o.log.Durability = core.DurabilityNone
+		o.store.CacheBytes, o.store.BurstBytes, o.store.BurstNanos = 2<<20, 24<<20, 5e9
+		if change != nil {
+			change(o)
+		}
+	})
+	owners := r.serve(1, 2)
+	for _, o := range owners {
+		o.append(1, 100)
+	}
+	r.tick(1)
+	for owners[0].tryAppend(1, batch, core.DurabilityNone) == nil {
+	}
+	return r, owners[0], owners[1]
+}
+
+// A burst at its bound has neither the cache nor the journal to itself.
+func TestSyncBatchPassesBurst(t *testing.T) {
+	r, _, other := burstRig(t, 10<<10, nil)
+	for range 4 {
+		if err := other.tryAppend(1, 30<<10, core.DurabilitySync); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if r.turn(); other.log.placed != other.log.index {
+		t.Error("the journal's next group has only the burst")
+	}
+}
+
+func TestEvictionLooksBehindBurst(t *testing.T) {
+	r, ahead, other := burstRig(t, 250<<10, nil)
+	ahead.log.writing.retryAt = r.clock.mono + 1 // its writes take long
+	for i := range 40 {
+		if err := other.tryAppend(1, 250<<10, core.DurabilitySync); err != nil {
+			t.Fatalf("batch %d: %v", i, err)
+		}
+		r.settle()
+	}
+}
+
+// The journal is full for as long as a slow disk takes to write what it holds to the segment.
+func TestStopWritesBurstToSlowDisk(t *testing.T) {
+	r, ahead, _ := burstRig(t, 10<<10, func(o *rigOptions) {
+		o.driver.LatencyMin, o.driver.LatencyMax = 2, 2
+	})
+	end := ahead.log.EndOffset()
+	r.store.Stop()
+	r.until("the stop", func() bool {
+		r.clock.advance(stopStuckNanos / 4)
+		r.store.Tick(r.clock.mono)
+		return r.store.Stopped()
+	})
+	if got := ahead.log.durable; got != end {
+		t.Errorf("%d of %d records are durable: %v", got, end, ahead.rollErr)
+	}
+}
+
+func TestShardsShareRoomForBursts(t *testing.T) {
+	r := newRig(t, func(o *rigOptions) { o.folder = smallFolder(4) })
+	r.serve()
+	r.tick(1)
+	if room, free := r.store.room, r.store.space.free; room == 0 || room > free/4 {
+		t.Errorf("one of four shards counts on %d of %d free bytes", room, free)
+	}
+}
