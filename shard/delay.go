@@ -71,6 +71,10 @@ func (p *delayer) throttle() int64 {
 
 // delay puts a batch behind those that wait.
 func (p *delayer) delay(r *mail.Request, due int64) *proto.Error {
+	// No window holds its sender, who would take the slabs that all topics receive into.
+	if r.Acks == acksNone && r.Slab.Scarce() {
+		return errOverloadedDelay
+	}
 	if p.delays == nil {
 		p.delays = &delays{partition: p}
 		p.delaying.Push(p)
@@ -90,13 +94,23 @@ func (d *delays) arm() { d.partition.Shard.Wheel.Arm(&d.timer, d, d.queue.Front(
 // Expire brings a turn, which looks at what waits.
 func (d *delays) Expire() {}
 
-// runDelays looks at what waits, once in each turn.
+// runDelays looks at what waits, once in each turn. Partitions share the shard's room, so the next
+// turn begins behind the last one that got some.
 func runDelays(delaying *core.Queue[*delayer]) {
+	kept, served := 0, 0
 	for n := delaying.Len(); n > 0; n-- {
 		p := delaying.Pop()
+		before := p.appendedBytes
 		if p.delays != nil && !p.delays.run() {
 			delaying.Push(p)
+			kept++
 		}
+		if p.appendedBytes != before {
+			served = kept
+		}
+	}
+	for range served {
+		delaying.Push(delaying.Pop())
 	}
 }
 

@@ -1,12 +1,14 @@
 package shard_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -112,5 +114,68 @@ func TestThrottleSlowsDown(t *testing.T) {
 	n.Settle()
 	if got := n.Answers(); len(got) != 2 || got[0].Err != nil || got[1].Err != nil {
 		t.Fatalf("answers %+v", got)
+	}
+}
+
+// answersBefore sends a request behind a flood of batches, and counts those answered before it.
+func answersBefore(t *testing.T, n *shardtest.Node, flooded core.PartitionID, r mail.Request) int {
+	t.Helper()
+	for range floodBatches {
+		batch := n.ProduceRequest(flooded, floodBatch)
+		n.Send(&batch)
+	}
+	n.Send(&r)
+	n.Settle()
+	got := n.Answers()
+	at := slices.IndexFunc(got, func(a mail.Answer) bool { return a.ID == r.ID && a.Err == nil })
+	if at < 0 {
+		t.Fatal("the request has failed")
+	}
+	return at
+}
+
+const floodBatches = 40
+
+var floodBatch = shardtest.BatchSpec{Records: 1, Value: 200 << 10, Producer: -1}
+
+func TestDelayedPartitionsTakeTurns(t *testing.T) {
+	n := shardtest.NewWithStore(t, segment.Options{CacheBytes: 256 << 10})
+	p := n.Create("t", 2, "producer.overload", "delay").Partitions
+	shardtest.ProduceN(n, p[1].ID, 1, 1, 1)
+	if at := answersBefore(t, n, p[0].ID,
+		n.ProduceRequest(p[1].ID, floodBatch)); at > floodBatches/2 {
+		t.Errorf("a batch has waited for %d of another partition", at)
+	}
+}
+
+func TestCommitPassesDelayedBatches(t *testing.T) {
+	n := shardtest.NewWithStore(t, segment.Options{CacheBytes: 256 << 10})
+	id := n.Create("t", 1, "producer.overload", "delay").Partitions[0].ID
+	shardtest.ProduceN(n, id, 1, 1, 1)
+	n.Own(id, "g", 1)
+	commit := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
+		Body: &mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 1, LastEpoch: -1}}
+	if at := answersBefore(t, n, id, commit); at > floodBatches/2 {
+		t.Errorf("a commit has waited for %d batches", at)
+	}
+}
+
+// scarceSlabs is an arena that is running out.
+type scarceSlabs struct{ core.HeapSlabs }
+
+func (scarceSlabs) Scarce() bool { return true }
+
+func TestUnacknowledgedBatchesLeaveMemoryToOthers(t *testing.T) {
+	n, produce := delayNode(t, "delay")
+	produce()
+	id := produce().Partition
+	for acks, refusals := range map[proto.Acks]int{proto.AcksDurable: 0, proto.AcksNone: 1} {
+		r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: delayedValue,
+			Producer: -1})
+		r.Acks, r.Slab = uint8(acks), core.NewSlab(r.Slab.Bytes, scarceSlabs{}).Issue()
+		n.Send(&r)
+		if got := n.Answers(); len(got) != refusals {
+			t.Errorf("acks %v: %d refusals, want %d", acks, len(got), refusals)
+		}
 	}
 }

@@ -32,7 +32,6 @@ func (m *Machine) Tick() {
 func (m *Machine) Flush() {
 	m.BeginTurn()
 	m.advance()
-	runDelays(&m.delaying)
 	m.runReads()
 	m.queues.RunDeadLetterWriters()
 	if m.admin != nil {
@@ -42,6 +41,7 @@ func (m *Machine) Flush() {
 	m.ReceiveOwn(m.Message)
 	m.groups.FlushCursors()
 	m.groups.FlushGroups()
+	runDelays(&m.delaying) // behind all others that append: it leaves no room
 	m.Store.Flush(m.Now)
 	m.advance()
 	m.SendWaiting()
