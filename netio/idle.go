@@ -10,23 +10,23 @@ const (
 	trimBytesPerTick = 32 << 20
 )
 
-// idle returns payload memory to the kernel while nobody produces.
+// idle returns payload memory to the kernel: what a burst has left, and all while nobody produces.
 type idle struct {
 	batchesSeen uint64 // at the last tick
 	since       int64  // no batch has come since
 }
 
-// tick frees a bounded piece once no batch has come for a while.
+// tick frees a bounded piece.
 func (i *idle) tick(now int64, batches uint64, links []*mail.Link) {
 	if batches != i.batchesSeen {
 		i.batchesSeen, i.since = batches, now
 	}
-	if now-i.since < trimIdle {
-		return
-	}
 	for _, link := range links {
 		if t, ok := link.Arena.(trimmer); ok {
-			t.Trim(trimBytesPerTick)
+			t.Shrink(now)
+			if now-i.since >= trimIdle {
+				t.Trim(trimBytesPerTick)
+			}
 		}
 	}
 }
@@ -34,6 +34,7 @@ func (i *idle) tick(now int64, batches uint64, links []*mail.Link) {
 // trimmer is an arena that can return free memory to the kernel.
 type trimmer interface {
 	Trim(bytesMax int64) int64
+	Shrink(now int64)
 }
 
 var (

@@ -496,8 +496,8 @@ func TestIdleMemoryIsTrimmed(t *testing.T) {
 	b.reactor.Tick()
 	b.clock.now.Add(trimIdle - 1)
 	b.reactor.Tick()
-	if arena.trims != 0 {
-		t.Fatal("trimmed too early")
+	if arena.trims != 0 || arena.shrinks != 2 {
+		t.Fatalf("%d trims and %d shrinks in two early ticks", arena.trims, arena.shrinks)
 	}
 	b.clock.now.Add(1)
 	b.reactor.Tick()
@@ -508,8 +508,10 @@ func TestIdleMemoryIsTrimmed(t *testing.T) {
 
 type trimmedArena struct {
 	testArena
-	trims int
+	trims, shrinks int
 }
+
+func (a *trimmedArena) Shrink(int64) { a.shrinks++ }
 
 func (a *trimmedArena) Trim(int64) int64 { a.trims++; return 0 }
 

@@ -78,6 +78,13 @@ func (a *Arena) Trim(bytesMax int64) int64 {
 	return a.space.trim(bytesMax)
 }
 
+// Shrink returns to the kernel some of the memory that was not needed for a while. The owner calls
+// it again and again, busy or not, with a monotonic time.
+func (a *Arena) Shrink(now int64) {
+	a.collect(math.MaxInt)
+	a.space.shrink(now)
+}
+
 // collect takes home at least one and about limit slabs, or none if none wait.
 func (a *Arena) collect(limit int) int {
 	total := 0

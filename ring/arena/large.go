@@ -49,7 +49,7 @@ func (s *space) getLarge(n int) *core.Slab {
 func (s *space) issueLarge(l *large) *core.Slab {
 	l.out = true
 	s.out.Add(int64(len(l.slab.Bytes)))
-	s.inUse.Add(int64(len(l.blocks)) * blockBytes)
+	s.usage.peak = max(s.usage.peak, s.inUse.Add(int64(len(l.blocks))*blockBytes))
 	return l.slab.Issue()
 }
 

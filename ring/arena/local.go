@@ -36,6 +36,9 @@ func (l *Local) arrive(page uint32) { l.space.put(page) }
 // Trim returns at most bytesMax of free memory to the kernel and says how much.
 func (l *Local) Trim(bytesMax int64) int64 { return l.space.trim(bytesMax) }
 
+// Shrink is that of Arena.
+func (l *Local) Shrink(now int64) { l.space.shrink(now) }
+
 // Gauges may be called from any thread.
 func (l *Local) Gauges() Gauges { return l.space.gauges() }
 

@@ -28,6 +28,7 @@ type space struct {
 	larges                     []*large // nil: a free place
 
 	prefaulter *prefaulter // nil in a small one
+	usage      usage
 
 	// Bytes of slabs that are out. Unlike inUse it falls on the thread that releases them.
 	out atomic.Int64
@@ -82,6 +83,14 @@ func newSpace(budgetBytes int64, home home) (*space, error) {
 	return s, nil
 }
 
+// usage is how much of an arena was needed of late.
+type usage struct {
+	peak     int64 // of inUse in this period
+	ends     int64 // monotonic, this period
+	surplus  int64 // what the period before did not need, and the kernel has not got yet
+	shrunkAt int64 // monotonic
+}
+
 // get gives out a slab of at least n bytes, or nil.
 func (s *space) get(n int) *core.Slab {
 	if n > core.SlabClassBytesMax {
@@ -114,7 +123,7 @@ func (s *space) get(n int) *core.Slab {
 	if b.full() {
 		s.unlink(number)
 	}
-	s.inUse.Add(int64(classBytes[class]))
+	s.usage.peak = max(s.usage.peak, s.inUse.Add(int64(classBytes[class])))
 	s.out.Add(int64(len(slab.Bytes)))
 	return slab.Issue()
 }

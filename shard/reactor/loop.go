@@ -292,10 +292,11 @@ func (l *Loop) sleep() int64 {
 	return l.machine.Wait(limit)
 }
 
-// trim returns memory that a burst has left behind, once there is nothing else to do.
+// trim returns memory that a burst has left behind, and the rest once there is nothing else to do.
 func (l *Loop) trim(now int64) {
-	if now-l.workedAt >= int64(trimIdle) {
-		for _, memory := range l.memory {
+	for _, memory := range l.memory {
+		memory.Shrink(now)
+		if now-l.workedAt >= int64(trimIdle) {
 			memory.Trim(trimBytesPerPark)
 		}
 	}
