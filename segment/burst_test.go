@@ -93,3 +93,21 @@ func TestOnlyNoneTopicsLinger(t *testing.T) {
 		r.until("the write, which a reader waits for", func() bool { return o.log.written == 12 })
 	}
 }
+
+func TestIdleNoneLogIsSyncedAndRests(t *testing.T) {
+	r := newRig(t, func(o *rigOptions) { o.log.Durability = core.DurabilityNone })
+	o := r.serve(1)[0]
+	for range 3 {
+		o.append(1, 250<<10)
+		r.settle()
+	}
+	if o.log.unsynced == 0 {
+		t.Fatal("nothing is at risk")
+	}
+	for range 3 {
+		r.tick(r.store.options.IdleNanos)
+	}
+	if held := r.store.tails.cache.bytes; o.log.unsynced != 0 || held != 0 {
+		t.Errorf("%d bytes are at risk, %d in memory", o.log.unsynced, held)
+	}
+}

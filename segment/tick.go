@@ -104,7 +104,13 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 			s.indexes.drop(g)
 		}
 	}
-	if s.mono-l.usedAt < s.options.IdleNanos || l.pending.count > 0 {
+	idle := s.mono-l.usedAt >= s.options.IdleNanos
+	if idle && l.pending.count > 0 && *flushes < tickFlushesMax && !s.full &&
+		l.options.Durability == core.DurabilityNone { // it keeps its memory until it is synced
+		*flushes++
+		s.logs.requestSync(l)
+	}
+	if !idle || l.pending.count > 0 {
 		return false
 	}
 	if l.issued < l.chunks.len() || l.lastIssued() > l.sealed.Index {
