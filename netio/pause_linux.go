@@ -7,8 +7,8 @@ import (
 )
 
 // watchReads changes what the loop's epoll reports of the socket. gnet has no call for that and
-// does not export its descriptor (ADR 5); TestPause of tools/kafka fails with a version that keeps
-// it elsewhere.
+// does not export its descriptor (ADR 5); TestPauseStopsReading fails with a version that keeps it
+// elsewhere.
 func (s *socket) watchReads(reads bool) {
 	if s.closed {
 		return
