@@ -6,125 +6,144 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Kafka and PulseMQ speak one protocol, so they are measured by the same programs: Kafka's and
 // librdkafka's own (kafka_load.go). Those send a number of records, where a Peer sends for a time.
 
-// kafkaSides are the brokers, ours first, with what is set beside Kafka's defaults.
-var kafkaSides = []struct{ name, setting string }{
-	{"PulseMQ, sync", ""},
-	{"Kafka", ""},
-	{"Kafka, flush at each message", "log.flush.interval.messages=1"},
+// The brokers. The last one differs only in how it writes, and takes only ProducerPerformance.
+const (
+	sideOurs = iota
+	sideKafka
+	sideKafkaFlush
+)
+
+var kafkaSides = [...]string{"PulseMQ, sync", "Kafka", "Kafka, flush at each message"}
+
+// kafkaOptions are the flags of `peers kafka`.
+type kafkaOptions struct {
+	programs, clients, folder string
+	runs, records, idle       int
+	idleTime                  time.Duration
 }
 
 // runKafka is the command `peers kafka`.
-func runKafka(ctx context.Context, args []string, out, log io.Writer) error {
+func runKafka(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	flags := flag.NewFlagSet("peers kafka", flag.ContinueOnError)
 	flags.SetOutput(log)
-	var load kafkaLoad
-	programs := flags.String("programs", "bin", "`folder` of pulsemq")
-	folder := flags.String("dir", ".", "`folder` on the disk that is measured")
-	runs := flags.Int("runs", 5, "runs of each broker; the median counts")
-	flags.StringVar(&load.clients, "clients", "bin/kafka",
+	var o kafkaOptions
+	flags.StringVar(&o.programs, "programs", "bin", "`folder` of pulsemq")
+	flags.StringVar(&o.folder, "dir", ".", "`folder` on the disk that is measured")
+	flags.StringVar(&o.clients, "clients", "bin/kafka",
 		"`folder` that tools/kafka/install has filled")
-	flags.IntVar(&load.records, "records", 3_000_000, "records of 256 bytes in each measurement")
-	flags.IntVar(&load.idle, "idle", 100, "idle consumers, with ten partitions each")
+	flags.IntVar(&o.runs, "runs", 5, "runs of each broker; the median counts")
+	flags.IntVar(&o.records, "records", 1_500_000, "records of 256 bytes in each measurement")
+	flags.IntVar(&o.idle, "idle", 100, "idle consumers, with ten partitions each")
+	flags.DurationVar(&o.idleTime, "idle-time", 10*time.Second, "how long a run watches them")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if *runs < 1 || *runs > runsMax || load.records < 1 || load.idle < 1 {
-		return fmt.Errorf("-runs %d, -records %d, -idle %d: each is at least 1, and runs at most %d",
-			*runs, load.records, load.idle, runsMax)
+	if o.runs < 1 || o.runs > runsMax || o.records < 1 || o.idle < 1 || o.idleTime <= 0 {
+		return fmt.Errorf("-runs %d, -records %d, -idle %d, -idle-time %v: each is above 0, and runs at most %d",
+			o.runs, o.records, o.idle, o.idleTime, runsMax)
 	}
-	results := make([][]kafkaFigures, len(kafkaSides))
-	for run := range *runs {
-		for side := range kafkaSides {
-			figures, err := kafkaTurn(ctx, side, load, *programs, *folder)
-			if err != nil {
-				return fmt.Errorf("%s: %w", kafkaSides[side].name, err)
-			}
-			fmt.Fprintf(log, "run %d, %s: %.1f\n", run+1, kafkaSides[side].name, figures)
-			results[side] = append(results[side], figures)
-		}
+	if o.folder, err = os.MkdirTemp(o.folder, "peers-"); err != nil {
+		return err
 	}
-	_, err := io.WriteString(out, kafkaTable(results))
+	defer os.RemoveAll(o.folder)
+	table := &kafkaTable{log: log}
+	if err := o.measure(ctx, table); err != nil {
+		return err
+	}
+	_, err = io.WriteString(out, table.String())
 	return err
 }
 
-// kafkaTurn measures one broker, as a new process with new data.
-func kafkaTurn(ctx context.Context, side int, load kafkaLoad, programs,
-	parent string) (kafkaFigures, error) {
-	folder, err := os.MkdirTemp(parent, "peers-")
-	if err != nil {
-		return kafkaFigures{}, err
-	}
-	defer os.RemoveAll(folder)
-	ports, err := freePorts(2)
-	if err != nil {
-		return kafkaFigures{}, err
-	}
-	command := []string{"tools/kafka/run-kafka", load.clients, folder, ports[0], ports[1],
-		kafkaSides[side].setting}
-	if side == 0 {
-		command = []string{filepath.Join(programs, "pulsemq"), "--data-dir",
-			filepath.Join(folder, "data"),
-			"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--set", "kafka.port=" + ports[0]}
-	}
-	server, err := startServer(ctx, command[0], command[1:]...)
-	if err != nil {
-		return kafkaFigures{}, err
-	}
-	load.address, load.pid = "127.0.0.1:"+ports[0], server.command.Process.Pid
-	figures, err := load.measure(ctx)
-	return figures, errors.Join(err, server.stop())
-}
-
-func freePorts(count int) (ports []string, err error) {
-	for range count {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
+// measure has the brokers take turns. They keep running, and the first round does not count, so
+// that Kafka's code is compiled when it is measured.
+func (o *kafkaOptions) measure(ctx context.Context, table *kafkaTable) (err error) {
+	var loads []*kafkaLoad
+	for side := range kafkaSides {
+		s, failed := o.start(ctx, side)
+		if failed != nil {
+			return failed
 		}
-		defer l.Close()
-		_, port, _ := net.SplitHostPort(l.Addr().String())
-		ports = append(ports, port)
+		defer func() { err = errors.Join(err, s.stop()) }()
+		loads = append(loads, &kafkaLoad{kafkaOptions: o, side: side, server: s,
+			table: &kafkaTable{log: io.Discard}})
 	}
-	return ports, nil
+	for round := range 1 + o.runs {
+		for _, l := range loads {
+			if l.rates(ctx, round); l.err != nil {
+				return fmt.Errorf("%s: %w", kafkaSides[l.side], l.err)
+			}
+			l.table = table
+		}
+	}
+	for _, l := range loads[:sideKafkaFlush] {
+		if l.idleShare(ctx); l.err != nil {
+			return fmt.Errorf("%s: %w", kafkaSides[l.side], l.err)
+		}
+	}
+	return nil
 }
 
-// kafkaTable shows medians with their spreads, and ours as a multiple of each other's.
-func kafkaTable(results [][]kafkaFigures) string {
-	var b strings.Builder
-	b.WriteString("| |")
-	for _, side := range kafkaSides {
-		fmt.Fprintf(&b, " %s |", side.name)
+func (o *kafkaOptions) start(ctx context.Context, side int) (*server, error) {
+	folder := filepath.Join(o.folder, fmt.Sprint(side))
+	switch side {
+	case sideOurs:
+		return startForKafka(ctx, o.programs, folder)
+	case sideKafka:
+		return startKafka(ctx, o.clients, folder)
 	}
-	b.WriteString(" aim |\n|---|---|---|---|---|\n")
-	for figure, row := range kafkaRows {
+	return startKafka(ctx, o.clients, folder, "log.flush.interval.messages=1")
+}
+
+// kafkaTable has a row for each figure, in the order in which they were first measured.
+type kafkaTable struct {
+	log  io.Writer
+	rows []kafkaRow
+}
+
+type kafkaRow struct {
+	name   string
+	values [len(kafkaSides)][]float64
+}
+
+func (t *kafkaTable) add(name string, side int, value float64) {
+	fmt.Fprintf(t.log, "%s: %s: %.4g\n", kafkaSides[side], name, value)
+	i := slices.IndexFunc(t.rows, func(r kafkaRow) bool { return r.name == name })
+	if i < 0 {
+		i, t.rows = len(t.rows), append(t.rows, kafkaRow{name: name})
+	}
+	t.rows[i].values[side] = append(t.rows[i].values[side], value)
+}
+
+// String shows medians with their spreads, and ours as a multiple of each other's.
+func (t *kafkaTable) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "| | %s |\n|---|---|---|---|\n", strings.Join(kafkaSides[:], " | "))
+	for _, row := range t.rows {
 		fmt.Fprintf(&b, "| %s |", row.name)
 		var ours float64
-		for side, runs := range results {
-			var values []float64
-			for _, figures := range runs {
-				values = append(values, figures[figure])
-			}
-			slices.Sort(values)
-			middle := values[len(values)/2]
-			fmt.Fprintf(&b, " %.1f (%.1f to %.1f)", middle, values[0], values[len(values)-1])
-			if side == 0 {
-				ours = middle
-			} else {
-				fmt.Fprintf(&b, "; ours %.2fx", ours/middle)
+		for side, values := range row.values {
+			if slices.Sort(values); len(values) > 0 {
+				middle := (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+				fmt.Fprintf(&b, " %.4g (%.4g to %.4g)", middle, values[0], values[len(values)-1])
+				if side == sideOurs {
+					ours = middle
+				} else {
+					fmt.Fprintf(&b, "; ours %.2fx", ours/middle)
+				}
 			}
 			b.WriteString(" |")
 		}
-		fmt.Fprintf(&b, " %s |\n", row.aim)
+		b.WriteString("\n")
 	}
 	return b.String()
 }

@@ -8,100 +8,118 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
-// kafkaRows are what is measured, in the order of kafkaFigures.
-var kafkaRows = [...]struct{ name, aim string }{
-	{"ProducerPerformance, 1,000 records/s", "3x; 5x with flush"},
-	{"ProducerPerformance, p99 in ms", "at most 0.2x"},
-	{"ProducerPerformance, broker's processor time in ns a record", ""},
-	{"ConsumerPerformance, 1,000 records/s", "1.5x"},
-	{"rdkafka_performance produces, 1,000 records/s", "2x"},
-	{"rdkafka_performance consumes, 1,000 records/s", "2x"},
-	{"idle consumers, % of a core", "at most 2"},
-}
-
-type kafkaFigures [len(kafkaRows)]float64
-
 // kafkaLoad runs programs against a broker. After the first error it does nothing.
 type kafkaLoad struct {
-	clients       string // folder
-	records, idle int
-
-	address string
-	pid     int // of the broker
-	err     error
+	*kafkaOptions
+	side   int
+	server *server
+	table  *kafkaTable
+	err    error
 }
 
-// idleTime is how long consumers get to form their group, and then how long they are watched.
-const idleTime = 20 * time.Second
+// The summaries of the programs: %d is the number of records; then records a second, and the p99.
+const (
+	javaProduced    = `(?m)^%d records sent, ([\d.]+) records/sec.* (\d+) ms 99th`
+	javaConsumed    = `(?m), %d, .*, ([\d.]+)$` // without the time to join
+	rdkafkaProduced = ` %d delivered \(offset -?\d+, 0 failed\) in \d+ms: (\d+) msgs/s`
+	rdkafkaConsumed = ` %d messages \(\d+ bytes\) consumed in \d+ms: (\d+) msgs/s`
+)
 
-// measure fails unless each program has sent or read all records.
-func (l *kafkaLoad) measure(ctx context.Context) (kafkaFigures, error) {
-	produce := func(topic string) []float64 {
-		return l.numbers(l.java(ctx,
-			"ProducerPerformance --topic %s --num-records %d --record-size 256 --throughput -1",
-			topic, l.records), `(?m)^%d records sent, ([\d.]+) records/sec.* (\d+) ms 99th`)
+// rates runs each program once, on topics of this round.
+func (l *kafkaLoad) rates(ctx context.Context, round int) {
+	topic := l.create(ctx, fmt.Sprint("java-", round), 4)
+	l.rate("ProducerPerformance", javaProduced, l.java(ctx,
+		"ProducerPerformance --topic %s --num-records %d --record-size 256 --throughput -1",
+		topic, l.records))
+	if l.side == sideKafkaFlush {
+		return
 	}
-	consume := func(topic string) []float64 { // the rate without the time to join
-		return l.numbers(l.java(ctx,
-			"ConsumerPerformance --topic %s --num-records %d --timeout 60000",
-			topic, l.records), `(?m), %d, .*, ([\d.]+)$`)
-	}
-	for _, topic := range []string{"warm-up", "java", "librdkafka"} {
-		l.run(l.java(ctx, "TopicCommand --create --topic %s --partitions 4", topic))
-	}
-	produce("warm-up")
-	consume("warm-up")
+	l.rate("ConsumerPerformance", javaConsumed, l.java(ctx,
+		"ConsumerPerformance --topic %s --num-records %d --timeout 60000", topic, l.records))
+	// Without the two settings the program sleeps for whole seconds, whatever the broker does.
+	topic = l.create(ctx, fmt.Sprint("librdkafka-", round), 4)
+	l.rate("rdkafka_performance -P", rdkafkaProduced,
+		l.rdkafka(ctx, "-P -t %s -s 256 -a -1 -c %d -X linger.ms=5", topic, l.records))
+	l.rate("rdkafka_performance -C", rdkafkaConsumed,
+		l.rdkafka(ctx,
+			"-C -t %s -p 0 -p 1 -p 2 -p 3 -o beginning -c %d -X fetch.queue.backoff.ms=5",
+			topic, l.records))
+}
+
+func (l *kafkaLoad) create(ctx context.Context, topic string, partitions int) string {
+	l.run(l.java(ctx, "TopicCommand --create --topic %s --partitions %d", topic, partitions))
+	return topic
+}
+
+// rate runs a program, which has to handle all records. The processor times tell whether the
+// client or the broker was the limit.
+func (l *kafkaLoad) rate(name, summary string, command *exec.Cmd) {
+	syscall.Sync() // what Kafka has left in the page cache would be written during another's turn
 	before := l.processorTime()
-	produced := produce("java")
-	cost := float64(l.processorTime()-before) / float64(l.records)
-	figures := kafkaFigures{produced[0] / 1000, produced[1], cost, consume("java")[0] / 1000,
-		l.numbers(l.rdkafka(ctx, "-P -t librdkafka -s 256 -a -1 -c %d", l.records),
-			` %d delivered \(offset -?\d+, 0 failed\) in \d+ms: (\d+) msgs/s`)[0] / 1000,
-		l.numbers(l.rdkafka(ctx, "-C -t librdkafka -p 0 -p 1 -p 2 -p 3 -o beginning -c %d",
-			l.records),
-			` %d messages \(\d+ bytes\) consumed in \d+ms: (\d+) msgs/s`)[0] / 1000,
-		l.idleShare(ctx)}
-	return figures, l.err
+	numbers := l.numbers(command, summary)
+	broker := l.processorTime() - before
+	if l.err != nil {
+		return
+	}
+	client := command.ProcessState.UserTime() + command.ProcessState.SystemTime()
+	l.table.add(name+", 1,000 records/s", l.side, numbers[0]/1000)
+	if len(numbers) > 1 {
+		l.table.add(name+", p99 in ms", l.side, numbers[1])
+	}
+	l.table.add(name+", broker's ns a record", l.side, float64(broker)/float64(l.records))
+	l.table.add(name+", client's ns a record", l.side, float64(client)/float64(l.records))
 }
 
-// idleShare is the percentage of a core that the broker takes for a group with nothing to read.
-func (l *kafkaLoad) idleShare(ctx context.Context) float64 {
-	l.run(l.java(ctx, "TopicCommand --create --topic idle --partitions %d", 10*l.idle))
+// idleShare measures the percentage of a core that the broker takes for a group with nothing to
+// read.
+func (l *kafkaLoad) idleShare(ctx context.Context) {
+	l.create(ctx, "idle", 10*l.idle)
 	for i := 0; i < l.idle && l.err == nil; i++ {
 		consumer := l.rdkafka(ctx, "-G idle -t idle -q")
 		if l.err = consumer.Start(); l.err == nil {
 			defer func() { _, _ = consumer.Process.Kill(), consumer.Wait() }()
 		}
 	}
-	var times [2]time.Duration
-	for i := 0; i < len(times) && l.err == nil; i++ {
+	l.awaitIdleGroup(ctx, 30)
+	for run := 0; run < l.runs && l.err == nil; run++ {
+		before := l.processorTime()
 		select {
-		case <-time.After(idleTime):
+		case <-time.After(l.idleTime):
 		case <-ctx.Done():
 		}
-		times[i] = l.processorTime()
+		l.table.add("idle consumers, % of a core", l.side,
+			100*float64(l.processorTime()-before)/float64(l.idleTime))
 	}
-	state := l.run(l.java(ctx,
-		"consumer.group.ConsumerGroupCommand --describe --group idle --state"))
-	if l.err == nil && !regexp.MustCompile(fmt.Sprintf(`Stable +%d\b`, l.idle)).MatchString(state) {
-		l.err = fmt.Errorf("the idle consumers are no stable group:\n%s", state)
+	l.awaitIdleGroup(ctx, 1)
+}
+
+// awaitIdleGroup fails unless all consumers are a stable group within so many looks.
+func (l *kafkaLoad) awaitIdleGroup(ctx context.Context, looks int) {
+	stable, state := regexp.MustCompile(fmt.Sprintf(`Stable +%d\b`, l.idle)), ""
+	for range looks {
+		state = l.run(l.java(ctx,
+			"consumer.group.ConsumerGroupCommand --describe --group idle --state"))
+		if l.err != nil || stable.MatchString(state) {
+			return
+		}
 	}
-	return 100 * float64(times[1]-times[0]) / float64(idleTime)
+	l.err = fmt.Errorf("the idle consumers are no stable group:\n%s", state)
 }
 
 func (l *kafkaLoad) java(ctx context.Context, format string, args ...any) *exec.Cmd {
 	return exec.CommandContext(ctx, "java", append([]string{"-Xmx512M", "-Duser.language=en",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", l.clients + "/kafka/*"},
 		strings.Fields("org.apache.kafka.tools."+fmt.Sprintf(format,
-			args...)+" --bootstrap-server "+l.address)...)...)
+			args...)+" --bootstrap-server "+l.server.address)...)...)
 }
 
 func (l *kafkaLoad) rdkafka(ctx context.Context, format string, args ...any) *exec.Cmd {
 	return exec.CommandContext(ctx, l.clients+"/librdkafka/examples/rdkafka_performance",
-		append(strings.Fields(fmt.Sprintf(format, args...)), "-b", l.address)...)
+		append(strings.Fields(fmt.Sprintf(format, args...)), "-b", l.server.address)...)
 }
 
 func (l *kafkaLoad) run(command *exec.Cmd) string {
@@ -133,7 +151,7 @@ func (l *kafkaLoad) processorTime() time.Duration {
 	var stat []byte
 	var user, system time.Duration
 	if l.err == nil {
-		stat, l.err = os.ReadFile(fmt.Sprintf("/proc/%d/stat", l.pid))
+		stat, l.err = os.ReadFile(fmt.Sprintf("/proc/%d/stat", l.server.command.Process.Pid))
 	}
 	if l.err == nil {
 		_, l.err = fmt.Sscan(strings.Join(strings.Fields(string(stat))[13:15], " "), &user, &system)

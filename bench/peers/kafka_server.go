@@ -1,0 +1,50 @@
+package main
+
+import (
+	"context"
+	"net"
+	"path/filepath"
+)
+
+// startKafka starts one node of Apache Kafka with its data in folder and some KEY=VALUE beside its
+// defaults. clients is what tools/kafka/install has filled; the working directory is the
+// repository's root.
+func startKafka(ctx context.Context, clients, folder string, settings ...string) (*server, error) {
+	ports, err := freePorts(2)
+	if err != nil {
+		return nil, err
+	}
+	s, err := startServer(ctx, "tools/kafka/run-kafka",
+		append([]string{clients, folder, ports[0], ports[1]}, settings...)...)
+	if err == nil {
+		s.address = "127.0.0.1:" + ports[0]
+	}
+	return s, err
+}
+
+// startForKafka starts PulseMQ. The server's address is that for clients of Kafka.
+func startForKafka(ctx context.Context, programs, folder string) (*server, error) {
+	ports, err := freePorts(1)
+	if err != nil {
+		return nil, err
+	}
+	s, err := startServer(ctx, filepath.Join(programs, "pulsemq"), "--data-dir", folder,
+		"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--set", "kafka.port="+ports[0])
+	if err == nil {
+		s.address = "127.0.0.1:" + ports[0]
+	}
+	return s, err
+}
+
+func freePorts(count int) (ports []string, err error) {
+	for range count {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close()
+		_, port, _ := net.SplitHostPort(l.Addr().String())
+		ports = append(ports, port)
+	}
+	return ports, nil
+}
