@@ -2,6 +2,7 @@ package shard
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -47,7 +48,8 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 	}
 	switch needed, err := p.inspectionNeeded(r); {
 	case err != nil:
-		return err
+		p.reject(r, err)
+		return nil
 	case needed:
 		return p.startInspection(r)
 	}
@@ -57,7 +59,7 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 // inspectionNeeded says whether a worker has to open the batch. Uncompressed
 // records are looked at here, where a topic needs it: the reactor has verified
 // them, so that is a walk over memory that is in the cache.
-func (p *inspector) inspectionNeeded(r *mail.Request) (bool, *proto.Error) {
+func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 	config := &p.Topic.Config
 	compacted := config.Cleanup.Compacts()
 	if !compacted && !config.CompressionValidate {
@@ -70,7 +72,18 @@ func (p *inspector) inspectionNeeded(r *mail.Request) (bool, *proto.Error) {
 	if !compacted {
 		return false, nil
 	}
-	return false, p.inspectError(keysPresent(&p.Shard.Records, batch))
+	return false, keysPresent(&p.Shard.Records, batch)
+}
+
+// keylessMax bounds the records that a refusal names.
+const keylessMax = 1000
+
+// keylessError is that of a batch with records that have no key.
+type keylessError mail.Keyless
+
+func (e keylessError) Error() string {
+	return fmt.Sprintf("record %d of the batch has no key; a compacted topic keeps the newest record of each key, so every record needs one",
+		e[0])
 }
 
 // keysPresent refuses a record without a key: compaction keeps the newest of each key.
@@ -78,19 +91,30 @@ func keysPresent(it *proto.RecordIterator, batch proto.Batch) error {
 	if err := it.Reset(batch, core.DecompressedBytesMax); err != nil {
 		return err
 	}
-	for n := 0; it.Next(); n++ {
+	var keyless keylessError
+	for n := int32(0); len(keyless) < keylessMax && it.Next(); n++ {
 		if it.Record().Key == nil {
-			return proto.CodeInvalidRequest.Errorf("record %d of the batch has no key; a compacted topic keeps the newest record of each key, so every record needs one",
-				n)
+			keyless = append(keyless, n)
 		}
+	}
+	if keyless != nil {
+		return keyless
 	}
 	return it.Err()
 }
 
-func (p *inspector) inspectError(err error) *proto.Error {
-	if err == nil {
-		return nil
+// reject answers with what the inspection has found, and frees the batch.
+func (p *inspector) reject(r *mail.Request, err error) {
+	r.Slab.Release()
+	if keyless, ok := err.(keylessError); ok {
+		p.Shard.RefuseWith(r, proto.CodeInvalidRequest.Errorf("topic %s: %v", p.Topic.Name, err),
+			mail.Keyless(keyless))
+		return
 	}
+	p.Shard.Refuse(r, p.inspectError(err))
+}
+
+func (p *inspector) inspectError(err error) *proto.Error {
 	code, _ := proto.CodeOf(err)
 	text := err.Error()
 	if e := (*proto.Error)(nil); errors.As(err, &e) && e.Text != "" {
@@ -124,17 +148,20 @@ func (j *inspectJob) Done() {
 	r := in.held.Pop()
 	in.submitted = false
 	p.holdBytes(-int64(r.Bytes))
-	p.finish(&r, p.inspectError(j.err))
+	p.finish(&r, j.err)
 	j.err, j.batch = nil, nil
 	p.runHeld()
 }
 
 // finish appends a held batch, unless the partition has changed meanwhile.
-func (p *inspector) finish(r *mail.Request, err *proto.Error) {
+func (p *inspector) finish(r *mail.Request, found error) {
+	if found != nil {
+		p.reject(r, found)
+		return
+	}
+	err := p.Servable(r.LeaderEpoch)
 	if err == nil {
-		if err = p.Servable(r.LeaderEpoch); err == nil {
-			err = p.place(r)
-		}
+		err = p.place(r)
 	}
 	if err != nil {
 		r.Slab.Release()

@@ -35,6 +35,8 @@ func (m *Machine) Receive(r *mail.Request) {
 		m.groups.Committed(r)
 	case mail.RequestShareGroup:
 		m.groups.AskShareGroup(r)
+	case mail.RequestLagging:
+		m.askLagging(r)
 	case mail.RequestUnlease:
 		m.queues.Unlease(r)
 	case mail.RequestLeaseCredit:
@@ -85,6 +87,8 @@ func (m *Machine) Message(r *mail.Message) {
 		if m.replicas == nil || m.replicas.servesAll(r) {
 			m.groups.ListOffsets(r)
 		}
+	case mail.MessageListLagging:
+		m.listLagging(r)
 	case mail.MessageSetOffset, mail.MessageGetOffset:
 		m.groupOffset(r)
 	case mail.MessageFindGroup, mail.MessageShareGroup:

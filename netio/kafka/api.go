@@ -24,6 +24,7 @@ const (
 	apiDeleteRecords           api = 21
 	apiInitProducerID          api = 22
 	apiOffsetForLeaderEpoch    api = 23
+	apiDescribeACLs            api = 29
 	apiDescribeConfigs         api = 32
 	apiAlterConfigs            api = 33
 	apiDescribeLogDirs         api = 35
@@ -41,6 +42,8 @@ const (
 	apiShareFetch              api = 78
 	apiShareAcknowledge        api = 79
 	apiDescribeShareOffsets    api = 90
+	apiAlterShareOffsets       api = 91
+	apiDeleteShareOffsets      api = 92
 )
 
 // served is what clients are told that they may send.

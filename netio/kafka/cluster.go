@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // endpointOfBrokers is what DescribeCluster may ask for; there are no separate controllers.
@@ -60,6 +61,8 @@ func (s *session) describeCluster(m *kmsg.DescribeClusterRequest) {
 		s.answer(response)
 		return
 	}
+	response.ClusterAuthorizedOperations = s.operations(m.IncludeClusterAuthorizedOperations,
+		proto.ResourceCluster, "")
 	response.ClusterID = s.reactor.View().ClusterID()
 	response.ControllerID = int32(s.reactor.settings.NodeID)
 	for _, b := range s.brokers() {

@@ -126,6 +126,7 @@ func brokerConfigs(c *core.Config) []describedConfig {
 	pairs := []string{"broker.id", node, "node.id", node,
 		"auto.create.topics.enable", strconv.FormatBool(c.Topics.AutoCreate),
 		"delete.topic.enable", "true",
+		"num.partitions", strconv.Itoa(c.Partitions.DefaultCount),
 		"group.initial.rebalance.delay.ms",
 		strconv.FormatInt(c.Kafka.InitialRebalanceDelay.Milliseconds(), 10),
 		"offset.metadata.max.bytes", strconv.Itoa(core.KafkaMetadataBytesMax)}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // describedPartitionsMax bounds a page of DescribeTopicPartitions, as Kafka does.
@@ -34,7 +35,7 @@ func (s *session) describeTopicPartitions(m *kmsg.DescribeTopicPartitionsRequest
 		t := s.describeAsked(&kmsg.MetadataRequestTopic{Topic: &name}, brokers)
 		topic := kmsg.DescribeTopicPartitionsResponseTopic{ErrorCode: t.ErrorCode, Topic: t.Topic,
 			TopicID: t.TopicID, IsInternal: t.IsInternal,
-			AuthorizedOperations: t.AuthorizedOperations}
+			AuthorizedOperations: s.operations(t.ErrorCode == 0, proto.ResourceTopic, name)}
 		for _, p := range t.Partitions {
 			if m.Cursor != nil && name == m.Cursor.Topic && p.Partition < m.Cursor.Partition {
 				continue

@@ -5,7 +5,7 @@
 //
 // PRODUCE is parsed while it arrives (parser.go, produce.go): each batch goes from the socket into
 // a slab as a native one does, and is one request to its shard. Batches are stored and served as
-// they were sent; ours are Kafka's. FETCH is parsed by hand too (fetch.go), and waits for many
+// they were sent; ours are Kafka's. FETCH is parsed by hand too (fetch*.go), and waits for many
 // partitions at once (watch.go). Everything else is rare; package kmsg reads and writes it, and a
 // plan (plan.go) asks the shards. Groups live in package shard/group.
 //
@@ -17,7 +17,7 @@
 //
 //	batches on their way to a shard            arena             "try again", with a time to wait
 //	requests and batches without an answer     of a connection   it is closed
-//	bytes of requests that are not PRODUCE     of a reactor      the connection is closed
+//	bytes of requests, beside their batches    of a reactor      the connection is closed
 //	answers that the client does not read      of a connection   its requests wait, then it is closed
 //	records of an answer                       of a connection   the client asks again for the rest
 package kafka

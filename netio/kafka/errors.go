@@ -45,6 +45,7 @@ const (
 	codeDuplicateSequence        code = 46
 	codeInvalidProducerEpoch     code = 47
 	codeTransactionalID          code = 53
+	codeSecurityDisabled         code = 54
 	codeStorageError             code = 56
 	codeSASLFailed               code = 58
 	codeUnknownProducerID        code = 59

@@ -16,14 +16,6 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	case s.ended:
 		s.reactor.Return(shard, a.Batches)
 		return
-	case a.ID == silentID:
-		// Kafka's way to tell a producer that waits for no answer.
-		s.reactor.Return(shard, a.Batches)
-		if a.Err != nil {
-			s.reactor.Stats.Fail(a.Err.Code)
-			s.end("a batch was refused whose producer waits for no answer", a.Err)
-		}
-		return
 	case a.ID&shareIDBit != 0:
 		s.shareAnswer(shard, a)
 		return

@@ -20,9 +20,11 @@ type exchange struct {
 	received int64
 
 	body []byte // lent; nil for PRODUCE
+	held int    // its part of session.held
 
 	topics  []produceTopic
 	parts   []producePart
+	silent  bool   // acks=0: the answer is not sent
 	arrived bool   // no more batches come
 	waiting int    // batches that are with shards
 	delay   uint32 // milliseconds that the client is to be quiet
@@ -36,9 +38,6 @@ func numberAfter(first, number uint32) int { return int((number - first) & numbe
 
 // requestID is what a part of an exchange is called by on the way to shards.
 func requestID(number uint32, part int) uint64 { return uint64(number)<<32 | uint64(uint32(part)) }
-
-// silentID is that of batches for which nobody waits.
-const silentID = ^uint64(0)
 
 // commandOf is the native command that an api is counted with.
 func commandOf(a api) proto.Command {

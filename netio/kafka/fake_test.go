@@ -238,7 +238,8 @@ func (b *bench) serve(q *mail.Request) {
 		}
 		b.answer(q, a)
 	case mail.RequestDescribe, mail.RequestTrim:
-		b.answer(q, mail.Answer{Kind: mail.AnswerDescribe})
+		b.answer(q, mail.Answer{Kind: mail.AnswerDescribe,
+			HighWatermark: core.Offset(len(b.logs[q.Partition]))})
 	case mail.RequestGroup:
 		b.answer(q, mail.Answer{Kind: mail.AnswerError, Err: errShuttingDown})
 	case mail.RequestAdmin:

@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"encoding/binary"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
@@ -24,8 +22,8 @@ const (
 // wait until one of them has records:
 //
 //	one partition    the shard waits, for as many bytes as the client wants
-//	several          each is read without waiting; when none has records, each that is not
-//	                 watched yet is, and the first that has some ends the wait
+//	several          each is read without waiting; those without records are watched from then
+//	                 on, and the first that has some ends the wait
 //
 // What is found is held until the whole answer is known, because its size comes first. So one
 // answer has at most as many bytes as the shards lend to one connection.
@@ -46,6 +44,9 @@ type fetch struct {
 	bytesMin int
 	full     bool // nothing more fits the answer
 	largest  int  // batch at the beginning of what was read; the next FETCH leaves room for such
+
+	described  int // parts before it have their high watermark, or were asked for it
+	describing int // parts that were asked and have not answered
 
 	waiting  bool
 	deadline int64 // Awake, of the wait
@@ -88,9 +89,6 @@ type fetchPart struct {
 	batches                       *mail.Batches
 }
 
-// cut is where the records of a part stand in an answer.
-type cut struct{ at, part int }
-
 var _ call = (*fetch)(nil)
 
 // begin takes a FETCH.
@@ -100,6 +98,9 @@ func (f *fetch) begin(x *exchange) {
 		s.end("a request does not follow the protocol", nil)
 		return
 	}
+	if s.holdFor(x, entryBytes*len(f.parts)); s.ended {
+		return
+	}
 	if !s.consuming {
 		s.consuming = true
 		s.reactor.Stats.Consumers++
@@ -107,86 +108,6 @@ func (f *fetch) begin(x *exchange) {
 	s.call = f
 	f.resume()
 }
-
-// parse reads the request. What stands behind the partitions is about sessions of fetches, which
-// are not offered, and racks.
-func (f *fetch) parse(x *exchange) bool {
-	s := f.session
-	settings := &s.reactor.settings
-	r := reader{b: x.body}
-	version, flexible := x.version, x.flexible
-	if version < 15 {
-		r.i32() // replica
-	}
-	wait, bytesMin, bytesMax := int64(r.i32())*1e6, r.i32(), r.i32()
-	r.i8() // isolation: without transactions there is one
-	if version >= 7 {
-		r.i64() // session and its epoch
-	}
-	least := max(f.largest, readBytesMin)
-	*f = fetch{session: s, header: x.header, number: x.number, topics: f.topics[:0],
-		parts: f.parts[:0], heads: f.heads[:0], cuts: f.cuts[:0],
-		wait:     min(max(wait, 0), settings.FetchWaitMax),
-		bytesMax: s.answerBytes(bytesMax)}
-	f.bytesMin = min(max(int(bytesMin), 0), f.bytesMax)
-	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
-		f.parseTopic(&r, version, flexible)
-	}
-	f.share = min(max(f.bytesMax/max(len(f.parts), 1), least), core.AnswerChunkBytesMax)
-	f.deadline = s.reactor.Awake() + f.wait
-	return !r.short && !r.bad
-}
-
-// answerBytes is how many bytes of records an answer may have.
-func (s *session) answerBytes(asked int32) int {
-	most := min(max(int(asked), 1), s.reactor.settings.FetchBytesMax)
-	if rate := s.conn.FetchQuota(); rate != 0 {
-		return int(min(uint64(most), rate))
-	}
-	return most
-}
-
-func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
-	s := f.session
-	var t fetchTopic
-	var topic judged
-	if version >= 13 {
-		copy(t.id[:], r.take(len(t.id)))
-		topic = s.topicByID(t.id, proto.RightConsume)
-	} else {
-		t.name, topic.Topic = s.reactor.topic(r.text(flexible, fieldsBytesMax))
-		topic = s.judge(t.name, topic.Topic, proto.RightConsume)
-	}
-	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
-		p := fetchPart{number: r.i32(), epoch: -1, highWatermark: -1, logStartOffset: -1}
-		if version >= 9 {
-			p.epoch = r.i32()
-		}
-		p.offset = core.Offset(r.i64())
-		if version >= 12 {
-			r.i32() // epoch of the last record
-		}
-		if version >= 5 {
-			r.i64() // log start offset of a replica
-		}
-		p.bytesMax = max(int(r.i32()), 1)
-		r.tags(flexible)
-		var e *proto.Error
-		if p.partition, e = s.partition(topic, p.number); e == nil && p.offset < 0 {
-			e = errNegativeOffset
-		}
-		if e != nil {
-			f.fail(&p, e)
-		}
-		f.parts = append(f.parts, p)
-		t.parts++
-	}
-	r.tags(flexible)
-	f.topics = append(f.topics, t)
-}
-
-var errNegativeOffset = &proto.Error{Code: proto.CodeOffsetOutOfRange,
-	Text: "an offset is not negative"}
 
 // fail ends a part with an error. What passes by itself is answered as if there were no records:
 // clients know no such error here.
@@ -203,8 +124,12 @@ func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 // resume reads the next partitions, answers, or begins to wait.
 func (f *fetch) resume() {
 	s := f.session
-	if s.reactor.Phase() != netio.Serving || f.full {
+	if s.reactor.Phase() != netio.Serving {
 		f.finish() // what it waits for may never come
+		return
+	}
+	if f.full {
+		f.describeRest()
 		return
 	}
 	if f.waiting {
@@ -219,13 +144,10 @@ func (f *fetch) resume() {
 	}
 	for ; f.next < len(f.parts); f.next++ {
 		p := &f.parts[f.next]
-		if p.state != partUnread || len(f.parts) > 1 && s.watches.covers(p) {
+		if p.state != partUnread {
 			continue
 		}
 		most := min(p.bytesMax, f.share, f.bytesMax-f.found-f.reserved)
-		if f.found >= f.bytesMax {
-			break // full: the client asks for the others again
-		}
 		if most <= 0 || f.inFlight >= readsMax {
 			return
 		}
@@ -243,15 +165,35 @@ func (f *fetch) resume() {
 	for i := range f.parts {
 		over = over || f.parts[i].state == partOver
 	}
-	if over {
-		f.finish()
-		return
-	}
-	f.waiting = true
-	for i := range f.parts {
+	// Also beside a partition with records: else the idle ones would be read for each answer.
+	for i := 0; i < len(f.parts) && len(f.parts) > 1 && f.wait > 0; i++ {
 		if p := &f.parts[i]; p.state == partEmpty && !s.watches.watch(p) {
 			f.polled = true
 		}
+	}
+	if f.waiting = !over; over {
+		f.finish()
+	}
+}
+
+// describeRest answers when the partitions that found no room have told their high watermarks:
+// clients compute their lag from them, and take a partition without one for read to its end.
+func (f *fetch) describeRest() {
+	s := f.session
+	for ; f.described < len(f.parts) && f.describing < readsMax; f.described++ {
+		p := &f.parts[f.described]
+		if p.state != partUnread && p.state != partReading {
+			continue
+		}
+		q := mail.Request{Kind: mail.RequestDescribe, Partition: p.partition.ID, LeaderEpoch: -1,
+			ID: requestID(f.number, len(f.parts)+f.described), Received: s.reactor.Now()}
+		if !s.conn.Ask(s.reactor.Shard(q.Partition), &q) {
+			break // the records matter more
+		}
+		f.describing++
+	}
+	if f.describing == 0 {
+		f.finish()
 	}
 }
 
@@ -294,7 +236,15 @@ func fetchRequest(s *session, p *fetchPart) mail.Request {
 
 // answer takes what was read of a part.
 func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
-	core.Assert(part < len(f.parts) && f.parts[part].state == partReading && !a.More,
+	if part >= len(f.parts) {
+		f.describing--
+		if p := &f.parts[part-len(f.parts)]; a.Err == nil {
+			p.highWatermark, p.logStartOffset = a.HighWatermark, a.LogStartOffset
+		}
+		f.resume()
+		return
+	}
+	core.Assert(f.parts[part].state == partReading && !a.More,
 		"what is read of a partition for FETCH comes in one piece")
 	p := &f.parts[part]
 	f.inFlight--
@@ -317,14 +267,14 @@ func (f *fetch) take(p *fetchPart, shard core.ShardID, a *mail.Answer) {
 	first, _, _ := proto.NextBatch(a.Batches.Slices[0])
 	p.state, f.largest = partOver, max(f.largest, len(first))
 	// A shard sends one batch however large it is. An answer may do that only with its first.
-	if f.found > 0 && f.found+a.Batches.Bytes > f.bytesMax {
+	if f.full || f.found > 0 && f.found+a.Batches.Bytes > f.bytesMax {
 		f.session.reactor.Return(shard, a.Batches)
 		f.full = true
 		return
 	}
 	p.shard, p.batches = shard, a.Batches
 	f.found += a.Batches.Bytes
-	f.full = f.full || f.found+min(f.reserved, f.share) > f.bytesMax
+	f.full = f.found >= f.bytesMax || f.found+min(f.reserved, f.share) > f.bytesMax
 }
 
 // woken takes what the watch of a partition says. It returns false when the batches are not wanted.
@@ -344,74 +294,6 @@ func (f *fetch) woken(shard core.ShardID, a *mail.Answer) bool {
 		return true
 	}
 	return false
-}
-
-// finish sends the answer. What is still being read goes back to its shard when it comes.
-func (f *fetch) finish() {
-	s := f.session
-	w := writer{b: f.heads[:0], flexible: f.header.flexible}
-	w.begin(f.header)
-	w.i32(int32(f.delay))
-	if f.header.version >= 7 {
-		w.i16(int16(codeNone))
-		w.i32(0) // no session: the client names all partitions each time
-	}
-	w.length(len(f.topics))
-	parts := 0
-	for i := range f.topics {
-		t := &f.topics[i]
-		if f.header.version >= 13 {
-			w.b = append(w.b, t.id[:]...)
-		} else {
-			w.text(t.name)
-		}
-		w.length(t.parts)
-		for range t.parts {
-			f.writePart(&w, parts)
-			parts++
-		}
-		w.tags()
-	}
-	w.tags()
-	binary.BigEndian.PutUint32(w.b, uint32(len(w.b)-4+f.found))
-	f.heads = w.b
-	from := 0
-	for _, c := range f.cuts {
-		p := &f.parts[c.part]
-		s.conn.SendRecords(append(s.conn.Head(), w.b[from:c.at]...),
-			netio.Records{Shard: p.shard, Batches: p.batches})
-		p.batches, from = nil, c.at
-	}
-	if from < len(w.b) {
-		s.conn.SendRecords(append(s.conn.Head(), w.b[from:]...), netio.Records{})
-	}
-	if cap(f.parts) > fetchPartsKeep {
-		f.parts, f.topics, f.heads, f.cuts = nil, nil, nil, nil
-	}
-	s.call = nil
-	s.answered()
-}
-
-func (f *fetch) writePart(w *writer, part int) {
-	p, version := &f.parts[part], f.header.version
-	w.i32(p.number)
-	w.i16(int16(p.code))
-	w.i64(int64(p.highWatermark))
-	w.i64(int64(p.highWatermark)) // the last stable offset: there are no transactions
-	if version >= 5 {
-		w.i64(int64(p.logStartOffset))
-	}
-	w.length(0) // aborted transactions
-	if version >= 11 {
-		w.i32(-1) // no better replica
-	}
-	if p.batches == nil {
-		w.length(0)
-	} else {
-		w.length(p.batches.Bytes)
-		f.cuts = append(f.cuts, cut{len(w.b), part})
-	}
-	w.tags()
 }
 
 // drop gives back what was found.

@@ -167,10 +167,32 @@ func TestFetchKeepsToItsBytes(t *testing.T) {
 		m.MaxBytes = most
 		for _, p := range ask(b, m, kmsg.NewPtrFetchResponse()).Topics[0].Partitions {
 			got += len(p.RecordBatches) / len(batch)
+			if p.HighWatermark != 1 { // also where no record has found room
+				t.Errorf("%d bytes: partition %d ends at %d", most, p.Partition, p.HighWatermark)
+			}
 		}
 		if b.run(); got != want || b.unreturned != 0 {
 			t.Errorf("%d bytes: %d batches, want %d; %d not given back", most, got, want,
 				b.unreturned)
 		}
 	}
+}
+
+// A partition with a backlog among idle ones is the only one that is read, and gets their bytes.
+func TestFetchOfOneBusyPartition(t *testing.T) {
+	b := newBench(t)
+	b.logs[16] = [][]byte{testBatch(t, "value")}
+	for range 2 {
+		b.asked, b.seen = 0, nil
+		ask(b, fetchFrom(12, 500, 0, 0, 0, 0), kmsg.NewPtrFetchResponse())
+	}
+	if b.asked != 1 || b.seen[0].BytesMax != 1<<20 {
+		t.Errorf("%d reads, the first of %d bytes", b.asked, b.seen[0].BytesMax)
+	}
+}
+
+func TestFetchOfNoBytesDoesNotWait(t *testing.T) {
+	m := fetchFrom(12, 500, 0, 0)
+	m.MinBytes = 0
+	ask(newBench(t), m, kmsg.NewPtrFetchResponse())
 }

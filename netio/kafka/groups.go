@@ -43,6 +43,8 @@ func (s *session) describeGroups(m *kmsg.DescribeGroupsRequest) {
 			if e == nil {
 				*g = *a.Body.(*kmsg.DescribeGroupsResponseGroup)
 				s.hideInClassic(g)
+				g.AuthorizedOperations = s.operations(m.IncludeAuthorizedOperations,
+					proto.ResourceGroup, name)
 				return
 			}
 			if e.Code == proto.CodeUnknownGroup {
@@ -69,6 +71,8 @@ func (s *session) describeConsumerGroups(m *kmsg.ConsumerGroupDescribeRequest) {
 			}
 			*g = *a.Body.(*kmsg.ConsumerGroupDescribeResponseGroup)
 			s.hideInConsumer(g)
+			g.AuthorizedOperations = s.operations(m.IncludeAuthorizedOperations,
+				proto.ResourceGroup, name)
 		})
 	}
 	p.answer(&kmsg.ConsumerGroupDescribeResponse{Groups: groups})

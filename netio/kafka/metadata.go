@@ -62,12 +62,20 @@ func (s *session) metadataAnswer(m *kmsg.MetadataRequest) *kmsg.MetadataResponse
 	response.ControllerID, response.Brokers = int32(s.reactor.settings.NodeID), s.brokers()
 	if m.Topics == nil || m.Version == 0 && len(m.Topics) == 0 {
 		s.eachTopic(func(t *core.Topic) {
-			response.Topics = append(response.Topics, describe(t, response.Brokers))
+			response.Topics = append(response.Topics, s.describe(t, response.Brokers))
 		})
 	}
 	for i := range m.Topics {
 		response.Topics = append(response.Topics, s.describeAsked(&m.Topics[i], response.Brokers))
 	}
+	for i := range response.Topics {
+		if t := &response.Topics[i]; t.ErrorCode == 0 {
+			t.AuthorizedOperations = s.operations(m.IncludeTopicAuthorizedOperations,
+				proto.ResourceTopic, *t.Topic)
+		}
+	}
+	response.AuthorizedOperations = s.operations(m.IncludeClusterAuthorizedOperations,
+		proto.ResourceCluster, "")
 	return response
 }
 
@@ -99,7 +107,7 @@ func (s *session) describeAsked(asked *kmsg.MetadataRequestTopic,
 		topic = s.topic(*asked.Topic, proto.RightSee)
 	}
 	if topic.err == nil {
-		return describe(topic.Topic, brokers)
+		return s.describe(topic.Topic, brokers)
 	}
 	unknown := kmsg.NewMetadataResponseTopic()
 	unknown.Topic, unknown.TopicID, unknown.ErrorCode = asked.Topic, asked.TopicID,
@@ -108,7 +116,8 @@ func (s *session) describeAsked(asked *kmsg.MetadataRequestTopic,
 }
 
 // describe tells of a topic. Replicas on nodes that are not among the brokers are offline.
-func describe(t *core.Topic, brokers []kmsg.MetadataResponseBroker) kmsg.MetadataResponseTopic {
+func (s *session) describe(t *core.Topic,
+	brokers []kmsg.MetadataResponseBroker) kmsg.MetadataResponseTopic {
 	topic := kmsg.NewMetadataResponseTopic()
 	topic.Topic, topic.TopicID, topic.IsInternal = &t.Name, t.ID, core.TopicReserved(t.Name)
 	topic.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
@@ -126,12 +135,13 @@ func describe(t *core.Topic, brokers []kmsg.MetadataResponseBroker) kmsg.Metadat
 			}
 		}
 		for _, id := range p.Replicas {
-			if slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
+			if !slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
 				return b.NodeID == id
 			}) {
-				p.ISR = append(p.ISR, id)
-			} else {
 				p.OfflineReplicas = append(p.OfflineReplicas, id)
+			} else if id == p.Leader ||
+				!slices.Contains(s.reactor.lagging[ours.ID], core.NodeID(id)) {
+				p.ISR = append(p.ISR, id)
 			}
 		}
 		if !slices.Contains(p.ISR, p.Leader) {

@@ -41,6 +41,8 @@ func offsetCodeOf(o *mail.GroupOffset) int16 {
 		return o.Refused
 	case proto.CodeUnknownTopic:
 		return int16(codeUnknownTopicOrPartition)
+	case proto.CodeOffsetOutOfRange:
+		return int16(codeOffsetOutOfRange)
 	case proto.CodeGroupFull:
 		return int16(codeInvalidCommitSize)
 	case proto.CodeGroupKindMismatch:

@@ -58,8 +58,7 @@ type parser struct {
 	held   []byte // the beginning of fields that came in pieces; lent
 	body   []byte // lent
 
-	exchange   *exchange // nil when no answer is wanted
-	acks       int16
+	exchange   *exchange
 	refusal    *proto.Error // of all batches of the request
 	topicsLeft int
 	topic      produceTopic
@@ -85,7 +84,6 @@ func (in *parser) time(settings *Settings) int64 {
 func (in *parser) drop(r *reactor) {
 	in.batch.Drop()
 	r.TakeBuffer(in.held)
-	r.gathered -= len(in.body)
 	r.TakeBuffer(in.body)
 	in.held, in.body, in.exchange = nil, nil, nil
 }
@@ -218,10 +216,6 @@ func (s *session) parseHeader(r *reader) {
 		in.phase = phaseProduce
 		return
 	}
-	if s.reactor.gathered+in.left > gatheredBytesMax {
-		s.end("the broker keeps too many requests already", nil)
-		return
-	}
 	in.phase = phaseBody
 }
 
@@ -232,16 +226,17 @@ func (s *session) gather(b []byte) []byte {
 		in.body = s.reactor.LendBuffer()
 	}
 	n := min(len(b), in.left)
+	if !s.hold(n) {
+		return nil
+	}
 	in.body = append(in.body, b[:n]...)
 	in.left -= n
-	s.reactor.gathered += n
 	if in.left == 0 {
 		body := in.body
 		in.body, in.phase = nil, phaseHeader
 		if x := s.begin(in.header); x != nil {
-			x.body = body
+			x.body, x.held = body, len(body)
 		} else {
-			s.reactor.gathered -= len(body)
 			s.reactor.TakeBuffer(body)
 		}
 	}

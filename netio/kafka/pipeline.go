@@ -39,7 +39,9 @@ func (s *session) advance() {
 			if !x.arrived || x.waiting > 0 {
 				return
 			}
-			s.answerProduce(x)
+			if !x.silent {
+				s.answerProduce(x)
+			}
 			s.answered()
 			continue
 		}
@@ -58,6 +60,7 @@ func (s *session) answered() {
 	}
 	x := s.exchanges.Pop()
 	s.first = (s.first + 1) & numberMask
+	s.unhold(x.held)
 	s.parts -= len(x.topics) + len(x.parts)
 	s.reactor.Stats.Answered(commandOf(x.api), s.reactor.Now()-x.received)
 	s.reactor.takeExchange(x)

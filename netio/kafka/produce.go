@@ -1,10 +1,7 @@
 package kafka
 
 import (
-	"encoding/binary"
-
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -25,6 +22,7 @@ type producePart struct {
 	logStartOffset int64
 	text           string
 	bytes          int
+	keyless        mail.Keyless
 }
 
 const (
@@ -50,23 +48,19 @@ func (s *session) parseProduce(r *reader) {
 		s.producing = true
 		s.reactor.Stats.Producers++
 	}
-	in.acks, in.refusal = acks, nil
+	in.refusal = nil
 	switch {
 	case transaction != nil:
 		in.refusal = errTransactions
 	case acks < acksAll || acks > acksLeader:
 		in.refusal = errAcks
 	}
-	in.exchange = nil
-	if acks != acksNone {
-		if in.exchange = s.begin(*h); in.exchange == nil {
-			return
-		}
+	if in.exchange = s.begin(*h); in.exchange == nil {
+		return
 	}
+	// Shards acknowledge also what the producer does not wait for: that is what holds it back.
+	in.exchange.silent = acks == acksNone
 	in.to.Acks, in.to.Wait = proto.AcksDurable, int64(timeout)*1e6
-	if acks == acksNone {
-		in.to.Acks = proto.AcksNone
-	}
 	if timeout <= 0 {
 		in.to.Wait = s.reactor.settings.RequestTimeout
 	}
@@ -106,9 +100,9 @@ func (s *session) parseFields(r *reader) {
 		if in.topic.topic.err == nil {
 			s.conn.Client.Produced(in.topic.name)
 		}
-		if in.exchange != nil {
-			in.exchange.topics = append(in.exchange.topics, in.topic)
-			s.more()
+		in.exchange.topics = append(in.exchange.topics, in.topic)
+		if s.more(); in.topic.topic.err != nil || parts <= 0 { // no window of batches bounds it
+			s.holdFor(in.exchange, entryBytes+len(name))
 		}
 	default:
 		if r.short || r.bad {
@@ -118,10 +112,8 @@ func (s *session) parseFields(r *reader) {
 			r.bad = true
 			return
 		}
-		if in.exchange != nil {
-			in.exchange.arrived = true
-			in.exchange = nil
-		}
+		in.exchange.arrived = true
+		in.exchange = nil
 		in.phase = phaseHeader
 		return
 	}
@@ -142,16 +134,11 @@ func (s *session) beginPart(number int32, size int) {
 	in := &s.in
 	in.phase, in.batchLeft, in.taken, in.skipping = phaseBatch, max(size, 0), false, false
 	x := in.exchange
-	in.to.Request = silentID
-	if x != nil {
-		in.to.Request = requestID(x.number, len(x.parts))
-		x.parts = append(x.parts, producePart{number: number, bytes: size, baseOffset: -1,
-			appendTime:     -1,
-			logStartOffset: -1})
-		x.topics[len(x.topics)-1].parts++
-		s.more()
-	}
-	if s.ended {
+	in.to.Request = requestID(x.number, len(x.parts))
+	x.parts = append(x.parts, producePart{number: number, bytes: size, baseOffset: -1,
+		appendTime: -1, logStartOffset: -1})
+	x.topics[len(x.topics)-1].parts++
+	if s.more(); s.ended {
 		return
 	}
 	e := in.refusal
@@ -191,14 +178,14 @@ func (s *session) takeBatch(b []byte) []byte {
 		}
 		if e != nil {
 			s.refuseBatch(e)
-			if in.batch.Damaged && in.exchange != nil {
+			if in.batch.Damaged && !s.ended {
 				// Clients send it again, and not what breaks the layout.
 				in.exchange.parts[len(in.exchange.parts)-1].code = codeCorruptMessage
 			}
 		}
 	}
 	if in.batchLeft == 0 {
-		if !in.skipping && in.exchange != nil {
+		if !in.skipping {
 			in.exchange.waiting++
 			s.count(in.exchange.parts[len(in.exchange.parts)-1].bytes)
 		}
@@ -211,20 +198,23 @@ func (s *session) takeBatch(b []byte) []byte {
 func (s *session) refuseBatch(e *proto.Error) {
 	in := &s.in
 	in.skipping = true
-	if in.exchange == nil {
-		s.reactor.Stats.Fail(e.Code)
-		s.end("a batch was refused whose producer waits for no answer", e)
-		return
-	}
 	s.failPart(in.exchange, len(in.exchange.parts)-1, e)
 }
 
 func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 	s.reactor.Stats.Fail(e.Code)
 	s.conn.Client.Failed(e.Code)
+	if x.silent { // Kafka's way to tell it
+		s.end("a batch was refused whose producer waits for no answer", e)
+		return
+	}
 	p := &x.parts[part]
 	p.code, p.text = codeOf(e), e.Text
+	if len(p.keyless) > 0 {
+		p.code = codeInvalidRecord
+	}
 	x.delay = max(x.delay, e.WaitMs)
+	s.holdFor(x, entryBytes*(1+len(p.keyless))+len(e.Text))
 }
 
 // produced takes what a shard has done with a batch.
@@ -233,6 +223,7 @@ func (s *session) produced(x *exchange, part int, a *mail.Answer) {
 	x.waiting--
 	s.count(-x.parts[part].bytes)
 	if a.Err != nil {
+		x.parts[part].keyless, _ = a.Body.(mail.Keyless)
 		s.failPart(x, part, a.Err)
 		return
 	}
@@ -242,51 +233,4 @@ func (s *session) produced(x *exchange, part int, a *mail.Answer) {
 	p := &x.parts[part]
 	p.baseOffset, p.appendTime, p.logStartOffset = int64(a.Offset), a.Timestamp,
 		int64(a.LogStartOffset)
-}
-
-// answerProduce sends the answer to a PRODUCE, of which every batch has one.
-func (s *session) answerProduce(x *exchange) {
-	b := s.conn.Head()
-	start := len(b)
-	w := writer{b: b, flexible: x.flexible}
-	w.begin(x.header)
-	w.length(len(x.topics))
-	parts := x.parts
-	for i := range x.topics {
-		t := &x.topics[i]
-		w.text(t.name)
-		w.length(t.parts)
-		for j := range parts[:t.parts] {
-			w.producePart(&parts[j], x.version)
-		}
-		parts = parts[t.parts:]
-		w.tags()
-	}
-	if x.version >= 1 {
-		w.i32(int32(x.delay))
-	}
-	w.tags()
-	binary.BigEndian.PutUint32(w.b[start:], uint32(len(w.b)-start-4))
-	s.conn.SendRecords(w.b, netio.Records{})
-}
-
-func (w *writer) producePart(p *producePart, version int16) {
-	w.i32(p.number)
-	w.i16(int16(p.code))
-	w.i64(p.baseOffset)
-	if version >= 2 {
-		w.i64(p.appendTime)
-	}
-	if version >= 5 {
-		w.i64(p.logStartOffset)
-	}
-	if version >= 8 {
-		w.length(0) // errors of single records
-		if p.text == "" {
-			w.null()
-		} else {
-			w.text(p.text)
-		}
-	}
-	w.tags()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 const (
@@ -16,9 +17,6 @@ const (
 
 	// namesMax bounds the names of topics that a reactor remembers.
 	namesMax = 10_000
-
-	// gatheredBytesMax bounds the requests that one reactor keeps in memory, beside batches.
-	gatheredBytesMax = 32 << 20
 
 	// logPause is the least time between two lines about clients that were closed.
 	logPause = int64(time.Second)
@@ -32,9 +30,12 @@ type reactor struct {
 
 	exchanges []*exchange       // spare
 	names     map[string]string // of topics, so that a request for one allocates no string
-	gathered  int               // bytes of requests that are being gathered or wait for their turn
+	held      int               // of all sessions
 	unacked   int               // of all sessions
 	logged    int64             // Awake at the last line
+
+	lagging      mail.Lagging
+	laggingUntil int64 // Awake
 }
 
 func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor {
@@ -55,9 +56,8 @@ func (r *reactor) lendExchange() *exchange {
 }
 
 func (r *reactor) takeExchange(x *exchange) {
-	r.gathered -= len(x.body)
 	r.TakeBuffer(x.body)
-	if len(r.exchanges) >= exchangesSpareMax || cap(x.parts) > partsSpareMax {
+	if len(r.exchanges) >= exchangesSpareMax || cap(x.topics)+cap(x.parts) > partsSpareMax {
 		return
 	}
 	clear(x.topics)

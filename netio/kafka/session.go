@@ -39,6 +39,7 @@ type session struct {
 	first     uint32 // number of the oldest exchange
 	parts     int    // topics and batches of all exchanges
 	unacked   int    // bytes of their batches that are with shards
+	held      int    // bytes of requests beside those
 
 	call    call
 	sasl    sasl
@@ -69,6 +70,7 @@ func newSession(r *reactor, c *netio.Conn) *session {
 func (s *session) drop() {
 	s.ended = true
 	s.count(-s.unacked)
+	s.unhold(s.held)
 	s.conn.Pause(false)
 	s.in.drop(s.reactor)
 	if s.call != nil {

@@ -113,9 +113,9 @@ func TestVersionsThatAreOffered(t *testing.T) {
 			}
 		}
 	}
-	if b.unreturned != 0 || b.slabs.out != 0 || b.reactor.gathered != 0 {
+	if b.unreturned != 0 || b.slabs.out != 0 || b.reactor.held != 0 {
 		t.Errorf("%d answers, %d slabs and %d bytes were not given back", b.unreturned, b.slabs.out,
-			b.reactor.gathered)
+			b.reactor.held)
 	}
 }
 
@@ -294,10 +294,10 @@ func TestLostConnections(t *testing.T) {
 		b.socket.Close()
 		b.run()
 		b.expire()
-		if b.unreturned != 0 || b.slabs.out != 0 || b.reactor.gathered != 0 {
+		if b.unreturned != 0 || b.slabs.out != 0 || b.reactor.held != 0 {
 			t.Fatalf("after %d bytes: %d answers, %d slabs, %d bytes", size, b.unreturned,
 				b.slabs.out,
-				b.reactor.gathered)
+				b.reactor.held)
 		}
 	}
 }
@@ -378,9 +378,9 @@ func FuzzReceive(f *testing.F) {
 		b.socket.Close()
 		b.run()
 		b.expire()
-		if b.unreturned != 0 || b.slabs.out != 0 || b.reactor.gathered != 0 {
+		if b.unreturned != 0 || b.slabs.out != 0 || b.reactor.held != 0 {
 			t.Errorf("%d answers, %d slabs, %d bytes", b.unreturned, b.slabs.out,
-				b.reactor.gathered)
+				b.reactor.held)
 		}
 	})
 }
@@ -397,22 +397,5 @@ func TestManyTopicsAreCreatedInTurn(t *testing.T) {
 	asked := b.link.Requests.Len()
 	if b.run(); asked != changesInFlightMax || len(b.view.topics) != 11 {
 		t.Errorf("%d changes at a time, %d topics", asked, len(b.view.topics))
-	}
-}
-
-func TestProducersThatAreAheadAreNotRead(t *testing.T) {
-	b := newBench(t)
-	batch := request(1, produce(9, -1, testBatch(t, string(make([]byte, 600<<10))), 0))
-	// The second batch fills the connection's window, the fourth the reactor's.
-	for i, want := range []bool{false, true, false, true} {
-		if i >= 2 {
-			b.open()
-		}
-		if b.receive(batch); b.socket.conn.Paused() != want {
-			t.Errorf("after batch %d: paused is not %v", i+1, want)
-		}
-	}
-	if b.run(); b.socket.conn.Paused() || b.reactor.unacked != 0 {
-		t.Errorf("after the answers: paused, or %d bytes", b.reactor.unacked)
 	}
 }

@@ -95,7 +95,7 @@ func (f *shareFetch) admitted(a *mail.Answer, e *proto.Error) {
 	if e != nil {
 		return
 	}
-	f.asked = *a.Body.(*mail.ShareGroup)
+	f.asked, f.bytesMax = *a.Body.(*mail.ShareGroup), f.session.answerBytes(f.request.MaxBytes)
 	for _, part := range f.parts {
 		if part.wanted && !part.leasing && f.asked.Epoch >= 0 {
 			f.lease(part, -1)
@@ -154,13 +154,14 @@ func (f *shareFetch) finish() kmsg.Response {
 			part.err = nil
 		}
 	}
-	room := f.session.answerBytes(f.request.MaxBytes)
+	most, bytes := f.session.answerBytes(f.request.MaxBytes), 0
 	f.deliveries = slices.DeleteFunc(f.deliveries, func(d delivery) bool {
+		fits := bytes == 0 || bytes+d.batches.Bytes <= most
 		// What was leased of a forgotten partition goes to others when its time is over.
-		if d.part.wanted && (!f.fetches() || room <= 0 || !f.add(d)) {
+		if d.part.wanted && (!f.fetches() || !fits || !f.add(d)) {
 			return false
 		}
-		room -= d.batches.Bytes
+		bytes += d.batches.Bytes
 		f.session.reactor.Return(d.shard, d.batches)
 		return true
 	})

@@ -50,6 +50,8 @@ func (s *session) describeShareGroups(m *kmsg.ShareGroupDescribeRequest) {
 			}
 			told := a.Body.(*kmsg.ConsumerGroupDescribeResponseGroup)
 			s.hideInConsumer(told)
+			g.AuthorizedOperations = s.operations(m.IncludeAuthorizedOperations,
+				proto.ResourceGroup, name)
 			g.GroupState, g.GroupEpoch, g.AssignmentEpoch, g.Assignor = told.State, told.Epoch,
 				told.Epoch, "simple"
 			for _, m := range told.Members {
@@ -65,46 +67,6 @@ func (s *session) describeShareGroups(m *kmsg.ShareGroupDescribeRequest) {
 		})
 	}
 	p.answer(&kmsg.ShareGroupDescribeResponse{Groups: groups})
-}
-
-// describeShareOffsets tells where the oldest record is that a group has not settled.
-func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest) {
-	p := &plan{session: s}
-	asked := distinct(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string {
-		return g.GroupID
-	})
-	found := make([]kmsg.OffsetFetchResponseGroup, len(asked))
-	for i, g := range asked {
-		var topics []kmsg.OffsetFetchRequestGroupTopic
-		for _, t := range g.Topics {
-			topics = append(topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic,
-				Partitions: t.Partitions})
-		}
-		if found[i].Group = g.GroupID; g.Topics == nil {
-			p.fetchAllOffsets(&found[i])
-		} else {
-			p.fetchOffsets(topics, &found[i])
-		}
-	}
-	p.then(func() kmsg.Response {
-		response := &kmsg.DescribeShareGroupOffsetsResponse{}
-		for _, g := range found {
-			group := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.Group,
-				ErrorCode: g.ErrorCode}
-			for _, t := range g.Topics {
-				topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: t.Topic,
-					TopicID: t.TopicID}
-				for _, o := range t.Partitions {
-					topic.Partitions = append(topic.Partitions,
-						kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: o.Partition,
-							StartOffset: o.Offset, LeaderEpoch: -1, ErrorCode: o.ErrorCode})
-				}
-				group.Topics = append(group.Topics, topic)
-			}
-			response.Groups = append(response.Groups, group)
-		}
-		return response
-	})
 }
 
 // The settings of a group.

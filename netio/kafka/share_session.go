@@ -38,6 +38,7 @@ type shareSession struct {
 	deliveries []delivery      // leased, and not sent yet
 	records    int             // in the attempts of all parts
 	lockMillis int32           // of the last delivery
+	bytesMax   int             // of an answer, when partitions were last added
 
 	shards uint64       // a bit for each that was asked to lease
 	ready  uint64       // and has begun to: any other would forget its credit
@@ -125,8 +126,8 @@ func (h *shareSession) lease(p *sharePart, start int64) {
 	h.shards |= 1 << shard
 	h.tell(shard, mail.Request{Kind: mail.RequestLease, Partition: p.id(),
 		Body: &mail.Lease{Group: h.group, Member: h.member, Owner: h.asked.Epoch,
-			Start: core.Offset(start), TimeoutMillis: uint32(max(h.asked.Settings.LeaseMillis,
-				0))}})
+			Start: core.Offset(start), BytesMax: uint32(h.bytesMax),
+			TimeoutMillis: uint32(max(h.asked.Settings.LeaseMillis, 0))}})
 }
 
 func (h *shareSession) tell(shard core.ShardID, q mail.Request) {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,27 +17,52 @@ const kafkaMessageBytesDefault = "1048588"
 // settingsWithoutEffect are taken and do nothing: they choose how Kafka reaches what is always so
 // here, or what has no counterpart that a client could notice.
 var settingsWithoutEffect = map[string]bool{
-	"min.insync.replicas":                 true, // an acknowledgement promises what durability says
-	"compression.type":                    true, // batches are kept as they were sent
-	"flush.messages":                      true,
-	"index.interval.bytes":                true,
-	"segment.index.bytes":                 true,
-	"segment.jitter.ms":                   true,
-	"preallocate":                         true,
-	"file.delete.delay.ms":                true,
-	"delete.retention.ms":                 true,
-	"min.cleanable.dirty.ratio":           true,
-	"message.format.version":              true,
-	"message.downconversion.enable":       true,
-	"message.timestamp.difference.max.ms": true,
-	"message.timestamp.before.max.ms":     true,
+	// an acknowledgement promises what durability says
+	"min.insync.replicas":                     true,
+	"compression.type":                        true, // batches are kept as they were sent
+	"flush.messages":                          true,
+	"index.interval.bytes":                    true,
+	"segment.index.bytes":                     true,
+	"segment.jitter.ms":                       true,
+	"preallocate":                             true,
+	"file.delete.delay.ms":                    true,
+	"delete.retention.ms":                     true,
+	"min.cleanable.dirty.ratio":               true,
+	"message.format.version":                  true,
+	"message.downconversion.enable":           true,
+	"message.timestamp.difference.max.ms":     true,
+	"message.timestamp.before.max.ms":         true,
+	"leader.replication.throttled.replicas":   true,
+	"follower.replication.throttled.replicas": true,
 }
+
+// settingsFixed are taken with Kafka's default, which tools send that copy topics. Any other value
+// would be a promise that is not kept.
+var settingsFixed = map[string]string{
+	"min.compaction.lag.ms":               "0",
+	"max.compaction.lag.ms":               "9223372036854775807",
+	"unclean.leader.election.enable":      "false",
+	"errors.deadletterqueue.group.enable": "false",
+	"max.decompressed.message.bytes":      "2147483639",
+	"remote.storage.enable":               "false",
+}
+
+// familiesWithoutEffect tune what never happens here: tiered storage, and compression by the
+// broker.
+var familiesWithoutEffect = regexp.MustCompile(
+	`^(local\.retention|remote\.log|remote\.copy|compression\.(gzip|lz4|zstd))\.`)
 
 // topicSetting translates a setting of Kafka's topics to ours. ok is false when nothing has to be
 // set. Keys that are not Kafka's are taken as ours, so that those can be set with Kafka's tools.
 func topicSetting(key, value string) (ours proto.TopicConfig, ok bool, problem string) {
-	if settingsWithoutEffect[key] {
+	if settingsWithoutEffect[key] || familiesWithoutEffect.MatchString(key) {
 		return ours, false, ""
+	}
+	if only, fixed := settingsFixed[key]; fixed {
+		if value != only {
+			problem = "only " + only + " is served"
+		}
+		return ours, false, problem
 	}
 	switch key {
 	case "retention.ms", "retention.bytes":
@@ -47,11 +73,7 @@ func topicSetting(key, value string) (ours proto.TopicConfig, ok bool, problem s
 		if value == strconv.FormatInt(math.MaxInt64, 10) {
 			return ours, false, ""
 		}
-	case "segment.ms":
-		if value == strconv.FormatInt(math.MaxInt64, 10) {
-			value = "unlimited"
-		}
-	case "message.timestamp.after.max.ms":
+	case "segment.ms", "message.timestamp.after.max.ms":
 		if value == strconv.FormatInt(math.MaxInt64, 10) {
 			value = "unlimited"
 		}
@@ -68,16 +90,6 @@ func topicSetting(key, value string) (ours proto.TopicConfig, ok bool, problem s
 		}
 	case "cleanup.policy":
 		value = strings.Join(listItems(value), ",")
-	case "min.compaction.lag.ms":
-		if value == "0" {
-			return ours, false, ""
-		}
-		return ours, false, "only 0 is served"
-	case "unclean.leader.election.enable", "remote.storage.enable":
-		if value == "false" {
-			return ours, false, ""
-		}
-		return ours, false, "only false is served"
 	}
 	return proto.TopicConfig{Key: topicKey(key), Value: value}, true, ""
 }

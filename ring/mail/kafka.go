@@ -28,6 +28,9 @@ const (
 	OffsetsFetchAll
 	OffsetsCommit
 	OffsetsDelete
+	// OffsetsSeekQueue and OffsetsDeleteQueue are for a queue group without members.
+	OffsetsSeekQueue
+	OffsetsDeleteQueue
 )
 
 // GroupOffsets has a coordinator read or write offsets at the partitions' leaders. It belongs to
@@ -72,3 +75,10 @@ type ShareSettings struct {
 	Earliest    int32 // 1: a partition is begun at its start; 0: at its end
 	LeaseMillis int32 // 0: the topic's
 }
+
+// Keyless is the body of the answer that refuses a batch for a compacted topic: the indexes of its
+// first records without a key. Kafka's clients tell those from the others of their batch.
+type Keyless []int32
+
+// Lagging are the voters that their leaders do not count as in sync.
+type Lagging map[core.PartitionID][]core.NodeID

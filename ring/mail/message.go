@@ -57,6 +57,9 @@ const (
 	// MessageListOffsets asks a shard in which partitions Group has an offset; the answer has their
 	// ids in Body, each u64.
 	MessageListOffsets MessageKind = 15
+	// MessageListLagging asks a shard which voters of the partitions that it leads are not in sync;
+	// the answer has them in Body, each partition u64 | node u32.
+	MessageListLagging MessageKind = 0x50
 )
 
 // What follows from a change of the metadata stays inside of a node: every node applies the

@@ -26,6 +26,7 @@ var ErrMessage = errors.New("not a message between shards")
 //	SHARE_GROUP          as SET_OFFSET
 //	GET_OFFSET           question u64 | partition u64 | group
 //	LIST_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
+//	LIST_LAGGING         question u64
 //	APPEND_DEAD_LETTERS  question u64 | partition u64 | batch
 //	AWAIT_METADATA       question u64 | epoch u64
 //	CONSENSUS            question u64 (0) | body
@@ -47,6 +48,8 @@ func (m *Message) AppendBody(b []byte) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
 		return append(append(b, m.Body...), m.Group...)
+	case MessageListLagging:
+		return b
 	case MessageFindOffsets, MessageListOffsets:
 		return m.appendGroupAndEpoch(b)
 	case MessageDeleteOffsets:
@@ -74,7 +77,7 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 // Leaves says whether messages of a kind may go to another node.
 func (k MessageKind) Leaves() bool {
 	return k >= MessageAnswer && k <= MessageReplicaOrder ||
-		k >= MessageShareGroup && k <= MessageListOffsets
+		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging
 }
 
 // ParseMessage reads what AppendBody wrote. The message keeps no part of the body but Batch
@@ -100,6 +103,8 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageSetOffset, MessageShareGroup:
 		m.Partition, m.Owner = core.PartitionID(r.u64()), int64(r.u64())
 		m.Body = r.take(int(r.u16()))
+	case MessageListLagging:
+		r.short = r.short || len(r.rest) > 0
 	case MessageFindOffsets, MessageListOffsets:
 		m.Epoch = r.epochBehindGroup()
 	case MessageDeleteOffsets:

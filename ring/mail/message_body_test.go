@@ -53,6 +53,7 @@ func vectors(t testing.TB) []struct {
 			Body: []byte{1, 2}}, "0000000000000005000000000000001200000000000000070002010267"},
 		{Message{Kind: MessageGetOffset, Question: 6, Partition: 18, Group: "g"},
 			"0000000000000006000000000000001267"},
+		{Message{Kind: MessageListLagging, Question: 7}, "0000000000000007"},
 		{Message{Kind: MessageListOffsets, Question: 7, Group: "g"}, "000000000000000767"},
 		{Message{Kind: MessageAppendDeadLetters, Question: 4, Partition: 99, Batch: testBatch(t)},
 			"0000000000000004000000000000006300000000000000000000003affffffff027525967f000000" +

@@ -26,6 +26,7 @@ type Lease struct {
 	Start         core.Offset // where the group begins when it has not begun; -1 nowhere
 	TimeoutMillis uint32      // of its leases; 0 the topic's
 	Workers       uint32      // on how many records the member works at a time; 0 unknown
+	BytesMax      uint32      // of a delivery, unless its first batch is larger; 0 the shard's
 }
 
 // Leased is the body of AnswerLeased. It belongs to the reactor until the answer's batches are

@@ -66,6 +66,9 @@ const (
 	// RequestQueues asks a shard, and no partition, the same of all of its partitions that the
 	// group has begun in; Body is its name, a string.
 	RequestQueues
+	// RequestLagging has a shard ask those of all nodes for their Lagging, which is the Body of its
+	// AnswerAdmin.
+	RequestLagging
 	// RequestShareGroup has a shard pass the *ShareGroup in Body to the coordinator of Partition,
 	// which may be on another node. It is answered by AnswerAdmin.
 	RequestShareGroup

@@ -14,6 +14,9 @@ import (
 //	offset i64 | last epoch i32 | metadata to the end
 const offsetHeadBytes = 8 + 4
 
+// lastEpochOfQueues marks an offset that is set for a queue group, which has no last epoch.
+const lastEpochOfQueues = -2
+
 func appendOffset(offset int64, lastEpoch int32, metadata string) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, offsetHeadBytes+len(metadata)),
 		uint64(offset))
@@ -54,19 +57,27 @@ func (cs *Cursors) SetOffset(r *mail.Message) {
 	e := &w.Entry
 	var code proto.Code
 	e.Offset, e.LastEpoch, e.Metadata, code = parseOffset(r.Body)
+	queue := e.LastEpoch == lastEpochOfQueues
+	e.LastEpoch = max(e.LastEpoch, -1)
 	w.Growth, w.Waiter = cs.Table.Growth(e), w
 	known, _ := cs.Table.Get(r.Group)
 	switch {
 	case code != proto.CodeNone:
 		w.answer(code)
-	case known.Owner >= e.Epoch:
+	case known.Owner >= e.Epoch, queue && cs.newer(e.Group, e.Epoch):
 		w.Written(nil, cursor.Stale)
-	case cs.Table.Window(r.Group) != nil:
+	case queue && e.Offset >= 0 && (core.Offset(e.Offset) < cs.Replica.LogStartOffset() ||
+		core.Offset(e.Offset) > cs.HighWatermark()):
+		w.answer(proto.CodeOffsetOutOfRange)
+	case !queue && cs.Table.Window(r.Group) != nil:
 		w.answer(proto.CodeGroupKindMismatch)
-	case cs.unchanged(&known, e):
+	case !queue && cs.unchanged(&known, e):
 		w.Written(nil, cursor.Done)
 	case cs.Writes >= CursorWritesMax || m.claims.Len() >= claimsMax:
 		w.answer(proto.CodeOverloaded)
+	case queue && e.Offset < 0:
+		w.Entry, w.Growth = cursor.Entry{Kind: cursor.Forget, Group: r.Group}, 0
+		cs.Write(&w.CursorWrite)
 	case w.Growth > 0 && cs.Table.Bytes()+cs.Growth+w.Growth > core.CursorBytesMax:
 		w.answer(proto.CodeGroupFull)
 	default:

@@ -26,7 +26,7 @@ const (
 	offsetsTimeout = 5 * time.Second
 )
 
-// offsets takes OffsetFetch, OffsetCommit or OffsetDelete.
+// offsets takes OffsetFetch, OffsetCommit, OffsetDelete, or their like for share groups.
 func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	command *mail.GroupCommand) (err *proto.Error) {
 	name := command.Kafka.Group
@@ -40,22 +40,29 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 		}
 		return nil
 	}
-	if b.Op == mail.OffsetsCommit && b.Generation < 0 {
-		e, err = c.wanted(name, Stream)
+	kind := Stream
+	if b.Op == mail.OffsetsSeekQueue || b.Op == mail.OffsetsDeleteQueue {
+		kind = Queue
+		for i := range b.Offsets {
+			b.Offsets[i].LastEpoch = lastEpochOfQueues
+		}
+	}
+	if b.Op == mail.OffsetsCommit && b.Generation < 0 || b.Op == mail.OffsetsSeekQueue {
+		e, err = c.wanted(name, kind)
 	} else {
 		e, err = c.existing(name)
 	}
 	switch {
 	case err != nil:
 		return err
-	case e.Kind != Stream:
+	case e.Kind != kind:
 		return otherProtocol(e)
 	case b.Op == mail.OffsetsCommit:
 		if e.record == nil && !e.dirty && command.View.Level() >= core.LevelCluster {
 			e.classic = &classic{} // a new group without a protocol type: tools call it simple
 		}
 		e.checkCommit(b)
-	case !e.checkDelete(b):
+	case kind == Queue && len(e.Members) > 0, kind == Stream && !e.checkDelete(b):
 		return notEmpty(e)
 	}
 	if call.epoch = e.commitEpoch(); e.Dirty {

@@ -62,6 +62,13 @@ func (s *Shard) Refuse(r *mail.Request, err *proto.Error) {
 	s.refuse(kind, r.Reactor, r.Conn, r.ID, r.Partition, r.Received, err)
 }
 
+// RefuseWith answers a request with an error, and a body that says more of it.
+func (s *Shard) RefuseWith(r *mail.Request, err *proto.Error, body any) {
+	s.Answer = mail.Answer{Kind: mail.AnswerError, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
+		Received: r.Received, Err: err, Offset: -1, Timestamp: -1, LeaderEpoch: -1, Body: body}
+	s.Send(r.Reactor)
+}
+
 // RefuseAt answers a request that is kept by its parts with an error.
 func (s *Shard) RefuseAt(reactor uint8, conn mail.ConnRef, id uint64, partition core.PartitionID,
 	received int64, err *proto.Error) {

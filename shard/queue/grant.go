@@ -32,7 +32,7 @@ func (s *leaseShare) reserve(span window.Span) *grant {
 	s.last += span.Last
 	s.served = true
 	s.subscription.Reserve(&g.Delivery, s.queue.partition.Partition,
-		push.Wanted{Offset: core.Offset(span.Base), Bytes: queueGrantBytes,
+		push.Wanted{Offset: core.Offset(span.Base), Bytes: s.bytesMax,
 			Records: int(span.Next - span.Base)}, int64(span.Records), g)
 	return g
 }

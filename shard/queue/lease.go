@@ -37,7 +37,8 @@ type leaseShare struct {
 	owner        int64
 	timeout      int64 // of leases, nanoseconds; 0 the topic's
 	holder       uint32
-	workers      int // on how many records the member works at a time; 0 unknown
+	bytesMax     int64 // of a delivery
+	workers      int   // on how many records the member works at a time; 0 unknown
 	// records on their last delivery that are claimed for it, and not leased yet
 	last    int
 	until   int64       // no lease of it lasts longer; monotonic
@@ -85,6 +86,9 @@ func (p *Partition) Lease(r *mail.Request) {
 	s := &leaseShare{subscription: l, queue: q, member: b.Member, owner: b.Owner,
 		timeout: int64(b.TimeoutMillis) * int64(time.Millisecond), holder: q.holders,
 		workers: int(min(b.Workers, core.QueueWindowMax)), older: q.members[b.Member]}
+	if s.bytesMax = queueGrantBytes; b.BytesMax > 0 {
+		s.bytesMax = min(s.bytesMax, int64(b.BytesMax))
+	}
 	q.members[b.Member] = s
 	l.Join(s, &q.shares)
 	q.forgetLeft()

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// startCluster starts nodes 1 to 3, whose topics have three replicas.
-func startCluster(t *testing.T) []*broker {
+// startCluster starts nodes 1 to 3, whose topics have three replicas, the last with more settings.
+func startCluster(t *testing.T, last ...string) []*broker {
 	var nodes []*broker
 	var seeds []string
 	for id := 1; id <= 3; id++ {
@@ -19,6 +19,9 @@ func startCluster(t *testing.T) []*broker {
 			"network.port=" + freePort(t), "replication.factor=3"}
 		if id > 1 {
 			settings = append(settings, "cluster.seeds="+strings.Join(seeds, ","))
+		}
+		if id == 3 {
+			settings = append(settings, last...)
 		}
 		nodes, seeds = append(nodes, startBroker(t, settings...)), append(seeds, listen)
 	}

@@ -74,3 +74,53 @@ func TestShareConsumerOfJava(t *testing.T) {
 	awaitCommitted(t, admin, "workers", "jobs", 1)
 	b.tool("consumer.group.ShareGroupCommand", "--describe --group workers", "workers jobs 0 1")
 }
+
+// A share group without members is moved, and forgets a topic; a small fetch brings one batch.
+func TestShareOffsets(t *testing.T) {
+	b := startBroker(t)
+	admin := newClient(t, b)
+	createTopic(t, admin, "jobs", 1)
+	shareFromTheStart(t, admin)
+	for _, value := range []string{"a", "b", "c"} {
+		spread(t, b, "jobs", value)
+	}
+	seek := func(offset int64) error {
+		r, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers",
+			Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{Topic: "jobs",
+				Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{
+					{StartOffset: offset}}}},
+		}).RequestWith(within(t), admin)
+		if must(t, err); r.ErrorCode != 0 {
+			return kerr.ErrorForCode(r.ErrorCode)
+		}
+		return kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)
+	}
+	beginsWith := func(want string) {
+		t.Helper()
+		worker := newClient(t, b, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"),
+			kgo.FetchMaxWait(200*time.Millisecond), kgo.FetchMaxBytes(1))
+		var got []*kgo.Record
+		for ctx := within(t); len(got) == 0 && ctx.Err() == nil; {
+			got = worker.PollFetches(ctx).Records()
+		}
+		if len(got) != 1 || string(got[0].Value) != want {
+			t.Fatalf("want %s alone, got %v", want, got)
+		}
+		if err := seek(0); err != kerr.NonEmptyGroup {
+			t.Fatalf("a seek beside a member: %v", err)
+		}
+		worker.Close()
+		eventually(t, "an empty group", func() bool { return seek(4) == kerr.OffsetOutOfRange })
+	}
+	must(t, seek(2))
+	beginsWith("c")
+	must(t, seek(1))
+	b.restart()
+	admin = newClient(t, b)
+	beginsWith("b")
+	_, err := (&kmsg.DeleteShareGroupOffsetsRequest{GroupID: "workers",
+		Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "jobs"}},
+	}).RequestWith(within(t), admin)
+	must(t, err)
+	beginsWith("a")
+}

@@ -10,11 +10,12 @@ import (
 //
 //	produce ADDRESS   with each codec, CODEC-0 to CODEC-99 to the four partitions in turn
 //	consume ADDRESS   prints values and commits; at the first "rewind" it seeks to offset 0
+//
+// Libraries whose members cannot seek read the partition again beside the group.
 type smokeClient struct {
 	command  []string
 	settings []string
-	codecs   int  // how many it has
-	seeks    bool // the library can, as a member of a group
+	codecs   int // how many it has
 }
 
 func TestSmoke(t *testing.T) {
@@ -23,20 +24,20 @@ func TestSmoke(t *testing.T) {
 		return []string{"python3", "smoke/python/smoke.py", client}
 	}
 	for name, client := range map[string]smokeClient{
-		"java-2.8":            {java(t, "clients-2.8", "Smoke"), nil, 5, true},
-		"java-3.9":            {java(t, "clients-3.9", "Smoke"), nil, 5, true},
-		"java-4.4":            {java(t, "kafka", "Smoke"), nil, 5, true},
-		"java-4.4-consumer":   {java(t, "kafka", "Smoke"), consumer, 5, true},
-		"spring":              {java(t, "spring", "Spring"), nil, 5, true},
-		"librdkafka":          {python("librdkafka"), nil, 5, true},
-		"librdkafka-consumer": {python("librdkafka"), consumer, 5, true},
-		"kafka-python":        {python("kafka-python"), nil, 5, true},
-		"aiokafka":            {python("aiokafka"), nil, 5, true},
-		"kafkajs":             {[]string{"node", folder + "/node/kafkajs.mjs"}, nil, 2, true},
-		"platformatic":        {[]string{"node", folder + "/node/platformatic.mjs"}, nil, 4, false},
-		"franz-go":            {[]string{folder + "/smoke-go", "franz-go"}, nil, 5, true},
-		"sarama":              {[]string{folder + "/smoke-go", "sarama"}, nil, 5, false},
-		"kafka-go":            {[]string{folder + "/smoke-go", "kafka-go"}, nil, 5, false},
+		"java-2.8":            {java(t, "clients-2.8", "Smoke"), nil, 5},
+		"java-3.9":            {java(t, "clients-3.9", "Smoke"), nil, 5},
+		"java-4.4":            {java(t, "kafka", "Smoke"), nil, 5},
+		"java-4.4-consumer":   {java(t, "kafka", "Smoke"), consumer, 5},
+		"spring":              {java(t, "spring", "Spring"), nil, 5},
+		"librdkafka":          {python("librdkafka"), nil, 5},
+		"librdkafka-consumer": {python("librdkafka"), consumer, 5},
+		"kafka-python":        {python("kafka-python"), nil, 5},
+		"aiokafka":            {python("aiokafka"), nil, 5},
+		"kafkajs":             {[]string{"node", folder + "/node/kafkajs.mjs"}, nil, 2},
+		"platformatic":        {[]string{"node", folder + "/node/platformatic.mjs"}, nil, 4},
+		"franz-go":            {[]string{folder + "/smoke-go", "franz-go"}, nil, 5},
+		"sarama":              {[]string{folder + "/smoke-go", "sarama"}, nil, 5},
+		"kafka-go":            {[]string{folder + "/smoke-go", "kafka-go"}, nil, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -89,9 +90,7 @@ func (c smokeClient) smoke(t *testing.T, b *broker) {
 	b.restart()
 	expect("after the restart", spread(t, b, "smoke", "e", "f", "g", "h")...)
 	awaitCommitted(t, admin, "smoke", "smoke", len(want))
-	if c.seeks {
-		awaitMembers(t, admin, "smoke", 2)
-		spread(t, b, "smoke", "rewind")
-		expect("after the seek", append(read(t, b, "smoke", atStart, len(want)/4+1), "rewind")...)
-	}
+	awaitMembers(t, admin, "smoke", 2)
+	spread(t, b, "smoke", "rewind")
+	expect("after the seek", append(read(t, b, "smoke", atStart, len(want)/4+1), "rewind")...)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -89,4 +90,48 @@ func TestConnect(t *testing.T) {
 	if !slices.Contains(worker.printed(), "through-connect") {
 		t.Errorf("the connector printed %s", worker.printed())
 	}
+}
+
+// The calls are those of Kafbat UI, AKHQ and Kafdrop, and the two errors those that they expect.
+func TestWhatConsolesAsk(t *testing.T) {
+	installed(t)
+	b := startBroker(t)
+	admin := newClient(t, b)
+	createTopic(t, admin, "orders", 1)
+	consume(t, newMember(t, b, "first"), spread(t, b, "orders", "a")...)
+	awaitCommitted(t, admin, "billing", "orders", 1)
+	const want = "controller=1 operations=7 features={} quorum=UnsupportedVersionException " +
+		"acls=SecurityDisabledException topics=[orders] in-sync=1 sizes=[orders-0] end=1 " +
+		"groups=1 members=1 committed=1 deletion=true clone=1 from-kafka=1"
+	if got := run(t, java(t, "kafka", "Console", b.kafka)...); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+// kcat lists, produces with each codec, looks up a time, and goes on in its group after a crash.
+func TestKcat(t *testing.T) {
+	installed(t)
+	if _, err := exec.LookPath("kcat"); err != nil {
+		t.Skip("kcat is not installed")
+	}
+	b, file := startBroker(t, "topics.auto-create=true"), filepath.Join(t.TempDir(), "lines")
+	kcat := func(arguments, want string, more ...string) {
+		t.Helper()
+		got := run(t, append(strings.Fields("kcat -q -b "+b.kafka+" "+arguments), more...)...)
+		if !strings.HasSuffix(got, want) {
+			t.Fatalf("kcat %s: got %q, want %q", arguments, got, want)
+		}
+	}
+	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
+		must(t, os.WriteFile(file, []byte(codec+":"+strings.Repeat("x", 1000)+"\n"), 0o600))
+		kcat("-P -t orders -K : -H from=kcat -z "+codec+" -l", "", file)
+	}
+	kcat("-L", "partition 0, leader 1, replicas: 1, isrs: 1")
+	kcat("-Q -t orders:0:1", "orders [0] offset 0")
+	kcat("-C -t orders -o -1 -e -f %o,%S,%h", "4,1000,from=kcat")
+	const member = "-G billing -X auto.offset.reset=earliest -f %k, "
+	kcat(member+"-e orders", "none,gzip,snappy,lz4,zstd,")
+	b.restart()
+	kcat("-P -t orders -k later", "", file)
+	kcat(member+"-c 1 orders", "later,")
 }

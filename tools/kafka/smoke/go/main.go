@@ -93,18 +93,26 @@ func consumeSarama(address string) {
 	group, err := sarama.NewConsumerGroup([]string{address}, "smoke", config)
 	check(err)
 	for {
-		log.Print(group.Consume(ctx, []string{"smoke"}, printer{}))
+		log.Print(group.Consume(ctx, []string{"smoke"}, printer{address}))
 	}
 }
 
-type printer struct{}
+type printer struct{ address string }
 
 func (printer) Setup(sarama.ConsumerGroupSession) error   { return nil }
 func (printer) Cleanup(sarama.ConsumerGroupSession) error { return nil }
-func (printer) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.ConsumerGroupClaim) error {
+func (p printer) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.ConsumerGroupClaim) error {
 	for r := range c.Messages() {
 		fmt.Println(string(r.Value))
-		s.MarkMessage(r, "")
+		if s.MarkMessage(r, ""); string(r.Value) == "rewind" {
+			consumer, err := sarama.NewConsumer([]string{p.address}, nil)
+			check(err)
+			again, err := consumer.ConsumePartition("smoke", r.Partition, 0)
+			check(err)
+			for range r.Offset + 1 {
+				fmt.Println(string((<-again.Messages()).Value))
+			}
+		}
 	}
 	return nil
 }
@@ -125,8 +133,15 @@ func consumeKafkaGo(address string) {
 	for {
 		if r, err := reader.ReadMessage(ctx); err != nil {
 			log.Print(err)
-		} else {
-			fmt.Println(string(r.Value))
+		} else if fmt.Println(string(r.Value)); string(r.Value) == "rewind" {
+			again := kafkago.NewReader(kafkago.ReaderConfig{Brokers: []string{address},
+				Topic: "smoke", Partition: r.Partition})
+			check(again.SetOffset(0))
+			for range r.Offset + 1 {
+				r, err := again.ReadMessage(ctx)
+				check(err)
+				fmt.Println(string(r.Value))
+			}
 		}
 	}
 }

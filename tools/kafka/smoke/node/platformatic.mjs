@@ -20,5 +20,15 @@ if (verb === "produce") {
   const options = { topics: ["smoke"], mode: "committed", fallbackMode: "earliest" };
   for await (const message of await consumer.consume({ ...options, autocommit: true })) {
     console.log(`${message.value}`);
+    if (`${message.value}` === "rewind") await readAgain(message.partition);
+  }
+}
+
+async function readAgain(partition) {
+  const consumer = new Consumer({ ...common, groupId: "again", maxWaitTime: 500 });
+  const offsets = [{ topic: "smoke", partition, offset: 0n }];
+  const options = { topics: ["smoke"], mode: "manual", offsets };
+  for await (const message of await consumer.consume(options)) {
+    if (message.partition === partition) console.log(`${message.value}`);
   }
 }

@@ -1,0 +1,78 @@
+package kafka
+
+import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/netio"
+)
+
+// cut is where the records of a part stand in an answer.
+type cut struct{ at, part int }
+
+// finish sends the answer. What is still being read goes back to its shard when it comes.
+func (f *fetch) finish() {
+	s := f.session
+	w := writer{b: f.heads[:0], flexible: f.header.flexible}
+	w.begin(f.header)
+	w.i32(int32(f.delay))
+	if f.header.version >= 7 {
+		w.i16(int16(codeNone))
+		w.i32(0) // no session: the client names all partitions each time
+	}
+	w.length(len(f.topics))
+	parts := 0
+	for i := range f.topics {
+		t := &f.topics[i]
+		if f.header.version >= 13 {
+			w.b = append(w.b, t.id[:]...)
+		} else {
+			w.text(t.name)
+		}
+		w.length(t.parts)
+		for range t.parts {
+			f.writePart(&w, parts)
+			parts++
+		}
+		w.tags()
+	}
+	w.tags()
+	binary.BigEndian.PutUint32(w.b, uint32(len(w.b)-4+f.found))
+	f.heads = w.b
+	from := 0
+	for _, c := range f.cuts {
+		p := &f.parts[c.part]
+		s.conn.SendRecords(append(s.conn.Head(), w.b[from:c.at]...),
+			netio.Records{Shard: p.shard, Batches: p.batches})
+		p.batches, from = nil, c.at
+	}
+	if from < len(w.b) {
+		s.conn.SendRecords(append(s.conn.Head(), w.b[from:]...), netio.Records{})
+	}
+	if cap(f.parts) > fetchPartsKeep {
+		f.parts, f.topics, f.heads, f.cuts = nil, nil, nil, nil
+	}
+	s.call = nil
+	s.answered()
+}
+
+func (f *fetch) writePart(w *writer, part int) {
+	p, version := &f.parts[part], f.header.version
+	w.i32(p.number)
+	w.i16(int16(p.code))
+	w.i64(int64(p.highWatermark))
+	w.i64(int64(p.highWatermark)) // the last stable offset: there are no transactions
+	if version >= 5 {
+		w.i64(int64(p.logStartOffset))
+	}
+	w.length(0) // aborted transactions
+	if version >= 11 {
+		w.i32(-1) // no better replica
+	}
+	if p.batches == nil {
+		w.length(0)
+	} else {
+		w.length(p.batches.Bytes)
+		f.cuts = append(f.cuts, cut{len(w.b), part})
+	}
+	w.tags()
+}

@@ -1,0 +1,98 @@
+package kafka
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// parse reads the request. What stands behind the partitions is about sessions of fetches, which
+// are not offered, and racks.
+func (f *fetch) parse(x *exchange) bool {
+	s := f.session
+	settings := &s.reactor.settings
+	r := reader{b: x.body}
+	version, flexible := x.version, x.flexible
+	if version < 15 {
+		r.i32() // replica
+	}
+	wait, bytesMin, bytesMax := int64(r.i32())*1e6, r.i32(), r.i32()
+	r.i8() // isolation: without transactions there is one
+	if version >= 7 {
+		r.i64() // session and its epoch
+	}
+	least := max(f.largest, readBytesMin)
+	*f = fetch{session: s, header: x.header, number: x.number, topics: f.topics[:0],
+		parts: f.parts[:0], heads: f.heads[:0], cuts: f.cuts[:0],
+		wait:     min(max(wait, 0), settings.FetchWaitMax),
+		bytesMax: s.answerBytes(bytesMax)}
+	f.bytesMin = min(max(int(bytesMin), 0), f.bytesMax)
+	if f.bytesMin == 0 {
+		f.wait = 0
+	}
+	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
+		f.parseTopic(&r, version, flexible)
+	}
+	// Partitions that are known to have nothing leave their share to the others.
+	unread := 0
+	for i := range f.parts {
+		if p := &f.parts[i]; p.state == partUnread && (len(f.parts) == 1 || !s.watches.covers(p)) {
+			unread++
+		}
+	}
+	f.share = min(max(f.bytesMax/max(unread, 1), least), core.AnswerChunkBytesMax)
+	f.deadline = s.reactor.Awake() + f.wait
+	return !r.short && !r.bad
+}
+
+// answerBytes is how many bytes of records an answer may have.
+func (s *session) answerBytes(asked int32) int {
+	most := min(max(int(asked), 1), s.reactor.settings.FetchBytesMax)
+	if rate := s.conn.FetchQuota(); rate != 0 {
+		return int(min(uint64(most), rate))
+	}
+	return most
+}
+
+func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
+	s := f.session
+	var t fetchTopic
+	var topic judged
+	if version >= 13 {
+		copy(t.id[:], r.take(len(t.id)))
+		topic = s.topicByID(t.id, proto.RightConsume)
+	} else {
+		t.name, topic.Topic = s.reactor.topic(r.text(flexible, fieldsBytesMax))
+		topic = s.judge(t.name, topic.Topic, proto.RightConsume)
+	}
+	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
+		p := fetchPart{number: r.i32(), epoch: -1, highWatermark: -1, logStartOffset: -1}
+		if version >= 9 {
+			p.epoch = r.i32()
+		}
+		p.offset = core.Offset(r.i64())
+		if version >= 12 {
+			r.i32() // epoch of the last record
+		}
+		if version >= 5 {
+			r.i64() // log start offset of a replica
+		}
+		p.bytesMax = max(int(r.i32()), 1)
+		r.tags(flexible)
+		var e *proto.Error
+		if p.partition, e = s.partition(topic, p.number); e == nil && p.offset < 0 {
+			e = errNegativeOffset
+		}
+		if e != nil {
+			f.fail(&p, e)
+		}
+		f.parts = append(f.parts, p)
+		t.parts++
+	}
+	r.tags(flexible)
+	if t.parts > 0 {
+		f.topics = append(f.topics, t)
+	}
+}
+
+var errNegativeOffset = &proto.Error{Code: proto.CodeOffsetOutOfRange,
+	Text: "an offset is not negative"}

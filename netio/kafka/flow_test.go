@@ -1,0 +1,88 @@
+package kafka
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestProducersThatAreAheadAreNotRead(t *testing.T) {
+	for _, acks := range []int16{acksAll, acksNone} {
+		b := newBench(t)
+		batch := request(1, produce(9, acks, testBatch(t, string(make([]byte, 600<<10))), 0))
+		// The second batch fills the connection's window, the fourth the reactor's.
+		for i, want := range []bool{false, true, false, true} {
+			if i >= 2 {
+				b.open()
+			}
+			if b.receive(batch); b.socket.conn.Paused() != want {
+				t.Errorf("after batch %d: paused is not %v", i+1, want)
+			}
+		}
+		if b.run(); b.socket.conn.Paused() || b.reactor.unacked != 0 {
+			t.Errorf("after the answers: paused, or %d bytes", b.reactor.unacked)
+		}
+	}
+}
+
+// largeRequests have about 200 KB, all of which the broker has to keep.
+func largeRequests() (metadata, unknownTopics []byte) {
+	m, p := &kmsg.MetadataRequest{Version: 9}, &kmsg.ProduceRequest{Version: 9, Acks: acksAll}
+	name := strings.Repeat("x", 2000)
+	for range 100 {
+		m.Topics = append(m.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		p.Topics = append(p.Topics, kmsg.ProduceRequestTopic{Topic: name})
+	}
+	return request(1, m), request(1, p)
+}
+
+// Many connections begin a request before any has sent much, and none ends it.
+func TestUnfinishedRequestsAreBounded(t *testing.T) {
+	metadata, unknownTopics := largeRequests()
+	for _, large := range [][]byte{metadata, unknownTopics} {
+		b := newBench(t)
+		var sockets []*testSocket
+		for range 250 {
+			b.open()
+			b.receive(large[:100])
+			sockets = append(sockets, b.socket)
+		}
+		kept := 0
+		for _, b.socket = range sockets {
+			if b.receive(large[100 : len(large)-1]); b.socket.conn.Open() {
+				kept += len(large) - 1
+			}
+		}
+		if kept > heldBytesMax || kept < heldBytesMax/2 {
+			t.Errorf("%d bytes are kept", kept)
+		}
+		for _, s := range sockets {
+			s.Close()
+		}
+		if b.reactor.held != 0 {
+			t.Errorf("%d bytes are counted without a connection", b.reactor.held)
+		}
+	}
+}
+
+func TestSmallRequestsPassAFullReactor(t *testing.T) {
+	b := newBench(t)
+	b.reactor.held = heldBytesMax
+	ask(b, fetchFrom(12, 0, 0, 0), kmsg.NewPtrFetchResponse())
+}
+
+// One client cannot fill the reactor with requests behind one that waits.
+func TestLargeRequestsThatWaitPauseReading(t *testing.T) {
+	b := newBench(t)
+	metadata, _ := largeRequests()
+	b.receive(request(1, fetchFrom(12, 500, 0)))
+	b.receive(metadata)
+	b.receive(metadata)
+	b.run()
+	paused := b.socket.conn.Paused()
+	if b.expire(); !paused || b.socket.conn.Paused() || b.reactor.held != 0 {
+		t.Errorf("paused: %v, then %v with %d bytes", paused, b.socket.conn.Paused(),
+			b.reactor.held)
+	}
+}

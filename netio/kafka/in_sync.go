@@ -1,0 +1,33 @@
+package kafka
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// laggingAgeMax is for how long a reactor answers with the lagging replicas that it knows.
+const laggingAgeMax = int64(time.Second)
+
+// withLagging serves a request whose answer lists the replicas that are in sync.
+func withLagging[M kmsg.Request](serve func(*session, M)) func(*session, M) {
+	return func(s *session, m M) {
+		r := s.reactor
+		if len(r.View().Brokers()) <= 1 || r.Awake() < r.laggingUntil {
+			serve(s, m)
+			return
+		}
+		r.laggingUntil = r.Awake() + laggingAgeMax // other sessions do not wait for it
+		q := mail.Request{Kind: mail.RequestLagging, Partition: core.MetadataPartition}
+		p := &plan{session: s, steps: []step{{q, func(a *mail.Answer, e *proto.Error) {
+			if e == nil {
+				r.lagging = a.Body.(mail.Lagging)
+			}
+		}}}}
+		p.next(func() { serve(s, m) })
+	}
+}

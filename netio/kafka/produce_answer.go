@@ -1,0 +1,59 @@
+package kafka
+
+import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/netio"
+)
+
+// answerProduce sends the answer to a PRODUCE, of which every batch has one.
+func (s *session) answerProduce(x *exchange) {
+	b := s.conn.Head()
+	start := len(b)
+	w := writer{b: b, flexible: x.flexible}
+	w.begin(x.header)
+	w.length(len(x.topics))
+	parts := x.parts
+	for i := range x.topics {
+		t := &x.topics[i]
+		w.text(t.name)
+		w.length(t.parts)
+		for j := range parts[:t.parts] {
+			w.producePart(&parts[j], x.version)
+		}
+		parts = parts[t.parts:]
+		w.tags()
+	}
+	if x.version >= 1 {
+		w.i32(int32(x.delay))
+	}
+	w.tags()
+	binary.BigEndian.PutUint32(w.b[start:], uint32(len(w.b)-start-4))
+	s.conn.SendRecords(w.b, netio.Records{})
+}
+
+func (w *writer) producePart(p *producePart, version int16) {
+	w.i32(p.number)
+	w.i16(int16(p.code))
+	w.i64(p.baseOffset)
+	if version >= 2 {
+		w.i64(p.appendTime)
+	}
+	if version >= 5 {
+		w.i64(p.logStartOffset)
+	}
+	if version >= 8 {
+		w.length(len(p.keyless))
+		for _, index := range p.keyless {
+			w.i32(index)
+			w.text("a record of a compacted topic needs a key")
+			w.tags()
+		}
+		if p.text == "" {
+			w.null()
+		} else {
+			w.text(p.text)
+		}
+	}
+	w.tags()
+}

@@ -1,0 +1,124 @@
+package kafka
+
+import (
+	"cmp"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// describeShareOffsets tells where the oldest record is that a group has not settled.
+func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest) {
+	p := &plan{session: s}
+	asked := distinct(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string {
+		return g.GroupID
+	})
+	found := make([]kmsg.OffsetFetchResponseGroup, len(asked))
+	for i, g := range asked {
+		var topics []kmsg.OffsetFetchRequestGroupTopic
+		for _, t := range g.Topics {
+			topics = append(topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic,
+				Partitions: t.Partitions})
+		}
+		if found[i].Group = g.GroupID; g.Topics == nil {
+			p.fetchAllOffsets(&found[i])
+		} else {
+			p.fetchOffsets(topics, &found[i])
+		}
+	}
+	p.then(func() kmsg.Response {
+		response := &kmsg.DescribeShareGroupOffsetsResponse{}
+		for _, g := range found {
+			group := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.Group,
+				ErrorCode: g.ErrorCode}
+			for _, t := range g.Topics {
+				topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: t.Topic,
+					TopicID: t.TopicID}
+				for _, o := range t.Partitions {
+					topic.Partitions = append(topic.Partitions,
+						kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: o.Partition,
+							StartOffset: o.Offset, LeaderEpoch: -1, ErrorCode: o.ErrorCode})
+				}
+				group.Topics = append(group.Topics, topic)
+			}
+			response.Groups = append(response.Groups, group)
+		}
+		return response
+	})
+}
+
+// alterShareOffsets has a group without members begin anew at some offsets.
+func (s *session) alterShareOffsets(m *kmsg.AlterShareGroupOffsetsRequest) {
+	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsSeekQueue}}
+	response := &kmsg.AlterShareGroupOffsetsResponse{}
+	for _, t := range m.Topics {
+		topic := s.topic(t.Topic, proto.RightSee)
+		result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic,
+			Partitions: make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition,
+				len(t.Partitions))}
+		for i, asked := range t.Partitions {
+			r := &result.Partitions[i]
+			switch r.Partition = asked.Partition; {
+			case !hasOffsets(topic, asked.Partition):
+				r.ErrorCode, r.ErrorMessage = errorOf(cmp.Or(topic.err, errUnknownPartition))
+			case asked.StartOffset < 0:
+				r.ErrorCode, r.ErrorMessage = errorOf(errNegativeOffset)
+			default:
+				result.TopicID = topic.ID
+				w.add(mail.GroupOffset{Topic: topic.Topic, Offset: asked.StartOffset, LastEpoch: -1,
+					Number: core.PartitionNumber(asked.Partition)}, &r.ErrorCode)
+			}
+		}
+		response.Topics = append(response.Topics, result)
+	}
+	s.writeShareOffsets(m.GroupID, w, func(e *proto.Error) {
+		response.ErrorCode, response.ErrorMessage, response.Topics = groupCodeOf(e), &e.Text, nil
+	}).answer(response)
+}
+
+// deleteShareOffsets has a group without members forget topics.
+func (s *session) deleteShareOffsets(m *kmsg.DeleteShareGroupOffsetsRequest) {
+	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsDeleteQueue}}
+	topics := distinct(m.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string {
+		return t.Topic
+	})
+	response := &kmsg.DeleteShareGroupOffsetsResponse{
+		Topics: make([]kmsg.DeleteShareGroupOffsetsResponseTopic, len(topics))}
+	for i, t := range topics {
+		r, topic := &response.Topics[i], s.topic(t.Topic, proto.RightSee)
+		if r.Topic = t.Topic; !hasOffsets(topic, 0) {
+			r.ErrorCode, r.ErrorMessage = errorOf(cmp.Or(topic.err, errUnknownTopic))
+			continue
+		}
+		r.TopicID = topic.ID
+		for number := range topic.Partitions {
+			w.add(mail.GroupOffset{Topic: topic.Topic, Number: core.PartitionNumber(number),
+				Offset: -1, LastEpoch: -1}, &r.ErrorCode)
+		}
+	}
+	s.writeShareOffsets(m.GroupID, w, func(e *proto.Error) {
+		response.ErrorCode, response.ErrorMessage, response.Topics = groupCodeOf(e), &e.Text, nil
+	}).answer(response)
+}
+
+// writeShareOffsets is the plan of both. Of partitions with one place for their result, the first
+// error counts.
+func (s *session) writeShareOffsets(group string, w *offsetWrites,
+	refused func(*proto.Error)) *plan {
+	p := &plan{session: s}
+	p.group(&mail.KafkaCommand{Group: group, Request: &w.GroupOffsets},
+		func(_ *mail.Answer, e *proto.Error) {
+			if e != nil {
+				refused(e)
+				return
+			}
+			for _, r := range w.results {
+				*r.code = cmp.Or(*r.code, offsetCodeOf(&w.Offsets[r.place]))
+			}
+			s.logChange("offsets of a group were altered", "group", group)
+		})
+	return p
+}

@@ -1,0 +1,81 @@
+package shard
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// Only its leader knows whether a follower is in sync, and Kafka's tools ask any node. That one
+// asks all leaders then, so that a cluster that nobody watches sends nothing.
+
+const (
+	// laggingWait is how long a client waits for the last leader, which may just have died.
+	laggingWait = 100 * time.Millisecond
+
+	laggingEntryBytes = 8 + 4
+)
+
+// laggingCall gathers the answers for one mail.RequestLagging.
+type laggingCall struct {
+	machine   *Machine
+	request   mail.Request
+	timer     port.Timer
+	questions []port.Question
+	open      int
+	found     mail.Lagging
+}
+
+func (m *Machine) askLagging(r *mail.Request) {
+	shards := m.Addresses()
+	c := &laggingCall{machine: m, request: *r, found: make(mail.Lagging),
+		questions: make([]port.Question, len(shards))}
+	m.Wheel.Arm(&c.timer, c, m.Now+int64(laggingWait))
+	for i, to := range shards {
+		if m.replicas == nil || !m.Ports.Members.Silent(to.Node) {
+			c.open++
+			m.Ask(&c.questions[i], c, &mail.Message{Kind: mail.MessageListLagging, To: to})
+		}
+	}
+}
+
+// Answered takes the word of one shard.
+func (c *laggingCall) Answered(answer *mail.Message) {
+	for b := answer.Body; len(b) >= laggingEntryBytes; b = b[laggingEntryBytes:] {
+		id := core.PartitionID(binary.BigEndian.Uint64(b))
+		c.found[id] = append(c.found[id], core.NodeID(binary.BigEndian.Uint32(b[8:])))
+	}
+	if c.open--; c.open == 0 {
+		c.machine.Wheel.Disarm(&c.timer)
+		c.Expire()
+	}
+}
+
+// Expire answers with what is known by now.
+func (c *laggingCall) Expire() {
+	for i := range c.questions {
+		c.questions[i].Withdraw()
+	}
+	c.machine.Reply(&c.request, c.found)
+}
+
+// listLagging answers mail.MessageListLagging.
+func (m *Machine) listLagging(question *mail.Message) {
+	var body []byte
+	for i := 0; m.replicas != nil && i < len(m.replicas.bySlot); i++ {
+		r := m.replicas.bySlot[i]
+		if r == nil || r.serving == nil {
+			continue
+		}
+		for _, node := range r.appointment.Voters[:r.appointment.Voters.Count()] {
+			if !r.log.InSync(node) {
+				body = binary.BigEndian.AppendUint64(body, uint64(r.applied.ID))
+				body = binary.BigEndian.AppendUint32(body, uint32(node))
+			}
+		}
+	}
+	m.AnswerQuestion(question.From, question.Question, mail.Message{Body: body})
+}
