@@ -127,11 +127,13 @@ func (l *Loop) turn() (worked bool, err error) {
 	}
 	m.Tick()
 	l.answerHandOver()
+	asked := false
 	for _, link := range l.links {
 		if link.OutOfSlabs.Load() && link.OutOfSlabs.Swap(false) {
 			m.Relieve()
 		}
-		worked = l.receive(link) || worked
+		requests, polls := l.receive(link)
+		asked, worked = asked || requests > 0, worked || requests > polls
 	}
 	for _, in := range l.messages {
 		if in == nil {
@@ -150,6 +152,8 @@ func (l *Loop) turn() (worked bool, err error) {
 	worked = l.workers.reap(m.JobDone) > 0 || worked
 	// Nor do pings. What else other nodes send ends in operations of the disk.
 	worked = l.receiveNodes() || worked
+	// Nor do the heartbeats and fetches of consumers that have nothing to read.
+	worked = asked || worked
 	m.Flush()
 	if err := m.Err(); err != nil {
 		return worked, fmt.Errorf("shard %d: %w", l.id, err)
@@ -182,15 +186,19 @@ func (l *Loop) reap() (found bool) {
 
 // receive takes requests of one reactor, where they lie: each is a few cache lines
 // that another core has written, and to copy them first would be most of the work.
-func (l *Loop) receive(link *mail.Link) bool {
-	count, bytes := 0, 0
+// polls counts those whose work, if any, shows as an operation of the disk or as returned batches.
+func (l *Loop) receive(link *mail.Link) (count, polls int) {
+	bytes := 0
 	for count < requestsPerTurn && bytes < bytesPerTurn {
 		r := link.Requests.Peek()
 		if r == nil {
 			break
 		}
-		if r.Kind == mail.RequestProduce {
+		switch r.Kind {
+		case mail.RequestProduce:
 			bytes += int(r.Bytes)
+		case mail.RequestFetch, mail.RequestGroup:
+			polls++
 		}
 		l.machine.Receive(r)
 		link.Requests.Drop()
@@ -199,7 +207,7 @@ func (l *Loop) receive(link *mail.Link) bool {
 		}
 	}
 	link.Requests.Free()
-	return count > 0
+	return count, polls
 }
 
 // receiveNodes takes what other nodes have sent.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
@@ -50,6 +51,13 @@ func TestShardWithoutWorkSleepsLong(t *testing.T) {
 	}
 	if n := sleeps(100 * time.Second); n > 120 {
 		t.Errorf("%d sleeps in 100 s without work", n)
+	}
+	node.loops[0].links[0].Reactor = node.loops[0].links[0].Shard // nobody reads the answers
+	for _, kind := range []mail.RequestKind{mail.RequestFetch, mail.RequestGroup} {
+		node.loops[0].links[0].Requests.Push(mail.Request{Kind: kind, Partition: 99})
+	}
+	if n := sleeps(2 * time.Second); n > 30 {
+		t.Errorf("%d sleeps in the 2 s behind an idle consumer's requests", n)
 	}
 	node.loops[0].workedAt = clock.now
 	if n := sleeps(2 * time.Second); n < 900 {
