@@ -58,12 +58,16 @@ func (s *session) Tick() {
 		return
 	}
 	settings, silence := &s.reactor.settings, s.conn.Silence()
+	_, slow := s.conn.Slow()
 	switch {
 	case s.reactor.Phase() == netio.Closing:
 		s.end("", nil)
 		return
 	case !s.greeted && s.reactor.Awake()-s.opened >= settings.HandshakeTimeout:
 		s.end("nothing was understood of a new connection in time", nil)
+		return
+	case slow:
+		s.end("it does not read its answers (network.slow-reader-timeout)", nil)
 		return
 	case s.conn.Paused():
 	case s.in.midRequest() && silence >= settings.HandshakeTimeout:

@@ -276,7 +276,7 @@ func TestClientsThatDoNotRead(t *testing.T) {
 		b.receive(request(1, produce(9, -1, testBatch(t, "value"), 0)))
 		b.run()
 	}
-	if b.socket.conn.Open() {
+	if b.socket.conn.Open() || !b.session.ended {
 		t.Error("answers pile up for a producer that does not read them")
 	}
 }

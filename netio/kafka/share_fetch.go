@@ -86,7 +86,7 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 // fetches says whether the request wants records, beside acknowledging some.
 func (f *shareFetch) fetches() bool {
 	return f.request.ShareSessionEpoch != shareCloses && !f.request.IsRenewAck &&
-		f.request.MaxRecords > 0
+		f.request.MaxRecords > 0 && f.request.MaxBytes > 0
 }
 
 // admitted adds partitions for who is a member. Anybody else waits in vain, until a heartbeat has
