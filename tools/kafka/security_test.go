@@ -149,7 +149,7 @@ func TestSmokeWithLogin(t *testing.T) {
 			s.pulsectl("", "grant", "consume", "smoke", "--as", "smoke", "--to", "app")
 			client := smokeClient{[]string{"python3", "smoke/python/smoke.py", name},
 				[]string{"ssl.ca.location=" + s.ca, "sasl.username=app",
-					"sasl.password=" + s.secret}, 5}
+					"sasl.password=" + s.secret}, 5, false}
 			if name == "java" {
 				client.command = java(t, "kafka", "Smoke")
 				client.settings = []string{"ssl.truststore.type=PEM",

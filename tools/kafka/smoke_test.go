@@ -15,7 +15,8 @@ import (
 type smokeClient struct {
 	command  []string
 	settings []string
-	codecs   int // how many it has
+	codecs   int  // how many it has
+	repeats  bool // it hands out what it has fetched for a generation that is over
 }
 
 func TestSmoke(t *testing.T) {
@@ -24,20 +25,20 @@ func TestSmoke(t *testing.T) {
 		return []string{"python3", "smoke/python/smoke.py", client}
 	}
 	for name, client := range map[string]smokeClient{
-		"java-2.8":            {java(t, "clients-2.8", "Smoke"), nil, 5},
-		"java-3.9":            {java(t, "clients-3.9", "Smoke"), nil, 5},
-		"java-4.4":            {java(t, "kafka", "Smoke"), nil, 5},
-		"java-4.4-consumer":   {java(t, "kafka", "Smoke"), consumer, 5},
-		"spring":              {java(t, "spring", "Spring"), nil, 5},
-		"librdkafka":          {python("librdkafka"), nil, 5},
-		"librdkafka-consumer": {python("librdkafka"), consumer, 5},
-		"kafka-python":        {python("kafka-python"), nil, 5},
-		"aiokafka":            {python("aiokafka"), nil, 5},
-		"kafkajs":             {[]string{"node", folder + "/node/kafkajs.mjs"}, nil, 2},
-		"platformatic":        {[]string{"node", folder + "/node/platformatic.mjs"}, nil, 4},
-		"franz-go":            {[]string{folder + "/smoke-go", "franz-go"}, nil, 5},
-		"sarama":              {[]string{folder + "/smoke-go", "sarama"}, nil, 5},
-		"kafka-go":            {[]string{folder + "/smoke-go", "kafka-go"}, nil, 5},
+		"java-2.8":            {java(t, "clients-2.8", "Smoke"), nil, 5, false},
+		"java-3.9":            {java(t, "clients-3.9", "Smoke"), nil, 5, false},
+		"java-4.4":            {java(t, "kafka", "Smoke"), nil, 5, false},
+		"java-4.4-consumer":   {java(t, "kafka", "Smoke"), consumer, 5, false},
+		"spring":              {java(t, "spring", "Spring"), nil, 5, false},
+		"librdkafka":          {python("librdkafka"), nil, 5, false},
+		"librdkafka-consumer": {python("librdkafka"), consumer, 5, false},
+		"kafka-python":        {python("kafka-python"), nil, 5, false},
+		"aiokafka":            {python("aiokafka"), nil, 5, false},
+		"kafkajs":             {[]string{"node", folder + "/node/kafkajs.mjs"}, nil, 2, false},
+		"platformatic":        {[]string{"node", folder + "/node/platformatic.mjs"}, nil, 4, true},
+		"franz-go":            {[]string{folder + "/smoke-go", "franz-go"}, nil, 5, false},
+		"sarama":              {[]string{folder + "/smoke-go", "sarama"}, nil, 5, false},
+		"kafka-go":            {[]string{folder + "/smoke-go", "kafka-go"}, nil, 5, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -47,7 +48,7 @@ func TestSmoke(t *testing.T) {
 }
 
 // smoke produces, consumes in a group, rebalances, has the broker killed, and seeks. Every value
-// has to come exactly as often as expected.
+// has to come exactly as often as expected, unless the library repeats some.
 func (c smokeClient) smoke(t *testing.T, b *broker) {
 	admin := newClient(t, b)
 	createTopic(t, admin, "smoke", 4)
@@ -71,10 +72,16 @@ func (c smokeClient) smoke(t *testing.T, b *broker) {
 			for _, m := range members {
 				got = append(got, m.printed()...)
 			}
-			return len(got) >= len(want)
+			missing := slices.Clone(want)
+			for _, value := range got {
+				if i := slices.Index(missing, value); i >= 0 {
+					missing = slices.Delete(missing, i, i+1)
+				}
+			}
+			return len(missing) == 0
 		})
 		slices.Sort(got)
-		if slices.Sort(want); !slices.Equal(got, want) {
+		if len(got) != len(want) && !c.repeats {
 			t.Fatalf("%s: got %d values, want %d:\n%s", what, len(got), len(want), got)
 		}
 	}
@@ -83,9 +90,7 @@ func (c smokeClient) smoke(t *testing.T, b *broker) {
 	members = append(members, launch(t, command("consume")...))
 	awaitMembers(t, admin, "smoke", 2)
 	expect("after the rebalance", spread(t, b, "smoke", "a", "b", "c", "d")...)
-	if got := members[1].printed(); len(got) != 2 {
-		t.Fatalf("the second member has read %s", got)
-	}
+	eventually(t, "the second member's part", func() bool { return len(members[1].printed()) == 2 })
 	awaitCommitted(t, admin, "smoke", "smoke", len(want))
 	b.restart()
 	expect("after the restart", spread(t, b, "smoke", "e", "f", "g", "h")...)
