@@ -73,7 +73,7 @@ func (o *kafkaOptions) measure(ctx context.Context, table *kafkaTable) (err erro
 		if failed != nil {
 			return failed
 		}
-		defer func() { err = errors.Join(err, s.stop()) }()
+		defer func() { err = errors.Join(err, s.kill()) }()
 		loads = append(loads, &kafkaLoad{kafkaOptions: o, side: side, server: s,
 			table: &kafkaTable{log: io.Discard}})
 	}
@@ -116,7 +116,7 @@ type kafkaRow struct {
 }
 
 func (t *kafkaTable) add(name string, side int, value float64) {
-	fmt.Fprintf(t.log, "%s: %s: %.4g\n", kafkaSides[side], name, value)
+	fmt.Fprintf(t.log, "%s: %s: %.1f\n", kafkaSides[side], name, value)
 	i := slices.IndexFunc(t.rows, func(r kafkaRow) bool { return r.name == name })
 	if i < 0 {
 		i, t.rows = len(t.rows), append(t.rows, kafkaRow{name: name})
@@ -134,7 +134,7 @@ func (t *kafkaTable) String() string {
 		for side, values := range row.values {
 			if slices.Sort(values); len(values) > 0 {
 				middle := (values[(len(values)-1)/2] + values[len(values)/2]) / 2
-				fmt.Fprintf(&b, " %.4g (%.4g to %.4g)", middle, values[0], values[len(values)-1])
+				fmt.Fprintf(&b, " %.1f (%.1f to %.1f)", middle, values[0], values[len(values)-1])
 				if side == sideOurs {
 					ours = middle
 				} else {
