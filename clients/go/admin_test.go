@@ -65,6 +65,10 @@ func TestTopicLife(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	d, err = a.DescribeTopic(ctx, "t")
+	if err == nil && errors.Is(d.Partitions[1].Err, ErrDisconnected) {
+		// asked before it saw the end
+		d, err = a.DescribeTopic(ctx, "t")
+	}
 	if err != nil || d.Partitions[0].Err != nil ||
 		!errors.Is(d.Partitions[1].Err, ErrUnreachable) || d.Partitions[2].Err != nil {
 		t.Errorf("%+v, %v", d, err)
