@@ -131,3 +131,21 @@ func BenchmarkFetchTurn(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.N)*16/b.Elapsed().Seconds(), "fetches/s")
 }
+
+func TestDelayedBatchesAllocateNothing(t *testing.T) {
+	n := shardtest.NewQuiet(t, "producer.overload", "delay")
+	m := n.Machines[0]
+	m.Options.PartitionBytes = 2 // one batch at a time
+	round := func() {
+		n.Produce()
+		n.Produce()
+		n.Turns(6)
+	}
+	for range 3000 {
+		round()
+	}
+	if allocations := testing.AllocsPerRun(500, round); allocations >= 1 ||
+		m.Counts().Delayed < 3500 {
+		t.Errorf("%v allocations for each of %d delayed batches", allocations, m.Counts().Delayed)
+	}
+}

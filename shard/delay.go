@@ -46,6 +46,8 @@ type delays struct {
 	queue     core.Queue[delayedBatch]
 }
 
+var delaysPool = port.NewPool[delays]()
+
 // place appends a batch, or has it wait where its topic wants that. After an error the
 // slab is still the caller's.
 func (p *delayer) place(r *mail.Request) *proto.Error {
@@ -76,7 +78,8 @@ func (p *delayer) delay(r *mail.Request, due int64) *proto.Error {
 		return errOverloadedDelay
 	}
 	if p.delays == nil {
-		p.delays = &delays{partition: p}
+		p.delays = delaysPool.Take(p.Shard)
+		p.delays.partition = p
 		p.delaying.Push(p)
 	}
 	d := p.delays
@@ -140,7 +143,9 @@ func (d *delays) run() bool {
 		}
 	}
 	m.Wheel.Disarm(&d.timer)
-	p.delays = nil
+	p.delays, d.partition = nil, nil
+	d.queue.Rest()
+	delaysPool.Put(m, d)
 	return true
 }
 

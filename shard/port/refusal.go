@@ -38,7 +38,7 @@ func Overloaded(text string) *proto.Error {
 
 // StorageError turns what the store says into an answer.
 func StorageError(err error) *proto.Error {
-	var corrupt *segment.CorruptError
+	corrupt, damaged := errors.AsType[*segment.CorruptError](err)
 	switch {
 	case errors.Is(err, core.ErrDiskFull):
 		return errStorageFull
@@ -52,7 +52,7 @@ func StorageError(err error) *proto.Error {
 		return proto.CodeNotLeader.Errorf("this node leads the partition no longer: refresh the metadata")
 	case errors.Is(err, segment.ErrLogDropped):
 		return proto.CodeUnknownTopic.Errorf("the topic was deleted")
-	case errors.As(err, &corrupt):
+	case damaged:
 		e := proto.CodeCorruptRecord.Errorf("%v", corrupt)
 		e.Damage = &proto.DamagedRange{BaseOffset: int64(corrupt.Start),
 			NextOffset: int64(corrupt.Next)}
