@@ -292,6 +292,12 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 		faults = append(faults, core.Fault{Key: "cleanup.policy", Value: after.Cleanup.String(),
 			Problem: "release 0.1 cannot read this: run pulsectl upgrade finalize first"})
 	}
+	for key, value := range given {
+		if level := core.TopicKeyLevel(key); level > m.FeatureLevel() {
+			faults = append(faults, core.Fault{Key: key, Value: value, Problem: fmt.Sprintf(
+				"this needs feature %v: run pulsectl upgrade finalize first", level)})
+		}
+	}
 	if len(faults) == 0 {
 		return nil
 	}

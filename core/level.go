@@ -14,8 +14,11 @@ const (
 	// LevelFirst is what release 0.1 reads and writes.
 	LevelFirst Level = iota + 1
 
-	// LevelCluster is all that release 0.2 brings. A broker at this level may still be alone.
+	// LevelCluster brings clusters and logins. A broker at this level may still be alone.
 	LevelCluster
+
+	// LevelQueues brings the attributes of messages, and all that acts on them.
+	LevelQueues
 
 	levelNext
 )
@@ -27,6 +30,7 @@ const LevelNewest = levelNext - 1
 var levels = [...]struct{ brings, since string }{
 	LevelFirst:   {"one broker, groups and queue groups", "0.1"},
 	LevelCluster: {"clusters, logins, Kafka groups", "0.2"},
+	LevelQueues:  {"schedules, expiry, ids, order by key", "0.2"},
 }
 
 // A level without a description is none.

@@ -225,6 +225,11 @@ func (in *Ingest) headerAllowed(batch []byte) *proto.Error {
 	if err := proto.ValidateHeader(batch[:proto.BatchHeaderBytes], len(batch)); err != nil {
 		return proto.AsError(err)
 	}
+	if proto.Batch(batch).HasAttributes() && in.conn.reactor.View().Level() < core.LevelQueues {
+		return proto.CodeUnsupportedVersion.Errorf(
+			"attributes of messages need feature %v: run pulsectl upgrade finalize first",
+			core.LevelQueues)
+	}
 	count, limit := int(proto.Batch(batch).Count()), in.conn.reactor.settings.BatchRecordsMax
 	if count <= limit {
 		return nil

@@ -170,7 +170,13 @@ func (b Batch) MaxTimestamp() int64 {
 }
 
 // ProducerID is the idempotent producer that made the batch, or ProducerIDNone.
-func (b Batch) ProducerID() int64 { return int64(binary.BigEndian.Uint64(b[batchProducerIDAt:])) }
+func (b Batch) ProducerID() int64 {
+	id := int64(binary.BigEndian.Uint64(b[batchProducerIDAt:]))
+	if id>>56 == storedMark {
+		return id - storedMark<<56 - 1
+	}
+	return id
+}
 
 // ProducerEpoch is the epoch of that producer, or ProducerEpochNone.
 func (b Batch) ProducerEpoch() int16 {
@@ -221,9 +227,7 @@ func (b Batch) SetAppendTime(ms int64) {
 // reading the records. The checksum must have been right before.
 func (b Batch) SetProducer(id int64, epoch int16, baseSequence int32) {
 	records := b.RecordsCRC()
-	binary.BigEndian.PutUint64(b[batchProducerIDAt:], uint64(id))
-	binary.BigEndian.PutUint16(b[batchProducerEpochAt:], uint16(epoch))
-	binary.BigEndian.PutUint32(b[batchBaseSequenceAt:], uint32(baseSequence))
+	b.putProducer(id, epoch, baseSequence, b.marked())
 	b.setCRC(records)
 }
 

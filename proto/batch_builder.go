@@ -10,6 +10,7 @@ import (
 // is used again allocates nothing once its buffers have grown.
 type BatchBuilder struct {
 	codec         Codec
+	flags         uint16 // the attributes of the batch beside its codec
 	plain         []byte // header and records, uncompressed
 	packed        []byte // header and records, compressed
 	count         int32
@@ -20,7 +21,7 @@ type BatchBuilder struct {
 // Reset empties the builder for records to be compressed by codec. Batches built before are written
 // over.
 func (b *BatchBuilder) Reset(codec Codec) {
-	b.codec = codec
+	b.codec, b.flags = codec, 0
 	b.plain = b.plain[:0]
 	b.count = 0
 }
@@ -110,7 +111,7 @@ func (b *BatchBuilder) Build() (Batch, error) {
 	be.PutUint32(out[batchLengthAt:], uint32(len(out)-batchLengthUncounted))
 	be.PutUint32(out[batchLeaderEpochAt:], math.MaxUint32) // -1
 	out[batchMagicAt] = batchMagic
-	be.PutUint16(out[batchAttributesAt:], uint16(codec))
+	be.PutUint16(out[batchAttributesAt:], uint16(codec)|b.flags)
 	be.PutUint32(out[batchLastOffsetDeltaAt:], uint32(b.count-1))
 	be.PutUint64(out[batchBaseTimestampAt:], uint64(b.baseTimestamp))
 	be.PutUint64(out[batchMaxTimestampAt:], uint64(b.maxTimestamp))

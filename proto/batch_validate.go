@@ -7,7 +7,7 @@ import "math"
 // than the header, so it can refuse a batch before the records have arrived. The error is a
 // *BatchError.
 func ValidateHeader(b []byte, batchBytes int) error {
-	if err := ValidateStoredHeader(b, batchBytes); err != nil {
+	if err := validateHeader(b, batchBytes, attributeHasAttributes); err != nil {
 		return err
 	}
 	h := Batch(b)
@@ -15,6 +15,10 @@ func ValidateHeader(b []byte, batchBytes int) error {
 	case h.attributes()&attributeAppendTime != 0:
 		return batchErrorf(CodeInvalidTimestamp, batchAttributesAt,
 			"the timestamp type bit is the broker's to set")
+	case h.attributes()&attributeHasAttributes != 0 &&
+		(h.Codec() != CodecNone || h.ProducerID() > AttributesProducerIDMax):
+		return batchErrorf(CodeCorruptBatch, batchAttributesAt,
+			"a batch with attributes is not compressed, and its producer id is one that a broker gave")
 	case h.LastOffsetDelta() != h.Count()-1:
 		return batchErrorf(CodeCorruptBatch, batchLastOffsetDeltaAt,
 			"the last offset delta is %d with %d records: it is one less than their number, of which there is at least one",
@@ -27,6 +31,11 @@ func ValidateHeader(b []byte, batchBytes int) error {
 // ValidateHeader, but the broker's own time is allowed and compaction may have left gaps between
 // the records, or none of them.
 func ValidateStoredHeader(b []byte, batchBytes int) error {
+	return validateHeader(b, batchBytes, 0)
+}
+
+// validateHeader lets the allowed bits of the attributes pass beside those of every batch.
+func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 	if len(b) < BatchHeaderBytes || batchBytes < BatchHeaderBytes {
 		return batchErrorf(CodeCorruptBatch, 0, "%d bytes: a batch has at least %d",
 			min(len(b), batchBytes), BatchHeaderBytes)
@@ -40,7 +49,7 @@ func ValidateStoredHeader(b []byte, batchBytes int) error {
 		return batchErrorf(CodeCorruptBatch, batchLengthAt,
 			"the length field makes the batch %d bytes, there are %d", n, batchBytes)
 	}
-	attributes := h.attributes()
+	attributes := h.attributes() &^ allowed
 	if attributes&(attributeTransactional|attributeControl|attributeUnknownMask) != 0 {
 		return batchErrorf(CodeCorruptBatch, batchAttributesAt,
 			"attributes %#04x: only the codec and the timestamp type are served", attributes)

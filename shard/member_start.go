@@ -50,7 +50,11 @@ func (m *member) found() {
 	options := &m.admin.machine.Options
 	m.clusterID = options.Metadata.ClusterID
 	state := m.admin.metadata.Clone()
-	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: core.LevelCluster},
+	level := core.LevelCluster
+	if len(state.Nodes()) == 0 { // a new data folder: no older release can want to return to it
+		level = core.LevelNewest
+	}
+	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: level},
 		cluster.PlanDefaults(options.Metadata.Defaults)} {
 		_, err := state.Apply(c)
 		core.Assert(err == nil, "a single node can found a cluster")

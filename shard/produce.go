@@ -35,6 +35,15 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	if last.id >= core.DeadLetterProducerMin {
 		return errBrokerProducer
 	}
+	if batch.HasAttributes() {
+		scheduled, err := p.checkAttributes(batch)
+		if err != nil {
+			return err
+		}
+		if scheduled {
+			return proto.CodeUnsupportedVersion.Errorf("this broker does not schedule messages")
+		}
+	}
 	idempotent := batch.ProducerID() != proto.ProducerIDNone
 	if idempotent {
 		verdict, original, err := p.producers.check(last, r.AnySequence)

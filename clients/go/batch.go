@@ -21,6 +21,7 @@ import (
 //	results have been given
 type batch struct {
 	builder proto.BatchBuilder
+	kind    batchKind
 	wire    proto.Batch // built; nil while records are added
 	done    []func(Result, error)
 	times   []int64 // Unix milliseconds, as the messages have them
@@ -72,6 +73,14 @@ func (b *batch) recycle() {
 
 func (b *batch) count() int { return len(b.done) }
 
+// need makes the batch one for messages of a kind.
+func (b *batch) need(kind batchKind) {
+	if kind > b.kind {
+		b.kind = kind
+		b.builder.UseAttributes()
+	}
+}
+
 // build makes the wire form. Nothing is added afterwards.
 func (b *batch) build() error {
 	wire, err := b.builder.Build()
@@ -96,6 +105,7 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 	for i, end := range ends {
 		piece := newBatch(codec, b.opened, b.deadline)
 		pieces[i] = piece
+		piece.need(b.kind)
 		for n := from; n < end; n++ {
 			if !it.Next() {
 				return nil, errors.Join(fmt.Errorf("pulsemq: a batch of %d records has only %d",

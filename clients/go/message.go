@@ -3,6 +3,8 @@ package pulsemq
 import (
 	"strings"
 	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // Message is what a producer sends. Its bytes are copied before Send or SendAsync returns, so the
@@ -23,12 +25,32 @@ type Message struct {
 	// Headers travel with the message in their order; several may have one name. Names that begin
 	// with "mq-" are reserved and refused, but for those that a broker writes: a record that was
 	// read, a dead letter for instance, can be sent again with its Headers, and what a broker wrote
-	// about its past stays behind.
+	// about its past stays behind, as do the attributes that it had.
 	Headers []Header
 
 	// Timestamp is the message's own time, kept in milliseconds. The zero value means the time of
 	// sending.
 	Timestamp time.Time
+
+	// The fields below are attributes, on which the broker acts: docs/queues.md. A batch with any is
+	// not compressed, and fails with ErrUnsupportedVersion below feature level 3.
+
+	// ID names the message, in at most 255 bytes. Of those with one id a partition stores the first
+	// within the topic's dedup.window.ms. Without a key the id chooses the partition.
+	ID string
+
+	// DeliverAt is the time before which nobody gets the message. Delay says the same from its
+	// arrival at the broker on. At most one of them is set.
+	DeliverAt time.Time
+	Delay     time.Duration
+
+	// ExpiresAt is the time from which on nobody gets the message. TTL says the same from when it
+	// is due, by this machine's clock. At most one of them is set.
+	ExpiresAt time.Time
+	TTL       time.Duration
+
+	// Priority is for queue groups, from 0 to 3: higher goes first.
+	Priority uint8
 }
 
 // Header is a name and a value. A nil value is null, which is not the same as empty.
@@ -88,7 +110,7 @@ func (m *Message) validate() (size int, err error) {
 	for i := range m.Headers {
 		h := &m.Headers[i]
 		if strings.HasPrefix(h.Key, HeaderPrefixReserved) {
-			if writtenByBroker(h.Key) {
+			if writtenByBroker(h.Key) || proto.IsAttribute(h.Key) {
 				continue
 			}
 			return 0, ErrInvalidRequest.Errorf("header %q of a message for topic %q: names that begin with %q are reserved, choose another",

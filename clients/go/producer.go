@@ -156,6 +156,17 @@ func (p *Producer) sendAsync(ctx context.Context, m *Message, done func(Result, 
 	if err != nil {
 		return err
 	}
+	var headers [8]proto.Header
+	kind, list := m.batchKind(), protoHeaders(headers[:0], m.Headers)
+	if kind != batchPlain {
+		attributes := attributeHeaderPool.Get().(*attributeHeaders)
+		defer attributeHeaderPool.Put(attributes)
+		more, err := attributes.fill(m, now)
+		if err != nil {
+			return err
+		}
+		size, list = size+more, append(list, attributes.list...)
+	}
 	t, err := p.lookup(ctx, m.Topic)
 	if err != nil {
 		return err
@@ -164,9 +175,7 @@ func (p *Producer) sendAsync(ctx context.Context, m *Message, done func(Result, 
 	if err != nil {
 		return err
 	}
-	var headers [8]proto.Header
-	r := proto.Record{Timestamp: now.UnixMilli(), Key: m.Key, Value: m.Value,
-		Headers: protoHeaders(headers[:0], m.Headers)}
+	r := proto.Record{Timestamp: now.UnixMilli(), Key: m.Key, Value: m.Value, Headers: list}
 	if !m.Timestamp.IsZero() {
 		r.Timestamp = m.Timestamp.UnixMilli()
 	}
@@ -181,7 +190,7 @@ func (p *Producer) sendAsync(ctx context.Context, m *Message, done func(Result, 
 		now = time.Now() // the delivery timeout runs from here
 	}
 	q := (*t.queues.Load())[number]
-	look, taken, err := q.append(&r, now, size, done)
+	look, taken, err := q.append(&r, kind, now, size, done)
 	if !taken || err != nil {
 		p.buffer.give(int64(size), 1)
 		if err == nil {
@@ -205,6 +214,9 @@ func (p *Producer) choose(ctx context.Context, t *producerTopic, m *Message, siz
 	number, set := m.Partition.Number()
 	if !set {
 		if number = p.config.partitioner(m, partitions); number == StickyPartition {
+			if m.ID != "" { // its duplicates have to meet it
+				return proto.PartitionForKey([]byte(m.ID), partitions), nil
+			}
 			return t.stick(size), nil
 		}
 	}

@@ -3,6 +3,7 @@ package pulsemq
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -56,8 +57,8 @@ const recordBytesExtraMax = 40
 
 // append adds a message. It reports whether the scheduler has to look, and false when the producer
 // no longer takes any.
-func (q *queue) append(r *proto.Record, now time.Time, size int, done func(Result, error)) (look,
-	taken bool, err error) {
+func (q *queue) append(r *proto.Record, kind batchKind, now time.Time, size int,
+	done func(Result, error)) (look, taken bool, err error) {
 	config := &q.producer.config
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -66,7 +67,7 @@ func (q *queue) append(r *proto.Record, now time.Time, size int, done func(Resul
 	}
 	b := q.open
 	if b != nil && (b.builder.Bytes()+size > q.topic.batchBytes() ||
-		b.count() >= config.batchRecords) {
+		b.count() >= config.batchRecords || (b.kind == batchScheduled) != (kind == batchScheduled)) {
 		q.ready = append(q.ready, b)
 		q.open, b = nil, nil
 	}
@@ -81,6 +82,7 @@ func (q *queue) append(r *proto.Record, now time.Time, size int, done func(Resul
 		return false, true, err
 	}
 	q.open = b
+	b.need(kind)
 	b.done = append(b.done, done)
 	b.times = append(b.times, r.Timestamp)
 	b.bytes += int64(size)
@@ -259,6 +261,11 @@ func (q *queue) sendOne(now time.Time) bool {
 	live := p.links.get(leader.Leader, q)
 	if live == nil || len(q.inFlight) > 0 && q.conn != live {
 		return false
+	}
+	if b.kind != batchPlain && !slices.Contains(live.Hello.Features, proto.FeatureAttributes) {
+		q.drop(b)
+		q.finish(b, errNoAttributes)
+		return true
 	}
 	if p.config.idempotent && !b.numbered {
 		if q.unsettled() {

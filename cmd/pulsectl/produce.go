@@ -15,6 +15,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // sentWaitingMax bounds the messages whose results have not been printed yet.
@@ -35,6 +36,7 @@ type produceFlags struct {
 	headers      []string
 	timestamp    string
 	compression  string
+	attributes   attributeFlags
 
 	fixed []pulsemq.Header // headers, read
 
@@ -118,6 +120,7 @@ stored.
 	flags.StringVar(&f.timestamp, "timestamp", "",
 		"`TIME` of every message, such as Unix milliseconds (default: now)")
 	flags.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
+	f.attributes.declare(flags)
 	_ = cmd.RegisterFlagCompletionFunc("compression",
 		cobra.FixedCompletions([]string{"none", "gzip", "snappy", "lz4", "zstd"},
 			cobra.ShellCompDirectiveNoFileComp))
@@ -160,10 +163,14 @@ func (f *produceFlags) template() (pulsemq.Message, error) {
 		if err != nil {
 			return m, err
 		}
+		if proto.IsAttribute(name) {
+			return m, usagef("--header %s: use --id, --at, --delay, --ttl or --priority", name)
+		}
 		f.fixed = append(f.fixed, pulsemq.Header{Key: name, Value: []byte(value)})
 	}
 	m.Headers = f.fixed
-	return m, nil
+	err := f.attributes.apply(&m)
+	return m, err
 }
 
 // fill puts a line into the message.
@@ -274,7 +281,7 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 	defer s.tellStalls(producer, results)()
 	source, sendErr := s.source(f, in)
 	if sendErr == nil {
-		sendErr = s.send(ctx, producer, source, &message, results)
+		sendErr = s.send(ctx, producer, source, &message, f.attributes.idFromKey, results)
 	}
 	if typed && errors.Is(sendErr, context.Canceled) {
 		sendErr = nil // Ctrl-C ends it as well
@@ -286,7 +293,7 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 
 // send sends until the input ends, what it says is wrong, or a message failed.
 func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source source,
-	template *pulsemq.Message, results *receipts) error {
+	template *pulsemq.Message, idFromKey bool, results *receipts) error {
 	for !results.failed() {
 		m := *template
 		err := source.next(&m)
@@ -296,6 +303,9 @@ func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source s
 		}
 		if err != nil {
 			return err
+		}
+		if idFromKey {
+			m.ID = string(m.Key)
 		}
 		first, last := source.lines()
 		receipt := results.expect(first, last)

@@ -48,7 +48,7 @@ func (s *session) hello(id uint64, p []byte) {
 		NodeID:        uint32(settings.NodeID),
 		BrokerVersion: core.Version,
 		Commands:      served,
-		Features:      nil,
+		Features:      []string{proto.FeatureAttributes},
 		Limits: proto.Limits{
 			FrameBytesMax:              lengthMax,
 			BatchBytesMax:              uint32(settings.BatchBytesMax),

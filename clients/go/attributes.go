@@ -1,0 +1,105 @@
+package pulsemq
+
+import (
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// batchKind is what a message needs of the batch that it travels in.
+type batchKind uint8
+
+const (
+	batchPlain      batchKind = iota
+	batchAttributes           // may hold plain messages too
+	batchScheduled            // holds no others
+)
+
+func (m *Message) batchKind() batchKind {
+	switch {
+	case m.Delay != 0 || !m.DeliverAt.IsZero():
+		return batchScheduled
+	case m.ID != "" || m.TTL != 0 || m.Priority != 0 || !m.ExpiresAt.IsZero():
+		return batchAttributes
+	}
+	return batchPlain
+}
+
+// attributeHeaders is room for the attributes of one message until it is in its batch.
+type attributeHeaders struct {
+	list []proto.Header
+	id   []byte
+	text [proto.AttributeTextBytesMax]byte
+}
+
+var attributeHeaderPool = sync.Pool{New: func() any { return new(attributeHeaders) }}
+
+// fill makes the headers of a message that is sent now, and returns at least the bytes they take.
+func (h *attributeHeaders) fill(m *Message, now time.Time) (size int, err error) {
+	if m.Delay < 0 || m.TTL < 0 || m.TTL != 0 && !m.ExpiresAt.IsZero() {
+		return 0, ErrInvalidRequest.Errorf("a message for topic %q has a delay of %v and a TTL of %v: neither may be negative, and a TTL excludes ExpiresAt",
+			m.Topic, m.Delay, m.TTL)
+	}
+	// Never early: what is finer than a millisecond is rounded up.
+	h.id = append(h.id[:0], m.ID...)
+	a := proto.Attributes{ID: h.id, Priority: m.Priority}
+	if m.Delay > 0 {
+		a.Delay = (m.Delay - 1).Milliseconds() + 1
+	}
+	due := now.Add(m.Delay)
+	if !m.DeliverAt.IsZero() {
+		due, a.DeliverAt = m.DeliverAt, max(1, m.DeliverAt.Add(-1).UnixMilli()+1)
+	}
+	if m.TTL != 0 {
+		a.ExpiresAt = max(1, due.Add(m.TTL).UnixMilli())
+	} else if !m.ExpiresAt.IsZero() {
+		a.ExpiresAt = max(1, m.ExpiresAt.UnixMilli())
+	}
+	if err := a.Validate(); err != nil {
+		return 0, ErrInvalidRequest.Errorf("a message for topic %q has %s", m.Topic,
+			proto.AsError(err).Text)
+	}
+	h.list = a.AppendHeaders(h.list[:0], h.text[:0])
+	for _, header := range h.list {
+		size += headerBytesExtraMax + len(header.Key) + len(header.Value)
+	}
+	return size, nil
+}
+
+var errNoAttributes = ErrUnsupportedVersion.Errorf(
+	"the broker knows no ids, schedules, expiry or priorities of messages: upgrade it")
+
+// ID is the id that the message was sent with; empty when it has none.
+func (r *Record) ID() string { return string(r.header(proto.HeaderID)) }
+
+// ExpiresAt is when the message expires by its own word; zero when it does not.
+func (r *Record) ExpiresAt() time.Time {
+	if ms := r.number(proto.HeaderExpiresAt); ms > 0 {
+		return time.UnixMilli(ms)
+	}
+	return time.Time{}
+}
+
+// Priority is the priority that the message was sent with.
+func (r *Record) Priority() uint8 { return uint8(r.number(proto.HeaderPriority)) }
+
+// header is the value of the last header of a name.
+func (r *Record) header(name string) []byte {
+	for _, h := range slices.Backward(r.Headers) {
+		if h.Key == name {
+			return h.Value
+		}
+	}
+	return nil
+}
+
+// number is 0 for a header that is missing or no number.
+func (r *Record) number(name string) (n int64) {
+	if value := r.header(name); value != nil {
+		n, _ = strconv.ParseInt(string(value), 10, 64)
+	}
+	return n
+}

@@ -1,0 +1,7 @@
+package core
+
+// topicKeyLevels are the keys of a topic that the first release does not know.
+var topicKeyLevels = map[string]Level{}
+
+// TopicKeyLevel is the lowest level at which a topic may set a key.
+func TopicKeyLevel(name string) Level { return max(LevelFirst, topicKeyLevels[name]) }
