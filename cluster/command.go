@@ -41,6 +41,8 @@ const (
 	kindFeatureFinalizeLater = 23
 
 	kindAccessAlter = 32
+
+	kindQueueAlter = 56 // needs LevelQueues
 )
 
 var (
@@ -134,6 +136,8 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(ProducerReserve)
 	case kindAccessAlter:
 		c = new(AccessAlter)
+	case kindQueueAlter:
+		c = new(QueueAlter)
 	case kindNodeRegister:
 		c = new(NodeRegister)
 	case kindFeatureFinalize, kindFeatureFinalizeLater:

@@ -56,6 +56,10 @@
 //	| replicas: count, (partition u64, epoch u32, voters, base, target)...
 //	| users and grants: a text, as access.Policy.Append draws it
 //
+// From core.LevelQueues on the version is 3, and there follow
+//
+//	| queue groups: count, in the order of names: (name, settings)...
+//
 // where voters, base and target are lists of nodes: count u8, (id u32)...
 // Counts are otherwise u32; texts are a u32 length and bytes; all integers big-endian.
 package cluster

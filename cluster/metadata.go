@@ -35,7 +35,8 @@ type Metadata struct {
 	ranges        tree[core.PartitionID, partitionRange] // by first id
 	deadLetters   tree[string, int]                      // by name
 	unsettled     tree[core.PartitionID, unsettled]
-	defaults      *clusterDefaults // nil: each node has its own
+	queueGroups   tree[string, *core.QueueGroup] // those with settings
+	defaults      *clusterDefaults               // nil: each node has its own
 	access        *access.Policy
 	partitions    int
 	partitionNext core.PartitionID
@@ -89,6 +90,7 @@ func NewMetadata(o Options) *Metadata {
 		unsettled: tree[core.PartitionID, unsettled]{
 			compare: cmp.Compare[core.PartitionID]},
 		deadLetters:   tree[string, int]{compare: strings.Compare},
+		queueGroups:   tree[string, *core.QueueGroup]{compare: strings.Compare},
 		partitionNext: core.PartitionIDFirst,
 	}
 }
@@ -172,6 +174,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		m.producerNext += core.ProducerID(c.Count)
 	case *AccessAlter:
 		err = m.accessAlter(c)
+	case *QueueAlter:
+		err = m.queueAlter(c)
 	case *NodeRegister:
 		err = m.nodeRegister(c)
 	case *FeatureFinalize:

@@ -9,10 +9,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Versions of the layout drawn in doc.go. The second one is written from LevelCluster on.
+// Versions of the layout drawn in doc.go. Each is written from its feature level on.
 const (
 	snapshotVersion        = 1
 	snapshotVersionCluster = 2
+	snapshotVersionQueues  = 3
 )
 
 // AppendSnapshot appends the whole state to b. The same state always gives the
@@ -21,6 +22,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	version := uint16(snapshotVersion)
 	if m.featureLevel >= core.LevelCluster {
 		version = snapshotVersionCluster
+	}
+	if m.featureLevel >= core.LevelQueues {
+		version = snapshotVersionQueues
 	}
 	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint64(b, m.epoch)
@@ -36,9 +40,12 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 		b = appendTopic(b, topic)
 		return true
 	})
-	if version == snapshotVersionCluster {
+	if version >= snapshotVersionCluster {
 		b = m.appendCluster(b)
 		b = appendText(b, string(m.access.Append(nil)))
+	}
+	if version >= snapshotVersionQueues {
+		b = m.appendQueueGroups(b)
 	}
 	return b
 }
@@ -101,9 +108,9 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{rest: snapshot}
 	version := r.u16()
-	if r.short || version < snapshotVersion || version > snapshotVersionCluster {
+	if r.short || version < snapshotVersion || version > snapshotVersionQueues {
 		return fmt.Errorf("metadata snapshot: version %d, this build reads versions %d to %d",
-			version, snapshotVersion, snapshotVersionCluster)
+			version, snapshotVersion, snapshotVersionQueues)
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.u64()
@@ -118,12 +125,17 @@ func (m *Metadata) Restore(snapshot []byte) error {
 			return err
 		}
 	}
-	if version == snapshotVersionCluster {
+	if version >= snapshotVersionCluster {
 		if err := fresh.restoreCluster(&r); err != nil {
 			return err
 		}
 		var err error
 		if fresh.access, err = access.ParsePolicy([]byte(r.text())); err != nil {
+			return fmt.Errorf("metadata snapshot: %w", err)
+		}
+	}
+	if version >= snapshotVersionQueues {
+		if err := fresh.restoreQueueGroups(&r); err != nil {
 			return fmt.Errorf("metadata snapshot: %w", err)
 		}
 	}

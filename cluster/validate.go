@@ -235,8 +235,18 @@ func partitionsFewer(topic *core.Topic, count uint32) *proto.Error {
 	return err
 }
 
-// gather turns settings into a map. A key given twice is a fault.
+// gather is gatherOf for a topic.
 func gather(set []proto.TopicConfig, unset []string) (map[string]string, core.Faults) {
+	var known []string
+	for _, key := range core.TopicKeys() {
+		known = append(known, key.Name)
+	}
+	return gatherOf("topic", known, set, unset)
+}
+
+// gatherOf turns settings into a map. A key given twice is a fault.
+func gatherOf(noun string, known []string, set []proto.TopicConfig,
+	unset []string) (map[string]string, core.Faults) {
 	given := make(map[string]string, len(set))
 	var faults core.Faults
 	for _, s := range set {
@@ -247,7 +257,6 @@ func gather(set []proto.TopicConfig, unset []string) (map[string]string, core.Fa
 		}
 		given[s.Key] = s.Value
 	}
-	known := core.TopicKeys()
 	seen := make(map[string]bool, len(unset))
 	for _, key := range unset {
 		_, alsoSet := given[key]
@@ -258,20 +267,16 @@ func gather(set []proto.TopicConfig, unset []string) (map[string]string, core.Fa
 		case seen[key]:
 			faults = append(faults, core.Fault{Key: key,
 				Problem: "the key is unset twice; give it once"})
-		case !slices.ContainsFunc(known, func(k core.TopicKey) bool { return k.Name == key }):
+		case !slices.Contains(known, key):
 			faults = append(faults, core.Fault{Key: key,
-				Problem: "no such topic key, so it cannot be unset" + didYouMean(key, known)})
+				Problem: "no such " + noun + " key, so it cannot be unset" + didYouMean(key, known)})
 		}
 		seen[key] = true
 	}
 	return given, faults
 }
 
-func didYouMean(key string, known []core.TopicKey) string {
-	names := make([]string, len(known))
-	for i, k := range known {
-		names[i] = k.Name
-	}
+func didYouMean(key string, names []string) string {
 	if near := core.Nearest(key, names); near != "" {
 		return fmt.Sprintf("; did you mean %q?", near)
 	}

@@ -17,6 +17,8 @@ type view struct {
 	byID      tree[core.TopicID, *core.Topic]
 	ranges    tree[core.PartitionID, partitionRange]
 	next      core.PartitionID
+
+	queueGroups tree[string, *core.QueueGroup]
 }
 
 // View returns the picture of the current state. It is made once per change, by the
@@ -30,7 +32,7 @@ func (m *Metadata) View() core.View {
 				Listeners: n.Listeners, Shards: int(n.Shards), Incarnation: n.Incarnation,
 				Start: n.Start, Vacant: n.Vacant(), Leaders: n.Leaders})
 		}
-		v.access = m.access
+		v.access, v.queueGroups = m.access, m.queueGroups
 		m.view = v
 	}
 	return m.view

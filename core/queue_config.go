@@ -21,6 +21,9 @@ const (
 
 	// QueueBackoffMax is the longest wait between two deliveries of a record.
 	QueueBackoffMax = 7 * Day
+
+	// QueuePrioritiesMax bounds the priority levels of a topic: a group keeps a window for each.
+	QueuePrioritiesMax = 4
 )
 
 // QueueConfig is how queue groups treat the records of a topic.
@@ -30,6 +33,7 @@ type QueueConfig struct {
 	DeliveriesMax   int // CountUnlimited when there is no bound
 	Backoff         Backoff
 	Attempts        QueueAttempts
+	Priorities      int    // levels
 	DeadLetterTopic string // "" when there is none
 }
 
@@ -50,7 +54,8 @@ func (a QueueAttempts) String() string { return queueAttempts[a] }
 
 // queueDefaults hold for topics that do not say otherwise; the broker has no keys for them.
 func queueDefaults() QueueConfig {
-	return QueueConfig{WindowMax: 10_000, AckTimeout: 30 * time.Second, DeliveriesMax: 5}
+	return QueueConfig{WindowMax: 10_000, AckTimeout: 30 * time.Second, DeliveriesMax: 5,
+		Priorities: 1}
 }
 
 // deadLetterProblem says why a text cannot name a dead-letter topic, or "". Whether

@@ -1,7 +1,9 @@
 package core
 
 // topicKeyLevels are the keys of a topic that the first release does not know.
-var topicKeyLevels = map[string]Level{}
+var topicKeyLevels = map[string]Level{
+	"queue.priorities": LevelQueues,
+}
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.
 func TopicKeyLevel(name string) Level { return max(LevelFirst, topicKeyLevels[name]) }

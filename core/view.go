@@ -22,6 +22,10 @@ type View interface {
 	// TopicsAfter calls each for topics in ascending order of names, beginning after
 	// the given name, until each returns false.
 	TopicsAfter(name string, each func(*Topic) bool)
+	// QueueGroup returns nil when no settings are kept under the name.
+	QueueGroup(name string) *QueueGroup
+	// QueueGroups calls each for those with settings, in ascending order of names.
+	QueueGroups(each func(*QueueGroup) bool)
 }
 
 // Broker is a node as others reach it. A node that is alone in its cluster has said nothing but its

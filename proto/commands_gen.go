@@ -4,44 +4,46 @@ package proto
 
 // The commands by number.
 const (
-	CommandHello            Command = 0
-	CommandAuth             Command = 1
-	CommandPing             Command = 2
-	CommandCredit           Command = 3
-	CommandMetadata         Command = 4
-	CommandCreateTopic      Command = 5
-	CommandDeleteTopic      Command = 6
-	CommandAlterTopic       Command = 7
-	CommandDescribeTopic    Command = 8
-	CommandInitProducer     Command = 9
-	CommandProduce          Command = 10
-	CommandFetch            Command = 11
-	CommandSubscribe        Command = 12
-	CommandDeliver          Command = 13
-	CommandListOffsets      Command = 14
-	CommandDeleteRecords    Command = 15
-	CommandVerifyTopic      Command = 16
-	CommandJoinGroup        Command = 20
-	CommandHeartbeat        Command = 21
-	CommandLeaveGroup       Command = 22
-	CommandCommitOffset     Command = 23
-	CommandFetchOffsets     Command = 24
-	CommandFenceGroup       Command = 25
-	CommandListGroups       Command = 26
-	CommandDescribeGroup    Command = 27
-	CommandDeleteGroup      Command = 28
-	CommandLease            Command = 30
-	CommandLeased           Command = 31
-	CommandSettle           Command = 32
-	CommandDescribeQueue    Command = 33
-	CommandDescribeCluster  Command = 40
-	CommandDescribeReplicas Command = 41
-	CommandAlterCluster     Command = 42
-	CommandAlterAccess      Command = 60
-	CommandDescribeAccess   Command = 61
-	CommandDescribeBroker   Command = 70
-	CommandCloseConnection  Command = 71
-	CommandError            Command = 127
+	CommandHello               Command = 0
+	CommandAuth                Command = 1
+	CommandPing                Command = 2
+	CommandCredit              Command = 3
+	CommandMetadata            Command = 4
+	CommandCreateTopic         Command = 5
+	CommandDeleteTopic         Command = 6
+	CommandAlterTopic          Command = 7
+	CommandDescribeTopic       Command = 8
+	CommandInitProducer        Command = 9
+	CommandProduce             Command = 10
+	CommandFetch               Command = 11
+	CommandSubscribe           Command = 12
+	CommandDeliver             Command = 13
+	CommandListOffsets         Command = 14
+	CommandDeleteRecords       Command = 15
+	CommandVerifyTopic         Command = 16
+	CommandJoinGroup           Command = 20
+	CommandHeartbeat           Command = 21
+	CommandLeaveGroup          Command = 22
+	CommandCommitOffset        Command = 23
+	CommandFetchOffsets        Command = 24
+	CommandFenceGroup          Command = 25
+	CommandListGroups          Command = 26
+	CommandDescribeGroup       Command = 27
+	CommandDeleteGroup         Command = 28
+	CommandLease               Command = 30
+	CommandLeased              Command = 31
+	CommandSettle              Command = 32
+	CommandDescribeQueue       Command = 33
+	CommandDescribeCluster     Command = 40
+	CommandDescribeReplicas    Command = 41
+	CommandAlterCluster        Command = 42
+	CommandAlterAccess         Command = 60
+	CommandDescribeAccess      Command = 61
+	CommandDescribeBroker      Command = 70
+	CommandCloseConnection     Command = 71
+	CommandAlterQueue          Command = 88
+	CommandDescribeQueueConfig Command = 89
+	CommandError               Command = 127
 )
 
 // commandInfos lists the commands that have a layout, in the order of their numbers.
@@ -83,6 +85,8 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCloseConnection, Name: "CLOSE_CONNECTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandAlterQueue, Name: "ALTER_QUEUE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDescribeQueueConfig, Name: "DESCRIBE_QUEUE_CONFIG", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandError, Name: "ERROR", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
 }
 
@@ -162,6 +166,10 @@ func commandName(c Command) string {
 		return "DESCRIBE_BROKER"
 	case CommandCloseConnection:
 		return "CLOSE_CONNECTION"
+	case CommandAlterQueue:
+		return "ALTER_QUEUE"
+	case CommandDescribeQueueConfig:
+		return "DESCRIBE_QUEUE_CONFIG"
 	case CommandError:
 		return "ERROR"
 	}
@@ -241,6 +249,10 @@ func NewRequest(c Command) Message {
 		return new(DescribeBrokerRequest)
 	case CommandCloseConnection:
 		return new(CloseConnectionRequest)
+	case CommandAlterQueue:
+		return new(AlterQueueRequest)
+	case CommandDescribeQueueConfig:
+		return new(DescribeQueueConfigRequest)
 	}
 	return nil
 }
@@ -316,6 +328,10 @@ func NewResponse(c Command) Message {
 		return new(DescribeBrokerResponse)
 	case CommandCloseConnection:
 		return new(CloseConnectionResponse)
+	case CommandAlterQueue:
+		return new(AlterQueueResponse)
+	case CommandDescribeQueueConfig:
+		return new(DescribeQueueConfigResponse)
 	case CommandError:
 		return new(Error)
 	}

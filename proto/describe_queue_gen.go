@@ -49,6 +49,52 @@ func (v QueueRecordState) String() string {
 	return strconv.Itoa(int(v))
 }
 
+// QueueHold says what holds the deliveries of a queue group back.
+type QueueHold uint8
+
+const (
+	// Nothing.
+	QueueHoldNone QueueHold = 0
+	// Somebody has paused the group.
+	QueueHoldPaused QueueHold = 1
+	// The circuit breaker is open: too many deliveries have failed.
+	QueueHoldBreaker QueueHold = 2
+	// The group has max.in.flight records leased.
+	QueueHoldConcurrency QueueHold = 3
+	// The group has reached max.rate.
+	QueueHoldRate QueueHold = 4
+	// The coordinator, which counts for the group's limits, is new or does not answer.
+	QueueHoldCoordinator QueueHold = 5
+)
+
+// Valid reports whether the value is one of those that are defined.
+func (v QueueHold) Valid() bool {
+	switch v {
+	case QueueHoldNone, QueueHoldPaused, QueueHoldBreaker, QueueHoldConcurrency, QueueHoldRate, QueueHoldCoordinator:
+		return true
+	}
+	return false
+}
+
+// String is the value's name, or its number when it has none.
+func (v QueueHold) String() string {
+	switch v {
+	case QueueHoldNone:
+		return "none"
+	case QueueHoldPaused:
+		return "paused"
+	case QueueHoldBreaker:
+		return "breaker"
+	case QueueHoldConcurrency:
+		return "concurrency"
+	case QueueHoldRate:
+		return "rate"
+	case QueueHoldCoordinator:
+		return "coordinator"
+	}
+	return strconv.Itoa(int(v))
+}
+
 // DescribeQueueRequest says what is asked for.
 type DescribeQueueRequest struct {
 	// The group's name.
@@ -205,6 +251,11 @@ type QueuePartition struct {
 	// Where dead records lie that the group has passed over, the oldest first; as many as the answer has room for.
 	// (Tag 0; left out when it is empty.)
 	DeadPlaces []QueuePlace
+	// What holds the group's deliveries back in the partition. (Tag 1; left out when it is 0.)
+	Hold QueueHold
+	// Records of the window that wait for earlier ones of their key, or for its rate. (Tag 2; left out when it is
+	// 0.)
+	KeyWaiting uint64
 }
 
 // size is the number of bytes that append writes.
@@ -224,6 +275,14 @@ func (m *QueuePartition) size() int {
 			body += m.DeadPlaces[i].size()
 		}
 		n += sizeTag(0, body)
+	}
+	if m.Hold != 0 {
+		tags++
+		n += sizeTag(1, 1)
+	}
+	if m.KeyWaiting != 0 {
+		tags++
+		n += sizeTag(2, 8)
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -252,6 +311,12 @@ func (m *QueuePartition) append(b []byte) []byte {
 	if len(m.DeadPlaces) > 0 {
 		tags++
 	}
+	if m.Hold != 0 {
+		tags++
+	}
+	if m.KeyWaiting != 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if len(m.DeadPlaces) > 0 {
 		body := 0
@@ -264,6 +329,14 @@ func (m *QueuePartition) append(b []byte) []byte {
 		for i := range m.DeadPlaces {
 			b = m.DeadPlaces[i].append(b)
 		}
+	}
+	if m.Hold != 0 {
+		b = appendTag(b, 1, 1)
+		b = append(b, byte(m.Hold))
+	}
+	if m.KeyWaiting != 0 {
+		b = appendTag(b, 2, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.KeyWaiting))
 	}
 	return b
 }
@@ -291,6 +364,8 @@ func (m *QueuePartition) decode(r *reader) {
 		}
 	}
 	m.DeadPlaces = m.DeadPlaces[:0]
+	m.Hold = 0
+	m.KeyWaiting = 0
 	tags := r.tags("queue_partition")
 	for tags.next(r) {
 		switch tags.tag {
@@ -302,6 +377,10 @@ func (m *QueuePartition) decode(r *reader) {
 					return
 				}
 			}
+		case 1:
+			m.Hold = QueueHold(r.u8("queue_partition.hold"))
+		case 2:
+			m.KeyWaiting = r.u64("queue_partition.key_waiting")
 		default:
 			tags.skip(r)
 		}

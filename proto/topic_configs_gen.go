@@ -42,6 +42,8 @@ const (
 	TopicConfigQueueBackoffMs = "queue.backoff.ms"
 	// Whether a delivery is counted on disk before it is made, or with its outcome.
 	TopicConfigQueueAttempts = "queue.attempts"
+	// How many priority levels queue groups tell apart.
+	TopicConfigQueuePriorities = "queue.priorities"
 	// The topic that takes the records that a queue group could not process; empty when there is none.
 	TopicConfigDeadLetterTopic = "dead.letter.topic"
 )

@@ -40,6 +40,8 @@ func (a *admin) receive(r *mail.Request) {
 		err = a.delete(r, body)
 	case *proto.AlterTopicRequest:
 		err = a.alter(r, body)
+	case *proto.AlterQueueRequest:
+		err = a.alterQueue(r, body)
 	case *proto.AlterClusterRequest:
 		err = a.alterCluster(r, body)
 	case *access.Alteration:
@@ -95,6 +97,18 @@ func (a *admin) alter(r *mail.Request, body *proto.AlterTopicRequest) *proto.Err
 		return nil
 	}
 	return a.submit(newChange(a, r, command, response, body.TimeoutMs))
+}
+
+func (a *admin) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *proto.Error {
+	command, err := a.metadata.PlanQueue(body)
+	if err != nil {
+		return err
+	}
+	if body.ValidateOnly {
+		a.machine.Reply(r, &proto.AlterQueueResponse{})
+		return nil
+	}
+	return a.submit(newChange(a, r, command, &proto.AlterQueueResponse{}, body.TimeoutMs))
 }
 
 // autoCreate makes those of the names that do not exist. Names that cannot be

@@ -255,10 +255,10 @@ func (a *admin) submit(c *change) *proto.Error {
 }
 
 // makesRoom says that a command is taken while the disk is full: deleting a topic and lowering its
-// retention are the ways out, and a right must be revocable at any time.
+// retention are the ways out, and revoking a right or pausing a group must work at any time.
 func makesRoom(command cluster.Command) bool {
 	switch command.(type) {
-	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter:
+	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter, *cluster.QueueAlter:
 		return true
 	}
 	return false

@@ -87,8 +87,12 @@ func (m *Machine) Message(r *mail.Message) {
 		}
 	case mail.MessageSetOffset, mail.MessageGetOffset:
 		m.groupOffset(r)
-	case mail.MessageFindGroup, mail.MessageShareGroup:
+	case mail.MessageFindGroup, mail.MessageShareGroup, mail.MessageQueueReport:
 		m.findGroup(r)
+	case mail.MessageQueuePermits:
+		if p := m.partitions[r.Partition]; p != nil && p.queues != nil {
+			p.queues.PermitsReserved(r.Group)
+		}
 	case mail.MessageAppendDeadLetters:
 		m.appendDeadLetters(r)
 	case mail.MessageReplicaOrder:
@@ -120,6 +124,9 @@ func (m *Machine) findGroup(r *mail.Message) {
 		answer.Code = err.Code
 	case r.Kind == mail.MessageShareGroup:
 		p.coordinator.ShareGroup(r)
+		return
+	case r.Kind == mail.MessageQueueReport:
+		m.queues.Report(&p.Partition, r)
 		return
 	case !p.coordinator.Keeps(r.Group):
 		answer.Code = proto.CodeUnknownGroup

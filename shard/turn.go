@@ -53,6 +53,7 @@ func (m *Machine) Flush() {
 // runReads serves fetches and pushes within the turn's share of bytes.
 func (m *Machine) runReads() {
 	m.BeginReads()
+	m.queues.FollowSettings()
 	for n := m.stalled.Len(); n > 0; n-- {
 		m.stalled.Pop().runHeld()
 	}

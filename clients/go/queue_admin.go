@@ -25,6 +25,19 @@ const (
 	QueueDead = proto.QueueRecordStateDead
 )
 
+// QueueHold says what holds the deliveries of a queue group back.
+type QueueHold = proto.QueueHold
+
+// What can hold them back.
+const (
+	QueueHoldNone        = proto.QueueHoldNone
+	QueueHoldPaused      = proto.QueueHoldPaused
+	QueueHoldBreaker     = proto.QueueHoldBreaker     // too many deliveries have failed
+	QueueHoldConcurrency = proto.QueueHoldConcurrency // max.in.flight
+	QueueHoldRate        = proto.QueueHoldRate        // max.rate
+	QueueHoldCoordinator = proto.QueueHoldCoordinator // it is new, or does not answer
+)
+
 // QueuePartition is how a queue group stands in a partition. Counts are of records.
 type QueuePartition struct {
 	Topic     string // empty when the topic's name could not be found out
@@ -44,6 +57,8 @@ type QueuePartition struct {
 	Blockers      []QueueBlocker
 	DeadPlaces    []QueuePlace // of dead records that the group has passed over, the oldest first
 	Err           error
+	Hold          QueueHold
+	KeyWaiting    uint64 // of the window: for earlier records of their key, or for its rate
 }
 
 // QueuePlace is where dead records lie, from Base up to but not including Next. They hold nothing
@@ -100,7 +115,7 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 		HighOffset: r.HighOffset, HighWatermark: r.HighWatermark,
 		Available: r.Available, Leased: r.Leased, Delayed: r.Delayed, Dying: r.Dying, Dead: r.Dead,
 		Window: r.WindowRecords, WindowMax: r.WindowRecordsMax,
-		Err: r.Error.Err(),
+		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting,
 	}
 	for _, b := range r.Blockers {
 		one := QueueBlocker{Offset: b.Offset, Attempt: int(b.Attempt), State: b.State,

@@ -16,14 +16,15 @@ import (
 func newQueue(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "queue",
-		Short: "Look at what queue groups have not settled, and take dead records out",
+		Short: "Look at queue groups, limit and pause them, and take dead records out",
 		Long: `The members of a queue group share partitions, and each message is settled on its own.
 consume TOPIC -g GROUP --queue joins one; group list, lag, seek and delete are for queue
 groups too.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newQueueDescribe(s), newQueueDiscard(s))
+	cmd.AddCommand(newQueueDescribe(s), newQueueDiscard(s), newQueueAlter(s), newQueueConfig(s),
+		newQueuePause(s), newQueueResume(s))
 	return cmd
 }
 
@@ -44,6 +45,8 @@ type queuePartition struct {
 	WindowMax     uint64         `json:"window_max"`
 	Blockers      []queueBlocker `json:"blockers"`
 	DeadPlaces    []queuePlace   `json:"dead_places,omitempty"`
+	KeyWaiting    uint64         `json:"key_waiting,omitempty"`
+	Hold          string         `json:"hold,omitempty"`
 }
 
 // queuePlace is where dead records lie that the group has passed over: base up to but not including
@@ -79,7 +82,10 @@ func queueOf(ctx context.Context, a *pulsemq.Admin, group string) ([]queuePartit
 		}
 		one := queuePartition{group, p.Topic, p.Partition, p.LowOffset, p.HighOffset,
 			p.HighWatermark, p.Available, p.Leased, p.Delayed, p.Dying, p.Dead,
-			p.Window, p.WindowMax, []queueBlocker{}, nil}
+			p.Window, p.WindowMax, []queueBlocker{}, nil, p.KeyWaiting, ""}
+		if p.Hold != pulsemq.QueueHoldNone {
+			one.Hold = p.Hold.String()
+		}
 		for _, b := range p.Blockers {
 			until := int64(-1)
 			if !b.Until.IsZero() {
@@ -160,10 +166,36 @@ func (s *session) queueTables(list []queuePartition) error {
 		}
 	}
 	if err := s.table([]string{"TOPIC", "PARTITION", "LOW", "HIGH", "END", "AVAILABLE", "LEASED",
-		"DELAYED", "DYING", "DEAD", "WINDOW"}, rows); err != nil || len(blockers) == 0 {
+		"DELAYED", "DYING", "DEAD", "WINDOW"}, rows); err != nil {
 		return err
+	}
+	s.queueHolds(list)
+	if len(blockers) == 0 {
+		return nil
 	}
 	fmt.Fprintln(s.out, "\nThe oldest that are not settled:")
 	return s.table([]string{"TOPIC", "PARTITION", "OFFSET", "STATE", "ATTEMPT", "UNTIL", "MEMBER",
 		"REASON"}, blockers)
+}
+
+var holdSentences = map[string]string{
+	"paused":      "The group is paused: pulsectl queue resume lets it go on.",
+	"breaker":     "The circuit breaker is open: too many deliveries have failed. It closes when a trial delivery succeeds.",
+	"concurrency": "The group has as many records leased as max.in.flight allows.",
+	"rate":        "The group gets as many deliveries as max.rate allows.",
+	"coordinator": "The group waits for its coordinator, which counts for its limits.",
+}
+
+// queueHolds says why records that are there are not delivered.
+func (s *session) queueHolds(list []queuePartition) {
+	said, waiting := map[string]bool{"": true}, uint64(0)
+	for _, p := range list {
+		if waiting += p.KeyWaiting; !said[p.Hold] {
+			said[p.Hold] = true
+			fmt.Fprintf(s.out, "\n%s\n", cmp.Or(holdSentences[p.Hold], p.Hold))
+		}
+	}
+	if waiting > 0 {
+		fmt.Fprintf(s.out, "\nRecords that wait for their key: %d.\n", waiting)
+	}
 }

@@ -108,6 +108,9 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 }
 func (v *testView) Level() core.Level { return core.LevelNewest }
 
+func (v *testView) QueueGroup(string) *core.QueueGroup      { return nil }
+func (v *testView) QueueGroups(func(*core.QueueGroup) bool) {}
+
 func (v *testView) TopicsAfter(after string, each func(*core.Topic) bool) {
 	for _, t := range v.topics {
 		if t.Name > after && !each(t) {

@@ -31,6 +31,11 @@ func (s *session) topicChange(m proto.Message) *change {
 			return &change{"a topic was altered",
 				shapeOf(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
 		}
+	case *proto.AlterQueueRequest:
+		if !m.ValidateOnly {
+			return &change{"a queue group was altered",
+				appendSettings([]any{"group", m.Group}, m.Set, m.Unset)}
+		}
 	case *proto.AlterClusterRequest:
 		if !m.ValidateOnly {
 			return &change{"the cluster was altered", []any{"action", m.Action.String(),
@@ -63,6 +68,10 @@ func shapeOf(topic string, partitions uint32, set []proto.TopicConfig, unset []s
 	if partitions > 0 {
 		attrs = append(attrs, "partitions", partitions)
 	}
+	return appendSettings(attrs, set, unset)
+}
+
+func appendSettings(attrs []any, set []proto.TopicConfig, unset []string) []any {
 	var settings []string
 	for _, c := range set {
 		settings = append(settings, c.Key+"="+c.Value)

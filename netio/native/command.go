@@ -57,8 +57,10 @@ func (s *session) handle(p []byte) {
 		s.settleLeases(h.RequestID, p)
 	case proto.CommandDescribeQueue:
 		s.describeQueue(h.RequestID, p)
+	case proto.CommandDescribeQueueConfig:
+		s.describeQueueConfig(h.RequestID, p)
 	case proto.CommandCreateTopic, proto.CommandDeleteTopic, proto.CommandAlterTopic,
-		proto.CommandInitProducer:
+		proto.CommandInitProducer, proto.CommandAlterQueue:
 		s.admin(h.RequestID, h.Command, p)
 	default:
 		core.Assert(false, "every command with a rule has a handler")

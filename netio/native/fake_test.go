@@ -155,6 +155,9 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 }
 func (v *testView) Level() core.Level { return core.LevelNewest }
 
+func (v *testView) QueueGroup(string) *core.QueueGroup      { return nil }
+func (v *testView) QueueGroups(func(*core.QueueGroup) bool) {}
+
 func (v *testView) TopicsAfter(name string, each func(*core.Topic) bool) {
 	for _, t := range v.topics {
 		if t.Name > name && !each(t) {

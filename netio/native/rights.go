@@ -88,14 +88,16 @@ func (s scope) hides(id core.TopicID) bool {
 	return !s.conn.May(proto.ResourceTopic, name, s.right)
 }
 
-// allowTopicChange judges CREATE_TOPIC, ALTER_TOPIC and DELETE_TOPIC.
-func (s *session) allowTopicChange(m proto.Message) (e *proto.Error) {
+// allowChange judges CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC and ALTER_QUEUE.
+func (s *session) allowChange(m proto.Message) (e *proto.Error) {
 	var settings []proto.TopicConfig
 	switch m := m.(type) {
 	case *proto.CreateTopicRequest:
 		e, settings = s.scope().allow(m.Name, core.TopicID{}), m.Configs
 	case *proto.AlterTopicRequest:
 		e, settings = s.scope().allow(m.Name, m.TopicID), m.Set
+	case *proto.AlterQueueRequest:
+		_, e = s.groupScope(m.Command(), m.Group)
 	case *proto.DeleteTopicRequest:
 		e = s.scope().allow(m.Name, m.TopicID)
 	}

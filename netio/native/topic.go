@@ -27,6 +27,9 @@ func (s *session) admin(id uint64, command proto.Command, p []byte) {
 	case proto.CommandAlterTopic:
 		request := &proto.AlterTopicRequest{}
 		m, timeout = request, &request.TimeoutMs
+	case proto.CommandAlterQueue:
+		request := &proto.AlterQueueRequest{}
+		m, timeout = request, &request.TimeoutMs
 	default:
 		request := &proto.InitProducerRequest{}
 		m, timeout = request, new(uint32)
@@ -35,7 +38,7 @@ func (s *session) admin(id uint64, command proto.Command, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	if e := s.allowTopicChange(m); e != nil {
+	if e := s.allowChange(m); e != nil {
 		s.refuse(id, e)
 		return
 	}

@@ -29,6 +29,8 @@ access:
   - {command: LIST_GROUPS, group: see, doc: 'Other groups are left out.'}
   - {command: DESCRIBE_GROUP, group: see, doc: 'Topics that the caller may not see are left out.'}
   - {command: DESCRIBE_QUEUE, group: see, topic: see}
+  - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Other groups are left out of the list.'}
+  - {command: ALTER_QUEUE, group: manage}
   - {command: FENCE_GROUP, group: manage}
   - {command: DELETE_GROUP, group: manage}
   - {command: ALTER_ACCESS, cluster: secure}

@@ -7,7 +7,7 @@ brokers:
   - {broker: 'the group''s [coordinator](#the-coordinator)', commands: [JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, FENCE_GROUP, DESCRIBE_GROUP, DELETE_GROUP]}
   - {broker: every coordinator; put the answers together, commands: [LIST_GROUPS]}
   - {broker: any; where it does not lead a partition it says so in that partition's item, commands: [DESCRIBE_TOPIC, VERIFY_TOPIC]}
-  - {broker: any, commands: [METADATA, ALTER_ACCESS, DESCRIBE_ACCESS, INIT_PRODUCER, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC]}
+  - {broker: any, commands: [METADATA, ALTER_ACCESS, DESCRIBE_ACCESS, INIT_PRODUCER, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, ALTER_QUEUE, DESCRIBE_QUEUE_CONFIG]}
   - {broker: any; each tells what it knows itself, commands: [DESCRIBE_CLUSTER, DESCRIBE_REPLICAS, ALTER_CLUSTER]}
   - {broker: the one at the other end, commands: [HELLO, AUTH, PING, CREDIT]}
   - {broker: the one that it is about, commands: [DESCRIBE_BROKER, CLOSE_CONNECTION]}

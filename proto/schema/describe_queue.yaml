@@ -35,6 +35,8 @@ structs:
       - {name: blockers, type: '[]queue_blocker', doc: 'The oldest records that are not settled, at most 10, of which at least 5 are not dead if there are as many.'}
     tagged:
       - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Where dead records lie that the group has passed over, the oldest first; as many as the answer has room for.'}
+      - {tag: 1, name: hold, type: queue_hold, doc: 'What holds the group''s deliveries back in the partition.'}
+      - {tag: 2, name: key_waiting, type: u64, doc: 'Records of the window that wait for earlier ones of their key, or for its rate.'}
   - name: queue_place
     doc: 'Dead records one after the other, base up to but not including next. They hold nothing up, and can still be read from their topic.'
     fields:
@@ -61,3 +63,13 @@ enums:
       - {name: delayed, value: 2, doc: 'It waits for its delay.'}
       - {name: dying, value: 3, doc: 'It is on its way to the dead-letter topic.'}
       - {name: dead, value: 4, doc: 'Its attempts are used up, or it was rejected, and there is no dead-letter topic.'}
+  - name: queue_hold
+    type: u8
+    doc: What holds the deliveries of a queue group back.
+    values:
+      - {name: none, value: 0, doc: 'Nothing.'}
+      - {name: paused, value: 1, doc: 'Somebody has paused the group.'}
+      - {name: breaker, value: 2, doc: 'The circuit breaker is open: too many deliveries have failed.'}
+      - {name: concurrency, value: 3, doc: 'The group has max.in.flight records leased.'}
+      - {name: rate, value: 4, doc: 'The group has reached max.rate.'}
+      - {name: coordinator, value: 5, doc: 'The coordinator, which counts for the group''s limits, is new or does not answer.'}

@@ -17,4 +17,5 @@ topic_configs:
   - {key: queue.max.deliveries, kind: number, doc: 'Deliveries of a record to a queue group before it is dead; unlimited sets no bound.'}
   - {key: queue.backoff.ms, kind: durations, doc: 'How long a record waits before the deliveries after the first, with commas between; the last repeats.'}
   - {key: queue.attempts, kind: choice, values: [durable, relaxed], doc: 'Whether a delivery is counted on disk before it is made, or with its outcome.'}
+  - {key: queue.priorities, kind: number, doc: 'How many priority levels queue groups tell apart.'}
   - {key: dead.letter.topic, kind: text, doc: 'The topic that takes the records that a queue group could not process; empty when there is none.'}

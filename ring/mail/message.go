@@ -59,6 +59,16 @@ const (
 	MessageListOffsets MessageKind = 15
 )
 
+// What holds a queue group to its limits.
+const (
+	// MessageQueueReport asks the partition that keeps Group for permits, with a limit.Report in
+	// Body. The answer has them in Records, and a proto.QueueHold in Owner.
+	MessageQueueReport MessageKind = 0x40
+	// MessageQueuePermits tells a partition that permits wait for its next report about Group. It
+	// is no question.
+	MessageQueuePermits MessageKind = 0x41
+)
+
 // What follows from a change of the metadata stays inside of a node: every node applies the
 // metadata for itself. Epoch is that of the change, Topic the topic after it.
 const (

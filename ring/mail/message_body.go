@@ -24,6 +24,8 @@ var ErrMessage = errors.New("not a message between shards")
 //	FIND_GROUP           question u64 | partition u64 | group
 //	SET_OFFSET           question u64 | partition u64 | owner i64 | length u16 | body | group
 //	SHARE_GROUP          as SET_OFFSET
+//	QUEUE_REPORT         as SET_OFFSET
+//	QUEUE_PERMITS        as SET_OFFSET
 //	GET_OFFSET           question u64 | partition u64 | group
 //	LIST_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
 //	APPEND_DEAD_LETTERS  question u64 | partition u64 | batch
@@ -42,7 +44,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		b = binary.BigEndian.AppendUint32(b, m.Records)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Time)), m.Body...)
-	case MessageSetOffset, MessageShareGroup:
+	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits:
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Partition))
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Owner))
 		b = binary.BigEndian.AppendUint16(b, uint16(len(m.Body)))
@@ -74,7 +76,8 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 // Leaves says whether messages of a kind may go to another node.
 func (k MessageKind) Leaves() bool {
 	return k >= MessageAnswer && k <= MessageReplicaOrder ||
-		k >= MessageShareGroup && k <= MessageListOffsets
+		k >= MessageShareGroup && k <= MessageListOffsets ||
+		k == MessageQueueReport || k == MessageQueuePermits
 }
 
 // ParseMessage reads what AppendBody wrote. The message keeps no part of the body but Batch
@@ -97,7 +100,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		if len(r.rest) > 0 {
 			m.Body = r.rest
 		}
-	case MessageSetOffset, MessageShareGroup:
+	case MessageSetOffset, MessageShareGroup, MessageQueueReport, MessageQueuePermits:
 		m.Partition, m.Owner = core.PartitionID(r.u64()), int64(r.u64())
 		m.Body = r.take(int(r.u16()))
 	case MessageFindOffsets, MessageListOffsets:
@@ -118,7 +121,8 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	}
 	switch kind {
 	case MessageFindOffsets, MessageDeleteOffsets, MessageFindGroup, MessageSetOffset,
-		MessageGetOffset, MessageListOffsets, MessageShareGroup:
+		MessageGetOffset, MessageListOffsets, MessageShareGroup, MessageQueueReport,
+		MessageQueuePermits:
 		m.Group = string(r.rest)
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)

@@ -10,11 +10,14 @@ type QueueCounts struct {
 	Dying       uint64 `metric:"pulsemq_queue_dying_total Records that queue groups gave up, and that went on their way to a dead-letter topic."`
 	Dead        uint64 `metric:"pulsemq_queue_dead_total Records that queue groups gave up in topics without a dead-letter topic."`
 	Trimmed     uint64 `metric:"pulsemq_queue_trimmed_total Records that retention, trim or deletion took from the log before they were settled."`
+
+	BreakerOpened uint64 `metric:"pulsemq_queue_breaker_opened_total Times that the circuit breaker of a queue group has opened."`
 }
 
 func (c *QueueCounts) Add(o *QueueCounts) {
 	c.Delivered += o.Delivered
 	c.Redelivered += o.Redelivered
+	c.BreakerOpened += o.BreakerOpened
 	c.Acked += o.Acked
 	c.Nacked += o.Nacked
 	c.TimedOut += o.TimedOut
@@ -34,6 +37,10 @@ type GroupQueue struct {
 	Delayed     int64 `group:"pulsemq_group_queue_delayed_records Records that wait for the delay after a failed delivery."`
 	DyingNow    int64 `group:"pulsemq_group_queue_dying_records Records on their way to the dead-letter topic."`
 	DeadNow     int64 `group:"pulsemq_group_queue_dead_records Records that the group has given up and that are in no dead-letter topic."`
+	KeyWaiting  int64 `group:"pulsemq_group_queue_key_waiting_records Records that wait for earlier ones of their key, or for its rate."`
+	Paused      int   `group:"pulsemq_group_queue_paused_partitions Partitions that deliver nothing to a queue group because it is paused."`
+	BreakerOpen int   `group:"pulsemq_group_queue_breaker_open_partitions Partitions whose deliveries the circuit breaker of a queue group holds back."`
+	Limited     int   `group:"pulsemq_group_queue_limited_partitions Partitions that wait for the in-flight or rate limit of a queue group."`
 }
 
 func (g *GroupQueue) add(o *GroupQueue) {
@@ -45,4 +52,8 @@ func (g *GroupQueue) add(o *GroupQueue) {
 	g.Delayed += o.Delayed
 	g.DyingNow += o.DyingNow
 	g.DeadNow += o.DeadNow
+	g.KeyWaiting += o.KeyWaiting
+	g.Paused += o.Paused
+	g.BreakerOpen += o.BreakerOpen
+	g.Limited += o.Limited
 }

@@ -1,6 +1,9 @@
 package queue
 
-import "github.com/pulsemq/pulsemq/shard/group"
+import (
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/group"
+)
 
 // count takes down what has happened.
 func (q *queueGroup) count(c group.QueueCounts) {
@@ -11,7 +14,7 @@ func (q *queueGroup) count(c group.QueueCounts) {
 // Stands tells how a group stands in the partition; false when it is no queue group.
 func (p *Partition) Stands(name string) (group.GroupQueue, bool) {
 	q := p.byName[name]
-	if q == nil || q.window == nil {
+	if q == nil || !q.begun() {
 		return group.GroupQueue{}, false
 	}
 	return q.stands(), true
@@ -19,13 +22,34 @@ func (p *Partition) Stands(name string) (group.GroupQueue, bool) {
 
 // stands is how the group stands in the partition.
 func (q *queueGroup) stands() group.GroupQueue {
-	w := q.window
-	g := group.GroupQueue{QueueCounts: q.counts, Windows: 1, Records: int64(w.Records()),
-		Leased: int64(w.Leased()), Delayed: int64(w.Delayed()),
-		DyingNow: int64(w.Dying()), DeadNow: int64(w.Dead())}
-	if w.Ready() == 0 && w.Records() >= q.config().WindowMax &&
-		int64(q.partition.HighWatermark()) > w.High() {
-		g.WindowsFull = 1
+	g := group.GroupQueue{QueueCounts: q.counts, Windows: 1}
+	for _, v := range q.levels {
+		w := v.window
+		g.Records = max(g.Records, int64(w.Records()))
+		g.Leased += int64(w.Leased())
+		g.Delayed += int64(w.Delayed())
+		g.DyingNow += int64(w.Dying())
+		g.DeadNow += int64(w.Dead())
+		g.KeyWaiting += int64(w.KeyWaiting())
+		if v.full() {
+			g.WindowsFull = 1
+		}
+	}
+	switch q.hold() {
+	case proto.QueueHoldNone:
+	case proto.QueueHoldPaused:
+		g.Paused = 1
+	case proto.QueueHoldBreaker:
+		g.BreakerOpen = 1
+	default:
+		g.Limited = 1
 	}
 	return g
+}
+
+// full says that the level is given nothing new until its oldest record is settled.
+func (v *level) full() bool {
+	w, q := v.window, v.queue
+	return w.Ready()+w.Unadmitted() == 0 && w.Records() >= q.config().WindowMax &&
+		int64(q.partition.HighWatermark()) > w.High()
 }

@@ -16,11 +16,25 @@ func (q *queueGroup) Want() int64 { return queueGrantBytes }
 // Serve begins deliveries to those who wait, in turn.
 func (q *queueGroup) Serve() push.Next {
 	p, m := q.partition, q.shard()
-	if p.Gone || m.Stopping || q.paused || q.window == nil {
+	if p.Gone || m.Stopping || q.stalled || !q.begun() {
 		return push.Done
 	}
 	q.trim()
-	for without := 0; q.ready.Len() > without && q.claimable() && !q.paused; {
+	if q.lacksLevels() {
+		q.addLevels()
+		return push.Done
+	}
+	if q.scans() || q.settings.Paused {
+		defer q.arm()
+	}
+	for without := 0; ; {
+		admitted, more := q.scan()
+		if admitted {
+			without = 0
+		}
+		if q.ready.Len() <= without || !q.claimable() || q.stalled {
+			return q.afterServing(more)
+		}
 		s := q.ready.Front()
 		l := s.subscription
 		switch {
@@ -32,6 +46,9 @@ func (q *queueGroup) Serve() push.Next {
 			s.rest()
 			l.announceMore()
 			continue
+		case q.permitted() == 0:
+			q.wantPermits()
+			continue
 		case p.Exhausted():
 			return push.InTurn
 		case !l.Fits(queueGrantBytes):
@@ -41,11 +58,8 @@ func (q *queueGroup) Serve() push.Next {
 		case !m.Readable(queueGrantBytes):
 			return push.WithoutMemory
 		}
-		limits := s.claimLimits(q.part(l.Credit))
-		span, spent := q.window.Claim(&limits, q.spent[:0])
-		q.giveUpAll(spent, window.Spent)
-		q.spent = spent[:0]
-		if span.Records == 0 && len(spent) > 0 {
+		v, span, changed := s.claim()
+		if span.Records == 0 && changed {
 			continue
 		}
 		q.ready.Push(q.ready.Pop())
@@ -55,17 +69,51 @@ func (q *queueGroup) Serve() push.Next {
 			continue
 		}
 		without = 0
-		l.Read(&s.reserve(span).Delivery)
+		l.Read(&s.reserve(v, span).Delivery)
 		if m.Leasable.Len() > 0 {
 			return push.InTurn // what credit is left is for the partitions that wait, in turn
 		}
 	}
-	return push.Done
+}
+
+// afterServing says how the round goes on when nothing can be delivered.
+func (q *queueGroup) afterServing(moreToScan bool) push.Next {
+	switch {
+	case !moreToScan:
+		return push.Done
+	case q.partition.Exhausted():
+		return push.InTurn
+	}
+	return push.WithoutMemory
+}
+
+// claim takes the records of the share's next delivery. changed says that some were found spent or
+// throttled, so that another look may find others.
+func (s *leaseShare) claim() (v *level, span window.Span, changed bool) {
+	q := s.queue
+	below := q.attemptsBelow()
+	v, turn := s.nextLevel(below)
+	if v == nil {
+		return nil, span, false
+	}
+	limits := s.claimLimits(v, min(v.part(s.subscription.Credit), turn, q.permitted()))
+	limits.AttemptsBelow = below
+	waiting := v.window.KeyWaiting()
+	span, q.spent = v.window.Claim(&limits, q.spent[:0])
+	v.giveUpAll(q.spent, window.Spent)
+	v.served += int64(span.Records)
+	if q.permits != nil {
+		q.permits.left -= span.Records
+	}
+	return v, span, len(q.spent) > 0 || v.window.KeyWaiting() > waiting
 }
 
 // part is how many records the next delivery takes: what there is is shared among those who wait.
-func (q *queueGroup) part(credit int64) int64 {
-	there := int64(q.window.Ready()) + max(0, int64(q.partition.HighWatermark())-q.window.High())
+func (v *level) part(credit int64) int64 {
+	q, there := v.queue, int64(v.window.Ready())
+	if v.scanner == nil {
+		there += max(0, int64(q.partition.HighWatermark())-v.window.High())
+	}
 	even := (there + int64(q.ready.Len()) - 1) / int64(q.ready.Len())
 	return min(credit, max(even, queueShareMin))
 }
@@ -74,12 +122,14 @@ func (q *queueGroup) part(credit int64) int64 {
 func (p *Partition) Begin() {
 	for _, group := range p.Cursors.Table.QueueNames() {
 		q := p.queueFor(group)
-		q.window.Started(p.shard.Now, func(attempts uint16) int64 {
-			if p.shard.Options.Cluster != nil {
-				return max(q.rest(attempts), int64(failoverGrace))
-			}
-			return q.rest(attempts)
-		})
+		for _, v := range q.levels {
+			v.window.Started(p.shard.Now, func(attempts uint16) int64 {
+				if p.shard.Options.Cluster != nil {
+					return max(q.rest(attempts), int64(failoverGrace))
+				}
+				return q.rest(attempts)
+			})
+		}
 		q.trim()
 		q.arm()
 		q.writeDeadLetters()
@@ -94,39 +144,44 @@ func (p *Partition) Wake() {
 	}
 }
 
-// trim settles what the log does not hold any more.
+// trim settles what the log does not hold any more. Every level passes the same records, and no
+// longer knows whose they were: those of the one that is furthest behind are counted.
 func (q *queueGroup) trim() {
-	start := q.partition.Replica.LogStartOffset()
-	if q.window == nil || q.shard().Stopping || int64(start) <= q.window.Oldest() ||
-		start <= q.trimmed {
-		return
+	start, unsettled := q.partition.Replica.LogStartOffset(), int64(0)
+	for _, v := range q.levels {
+		if q.shard().Stopping || int64(start) <= v.window.Oldest() || start <= v.trimmed {
+			continue
+		}
+		unsettled = max(unsettled, v.window.Unsettled(int64(start)))
+		v.trimmed = start
+		v.add(window.Op{Kind: window.Settle, Base: v.window.Oldest(), Next: int64(start)})
 	}
-	q.count(group.QueueCounts{Trimmed: uint64(q.window.Unsettled(int64(start)))})
-	q.trimmed = start
-	q.add(window.Op{Kind: window.Settle, Base: q.window.Oldest(), Next: int64(start)})
+	if unsettled > 0 {
+		q.count(group.QueueCounts{Trimmed: uint64(unsettled)})
+	}
 }
 
 // Expire ends what is over.
 func (q *queueGroup) Expire() {
-	q.paused = false
+	q.stalled = false
 	m := q.shard()
-	if q.window == nil || q.partition.Gone || m.Stopping {
+	if !q.begun() || q.partition.Gone || m.Stopping {
 		return
 	}
-	e := q.window.Expire(m.Now, m.SteadyWall(), q.attemptsMax(), q.rest)
-	q.count(group.QueueCounts{TimedOut: uint64(e.Over)})
-	q.giveUpAll(e.Spent, window.TimedOut)
-	q.giveUpAll(e.Left, window.Abandoned)
+	q.searching() // it may be over
+	for _, v := range q.levels {
+		e := v.window.Expire(m.Now, m.SteadyWall(), q.attemptsMax(), q.rest)
+		q.count(group.QueueCounts{TimedOut: uint64(e.Over)})
+		q.countOutcomes(0, e.Over)
+		v.giveUpAll(e.Spent, window.TimedOut)
+		v.giveUpAll(e.Left, window.Abandoned)
+	}
 	q.forgetLeft()
 	q.trim()
 	q.writeDeadLetters()
 	q.enqueue()
-	lease, delay := q.window.Due()
-	if delay != math.MaxInt64 {
-		lease = min(lease, m.Due(delay))
-	}
-	if lease != math.MaxInt64 {
-		q.due = max(lease, m.Now+int64(queueLookEvery))
+	if due := q.nextDue(); due != math.MaxInt64 {
+		q.due = max(due, m.Now+int64(queueLookEvery))
 		m.Wheel.Arm(&q.timer, q, q.due)
 	}
 }

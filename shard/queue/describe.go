@@ -2,6 +2,7 @@ package queue
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -44,7 +45,7 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 	group := r.Body.(string)
 	var found []proto.QueuePartition
 	for _, p := range m.partitions {
-		if q := p.byName[group]; q != nil && q.window != nil && !p.Gone {
+		if q := p.byName[group]; q != nil && q.begun() && !p.Gone {
 			found = append(found, q.describe())
 		}
 	}
@@ -59,20 +60,30 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
+// describe adds the levels up. Their windows overlap: the fullest is told, and what lies behind
+// them counts once.
 func (q *queueGroup) describe() proto.QueuePartition {
-	p, w := q.partition, q.window
-	end := int64(p.HighWatermark())
-	limits := q.claimLimits(1)
-	fresh := max(0, min(end-w.High(), int64(limits.WindowMax-w.Records())))
+	p, g := q.partition, q.stands()
 	d := proto.QueuePartition{
-		TopicID: p.Topic.ID, Partition: uint32(p.Number), LowOffset: w.Oldest(),
-		HighOffset: w.High(), HighWatermark: end,
-		Available: uint64(int64(w.Ready()) + fresh), Leased: uint64(w.Leased()),
-		Delayed: uint64(w.Delayed()), Dying: uint64(w.Dying()), Dead: uint64(w.Dead()),
-		WindowRecords: uint64(w.Records()), WindowRecordsMax: uint64(limits.WindowMax),
+		TopicID: p.Topic.ID, Partition: uint32(p.Number), LowOffset: math.MaxInt64,
+		HighWatermark: int64(p.HighWatermark()), Leased: uint64(g.Leased),
+		Delayed: uint64(g.Delayed), Dying: uint64(g.DyingNow), Dead: uint64(g.DeadNow),
+		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.hold(),
+		Blockers: q.blockers(),
 	}
-	d.Blockers = q.blockers()
-	for _, place := range w.AppendPlaces(nil, 0, queuePlacesMax) {
+	var places []window.Place
+	var unread int64
+	for _, v := range q.levels {
+		w := v.window
+		d.LowOffset, d.HighOffset = min(d.LowOffset, w.Oldest()), max(d.HighOffset, w.High())
+		d.WindowRecordsMax = max(d.WindowRecordsMax, uint64(v.claimLimits(1).WindowMax))
+		d.Available += uint64(w.Ready())
+		unread = max(unread, int64(w.Unadmitted())+v.fresh())
+		places = w.AppendPlaces(places, 0, queuePlacesMax)
+	}
+	d.Available += uint64(unread)
+	slices.SortFunc(places, func(a, b window.Place) int { return cmp.Compare(a.Base, b.Base) })
+	for _, place := range places[:min(len(places), queuePlacesMax)] {
 		d.DeadPlaces = append(d.DeadPlaces,
 			proto.QueuePlace{BaseOffset: place.Base, NextOffset: place.Next,
 				Attempt: uint32(place.Attempts), Reason: cmp.Or(place.Text, place.Reason.String())})
@@ -86,23 +97,26 @@ func (q *queueGroup) blockers() []proto.QueueBlocker {
 	living, dead := q.oldest(window.Look.Living), q.oldest(window.Look.Died)
 	dead = dead[:min(len(dead), max(queueDeadMin, queueBlockersMax-len(living)))]
 	list := append(living[:min(len(living), queueBlockersMax-len(dead))], dead...)
-	slices.SortFunc(list, func(a, b proto.QueueBlocker) int {
-		return cmp.Compare(a.Offset, b.Offset)
-	})
+	slices.SortFunc(list, byOffset)
 	return list
 }
 
+func byOffset(a, b proto.QueueBlocker) int { return cmp.Compare(a.Offset, b.Offset) }
+
 // oldest are the first records of a kind that are not settled.
 func (q *queueGroup) oldest(which func(window.Look) bool) (list []proto.QueueBlocker) {
-	for from := int64(0); len(list) < queueBlockersMax; {
-		look, ok := q.window.Find(from, which)
-		if !ok {
-			break
+	for _, v := range q.levels {
+		for from, n := int64(0), 0; n < queueBlockersMax; n++ {
+			look, ok := v.window.Find(from, which)
+			if !ok {
+				break
+			}
+			list = append(list, q.blocker(&look))
+			from = look.Offset + 1
 		}
-		list = append(list, q.blocker(&look))
-		from = look.Offset + 1
 	}
-	return list
+	slices.SortStableFunc(list, byOffset)
+	return list[:min(len(list), queueBlockersMax)]
 }
 
 func (q *queueGroup) blocker(look *window.Look) proto.QueueBlocker {

@@ -14,4 +14,14 @@
 // the records of a turn have become goes into one frame with the offsets of the partition's other
 // groups. A record that dies goes from there to dead_letter_writer.go, which asks the partition of
 // the dead-letter topic to store it.
+//
+// # Which record is next
+//
+//	settings.go           the group's settings, from the metadata
+//	level.go              a window for each priority, and whose turn it is
+//	scan.go               reads ahead for keys and priorities (classifier.go), for the window's gate
+//	permits.go            a partition's side of the limits of the whole group
+//	limiter.go            the coordinator's side, around package limit
+//
+// A group without settings on a topic without priorities has one level, no scanner and no permits.
 package queue

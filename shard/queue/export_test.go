@@ -11,9 +11,9 @@ func (p *Partition) Reserve(group, member string, records int) *grant {
 	q := p.byName[group]
 	s := q.members[member]
 	s.subscription.Credit = int64(records)
-	limits := q.claimLimits(int64(records))
-	span, _ := q.window.Claim(&limits, nil)
-	return s.reserve(span)
+	limits := q.levels[0].claimLimits(int64(records))
+	span, _ := q.levels[0].window.Claim(&limits, nil)
+	return s.reserve(q.levels[0], span)
 }
 
 // FailRead ends such a delivery as a read does that fails.
@@ -56,7 +56,7 @@ func (x *deadLetterWriters) Active() int               { return x.active }
 func (x *queueGroup) Left() []*leaseShare              { return x.left }
 func (x *queueGroup) Members() map[string]*leaseShare  { return x.members }
 func (x *queueGroup) Shares() []*leaseShare            { return x.shares }
-func (x *queueGroup) Window() *window.Window           { return x.window }
+func (x *queueGroup) Window() *window.Window           { return x.partition.Cursors.Table.Window(x.name) }
 
 type DeadLetterWriter = deadLetterWriter
 type Grant = grant

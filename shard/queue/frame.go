@@ -55,7 +55,12 @@ func (q *queueGroup) encode(payload []byte, head window.Head) ([]byte, int) {
 // sortOps brings the ops of a turn into the order of their offsets: no two are about one record, so
 // they may be sorted, and then many are one.
 func sortOps(q *queueGroup) {
-	byBase := func(a, b window.Op) int { return cmp.Compare(a.Base, b.Base) }
+	byBase := func(a, b window.Op) int {
+		if a.Level != b.Level {
+			return cmp.Compare(a.Level, b.Level)
+		}
+		return cmp.Compare(a.Base, b.Base)
+	}
 	if slices.IsSortedFunc(q.ops, byBase) {
 		return
 	}
@@ -148,6 +153,9 @@ func (t *queueTurn) take() {
 	stale := outcome == cursor.Stale
 	if !stale {
 		q.countDead(t.ops)
+		if slices.ContainsFunc(t.ops, addsLevel) {
+			q.loadLevels()
+		}
 	}
 	for _, g := range t.grants {
 		g.stored(stale)
@@ -155,9 +163,11 @@ func (t *queueTurn) take() {
 	for _, s := range t.settles {
 		s.stored(stale)
 	}
-	if q.window != nil {
-		if int64(q.trimmed) <= q.window.Low() {
-			q.trimmed = 0
+	if q.begun() {
+		for _, v := range q.levels {
+			if int64(v.trimmed) <= v.window.Low() {
+				v.trimmed = 0
+			}
 		}
 		q.arm()
 		q.writeDeadLetters()
@@ -165,6 +175,8 @@ func (t *queueTurn) take() {
 	}
 	q.done(t)
 }
+
+func addsLevel(op window.Op) bool { return op.Kind == window.AddLevel }
 
 // countDead counts the records that are given up.
 func (q *queueGroup) countDead(ops []window.Op) {
@@ -198,14 +210,21 @@ func (t *queueTurn) Apply(at *cursor.Table) {
 
 func (q *queueGroup) revert(ops []window.Op, settles []*settlement, grants []*grant,
 	err *proto.Error) {
-	if q.window != nil {
-		for i := range ops {
-			q.window.Revert(ops[i].Base, ops[i].Next)
+	for _, op := range ops {
+		if addsLevel(op) {
+			q.addingLevels = false
+		} else if int(op.Level) < len(q.levels) {
+			q.levels[op.Level].window.Revert(op.Base, op.Next)
 		}
 	}
-	q.trimmed = 0
-	if q.deadLetters != nil {
-		q.deadLetters.restart()
+	for _, v := range q.levels {
+		if v.trimmed = 0; v.deadLetters != nil {
+			v.deadLetters.restart()
+		}
+	}
+	if q.begun() && (q.levels[0].scanner != nil || q.lacksLevels()) {
+		q.rescan() // records of other levels may be available again
+		q.stall()
 	}
 	for _, g := range grants {
 		g.lost()
@@ -257,20 +276,23 @@ func (p *Partition) Changed(e *cursor.Entry) {
 	}
 	switch {
 	case e.Kind == cursor.Queue:
-		q.window = w
-	case w == nil && q.window == nil:
+		if !q.begun() {
+			q.loadLevels()
+		}
+	case w == nil && !q.begun():
 		return
 	case w == nil:
-		q.window = nil
 		q.endDeadLetters()
+		q.loadLevels()
 		q.void()
 		q.endShares(proto.CodeUnknownGroup.Errorf("group %s was deleted, or forgotten after it had not settled anything for long",
 			core.Quote(q.name)))
 		q.forgetAll()
 	default:
 		q.endDeadLetters()
+		q.loadLevels()
 		q.void()
-		q.trimmed = 0
+		q.levels[0].trimmed = 0
 		for _, s := range slices.Clone(q.shares) {
 			if s.begun && s.owner < e.Epoch {
 				s.fail(group.StaleOwner(q.name, p.Partition, s.owner, e.Epoch))
@@ -295,9 +317,10 @@ func (q *queueGroup) endShares(err *proto.Error) {
 // Truncate forgets records that the log has lost.
 func (p *Partition) Truncate(next core.Offset) {
 	for _, q := range p.list {
-		if q.window != nil {
-			q.window.Truncate(int64(next))
+		for _, v := range q.levels {
+			v.window.Truncate(int64(next))
 		}
+		q.rescan()
 	}
 }
 
@@ -305,6 +328,7 @@ func (p *Partition) Truncate(next core.Offset) {
 func (p *Partition) End(err *proto.Error) {
 	for _, q := range slices.Clone(p.list) {
 		p.shard.Wheel.Disarm(&q.timer)
+		q.endPermits()
 		q.endDeadLetters()
 		q.endShares(err)
 		q.forgetAll()

@@ -18,6 +18,7 @@ import (
 type grant struct {
 	push.Delivery
 	Share   *leaseShare
+	level   *level
 	span    window.Span
 	batches *mail.Batches
 	leased  mail.Leased
@@ -26,9 +27,9 @@ type grant struct {
 }
 
 // reserve begins a delivery of claimed records to the share.
-func (s *leaseShare) reserve(span window.Span) *grant {
+func (s *leaseShare) reserve(v *level, span window.Span) *grant {
 	g := grants.Take(s.queue.partition.Shard)
-	g.Share, g.span = s, span
+	g.Share, g.level, g.span = s, v, span
 	s.last += span.Last
 	s.served = true
 	s.subscription.Reserve(&g.Delivery, s.queue.partition.Partition,
@@ -37,14 +38,11 @@ func (s *leaseShare) reserve(span window.Span) *grant {
 	return g
 }
 
-// window is the one that the records were claimed from; nil when it was forgotten.
-func (g *grant) window() *window.Window { return g.Share.queue.window }
-
 // ReadDone takes what the store found.
 func (g *grant) ReadDone(r *segment.Read) {
 	s, q, p := g.Share, g.Share.queue, g.Share.queue.partition
 	switch {
-	case p.Gone || q.window == nil || s.Ended:
+	case p.Gone || g.level.gone || s.Ended:
 		g.drop()
 		q.enqueue() // others may wait for what this one had claimed
 		return
@@ -60,14 +58,15 @@ func (g *grant) ReadDone(r *segment.Read) {
 	p.Spent(r.Bytes)
 	g.take(r)
 	if back := g.span.Records - int(g.leased.Records); back > 0 {
-		q.window.Unclaim(g.span.Tag, int64(r.Next), g.span.Next)
+		g.level.window.Unclaim(g.span.Tag, int64(r.Next), g.span.Next)
+		q.unclaimed(back)
 		s.subscription.Credit += int64(back)
 		s.subscription.Resume()
 		q.enqueue()
 	}
 	if g.leased.Records == 0 {
 		if int64(r.Next) <= g.span.Base {
-			q.pause() // nothing was found, and the next look would find the same
+			q.stall() // nothing was found, and the next look would find the same
 		}
 		r.Release()
 		g.Returned(g.Held)
@@ -127,14 +126,13 @@ func (g *grant) take(r *segment.Read) {
 
 // skip settles claimed records that are in no batch.
 func (g *grant) skip(from, to int64) {
-	q := g.Share.queue
 	for from < to {
-		base, end, _ := q.window.Claimed(g.span.Tag, from, min(to, g.span.Next))
+		base, end, _ := g.level.window.Claimed(g.span.Tag, from, min(to, g.span.Next))
 		if base >= end {
 			return
 		}
-		q.window.Close(g.span.Tag, base, end)
-		q.add(window.Op{Kind: window.Settle, Base: base, Next: end})
+		g.level.window.Close(g.span.Tag, base, end)
+		g.level.add(window.Op{Kind: window.Settle, Base: base, Next: end})
 		from = end
 	}
 }
@@ -144,7 +142,7 @@ func (g *grant) lease(from, to int64) (any bool) {
 	q, ranges := g.Share.queue, g.leased.Ranges
 	relaxed, most := q.config().Attempts == core.QueueAttemptsRelaxed, q.attemptsMax()
 	for {
-		base, end, attempts := q.window.Claimed(g.span.Tag, from, min(to, g.span.Next))
+		base, end, attempts := g.level.window.Claimed(g.span.Tag, from, min(to, g.span.Next))
 		if base >= end {
 			g.leased.Ranges = ranges
 			return any
@@ -161,9 +159,9 @@ func (g *grant) lease(from, to int64) (any bool) {
 		}
 		op := window.Op{Kind: window.Lease, Base: base, Next: end, Attempts: attempts}
 		if relaxed {
-			q.window.Apply(&op, 0)
+			g.level.window.Apply(&op, 0)
 		} else {
-			q.ops = window.Add(q.ops, op)
+			g.level.add(op)
 		}
 		from = end
 	}
@@ -180,7 +178,7 @@ func (g *grant) push() {
 	}
 	deadline := m.Now + timeout
 	for _, r := range g.leased.Ranges {
-		n := group.QueueCounts{Delivered: uint64(q.window.Grant(g.span.Tag, r.BaseOffset,
+		n := group.QueueCounts{Delivered: uint64(g.level.window.Grant(g.span.Tag, r.BaseOffset,
 			r.NextOffset,
 			s.holder, deadline))}
 		if r.Attempt > 1 {
@@ -199,9 +197,12 @@ func (g *grant) push() {
 		uint32(timeout/1e6)
 	more := l.Credit == 0 && !l.announced && q.claimable()
 	l.announced = l.announced || more
-	a := l.AnswerOf(mail.AnswerLeased, p.Partition, core.Offset(q.window.High()), g.batches)
+	a := l.AnswerOf(mail.AnswerLeased, p.Partition, core.Offset(g.level.window.High()), g.batches)
 	a.More, a.Body = more, &g.leased
 	l.Send()
+	if q.permits != nil {
+		q.enqueue() // it may have been backed up
+	}
 }
 
 // unlast says that the records are leased, or given back: the window counts them from here on.
@@ -231,12 +232,11 @@ func (g *grant) cut() bool {
 func (g *grant) cutDone() {
 	q := g.Share.queue
 	g.Share.subscription.Found(&g.Delivery, int64(g.batches.Bytes))
-	g.end(q.window == nil || q.partition.Gone || q.shard().Stopping)
+	g.end(g.level.gone || q.partition.Gone || q.shard().Stopping)
 }
 
 // end hands the records over. A member that has gone meanwhile has seen nothing, so it counts back.
 func (g *grant) end(stale bool) {
-	q := g.Share.queue
 	if !stale && !g.Share.Ended {
 		g.push()
 		return
@@ -244,12 +244,12 @@ func (g *grant) end(stale bool) {
 	if !stale {
 		for _, r := range g.leased.Ranges {
 			for from := r.BaseOffset; ; {
-				base, end, attempts := q.window.Claimed(g.span.Tag, from, r.NextOffset)
+				base, end, attempts := g.level.window.Claimed(g.span.Tag, from, r.NextOffset)
 				if base >= end {
 					break
 				}
-				q.window.Close(g.span.Tag, base, end)
-				q.add(window.Op{Kind: window.Retry, Base: base, Next: end, Attempts: attempts - 1})
+				g.level.window.Close(g.span.Tag, base, end)
+				g.level.add(window.Op{Kind: window.Retry, Base: base, Next: end, Attempts: attempts - 1})
 				from = end
 			}
 		}
@@ -260,9 +260,7 @@ func (g *grant) end(stale bool) {
 // lost gives everything back: nothing was pushed.
 func (g *grant) lost() {
 	q, l := g.Share.queue, g.Share.subscription
-	if q.window != nil {
-		q.window.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
-	}
+	g.level.window.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
 	l.Credit += int64(g.leased.Records)
 	batches := g.batches
 	g.batches = nil
@@ -274,9 +272,8 @@ func (g *grant) lost() {
 // drop gives everything back before anything was found.
 func (g *grant) drop() {
 	g.Read.Release()
-	if w := g.window(); w != nil {
-		w.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
-	}
+	g.level.window.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
+	g.Share.queue.unclaimed(g.span.Records)
 	g.Share.subscription.Credit += int64(g.span.Records)
 	g.Returned(g.Held)
 }
@@ -286,12 +283,12 @@ func (g *grant) Failed(err *proto.Error) {
 	s, q := g.Share, g.Share.queue
 	if d := err.Damage; err.Code == proto.CodeCorruptRecord && d != nil {
 		for from := max(g.span.Base, d.BaseOffset); ; {
-			base, end, _ := q.window.Claimed(g.span.Tag, from, min(g.span.Next, d.NextOffset))
+			base, end, _ := g.level.window.Claimed(g.span.Tag, from, min(g.span.Next, d.NextOffset))
 			if base >= end {
 				break
 			}
-			q.window.Close(g.span.Tag, base, end)
-			q.add(window.Op{Kind: window.MarkDead, Base: base, Next: end, Reason: window.Damaged})
+			g.level.window.Close(g.span.Tag, base, end)
+			g.level.add(window.Op{Kind: window.MarkDead, Base: base, Next: end, Reason: window.Damaged})
 			from = end
 		}
 		g.drop()
@@ -301,7 +298,7 @@ func (g *grant) Failed(err *proto.Error) {
 	g.drop()
 	switch err.Code {
 	case proto.CodeOverloaded, proto.CodeOffsetOutOfRange:
-		q.pause() // the disk is busy, or the log was trimmed: what is gone is settled first
+		q.stall() // the disk is busy, or the log was trimmed: what is gone is settled first
 	default:
 		s.fail(err)
 	}

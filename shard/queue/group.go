@@ -1,7 +1,9 @@
 package queue
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -48,14 +50,20 @@ const (
 	queuePause = 20 * time.Millisecond
 )
 
-// queueGroup is a queue group in one partition: its window, and who leases from it.
+// queueGroup is a queue group in one partition: its windows, and who leases from it.
 //
 // Invariants: ops, settles and grants are in no frame yet, and for the window as it is;
 // Shares are those that have not ended; it is dirty while it is among those of its partition.
 type queueGroup struct {
 	partition *Partition
 	name      string
-	window    *window.Window // the table's; nil before it is begun, and when it is forgotten
+	levels    []*level // by priority; none before it is begun, and when it is forgotten
+
+	settings     core.QueueGroupConfig
+	permits      *permits // nil while nothing is counted over all partitions
+	failing      bool     // it has a circuit breaker, and the latest outcome was a failure
+	addingLevels bool     // their ops are under way
+	searchUntil  int64    // see searching; 0 when that is over
 
 	ops     []window.Op
 	settles []*settlement // to be answered when ops are durable
@@ -70,16 +78,14 @@ type queueGroup struct {
 	ready   push.Round[*leaseShare] // those whose waiting is set
 	holders uint32                  // ids given out
 
-	timer       port.Timer
-	due         int64 // of timer, when it is armed; monotonic
-	paused      bool  // until timer
-	dirty       bool
-	dropped     bool
-	trimmed     core.Offset       // an op that settles what is below is under way
-	spent       []window.Range    // used again
-	deadLetters *deadLetterWriter // nil while nothing was dying
-	counts      group.QueueCounts
-	place       int // in partition.list
+	timer   port.Timer
+	due     int64 // of timer, when it is armed; monotonic
+	stalled bool  // until timer
+	dirty   bool
+	dropped bool
+	spent   []window.Range // used again
+	counts  group.QueueCounts
+	place   int // in partition.list
 
 	leftLook int // as many of left make forgetLeft look at the window
 }
@@ -93,8 +99,10 @@ func (p *Partition) queueFor(group string) *queueGroup {
 		p.byName = make(map[string]*queueGroup)
 	}
 	q := &queueGroup{partition: p, name: group, members: make(map[string]*leaseShare),
-		window: p.Cursors.Table.Window(group), place: len(p.list)}
+		settings: core.QueueGroupDefaults(), place: len(p.list)}
 	q.ready.Begin(p.Shard, &p.shard.Leasable, q)
+	q.loadLevels()
+	q.configure(p.shard.settingsOf(group))
 	p.byName[group] = q
 	p.list = append(p.list, q)
 	return q
@@ -102,11 +110,12 @@ func (p *Partition) queueFor(group string) *queueGroup {
 
 // release forgets a group that is nothing any more.
 func (q *queueGroup) release() {
-	if q.dropped || q.window != nil || len(q.shares) > 0 || len(q.ops) > 0 || len(q.settles) > 0 ||
+	if q.dropped || q.begun() || len(q.shares) > 0 || len(q.ops) > 0 || len(q.settles) > 0 ||
 		len(q.grants) > 0 {
 		return
 	}
 	q.dropped = true
+	q.endPermits()
 	m, p := q.shard(), q.partition
 	m.Wheel.Disarm(&q.timer)
 	delete(p.byName, q.name)
@@ -134,37 +143,32 @@ func (q *queueGroup) rest(attempts uint16) int64 {
 	return int64(q.config().Backoff.After(int(attempts)))
 }
 
-// enqueue puts the group into the round of its shard, when somebody waits for records.
+// begun says that the group has windows here.
+func (q *queueGroup) begun() bool { return len(q.levels) > 0 }
+
+// enqueue goes on after any change: the limiter hears of it, and the group is put into the round of
+// its shard when somebody waits for records.
 func (q *queueGroup) enqueue() {
-	if !q.paused && !q.dropped && q.window != nil && q.ready.Len() > 0 {
+	if q.permits != nil {
+		q.permits.report()
+	}
+	if !q.stalled && !q.dropped && q.begun() && (q.ready.Len() > 0 || q.scans()) {
 		q.ready.Enqueue()
 	}
 }
 
-// claimLimits is what a delivery of so many records may take at most.
-func (q *queueGroup) claimLimits(records int64) window.ClaimLimits {
-	p := q.partition
-	room := q.config().WindowMax
-	if grow := p.Cursors.Table.QueueRoom(); grow < room-q.window.Records() {
-		room = q.window.Records() + max(0, grow)
-	}
-	return window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),
-		End: int64(p.HighWatermark()), WindowMax: room, AttemptsMax: q.attemptsMax()}
+// withholds says that nothing is delivered now, whatever the windows have.
+func (q *queueGroup) withholds() bool {
+	return q.partition.Gone || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
+		q.backedUp() || q.searching()
 }
 
 // claimable says whether there is something to lease to some member.
 func (q *queueGroup) claimable() bool {
-	if q.window == nil || q.partition.Gone {
-		return false
-	}
-	limits := q.claimLimits(1)
-	return q.window.Claimable(&limits)
-}
-
-// add puts an op into the turn's frame.
-func (q *queueGroup) add(op window.Op) {
-	q.ops = window.Add(q.ops, op)
-	q.list()
+	return q.begun() && !q.withholds() && slices.ContainsFunc(q.levels, func(v *level) bool {
+		limits := v.claimLimits(1)
+		return v.window.Claimable(&limits)
+	})
 }
 
 // list has the partition write a frame in this turn.
@@ -176,51 +180,35 @@ func (q *queueGroup) list() {
 	q.partition.Cursors.ListDirty()
 }
 
-// giveUpAll ends records that nobody shall get any more; they are marked.
-func (q *queueGroup) giveUpAll(spent []window.Range, reason window.Reason) {
-	for _, r := range spent {
-		for from := r.Base; from < r.Next; {
-			end, attempts := q.window.Alike(from, r.Next)
-			q.giveUp(from, end, attempts, reason, "")
-			from = end
-		}
-	}
-}
-
-// giveUp ends records whose time has come: on the way to the dead-letter topic, or here. How often
-// they were delivered goes along where it is not on disk yet.
-func (q *queueGroup) giveUp(base, next int64, attempts uint16, reason window.Reason, text string) {
-	if q.config().Attempts == core.QueueAttemptsRelaxed {
-		q.add(window.Op{Kind: window.Lease, Base: base, Next: next, Attempts: attempts})
-	}
-	op := window.Op{Kind: window.MarkDead, Base: base, Next: next, Reason: reason, Text: text}
-	if q.config().DeadLetterTopic != "" {
-		op.Kind = window.MarkDying
-	}
-	q.add(op)
-}
-
-// arm sets the timer to when a lease or a delay is over.
+// arm sets the timer to when something is over.
 func (q *queueGroup) arm() {
-	if q.window == nil || q.paused {
-		return
-	}
-	m := q.shard()
-	at, delay := q.window.Due()
-	if delay != math.MaxInt64 {
-		at = min(at, m.Due(delay))
-	}
-	if at == math.MaxInt64 || q.timer.Armed && q.due <= at {
+	at := q.nextDue()
+	if q.stalled || at == math.MaxInt64 || q.timer.Armed && q.due <= at {
 		return
 	}
 	q.due = at
-	m.Wheel.Arm(&q.timer, q, at)
+	q.shard().Wheel.Arm(&q.timer, q, at)
 }
 
-// pause lets the group rest for a moment.
-func (q *queueGroup) pause() {
+// nextDue is when Expire may find something; math.MaxInt64 when nothing waits for a time.
+func (q *queueGroup) nextDue() int64 {
+	m, at := q.shard(), cmp.Or(q.searchUntil, math.MaxInt64)
+	if q.settings.Paused && len(q.shares) > 0 {
+		at = min(at, m.Now+int64(pausedLookEvery))
+	}
+	for _, v := range q.levels {
+		lease, delay := v.window.Due()
+		if at = min(at, lease); delay != math.MaxInt64 {
+			at = min(at, m.Due(delay))
+		}
+	}
+	return at
+}
+
+// stall lets the group rest for a moment.
+func (q *queueGroup) stall() {
 	m := q.shard()
-	q.paused = true
+	q.stalled = true
 	q.due = m.Now + int64(queuePause)
 	m.Wheel.Arm(&q.timer, q, q.due)
 }

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -86,9 +87,11 @@ func (p *Partition) Lease(r *mail.Request) {
 		timeout: int64(b.TimeoutMillis) * int64(time.Millisecond), holder: q.holders,
 		workers: int(min(b.Workers, core.QueueWindowMax)), older: q.members[b.Member]}
 	q.members[b.Member] = s
-	l.Join(s, &q.shares)
+	if l.Join(s, &q.shares); len(q.shares) == 1 {
+		q.beginSearch()
+	}
 	q.forgetLeft()
-	if q.window != nil {
+	if q.begun() {
 		s.start(r)
 		return
 	}
@@ -233,12 +236,27 @@ func (m *Shard) LeaseRecall(r *mail.Request) {
 	m.Answer = mail.Answer{Kind: mail.AnswerLeaseCredit, Recalled: true, Conn: r.Conn, ID: r.ID,
 		Partition: r.Partition, LeaderEpoch: -1, Offset: -1, Timestamp: -1, Received: r.Received}
 	l := push.Known[*leaseSubscription](m.Shard, r)
+	if l != nil {
+		l.wantPermits()
+	}
 	if l != nil && (!l.Able() || !l.claimable()) {
 		m.Answer.Records, l.Credit = uint32(l.Credit), 0
 		m.Answer.More = l.claimable()
-		l.announced = m.Answer.More
+		if l.announced = m.Answer.More; !l.announced {
+			l.offerResting() // or nobody would ask for credit when there are records again
+		}
 	}
 	m.Send(r.Reactor)
+}
+
+// wantPermits has them asked for where they lack. The credit does not wait for them: it is asked
+// for again when they are there.
+func (l *leaseSubscription) wantPermits() {
+	for _, s := range l.Shares {
+		if s.begun && s.queue.permitted() == 0 && s.claimable() {
+			s.queue.wantPermits()
+		}
+	}
 }
 
 func (l *leaseSubscription) claimable() bool {
@@ -261,9 +279,12 @@ func (l *leaseSubscription) announceMore() {
 // credit go first: else the partition that was first would take each credit, and the others would
 // wait for as long as it has records.
 func (l *leaseSubscription) Resume() {
-	if !l.Able() {
-		return
+	if l.Able() {
+		l.offerResting()
 	}
+}
+
+func (l *leaseSubscription) offerResting() {
 	for _, s := range l.resting {
 		if !s.served {
 			s.offer()
@@ -326,15 +347,17 @@ func (s *leaseShare) end(back bool) {
 	switch {
 	case back:
 		s.giveBack()
-	case s.until > q.shard().Now && q.window != nil:
+	case s.until > q.shard().Now && q.begun():
 		q.left, l.left = append(q.left, s), append(l.left, s)
 		q.forgetLeft()
 	default:
 		s.forget()
 	}
 	q.ready.Purge(len(q.shares))
-	if len(q.shares) == 0 && q.window != nil {
-		q.window.Rest()
+	if len(q.shares) == 0 {
+		for _, v := range q.levels {
+			v.window.Rest()
+		}
 	}
 	q.release()
 }
@@ -342,8 +365,8 @@ func (s *leaseShare) end(back bool) {
 // giveBack ends the leases of a share, or of one that has ended before.
 func (s *leaseShare) giveBack() {
 	q := s.queue
-	if q.window != nil {
-		q.window.Leave(s.holder, q.shard().Now, q.attemptsMax(), q.rest, int64(queueGrace))
+	for _, v := range q.levels {
+		v.window.Leave(s.holder, q.shard().Now, q.attemptsMax(), q.rest, int64(queueGrace))
 		q.arm()
 	}
 	s.forget()
@@ -375,8 +398,11 @@ func (s *leaseShare) forget() {
 func (q *queueGroup) forgetLeft() {
 	var holders map[uint32]struct{}
 	looks := len(q.left) >= q.leftLook
-	if looks && q.window != nil {
-		holders = q.window.Holders()
+	if looks {
+		holders = map[uint32]struct{}{}
+		for _, v := range q.levels {
+			maps.Copy(holders, v.window.Holders())
+		}
 	}
 	for i := len(q.left) - 1; i >= 0; i-- {
 		s := q.left[i]
@@ -398,8 +424,8 @@ func (q *queueGroup) forgetAll() {
 }
 
 // claimLimits is what a delivery to the share may take at most.
-func (s *leaseShare) claimLimits(records int64) window.ClaimLimits {
-	limits := s.queue.claimLimits(records)
+func (s *leaseShare) claimLimits(v *level, records int64) window.ClaimLimits {
+	limits := v.claimLimits(records)
 	if s.workers > 0 {
 		limits.Holder, limits.LastMax = s.holder, s.workers-s.last
 	}
@@ -408,9 +434,10 @@ func (s *leaseShare) claimLimits(records int64) window.ClaimLimits {
 
 // claimable says whether there is something to lease to the share.
 func (s *leaseShare) claimable() bool {
-	if !s.queue.claimable() {
-		return false
-	}
-	limits := s.claimLimits(1)
-	return s.queue.window.Claimable(&limits)
+	return s.queue.claimable() && slices.ContainsFunc(s.queue.levels, s.claimableAt)
+}
+
+func (s *leaseShare) claimableAt(v *level) bool {
+	limits := s.claimLimits(v, 1)
+	return v.window.Claimable(&limits)
 }

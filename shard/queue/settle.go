@@ -36,14 +36,20 @@ func (p *Partition) Settle(r *mail.Request) {
 	results := make([]proto.SettledResult, len(b.Ranges))
 	written := false
 	for i := range b.Ranges {
-		n, wrote := q.settle(b.Member, &b.Ranges[i])
+		var n int64
+		for _, v := range q.levels {
+			records, wrote := v.settle(b.Member, &b.Ranges[i])
+			n, written = n+records, written || wrote
+		}
 		if q.dies(&b.Ranges[i]) && q.config().DeadLetterTopic == "" {
 			results[i].Dead = uint32(n)
 		}
-		written = written || wrote
 		q.result(&results[i], &b.Ranges[i], n)
 	}
 	if !written {
+		if q.permits != nil {
+			q.permits.report() // leases may have been taken up again
+		}
 		m.answerSettle(r, results)
 		return
 	}
@@ -57,7 +63,7 @@ func (p *Partition) Settle(r *mail.Request) {
 
 // existing finds a group that has begun in the partition.
 func (p *Partition) existing(group string) (*queueGroup, *proto.Error) {
-	if q := p.byName[group]; q != nil && q.window != nil {
+	if q := p.byName[group]; q != nil && q.begun() {
 		return q, nil
 	}
 	if _, ok := p.Cursors.Table.Get(group); ok {
@@ -78,14 +84,14 @@ func (q *queueGroup) result(result *proto.SettledResult, r *proto.SettledRange, 
 
 // settle takes one range. It returns for how many records the outcome takes effect, and whether
 // that takes a frame.
-func (q *queueGroup) settle(member string, r *proto.SettledRange) (records int64, written bool) {
+func (v *level) settle(member string, r *proto.SettledRange) (records int64, written bool) {
 	if r.Outcome == proto.SettlementDiscard {
 		for from := r.BaseOffset; ; {
-			base, end := q.window.TakeDead(from, r.NextOffset)
+			base, end := v.window.TakeDead(from, r.NextOffset)
 			if base >= end {
 				return records, records > 0
 			}
-			q.add(window.Op{Kind: window.Settle, Base: base, Next: end})
+			v.add(window.Op{Kind: window.Settle, Base: base, Next: end})
 			records += end - base
 			from = end
 		}
@@ -95,22 +101,22 @@ func (q *queueGroup) settle(member string, r *proto.SettledRange) (records int64
 	}
 	take := func(holder uint32) {
 		for from := r.BaseOffset; ; {
-			base, end := q.window.Take(holder, uint16(r.Attempt), from, r.NextOffset)
+			base, end := v.window.Take(holder, uint16(r.Attempt), from, r.NextOffset)
 			if base >= end {
 				return
 			}
-			q.end(base, end, r)
+			v.end(base, end, r)
 			records += end - base
 			from = end
 		}
 	}
 	var live *leaseShare
-	for s := q.members[member]; s != nil; s = s.older {
+	for s := v.queue.members[member]; s != nil; s = s.older {
 		if live == nil && s.begun && !s.Ended {
 			live = s
 		}
 		if r.Outcome == proto.SettlementExtend {
-			records += s.extend(r)
+			records += s.extend(v, r)
 		} else {
 			take(s.holder)
 		}
@@ -122,27 +128,30 @@ func (q *queueGroup) settle(member string, r *proto.SettledRange) (records int64
 	case r.Outcome != proto.SettlementExtend:
 		take(window.Nobody)
 	case live != nil:
-		records += live.resume(r)
+		records += live.resume(v, r)
 	}
 	return records, records > 0 && r.Outcome != proto.SettlementExtend
 }
 
 // end adds the op that an outcome makes.
-func (q *queueGroup) end(base, end int64, r *proto.SettledRange) {
+func (v *level) end(base, end int64, r *proto.SettledRange) {
 	attempts := uint16(r.Attempt)
 	op := window.Op{Kind: window.Settle, Base: base, Next: end}
-	m := q.shard()
+	q, m := v.queue, v.queue.shard()
 	switch r.Outcome {
 	case proto.SettlementAck:
+		q.countOutcomes(int(end-base), 0)
 		q.count(group.QueueCounts{Acked: uint64(end - base)})
 	case proto.SettlementReject:
-		q.giveUp(base, end, attempts, window.Rejected, r.Reason)
+		q.countOutcomes(0, int(end-base))
+		v.giveUp(base, end, attempts, window.Rejected, r.Reason)
 		return
 	case proto.SettlementRelease:
 		op.Kind, op.Attempts = window.Retry, attempts-1
 	case proto.SettlementNack:
+		q.countOutcomes(0, int(end-base))
 		if q.dies(r) {
-			q.giveUp(base, end, attempts, window.Nacked, r.Reason)
+			v.giveUp(base, end, attempts, window.Nacked, r.Reason)
 			return
 		}
 		q.count(group.QueueCounts{Nacked: uint64(end - base)})
@@ -157,7 +166,7 @@ func (q *queueGroup) end(base, end int64, r *proto.SettledRange) {
 			op.Time = m.SteadyWall() + delay + 1
 		}
 	}
-	q.add(op)
+	v.add(op)
 }
 
 // dies says whether an outcome is the last of its records, and a bad one.
@@ -168,16 +177,16 @@ func (q *queueGroup) dies(r *proto.SettledRange) bool {
 }
 
 // extend begins leases anew.
-func (s *leaseShare) extend(r *proto.SettledRange) int64 {
+func (s *leaseShare) extend(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
-	return s.lasts(deadline, s.queue.window.Extend(s.holder, uint16(r.Attempt), r.BaseOffset,
+	return s.lasts(deadline, v.window.Extend(s.holder, uint16(r.Attempt), r.BaseOffset,
 		r.NextOffset, deadline))
 }
 
 // resume leases records again that the member had, and nobody since.
-func (s *leaseShare) resume(r *proto.SettledRange) int64 {
+func (s *leaseShare) resume(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
-	return s.lasts(deadline, s.queue.window.Resume(s.holder, uint16(r.Attempt), r.BaseOffset,
+	return s.lasts(deadline, v.window.Resume(s.holder, uint16(r.Attempt), r.BaseOffset,
 		r.NextOffset, deadline))
 }
 

@@ -17,7 +17,9 @@ type Shard struct {
 
 	body []byte // of one entry of a frame, used again
 
-	partitions []*Partition // in the order in which they began
+	partitions []*Partition        // in the order in which they began
+	limiters   map[string]*limiter // of the groups with limits that this shard coordinates
+	followed   uint64              // the epoch of the metadata that groups have their settings from
 
 	Counts      group.QueueCounts
 	DeadLetters DeadLetters

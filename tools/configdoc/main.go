@@ -91,5 +91,17 @@ that the topic does not set has the value of the broker's key in the second colu
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", key.Name, from, key.Allowed(), key.Doc)
 	}
+	b.WriteString(`
+## Keys of a queue group
+
+Given at any time, for example ` + "`pulsectl queue alter senders --config max.rate=100`" + `; [queues.md](queues.md) explains them.
+
+| key | default | allowed | what it does |
+|---|---|---|---|
+`)
+	for _, key := range core.QueueGroupKeys() {
+		fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s |\n", key.Name,
+			key.Value(core.QueueGroupDefaults()), key.Allowed(), key.Doc)
+	}
 	return b.String()
 }

@@ -46,6 +46,8 @@ func requests(name string, id [16]byte) map[proto.Command]proto.Message {
 			Ranges: []proto.SettledRange{{NextOffset: 1}}},
 		&proto.DescribeGroupRequest{Group: name},
 		&proto.DescribeQueueRequest{Group: name, Items: []proto.TopicPartition{{TopicID: id}}},
+		&proto.DescribeQueueConfigRequest{Group: name},
+		&proto.AlterQueueRequest{Group: name},
 		&proto.FenceGroupRequest{Group: name},
 		&proto.DeleteGroupRequest{Group: name},
 	} {

@@ -9,12 +9,47 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// Window is a queue group's window; nil when the group has not begun, or is none.
+// Window is a queue group's window of the lowest priority level; nil when the group has not begun,
+// or is none.
 func (t *Table) Window(group string) *window.Window {
-	if p := t.byGroup[group]; p != nil {
-		return p.window
+	if levels := t.Windows(group); levels != nil {
+		return levels[0]
 	}
 	return nil
+}
+
+// Windows are those of all its levels. The slice is read-only.
+func (t *Table) Windows(group string) []*window.Window {
+	if p := t.byGroup[group]; p != nil {
+		return p.levels
+	}
+	return nil
+}
+
+// allWindows goes through the windows of all groups and levels.
+func (t *Table) allWindows(each func(*place, *window.Window) bool) {
+	for _, p := range t.windows {
+		for _, w := range p.levels {
+			if !each(p, w) {
+				return
+			}
+		}
+	}
+}
+
+// low is the offset below which every level has settled everything.
+func (p *place) low() int64 {
+	low := p.levels[0].Low()
+	for _, w := range p.levels[1:] {
+		low = min(low, w.Low())
+	}
+	return low
+}
+
+// reset begins a group anew at an offset, with one level.
+func (p *place) reset(offset int64) {
+	p.levels = []*window.Window{p.levels[0]}
+	p.levels[0].Reset(offset)
 }
 
 // Queues is how many groups have a window.
@@ -23,9 +58,8 @@ func (t *Table) Queues() int { return len(t.windows) }
 // QueueRoom is how many more records the windows may hold.
 func (t *Table) QueueRoom() int {
 	bytes := core.QueueBytesMax - core.QueueTextBytesMax - core.QueuePlacesBytesMax
-	for _, p := range t.windows {
-		bytes -= queueBytes + len(p.group) + p.window.Bytes() - p.window.TextBytes() -
-			p.window.PlaceBytes()
+	for p, w := range t.allWindows {
+		bytes -= queueBytes + len(p.group) + w.Bytes() - w.TextBytes() - w.PlaceBytes()
 	}
 	return bytes / window.RecordBytes
 }
@@ -45,8 +79,8 @@ const queueBytes = 2 + 8 + 4
 // QueueBytes is the size of the snapshot of all windows at most, without its head. Windows grow by
 // claims too, so it is counted when it is asked for.
 func (t *Table) QueueBytes() (bytes int) {
-	for _, p := range t.windows {
-		bytes += queueBytes + len(p.group) + p.window.Bytes()
+	for p, w := range t.allWindows {
+		bytes += queueBytes + len(p.group) + w.Bytes()
 	}
 	return bytes
 }
@@ -58,7 +92,7 @@ func (t *Table) QueueGrowth(group string) (table, windows int) {
 	if p == nil {
 		table = entryBytes + len(group)
 	}
-	if p == nil || p.window == nil {
+	if p == nil || p.levels == nil {
 		windows = queueBytes + len(group) + window.New(0, 0).Bytes()
 	}
 	return table, windows
@@ -67,8 +101,8 @@ func (t *Table) QueueGrowth(group string) (table, windows int) {
 // textRoom is how many more bytes the windows may keep of what members said of dead records.
 func (t *Table) textRoom() int {
 	room := core.QueueTextBytesMax
-	for _, p := range t.windows {
-		room -= p.window.TextBytes()
+	for _, w := range t.allWindows {
+		room -= w.TextBytes()
 	}
 	return room
 }
@@ -77,8 +111,8 @@ func (t *Table) textRoom() int {
 // they may together.
 func (t *Table) boundPlaces(w *window.Window) {
 	places := 0
-	for _, p := range t.windows {
-		places += p.window.Places()
+	for _, w := range t.allWindows {
+		places += w.Places()
 	}
 	if over := places - core.QueuePlacesMax; over > 0 {
 		w.ForgetPlaces(w.Places() - over)
@@ -87,15 +121,18 @@ func (t *Table) boundPlaces(w *window.Window) {
 
 // Begun is the owner epoch that the member had with whom a queue group began; -1 for none.
 func (t *Table) Begun(group string) int64 {
-	if p := t.byGroup[group]; p != nil && p.window != nil {
+	if p := t.byGroup[group]; p != nil && p.levels != nil {
 		return p.begun
 	}
 	return -1
 }
 
-func (t *Table) setWindow(p *place, w *window.Window, begun int64) {
-	p.window, p.begun = w, begun
-	t.windows = append(t.windows, p)
+// addWindow gives a group its next level; begun counts for the first.
+func (t *Table) addWindow(p *place, w *window.Window, begun int64) {
+	if p.levels == nil {
+		p.begun, t.windows = begun, append(t.windows, p)
+	}
+	p.levels = append(p.levels, w)
 }
 
 // ApplyQueue lets a stored entry of a queue group take effect; it is durable. Stale: it was for a
@@ -106,21 +143,32 @@ func (t *Table) ApplyQueue(group string, head window.Head, ops []window.Op) Outc
 		return t.beginQueue(group, state, head, &ops[0])
 	}
 	p := t.byGroup[group]
-	if !known || p.window == nil || head.Owner != p.Owner {
+	if !known || p.levels == nil || head.Owner != p.Owner {
 		return Stale
 	}
-	places := p.window.Places()
+	var places [core.QueuePrioritiesMax]int
+	for i, w := range p.levels {
+		places[i] = w.Places()
+	}
 	for i := range ops {
 		op, room := &ops[i], 0
 		if op.Text != "" {
 			room = t.textRoom()
 		}
-		p.window.Apply(op, room)
+		if level := int(op.Level); level < len(p.levels) {
+			p.levels[level].Apply(op, room)
+		} else if level == len(p.levels) && op.Kind == window.AddLevel {
+			w := window.New(op.Base, op.Identity)
+			w.Since = op.Base
+			t.addWindow(p, w, p.begun)
+		}
 	}
-	if p.window.Places() > places {
-		t.boundPlaces(p.window)
+	for i, w := range p.levels {
+		if w.Places() > places[i] {
+			t.boundPlaces(w)
+		}
 	}
-	p.Offset, p.Time = p.window.Low(), max(p.Time, head.Time)
+	p.Offset, p.Time = p.low(), max(p.Time, head.Time)
 	return Done
 }
 
@@ -137,28 +185,40 @@ func (t *Table) beginQueue(group string, state State, head window.Head, op *wind
 	}
 	state.Time = max(state.Time, head.Time)
 	t.put(group, state)
-	t.setWindow(t.byGroup[group], window.New(state.Offset, op.Identity), head.Owner)
+	t.addWindow(t.byGroup[group], window.New(state.Offset, op.Identity), head.Owner)
 	return Done
 }
 
 // queueSnapshotVersion is the version of the layout of the windows' snapshot:
 //
-//	version u16 | groups u32 | in the order of names: name u16+bytes | begun i64 | window: length u32, bytes
+//	version u16 | windows u32 | in the order of names: name u16+bytes | begun i64 | window: length u32, bytes
+//
+// A group with priority levels (core.LevelQueues) comes once for each, ascending. The higher ones
+// have their Since in the place of begun.
 const queueSnapshotVersion = 1
 
 // AppendQueues appends the windows to b.
 func (t *Table) AppendQueues(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, queueSnapshotVersion)
-	b = binary.BigEndian.AppendUint32(b, uint32(len(t.windows)))
+	var windows uint32
+	for range t.allWindows {
+		windows++
+	}
+	b = binary.BigEndian.AppendUint32(b, windows)
 	for _, group := range t.QueueNames() {
-		w := t.byGroup[group].window
-		b = binary.BigEndian.AppendUint16(b, uint16(len(group)))
-		b = append(b, group...)
-		b = binary.BigEndian.AppendUint64(b, uint64(t.byGroup[group].begun))
-		b = append(b, 0, 0, 0, 0)
-		start := len(b)
-		b = w.AppendSnapshot(b)
-		binary.BigEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+		begun := t.byGroup[group].begun
+		for level, w := range t.Windows(group) {
+			if level > 0 {
+				begun = w.Since
+			}
+			b = binary.BigEndian.AppendUint16(b, uint16(len(group)))
+			b = append(b, group...)
+			b = binary.BigEndian.AppendUint64(b, uint64(begun))
+			b = append(b, 0, 0, 0, 0)
+			start := len(b)
+			b = w.AppendSnapshot(b)
+			binary.BigEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+		}
 	}
 	return b
 }
@@ -190,14 +250,22 @@ func (t *Table) RestoreQueues(b []byte) error {
 			return bad(err.Error())
 		}
 		p := t.byGroup[string(group)]
-		if p == nil || p.window != nil || p.Offset != window.Low() {
-			return bad(fmt.Sprintf("a window from offset %d on of a group that does not stand there",
-				window.Low()))
+		if p == nil || len(p.levels) == core.QueuePrioritiesMax {
+			return bad("a window of no group, or one too many")
 		}
-		window.PassDead()
-		p.Offset = window.Low()
-		t.setWindow(p, window, begun)
+		if p.levels != nil {
+			window.Since = begun
+		}
+		t.addWindow(p, window, begun)
 		rest = after[4+n:]
+	}
+	for _, p := range t.windows {
+		if p.Offset != p.low() {
+			return bad(fmt.Sprintf("a window from offset %d on of a group that does not stand there",
+				p.low()))
+		}
+		p.levels[0].PassDead()
+		p.Offset = p.low()
 	}
 	if len(rest) != 0 {
 		return bad("bytes behind its end")

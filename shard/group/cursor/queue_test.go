@@ -2,6 +2,7 @@ package cursor
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -24,11 +25,12 @@ func drawOp(t *rapid.T) window.Op {
 	op := window.Op{
 		Kind: rapid.SampledFrom([]window.OpKind{window.Begin, window.Lease, window.Settle,
 			window.Settle,
-			window.Retry, window.MarkDying, window.MarkDead}).Draw(t, "op"),
-		Base: base, Next: base + rapid.Int64Range(1, 8).Draw(t, "records"),
+			window.Retry, window.MarkDying, window.MarkDead, window.AddLevel}).Draw(t, "op"),
+		Level: rapid.SampledFrom([]uint8{0, 0, 1, 1, 2}).Draw(t, "level"),
+		Base:  base, Next: base + rapid.Int64Range(1, 8).Draw(t, "records"),
 	}
 	switch op.Kind {
-	case window.Begin:
+	case window.Begin, window.AddLevel:
 		op.Next, op.Identity = op.Base, 7
 	case window.Lease:
 		op.Attempts = 1
@@ -117,9 +119,12 @@ func TestQueueTableModel(t *testing.T) {
 					}
 				}
 				table.All(func(group string, s *State) {
-					if w := table.Window(group); w != nil && w.Low() != s.Offset {
-						t.Fatalf("%s stands at %d, its window begins at %d", group, s.Offset,
-							w.Low())
+					var lows []int64
+					for _, w := range table.Windows(group) {
+						lows = append(lows, w.Low())
+					}
+					if lows != nil && slices.Min(lows) != s.Offset {
+						t.Fatalf("%s stands at %d, its windows begin at %d", group, s.Offset, lows)
 					}
 				})
 			},

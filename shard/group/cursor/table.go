@@ -46,7 +46,7 @@ const (
 // Invariants: a committed offset rises, but by Seek; an owner epoch never falls while the group is
 // known, and only Own and Seek raise it; bytes is the size of the snapshot. notes are in the order
 // of their indexes. list holds what byGroup does. The committed offset of a group with a window is
-// the window's low offset.
+// the lowest low offset of its windows.
 type Table struct {
 	byGroup map[string]*place
 	peak    int // of byGroup
@@ -62,9 +62,9 @@ type Table struct {
 type place struct {
 	State
 	group  string
-	at     int            // in list
-	window *window.Window // of a queue group that has begun
-	begun  int64          // the owner epoch of the member that it began with
+	at     int              // in list
+	levels []*window.Window // of a queue group that has begun, by priority
+	begun  int64            // the owner epoch of the member that it began with
 }
 
 // note is what the table had before an entry.
@@ -169,9 +169,9 @@ func (t *Table) Apply(index core.Index, e *Entry, undo bool) Outcome {
 			return Stale
 		}
 		after = State{e.Epoch, e.Offset, e.LastEpoch, e.Time, e.Metadata}
-		if w := t.Window(e.Group); w != nil {
+		if t.Window(e.Group) != nil {
 			core.Assert(!undo, "what changes a window is durable")
-			w.Reset(e.Offset)
+			t.byGroup[e.Group].reset(e.Offset)
 		}
 	case Forget:
 		if !known {
@@ -221,7 +221,7 @@ func (t *Table) put(group string, after State) {
 // remove forgets a group. What a walk has met stays before what it has not.
 func (t *Table) remove(group string) {
 	p := t.byGroup[group]
-	if p.window != nil {
+	if p.levels != nil {
 		i := slices.Index(t.windows, p)
 		t.windows = slices.Delete(t.windows, i, i+1)
 	}
@@ -276,8 +276,8 @@ func (t *Table) Clone() *Table {
 	c := &Table{}
 	for _, p := range t.list {
 		c.put(p.group, p.State)
-		if p.window != nil {
-			c.setWindow(c.byGroup[p.group], p.window.Clone(), p.begun)
+		for _, w := range p.levels {
+			c.addWindow(c.byGroup[p.group], w.Clone(), p.begun)
 		}
 	}
 	return c

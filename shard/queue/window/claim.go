@@ -4,6 +4,9 @@ package window
 // over a few is cheaper than one more delivery.
 const bridgeMax = 16
 
+// gatedBridgeMax stands for it behind a gate, which lets records through that lie far apart.
+const gatedBridgeMax = 1024
+
 // Range is some records one after the other.
 type Range struct{ Base, Next int64 }
 
@@ -21,6 +24,10 @@ type ClaimLimits struct {
 	End         int64  // of what members may see
 	WindowMax   int    // records between low and high; what is there stays when it is less
 	AttemptsMax uint16 // deliveries of a record; 0 without a limit
+	Now         int64  // for the rates of keys; monotonic
+
+	// AttemptsBelow has Claim pass over records that were delivered as often; 0 over none.
+	AttemptsBelow int
 
 	// Holder has no more than LastMax records on their last delivery, those that it has already
 	// among them: they die when it goes away, also those that it has not begun. Holder 0 has no
@@ -44,7 +51,7 @@ type Span struct {
 
 // fits says whether a record behind high may be claimed.
 func (w *Window) fits(limits *ClaimLimits) bool {
-	return w.high < limits.End && int(w.high-w.low) < limits.WindowMax
+	return w.gate == nil && w.high < limits.End && int(w.high-w.low) < limits.WindowMax
 }
 
 // Claimable says whether Claim finds something.
@@ -62,6 +69,19 @@ func (w *Window) Claimable(limits *ClaimLimits) bool {
 		}
 	}
 	return (fits || w.readyCount > 0) && w.lastLeft(limits) > 0
+}
+
+// LeastAttempts is how often the record was delivered that was so least of those that can be
+// claimed; AttemptsMax when there is none.
+func (w *Window) LeastAttempts(limits *ClaimLimits) int {
+	if w.fits(limits) {
+		return 0
+	}
+	least := AttemptsMax
+	for o := w.nextReady(w.first); o < w.high && least > 0; o = w.nextReady(o + 1) {
+		least = min(least, int(w.at(o).attempts))
+	}
+	return least
 }
 
 // lastLeft is how many more records on their last delivery the holder may have.
@@ -83,6 +103,10 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 	w.tags++
 	s := Span{Base: -1, Tag: w.tags}
 	w.first = w.nextReady(w.first)
+	bridge := int64(bridgeMax)
+	if w.gate != nil {
+		bridge = gatedBridgeMax
+	}
 	last := -1 // that the holder may have more; not counted yet
 	barred := func(attempts uint16) bool {
 		if limits.Holder == 0 || !limits.isLast(attempts) {
@@ -98,7 +122,7 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 			if !w.fits(limits) || barred(0) {
 				break
 			}
-			if s.Records > 0 && o-s.Next > bridgeMax {
+			if s.Records > 0 && o-s.Next > bridge {
 				break
 			}
 			w.reach(w.high + 1)
@@ -106,18 +130,19 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 		if o >= limits.End { // a raised durability hides what was leased before
 			break
 		}
-		if s.Records > 0 && o-s.Next > bridgeMax {
+		if s.Records > 0 && o-s.Next > bridge {
 			break
 		}
 		r := w.at(o)
-		if barred(r.attempts) {
+		if barred(r.attempts) ||
+			limits.AttemptsBelow > 0 && int(r.attempts) >= limits.AttemptsBelow {
 			o++
 			continue
 		}
 		if limits.AttemptsMax > 0 && r.attempts >= limits.AttemptsMax {
 			w.set(o, r, r.state, closing, false)
 			spent = addRange(spent, o)
-		} else {
+		} else if k := w.ratedKey(o); k == nil || w.takeToken(o, k, limits.Now) {
 			r.tag = s.Tag
 			w.set(o, r, r.state, claimed, false)
 			if s.Records == 0 {
@@ -169,6 +194,7 @@ func (w *Window) Unclaim(tag uint32, base, next int64) (records int) {
 	for o := max(base, w.low); o < next; o++ {
 		if r := w.at(o); r.mark == claimed && r.tag == tag {
 			w.set(o, r, r.state, free, true)
+			w.refundToken(o)
 			records++
 		}
 	}
@@ -182,6 +208,7 @@ func (w *Window) Close(tag uint32, base, next int64) (records int) {
 	for o := max(base, w.low); o < next; o++ {
 		if r := w.at(o); r.mark == claimed && r.tag == tag {
 			w.set(o, r, r.state, closing, false)
+			w.refundToken(o)
 			records++
 		}
 	}

@@ -16,7 +16,7 @@
 // Ops travel in the bodies of cursor entries of kind 5:
 //
 //	body  owner epoch varint | time varint | ops to the end
-//	op    kind u8 | base offset, from the next of the op before: varint | records uvarint | what the kind has:
+//	op    level u4, kind u4 | base offset, from the next of the op before: varint | records uvarint | what the kind has:
 //
 //	kind         has                                          what becomes of the records
 //	1 begin      identity u64                                 the window begins at base, with none
@@ -25,6 +25,10 @@
 //	4 retry      attempts uvarint, until varint               available, or delayed until then
 //	5 die        reason u8, text: length uvarint, bytes       on the way to the dead-letter topic
 //	6 mark dead  reason u8, text                              dead, until somebody takes them out
+//	7 add level  identity u64                                 the level's window begins at base
 //
 // An op that does not fit a record's state leaves the record alone; what is settled stays settled.
+//
+// A group has a window for each priority level. Where levels or keys matter, a gate (gate.go,
+// key.go) decides which of the available records may be claimed.
 package window

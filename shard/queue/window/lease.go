@@ -164,6 +164,9 @@ type Expired struct {
 // Expire ends the leases and the delays that are over; now is nanoseconds of the monotonic clock,
 // wall milliseconds. Records whose attempts are used up are marked, for the caller to end.
 func (w *Window) Expire(now, wall int64, attemptsMax uint16, rest Rest) (e Expired) {
+	if w.gate != nil && now >= w.gate.due {
+		w.unthrottle(now)
+	}
 	if now < w.leaseDue && wall < w.delayDue {
 		return e
 	}
@@ -217,4 +220,9 @@ func (w *Window) Started(now int64, rest Rest) {
 
 // Due is when Expire may find something: leases by the monotonic clock in nanoseconds, delays by
 // the wall clock in milliseconds; math.MaxInt64 when there is nothing to wait for.
-func (w *Window) Due() (lease, delay int64) { return w.leaseDue, w.delayDue }
+func (w *Window) Due() (lease, delay int64) {
+	if w.gate != nil {
+		return min(w.leaseDue, w.gate.due), w.delayDue
+	}
+	return w.leaseDue, w.delayDue
+}

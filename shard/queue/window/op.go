@@ -25,7 +25,12 @@ const (
 	MarkDying OpKind = 5
 	// MarkDead keeps records that nobody shall have any more, where there is no such topic.
 	MarkDead OpKind = 6
+	// AddLevel makes the window of the next priority level. It needs core.LevelQueues.
+	AddLevel OpKind = 7
 )
+
+// kindBits is how much of an op's first byte is its kind; the rest is its level.
+const kindBits = 4
 
 // Reason says why a record died.
 type Reason uint8
@@ -61,12 +66,13 @@ func (r Reason) String() string { return reasonTexts[r] }
 // Op is one change of the records [Base, Next).
 type Op struct {
 	Kind       OpKind
+	Level      uint8  // of priority: which window of the group it is for
 	Reason     Reason // of MarkDying and MarkDead
 	Attempts   uint16 // of Lease and Retry: afterwards
 	Base, Next int64
 	Time       int64  // of Retry: until when, milliseconds; 0 now
 	Text       string // of MarkDying and MarkDead: what the member said
-	Identity   uint64 // of Begin
+	Identity   uint64 // of Begin and AddLevel
 }
 
 const (
@@ -79,7 +85,7 @@ const (
 // follows says that op does to the records behind o what o does, so that they are one.
 func (op *Op) follows(o *Op) bool {
 	return o.Next == op.Base && o.Kind == op.Kind && o.Attempts == op.Attempts &&
-		o.Time == op.Time &&
+		o.Time == op.Time && o.Level == op.Level && o.Identity == op.Identity &&
 		o.Reason == op.Reason && o.Text == op.Text && op.Kind != Begin
 }
 
@@ -107,11 +113,11 @@ func (h Head) Append(b []byte) []byte {
 
 // Append appends the op to a body; behind is the Next of the op before, at first 0.
 func (op *Op) Append(b []byte, behind int64) []byte {
-	b = append(b, byte(op.Kind))
+	b = append(b, op.Level<<kindBits|byte(op.Kind))
 	b = binary.AppendVarint(b, op.Base-behind)
 	b = binary.AppendUvarint(b, uint64(op.Next-op.Base))
 	switch op.Kind {
-	case Begin:
+	case Begin, AddLevel:
 		b = binary.BigEndian.AppendUint64(b, op.Identity)
 	case Lease:
 		b = binary.AppendUvarint(b, uint64(op.Attempts))
@@ -220,12 +226,16 @@ func Parse(body []byte, ops []Op) (Head, []Op, error) {
 	h := Head{Owner: r.varint(), Time: r.varint()}
 	behind := int64(0)
 	for len(r.b) > 0 {
-		op := Op{Kind: OpKind(r.u8())}
+		first := r.u8()
+		op := Op{Kind: OpKind(first & (1<<kindBits - 1)), Level: first >> kindBits}
+		if op.Level >= core.QueuePrioritiesMax {
+			r.fail(fmt.Errorf("an op for level %d, which this build does not read", op.Level))
+		}
 		delta := r.varint()
 		op.Base = behind + delta
 		op.Next = op.Base + int64(r.uvarint(math.MaxInt64))
 		switch op.Kind {
-		case Begin:
+		case Begin, AddLevel:
 			op.Identity = r.u64()
 		case Lease:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))

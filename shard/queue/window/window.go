@@ -25,6 +25,9 @@ const (
 	states
 )
 
+// ended says that no member gets the record again.
+func (s State) ended() bool { return s != Available && s != Delayed }
+
 // mark is what is going on with a record. It is lost with the process.
 type mark uint8
 
@@ -60,10 +63,15 @@ const ringMin = 64
 // record that can be leased now, and for nothing else; first is not above the lowest of them;
 // counts are those of the records in [low, high).
 type Window struct {
+	// Since is the offset from which on the window's priority level has records: those before
+	// belong to a lower one.
+	Since int64
+
 	low, high int64
 	ring      []record // by offset modulo its length, a power of two
 	ready     []uint64 // bits, by the same
 	first     int64
+	gate      *gate // nil while keys and priorities do not matter
 
 	readyCount int
 	byState    [states]int
@@ -107,6 +115,9 @@ func (w *Window) Ready() int { return w.readyCount }
 // Leased is how many are with members, or on their way to them or from them.
 func (w *Window) Leased() int { return w.byMark[claimed] + w.byMark[leased] + w.byMark[settling] }
 
+// Claims is how many of those are on their way to members.
+func (w *Window) Claims() int { return w.byMark[claimed] }
+
 // Holders are those that have records leased.
 func (w *Window) Holders() map[uint32]struct{} {
 	holders := make(map[uint32]struct{})
@@ -140,15 +151,25 @@ func (w *Window) set(offset int64, r *record, s State, m mark, ready bool) {
 	w.byMark[r.mark]--
 	w.byMark[m]++
 	r.state, r.mark = s, m
-	slot := uint64(offset) & uint64(len(w.ring)-1)
-	bit := uint64(1) << (slot % 64)
-	was := w.ready[slot/64]&bit != 0
+	var was bool
+	if w.gate == nil {
+		was = w.setReady(offset, ready)
+	} else {
+		was = w.setGated(offset, s, ready)
+	}
 	if delayed && !was {
 		w.waiting--
 	}
 	if s == Delayed && m == free && !ready {
 		w.waiting++
 	}
+}
+
+// setReady says whether a record can be claimed, and returns whether it could.
+func (w *Window) setReady(offset int64, ready bool) (was bool) {
+	slot := uint64(offset) & uint64(len(w.ring)-1)
+	bit := uint64(1) << (slot % 64)
+	was = w.ready[slot/64]&bit != 0
 	switch {
 	case ready && !was:
 		w.ready[slot/64] |= bit
@@ -158,6 +179,7 @@ func (w *Window) set(offset int64, r *record, s State, m mark, ready bool) {
 		w.ready[slot/64] &^= bit
 		w.readyCount--
 	}
+	return was
 }
 
 // nextReady is the lowest offset from which on that can be leased; high when there is none.
@@ -179,6 +201,9 @@ func (w *Window) reach(next int64) {
 	for ; w.high < next; w.high++ {
 		r := w.at(w.high)
 		*r = record{}
+		if w.gate != nil {
+			*w.gate.at(w.high) = gated{}
+		}
 		w.byState[Available]++
 		w.byMark[free]++
 		w.set(w.high, r, Available, free, true)
@@ -194,6 +219,9 @@ func (w *Window) grow(records int) {
 	for size < records {
 		size *= 2
 	}
+	if w.gate != nil {
+		w.gate.grow(size, w.low, w.high)
+	}
 	was := *w
 	w.ring, w.ready = make([]record, size), make([]uint64, size/64)
 	for o := w.low; o < w.high; o++ {
@@ -207,6 +235,9 @@ func (w *Window) grow(records int) {
 func (w *Window) Rest() {
 	if w.low == w.high {
 		w.ring, w.ready = nil, nil
+		if w.gate != nil {
+			w.gate.ring, w.gate.spare = nil, nil
+		}
 	}
 }
 
@@ -240,7 +271,7 @@ func (w *Window) Apply(op *Op, room int) {
 		return
 	}
 	next = min(next, w.low+core.QueueWindowMax)
-	if base >= next || op.Kind == Begin {
+	if base >= next || op.Kind == Begin || op.Kind == AddLevel {
 		return
 	}
 	w.reach(max(next, w.high))
@@ -325,8 +356,10 @@ func (w *Window) pass(next int64) {
 	w.dying = core.Queue[int64]{} // after a Reset the same offsets may die again
 }
 
-// Truncate forgets records that the log has lost. Nothing durable is known of them.
+// Truncate forgets records that the log has lost. Nothing durable is known of them. It ends
+// the gate, as Reset does.
 func (w *Window) Truncate(next int64) {
+	w.Ungate()
 	for w.high > max(next, w.low) {
 		w.high--
 		r := w.at(w.high)
@@ -341,6 +374,7 @@ func (w *Window) Truncate(next int64) {
 // Reset begins the window anew at an offset, also an earlier one. The numbers of dying records go
 // on: those of the window before may still be under way.
 func (w *Window) Reset(offset int64) {
+	w.Ungate()
 	w.pass(max(offset, w.high+1))
 	w.unpass(w.Oldest(), w.low)
 	w.low, w.high, w.first = offset, offset, offset
@@ -353,7 +387,7 @@ func (w *Window) TextBytes() int { return w.causes.bytes }
 // Clone is a window of its own, without marks.
 func (w *Window) Clone() *Window {
 	c := New(w.low, w.identity)
-	c.numbered = w.numbered
+	c.numbered, c.Since = w.numbered, w.Since
 	c.reach(w.high)
 	for o := w.low; o < w.high; o++ {
 		c.put(o, w.durable(o))

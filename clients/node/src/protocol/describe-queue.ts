@@ -16,6 +16,22 @@ export const QueueRecordState = {
   dead: 4,
 } as const;
 
+/** What holds the deliveries of a queue group back. A value that is not known stays a number. */
+export const QueueHold = {
+  /** Nothing. */
+  none: 0,
+  /** Somebody has paused the group. */
+  paused: 1,
+  /** The circuit breaker is open: too many deliveries have failed. */
+  breaker: 2,
+  /** The group has max.in.flight records leased. */
+  concurrency: 3,
+  /** The group has reached max.rate. */
+  rate: 4,
+  /** The coordinator, which counts for the group's limits, is new or does not answer. */
+  coordinator: 5,
+} as const;
+
 /** Says what is asked for. */
 export interface DescribeQueueRequest {
   /** The group's name. */
@@ -113,6 +129,10 @@ export interface QueuePartition {
    * answer has room for.
    */
   deadPlaces?: QueuePlace[];
+  /** What holds the group's deliveries back in the partition. */
+  hold?: number;
+  /** Records of the window that wait for earlier ones of their key, or for its rate. */
+  keyWaiting?: bigint;
 }
 
 export function readQueuePartition(r: Reader): QueuePartition {
@@ -136,6 +156,12 @@ export function readQueuePartition(r: Reader): QueuePartition {
     switch (tag) {
       case 0:
         m.deadPlaces = r.list('queue_partition.dead_places', 22, () => readQueuePlace(r));
+        return true;
+      case 1:
+        m.hold = r.u8('queue_partition.hold');
+        return true;
+      case 2:
+        m.keyWaiting = r.u64('queue_partition.key_waiting');
         return true;
       default:
         return false;
@@ -168,6 +194,18 @@ export function writeQueuePartition(w: Writer, m: QueuePartition): void {
       t.list(deadPlaces, (x) => {
     writeQueuePlace(t, x);
   });
+    });
+  }
+  const hold = m.hold;
+  if (hold !== undefined && hold !== 0) {
+    tags.add(1, (t) => {
+      t.u8(hold);
+    });
+  }
+  const keyWaiting = m.keyWaiting;
+  if (keyWaiting !== undefined && keyWaiting !== 0n) {
+    tags.add(2, (t) => {
+      t.u64(keyWaiting);
     });
   }
   w.tags(tags);

@@ -68,6 +68,14 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     /// </summary>
     public IReadOnlyList<QueuePlace> DeadPlaces { get; set; } = [];
 
+    /// <summary>What holds the group's deliveries back in the partition.</summary>
+    public QueueHold Hold { get; set; }
+
+    /// <summary>
+    /// Records of the window that wait for earlier ones of their key, or for its rate.
+    /// </summary>
+    public ulong KeyWaiting { get; set; }
+
     /// <inheritdoc/>
     public static QueuePartition Read(Reader r)
     {
@@ -94,6 +102,12 @@ public sealed record QueuePartition : IStructure<QueuePartition>
             {
                 case 0:
                     m.DeadPlaces = r.List("queue_partition.dead_places", 22, () => QueuePlace.Read(r));
+                    break;
+                case 1:
+                    m.Hold = (QueueHold)r.U8("queue_partition.hold");
+                    break;
+                case 2:
+                    m.KeyWaiting = r.U64("queue_partition.key_waiting");
                     break;
                 default:
                     r.Skip();
@@ -124,6 +138,14 @@ public sealed record QueuePartition : IStructure<QueuePartition>
         if (DeadPlaces.Count > 0)
         {
             tags.Add(0, t => t.List(DeadPlaces, x => x.Write(t)));
+        }
+        if (Hold != 0)
+        {
+            tags.Add(1, t => t.U8((byte)Hold));
+        }
+        if (KeyWaiting != 0)
+        {
+            tags.Add(2, t => t.U64(KeyWaiting));
         }
         w.Tags(tags);
     }

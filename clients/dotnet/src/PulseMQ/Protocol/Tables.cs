@@ -333,6 +333,8 @@ public static class Tables
         new("DESCRIBE_ACCESS", 61, 1, 1, true),
         new("DESCRIBE_BROKER", 70, 1, 1, true),
         new("CLOSE_CONNECTION", 71, 1, 1, true),
+        new("ALTER_QUEUE", 88, 1, 1, true),
+        new("DESCRIBE_QUEUE_CONFIG", 89, 1, 1, true),
         new("ERROR", 127, 1, 1, true),
     ];
 
@@ -427,6 +429,10 @@ public static class Tables
         "describe_broker_response" => Reader.Recode<DescribeBrokerResponse>(payload),
         "close_connection_request" => Reader.Recode<CloseConnectionRequest>(payload),
         "close_connection_response" => Reader.Recode<CloseConnectionResponse>(payload),
+        "alter_queue_request" => Reader.Recode<AlterQueueRequest>(payload),
+        "alter_queue_response" => Reader.Recode<AlterQueueResponse>(payload),
+        "describe_queue_config_request" => Reader.Recode<DescribeQueueConfigRequest>(payload),
+        "describe_queue_config_response" => Reader.Recode<DescribeQueueConfigResponse>(payload),
         "error_response" => Reader.Recode<Failure>(payload),
         _ => throw new ArgumentException($"no message {message}", nameof(message)),
     };

@@ -8,9 +8,11 @@ from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_
 
 _L0 = Struct(">16sI")
 _L1 = Struct(">qqqQQQQQQQ")
-_L2 = Struct(">qqI")
-_L3 = Struct(">qIB")
-_L4 = Struct(">q")
+_L2 = Struct(">B")
+_L3 = Struct(">Q")
+_L4 = Struct(">qqI")
+_L5 = Struct(">qIB")
+_L6 = Struct(">q")
 
 
 class QueueRecordState:
@@ -29,6 +31,27 @@ class QueueRecordState:
     DELAYED = 2
     DYING = 3
     DEAD = 4
+
+
+class QueueHold:
+    """What holds the deliveries of a queue group back. A value that is not known stays a
+    number.
+
+    NONE: Nothing.
+    PAUSED: Somebody has paused the group.
+    BREAKER: The circuit breaker is open: too many deliveries have failed.
+    CONCURRENCY: The group has max.in.flight records leased.
+    RATE: The group has reached max.rate.
+    COORDINATOR: The coordinator, which counts for the group's limits, is new or does
+        not answer.
+    """
+
+    NONE = 0
+    PAUSED = 1
+    BREAKER = 2
+    CONCURRENCY = 3
+    RATE = 4
+    COORDINATOR = 5
 
 
 class DescribeQueueRequest(Message):
@@ -133,6 +156,9 @@ class QueuePartition(Structure):
         are not dead if there are as many.
     dead_places: Where dead records lie that the group has passed over, the oldest
         first; as many as the answer has room for.
+    hold: What holds the group's deliveries back in the partition.
+    key_waiting: Records of the window that wait for earlier ones of their key, or for
+        its rate.
     """
 
     __slots__ = (
@@ -151,6 +177,8 @@ class QueuePartition(Structure):
         "window_records_max",
         "blockers",
         "dead_places",
+        "hold",
+        "key_waiting",
     )
 
     def __init__(
@@ -170,6 +198,8 @@ class QueuePartition(Structure):
         window_records_max: int,
         blockers: list[QueueBlocker],
         dead_places: list[QueuePlace] | None = None,
+        hold: int = 0,
+        key_waiting: int = 0,
     ) -> None:
         self.topic_id = topic_id
         self.partition = partition
@@ -186,6 +216,8 @@ class QueuePartition(Structure):
         self.window_records_max = window_records_max
         self.blockers = blockers
         self.dead_places = dead_places
+        self.hold = hold
+        self.key_waiting = key_waiting
 
     @classmethod
     def read(cls, r: Reader) -> QueuePartition:
@@ -205,9 +237,15 @@ class QueuePartition(Structure):
         ) = r.unpack(_L1, "queue_partition.low_offset")
         blockers = [QueueBlocker.read(r) for _ in range(r.count("queue_partition.blockers", 24))]
         dead_places: list[QueuePlace] | None = None
+        hold: int = 0
+        key_waiting: int = 0
         for tag in r.tags("queue_partition"):
             if tag == 0:
                 dead_places = [QueuePlace.read(r) for _ in range(r.count("queue_partition.dead_places", 22))]
+            elif tag == 1:
+                hold = r.one(_L2, "queue_partition.hold")
+            elif tag == 2:
+                key_waiting = r.one(_L3, "queue_partition.key_waiting")
             else:
                 r.skip_value()
         return cls(
@@ -226,6 +264,8 @@ class QueuePartition(Structure):
             window_records_max,
             blockers,
             dead_places,
+            hold,
+            key_waiting,
         )
 
     def write(self, b: bytearray) -> None:
@@ -253,6 +293,14 @@ class QueuePartition(Structure):
             for a_dead_places in self.dead_places:
                 a_dead_places.write(value)
             tags.add(0, value)
+        if self.hold:
+            value = bytearray()
+            value += _L2.pack(self.hold)
+            tags.add(1, value)
+        if self.key_waiting:
+            value = bytearray()
+            value += _L3.pack(self.key_waiting)
+            tags.add(2, value)
         tags.end(b)
 
 
@@ -287,7 +335,7 @@ class QueuePlace(Structure):
 
     @classmethod
     def read(cls, r: Reader) -> QueuePlace:
-        base_offset, next_offset, attempt = r.unpack(_L2, "queue_place.base_offset")
+        base_offset, next_offset, attempt = r.unpack(_L4, "queue_place.base_offset")
         reason = r.text("queue_place.reason")
         r.skip_tags("queue_place")
         return cls(
@@ -298,7 +346,7 @@ class QueuePlace(Structure):
         )
 
     def write(self, b: bytearray) -> None:
-        b += _L2.pack(self.base_offset, self.next_offset, self.attempt)
+        b += _L4.pack(self.base_offset, self.next_offset, self.attempt)
         put_bytes(b, self.reason.encode())
         b.append(0)
 
@@ -341,9 +389,9 @@ class QueueBlocker(Structure):
 
     @classmethod
     def read(cls, r: Reader) -> QueueBlocker:
-        offset, attempt, state = r.unpack(_L3, "queue_blocker.offset")
+        offset, attempt, state = r.unpack(_L5, "queue_blocker.offset")
         member_id = r.text("queue_blocker.member_id")
-        until_ms = r.one(_L4, "queue_blocker.until_ms")
+        until_ms = r.one(_L6, "queue_blocker.until_ms")
         reason = r.text("queue_blocker.reason")
         r.skip_tags("queue_blocker")
         return cls(
@@ -356,8 +404,8 @@ class QueueBlocker(Structure):
         )
 
     def write(self, b: bytearray) -> None:
-        b += _L3.pack(self.offset, self.attempt, self.state)
+        b += _L5.pack(self.offset, self.attempt, self.state)
         put_bytes(b, self.member_id.encode())
-        b += _L4.pack(self.until_ms)
+        b += _L6.pack(self.until_ms)
         put_bytes(b, self.reason.encode())
         b.append(0)

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 from pulsemq._protocol.alter_access import AlterAccessRequest, AlterAccessResponse
 from pulsemq._protocol.alter_cluster import AlterClusterRequest, AlterClusterResponse
+from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
 from pulsemq._protocol.close_connection import CloseConnectionRequest, CloseConnectionResponse
@@ -18,6 +19,7 @@ from pulsemq._protocol.describe_broker import DescribeBrokerRequest, DescribeBro
 from pulsemq._protocol.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroupResponse
 from pulsemq._protocol.describe_queue import DescribeQueueRequest, DescribeQueueResponse
+from pulsemq._protocol.describe_queue_config import DescribeQueueConfigRequest, DescribeQueueConfigResponse
 from pulsemq._protocol.describe_replicas import DescribeReplicasRequest, DescribeReplicasResponse
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
@@ -82,6 +84,8 @@ class Command:
     DESCRIBE_ACCESS = 61
     DESCRIBE_BROKER = 70
     CLOSE_CONNECTION = 71
+    ALTER_QUEUE = 88
+    DESCRIBE_QUEUE_CONFIG = 89
     ERROR = 127
 
 
@@ -346,6 +350,8 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (61, 1, 1),
     (70, 1, 1),
     (71, 1, 1),
+    (88, 1, 1),
+    (89, 1, 1),
     (127, 1, 1),
 )
 
@@ -423,5 +429,9 @@ MESSAGES: dict[str, type[Message]] = {
     "describe_broker_response": DescribeBrokerResponse,
     "close_connection_request": CloseConnectionRequest,
     "close_connection_response": CloseConnectionResponse,
+    "alter_queue_request": AlterQueueRequest,
+    "alter_queue_response": AlterQueueResponse,
+    "describe_queue_config_request": DescribeQueueConfigRequest,
+    "describe_queue_config_response": DescribeQueueConfigResponse,
     "error_response": Failure,
 }

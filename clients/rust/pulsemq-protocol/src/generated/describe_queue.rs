@@ -23,6 +23,25 @@ impl QueueRecordState {
     pub const DEAD: Self = Self(4);
 }
 
+/// What holds the deliveries of a queue group back. A value that is not known stays as it is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct QueueHold(pub u8);
+
+impl QueueHold {
+    /// Nothing.
+    pub const NONE: Self = Self(0);
+    /// Somebody has paused the group.
+    pub const PAUSED: Self = Self(1);
+    /// The circuit breaker is open: too many deliveries have failed.
+    pub const BREAKER: Self = Self(2);
+    /// The group has max.in.flight records leased.
+    pub const CONCURRENCY: Self = Self(3);
+    /// The group has reached max.rate.
+    pub const RATE: Self = Self(4);
+    /// The coordinator, which counts for the group's limits, is new or does not answer.
+    pub const COORDINATOR: Self = Self(5);
+}
+
 /// Says what is asked for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeQueueRequest {
@@ -129,6 +148,10 @@ pub struct QueuePartition {
     /// Where dead records lie that the group has passed over, the oldest first; as many as the
     /// answer has room for.
     pub dead_places: Vec<QueuePlace>,
+    /// What holds the group's deliveries back in the partition.
+    pub hold: QueueHold,
+    /// Records of the window that wait for earlier ones of their key, or for its rate.
+    pub key_waiting: u64,
 }
 
 impl Structure for QueuePartition {
@@ -153,6 +176,8 @@ impl Structure for QueuePartition {
         r.tags("queue_partition", |tag, r| {
             match tag {
                 0 => m.dead_places = r.list("queue_partition.dead_places", 22, QueuePlace::read)?,
+                1 => m.hold = QueueHold(r.u8("queue_partition.hold")?),
+                2 => m.key_waiting = r.u64("queue_partition.key_waiting")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -178,6 +203,12 @@ impl Structure for QueuePartition {
         let mut tags = Tags::default();
         if !self.dead_places.is_empty() {
             tags.add(0, |b| b.put_list(&self.dead_places, |b, x| x.write(b)));
+        }
+        if self.hold != QueueHold::default() {
+            tags.add(1, |b| b.put_number(self.hold.0));
+        }
+        if self.key_waiting != u64::default() {
+            tags.add(2, |b| b.put_number(self.key_waiting));
         }
         b.put_tags(&tags);
     }

@@ -56,6 +56,8 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "DESCRIBE_ACCESS", number: 61, version_min: 1, version_max: 1, served: true },
     Command { name: "DESCRIBE_BROKER", number: 70, version_min: 1, version_max: 1, served: true },
     Command { name: "CLOSE_CONNECTION", number: 71, version_min: 1, version_max: 1, served: true },
+    Command { name: "ALTER_QUEUE", number: 88, version_min: 1, version_max: 1, served: true },
+    Command { name: "DESCRIBE_QUEUE_CONFIG", number: 89, version_min: 1, version_max: 1, served: true },
     Command { name: "ERROR", number: 127, version_min: 1, version_max: 1, served: true },
 ];
 
@@ -340,6 +342,10 @@ pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, 
         "describe_broker_response" => recode_as::<DescribeBrokerResponse>(payload),
         "close_connection_request" => recode_as::<CloseConnectionRequest>(payload),
         "close_connection_response" => recode_as::<CloseConnectionResponse>(payload),
+        "alter_queue_request" => recode_as::<AlterQueueRequest>(payload),
+        "alter_queue_response" => recode_as::<AlterQueueResponse>(payload),
+        "describe_queue_config_request" => recode_as::<DescribeQueueConfigRequest>(payload),
+        "describe_queue_config_response" => recode_as::<DescribeQueueConfigResponse>(payload),
         "error_response" => recode_as::<Failure>(payload),
         _ => return None,
     })

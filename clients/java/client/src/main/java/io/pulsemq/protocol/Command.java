@@ -40,6 +40,8 @@ public enum Command {
   DESCRIBE_ACCESS(61, 1, 1, true),
   DESCRIBE_BROKER(70, 1, 1, true),
   CLOSE_CONNECTION(71, 1, 1, true),
+  ALTER_QUEUE(88, 1, 1, true),
+  DESCRIBE_QUEUE_CONFIG(89, 1, 1, true),
   ERROR(127, 1, 1, true);
 
   /** Its number on the wire, without the answer bit. */

@@ -94,5 +94,9 @@ public final class Messages {
           Map.entry("describe_broker_response", new Codec<>(DescribeBrokerResponse::read, DescribeBrokerResponse::write)),
           Map.entry("close_connection_request", new Codec<>(CloseConnectionRequest::read, CloseConnectionRequest::write)),
           Map.entry("close_connection_response", new Codec<>(CloseConnectionResponse::read, CloseConnectionResponse::write)),
+          Map.entry("alter_queue_request", new Codec<>(AlterQueueRequest::read, AlterQueueRequest::write)),
+          Map.entry("alter_queue_response", new Codec<>(AlterQueueResponse::read, AlterQueueResponse::write)),
+          Map.entry("describe_queue_config_request", new Codec<>(DescribeQueueConfigRequest::read, DescribeQueueConfigRequest::write)),
+          Map.entry("describe_queue_config_response", new Codec<>(DescribeQueueConfigResponse::read, DescribeQueueConfigResponse::write)),
           Map.entry("error_response", new Codec<>(Failure::read, Failure::write)));
 }

@@ -31,6 +31,9 @@ import java.util.UUID;
  *     are not dead if there are as many.
  * @param deadPlaces Where dead records lie that the group has passed over, the oldest first;
  *     as many as the answer has room for.
+ * @param hold What holds the group's deliveries back in the partition.
+ * @param keyWaiting Records of the window that wait for earlier ones of their key, or for
+ *     its rate.
  */
 public record QueuePartition(
     UUID topicId,
@@ -47,7 +50,9 @@ public record QueuePartition(
     long windowRecords,
     long windowRecordsMax,
     List<QueueBlocker> blockers,
-    List<QueuePlace> deadPlaces) {
+    List<QueuePlace> deadPlaces,
+    int hold,
+    long keyWaiting) {
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static QueuePartition read(Reader r) {
     UUID topicId = r.topicId("queue_partition.topic_id");
@@ -65,13 +70,17 @@ public record QueuePartition(
     long windowRecordsMax = r.u64("queue_partition.window_records_max");
     List<QueueBlocker> blockers = r.list("queue_partition.blockers", 24, () -> QueueBlocker.read(r));
     List<QueuePlace> deadPlaces = List.of();
+    int hold = 0;
+    long keyWaiting = 0;
     for (Reader.TaggedFields tags = r.tags("queue_partition"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> deadPlaces = r.list("queue_partition.dead_places", 22, () -> QueuePlace.read(r));
+        case 1 -> hold = r.u8("queue_partition.hold");
+        case 2 -> keyWaiting = r.u64("queue_partition.key_waiting");
         default -> tags.skip();
       }
     }
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
   }
 
   /** Writes the structure. */
@@ -93,6 +102,12 @@ public record QueuePartition(
     Tags tags = new Tags();
     if (!deadPlaces.isEmpty()) {
       tags.add(0, t -> t.list(deadPlaces, x -> x.write(t)));
+    }
+    if (hold != 0) {
+      tags.add(1, t -> t.u8(hold));
+    }
+    if (keyWaiting != 0) {
+      tags.add(2, t -> t.u64(keyWaiting));
     }
     w.tags(tags);
   }

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// QueueAlter changes the settings of a queue group, which need not exist.
+type QueueAlter struct {
+	Group string
+	Set   []Setting // in ascending order of keys; a key that is unset has its default here
+}
+
+func (*QueueAlter) kind() uint8 { return kindQueueAlter }
+
+func (c *QueueAlter) append(b []byte) []byte { return appendSettings(appendText(b, c.Group), c.Set) }
+
+func (c *QueueAlter) decode(r *reader) { c.Group, c.Set = r.text(), r.settings() }
+
+// PlanQueue is PlanAlter for a queue group.
+func (m *Metadata) PlanQueue(r *proto.AlterQueueRequest) (*QueueAlter, *proto.Error) {
+	if problem := core.GroupNameProblem(r.Group); problem != "" {
+		return nil, proto.CodeInvalidName.Errorf("%s", problem)
+	}
+	set, faults := gatherOf("queue group", core.QueueGroupKeyNames(), r.Set, r.Unset)
+	given, more := core.ParseQueueGroup(r.Group, set)
+	if faults = append(faults, more...); len(faults) > 0 {
+		return nil, queueFaults(r.Group, faults)
+	}
+	for _, key := range core.QueueGroupKeys() {
+		if _, named := set[key.Name]; named || slices.Contains(r.Unset, key.Name) {
+			set[key.Name] = key.Value(given.Config)
+		}
+	}
+	c := &QueueAlter{Group: r.Group, Set: settingsOf(set)}
+	if _, err := m.Clone().Apply(c); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func queueFaults(group string, faults core.Faults) *proto.Error {
+	return proto.CodeInvalidConfig.Errorf("group %s: %s", core.Quote(group), faults.Error())
+}
+
+func (m *Metadata) queueAlter(c *QueueAlter) *proto.Error {
+	given := map[string]string{}
+	before, known := m.queueGroups.get(c.Group)
+	if known {
+		maps.Copy(given, before.Overrides)
+	}
+	for _, s := range c.Set {
+		given[s.Key] = s.Value
+	}
+	after, faults := core.ParseQueueGroup(c.Group, given)
+	switch {
+	case len(faults) > 0:
+		return queueFaults(c.Group, faults)
+	case len(after.Overrides) == 0:
+		m.queueGroups = m.queueGroups.without(c.Group)
+	case !known && m.queueGroups.size >= core.QueueGroupsConfiguredMax:
+		err := proto.CodeGroupFull.Errorf("%d queue groups have settings, which is as many as are allowed: unset those of groups that are done",
+			m.queueGroups.size)
+		err.Limit = core.QueueGroupsConfiguredMax
+		return err
+	default:
+		m.queueGroups = m.queueGroups.with(c.Group, after)
+	}
+	return nil
+}
+
+// appendQueueGroups appends their part of a snapshot.
+func (m *Metadata) appendQueueGroups(b []byte) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(m.queueGroups.size))
+	m.queueGroups.all(func(name string, g *core.QueueGroup) bool {
+		b = (&QueueAlter{name, settingsOf(g.Overrides)}).append(b)
+		return true
+	})
+	return b
+}
+
+func (m *Metadata) restoreQueueGroups(r *reader) error {
+	for range r.count(4 + 4) {
+		var c QueueAlter
+		c.decode(r)
+		if err := m.queueAlter(&c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *view) QueueGroup(name string) *core.QueueGroup {
+	g, _ := v.queueGroups.get(name)
+	return g
+}
+
+func (v *view) QueueGroups(each func(*core.QueueGroup) bool) {
+	v.queueGroups.all(func(_ string, g *core.QueueGroup) bool { return each(g) })
+}

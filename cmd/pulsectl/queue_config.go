@@ -1,0 +1,183 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func newQueueAlter(s *session) *cobra.Command {
+	var change pulsemq.QueueChange
+	var config []string
+	cmd := &cobra.Command{
+		Use:   "alter GROUP",
+		Short: "Set a queue group's order, limits and circuit breaker",
+		Long: `Changes settings of a queue group while it runs, or before its first member; those that are
+not named stay. They belong to the name, and stay when the group is deleted.
+
+` + queueSettingsHelp(),
+		Example: `  pulsectl queue alter senders --config order=key
+  pulsectl queue alter senders --config max.in.flight=20 --config max.rate=100
+  pulsectl queue alter senders --unset max.rate`,
+		Args:              oneArgument("GROUP"),
+		ValidArgsFunction: s.groupNames,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if change.Set, err = settings(config); err != nil {
+				return err
+			}
+			if len(change.Set)+len(change.Unset) == 0 {
+				return usagef("queue alter: say what to change with --config or --unset")
+			}
+			result := "altered"
+			if change.ValidateOnly {
+				result = "could be altered"
+			}
+			return s.changeQueue(cmd.Context(), args[0], result,
+				func(a *pulsemq.Admin, ctx context.Context, group string) error {
+					return a.AlterQueue(ctx, group, change)
+				})
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&config, "config", nil, "setting to change, KEY=VALUE; repeatable")
+	flags.StringArrayVar(&change.Unset, "unset", nil,
+		"setting to put back to its default; repeatable")
+	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "check everything and change nothing")
+	keys := cobra.FixedCompletions(core.QueueGroupKeyNames(),
+		cobra.ShellCompDirectiveNoFileComp|cobra.ShellCompDirectiveNoSpace)
+	_ = cmd.RegisterFlagCompletionFunc("config", keys)
+	_ = cmd.RegisterFlagCompletionFunc("unset", keys)
+	return cmd
+}
+
+func queueSettingsHelp() string {
+	var b strings.Builder
+	b.WriteString("Settings, with their defaults:")
+	for _, key := range core.QueueGroupKeys() {
+		fmt.Fprintf(&b, "\n  %s=%s\n    %s", key.Name, key.Value(core.QueueGroupDefaults()),
+			strings.ReplaceAll(key.Doc, "`", ""))
+	}
+	return b.String()
+}
+
+func newQueuePause(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:               "pause GROUP",
+		Short:             "Stop the deliveries to a queue group; members finish what they have",
+		Example:           "  pulsectl queue pause senders",
+		Args:              oneArgument("GROUP"),
+		ValidArgsFunction: s.groupNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return s.changeQueue(cmd.Context(), args[0], "paused", (*pulsemq.Admin).PauseQueue)
+		},
+	}
+}
+
+func newQueueResume(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:               "resume GROUP",
+		Short:             "Go on with the deliveries to a queue group that was paused",
+		Example:           "  pulsectl queue resume senders",
+		Args:              oneArgument("GROUP"),
+		ValidArgsFunction: s.groupNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return s.changeQueue(cmd.Context(), args[0], "resumed", (*pulsemq.Admin).ResumeQueue)
+		},
+	}
+}
+
+// changedQueue is a change in JSON output.
+type changedQueue struct {
+	Group  string `json:"group"`
+	Result string `json:"result"`
+	Exists bool   `json:"exists"`
+}
+
+// changeQueue makes a change, and says when there is no such group: a misspelt name would
+// otherwise look like a group that is paused.
+func (s *session) changeQueue(ctx context.Context, group, result string,
+	change func(*pulsemq.Admin, context.Context, string) error) error {
+	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+		err := wantQueueGroup(ctx, a, group)
+		exists := !errors.Is(err, pulsemq.ErrUnknownGroup)
+		if err != nil && exists {
+			return err
+		}
+		if err := change(a, ctx, group); err != nil {
+			return err
+		}
+		if s.output == outputJSON {
+			return printJSON(s, changedQueue{group, result, exists})
+		}
+		if !exists {
+			result += "; there is no such group yet, this holds from its first member on"
+		}
+		_, err = fmt.Fprintf(s.out, "group %s %s\n", group, result)
+		return err
+	})
+}
+
+// queueSetting is a setting in JSON output.
+type queueSetting struct {
+	Group  string `json:"group"`
+	Key    string `json:"key"`
+	Value  string `json:"value"`
+	Source string `json:"source"`
+}
+
+func newQueueConfig(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:               "config [GROUP...]",
+		Short:             "Show the settings of a queue group, or all that were changed of any",
+		Example:           "  pulsectl queue config senders\n  pulsectl queue config",
+		Args:              cobra.ArbitraryArgs,
+		ValidArgsFunction: s.groupNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				list, err := queueSettings(ctx, a, args)
+				if err != nil {
+					return err
+				}
+				if s.output == outputJSON {
+					return printJSON(s, list...)
+				}
+				var rows [][]string
+				for _, c := range list {
+					rows = append(rows, []string{c.Group, c.Key, c.Value, c.Source})
+				}
+				return s.table([]string{"GROUP", "KEY", "VALUE", "SOURCE"}, rows)
+			})
+		},
+	}
+}
+
+// queueSettings are all settings of the groups that are named, or else the changed ones of all.
+func queueSettings(ctx context.Context, a *pulsemq.Admin, named []string) (list []queueSetting,
+	err error) {
+	groups := named
+	if len(named) == 0 {
+		if groups, err = a.ConfiguredQueues(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for _, group := range groups {
+		entries, err := a.QueueConfig(ctx, group)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range entries {
+			if c.Changed {
+				list = append(list, queueSetting{group, c.Key, c.Value, "group"})
+			} else if len(named) > 0 {
+				list = append(list, queueSetting{group, c.Key, c.Value, "default"})
+			}
+		}
+	}
+	return list, nil
+}

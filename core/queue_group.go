@@ -1,0 +1,142 @@
+package core
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// QueueGroupsConfiguredMax bounds the groups with settings, so that one answer names them all.
+	QueueGroupsConfiguredMax = 2_000
+
+	// QueueLimitMax bounds the limits of a group: records in flight, deliveries a second.
+	QueueLimitMax = 10_000_000
+)
+
+// QueueGroup is what the metadata keep under the name of a queue group. It is immutable.
+type QueueGroup struct {
+	Name   string
+	Config QueueGroupConfig
+	// Overrides are the settings given for this group; the rest are defaults.
+	Overrides map[string]string
+}
+
+// QueueGroupConfig is the effective configuration of a queue group. A limit that is not set is
+// CountUnlimited.
+type QueueGroupConfig struct {
+	Paused         bool
+	Order          int // QueueOrderNone or QueueOrderKey
+	InFlightMax    int
+	RateMax        int // deliveries a second
+	KeyInFlightMax int
+	KeyRateMax     int
+
+	BreakerPercent    int // -1: there is no circuit breaker
+	BreakerDeliveries int
+	BreakerPause      time.Duration
+}
+
+// The orders in which a queue group gets records.
+const (
+	QueueOrderNone = iota
+	QueueOrderKey
+)
+
+// QueueGroupDefaults hold for a group without settings.
+func QueueGroupDefaults() QueueGroupConfig {
+	return QueueGroupConfig{InFlightMax: CountUnlimited, RateMax: CountUnlimited,
+		KeyInFlightMax: CountUnlimited, KeyRateMax: CountUnlimited,
+		BreakerPercent: -1, BreakerDeliveries: 20, BreakerPause: 10 * time.Second}
+}
+
+// HasBreaker says whether failures pause the group.
+func (c *QueueGroupConfig) HasBreaker() bool { return c.BreakerPercent > 0 }
+
+// Coordinated says whether something is counted over all partitions of the group.
+func (c *QueueGroupConfig) Coordinated() bool {
+	return c.InFlightMax != CountUnlimited || c.RateMax != CountUnlimited || c.HasBreaker()
+}
+
+// QueueGroupKey declares one configuration key of a queue group.
+type QueueGroupKey struct {
+	Name string
+	Domain
+	Doc   string
+	field func(*QueueGroupConfig) any
+}
+
+// Value is what a configuration has for the key, as configuration writes it.
+func (k QueueGroupKey) Value(c QueueGroupConfig) string { return k.format(load(k.field(&c))) }
+
+var queueLimitDomain = Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax, Unlimited: true}
+
+var queueGroupKeys = []QueueGroupKey{
+	{"order", Domain{Kind: KindChoice, Choices: []string{"none", "key"}},
+		"With `key` a record is delivered only when all earlier ones of its key are acknowledged or dead.",
+		func(c *QueueGroupConfig) any { return &c.Order }},
+	{"max.in.flight", queueLimitDomain,
+		"How many records all members together may have leased.",
+		func(c *QueueGroupConfig) any { return &c.InFlightMax }},
+	{"max.rate", queueLimitDomain,
+		"How many deliveries a second all members together get, retries included.",
+		func(c *QueueGroupConfig) any { return &c.RateMax }},
+	{"key.max.in.flight", queueLimitDomain,
+		"How many records of one key may be leased or wait for a retry. With `order=key` it is 1.",
+		func(c *QueueGroupConfig) any { return &c.KeyInFlightMax }},
+	{"key.max.rate", queueLimitDomain,
+		"How many deliveries a second one key gets, retries included.",
+		func(c *QueueGroupConfig) any { return &c.KeyRateMax }},
+	{"paused", Domain{Kind: KindBool},
+		"Whether deliveries are stopped. What is leased can still be settled.",
+		func(c *QueueGroupConfig) any { return &c.Paused }},
+	{"breaker.failure.percent", Domain{Kind: KindCount, Min: 1, Max: 100, Off: true},
+		"The share of failed deliveries at which the circuit breaker stops the group.",
+		func(c *QueueGroupConfig) any { return &c.BreakerPercent }},
+	{"breaker.deliveries", Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax},
+		"How many outcomes the circuit breaker judges together, at least.",
+		func(c *QueueGroupConfig) any { return &c.BreakerDeliveries }},
+	{"breaker.pause.ms", Domain{Kind: KindDuration, Min: int64(100 * time.Millisecond),
+		Max: int64(Day), Millis: true},
+		"How long an open circuit breaker waits before it tries one delivery.",
+		func(c *QueueGroupConfig) any { return &c.BreakerPause }},
+}
+
+// QueueGroupKeys returns the declarations in the order in which they are listed.
+func QueueGroupKeys() []QueueGroupKey { return slices.Clone(queueGroupKeys) }
+
+// QueueGroupKeyNames returns their names.
+func QueueGroupKeyNames() (names []string) {
+	for _, key := range queueGroupKeys {
+		names = append(names, key.Name)
+	}
+	return names
+}
+
+// ParseQueueGroup puts the given settings over the defaults. Those that say what the default says
+// are not kept, so that a group that was paused and resumed takes no room.
+func ParseQueueGroup(name string, given map[string]string) (*QueueGroup, Faults) {
+	g := &QueueGroup{Name: name, Config: QueueGroupDefaults(), Overrides: map[string]string{}}
+	var faults Faults
+	names := QueueGroupKeyNames()
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		at := slices.Index(names, name)
+		if at < 0 {
+			faults = append(faults, Fault{Key: name, Problem: "no such queue group key" +
+				didYouMean(name, names, "known are "+strings.Join(names, ", "))})
+			continue
+		}
+		key := queueGroupKeys[at]
+		v, err := key.parse(given[name])
+		if err != nil {
+			faults = append(faults, Fault{Key: name, Value: given[name], Problem: err.Error()})
+			continue
+		}
+		store(key.field(&g.Config), v)
+		if value := key.Value(g.Config); value != key.Value(QueueGroupDefaults()) {
+			g.Overrides[name] = value
+		}
+	}
+	return g, faults
+}

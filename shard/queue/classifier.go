@@ -1,0 +1,114 @@
+package queue
+
+import (
+	"hash/fnv"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+)
+
+// runKind says what records are to a level.
+type runKind uint8
+
+const (
+	runOwn     runKind = iota
+	runOther           // of another level, or offsets without a record
+	runDamaged         // the log cannot give them
+)
+
+// run is the offsets from the run before it up to next, which are alike to a level.
+type run struct {
+	next int64
+	key  uint64 // a hash; 0 without a key, or where keys do not matter
+	kind runKind
+}
+
+// classifier tells the records of one level from the others, and finds their keys.
+type classifier struct {
+	level uint8
+	since []int64 // from which offset on each level of the group has records
+	keyed bool
+	runs  []run
+}
+
+// opens says whether the records of a batch have to be looked at. Those of one without attributes
+// are all of the lowest level.
+func (s *classifier) opens(b proto.Batch) bool { return b.HasAttributes() || s.keyed && s.level == 0 }
+
+func (s *classifier) decompresses(slices [][]byte) (any bool) {
+	eachBatch(slices, func(b proto.Batch) {
+		any = any || b.Codec() != proto.CodecNone && s.opens(b)
+	})
+	return any
+}
+
+// classify appends the runs of what was read.
+func (s *classifier) classify(r *segment.Read, records *proto.RecordIterator) {
+	eachBatch(r.Slices, func(b proto.Batch) {
+		s.add(run{next: b.BaseOffset(), kind: runOther})
+		// What cannot be decoded is delivered as it is, and the member finds that out.
+		if (!s.opens(b) || s.classifyRecords(b, records) != nil) && s.level == 0 {
+			s.add(run{next: b.NextOffset(), kind: runOwn})
+		}
+	})
+	s.add(run{next: int64(r.Next), kind: runOther})
+}
+
+func (s *classifier) classifyRecords(b proto.Batch, records *proto.RecordIterator) error {
+	if err := records.Reset(b, core.DecompressedBytesMax); err != nil {
+		return err
+	}
+	prioritized := len(s.since) > 1 && b.HasAttributes()
+	for records.Next() {
+		r := records.Record()
+		s.add(run{next: r.Offset, kind: runOther})
+		one := run{next: r.Offset + 1}
+		if prioritized && s.levelOf(r) != s.level {
+			one.kind = runOther
+		} else if s.keyed && len(r.Key) > 0 {
+			one.key = keyHash(r.Key)
+		}
+		s.add(one)
+	}
+	return records.Err()
+}
+
+// levelOf depends on nothing but what is stored, so that one level delivers a record, whenever and
+// on whichever node each of them comes to it.
+func (s *classifier) levelOf(r *proto.Record) uint8 {
+	attributes, _ := proto.AttributesOf(r.Headers) // they were validated when it was produced
+	level := min(attributes.Priority, uint8(len(s.since)-1))
+	for level > 0 && r.Offset < s.since[level] {
+		level--
+	}
+	return level
+}
+
+func (s *classifier) add(r run) {
+	if n := len(s.runs); n > 0 {
+		if last := &s.runs[n-1]; r.next <= last.next || r.kind == last.kind && r.key == last.key {
+			last.next = max(last.next, r.next)
+			return
+		}
+	}
+	s.runs = append(s.runs, r)
+}
+
+// keyHash stands for a key. Two keys with one hash wait for each other, and keep their order.
+func keyHash(key []byte) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(key)
+	return max(h.Sum64(), 1)
+}
+
+func eachBatch(slices [][]byte, each func(proto.Batch)) {
+	for _, rest := range slices {
+		for len(rest) > 0 {
+			batch, after, err := proto.NextBatch(rest)
+			core.Assert(err == nil, "the log reads whole batches")
+			each(batch)
+			rest = after
+		}
+	}
+}

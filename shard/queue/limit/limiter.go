@@ -1,0 +1,190 @@
+package limit
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// rateStep is how often tokens are handed out: at a high rate they would else go one by one, each
+// with a delivery of its own.
+const rateStep = int64(4 * time.Millisecond)
+
+// Limiter hands out the permits of one group. Times are nanoseconds of the monotonic clock.
+//
+// Invariants: held is the sum of held, inherited and reserved of all holders; a holder is in
+// waiting exactly while its queued is set.
+type Limiter struct {
+	config  core.QueueGroupConfig
+	notify  func(core.PartitionID)
+	readyAt int64
+	bucket  Bucket
+	breaker breaker
+
+	held        int
+	holders     []*holder
+	byPartition map[core.PartitionID]*holder
+	waiting     core.Queue[*holder]
+	sweepAt     int64
+}
+
+// holder is what the limiter knows of one partition.
+type holder struct {
+	partition core.PartitionID
+	epoch     core.LeaderEpoch
+	number    uint64 // of its newest report
+	answered  int    // permits, to that
+	heardAt   int64
+
+	held, wanted int
+	queued       bool
+
+	reserved, inherited           int // for its next report; of former leaders
+	reservedUntil, inheritedUntil int64
+}
+
+// New begins to count. notify is to tell a partition that permits wait for its next report.
+func New(now int64, config core.QueueGroupConfig, notify func(core.PartitionID)) *Limiter {
+	readyAt := now + int64(WarmUp)
+	return &Limiter{config: config, notify: notify, readyAt: readyAt, bucket: Bucket{readyAt},
+		byPartition: map[core.PartitionID]*holder{}}
+}
+
+// Configure takes changed settings. What was reserved under the former ones is void.
+func (l *Limiter) Configure(config core.QueueGroupConfig) {
+	if config == l.config {
+		return
+	}
+	for _, h := range l.holders {
+		l.unreserve(h)
+	}
+	if l.config = config; !config.HasBreaker() {
+		l.breaker = breaker{}
+	}
+}
+
+// Report takes a report and returns the permits for it. Numbers rise with the reports of one
+// leader; one that comes again has the same answer, and one that comes late has none.
+func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
+	h := l.byPartition[r.Partition]
+	switch {
+	case h == nil:
+		h = &holder{partition: r.Partition}
+		l.byPartition[r.Partition], l.holders = h, append(l.holders, h)
+	case r.Epoch > h.epoch:
+		h.inherited, h.held, h.inheritedUntil = h.inherited+h.held, 0, now+int64(handoverTime)
+	case r.Epoch < h.epoch || number < h.number:
+		return 0
+	case number == h.number:
+		return h.answered
+	}
+	l.held += r.Held - h.held
+	h.epoch, h.number, h.heardAt, h.held, h.wanted = r.Epoch, number, now, r.Held, r.Wanted
+	l.bucket.Refund(l.interval(), r.Unused)
+	wasOpen := l.breaker.open
+	if l.breaker.count(&l.config, now, r.Succeeded, r.Failed); l.breaker.open && !wasOpen {
+		for _, other := range l.holders {
+			l.unreserve(other)
+		}
+	}
+	if h.wanted > 0 && h.reserved == 0 && !h.queued {
+		h.queued = true
+		l.waiting.Push(h)
+	}
+	l.distribute(now, h)
+	h.answered = min(h.reserved, h.wanted)
+	h.held += h.answered
+	h.reserved -= h.answered
+	l.unreserve(h)
+	return h.answered
+}
+
+func (l *Limiter) interval() int64 { return Interval(l.config.RateMax) }
+
+func (l *Limiter) unreserve(h *holder) {
+	l.bucket.Refund(l.interval(), h.reserved)
+	l.held -= h.reserved
+	h.reserved = 0
+}
+
+// distribute shares what is free among those who wait, the longest first.
+func (l *Limiter) distribute(now int64, reporting *holder) {
+	for free, _ := l.free(now); free > 0 && l.waiting.Len() > 0; {
+		even := (free-1)/l.waiting.Len() + 1
+		h := l.waiting.Pop()
+		h.queued, h.reserved, h.reservedUntil = false, min(h.wanted, even), now+int64(reservedFor)
+		free -= h.reserved
+		l.held += h.reserved
+		l.bucket.Take(now-now%rateStep, l.interval(), h.reserved)
+		if h != reporting && h.reserved > 0 {
+			l.notify(h.partition)
+		}
+	}
+}
+
+// free is how many permits can be given now, and what allows no more.
+func (l *Limiter) free(now int64) (int, proto.QueueHold) {
+	free, hold := l.config.InFlightMax-l.held, proto.QueueHoldConcurrency
+	if l.config.RateMax != core.CountUnlimited {
+		if tokens := l.bucket.Tokens(now-now%rateStep, l.interval()); tokens < free {
+			free, hold = tokens, proto.QueueHoldRate
+		}
+	}
+	switch {
+	case now < l.readyAt:
+		return 0, proto.QueueHoldCoordinator
+	case !l.breaker.open:
+		return free, hold
+	case now < l.breaker.trialAt(&l.config):
+		return 0, proto.QueueHoldBreaker
+	}
+	return min(free, 1-l.held), proto.QueueHoldBreaker
+}
+
+// Hold says what holds the group back.
+func (l *Limiter) Hold(now int64) proto.QueueHold {
+	if free, hold := l.free(now); free <= 0 || l.breaker.open {
+		return hold
+	}
+	return proto.QueueHoldNone
+}
+
+// BreakerOpen says whether failures have stopped the group.
+func (l *Limiter) BreakerOpen() bool { return l.breaker.open }
+
+// Advance lets time pass, and returns when to do so again; math.MaxInt64 when nobody waits.
+func (l *Limiter) Advance(now int64) (due int64) {
+	if now >= l.sweepAt {
+		l.sweepAt = now + int64(Burst)
+		l.holders = slices.DeleteFunc(l.holders, func(h *holder) bool { return l.sweep(now, h) })
+	}
+	l.distribute(now, nil)
+	switch {
+	case l.waiting.Len() == 0:
+		return math.MaxInt64
+	case l.Hold(now) == proto.QueueHoldRate:
+		return min(l.sweepAt, l.bucket.Due+rateStep)
+	}
+	return l.sweepAt
+}
+
+// sweep ends what has had its time, and says whether the holder is forgotten.
+func (l *Limiter) sweep(now int64, h *holder) (forgotten bool) {
+	forgotten = now-h.heardAt > int64(SilenceMax)
+	if now >= h.reservedUntil || forgotten {
+		l.unreserve(h)
+	}
+	if now >= h.inheritedUntil {
+		l.held -= h.inherited
+		h.inherited = 0
+	}
+	if forgotten {
+		l.held -= h.held
+		h.wanted = 0 // it may be among those who wait
+		delete(l.byPartition, h.partition)
+	}
+	return forgotten
+}

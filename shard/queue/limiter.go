@@ -1,0 +1,89 @@
+package queue
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/limit"
+)
+
+// limiter gives a group's limit.Limiter time and messages, for as long as this shard leads the
+// partition that keeps the group.
+type limiter struct {
+	*limit.Limiter
+	shard       *Shard
+	group       string
+	coordinator *port.Partition
+	timer       port.Timer
+	open        bool // its breaker, as the log has it
+}
+
+// Report answers a partition's report about a group that the coordinator keeps.
+func (m *Shard) Report(coordinator *port.Partition, r *mail.Message) {
+	answer := mail.Message{Owner: int64(proto.QueueHoldCoordinator)}
+	report, ok := limit.ParseReport(r.Body)
+	// Without limits, one of the two nodes is behind with the metadata.
+	if settings := m.settingsOf(r.Group); ok && settings.Coordinated() {
+		l := m.limiters[r.Group]
+		if l == nil || l.coordinator != coordinator {
+			l = m.newLimiter(coordinator, r.Group, settings)
+		}
+		l.Configure(settings)
+		answer.Records = uint32(l.Report(m.Now, r.Question, report))
+		answer.Owner = int64(l.Hold(m.Now))
+		l.Expire()
+	}
+	m.AnswerQuestion(r.From, r.Question, answer)
+}
+
+func (m *Shard) newLimiter(coordinator *port.Partition, group string,
+	settings core.QueueGroupConfig) *limiter {
+	l := &limiter{shard: m, group: group, coordinator: coordinator}
+	l.Limiter = limit.New(m.Now, settings, func(id core.PartitionID) {
+		m.Tell(&mail.Message{Kind: mail.MessageQueuePermits, From: m.Address(),
+			To: m.AddressOf(id), Partition: id, Group: group})
+	})
+	if m.limiters == nil {
+		m.limiters = map[string]*limiter{}
+	}
+	m.limiters[group] = l
+	return l
+}
+
+// configureLimiters hands them changed settings, and forgets those that are not needed.
+func (m *Shard) configureLimiters() {
+	for _, group := range slices.Sorted(maps.Keys(m.limiters)) {
+		l, settings := m.limiters[group], m.settingsOf(group)
+		l.Configure(settings)
+		if l.Expire(); l.coordinator.Gone || !settings.Coordinated() {
+			m.Wheel.Disarm(&l.timer)
+			delete(m.limiters, group)
+		}
+	}
+}
+
+// Expire hands out what has become free, and tells of the breaker.
+func (l *limiter) Expire() {
+	m := l.shard
+	if l.coordinator.Gone || m.Stopping {
+		return
+	}
+	if due := l.Advance(m.Now); due != math.MaxInt64 {
+		m.Wheel.Arm(&l.timer, l, due)
+	}
+	if l.open == l.BreakerOpen() {
+		return
+	}
+	if l.open = !l.open; l.open {
+		m.Counts.BreakerOpened++
+		m.Ports.Log.Warn("the circuit breaker of a queue group is open: too many deliveries have failed",
+			"group", l.group)
+	} else {
+		m.Ports.Log.Info("the circuit breaker of a queue group is closed again", "group", l.group)
+	}
+}

@@ -1,0 +1,191 @@
+package queue
+
+import (
+	"math"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/limit"
+)
+
+// permitsKeptFor is how long permits wait for a member with credit, before other partitions may
+// have them.
+const permitsKeptFor = 100 * time.Millisecond
+
+// permits are a partition's side of the limits that hold for a whole group: it claims a record only
+// with a permit of the group's limiter, and reports to that, one report at a time.
+//
+// Invariant: it wants none while it has some left.
+type permits struct {
+	queue *queueGroup
+	left  int
+	until int64 // when those run out; monotonic
+	hold  proto.QueueHold
+
+	next    limit.Report // gathers what is to be told
+	counted int          // what the limiter believes that the partition holds
+	due     bool         // a report, even if nothing has changed
+
+	question port.Question
+	asking   bool
+	askedAt  int64
+	timer    port.Timer
+}
+
+// permitted is how many records the group's limits allow to be claimed now.
+func (q *queueGroup) permitted() int64 {
+	switch t := q.permits; {
+	case t == nil:
+		return math.MaxInt64
+	case q.shard().Now < t.until:
+		return int64(t.left)
+	}
+	return 0
+}
+
+// awaitsPermits says that permits have been asked for.
+func (q *queueGroup) awaitsPermits() bool { return q.permits != nil && q.permits.next.Wanted > 0 }
+
+// backedUp says that a tenth of a second of the group's rate waits for the disk. What is claimed
+// while that stalls would reach the members all at once.
+func (q *queueGroup) backedUp() bool {
+	claimed := 0
+	for _, v := range q.levels {
+		claimed += v.window.Claims()
+	}
+	return claimed > q.settings.RateMax/10
+}
+
+// wantPermits asks for as many as could be used at once.
+func (q *queueGroup) wantPermits() {
+	var records, credit int64
+	for _, v := range q.levels {
+		records += v.available()
+	}
+	for _, s := range q.shares {
+		credit += s.subscription.Credit
+	}
+	t := q.permits
+	t.giveBack()
+	t.next.Wanted, t.due = int(max(1, min(records, credit))), true
+	t.report()
+}
+
+// unclaimed says that records were claimed and are not delivered: they do not count for the rate.
+func (q *queueGroup) unclaimed(records int) {
+	if q.permits != nil {
+		q.permits.next.Unused += records
+	}
+}
+
+// countOutcomes takes down for the circuit breaker how deliveries have ended.
+func (q *queueGroup) countOutcomes(succeeded, failed int) {
+	if t := q.permits; t != nil && q.settings.HasBreaker() && succeeded+failed > 0 {
+		t.next.Succeeded += succeeded
+		t.next.Failed += failed
+		q.failing = failed > 0
+	}
+}
+
+// attemptsBelow spares records that have failed before while deliveries fail: those that were tried
+// least go first, so that an outage takes one attempt of many records and not all of a few. 0: any.
+func (q *queueGroup) attemptsBelow() int {
+	if !q.failing {
+		return 0
+	}
+	least := q.levels[0].leastAttempts()
+	for _, v := range q.levels[1:] {
+		least = min(least, v.leastAttempts())
+	}
+	return least + 1
+}
+
+func (q *queueGroup) endPermits() {
+	if t := q.permits; t != nil {
+		t.question.Withdraw()
+		q.shard().Wheel.Disarm(&t.timer)
+		q.permits = nil
+	}
+}
+
+// PermitsReserved takes a limiter's notice that permits wait for the group's next report.
+func (p *Partition) PermitsReserved(group string) {
+	if q := p.byName[group]; q != nil && q.permits != nil {
+		q.permits.due = true
+		q.permits.report()
+	}
+}
+
+func (t *permits) giveBack() {
+	t.next.Unused += t.left
+	t.left = 0
+}
+
+// report tells the limiter what it does not know yet.
+func (t *permits) report() {
+	if t.asking {
+		return
+	}
+	q, m, r := t.queue, t.queue.shard(), &t.next
+	r.Held = t.left
+	for _, v := range q.levels {
+		r.Held += v.window.Leased()
+	}
+	if !t.due && r.Held == t.counted && r.Unused+r.Succeeded+r.Failed == 0 {
+		return
+	}
+	groups := m.view().TopicByName(core.GroupsTopic)
+	if groups == nil || !m.MayAsk() {
+		t.hold = proto.QueueHoldCoordinator
+		m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.Burst))
+		return
+	}
+	if len(q.shares) == 0 {
+		r.Wanted = 0
+	}
+	r.Partition, r.Epoch = q.partition.ID, q.partition.LeaderEpoch()
+	t.asking, t.askedAt, t.due, t.counted = true, m.Now, false, r.Held
+	coordinator := proto.PartitionForKey([]byte(q.name), uint32(len(groups.Partitions)))
+	m.Ask(&t.question, t, &mail.Message{Kind: mail.MessageQueueReport, Group: q.name,
+		Partition: groups.Partitions[coordinator].ID, Body: r.Bytes()})
+	*r = limit.Report{Wanted: r.Wanted}
+	m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.PermitLifetime))
+}
+
+// Answered takes the permits for a report.
+func (t *permits) Answered(answer *mail.Message) {
+	m := t.queue.shard()
+	if t.asking, t.hold = false, proto.QueueHold(answer.Owner); answer.Code != proto.CodeNone {
+		t.hold = proto.QueueHoldCoordinator
+	}
+	if n := int(answer.Records); n > 0 {
+		t.left, t.counted, t.next.Wanted = n, t.counted+n, 0
+		t.until = min(m.Now+int64(permitsKeptFor), t.askedAt+int64(limit.PermitLifetime))
+	} else if t.hold == proto.QueueHoldBreaker && t.left > 1 { // one may be that of the trial
+		t.giveBack()
+	}
+	switch {
+	case t.left > 0:
+		m.Wheel.Arm(&t.timer, t, t.until)
+	case t.counted+t.next.Wanted > 0 || t.hold == proto.QueueHoldBreaker:
+		m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.ReportEvery))
+	default:
+		m.Wheel.Disarm(&t.timer)
+	}
+	t.queue.enqueue()
+}
+
+// Expire reports anew: permits have run out, the limiter is to hear that the partition lives, or an
+// answer would be of no use any more.
+func (t *permits) Expire() {
+	if t.asking {
+		t.question.Withdraw()
+		t.asking, t.hold = false, proto.QueueHoldCoordinator
+	}
+	t.giveBack()
+	t.due = true
+	t.queue.enqueue()
+}

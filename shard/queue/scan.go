@@ -1,0 +1,151 @@
+package queue
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+const (
+	// admittedEnough is how many records of a level are kept ready. To fill the window would take
+	// room that all groups of the partition share.
+	admittedEnough = 2 * queueGrantRecordsMax
+
+	// scanRecordsMax bounds what one read brings, unless its first batch has more.
+	scanRecordsMax = 8192
+)
+
+// scanner reads the log ahead of a level's deliveries, and admits its records to the window's gate
+// with their keys. One that is no longer its level's has been replaced: what it finds is dropped.
+type scanner struct {
+	level      *level
+	read       segment.Read
+	busy       bool // with the store or a worker
+	classifier classifier
+	pending    []run // of the classifier's, those that are not admitted yet
+}
+
+// rescan begins anew with what is derived from keys and priorities.
+func (q *queueGroup) rescan() {
+	limits := q.keyLimits()
+	var since []int64
+	for _, v := range q.levels {
+		since = append(since, v.window.Since)
+	}
+	for _, v := range q.levels {
+		if v.scanner = nil; limits == window.NoKeyLimits && len(q.levels) == 1 {
+			v.window.Ungate()
+			continue
+		}
+		v.window.Gate(limits, q.shard().Now)
+		v.scanner = &scanner{level: v,
+			classifier: classifier{level: v.number, since: since, keyed: limits != window.NoKeyLimits}}
+	}
+}
+
+// scans says whether the group reads ahead. It does while its members are busy, too: an urgent
+// record is then found by the time that one of them is free.
+func (q *queueGroup) scans() bool { return q.levels[0].scanner != nil && len(q.shares) > 0 }
+
+// scan admits what there is room for, and says whether that was anything, and whether more is to be
+// read than the turn or the memory allow.
+func (q *queueGroup) scan() (admitted, more bool) {
+	if !q.scans() {
+		return false, false
+	}
+	for _, v := range q.levels {
+		before := v.window.Unread()
+		for s := v.scanner; !s.busy && !q.stalled && q.scans() && s.admit(); s.begin() {
+			if q.partition.Exhausted() || !q.shard().Readable(queueGrantBytes) {
+				more = true
+				break
+			}
+		}
+		admitted = admitted || v.window.Unread() > before
+	}
+	return admitted, more
+}
+
+// admit hands what was read to the window, and says whether that wants more.
+func (s *scanner) admit() bool {
+	v, w := s.level, s.level.window
+	limits := v.claimLimits(1)
+	end := min(limits.End, max(w.High(), w.Low()+int64(limits.WindowMax)))
+	for o := w.Unread(); o < end && w.Ready() < admittedEnough; o++ {
+		for len(s.pending) > 0 && s.pending[0].next <= o {
+			s.pending = s.pending[1:]
+		}
+		if len(s.pending) == 0 {
+			return v.trimmed == 0 // else it goes on where the log begins, when that is stored
+		}
+		switch r := &s.pending[0]; {
+		case r.kind == runOwn:
+			w.Admit(r.key, limits.Now)
+		case !w.Exclude():
+		case r.kind == runDamaged:
+			v.add(window.Op{Kind: window.MarkDead, Base: o, Next: o + 1, Reason: window.Damaged})
+		default:
+			v.add(window.Op{Kind: window.Settle, Base: o, Next: o + 1})
+		}
+	}
+	return false
+}
+
+func (s *scanner) begin() {
+	p, r := s.level.queue.partition, &s.read
+	s.busy = true
+	p.shard.Memory.Answers += queueGrantBytes
+	r.Log, r.Offset, r.Limit = p.Log, core.Offset(s.level.window.Unread()), p.HighWatermark()
+	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, scanRecordsMax, s
+	if p.shard.Store.Read(r) {
+		s.ReadDone(r)
+	}
+}
+
+// ReadDone has the batches classified: by a worker when some have to be decompressed.
+func (s *scanner) ReadDone(r *segment.Read) {
+	q, p := s.level.queue, s.level.queue.partition
+	p.Spent(r.Bytes)
+	s.classifier.runs = s.classifier.runs[:0]
+	switch {
+	case s.level.scanner != s || p.Gone || p.shard.Stopping:
+	case r.Err != nil:
+		s.failed(p.ReadError(r))
+	case r.Next <= r.Offset:
+		q.stall()
+	case !s.classifier.decompresses(r.Slices):
+		s.classifier.classify(r, &p.shard.Records)
+	case p.shard.Ports.Workers.Submit(s):
+		return
+	default:
+		q.stall()
+	}
+	s.Done()
+}
+
+// failed does what a delivery does whose read fails.
+func (s *scanner) failed(err *proto.Error) {
+	q, at := s.level.queue, int64(s.read.Offset)
+	switch d := err.Damage; {
+	case d != nil && d.BaseOffset <= at && at < d.NextOffset:
+		s.classifier.add(run{next: d.NextOffset, kind: runDamaged})
+	case err.Code == proto.CodeOverloaded, err.Code == proto.CodeOffsetOutOfRange:
+		q.stall()
+	default:
+		q.stall()
+		q.endShares(err)
+	}
+}
+
+// Run works on a worker. The read and the classifier are left alone until Done.
+func (s *scanner) Run() { s.classifier.classify(&s.read, new(proto.RecordIterator)) }
+
+// Done goes on with what was found.
+func (s *scanner) Done() {
+	q := s.level.queue
+	s.read.Release()
+	q.shard().Memory.Answers -= queueGrantBytes
+	s.busy, s.pending = false, s.classifier.runs
+	q.enqueue()
+}

@@ -1,0 +1,71 @@
+package queue_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func TestOrderByKey(t *testing.T) {
+	for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecZstd} {
+		n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "10s")
+		alter(n, "order=key")
+		produce(n, id, codec, "abab..")
+		produce(n, id, codec, "ba")
+		w := n.Worker(id, 1)
+		w.Lease(0)
+		wantOffsets(t, "the first of each key, and all without", w.Credit(100), 0, 1, 4, 5)
+		if waiting := w.Describe().KeyWaiting; waiting != 4 {
+			t.Fatalf("%d wait for their key", waiting)
+		}
+		w.Ack(1, 4, 6)
+		w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+		w.Ack(1, 1, 2)
+		w.Ack(1, 3, 4)
+		w.Ack(1, 6, 7)
+		wantOffsets(t, "a key that fails waits alone", w.Fresh(), 3, 6)
+		shardtest.PowerCut(n)
+		w.Lease(-1)
+		wantOffsets(t, "after a power cut", w.Credit(100))
+		wantOffsets(t, "the retry", w.Wait(11*time.Second), 0)
+		w.Settles(shardtest.Outcome(proto.SettlementReject, 2, 0, 1))
+		wantOffsets(t, "behind a dead record", w.Fresh(), 2)
+	}
+}
+
+func TestKeyLimitsChangeWhileTheGroupRuns(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0)
+	produce(n, id, proto.CodecNone, "aaaaaaa")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	wantOffsets(t, "without a limit", w.Credit(3), 0, 1, 2)
+	alter(n, "key.max.in.flight=2")
+	w.Credit(1)
+	w.Ack(1, 2, 3)
+	wantOffsets(t, "two are out", w.Fresh())
+	w.Ack(1, 0, 1)
+	wantOffsets(t, "one is out", w.Fresh(), 3)
+	alter(n, "key.max.in.flight=unlimited")
+	wantOffsets(t, "without it again", w.Credit(9), 4, 5, 6)
+}
+
+func TestRateOfAKey(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.window.max", "10000")
+	alter(n, "key.max.rate=10")
+	produce(n, id, proto.CodecNone, strings.Repeat("a", 5000)+strings.Repeat("b", 100)+".")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	wantOffsets(t, "at once", w.Credit(1000), 5100)
+	for range 305 {
+		n.Clock.Advance(10 * time.Millisecond)
+		w.Settle()
+	}
+	var want []int64
+	for i := range int64(30) {
+		want = append(want, i, 5000+i)
+	}
+	wantOffsets(t, "in three seconds", w.Fresh(), want...)
+}
