@@ -13,6 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // Metrics writes the metrics page from what its sources last left.
@@ -125,6 +126,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 // shards writes what the shards count.
 func (m *Metrics) shards(p *page, now time.Time) {
 	var ring, write, sync, total []*hdrhistogram.Histogram
+	var waiting []schedule.Stats
 	var partitions []shard.PartitionSnapshot
 	var groups groupSums
 	for _, source := range m.options.Shards {
@@ -140,6 +142,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 			append(sync, s.Sync.Histogram), append(total, s.Total.Histogram)
 		partitions = append(partitions, s.Partitions...)
 		groups.add(s.Snapshot)
+		waiting = append(waiting, s.Scheduled...)
 		if p.readers != nil {
 			for reader, lag := range s.Readers {
 				p.readers[reader] += lag
@@ -153,6 +156,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 	p.gauge("pulsemq_partitions", "Partitions of this node.", float64(len(partitions)))
 	if m.options.PerTopic {
 		topics(p, partitions)
+		scheduled(p, waiting)
 		groups.write(p)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 var update = flag.Bool("update", false, "write docs/operations/metrics.md anew")
@@ -24,6 +25,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		Fetch: netio.NewLatency(), Other: netio.NewLatency()}}, Node: fixedNode{}, PerTopic: true, Shards: []ShardSource{
 		shardOf(func(s *shard.Snapshot) {
 			s.Partitions = samplePartitions(1, 1, func(int) string { return "t" })
+			s.Scheduled = []schedule.Stats{{Topic: "t"}}
 			s.Members = []group.Members{{Group: "g", Members: 1}}
 			s.Queues = []group.GroupQueue{{Group: "g", Windows: 1}}
 		}),

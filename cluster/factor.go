@@ -29,6 +29,9 @@ func (m *Metadata) factorSet(c *FactorSet) *proto.Error {
 	topic := *before
 	topic.Replicas = int(c.Replicas)
 	m.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
+	if scheduled, ok := m.byName.get(proto.ScheduleTopic(topic.Name)); ok {
+		return m.factorSet(&FactorSet{Topic: scheduled.ID, Replicas: c.Replicas})
+	}
 	return nil
 }
 

@@ -12,6 +12,11 @@ func levelOf(c Command) core.Level {
 	if c.kind() == kindQueueAlter {
 		return core.LevelQueues
 	}
+	if create, ok := c.(*TopicCreate); ok {
+		if _, scheduled := proto.ScheduledFor(create.Name); scheduled {
+			return core.LevelQueues
+		}
+	}
 	if c.kind() >= kindNodeStart && c.kind() != kindFeatureFinalizeLater {
 		return core.LevelCluster
 	}

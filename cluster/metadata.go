@@ -67,6 +67,8 @@ type Change struct {
 	PartitionsBefore int
 	// Deleted says that the topic is gone.
 	Deleted bool
+	// ScheduleTopic is that of a deleted topic, which is gone with it; nil when it had none.
+	ScheduleTopic *core.Topic
 	// Configured says that the topic's effective configuration may have changed.
 	Configured bool
 	// Defaults says that the configuration of every topic may have changed.
@@ -215,6 +217,11 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 	if _, taken := m.byID.get(c.Topic); taken {
 		return proto.CodeTopicExists.Errorf("a topic with the id %v exists", c.Topic)
 	}
+	if target, ok := proto.ScheduledFor(c.Name); ok {
+		if _, exists := m.byName.get(target); !exists {
+			return topicUnknown(target, core.TopicID{})
+		}
+	}
 	// Others may have been created since this was planned.
 	if err := m.partitionsAllowed(c.Name, c.Partitions, 0, c.Placement); err != nil {
 		return err
@@ -254,6 +261,9 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 	}
 	m.partitions -= len(topic.Partitions)
 	change.Topic, change.PartitionsBefore, change.Deleted = topic, len(topic.Partitions), true
+	if change.ScheduleTopic, ok = m.byName.get(proto.ScheduleTopic(topic.Name)); ok {
+		return m.topicDelete(&TopicDelete{Topic: change.ScheduleTopic.ID}, new(Change))
+	}
 	return nil
 }
 

@@ -41,6 +41,9 @@ const (
 	CommandDescribeAccess      Command = 61
 	CommandDescribeBroker      Command = 70
 	CommandCloseConnection     Command = 71
+	CommandCancelScheduled     Command = 80
+	CommandDescribeScheduled   Command = 81
+	CommandAlterSchedule       Command = 82
 	CommandAlterQueue          Command = 88
 	CommandDescribeQueueConfig Command = 89
 	CommandError               Command = 127
@@ -85,6 +88,9 @@ var commandInfos = [...]CommandInfo{
 	{Command: CommandDescribeAccess, Name: "DESCRIBE_ACCESS", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeBroker, Name: "DESCRIBE_BROKER", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandCloseConnection, Name: "CLOSE_CONNECTION", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandCancelScheduled, Name: "CANCEL_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandDescribeScheduled, Name: "DESCRIBE_SCHEDULED", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
+	{Command: CommandAlterSchedule, Name: "ALTER_SCHEDULE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAlterQueue, Name: "ALTER_QUEUE", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandDescribeQueueConfig, Name: "DESCRIBE_QUEUE_CONFIG", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandError, Name: "ERROR", VersionMin: 1, VersionMax: 1, Request: false, Answered: false, Served: true},
@@ -166,6 +172,12 @@ func commandName(c Command) string {
 		return "DESCRIBE_BROKER"
 	case CommandCloseConnection:
 		return "CLOSE_CONNECTION"
+	case CommandCancelScheduled:
+		return "CANCEL_SCHEDULED"
+	case CommandDescribeScheduled:
+		return "DESCRIBE_SCHEDULED"
+	case CommandAlterSchedule:
+		return "ALTER_SCHEDULE"
 	case CommandAlterQueue:
 		return "ALTER_QUEUE"
 	case CommandDescribeQueueConfig:
@@ -249,6 +261,12 @@ func NewRequest(c Command) Message {
 		return new(DescribeBrokerRequest)
 	case CommandCloseConnection:
 		return new(CloseConnectionRequest)
+	case CommandCancelScheduled:
+		return new(CancelScheduledRequest)
+	case CommandDescribeScheduled:
+		return new(DescribeScheduledRequest)
+	case CommandAlterSchedule:
+		return new(AlterScheduleRequest)
 	case CommandAlterQueue:
 		return new(AlterQueueRequest)
 	case CommandDescribeQueueConfig:
@@ -328,6 +346,12 @@ func NewResponse(c Command) Message {
 		return new(DescribeBrokerResponse)
 	case CommandCloseConnection:
 		return new(CloseConnectionResponse)
+	case CommandCancelScheduled:
+		return new(CancelScheduledResponse)
+	case CommandDescribeScheduled:
+		return new(DescribeScheduledResponse)
+	case CommandAlterSchedule:
+		return new(AlterScheduleResponse)
 	case CommandAlterQueue:
 		return new(AlterQueueResponse)
 	case CommandDescribeQueueConfig:

@@ -584,3 +584,132 @@ func (m *PartitionMove) decode(r *reader) {
 	}
 	r.skipTags("partition_move")
 }
+
+// ScheduledHeader is a header of a message that waits.
+type ScheduledHeader struct {
+	// Its name.
+	Key []byte
+	// Its value.
+	Value []byte
+}
+
+// size is the number of bytes that append writes.
+func (m *ScheduledHeader) size() int {
+	n := 1 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Key))
+	n += sizeBytes(len(m.Value))
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ScheduledHeader) append(b []byte) []byte {
+	b = appendBytes(b, m.Key)
+	b = appendBytes(b, m.Value)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ScheduledHeader) decode(r *reader) {
+	m.Key = r.bytes("scheduled_header.key")
+	m.Value = r.bytes("scheduled_header.value")
+	r.skipTags("scheduled_header")
+}
+
+// ScheduledMessage is a message that waits for its time.
+type ScheduledMessage struct {
+	// Unix milliseconds at which it is delivered.
+	DueMs int64
+	// The partition that it goes to; -1 leaves that to its key.
+	Partition int32
+	// Its key; empty is none.
+	Key []byte
+	// Its value.
+	Value []byte
+	// Its headers in order, mq-id and other attributes among them.
+	Headers []ScheduledHeader
+}
+
+// size is the number of bytes that append writes.
+func (m *ScheduledMessage) size() int {
+	n := 13 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Key))
+	n += sizeBytes(len(m.Value))
+	n += sizeUvarint(uint64(len(m.Headers)))
+	for i := range m.Headers {
+		n += m.Headers[i].size()
+	}
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ScheduledMessage) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.DueMs))
+	b = binary.BigEndian.AppendUint32(b, uint32(m.Partition))
+	b = appendBytes(b, m.Key)
+	b = appendBytes(b, m.Value)
+	b = binary.AppendUvarint(b, uint64(len(m.Headers)))
+	for i := range m.Headers {
+		b = m.Headers[i].append(b)
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ScheduledMessage) decode(r *reader) {
+	m.DueMs = int64(r.u64("scheduled_message.due_ms"))
+	m.Partition = int32(r.u32("scheduled_message.partition"))
+	m.Key = r.bytes("scheduled_message.key")
+	m.Value = r.bytes("scheduled_message.value")
+	m.Headers = grow(m.Headers, r.count("scheduled_message.headers", 3))
+	for i := range m.Headers {
+		m.Headers[i].decode(r)
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("scheduled_message")
+}
+
+// RecurringSchedule delivers a message at each time of a cron expression.
+type RecurringSchedule struct {
+	// Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages have it in the header mq-schedule.
+	Name string
+	// Five fields, or six with seconds first, or a descriptor such as `@daily`.
+	Cron string
+	// A name of the IANA database; empty is UTC.
+	TimeZone string
+	// What becomes of times that were missed: 0 latest, 1 all, 2 none.
+	CatchUp CatchUp
+	// The next message. Of the reserved headers it may have mq-priority.
+	Message ScheduledMessage
+}
+
+// size is the number of bytes that append writes.
+func (m *RecurringSchedule) size() int {
+	n := 2 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Name))
+	n += sizeBytes(len(m.Cron))
+	n += sizeBytes(len(m.TimeZone))
+	n += m.Message.size()
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *RecurringSchedule) append(b []byte) []byte {
+	b = appendBytes(b, m.Name)
+	b = appendBytes(b, m.Cron)
+	b = appendBytes(b, m.TimeZone)
+	b = append(b, byte(m.CatchUp))
+	b = m.Message.append(b)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *RecurringSchedule) decode(r *reader) {
+	m.Name = r.string("recurring_schedule.name")
+	m.Cron = r.string("recurring_schedule.cron")
+	m.TimeZone = r.string("recurring_schedule.time_zone")
+	m.CatchUp = CatchUp(r.u8("recurring_schedule.catch_up"))
+	m.Message.decode(r)
+	r.skipTags("recurring_schedule")
+}

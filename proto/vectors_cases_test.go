@@ -191,6 +191,20 @@ func frameCases() []frameCase {
 			&CloseConnectionRequest{Connection: "1.0.7.1"}},
 		{"close_connection.json", "close connection response", 71,
 			&CloseConnectionResponse{Closed: true}},
+		{"cancel_scheduled.json", "cancel scheduled request", 80, &CancelScheduledRequest{
+			TopicID: vectorTopic, TimeoutMs: 5000, Matches: []ScheduledMatch{
+				{Value: []byte("cart-7")}, {ByID: true, Value: []byte("reminder-9")}}}},
+		{"cancel_scheduled.json", "cancel scheduled response", 80, &CancelScheduledResponse{}},
+		{"describe_scheduled.json", "describe scheduled request", 81,
+			&DescribeScheduledRequest{TopicID: vectorTopic, MessagesMax: 1, Cursor: []byte{1, 2}}},
+		{"describe_scheduled.json", "describe scheduled response", 81, &DescribeScheduledResponse{
+			Waiting: 2, WaitingBytes: 130, CancelsPending: 1, NextDueMs: 1_800_000_000_000,
+			Messages: []ScheduledMessage{vectorSchedule.Message}, Cursor: []byte{3, 4},
+			Schedules: []RecurringSchedule{vectorSchedule}}},
+		{"alter_schedule.json", "alter schedule request", 82,
+			&AlterScheduleRequest{TopicID: vectorTopic, Schedule: vectorSchedule, TimeoutMs: 5000}},
+		{"alter_schedule.json", "alter schedule response", 82,
+			&AlterScheduleResponse{Existed: true, NextDueMs: 1_800_000_000_000}},
 		{"verify_topic.json", "verify topic request", 18, &VerifyTopicRequest{Name: "orders"}},
 		{"verify_topic.json", "verify topic request by id", 18,
 			&VerifyTopicRequest{TopicID: vectorTopic}},
@@ -566,3 +580,8 @@ func invalidCases(t testing.TB) []invalidVector {
 	}
 	return cases
 }
+
+var vectorSchedule = RecurringSchedule{Name: "report", Cron: "0 9 * * MON-FRI",
+	TimeZone: "Europe/Berlin", CatchUp: CatchUpAll,
+	Message: ScheduledMessage{DueMs: 1_800_000_000_000, Partition: -1, Key: []byte("k"),
+		Value: []byte("v"), Headers: []ScheduledHeader{{Key: []byte("h"), Value: []byte("1")}}}}

@@ -117,8 +117,8 @@ func (a *admin) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 	group := &changeGroup{}
 	a.machine.Await(&group.RequestTimeout, r)
 	for _, name := range body.Names {
-		command, err := a.metadata.PlanCreate(&proto.CreateTopicRequest{Name: name},
-			a.machine.Ports.TopicIDs(), a.machine.Options.Rules)
+		command, err := a.metadata.PlanNamed(name, a.machine.Ports.TopicIDs(),
+			a.machine.Options.Rules)
 		if err != nil {
 			continue
 		}

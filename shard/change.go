@@ -37,6 +37,7 @@ type change struct {
 // MessageAssignPartition, for those of outcome.Partitions.
 type orderRun struct {
 	kind      mail.MessageKind
+	topic     *core.Topic
 	next, end int
 }
 
@@ -83,21 +84,24 @@ func (c *change) apply() {
 		before, now := outcome.PartitionsBefore, len(topic.Partitions)
 		switch {
 		case outcome.Deleted:
-			c.unsent = append(c.unsent, orderRun{mail.MessageDeletePartition, 0, now})
+			c.unsent = append(c.unsent, orderRun{mail.MessageDeletePartition, topic, 0, now})
+			if with := outcome.ScheduleTopic; with != nil {
+				c.unsent = append(c.unsent, orderRun{mail.MessageDeletePartition, with, 0, 1})
+			}
 		case a.member != nil:
 			for i := range topic.Partitions {
 				c.outcome.Partitions = append(c.outcome.Partitions, topic.Partitions[i].ID)
 			}
 		case outcome.Configured:
-			c.unsent = append(c.unsent, orderRun{mail.MessageConfigurePartition, 0, before})
+			c.unsent = append(c.unsent, orderRun{mail.MessageConfigurePartition, topic, 0, before})
 			fallthrough
 		default:
-			c.unsent = append(c.unsent, orderRun{mail.MessageCreatePartition, before, now})
+			c.unsent = append(c.unsent, orderRun{mail.MessageCreatePartition, topic, before, now})
 		}
 	}
 	if a.member != nil && a.machine.registeredIn(c.state) {
 		c.unsent = append(c.unsent,
-			orderRun{mail.MessageAssignPartition, 0, len(c.outcome.Partitions)})
+			orderRun{mail.MessageAssignPartition, nil, 0, len(c.outcome.Partitions)})
 	}
 	a.applied = c
 	if r, ok := c.command.(*cluster.ProducerReserve); ok && a.reservedHere(r, c.state) {
@@ -118,7 +122,7 @@ func (c *change) proceed() bool {
 		if budget == 0 || !a.machine.MayAsk() {
 			return false
 		}
-		c.tell(run.kind, run.next)
+		c.tell(run.kind, run.topic, run.next)
 		budget--
 		run.next++
 	}
@@ -153,9 +157,9 @@ func (c *change) succeed() {
 }
 
 // tell has the shard of one partition apply the change.
-func (c *change) tell(kind mail.MessageKind, number int) {
+func (c *change) tell(kind mail.MessageKind, topic *core.Topic, number int) {
 	m := c.admin.machine
-	at := Place{Topic: c.outcome.Topic, Number: core.PartitionNumber(number)}
+	at := Place{Topic: topic, Number: core.PartitionNumber(number)}
 	if kind == mail.MessageAssignPartition {
 		at = placeOf(c.state, c.outcome.Partitions[number])
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // A dead-letter topic's side: the partition stores what a queue group has given up, on whichever
@@ -41,7 +42,7 @@ func (m *Machine) appendDeadLetters(r *mail.Message) {
 func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	m, batch := p.machine, r.Batch
 	b := producedBatchOf(batch)
-	if b.id < core.DeadLetterProducerMin || p.coordinator != nil {
+	if b.id < core.DeadLetterProducerMin || p.coordinator != nil || p.scheduler != nil {
 		return proto.CodeInvalidRequest.Errorf("producer %d has no dead letters for topic %s", b.id,
 			p.Topic.Name)
 	}
@@ -51,7 +52,8 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	}) {
 		return nil // a repetition: the answer comes when they are durable
 	}
-	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) {
+	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) &&
+		!schedule.IsProducer(b.id) { // whose messages were checked when they were acknowledged
 		// lowered meanwhile
 		err := proto.CodeBatchTooLarge.Errorf("the batch has %d bytes; topic %s allows %d (max.message.bytes)",
 			len(batch), p.Topic.Name, limit)

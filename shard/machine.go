@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // Machine is one shard. See the package's documentation.
@@ -32,6 +33,7 @@ type Machine struct {
 	subscriptions subscriptionShard
 	groups        group.Shard
 	queues        queue.Shard
+	schedules     schedule.Shard
 
 	lookups int // look-ups waiting
 	counts  Counts

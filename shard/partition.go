@@ -55,6 +55,7 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	p.fetches = fetches{Partition: of, shard: &m.fetches, written: &p.written}
 	p.subscribers = subscribers{Partition: of, shard: &m.subscriptions}
 	p.trims.Partition = of
+	p.scheduler = m.schedules.NewScheduler(of)
 	return p
 }
 
@@ -70,6 +71,9 @@ func (p *partition) begin(log *segment.Log, writer replica.Replica) {
 	}
 	if p.coordinator != nil {
 		p.coordinator.Start()
+	}
+	if p.scheduler != nil {
+		p.scheduler.Start()
 	}
 }
 
@@ -135,6 +139,9 @@ func (p *partition) advance() {
 	if p.coordinator != nil {
 		p.coordinator.Advance()
 	}
+	if p.scheduler != nil {
+		p.scheduler.Advance()
+	}
 	if p.fetches.wake() {
 		p.subscribers.wake()
 	}
@@ -158,6 +165,9 @@ func (p *partition) RolledBack(_ *segment.Log, next core.Offset, err error) {
 	p.failDeadLetters(next, port.StorageError(err))
 	if p.coordinator != nil {
 		p.coordinator.RollBack(p.Replica.LastIndex(), port.StorageError(err))
+	}
+	if p.scheduler != nil {
+		p.scheduler.RollBack(port.StorageError(err))
 	}
 	p.machine.counts.RolledBack++
 	// Who has read or waits beyond the new end is told that it was cut.
@@ -189,6 +199,11 @@ func (p *partition) Replay(h *format.FrameHeader, excerpt []byte) {
 	case h.Kind == format.FrameCursor && p.coordinator != nil:
 		if p.replayErr == nil {
 			p.replayErr = p.coordinator.Replay(excerpt)
+		}
+		return
+	case h.Kind == format.FrameCursor && p.scheduler != nil:
+		if p.replayErr == nil {
+			p.replayErr = p.scheduler.Table.Apply(excerpt)
 		}
 		return
 	case h.Kind == format.FrameCursor:
@@ -274,6 +289,9 @@ func (p *partition) endReaders(err *proto.Error) {
 	p.subscribers.end(err)
 	if p.queues != nil {
 		p.queues.End(err)
+	}
+	if p.scheduler != nil {
+		p.scheduler.End(err)
 	}
 }
 

@@ -25,7 +25,11 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	case mail.RequestReplicas:
 		p.describeReplicas(r)
 		return nil
-	case mail.RequestTrim:
+	}
+	switch {
+	case p.scheduler != nil:
+		return p.scheduler.Receive(r)
+	case r.Kind == mail.RequestTrim:
 		return p.trims.trim(r)
 	}
 	return p.receiveOfGroup(r)

@@ -16,12 +16,18 @@ const (
 	partitionStateProducers = 1
 	partitionStateCursors   = 2
 	partitionStateQueues    = 3 // behind the cursors; only when a queue group has begun
+	partitionStateSchedule  = 5 // of a schedule topic, which has producers beside it and no more
 )
 
 // Snapshot appends the derived state at the log's end.
 func (p *partition) Snapshot(b []byte) []byte {
 	if p.coordinator != nil {
 		return p.coordinator.Snapshot(b)
+	}
+	if p.scheduler != nil {
+		b = binary.BigEndian.AppendUint16(b, partitionStateVersion)
+		b = appendSection(b, partitionStateProducers, p.producers.appendState)
+		return appendSection(b, partitionStateSchedule, p.scheduler.Table.Snapshot)
 	}
 	if p.cursors == nil || p.cursors.Table.Groups() == 0 && p.cursors.Waiting.Len() == 0 {
 		return p.producers.appendState(b)
@@ -49,6 +55,7 @@ func (p *partition) Restore(state []byte) error {
 	if p.coordinator != nil {
 		return p.coordinator.Restore(state)
 	}
+	p.scheduler = p.machine.schedules.NewScheduler(&p.Partition) // without a state tried before
 	if len(state) < 2 || binary.BigEndian.Uint16(state) != partitionStateVersion {
 		return p.producers.restore(state)
 	}
@@ -68,6 +75,11 @@ func (p *partition) Restore(state []byte) error {
 			err = p.cursorsFor().Table.Restore(section)
 		case partitionStateQueues:
 			err = p.cursorsFor().Table.RestoreQueues(section)
+		case partitionStateSchedule:
+			if p.scheduler == nil {
+				return fmt.Errorf("topic %s has the state of a schedule topic", p.Topic.Name)
+			}
+			err = p.scheduler.Table.Apply(section)
 		default:
 			err = fmt.Errorf("partition state of %d bytes: a section of kind %d, which this build does not read",
 				len(state), kind)

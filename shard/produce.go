@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // appender puts batches into the log of one partition.
@@ -18,6 +19,7 @@ type appender struct {
 	owner       segment.LogOwner // hears that a batch may count at once
 	coordinated bool             // a coordinator alone writes to it
 	producers   producerTable
+	scheduler   *schedule.Scheduler // of a schedule topic; else nil
 }
 
 func requestBatch(r *mail.Request) proto.Batch {
@@ -35,13 +37,9 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	if last.id >= core.DeadLetterProducerMin {
 		return errBrokerProducer
 	}
-	if batch.HasAttributes() {
-		scheduled, err := p.checkAttributes(batch)
-		if err != nil {
+	if batch.HasAttributes() && p.scheduler == nil {
+		if err := p.checkAttributes(batch); err != nil {
 			return err
-		}
-		if scheduled {
-			return proto.CodeUnsupportedVersion.Errorf("this broker does not schedule messages")
 		}
 	}
 	idempotent := batch.ProducerID() != proto.ProducerIDNone
@@ -57,6 +55,11 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	}
 	if err := m.Admit(p.pendingBytes, int64(len(batch))); err != nil {
 		return err
+	}
+	if p.scheduler != nil {
+		if err := p.scheduler.Admit(batch); err != nil {
+			return err
+		}
 	}
 
 	config := &p.Topic.Config

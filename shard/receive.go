@@ -137,7 +137,7 @@ func (m *Machine) findGroup(r *mail.Message) {
 // groupOffset has a partition read or write a group's offset for its coordinator.
 func (m *Machine) groupOffset(r *mail.Message) {
 	p, err := m.serve(r.Partition, -1)
-	if err == nil && p.coordinator != nil {
+	if err == nil && core.TopicReserved(p.Topic.Name) {
 		err = group.ErrGroupsTopic
 	}
 	switch {

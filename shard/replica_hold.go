@@ -80,6 +80,7 @@ func (s *replicas) doubtLeaders() {
 // answer.
 func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 	return r.serving != nil && (q.Kind == mail.RequestListOffset ||
+		q.Kind == mail.RequestSchedule ||
 		q.Kind == mail.RequestCursor && q.Body.(*mail.Cursor).Op != mail.CursorCommit)
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // PartitionSnapshot is one partition at a moment.
@@ -32,6 +33,8 @@ type Snapshot struct {
 	Replication
 	group.Counters
 	queue.DeadLetters
+	schedule.Totals
+	Scheduled  []schedule.Stats  // of the schedule topics that it leads
 	Queue      group.QueueCounts // of all queue groups
 	Shard      core.ShardID
 	Taken      int64 // monotonic clock at that moment
@@ -67,6 +70,7 @@ func (m *Machine) Snapshot() *Snapshot {
 	s := &Snapshot{
 		Stats: m.Stats.Copy(), Counts: m.counts, Counters: m.groups.Counts,
 		DeadLetters: m.queues.DeadLetters, Queue: m.queues.Counts, Shard: m.Options.Shard,
+		Totals:        m.schedules.Counts,
 		Taken:         m.Now,
 		Store:         m.Store.Stats(),
 		MemoryPending: m.Memory.Pending, MemoryAnswers: m.Memory.Answers,
@@ -92,6 +96,9 @@ func (m *Machine) Snapshot() *Snapshot {
 		}
 		if p.ackTimeout.timer.Armed {
 			s.Waiters += p.acks.count - 1 // all acks of a partition have one timer
+		}
+		if p.scheduler != nil {
+			s.Scheduled = append(s.Scheduled, p.scheduler.Stats())
 		}
 		if c := p.coordinator; c != nil {
 			coordinators = append(coordinators, c)

@@ -35,6 +35,7 @@ func (m *Machine) Flush() {
 	runDelays(&m.delaying)
 	m.runReads()
 	m.queues.RunDeadLetterWriters()
+	m.schedules.Run()
 	if m.admin != nil {
 		m.admin.run()
 	}
@@ -67,7 +68,7 @@ func (m *Machine) runReads() {
 // will announce, so that the loop must not park.
 func (m *Machine) Busy() bool {
 	if m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.moved.Len() > 0 ||
-		m.stalled.Len() > 0 || m.Store.Due() ||
+		m.stalled.Len() > 0 || m.Store.Due() || m.schedules.Busy() ||
 		m.MessagesWait() || m.MemoryFits() || m.groups.Busy() || m.queues.Busy() {
 		return true
 	}

@@ -15,7 +15,7 @@ type batchKind uint8
 const (
 	batchPlain      batchKind = iota
 	batchAttributes           // may hold plain messages too
-	batchScheduled            // holds no others
+	batchScheduled            // goes to the schedule topic
 )
 
 func (m *Message) batchKind() batchKind {

@@ -142,6 +142,10 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 // give calls every callback of the batch, in the order of its records.
 func (b *batch) give() {
 	r := b.result
+	if b.kind == batchScheduled { // they get their places when they are due
+		r.Topic, r.Scheduled = proto.ScheduledFor(r.Topic)
+		r.Offset = OffsetUnknown
+	}
 	for i, done := range b.done {
 		if done == nil {
 			continue

@@ -32,8 +32,8 @@ type Message struct {
 	// sending.
 	Timestamp time.Time
 
-	// The fields below are attributes, on which the broker acts: docs/queues.md. A batch with any is
-	// not compressed, and fails with ErrUnsupportedVersion below feature level 3.
+	// The fields below are attributes, on which the broker acts: docs/queues.md. A batch with any
+	// is not compressed, and fails with ErrUnsupportedVersion below feature level 3.
 
 	// ID names the message, in at most 255 bytes. Of those with one id a partition stores the first
 	// within the topic's dedup.window.ms. Without a key the id chooses the partition.
@@ -66,7 +66,7 @@ const HeaderPrefixReserved = "mq-"
 func writtenByBroker(header string) bool {
 	switch header {
 	case "mq-topic", "mq-partition", "mq-offset", "mq-timestamp", "mq-group", "mq-attempts",
-		"mq-reason":
+		"mq-reason", proto.HeaderSchedule:
 		return true
 	}
 	return false

@@ -32,6 +32,8 @@ type Producer struct {
 	deliverer *deliverer
 	unwatch   func()
 
+	ownPartitioner bool // the application has given one
+
 	ctx        context.Context // ends when nothing is sent any more
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
@@ -58,7 +60,8 @@ func (c *Client) NewProducer(options ...ProducerOption) (*Producer, error) {
 	if err := config.validate(); err != nil {
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
-	if config.partitioner == nil {
+	ownPartitioner := config.partitioner != nil
+	if !ownPartitioner {
 		config.partitioner = PartitionByKey
 	}
 	p := &Producer{
@@ -71,6 +74,7 @@ func (c *Client) NewProducer(options ...ProducerOption) (*Producer, error) {
 		closing:   make(chan struct{}),
 		ended:     make(chan struct{}),
 	}
+	p.ownPartitioner = ownPartitioner
 	p.links = newLinks(c.cluster, cluster.RoleProduce, p.connected)
 	p.topics.Store(&map[string]*producerTopic{})
 	p.ctx, p.cancel = context.WithCancel(context.Background())
@@ -174,6 +178,15 @@ func (p *Producer) sendAsync(ctx context.Context, m *Message, done func(Result, 
 	number, err := p.choose(ctx, t, m, size)
 	if err != nil {
 		return err
+	}
+	if kind == batchScheduled {
+		if m.Partition.set || p.ownPartitioner {
+			size, list = size+deliverPartitionBytes, append(list, deliverPartition(number))
+		}
+		if t, err = p.lookupScheduleTopic(ctx, t); err != nil {
+			return err
+		}
+		number = 0
 	}
 	r := proto.Record{Timestamp: now.UnixMilli(), Key: m.Key, Value: m.Value, Headers: list}
 	if !m.Timestamp.IsZero() {

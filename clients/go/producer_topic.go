@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // producerTopic is a topic that a producer sends to.
@@ -16,6 +17,8 @@ type producerTopic struct {
 	name     string
 	meta     atomic.Pointer[cluster.Topic]
 	queues   atomic.Pointer[[]*queue] // by partition; it only grows
+
+	scheduleTopic string // its name
 
 	batchBytesMax atomic.Int64 // what its broker accepts in one batch, as far as known
 	sticky        atomic.Uint32
@@ -26,7 +29,7 @@ type producerTopic struct {
 }
 
 func newProducerTopic(p *Producer, meta *cluster.Topic) *producerTopic {
-	t := &producerTopic{producer: p, name: meta.Name}
+	t := &producerTopic{producer: p, name: meta.Name, scheduleTopic: proto.ScheduleTopic(meta.Name)}
 	t.queues.Store(new([]*queue))
 	most := int64(p.config.batchBytes)
 	if limits := p.client.cluster.Limits(); limits != nil {

@@ -67,7 +67,7 @@ func (q *queue) append(r *proto.Record, kind batchKind, now time.Time, size int,
 	}
 	b := q.open
 	if b != nil && (b.builder.Bytes()+size > q.topic.batchBytes() ||
-		b.count() >= config.batchRecords || (b.kind == batchScheduled) != (kind == batchScheduled)) {
+		b.count() >= config.batchRecords) {
 		q.ready = append(q.ready, b)
 		q.open, b = nil, nil
 	}

@@ -25,8 +25,9 @@ const OffsetUnknown int64 = -1
 type Result struct {
 	Topic      string
 	Partition  uint32
-	Offset     int64     // OffsetUnknown only when Duplicate
+	Offset     int64     // OffsetUnknown only when Duplicate or Scheduled
 	Timestamp  time.Time // the message's own time, or the broker's when the topic says so
 	Durability Durability
 	Duplicate  bool // an earlier try had stored it already; it is stored once
+	Scheduled  bool // it waits for its time, and has no partition and offset yet
 }

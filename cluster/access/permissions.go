@@ -75,6 +75,9 @@ func (n *names) below(text string) (rights Rights) {
 
 // On are the rights on a topic or group, or on the cluster, whose name is empty.
 func (p *Permissions) On(resource proto.Resource, name string) Rights {
+	if resource == proto.ResourceTopic {
+		name, _ = proto.ScheduledFor(name) // a schedule topic has the rights of its topic
+	}
 	n := &p.on[resource]
 	rights := n.exact[name] | n.below(name)
 	if resource == proto.ResourceTopic && name == core.GroupsTopic {

@@ -25,6 +25,7 @@ type receipts struct {
 
 	stored     atomic.Int64
 	partitions map[uint32]struct{}
+	scheduled  bool // they have no partitions yet
 	writeErr   error
 	firstErr   error
 	unstored   []lineRange
@@ -51,6 +52,7 @@ type receiptJSON struct {
 	Offset     int64  `json:"offset"`
 	Timestamp  int64  `json:"timestamp"`
 	Durability string `json:"durability"`
+	Scheduled  bool   `json:"scheduled,omitempty"`
 }
 
 func newReceipts(s *session) *receipts {
@@ -114,9 +116,11 @@ func (p *receipts) print() {
 		follows = false
 		p.stored.Add(1)
 		p.partitions[r.result.Partition] = struct{}{}
+		p.scheduled = r.result.Scheduled
 		if p.session.output == outputJSON && p.writeErr == nil {
 			p.writeErr = lines.print(receiptJSON{r.result.Topic, r.result.Partition,
-				r.result.Offset, r.result.Timestamp.UnixMilli(), r.result.Durability.String()})
+				r.result.Offset, r.result.Timestamp.UnixMilli(), r.result.Durability.String(),
+				r.result.Scheduled})
 		}
 		if len(p.queue) == 0 { // the next message may be long in coming
 			p.writeErr = firstError(p.writeErr, lines.flush())
@@ -131,7 +135,9 @@ func (p *receipts) finish(sendErr error) error {
 	close(p.queue)
 	<-p.printed
 	stored := int(p.stored.Load())
-	if p.session.output == outputTable {
+	if p.session.output == outputTable && p.scheduled {
+		fmt.Fprintf(p.session.out, "%s scheduled\n", counted(stored, "message"))
+	} else if p.session.output == outputTable {
 		fmt.Fprintf(p.session.out, "%s stored in %s\n", counted(stored, "message"),
 			counted(len(p.partitions), "partition"))
 	}

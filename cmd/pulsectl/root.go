@@ -125,6 +125,7 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 	root.AddCommand(newTopic(call), newProduce(call), newConsume(call), newGroup(call),
 		newQueue(call), newDLQ(call), newScrub(call), newCluster(call), newDebug(call))
 	root.AddCommand(securityCommands(call)...)
+	root.AddCommand(newScheduled(call), newCron(call))
 	root.SetFlagErrorFunc(flagFault)
 	root.AddCommand(newHealth(call), newConnections(call), newEvents(call), newTop(call),
 		newWebConsole(call), newBackup(call), newRestore(call), newUpgrade(call))

@@ -43,6 +43,12 @@ func (s *session) handle(p []byte) {
 		s.subscribe(h.RequestID, p)
 	case proto.CommandDeleteRecords:
 		s.deleteRecords(h.RequestID, p)
+	case proto.CommandCancelScheduled:
+		s.schedule(h.RequestID, &proto.CancelScheduledRequest{}, p)
+	case proto.CommandDescribeScheduled:
+		s.schedule(h.RequestID, &proto.DescribeScheduledRequest{}, p)
+	case proto.CommandAlterSchedule:
+		s.schedule(h.RequestID, &proto.AlterScheduleRequest{}, p)
 	case proto.CommandCommitOffset:
 		s.commitOffset(h.RequestID, p)
 	case proto.CommandFetchOffsets:

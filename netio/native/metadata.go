@@ -2,6 +2,7 @@ package native
 
 import (
 	"bytes"
+	"cmp"
 	"net"
 	"strconv"
 
@@ -31,8 +32,7 @@ func (s *session) metadata(id uint64, p []byte) {
 				uint8(m.Selection)))
 		return
 	}
-	if s.reactor.settings.AutoCreate && m.Selection == proto.TopicSelectionNames &&
-		s.autoCreate(id, m) {
+	if m.Selection == proto.TopicSelectionNames && s.autoCreate(id, m) {
 		return
 	}
 	s.metadataPage(id, m)
@@ -49,7 +49,12 @@ func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
 	}
 	names := m.Names[first:]
 	for _, name := range names[:min(len(names), pageTopicsMax(m))] {
-		if s.reactor.View().TopicByName(name) == nil && core.TopicNameProblem(name) == "" &&
+		if s.reactor.View().TopicByName(name) != nil {
+			continue
+		}
+		if target, ok := proto.ScheduledFor(name); ok && s.noScheduleTopic(target) == nil {
+			missing.Names = append(missing.Names, name)
+		} else if s.reactor.settings.AutoCreate && core.TopicNameProblem(name) == "" &&
 			s.conn.May(proto.ResourceTopic, name, proto.CommandCreateTopic.Need().Topic) {
 			s.conn.Audit(core.AuditChange, core.AuditUnknown, "topic:"+name, "topics.auto-create")
 			missing.Names = append(missing.Names, name)
@@ -143,6 +148,10 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 				page.unknown(proto.MetadataTopic{Name: m.Names[i], Error: *e})
 			} else if t := view.TopicByName(m.Names[i]); t != nil {
 				page.add(t)
+			} else if target, ok := proto.ScheduledFor(m.Names[i]); ok {
+				// Without a reason against it, it is on its way with another request.
+				page.unknown(proto.MetadataTopic{Name: m.Names[i],
+					Error: *cmp.Or(s.noScheduleTopic(target), netio.ErrOverloaded)})
 			} else {
 				page.unknown(proto.MetadataTopic{Name: m.Names[i],
 					Error: *netio.UnknownTopicName(m.Names[i])})

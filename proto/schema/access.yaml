@@ -17,6 +17,9 @@ access:
   - {command: LIST_OFFSETS, topic: see}
   - {command: INIT_PRODUCER, login: true, doc: 'A missing right is told by PRODUCE, which names the topic.'}
   - {command: PRODUCE, topic: produce}
+  - {command: CANCEL_SCHEDULED, topic: produce}
+  - {command: DESCRIBE_SCHEDULED, topic: see, doc: 'With a messages_max it needs consume.'}
+  - {command: ALTER_SCHEDULE, topic: manage, doc: 'Also produce, to set one.'}
   - {command: FETCH, topic: consume}
   - {command: SUBSCRIBE, topic: consume}
   - {command: JOIN_GROUP, group: join, topic: consume, doc: 'A pattern needs consume on a prefix of the literal text that it begins with.'}

@@ -9,6 +9,7 @@ brokers:
   - {broker: any; where it does not lead a partition it says so in that partition's item, commands: [DESCRIBE_TOPIC, VERIFY_TOPIC]}
   - {broker: any, commands: [METADATA, ALTER_ACCESS, DESCRIBE_ACCESS, INIT_PRODUCER, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, ALTER_QUEUE, DESCRIBE_QUEUE_CONFIG]}
   - {broker: any; each tells what it knows itself, commands: [DESCRIBE_CLUSTER, DESCRIBE_REPLICAS, ALTER_CLUSTER]}
+  - {broker: the leader of the schedule topic's partition, commands: [CANCEL_SCHEDULED, DESCRIBE_SCHEDULED, ALTER_SCHEDULE]}
   - {broker: the one at the other end, commands: [HELLO, AUTH, PING, CREDIT]}
   - {broker: the one that it is about, commands: [DESCRIBE_BROKER, CLOSE_CONNECTION]}
 refusals:

@@ -82,3 +82,24 @@ structs:
       - {name: next_leader, type: u32, doc: 'The node that is to lead it; 0 when replicas move.'}
       - {name: replicas, type: '[]u32', doc: 'The nodes that have it now, ascending.'}
       - {name: next_replicas, type: '[]u32', doc: 'The nodes that are to have it, ascending.'}
+  - name: scheduled_header
+    doc: A header of a message that waits.
+    fields:
+      - {name: key, type: bytes, doc: 'Its name.'}
+      - {name: value, type: bytes, doc: 'Its value.'}
+  - name: scheduled_message
+    doc: A message that waits for its time.
+    fields:
+      - {name: due_ms, type: i64, doc: 'Unix milliseconds at which it is delivered.'}
+      - {name: partition, type: i32, doc: 'The partition that it goes to; -1 leaves that to its key.'}
+      - {name: key, type: bytes, doc: 'Its key; empty is none.'}
+      - {name: value, type: bytes, doc: 'Its value.'}
+      - {name: headers, type: '[]scheduled_header', doc: 'Its headers in order, mq-id and other attributes among them.'}
+  - name: recurring_schedule
+    doc: Delivers a message at each time of a cron expression.
+    fields:
+      - {name: name, type: string, doc: 'Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages have it in the header mq-schedule.'}
+      - {name: cron, type: string, doc: 'Five fields, or six with seconds first, or a descriptor such as `@daily`.'}
+      - {name: time_zone, type: string, doc: 'A name of the IANA database; empty is UTC.'}
+      - {name: catch_up, type: catch_up, doc: 'What becomes of times that were missed: 0 latest, 1 all, 2 none.'}
+      - {name: message, type: scheduled_message, doc: 'The next message. Of the reserved headers it may have mq-priority.'}

@@ -29,7 +29,8 @@ const (
 	// answer has UNKNOWN_GROUP.
 	MessageFindGroup MessageKind = 4
 	// MessageAppendDeadLetters asks a partition of a dead-letter topic to store Batch. Records is
-	// how many of its records, from the first on, lie there durably.
+	// how many of its records, from the first on, lie there durably. Scheduled messages that are
+	// due come to their topic in the same way.
 	MessageAppendDeadLetters MessageKind = 5
 	// MessageAwaitMetadata asks a node to answer when its clients see the metadata of Epoch.
 	MessageAwaitMetadata MessageKind = 6

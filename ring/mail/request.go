@@ -31,6 +31,9 @@ const (
 	RequestReplicas
 	// RequestTrim deletes records before Offset (-1: the high watermark).
 	RequestTrim
+	// RequestSchedule carries a decoded command about scheduled messages in Body, for the partition
+	// of a schedule topic. It is answered by AnswerAdmin.
+	RequestSchedule
 	// RequestAdmin carries a decoded command of proto for the shard that owns the
 	// metadata partition: create, delete or alter a topic, a producer id. A
 	// *proto.MetadataRequest in Body creates those of its names that do not exist

@@ -23,6 +23,9 @@ type Options struct {
 	MemoryBytes int64
 	// PartitionBytes bounds the batches of one partition that are not yet acked; 0 is that eighth.
 	PartitionBytes int64
+	// ScheduleBytes is how much of a topic's scheduled messages is sorted in memory at a time.
+	// Tests lower it.
+	ScheduleBytes int64
 
 	FetchBytesMax   int
 	FetchRecordsMax int
@@ -69,6 +72,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.MemoryBytes == 0 {
 		o.MemoryBytes = 256 << 20
+	}
+	if o.ScheduleBytes == 0 {
+		o.ScheduleBytes = 4 << 20
 	}
 	if o.FetchBytesMax == 0 {
 		o.FetchBytesMax = 64 << 20

@@ -10,6 +10,8 @@ type budget struct {
 	reads  int64 // another, for reads alone: what they have when tails hold all of local
 	cache  int64 // part of local that keeps written frames for readers
 	hold   int64 // what a machine lets batches and answers hold
+	// schedule is port.Options.ScheduleBytes; only a simulation sets it.
+	schedule int64
 
 	// Of a node of a cluster.
 	links  int64  // arena of one shard, for batches of other nodes until its next turn

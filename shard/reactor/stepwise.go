@@ -28,6 +28,7 @@ type StepOptions struct {
 	JobsMax                                 int
 	IngestBytes, LocalBytes                 int64
 	HoldBytes, CacheBytes                   int64
+	ScheduleBytes                           int64
 	Credit                                  uint32 // of a link
 	// Unspoiled saves the time for overwriting memory that is given back.
 	Unspoiled bool
@@ -51,6 +52,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 		ingest: cmp.Or(o.IngestBytes, n.budget.ingest), local: cmp.Or(o.LocalBytes, n.budget.local),
 		reads: n.budget.reads, links: n.budget.links, credit: cmp.Or(o.Credit, n.budget.credit),
 		cache: cmp.Or(o.CacheBytes, n.budget.cache), hold: cmp.Or(o.HoldBytes, n.budget.hold),
+		schedule: o.ScheduleBytes,
 	}
 	n.topicIDs = func() (id core.TopicID) {
 		_, err := io.ReadFull(o.Random, id[:])

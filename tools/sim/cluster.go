@@ -95,6 +95,10 @@ func (c *cluster) run() {
 	c.await(clusterHealTime, c.allServe)
 	c.chooseFaults()
 	c.admin = c.newClient("admin")
+	if c.plan.scheduleBytes != 0 {
+		c.runSchedules()
+		return
+	}
 	for range 1 + c.random.IntN(3) {
 		c.addTopic()
 	}

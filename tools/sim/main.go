@@ -22,6 +22,7 @@ func main() {
 	cut := flag.Bool("messages", false,
 		"messages between the shards of a node are lost, doubled and delayed, and every run has more shards than one")
 	nodes := flag.Int("nodes", 1, "1, or 3 to 7 for a cluster, whose runs go one at a time")
+	scheduled := flag.Bool("scheduled", false, "runs are about scheduled and recurring messages")
 	var kinds, only []string
 	for _, f := range clusterFaults {
 		kinds = append(kinds, f.name)
@@ -55,6 +56,9 @@ func main() {
 	if *queued {
 		report.how += " -queues"
 	}
+	if *scheduled {
+		report.how += " -scheduled"
+	}
 	if *cut {
 		report.how += " -messages"
 	}
@@ -65,8 +69,9 @@ func main() {
 	if only != nil {
 		report.how += " -faults " + strings.Join(only, ",")
 	}
-	r := runner{options: options{*loud, *grouped, *queued, *cut, *nodes, only}, first: first,
-		runs: *runs, workers: *workers, keepOn: *keepOn, each: report.add}
+	r := runner{options: options{*loud, *grouped, *queued, *cut, *nodes, only, *scheduled},
+		first: first,
+		runs:  *runs, workers: *workers, keepOn: *keepOn, each: report.add}
 	r.run()
 	report.end()
 	if report.failed > 0 {

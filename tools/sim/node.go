@@ -112,7 +112,7 @@ func (n *node) start() {
 		RequestSlots: p.requestSlots, AnswerSlots: p.answerSlots, MessageSlots: p.messageSlots,
 		JobsMax:     p.jobsMax,
 		IngestBytes: p.ingestBytes, LocalBytes: p.localBytes, HoldBytes: p.holdBytes,
-		CacheBytes: p.cacheBytes, Unspoiled: p.light,
+		CacheBytes: p.cacheBytes, Unspoiled: p.light, ScheduleBytes: p.scheduleBytes,
 	}
 	n.join(&options)
 	step, err := reactor.StartStepwise(options)

@@ -25,6 +25,8 @@ type plan struct {
 	windowBudget                                     int64
 	segmentBytes                                     int64
 	flushBytes                                       int64
+	// of a memtable, in a run that is about scheduled messages; else 0
+	scheduleBytes int64
 
 	ends       []string // ways in which processes end
 	endEvery   int64

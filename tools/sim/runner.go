@@ -17,6 +17,8 @@ type options struct {
 	faulty  bool     // messages between shards are lost, doubled and delayed
 	nodes   int      // more than one are a cluster
 	only    []string // the kinds of faults that it may have; nil: all
+
+	scheduled bool // runs are about scheduled messages
 }
 
 // runner runs worlds, each on one goroutine, some at a time.

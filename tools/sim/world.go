@@ -63,6 +63,9 @@ func newWorld(seed uint64, o options) *world {
 	w.faults = &faults{world: w}
 	w.groups = w.newGroups(seed, o.grouped)
 	w.queues = w.newQueues(seed, o.queued)
+	if o.scheduled {
+		w.plan.scheduleBytes = pick[int64](w, 1<<10, 4<<10, 32<<10)
+	}
 	if o.faulty {
 		w.messages = newMessages(w, seed)
 	}
@@ -145,6 +148,10 @@ func (w *world) run() (failed error) {
 	}()
 	if w.cluster != nil {
 		w.cluster.run()
+		return w.failed
+	}
+	if w.plan.scheduleBytes != 0 {
+		w.runSchedules()
 		return w.failed
 	}
 	w.nodes[0].start()

@@ -437,3 +437,101 @@ export function writePartitionMove(w: Writer, m: PartitionMove): void {
   });
   w.noTags();
 }
+
+/** A header of a message that waits. */
+export interface ScheduledHeader {
+  /** Its name. */
+  key: Uint8Array;
+  /** Its value. */
+  value: Uint8Array;
+}
+
+export function readScheduledHeader(r: Reader): ScheduledHeader {
+  const m: ScheduledHeader = {
+    key: r.bytes('scheduled_header.key'),
+    value: r.bytes('scheduled_header.value'),
+  };
+  r.skipTags('scheduled_header');
+  return m;
+}
+
+export function writeScheduledHeader(w: Writer, m: ScheduledHeader): void {
+  w.bytes(m.key);
+  w.bytes(m.value);
+  w.noTags();
+}
+
+/** A message that waits for its time. */
+export interface ScheduledMessage {
+  /** Unix milliseconds at which it is delivered. */
+  dueMs: bigint;
+  /** The partition that it goes to; -1 leaves that to its key. */
+  partition: number;
+  /** Its key; empty is none. */
+  key: Uint8Array;
+  /** Its value. */
+  value: Uint8Array;
+  /** Its headers in order, mq-id and other attributes among them. */
+  headers: ScheduledHeader[];
+}
+
+export function readScheduledMessage(r: Reader): ScheduledMessage {
+  const m: ScheduledMessage = {
+    dueMs: r.i64('scheduled_message.due_ms'),
+    partition: r.i32('scheduled_message.partition'),
+    key: r.bytes('scheduled_message.key'),
+    value: r.bytes('scheduled_message.value'),
+    headers: r.list('scheduled_message.headers', 3, () => readScheduledHeader(r)),
+  };
+  r.skipTags('scheduled_message');
+  return m;
+}
+
+export function writeScheduledMessage(w: Writer, m: ScheduledMessage): void {
+  w.i64(m.dueMs);
+  w.i32(m.partition);
+  w.bytes(m.key);
+  w.bytes(m.value);
+  w.list(m.headers, (x) => {
+    writeScheduledHeader(w, x);
+  });
+  w.noTags();
+}
+
+/** Delivers a message at each time of a cron expression. */
+export interface RecurringSchedule {
+  /**
+   * Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages have it in the
+   * header mq-schedule.
+   */
+  name: string;
+  /** Five fields, or six with seconds first, or a descriptor such as `@daily`. */
+  cron: string;
+  /** A name of the IANA database; empty is UTC. */
+  timeZone: string;
+  /** What becomes of times that were missed: 0 latest, 1 all, 2 none. */
+  catchUp: number;
+  /** The next message. Of the reserved headers it may have mq-priority. */
+  message: ScheduledMessage;
+}
+
+export function readRecurringSchedule(r: Reader): RecurringSchedule {
+  const m: RecurringSchedule = {
+    name: r.string('recurring_schedule.name'),
+    cron: r.string('recurring_schedule.cron'),
+    timeZone: r.string('recurring_schedule.time_zone'),
+    catchUp: r.u8('recurring_schedule.catch_up'),
+    message: readScheduledMessage(r),
+  };
+  r.skipTags('recurring_schedule');
+  return m;
+}
+
+export function writeRecurringSchedule(w: Writer, m: RecurringSchedule): void {
+  w.string(m.name);
+  w.string(m.cron);
+  w.string(m.timeZone);
+  w.u8(m.catchUp);
+  writeScheduledMessage(w, m.message);
+  w.noTags();
+}

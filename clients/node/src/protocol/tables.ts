@@ -2,8 +2,10 @@
 import { readAlterAccessRequest, readAlterAccessResponse, writeAlterAccessRequest, writeAlterAccessResponse } from './alter-access.js';
 import { readAlterClusterRequest, readAlterClusterResponse, writeAlterClusterRequest, writeAlterClusterResponse } from './alter-cluster.js';
 import { readAlterQueueRequest, readAlterQueueResponse, writeAlterQueueRequest, writeAlterQueueResponse } from './alter-queue.js';
+import { readAlterScheduleRequest, readAlterScheduleResponse, writeAlterScheduleRequest, writeAlterScheduleResponse } from './alter-schedule.js';
 import { readAlterTopicRequest, readAlterTopicResponse, writeAlterTopicRequest, writeAlterTopicResponse } from './alter-topic.js';
 import { readAuthRequest, readAuthResponse, writeAuthRequest, writeAuthResponse } from './auth.js';
+import { readCancelScheduledRequest, readCancelScheduledResponse, writeCancelScheduledRequest, writeCancelScheduledResponse } from './cancel-scheduled.js';
 import { readCloseConnectionRequest, readCloseConnectionResponse, writeCloseConnectionRequest, writeCloseConnectionResponse } from './close-connection.js';
 import { readCommitOffsetRequest, readCommitOffsetResponse, writeCommitOffsetRequest, writeCommitOffsetResponse } from './commit-offset.js';
 import { readCreateTopicRequest, readCreateTopicResponse, writeCreateTopicRequest, writeCreateTopicResponse } from './create-topic.js';
@@ -19,6 +21,7 @@ import { readDescribeGroupRequest, readDescribeGroupResponse, writeDescribeGroup
 import { readDescribeQueueRequest, readDescribeQueueResponse, writeDescribeQueueRequest, writeDescribeQueueResponse } from './describe-queue.js';
 import { readDescribeQueueConfigRequest, readDescribeQueueConfigResponse, writeDescribeQueueConfigRequest, writeDescribeQueueConfigResponse } from './describe-queue-config.js';
 import { readDescribeReplicasRequest, readDescribeReplicasResponse, writeDescribeReplicasRequest, writeDescribeReplicasResponse } from './describe-replicas.js';
+import { readDescribeScheduledRequest, readDescribeScheduledResponse, writeDescribeScheduledRequest, writeDescribeScheduledResponse } from './describe-scheduled.js';
 import { readDescribeTopicRequest, readDescribeTopicResponse, writeDescribeTopicRequest, writeDescribeTopicResponse } from './describe-topic.js';
 import { readFenceGroupRequest, readFenceGroupResponse, writeFenceGroupRequest, writeFenceGroupResponse } from './fence-group.js';
 import { readFetchRequest, readFetchResponse, writeFetchRequest, writeFetchResponse } from './fetch.js';
@@ -79,6 +82,9 @@ export const commands = {
   DESCRIBE_ACCESS: { number: 61, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_BROKER: { number: 70, versionMin: 1, versionMax: 1, served: true },
   CLOSE_CONNECTION: { number: 71, versionMin: 1, versionMax: 1, served: true },
+  CANCEL_SCHEDULED: { number: 80, versionMin: 1, versionMax: 1, served: true },
+  DESCRIBE_SCHEDULED: { number: 81, versionMin: 1, versionMax: 1, served: true },
+  ALTER_SCHEDULE: { number: 82, versionMin: 1, versionMax: 1, served: true },
   ALTER_QUEUE: { number: 88, versionMin: 1, versionMax: 1, served: true },
   DESCRIBE_QUEUE_CONFIG: { number: 89, versionMin: 1, versionMax: 1, served: true },
   ERROR: { number: 127, versionMin: 1, versionMax: 1, served: true },
@@ -306,6 +312,12 @@ export const messages = {
   describe_broker_response: { read: readDescribeBrokerResponse, write: writeDescribeBrokerResponse },
   close_connection_request: { read: readCloseConnectionRequest, write: writeCloseConnectionRequest },
   close_connection_response: { read: readCloseConnectionResponse, write: writeCloseConnectionResponse },
+  cancel_scheduled_request: { read: readCancelScheduledRequest, write: writeCancelScheduledRequest },
+  cancel_scheduled_response: { read: readCancelScheduledResponse, write: writeCancelScheduledResponse },
+  describe_scheduled_request: { read: readDescribeScheduledRequest, write: writeDescribeScheduledRequest },
+  describe_scheduled_response: { read: readDescribeScheduledResponse, write: writeDescribeScheduledResponse },
+  alter_schedule_request: { read: readAlterScheduleRequest, write: writeAlterScheduleRequest },
+  alter_schedule_response: { read: readAlterScheduleResponse, write: writeAlterScheduleResponse },
   alter_queue_request: { read: readAlterQueueRequest, write: writeAlterQueueRequest },
   alter_queue_response: { read: readAlterQueueResponse, write: writeAlterQueueResponse },
   describe_queue_config_request: { read: readDescribeQueueConfigRequest, write: writeDescribeQueueConfigRequest },
@@ -349,6 +361,9 @@ export const calls = {
   describeAccess: { command: 61, version: 1, write: writeDescribeAccessRequest, read: readDescribeAccessResponse },
   describeBroker: { command: 70, version: 1, write: writeDescribeBrokerRequest, read: readDescribeBrokerResponse },
   closeConnection: { command: 71, version: 1, write: writeCloseConnectionRequest, read: readCloseConnectionResponse },
+  cancelScheduled: { command: 80, version: 1, write: writeCancelScheduledRequest, read: readCancelScheduledResponse },
+  describeScheduled: { command: 81, version: 1, write: writeDescribeScheduledRequest, read: readDescribeScheduledResponse },
+  alterSchedule: { command: 82, version: 1, write: writeAlterScheduleRequest, read: readAlterScheduleResponse },
   alterQueue: { command: 88, version: 1, write: writeAlterQueueRequest, read: readAlterQueueResponse },
   describeQueueConfig: { command: 89, version: 1, write: writeDescribeQueueConfigRequest, read: readDescribeQueueConfigResponse },
 } as const;

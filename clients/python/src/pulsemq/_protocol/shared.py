@@ -3,7 +3,7 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
+from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">H")
 _L1 = Struct(">I")
@@ -17,6 +17,8 @@ _L8 = Struct(">q")
 _L9 = Struct(">16s")
 _L10 = Struct(">Iq")
 _L11 = Struct(">III")
+_L12 = Struct(">qi")
+_L13 = Struct(">B")
 
 
 class Failure(Message):
@@ -587,4 +589,152 @@ class PartitionMove(Structure):
         put_uvarint(b, len(self.next_replicas))
         for a_next_replicas in self.next_replicas:
             b += _L1.pack(a_next_replicas)
+        b.append(0)
+
+
+class ScheduledHeader(Structure):
+    """A header of a message that waits.
+
+    key: Its name.
+    value: Its value.
+    """
+
+    __slots__ = (
+        "key",
+        "value",
+    )
+
+    def __init__(
+        self,
+        key: Data,
+        value: Data,
+    ) -> None:
+        self.key = key
+        self.value = value
+
+    @classmethod
+    def read(cls, r: Reader) -> ScheduledHeader:
+        key = r.bytes("scheduled_header.key")
+        value = r.bytes("scheduled_header.value")
+        r.skip_tags("scheduled_header")
+        return cls(key, value)
+
+    def write(self, b: bytearray) -> None:
+        put_bytes(b, self.key)
+        put_bytes(b, self.value)
+        b.append(0)
+
+
+class ScheduledMessage(Structure):
+    """A message that waits for its time.
+
+    due_ms: Unix milliseconds at which it is delivered.
+    partition: The partition that it goes to; -1 leaves that to its key.
+    key: Its key; empty is none.
+    value: Its value.
+    headers: Its headers in order, mq-id and other attributes among them.
+    """
+
+    __slots__ = (
+        "due_ms",
+        "partition",
+        "key",
+        "value",
+        "headers",
+    )
+
+    def __init__(
+        self,
+        due_ms: int,
+        partition: int,
+        key: Data,
+        value: Data,
+        headers: list[ScheduledHeader],
+    ) -> None:
+        self.due_ms = due_ms
+        self.partition = partition
+        self.key = key
+        self.value = value
+        self.headers = headers
+
+    @classmethod
+    def read(cls, r: Reader) -> ScheduledMessage:
+        due_ms, partition = r.unpack(_L12, "scheduled_message.due_ms")
+        key = r.bytes("scheduled_message.key")
+        value = r.bytes("scheduled_message.value")
+        headers = [ScheduledHeader.read(r) for _ in range(r.count("scheduled_message.headers", 3))]
+        r.skip_tags("scheduled_message")
+        return cls(
+            due_ms,
+            partition,
+            key,
+            value,
+            headers,
+        )
+
+    def write(self, b: bytearray) -> None:
+        b += _L12.pack(self.due_ms, self.partition)
+        put_bytes(b, self.key)
+        put_bytes(b, self.value)
+        put_uvarint(b, len(self.headers))
+        for a_headers in self.headers:
+            a_headers.write(b)
+        b.append(0)
+
+
+class RecurringSchedule(Structure):
+    """Delivers a message at each time of a cron expression.
+
+    name: Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages
+        have it in the header mq-schedule.
+    cron: Five fields, or six with seconds first, or a descriptor such as `@daily`.
+    time_zone: A name of the IANA database; empty is UTC.
+    catch_up: What becomes of times that were missed: 0 latest, 1 all, 2 none.
+    message: The next message. Of the reserved headers it may have mq-priority.
+    """
+
+    __slots__ = (
+        "name",
+        "cron",
+        "time_zone",
+        "catch_up",
+        "message",
+    )
+
+    def __init__(
+        self,
+        name: str,
+        cron: str,
+        time_zone: str,
+        catch_up: int,
+        message: ScheduledMessage,
+    ) -> None:
+        self.name = name
+        self.cron = cron
+        self.time_zone = time_zone
+        self.catch_up = catch_up
+        self.message = message
+
+    @classmethod
+    def read(cls, r: Reader) -> RecurringSchedule:
+        name = r.text("recurring_schedule.name")
+        cron = r.text("recurring_schedule.cron")
+        time_zone = r.text("recurring_schedule.time_zone")
+        catch_up = r.one(_L13, "recurring_schedule.catch_up")
+        message = ScheduledMessage.read(r)
+        r.skip_tags("recurring_schedule")
+        return cls(
+            name,
+            cron,
+            time_zone,
+            catch_up,
+            message,
+        )
+
+    def write(self, b: bytearray) -> None:
+        put_bytes(b, self.name.encode())
+        put_bytes(b, self.cron.encode())
+        put_bytes(b, self.time_zone.encode())
+        b += _L13.pack(self.catch_up)
+        self.message.write(b)
         b.append(0)

@@ -4,8 +4,10 @@ from __future__ import annotations
 from pulsemq._protocol.alter_access import AlterAccessRequest, AlterAccessResponse
 from pulsemq._protocol.alter_cluster import AlterClusterRequest, AlterClusterResponse
 from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
+from pulsemq._protocol.alter_schedule import AlterScheduleRequest, AlterScheduleResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
+from pulsemq._protocol.cancel_scheduled import CancelScheduledRequest, CancelScheduledResponse
 from pulsemq._protocol.close_connection import CloseConnectionRequest, CloseConnectionResponse
 from pulsemq._protocol.commit_offset import CommitOffsetRequest, CommitOffsetResponse
 from pulsemq._protocol.create_topic import CreateTopicRequest, CreateTopicResponse
@@ -21,6 +23,7 @@ from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroup
 from pulsemq._protocol.describe_queue import DescribeQueueRequest, DescribeQueueResponse
 from pulsemq._protocol.describe_queue_config import DescribeQueueConfigRequest, DescribeQueueConfigResponse
 from pulsemq._protocol.describe_replicas import DescribeReplicasRequest, DescribeReplicasResponse
+from pulsemq._protocol.describe_scheduled import DescribeScheduledRequest, DescribeScheduledResponse
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
 from pulsemq._protocol.fetch import FetchRequest, FetchResponse
@@ -84,6 +87,9 @@ class Command:
     DESCRIBE_ACCESS = 61
     DESCRIBE_BROKER = 70
     CLOSE_CONNECTION = 71
+    CANCEL_SCHEDULED = 80
+    DESCRIBE_SCHEDULED = 81
+    ALTER_SCHEDULE = 82
     ALTER_QUEUE = 88
     DESCRIBE_QUEUE_CONFIG = 89
     ERROR = 127
@@ -350,6 +356,9 @@ SERVED: tuple[tuple[int, int, int], ...] = (
     (61, 1, 1),
     (70, 1, 1),
     (71, 1, 1),
+    (80, 1, 1),
+    (81, 1, 1),
+    (82, 1, 1),
     (88, 1, 1),
     (89, 1, 1),
     (127, 1, 1),
@@ -429,6 +438,12 @@ MESSAGES: dict[str, type[Message]] = {
     "describe_broker_response": DescribeBrokerResponse,
     "close_connection_request": CloseConnectionRequest,
     "close_connection_response": CloseConnectionResponse,
+    "cancel_scheduled_request": CancelScheduledRequest,
+    "cancel_scheduled_response": CancelScheduledResponse,
+    "describe_scheduled_request": DescribeScheduledRequest,
+    "describe_scheduled_response": DescribeScheduledResponse,
+    "alter_schedule_request": AlterScheduleRequest,
+    "alter_schedule_response": AlterScheduleResponse,
     "alter_queue_request": AlterQueueRequest,
     "alter_queue_response": AlterQueueResponse,
     "describe_queue_config_request": DescribeQueueConfigRequest,

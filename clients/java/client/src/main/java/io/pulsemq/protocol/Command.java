@@ -40,6 +40,9 @@ public enum Command {
   DESCRIBE_ACCESS(61, 1, 1, true),
   DESCRIBE_BROKER(70, 1, 1, true),
   CLOSE_CONNECTION(71, 1, 1, true),
+  CANCEL_SCHEDULED(80, 1, 1, true),
+  DESCRIBE_SCHEDULED(81, 1, 1, true),
+  ALTER_SCHEDULE(82, 1, 1, true),
   ALTER_QUEUE(88, 1, 1, true),
   DESCRIBE_QUEUE_CONFIG(89, 1, 1, true),
   ERROR(127, 1, 1, true);

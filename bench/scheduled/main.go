@@ -1,0 +1,68 @@
+// Scheduled measures scheduled messages, against a broker with default settings that it starts:
+//
+//	go run ./bench/scheduled waiting    memory, and a start after kill -9, with ten million over a day
+//	go run ./bench/scheduled accuracy   how late a consumer gets them when 50,000 are due a second
+//
+// It fails when a message is early, missing or doubled. Figures stand in docs/queues.md.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, os.Stdout, os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "scheduled:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, out io.Writer, args []string) (err error) {
+	if len(args) == 0 || args[0] != "waiting" && args[0] != "accuracy" {
+		return errors.New("usage: scheduled waiting|accuracy [flags] [-- arguments of the broker]")
+	}
+	b, flags := &broker{}, flag.NewFlagSet(args[0], flag.ContinueOnError)
+	flags.StringVar(&b.program, "broker", "", "the program; without it one is built")
+	messages := flags.Int("messages", 10_000_000, "waiting: how many")
+	rate := flags.Int("rate", 50_000, "accuracy: messages that are due a second")
+	duration := flags.Duration("duration", 10*time.Second, "accuracy: for how long")
+	lead := flags.Duration("lead", 3*time.Second, "accuracy: the time to send them in")
+	if err := flags.Parse(args[1:]); err != nil {
+		return err
+	}
+	if b.folder, err = os.MkdirTemp("", "scheduled-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(b.folder)
+	if b.arguments = flags.Args(); b.program == "" {
+		if err := process.Build(b.folder, "pulsemq"); err != nil {
+			return err
+		}
+		b.program = filepath.Join(b.folder, "pulsemq")
+	}
+	defer b.kill()
+	if err := b.start(ctx); err != nil {
+		return err
+	}
+	if err := createTopic(ctx, b.client); err != nil {
+		return err
+	}
+	if args[0] == "waiting" {
+		return waiting(ctx, out, b, *messages)
+	}
+	return accuracy(ctx, out, b, load{count: max(1, int(float64(*rate)*duration.Seconds())),
+		from: time.Now().Add(*lead), over: *duration})
+}

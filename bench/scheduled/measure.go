@@ -1,0 +1,87 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+func waiting(ctx context.Context, out io.Writer, b *broker, count int) error {
+	began, peak := time.Now(), watchMemory(b.process.PID())
+	err := load{count, began.Add(time.Hour), 24 * time.Hour}.send(ctx, b.client)
+	took, resident := time.Since(began), peak()
+	if err != nil {
+		return err
+	}
+	stored, err := b.client.Admin().DescribeTopic(ctx, proto.ScheduleTopic(topic))
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%d messages scheduled in %.1f s: at most %d MB resident, %d MB on disk\n",
+		count, took.Seconds(), resident/1e6, stored.Partitions[0].SizeBytes/1e6)
+
+	b.kill()
+	began = time.Now()
+	if err := b.start(ctx); err != nil {
+		return err
+	}
+	// The start counts until a message is delivered, for which every run has to be looked at.
+	probe := load{count: 1, from: time.Now()}
+	if err := probe.send(ctx, b.client); err != nil {
+		return err
+	}
+	if _, err := probe.receive(ctx, b.client, func(int) {}); err != nil {
+		return err
+	}
+	took = time.Since(began)
+	left, err := b.client.Admin().DescribeScheduled(ctx, topic, 0, nil)
+	if err != nil || left.Waiting != int64(count) {
+		return fmt.Errorf("%d of %d messages wait after the start (%v)", left.Waiting, count, err)
+	}
+	fmt.Fprintf(out, "after kill -9 it delivers again in %.2f s: all wait, %d MB resident\n",
+		took.Seconds(), watchMemory(b.process.PID())()/1e6)
+	return nil
+}
+
+// watchMemory samples a process until it is asked for the peak, which is 0 where nothing tells it.
+func watchMemory(pid int) (peak func() int64) {
+	result := make(chan int64)
+	go func() {
+		for most := int64(0); ; {
+			usage, _ := host.UsageOf(pid)
+			most = max(most, usage.Resident)
+			select {
+			case result <- most:
+				return
+			case <-time.After(20 * time.Millisecond):
+			}
+		}
+	}()
+	return func() int64 { return <-result }
+}
+
+func accuracy(ctx context.Context, out io.Writer, b *broker, l load) error {
+	if err := l.send(ctx, b.client); err != nil {
+		return err
+	}
+	if over := time.Since(l.from); over > 0 {
+		fmt.Fprintf(out, "sending took %v too long, which counts as late: raise -lead\n", over)
+	}
+	late, err := l.receive(ctx, b.client, func(int) {})
+	if err != nil {
+		return err
+	}
+	slices.Sort(late)
+	ms := func(share float64) float64 {
+		return late[int(share*float64(len(late)-1))].Seconds() * 1e3
+	}
+	fmt.Fprintf(out,
+		"%d messages due in %v, late at the consumer: p50 %.1f ms, p99 %.1f ms, most %.1f ms\n",
+		l.count, l.over, ms(.5), ms(.99), ms(1))
+	return nil
+}

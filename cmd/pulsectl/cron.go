@@ -1,0 +1,142 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func newCron(s *session) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "cron",
+		Short: "Have a message delivered again and again, by a cron expression",
+		Args:  noArgument,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newCronSet(s), newCronList(s), newCronDelete(s))
+	return cmd
+}
+
+// cronJSON is a recurring schedule in JSON output, with its next message.
+type cronJSON struct {
+	Name     string `json:"name"`
+	Cron     string `json:"cron"`
+	TimeZone string `json:"time_zone"`
+	CatchUp  string `json:"catch_up"`
+	waitingJSON
+}
+
+func (s *session) printSchedules(list ...pulsemq.Schedule) error {
+	var lines []cronJSON
+	var rows [][]string
+	for _, one := range list {
+		zone := cmp.Or(one.TimeZone, "UTC")
+		lines = append(lines, cronJSON{one.Name, one.Cron, zone, one.CatchUp.String(),
+			newWaitingJSON(&one.Message, one.Next)})
+		rows = append(rows, []string{one.Name, cellText([]byte(one.Cron)), zone,
+			one.CatchUp.String(), dueText(one.Next), cellText(one.Message.Value)})
+	}
+	if s.output == outputJSON {
+		return printJSON(s, lines...)
+	}
+	return s.table([]string{"NAME", "CRON", "ZONE", "CATCH UP", "NEXT", "VALUE"}, rows)
+}
+
+var catchUps = map[string]pulsemq.CatchUp{"latest": pulsemq.CatchUpLatest,
+	"all": pulsemq.CatchUpAll, "none": pulsemq.CatchUpNone}
+
+func newCronSet(s *session) *cobra.Command {
+	var (
+		schedule            pulsemq.Schedule
+		catchUp, key, value string
+		headers             []string
+	)
+	m := &schedule.Message
+	cmd := &cobra.Command{
+		Use:   "set TOPIC NAME EXPRESSION",
+		Short: "Add or replace a recurring schedule",
+		Long: `An expression has five fields (minute hour day month weekday), or six with seconds first, or is
+@hourly, @daily, @weekly, @monthly or @yearly. Each of its times has one message in the cluster.`,
+		Example:           "  pulsectl cron set jobs report '0 9 * * MON-FRI' --zone Europe/Berlin --value daily",
+		Args:              cobra.ExactArgs(3),
+		ValidArgsFunction: s.topicNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var known bool
+			if schedule.CatchUp, known = catchUps[catchUp]; !known {
+				return usagef("--catch-up %q: allowed are latest, all and none", catchUp)
+			}
+			m.Topic, schedule.Name, schedule.Cron, m.Value = args[0], args[1], args[2],
+				[]byte(value)
+			if key != "" {
+				m.Key = []byte(key)
+			}
+			for _, text := range headers {
+				name, value, err := splitPair("--header", text)
+				if err != nil {
+					return err
+				}
+				m.Headers = append(m.Headers, pulsemq.Header{Key: name, Value: []byte(value)})
+			}
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) (err error) {
+				if schedule.Next, err = a.SetSchedule(ctx, schedule); err != nil {
+					return err
+				}
+				return s.printSchedules(schedule)
+			})
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&schedule.TimeZone, "zone", "",
+		"time zone, such as Europe/Berlin (default UTC)")
+	flags.StringVar(&catchUp, "catch-up", "latest",
+		"which of the times missed in a downtime are delivered: latest, all or none")
+	flags.StringVarP(&key, "key", "k", "", "key of the messages")
+	flags.StringVar(&value, "value", "", "value of the messages")
+	flags.StringArrayVarP(&headers, "header", "H", nil, "a header, `NAME=VALUE`; may be repeated")
+	flags.Uint8Var(&m.Priority, "priority", 0, "priority in queue groups, 0 to 3")
+	return cmd
+}
+
+func newCronList(s *session) *cobra.Command {
+	return s.onTopic(&cobra.Command{
+		Use:     "list TOPIC",
+		Short:   "List the recurring schedules of a topic",
+		Example: "  pulsectl cron list jobs",
+	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
+		d, err := a.DescribeScheduled(ctx, topic, 1, nil) // with 0 their messages are left out
+		if err != nil {
+			return err
+		}
+		return s.printSchedules(d.Schedules...)
+	})
+}
+
+func newCronDelete(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:               "delete TOPIC NAME",
+		Short:             "Delete a recurring schedule",
+		Example:           "  pulsectl cron delete jobs report",
+		Args:              cobra.ExactArgs(2),
+		ValidArgsFunction: s.topicNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				existed, err := a.DeleteSchedule(ctx, args[0], args[1])
+				switch {
+				case err != nil:
+					return err
+				case !existed:
+					return fmt.Errorf("topic %q has no schedule %q; cron list shows those it has",
+						args[0], args[1])
+				case s.output == outputJSON:
+					return printJSON(s, map[string]string{"topic": args[0], "deleted": args[1]})
+				}
+				_, err = fmt.Fprintf(s.out, "deleted schedule %s\n", args[1])
+				return err
+			})
+		},
+	}
+}

@@ -1,0 +1,81 @@
+package native
+
+import (
+	"bytes"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// schedule passes a command about scheduled messages to the partition of their schedule topic.
+func (s *session) schedule(id uint64, m proto.Message, p []byte) {
+	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is gone after this event
+		s.refuse(id, proto.AsError(err))
+		return
+	}
+	var (
+		topicID   core.TopicID
+		timeoutMs uint32
+		done      *change
+	)
+	also := s.scope().right
+	switch m := m.(type) {
+	case *proto.CancelScheduledRequest:
+		topicID, timeoutMs = m.TopicID, m.TimeoutMs
+	case *proto.DescribeScheduledRequest:
+		if topicID = m.TopicID; m.MessagesMax > 0 {
+			also = proto.RightConsume
+		}
+	case *proto.AlterScheduleRequest:
+		if topicID, timeoutMs = m.TopicID, m.TimeoutMs; !m.Remove {
+			also = proto.RightProduce
+		}
+	}
+	topic, partition, e := s.scope().Partition(topicID, 0)
+	if e == nil {
+		e = s.conn.AllowTopic(topic, also)
+	}
+	if e != nil {
+		s.refuse(id, e)
+		return
+	}
+	target, ok := proto.ScheduledFor(topic.Name)
+	if !ok {
+		s.refuse(id, proto.CodeInvalidRequest.Errorf("%v takes the id of topic %s, not that of %s",
+			m.Command(), proto.ScheduleTopic(target), target))
+		return
+	}
+	if m, ok := m.(*proto.AlterScheduleRequest); ok {
+		done = &change{"a recurring schedule was changed",
+			[]any{"topic", target, "schedule", core.Quote(m.Schedule.Name), "removed", m.Remove}}
+	}
+	request := mail.Request{Kind: mail.RequestSchedule, Version: s.in.header.Version, ID: id,
+		Partition: partition.ID, LeaderEpoch: -1, Wait: s.wait(timeoutMs),
+		Received: s.reactor.Now(), Body: m}
+	if !s.send(s.reactor.Shard(partition.ID), &request) {
+		s.refuse(id, netio.ErrOverloaded)
+		return
+	}
+	s.remember(id, done)
+}
+
+// noScheduleTopic says why a topic's schedule topic is not made for this connection, if so.
+func (s *session) noScheduleTopic(target string) *proto.Error {
+	view := s.reactor.View()
+	switch over := len(proto.ScheduleTopic(target)) - core.TopicNameBytesMax; {
+	case view.TopicByName(target) == nil || core.TopicReserved(target):
+		return netio.UnknownTopicName(target)
+	case view.Level() < core.LevelQueues:
+		return proto.CodeUnsupportedVersion.Errorf("scheduled messages need feature %v: run pulsectl upgrade finalize",
+			core.LevelQueues)
+	case over > 0:
+		return proto.CodeInvalidName.Errorf("the topic's name has %d characters; with scheduled messages %d are allowed",
+			len(target), len(target)-over)
+	case !s.conn.May(proto.ResourceTopic, target, proto.RightProduce):
+		return proto.CodeNotAllowed.Errorf("%s lacks the right produce on topic %s",
+			s.conn.Principal.Name, core.Quote(target))
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+// Package cron says when a cron expression is due in a time zone.
+//
+// When clocks change, an expression for every hour follows real time. One that names its hours is
+// due once for each time that it names: at the first of two that read alike, and for those that
+// are skipped when the gap ends.
+package cron
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+	_ "time/tzdata" // for machines and images without a database of zones
+
+	robfig "github.com/robfig/cron/v3"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Never is the next time of an expression that has none.
+const Never = math.MaxInt64
+
+const (
+	expressionBytesMax = 512
+	everyHour          = 1<<24 - 1
+	allowed            = "allowed are five fields (minute hour day month weekday), six with seconds first, or @hourly, @daily, @weekly, @monthly, @yearly"
+)
+
+var parser = robfig.NewParser(robfig.SecondOptional | robfig.Minute | robfig.Hour | robfig.Dom |
+	robfig.Month | robfig.Dow | robfig.Descriptor)
+
+// Expression is a cron expression in its time zone. Times are Unix milliseconds.
+type Expression struct {
+	fields *robfig.SpecSchedule // asked in UTC only, as a calendar without changes of the clock
+	zone   *time.Location
+}
+
+// Parse reads an expression and the IANA name of a zone; "" is UTC. It may read a file.
+func Parse(text, zone string) (*Expression, error) {
+	location, err := time.LoadLocation(zone)
+	if err != nil || zone == "Local" || zone == "localtime" { // which differ between nodes
+		return nil, fmt.Errorf("time zone %s is not known; allowed are IANA names such as Europe/Berlin",
+			core.Quote(zone))
+	}
+	// The library would take a zone from the text, and intervals that count from any moment.
+	if len(text) > expressionBytesMax || strings.Contains(text, "=") ||
+		strings.HasPrefix(text, "@every") {
+		return nil, fmt.Errorf("cron expression %s: %s", core.Quote(text), allowed)
+	}
+	parsed, err := parser.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("cron expression %s: %v; %s", core.Quote(text), err, allowed)
+	}
+	e := &Expression{fields: parsed.(*robfig.SpecSchedule), zone: location}
+	// A field of commas alone is empty, and the library would try every second of five years.
+	if e.fields.Second == 0 || e.fields.Minute == 0 || e.Next(0) == Never {
+		return nil, fmt.Errorf("cron expression %s is never due", core.Quote(text))
+	}
+	return e, nil
+}
+
+// Next is the first time after a moment.
+func (e *Expression) Next(after int64) int64 {
+	namesHours := e.fields.Hour&everyHour != everyHour
+	at := time.UnixMilli(after).In(e.zone)
+	passed := reading(at)
+	if start, _ := at.ZoneBounds(); namesHours && !start.IsZero() {
+		if before := reading(start.Add(-time.Second)); before.After(passed) {
+			passed = before // the clock was set back, and repeats what has had its turn
+		}
+	}
+	for { // over the stretches in which the zone keeps its offset
+		next := e.fields.Next(passed)
+		if next.IsZero() {
+			return Never
+		}
+		due := at.Add(max(0, next.Sub(reading(at))))
+		_, end := at.ZoneBounds()
+		// Beyond a zone's table the last day of a leap year lies behind its own stretch's end.
+		if !end.IsZero() && !end.After(at) {
+			end = at.Add(time.Hour).Truncate(time.Hour)
+		}
+		if end.IsZero() || due.Before(end) {
+			return due.UnixMilli()
+		}
+		if at = end; !namesHours {
+			passed = reading(at).Add(-time.Second)
+		}
+	}
+}
+
+// Latest is the last time up to now. first is one of the expression's times, and not after now.
+func (e *Expression) Latest(first, now int64) int64 {
+	for end := now; e.Next(first) <= now; { // by halves: a downtime may hold millions
+		middle := first + (end-first)/2
+		if next := e.Next(middle); next <= now {
+			first = next
+		} else {
+			end = middle
+		}
+	}
+	return first
+}
+
+// reading is what a clock in the zone of t shows, as a time in UTC.
+func reading(t time.Time) time.Time {
+	_, offset := t.Zone()
+	return t.UTC().Add(time.Duration(offset) * time.Second)
+}

@@ -1,0 +1,71 @@
+package cron
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestTimes(t *testing.T) {
+	// Each time is the next one after that before it.
+	for _, c := range []struct{ name, text, zone, times string }{
+		{"weekdays", "0 9 * * MON-FRI", "Europe/Berlin",
+			"2026-03-27T08:59+01 2026-03-27T09:00+01 2026-03-30T09:00+02"},
+		{"skipped", "10,30 2 * * *", "Europe/Berlin",
+			"2026-03-28T02:30+01 2026-03-29T03:00+02 2026-03-30T02:10+02"},
+		{"repeated", "30 2 * * *", "Europe/Berlin",
+			"2026-10-24T02:30+02 2026-10-25T02:30+02 2026-10-26T02:30+01"},
+		{"within the repetition", "30 2 * * *", "Europe/Berlin",
+			"2026-10-25T02:10+01 2026-10-26T02:30+01"},
+		{"hourly in autumn", "@hourly", "Europe/Berlin",
+			"2026-10-25T01:00+02 2026-10-25T02:00+02 2026-10-25T02:00+01 2026-10-25T03:00+01"},
+		{"hourly in spring", "30 * * * *", "America/New_York",
+			"2026-03-08T01:30-05 2026-03-08T03:30-04"},
+		{"no midnight", "@daily", "America/Sao_Paulo",
+			"2018-11-03T00:00-03 2018-11-04T01:00-02 2018-11-05T00:00-02"},
+		{"leap years", "0 0 29 2 *", "Europe/Berlin",
+			"2036-03-01T00:00+01 2040-02-29T00:00+01 2044-02-29T00:00+01"},
+		{"day or weekday", "0 0 13 * FRI", "",
+			"2026-01-08T00:00+00 2026-01-09T00:00+00 2026-01-13T00:00+00"},
+	} {
+		e, err := Parse(c.text, c.zone)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var before time.Time
+		for text := range strings.FieldsSeq(c.times) {
+			want, err := time.Parse("2006-01-02T15:04-07", text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := e.Next(before.UnixMilli()); !before.IsZero() && got != want.UnixMilli() {
+				t.Errorf("%s: %v, want %v", c.name, time.UnixMilli(got).In(e.zone), want)
+			}
+			before = want
+		}
+	}
+}
+
+func TestLatestIsWhereNextLeads(t *testing.T) {
+	e, _ := Parse("*/20 7 2,3 * * SUN", "Europe/Berlin")
+	first := e.Next(1_770_000_000_000)
+	for at, i := first, 0; i < 300; at, i = e.Next(at), i+1 {
+		if e.Latest(first, at) != at || e.Latest(first, e.Next(at)-1) != at {
+			t.Fatalf("%v is not found", time.UnixMilli(at))
+		}
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	for _, text := range []string{"", "* * *", "0 0 30 2 *", "@every 1s", "TZ=UTC", ", * * * * *",
+		"*/0 * * * *"} {
+		if _, err := Parse(text, ""); err == nil {
+			t.Errorf("expression %q is taken", text)
+		}
+	}
+	for _, zone := range []string{"Local", "Mars/Olympus", "../UTC"} {
+		if _, err := Parse("@daily", zone); err == nil {
+			t.Errorf("zone %q is taken", zone)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package schedule
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule/cron"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+// engine is all that a leader does. Nothing of it has to survive it.
+type engine struct {
+	*writer
+	timer     port.Timer
+	intake    intake
+	flusher   flusher
+	merger    merger
+	recurring recurring
+	releaser  releaser
+	outbox    outbox
+	lister    lister
+	trimAt    int64 // monotonic
+}
+
+func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
+	w, now := newWriter(shared, p, table), p.Shard.Now
+	e := &engine{writer: w}
+	runs := cursors{writer: w, after: state.Start}
+	e.intake = intake{writer: w, memtable: memtable{shared: shared}, reader: reader{writer: w},
+		next: table.Sorted.Floor(), startEnd: p.Replica.LogEndOffset()}
+	e.flusher = flusher{writer: w, in: &e.intake, lastAt: now}
+	e.merger = merger{cursors: runs, flusher: &e.flusher, lastAt: now, cancelsSince: now}
+	e.recurring = recurring{w, map[*state.Recurring]*cron.Expression{}}
+	e.releaser = releaser{cursors: runs, in: &e.intake, recurring: &e.recurring,
+		stage: stage{writer: w}, next: state.End.Due}
+	e.outbox = outbox{writer: w, busy: map[core.PartitionNumber]bool{}}
+	e.lister = lister{writer: w, in: &e.intake, flusher: &e.flusher}
+	w.step = e.run
+	w.wake()
+	return e
+}
+
+// run lets each part do a bounded piece of its work.
+func (e *engine) run() {
+	e.wakeAt = e.Shard.Now + lookAgain
+	defer func() { e.Shard.Wheel.Arm(&e.timer, &e.task, e.wakeAt) }()
+	target := e.target()
+	if target == nil {
+		e.wakeIn(retryWait)
+		return
+	}
+	e.outbox.run(target)
+	written := e.write()
+	if written && e.flusher.into == 0 {
+		e.intake.run()
+	}
+	if !e.intake.recovered() {
+		return
+	}
+	for _, part := range [...]func(){func() { e.releaser.run(target) }, e.flusher.run,
+		e.merger.run} {
+		if written {
+			part()
+			written = e.write()
+		}
+	}
+	e.lister.run(!written)
+	e.trim()
+}
+
+// trim moves the log start behind what is needed no more. That lies behind the ops which say so.
+func (e *engine) trim() {
+	if e.Shard.Now >= e.trimAt {
+		e.trimAt = e.Shard.Now + lookAgain
+		_ = e.Replica.MoveLogStart(e.table.Needed()) // or the next time
+	}
+}
+
+// end stops all work and answers who waits.
+func (e *engine) end(err *proto.Error) {
+	e.ended = true
+	e.Shard.Wheel.Disarm(&e.timer)
+	e.intake.memtable.clear()
+	e.outbox.end()
+	e.lister.end(err)
+	e.fail(err)
+}

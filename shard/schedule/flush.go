@@ -1,0 +1,61 @@
+package schedule
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+// idleFlushWait is how often an empty memtable says so, which lets the log before it go.
+const idleFlushWait = int64(time.Minute)
+
+// flusher empties the memtable into a new run, a block in each step. The intake rests meanwhile.
+type flusher struct {
+	*writer
+	in    *intake
+	into  int64 // the run; 0: no flush is under way
+	block blockBuilder
+
+	lastAt, lastBytes int64 // when the last one ended, and logBytes then
+}
+
+// logBytes grows by at least what the log does.
+func (f *flusher) logBytes() int64 { return f.appendedBytes + f.in.readBytes }
+
+func (f *flusher) due() bool {
+	full, held := f.Shard.Options.ScheduleBytes, f.in.memtable.bytes
+	return held >= full ||
+		held >= f.blockBytes() && f.shared.memtableBytes >= memtablesPerShard*full ||
+		f.logBytes()-f.lastBytes >= replayMemtables*full ||
+		held == 0 && f.table.Sorted.Floor() < f.in.next && f.Shard.Now-f.lastAt >= idleFlushWait
+}
+
+func (f *flusher) begin() {
+	if f.into == 0 {
+		f.into = f.newRun()
+		f.wake()
+	}
+}
+
+func (f *flusher) run() {
+	if f.block.reset(); f.due() {
+		f.begin()
+	}
+	if f.into == 0 || !f.mayAddBlock() {
+		return
+	}
+	memtable := &f.in.memtable
+	for len(memtable.heap) > 0 && f.block.Bytes < f.blockBytes() {
+		if m := memtable.pop(); f.waits(m) {
+			f.block.add(m)
+		}
+	}
+	f.addBlock(f.into, &f.block)
+	sorted := state.Mark{Below: f.in.next, UpTo: f.block.Last}
+	if len(memtable.heap) == 0 {
+		memtable.clear()
+		sorted.UpTo, f.into, f.lastAt, f.lastBytes = state.End, 0, f.Shard.Now, f.logBytes()
+	}
+	f.change.ops.Sorted(sorted)
+	f.wake()
+}

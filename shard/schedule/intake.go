@@ -1,0 +1,151 @@
+package schedule
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+// unreadMax bounds the batches that are appended and not read.
+const unreadMax = 4_096
+
+var errBehind = port.Overloaded("the topic's scheduled messages come faster than they are sorted")
+
+// intake checks what producers send, and reads it into the memtable when it is committed. A start
+// goes the same way, from the first message on that is in no run.
+//
+// Invariant: a message below next that waits is in the memtable, in a run, or in the change.
+type intake struct {
+	*writer
+	memtable    memtable
+	reader      reader
+	next        core.Offset
+	startEnd    core.Offset // where the log ended when the engine began
+	unread      core.Queue[unread]
+	unreadBytes int64
+	readBytes   int64
+	body        []byte
+}
+
+// unread is a batch that was admitted.
+type unread struct {
+	base       core.Offset
+	bytes, due int64 // of its earliest message
+}
+
+// recovered says that the memtable has what it had before the start.
+func (in *intake) recovered() bool { return in.next >= in.startEnd }
+
+// admit checks a batch that is about to be appended.
+func (in *intake) admit(batch proto.Batch) *proto.Error {
+	in.prune()
+	target := in.target()
+	if target == nil || !in.recovered() || len(in.table.Runs) >= runsMax ||
+		in.unread.Len() >= unreadMax || in.unreadBytes >= in.Shard.Options.ScheduleBytes {
+		return errBehind
+	}
+	if _, bytes := in.table.InRuns(); bytes >= waitingBytesMax {
+		return proto.CodeStorageFull.Errorf("%v of scheduled messages wait for topic %s, the most that a topic holds: nothing was stored",
+			core.Size(waitingBytesMax), target.Name)
+	}
+	u := unread{in.Replica.LogEndOffset(), int64(len(batch)), math.MaxInt64}
+	it, c, now := &in.Shard.Records, &in.content, in.Shard.WallMillis()
+	for it.Reset(batch, 0); it.Next(); u.due = min(u.due, c.Timestamp) {
+		if err := c.take(it.Record(), now); err != nil {
+			return proto.AsError(err)
+		}
+		if ahead := c.Timestamp - now - 1; ahead > aheadMax.Milliseconds() {
+			return proto.CodeInvalidTimestamp.Errorf("a message is scheduled %d ms ahead of the broker's clock; allowed are %d, which is 366 days",
+				ahead, aheadMax.Milliseconds())
+		}
+		if err := deliverable(c, target, messageBytesMax); err != nil {
+			return err
+		}
+	}
+	in.unread.Push(u)
+	in.unreadBytes += u.bytes
+	return nil
+}
+
+// deliverable refuses what the topic would refuse now: nobody can be told when it is due.
+func deliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Error) {
+	var alone proto.BatchBuilder
+	size, limit := alone.BytesWith(&c.Record), min(bytesMax, int(to.Config.MessageBytesMax))
+	switch {
+	case size > limit:
+		err = proto.CodeBatchTooLarge.Errorf("a scheduled message takes %d bytes; allowed are %d, and no more than max.message.bytes of topic %s (%d)",
+			size, bytesMax, to.Name, int(to.Config.MessageBytesMax))
+		err.Limit = uint64(limit)
+	case c.partition < anyPartition || c.partition >= int64(len(to.Partitions)):
+		err = proto.CodeInvalidRequest.Errorf("a message is scheduled for partition %d; topic %s has 0 to %d",
+			c.partition, to.Name, len(to.Partitions)-1)
+	case c.Key == nil && to.Config.Cleanup.Compacts():
+		err = proto.CodeInvalidRequest.Errorf("a scheduled message has no key; topic %s is compacted, so every record needs one",
+			to.Name)
+	}
+	return err
+}
+
+// prune forgets the batches that were read, and the last one if the log has refused it.
+func (in *intake) prune() {
+	for in.unread.Len() > 0 && in.unread.Front().base < in.next {
+		in.unreadBytes -= in.unread.Pop().bytes
+	}
+	if n := in.unread.Len(); n > 0 && in.unread.At(n-1).base >= in.Replica.LogEndOffset() {
+		in.unreadBytes -= in.unread.PopBack().bytes
+	}
+}
+
+// horizon is the time up to which messages may go without overtaking one that is not read yet.
+func (in *intake) horizon() int64 {
+	in.prune()
+	due := int64(math.MaxInt64)
+	for i := range in.unread.Len() {
+		due = min(due, in.unread.At(i).due)
+	}
+	return due
+}
+
+// run reads on.
+func (in *intake) run() {
+	in.prune()
+	end := in.HighWatermark()
+	if in.recovered() { // what lies between the batches of producers is the engine's own
+		next := end
+		if in.unread.Len() > 0 {
+			next = min(next, in.unread.Front().base)
+		}
+		in.next = max(in.next, next)
+	}
+	if in.next >= end || !in.reader.load(in.next, end) {
+		return
+	}
+	for rest := in.reader.batches; len(rest) > 0; {
+		batch, behind, err := proto.NextBatch(rest)
+		core.Assert(err == nil, "the log reads whole batches")
+		if rest = behind; batch.HasAttributes() {
+			in.add(batch)
+		}
+	}
+	in.next = in.reader.next
+	in.readBytes += int64(len(in.reader.batches))
+	in.wake()
+}
+
+func (in *intake) add(batch proto.Batch) {
+	it, c := &in.Shard.Records, &in.content
+	for it.Reset(batch, 0); it.Next(); {
+		r := it.Record()
+		core.Assert(c.take(r, r.Timestamp) == nil, "a stored message was checked")
+		in.body = c.appendBody(in.body[:0])
+		m := message{state.Position{Due: c.Timestamp, Offset: core.Offset(r.Offset)}, in.body}
+		if !in.table.Sorted.Has(m.Position) && in.waits(m) {
+			m.body = bytes.Clone(m.body)
+			in.memtable.push(m)
+		}
+	}
+}

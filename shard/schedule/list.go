@@ -1,0 +1,149 @@
+package schedule
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+// lister answers DESCRIBE_SCHEDULED, one at a time: each has a block of every run in memory.
+type lister struct {
+	*writer
+	in      *intake
+	flusher *flusher
+	pages   core.Queue[*page]
+}
+
+// page is one answer in the making.
+type page struct {
+	request
+	proto.DescribeScheduledResponse
+	messagesMax, bytes int
+	seen               core.Offset // what was acknowledged before the request lies below
+	runs               cursors
+	memtable           *memtable // a copy, since its messages may move behind the cursors
+}
+
+func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest) *proto.Error {
+	p := &page{messagesMax: int(min(body.MessagesMax, pageMessagesMax)), seen: l.HighWatermark(),
+		runs: cursors{writer: l.writer, after: state.Start}}
+	if len(body.Cursor) > 0 {
+		if n, _ := binary.Decode(body.Cursor, binary.BigEndian,
+			&p.runs.after); n != len(body.Cursor) {
+			return proto.CodeInvalidRequest.Errorf("the cursor is not one that a broker gave out")
+		}
+	}
+	if l.pages.Len() >= requestsMax {
+		return errRequests
+	}
+	p.NextDueMs, p.response = -1, &p.DescribeScheduledResponse
+	l.Shard.Await(&p.RequestTimeout, r)
+	l.pages.Push(p)
+	l.wake()
+	return nil
+}
+
+// run goes on with the first page. While the log takes nothing it does without what is not read.
+func (l *lister) run(stalled bool) {
+	if l.pages.Len() == 0 {
+		return
+	}
+	p := *l.pages.Front()
+	if p.memtable == nil {
+		if l.in.next < p.seen && !stalled {
+			return
+		}
+		l.begin(p)
+	}
+	if p.Expired() || l.fill(p) {
+		l.pages.Pop().answer(nil)
+		l.wake()
+	}
+}
+
+func (l *lister) begin(p *page) {
+	if l.table.Cancels.Len() > 0 {
+		l.in.memtable.keep(l.waits)
+	}
+	p.memtable = &memtable{shared: new(Shard), heap: slices.Clone(l.in.memtable.heap)}
+	for d := decoder(bytes.Clone(l.flusher.block.bytes)); len(d) > 0; {
+		p.memtable.push(d.message()) // perhaps in no run yet
+	}
+	count, size := l.waiting()
+	p.Waiting, p.WaitingBytes = uint64(count), uint64(size)
+	p.CancelsPending = uint32(l.table.Cancels.Len())
+	if p.runs.after != state.Start {
+		p.memtable.keep(func(m message) bool { return p.runs.after.Before(m.Position) })
+		return
+	}
+	for _, s := range l.table.Schedules {
+		shown := s.RecurringSchedule
+		if p.messagesMax == 0 {
+			shown.Message.Key, shown.Message.Value, shown.Message.Headers = nil, nil, nil
+		}
+		p.Schedules = append(p.Schedules, shown)
+	}
+}
+
+// waiting adds up what is not staged yet.
+func (l *lister) waiting() (count, size int64) {
+	count, size = l.table.InRuns()
+	return count + int64(len(l.in.memtable.heap)), size + l.in.memtable.bytes
+}
+
+// fill says whether the page is done.
+func (l *lister) fill(p *page) bool {
+	p.runs.follow(l.table.Runs)
+	for range stepMessagesMax {
+		var m message
+		switch c, known := p.runs.first(p.memtable.first()); {
+		case !known:
+			return false
+		case c != nil:
+			m = c.head
+			c.pop()
+		case len(p.memtable.heap) > 0:
+			m = p.memtable.pop()
+		default:
+			return true
+		}
+		if p.runs.after.Before(m.Position) && l.waits(m) && !p.add(m) {
+			return true
+		}
+	}
+	l.wake()
+	return false
+}
+
+// add says whether there was room.
+func (p *page) add(m message) bool {
+	if p.NextDueMs < 0 {
+		p.NextDueMs = m.Due
+	}
+	if len(p.Messages) == p.messagesMax || p.bytes >= pageBytesMax {
+		if p.messagesMax > 0 {
+			p.Cursor, _ = binary.Append(nil, binary.BigEndian, p.runs.after)
+		}
+		return false
+	}
+	var c content
+	c.open(message{m.Position, bytes.Clone(m.body)})
+	shown := proto.ScheduledMessage{DueMs: m.Due, Partition: int32(c.partition), Key: c.Key,
+		Value: c.Value}
+	for _, h := range c.Headers {
+		shown.Headers = append(shown.Headers, proto.ScheduledHeader(h))
+	}
+	p.Messages, p.bytes, p.runs.after = append(p.Messages, shown), p.bytes+len(m.body), m.Position
+	return true
+}
+
+func (l *lister) end(err *proto.Error) {
+	for l.pages.Len() > 0 {
+		l.pages.Pop().answer(err)
+	}
+}

@@ -1,0 +1,124 @@
+package schedule
+
+import (
+	"encoding/binary"
+	"strconv"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+// message is one that waits. Numbers are zigzag varints; bytes follow their length, -1 for null.
+//
+//	block  (due | offset | body as bytes)...
+//	body   partition | key | value | (name | value of a header)...
+type message struct {
+	state.Position
+	body []byte
+}
+
+// anyPartition leaves the choice to the key.
+const anyPartition = -1
+
+// content is a message as it is delivered.
+type content struct {
+	proto.Record
+	partition int64
+}
+
+// take reads a record that was produced at a time, and leaves out the headers that scheduled it.
+// One whose time has passed is due at its arrival, so that it overtakes nothing.
+func (c *content) take(r *proto.Record, arrived int64) error {
+	a, err := proto.AttributesOf(r.Headers)
+	if err != nil {
+		return err
+	}
+	c.Key, c.Value, c.Headers, c.partition = r.Key, r.Value, c.Headers[:0], anyPartition
+	if c.Timestamp = max(a.DeliverAt, arrived); a.Delay != 0 {
+		c.Timestamp = max(0, arrived) + 1 + a.Delay // the arrival was rounded down
+	}
+	for _, h := range r.Headers {
+		switch string(h.Key) {
+		case proto.HeaderDeliverAt, proto.HeaderDelay:
+		case proto.HeaderDeliverPartition:
+			n, err := strconv.ParseUint(string(h.Value), 10, 31)
+			if err != nil {
+				return proto.CodeInvalidRequest.Errorf("header %s is %.20q: allowed are digits",
+					h.Key, h.Value)
+			}
+			c.partition = int64(n)
+		default:
+			c.Headers = append(c.Headers, h)
+		}
+	}
+	return nil
+}
+
+func (c *content) id() (id []byte) {
+	for _, h := range c.Headers {
+		if string(h.Key) == proto.HeaderID {
+			id = h.Value
+		}
+	}
+	return id
+}
+
+func (c *content) appendBody(b []byte) []byte {
+	b = appendBytes(appendBytes(binary.AppendVarint(b, c.partition), c.Key), c.Value)
+	for _, h := range c.Headers {
+		b = appendBytes(appendBytes(b, h.Key), h.Value)
+	}
+	return b
+}
+
+// open makes c a view of a message.
+func (c *content) open(m message) {
+	d := decoder(m.body)
+	c.Timestamp, c.partition, c.Key, c.Value = m.Due, d.number(), d.bytes(), d.bytes()
+	for c.Headers = c.Headers[:0]; len(d) > 0; {
+		c.Headers = append(c.Headers, proto.Header{Key: d.bytes(), Value: d.bytes()})
+	}
+}
+
+// blockBuilder gathers messages in their order.
+type blockBuilder struct {
+	state.Block
+	bytes []byte
+}
+
+func (b *blockBuilder) add(m message) {
+	b.bytes = binary.AppendVarint(binary.AppendVarint(b.bytes, m.Due), int64(m.Offset))
+	b.bytes = appendBytes(b.bytes, m.body)
+	b.Count, b.Bytes, b.Last = b.Count+1, int64(len(b.bytes)), m.Position
+}
+
+func (b *blockBuilder) reset() { *b = blockBuilder{bytes: b.bytes[:0]} }
+
+func appendBytes(b, value []byte) []byte {
+	if value == nil {
+		return binary.AppendVarint(b, -1)
+	}
+	return append(binary.AppendVarint(b, int64(len(value))), value...)
+}
+
+// decoder cuts values off what this package has written and a checksum has guarded since.
+type decoder []byte
+
+func (d *decoder) message() message {
+	return message{state.Position{Due: d.number(), Offset: core.Offset(d.number())}, d.bytes()}
+}
+
+func (d *decoder) number() int64 {
+	n, size := binary.Varint(*d)
+	core.Assert(size > 0, "a block holds whole messages")
+	*d = (*d)[size:]
+	return n
+}
+
+func (d *decoder) bytes() (value []byte) {
+	if n := d.number(); n >= 0 {
+		value, *d = (*d)[:n:n], (*d)[n:]
+	}
+	return value
+}

@@ -1,0 +1,99 @@
+package schedule
+
+import (
+	"maps"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/schedule/cron"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+// firedMax bounds the recurring messages of one stage, and so the ops of its frame.
+const firedMax = 256
+
+// parseJob reads a cron expression on a worker, since its zone may lie in a file.
+type parseJob struct {
+	text, zone string
+	done       func(*cron.Expression, error)
+	expression *cron.Expression
+	err        error
+}
+
+func (j *parseJob) Run()  { j.expression, j.err = cron.Parse(j.text, j.zone) }
+func (j *parseJob) Done() { j.done(j.expression, j.err) }
+
+// recurring makes the messages of recurring schedules. A schedule moves on in the frame that stages
+// its message, so each time has one, whoever leads.
+type recurring struct {
+	*writer
+	// of the schedules that have been due; nil while it is parsed, and when that has failed
+	expressions map[*state.Recurring]*cron.Expression
+}
+
+// fire stages what is due, and returns the next time behind now.
+func (r *recurring) fire(to *stage, now int64) (next int64) {
+	next, fired := cron.Never, 0
+	for _, s := range r.table.Schedules {
+		due := s.Message.DueMs
+		if due > now {
+			next = min(next, due)
+			continue
+		}
+		e := r.expression(s)
+		if e == nil || fired == firedMax || to.full() {
+			continue
+		}
+		if s.CatchUp != proto.CatchUpAll {
+			due = e.Latest(due, now)
+		}
+		for ; due <= now && fired < firedMax && !to.full(); due = e.Next(due) {
+			if s.CatchUp != proto.CatchUpNone || now-due <= missedAfter.Milliseconds() {
+				to.add(occurrence(&s.RecurringSchedule, due))
+			}
+			fired++
+		}
+		r.change.ops.Recur(&s.RecurringSchedule, due) // its commit brings the next step
+	}
+	return next
+}
+
+func (r *recurring) expression(s *state.Recurring) *cron.Expression {
+	if e, known := r.expressions[s]; known {
+		return e
+	}
+	job := &parseJob{text: s.Cron, zone: s.TimeZone, done: func(e *cron.Expression, err error) {
+		if r.expressions[s] = e; err != nil {
+			r.Shard.Ports.Log.Error("a recurring schedule cannot be read on this node",
+				"topic", r.Topic.Name, "schedule", s.Name, "error", err)
+		}
+		r.wake()
+	}}
+	if !r.Shard.Ports.Workers.Submit(job) {
+		r.wakeIn(retryWait)
+		return nil
+	}
+	if len(r.expressions) > len(r.table.Schedules) {
+		maps.DeleteFunc(r.expressions, func(s *state.Recurring, _ *cron.Expression) bool {
+			return r.table.Schedule(s.Name) != s
+		})
+	}
+	r.expressions[s] = nil
+	return nil
+}
+
+// occurrence is a schedule's message for one of its times.
+func occurrence(s *proto.RecurringSchedule, due int64) *content {
+	c := &content{proto.Record{Timestamp: due, Value: []byte{}}, int64(s.Message.Partition)}
+	if len(s.Message.Key) > 0 {
+		c.Key = s.Message.Key
+	}
+	if len(s.Message.Value) > 0 {
+		c.Value = s.Message.Value
+	}
+	for _, h := range s.Message.Headers {
+		c.Headers = append(c.Headers, proto.Header(h))
+	}
+	c.Headers = append(c.Headers,
+		proto.Header{Key: []byte(proto.HeaderSchedule), Value: []byte(s.Name)})
+	return c
+}

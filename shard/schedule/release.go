@@ -1,0 +1,102 @@
+package schedule
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+const (
+	// outboxMax bounds the staged batches: then a partition that takes none stops the others.
+	outboxMax = 4_096
+	// stageWaitMax is how long the others wait for such a partition at each stage.
+	stageWaitMax = int64(50 * time.Millisecond)
+)
+
+// releaser stages what is due, from memtable, runs and recurring schedules.
+type releaser struct {
+	cursors
+	in        *intake
+	recurring *recurring
+	stage     stage
+	next      int64 // when the first message is due that it has seen and left
+
+	// of the last stage
+	lastAt     int64
+	lastOffset core.Offset
+}
+
+// mayStage lets one stage be committed while the one before it is delivered. What falls due
+// meanwhile makes the next one larger, so the pace follows the disks.
+func (r *releaser) mayStage() bool {
+	outbox := r.table.Outbox
+	switch n := len(outbox); {
+	case n == 0:
+		return true
+	case n >= outboxMax || outbox[n-1].Offset >= r.committedEnd:
+		return false
+	}
+	if wait := r.lastAt + stageWaitMax - r.Shard.Now; wait > 0 && outbox[0].Offset < r.lastOffset {
+		r.wakeIn(wait)
+		return false
+	}
+	return true
+}
+
+func (r *releaser) run(target *core.Topic) {
+	if !r.mayStage() {
+		return
+	}
+	now := r.Shard.WallMillis()
+	r.stage.partitions = uint32(len(target.Partitions))
+	nextRecurring := r.recurring.fire(&r.stage, now)
+	r.follow(r.table.Runs)
+	if last := r.take(min(now, r.in.horizon())); last != state.Start {
+		r.change.ops.Released(state.Mark{Below: r.in.next, UpTo: last})
+	}
+	r.consume()
+	if len(r.stage.batches) > 0 {
+		r.stage.close()
+		r.lastAt, r.lastOffset = r.Shard.Now, r.Replica.LogEndOffset()
+	}
+	if next := min(r.next, nextRecurring, now+lookAgain/int64(time.Millisecond)); next > now {
+		r.wakeIn(next*int64(time.Millisecond) - r.Shard.Wall)
+	}
+}
+
+// take stages the messages up to a time, and returns the position of the last.
+func (r *releaser) take(until int64) (last state.Position) {
+	last = state.Start
+	memtable := &r.in.memtable
+	for n := 0; n < stepMessagesMax && !r.stage.full(); n++ {
+		var m message
+		c, known := r.first(memtable.first())
+		switch {
+		case !known:
+			return last
+		case c != nil:
+			m = c.head
+		case len(memtable.heap) > 0:
+			m = memtable.heap[0]
+		default:
+			r.next = state.End.Due
+			return last
+		}
+		if r.waits(m) {
+			if r.next = m.Due; m.Due > until {
+				return last
+			}
+			r.content.open(m)
+			r.stage.add(&r.content)
+			last = m.Position
+		}
+		if c != nil {
+			c.pop()
+		} else {
+			memtable.pop()
+		}
+	}
+	r.wake()
+	return last
+}

@@ -1,0 +1,238 @@
+package schedule_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+const year = 365 * 24 * time.Hour
+
+func after(d time.Duration) proto.Attributes { return proto.Attributes{Delay: d.Milliseconds()} }
+
+func TestNotAMicrosecondEarly(t *testing.T) {
+	n := newNode(t, 1<<20, 1)
+	n.pass(900 * time.Microsecond)
+	n.schedule(record("", "delay", after(time.Second)),
+		record("", "at", proto.Attributes{DeliverAt: n.now() + 1001}))
+	n.pass(time.Second - time.Microsecond)
+	same(t, "listed", n.listed(), []string{"delay", "at"})
+	same(t, "delivered", n.delivered(), nil)
+	n.pass(5 * time.Millisecond)
+	same(t, "delivered", n.delivered(), []string{"delay", "at"})
+}
+
+func TestAMessageArrivesAsItWasSent(t *testing.T) {
+	n := newNode(t, 64, 3)
+	due := n.now() + 50
+	sent := record("", "", proto.Attributes{DeliverAt: due, ID: []byte("7"), Priority: 2},
+		header("a", "b"), header(proto.HeaderDeliverPartition, "2"))
+	sent.Value = []byte(strings.Repeat("v", 5000))
+	n.schedule(sent)
+	// What was acknowledged is not held to a later limit.
+	n.must(mail.Request{Kind: mail.RequestAdmin, Body: &proto.AlterTopicRequest{Name: "t",
+		Set: []proto.TopicConfig{{Key: "max.message.bytes", Value: "4096"}}}})
+	n.pass(time.Second)
+	got := n.records(2)
+	if len(got) != 1 || got[0].Timestamp != due || !slices.Equal(got[0].Value, sent.Value) ||
+		fmt.Sprintf("%s", got[0].Headers) != "[{a b} {mq-id 7} {mq-priority 2}]" {
+		t.Fatalf("%.300s", fmt.Sprintf("%+v", got))
+	}
+}
+
+func TestAPowerCutAtEachTurnOfARelease(t *testing.T) {
+	n := newNode(t, 1<<20, 1)
+	var want []string
+	for turns := range 16 {
+		want = append(want, fmt.Sprint(turns))
+		n.schedule(record("", want[turns], after(time.Second)))
+		n.Clock.Advance(2 * time.Second)
+		for range turns {
+			n.Turn()
+		}
+		n.crash(uint64(turns), 0)
+	}
+	same(t, "delivered", n.delivered(), want)
+}
+
+func TestAClockThatIsSetBackLosesNothing(t *testing.T) {
+	n := newNode(t, 1<<20, 1)
+	n.schedule(record("", "first", after(time.Second)))
+	n.pass(2 * time.Second)
+	n.Clock.Wall -= int64(time.Hour)
+	n.Settle()
+	n.schedule(record("", "second", after(time.Second)), record("", "third", after(time.Minute)))
+	n.pass(2 * time.Second)
+	n.crash(1, time.Minute)
+	same(t, "delivered", n.delivered(), []string{"first", "second", "third"})
+}
+
+func TestCancelledMessagesAreRemovedAndLaterOnesStay(t *testing.T) {
+	n := newNode(t, 64, 1)
+	n.schedule(record("a", "a1", after(time.Hour)), record("b", "b1", after(2*time.Hour)))
+	n.Settle()
+	n.cancel(false, "b")
+	n.cancel(true, "a") // an id is no key
+	n.schedule(record("b", "b2", after(3*time.Hour)))
+	n.pass(11 * time.Second)
+	if s := n.stats(); s.Messages != 2 || s.Cancels != 0 {
+		t.Fatalf("%+v", s)
+	}
+	n.crash(1, 4*time.Hour)
+	same(t, "delivered", n.delivered(), []string{"a1", "b2"})
+}
+
+func TestTooManyCancelsAreRefusedForAWhile(t *testing.T) {
+	n := newNode(t, 1<<20, 1)
+	large := strings.Repeat("k", proto.CancelBytesMax)
+	for range 64 {
+		r := n.command(&proto.CancelScheduledRequest{
+			Matches: []proto.ScheduledMatch{{Value: []byte(large)}}})
+		n.Send(&r)
+	}
+	if got := n.Answers(); len(got) != 1 || got[0].Err.Code != proto.CodeOverloaded {
+		t.Fatalf("%+v", got)
+	}
+	n.Settle()
+	n.Answers()
+	n.cancel(false, large)
+}
+
+func TestAMessageForNextYearHoldsNoSpace(t *testing.T) {
+	n := newNode(t, 16<<10, 1, "retention.ms", "10s")
+	n.schedule(record("", "next year", after(year)))
+	for range 60 {
+		n.schedule(record("", strings.Repeat("x", 50<<10), after(time.Second)))
+		n.pass(10 * time.Second)
+	}
+	if size := n.Owner(n.id).Parts(n.id).Log.SizeBytes(); size > 3<<20 {
+		t.Fatalf("of 9 MiB that were written, the schedule topic keeps %d bytes", size)
+	}
+	n.pass(time.Minute)
+	n.crash(1, year)
+	same(t, "delivered", n.delivered(), []string{"next year"})
+}
+
+// A single broker's log goes back to its durable point, and the table with it.
+func TestAFailedWriteLosesNothing(t *testing.T) {
+	n := newNode(t, 128<<10, 1)
+	var want []string
+	for skip := range 3 {
+		for i := range 3 {
+			want = append(want, fmt.Sprint(skip, i, strings.Repeat("x", 300<<10)))
+			n.schedule(record("", want[len(want)-1], after(time.Second)))
+		}
+		n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: n.segments(), Skip: skip,
+			Count: 1})
+		for range 4 {
+			n.pass(time.Second)
+		}
+	}
+	if n.Owner(n.id).Snapshot().RolledBack == 0 {
+		t.Fatal("no write has failed")
+	}
+	same(t, "delivered", n.delivered(), want)
+}
+
+func (n *node) segments() string {
+	return fmt.Sprintf("*%x*.log", n.View.TopicByName(proto.ScheduleTopic("t")).ID[:])
+}
+
+func TestDamageCostsOnlyItsBlock(t *testing.T) {
+	n := newNode(t, 128<<10, 1)
+	large := strings.Repeat("x", 300<<10)
+	n.schedule(record("", large, after(time.Minute)))
+	n.Settle()
+	n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: n.segments(), Count: 100,
+		Action: mem.FaultFlip, Bit: 8 * 200 << 10})
+	n.schedule(record("", "lost"+large, after(time.Minute)))
+	n.Settle()
+	n.Disks[0].Folder.FS.ClearFaults()
+	n.schedule(record("", "last"+large, after(time.Minute)))
+	n.Settle()
+	n.Stop()
+	n.crash(1, time.Hour)
+	same(t, "delivered", n.delivered(), []string{large, "last" + large})
+	if n.Owner(n.id).Snapshot().ScheduledDamages == 0 {
+		t.Fatal("the damage is not counted")
+	}
+}
+
+func TestCatchingUpAfterADowntime(t *testing.T) {
+	for catchUp, want := range map[proto.CatchUp][]int64{proto.CatchUpAll: {0, 1, 2, 3},
+		proto.CatchUpLatest: {2, 3}, proto.CatchUpNone: {3}} {
+		n := newNode(t, 1<<20, 1)
+		set := n.command(&proto.AlterScheduleRequest{
+			Schedule: proto.RecurringSchedule{Name: "s", Cron: "@hourly", CatchUp: catchUp}})
+		first := n.must(set).(*proto.AlterScheduleResponse).NextDueMs
+		n.crash(1, time.Duration(first-n.now())*time.Millisecond+150*time.Minute)
+		n.must(set) // as each instance of an application does
+		n.crash(2, 30*time.Minute+5*time.Second)
+		var hours []int64
+		for _, r := range n.records(0) {
+			hours = append(hours, (r.Timestamp-first)/time.Hour.Milliseconds())
+		}
+		if !slices.Equal(hours, want) {
+			t.Errorf("%v delivers the hours %v, want %v", catchUp, hours, want)
+		}
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	n := newNode(t, 1<<20, 2, "cleanup.policy", "compact", "max.message.bytes", "4096")
+	soon := after(time.Second)
+	partition := func(text string) mail.Request {
+		return n.produceRequest(record("k", "", soon, header(proto.HeaderDeliverPartition, text)))
+	}
+	set := func(name string, catchUp proto.CatchUp, header string) mail.Request {
+		return n.command(&proto.AlterScheduleRequest{Schedule: proto.RecurringSchedule{Name: name,
+			Cron: "@daily", CatchUp: catchUp, Message: proto.ScheduledMessage{Key: []byte("k"),
+				Headers: []proto.ScheduledHeader{{Key: []byte(header)}}}}})
+	}
+	direct := n.produceRequest(record("k", "", soon))
+	direct.Partition = n.topic.Partitions[0].ID
+	for want, r := range map[string]mail.Request{
+		"366 days": n.produceRequest(record("k", "", soon),
+			record("k", "", after(2*year))),
+		"has no key":         n.produceRequest(record("", "", soon)),
+		"max.message.bytes":  n.produceRequest(record("k", strings.Repeat("v", 4096), soon)),
+		"has 0 to 1":         partition("2"),
+		"allowed are digits": partition("-1"),
+		"send it to topic":   direct,
+		"no others":          n.ProduceRequest(n.id, shardtest.BatchSpec{Records: 1, Producer: -1}),
+		"no trims": {Kind: mail.RequestTrim, Partition: n.id, LeaderEpoch: -1,
+			Offset: -1},
+		"none empty": n.command(&proto.CancelScheduledRequest{
+			Matches: make([]proto.ScheduledMatch, 1)}),
+		"the cursor":      n.command(&proto.DescribeScheduledRequest{Cursor: []byte{1}}),
+		"schedule name":   set("a b", 0, "h"),
+		"catch_up 3":      set("s", 3, "h"),
+		"begin with mq-":  set("s", 0, proto.HeaderID),
+		"mq-priority is ": set("s", 0, proto.HeaderPriority),
+	} {
+		if a := n.One(r); a.Err == nil || !strings.Contains(a.Err.Text, want) {
+			t.Errorf("told %v, want %q", a.Err, want)
+		}
+	}
+	same(t, "listed", n.listed(), nil)
+}
+
+func TestWhatWaitsGoesWithItsTopic(t *testing.T) {
+	n := newNode(t, 1<<20, 1)
+	n.schedule(record("", "old", after(time.Second)))
+	n.must(mail.Request{Kind: mail.RequestAdmin, Body: &proto.DeleteTopicRequest{Name: "t"}})
+	n.topic = n.Create("t", 1)
+	n.pass(time.Minute)
+	if n.View.Topics() != 1 || n.Owner(n.id).Parts(n.id).Partition != nil {
+		t.Fatal("the schedule topic is left")
+	}
+	same(t, "delivered", n.delivered(), nil)
+}

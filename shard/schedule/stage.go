@@ -1,0 +1,99 @@
+package schedule
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+const (
+	// A partition compares sequences on a circle of 2^31, and may get nothing for longer than half
+	// of that. So the scheduler becomes another producer after 2^sequenceBits messages.
+	sequenceBits = 29
+	producerBits = 12
+
+	// producerEnd is behind the ids of all schedulers.
+	producerEnd = core.DeadLetterProducerMin + 1<<44
+
+	stageBatchesMax = 256
+)
+
+// IsProducer says whether an id is that of a scheduler.
+func IsProducer(id core.ProducerID) bool {
+	return id >= core.DeadLetterProducerMin && id < producerEnd
+}
+
+// stage gathers due messages into a batch for each partition.
+type stage struct {
+	*writer
+	partitions uint32 // of the topic
+	batches    []stagedBatch
+	bytes      int
+	round      uint32 // chooses the partition of messages that may go anywhere
+}
+
+type stagedBatch struct {
+	state.Staged
+	builder proto.BatchBuilder
+}
+
+func (s *stage) full() bool { return s.bytes >= stepBytesMax || len(s.batches) >= stageBatchesMax }
+
+// partitionOf chooses as producers do.
+func (s *stage) partitionOf(c *content) uint32 {
+	switch {
+	case c.partition != anyPartition:
+		return uint32(c.partition)
+	case c.Key != nil:
+		return proto.PartitionForKey(c.Key, s.partitions)
+	case len(c.id()) > 0:
+		return proto.PartitionForKey(c.id(), s.partitions)
+	}
+	return s.round % s.partitions
+}
+
+func (s *stage) add(c *content) {
+	number, i := core.PartitionNumber(s.partitionOf(c)), 0
+	for i < len(s.batches) && s.batches[i].Partition != number {
+		i++
+	}
+	if i == len(s.batches) {
+		s.batches = append(s.batches,
+			stagedBatch{Staged: state.Staged{Partition: number, Due: c.Timestamp}})
+	}
+	b := &s.batches[i]
+	if slices.ContainsFunc(c.Headers, isAttribute) {
+		b.builder.UseAttributes()
+	}
+	before := b.builder.Bytes()
+	core.Assert(b.builder.Append(&c.Record) == nil, "a due message fits a batch")
+	b.Count++
+	s.bytes += b.builder.Bytes() - before
+}
+
+func isAttribute(h proto.Header) bool { return proto.IsAttribute(string(h.Key)) }
+
+// close numbers the batches and adds them to the change. Once that is committed, every leader sends
+// the same bytes under the same sequence, and the partition stores them once.
+func (s *stage) close() {
+	sequence := s.table.Sequence
+	for i := range s.batches {
+		b := &s.batches[i]
+		batch, err := b.builder.Build()
+		core.Assert(err == nil, "a staged batch has a record")
+		id := int64(uint32(s.ID))<<producerBits + sequence>>sequenceBits%(1<<producerBits)
+		batch.SetProducer(int64(core.DeadLetterProducerMin)+id, 0,
+			int32(sequence%(1<<sequenceBits)))
+		batch.MarkStored()
+		sequence += b.Count
+		s.change.records = append(s.change.records, record{batch, func(at core.Offset) {
+			b.Offset = at
+			s.change.ops.Stage(b.Staged)
+		}})
+	}
+	s.change.ops.Sequence(sequence)
+	s.batches, s.bytes = nil, 0
+	s.round++
+}

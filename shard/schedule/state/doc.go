@@ -1,0 +1,20 @@
+// Package state is what a schedule topic derives from its log: where its waiting messages lie,
+// which are released or cancelled, and its recurring schedules. It is a pure state machine of ops.
+//
+// The payload of a cursor frame is a list of ops, and so is a snapshot. Numbers are zigzag varints.
+//
+//	op  kind u8 | numbers, as many as the kind has | length | bytes
+//
+//	kind           numbers                                           bytes
+//	1 block        run, offset, count, bytes, last due, last offset
+//	2 consume      run, offset of a block, index in it
+//	3 sorted       below, due, offset
+//	4 released     below, due, offset
+//	5 stage        offset, partition, count, due
+//	6 delivered    offset
+//	7 sequence     sequence
+//	8 cancel       below, 1 for an id or 0 for a key                 the key or id
+//	9 forget       count
+//	10 set                                                           an ALTER_SCHEDULE request
+//	11 recur       due, next due                                     the schedule's name
+package state

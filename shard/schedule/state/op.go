@@ -1,0 +1,131 @@
+package state
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+const (
+	opBlock = iota + 1
+	opConsume
+	opSorted
+	opReleased
+	opStage
+	opDelivered
+	opSequence
+	opCancel
+	opForget
+	opSet
+	opRecur
+)
+
+// opNumbers says how many numbers each kind has.
+var opNumbers = [...]int{opBlock: 6, opConsume: 3, opSorted: 3, opReleased: 3, opStage: 4,
+	opDelivered: 1, opSequence: 1, opCancel: 2, opForget: 1, opSet: 0, opRecur: 2}
+
+// Staged is a batch of due messages that lies in the log, ready for a partition of the topic.
+type Staged struct {
+	Offset    core.Offset
+	Partition core.PartitionNumber
+	Count     int64
+	Due       int64 // of its first message
+}
+
+// Ops are encoded changes of a Table. Those of one frame take effect together or not at all.
+type Ops []byte
+
+// Block appends a block to a run, which is begun if there is none.
+func (o *Ops) Block(run int64, b Block) {
+	o.add(opBlock, "", run, int64(b.Offset), b.Count, b.Bytes, b.Last.Due, int64(b.Last.Offset))
+}
+
+// Consume drops the messages of a run before a place.
+func (o *Ops) Consume(run int64, to Place) { o.add(opConsume, "", run, int64(to.Block), to.Index) }
+
+// Sorted says that messages are needed no more where they were produced.
+func (o *Ops) Sorted(m Mark) { o.mark(opSorted, m) }
+
+// Released says that messages wait no more, wherever a copy of them lies.
+func (o *Ops) Released(m Mark) { o.mark(opReleased, m) }
+
+// Stage puts a batch into the outbox.
+func (o *Ops) Stage(s Staged) {
+	o.add(opStage, "", int64(s.Offset), int64(s.Partition), s.Count, s.Due)
+}
+
+// Delivered takes it out.
+func (o *Ops) Delivered(offset core.Offset) { o.add(opDelivered, "", int64(offset)) }
+
+// Sequence says how many messages were ever staged.
+func (o *Ops) Sequence(n int64) { o.add(opSequence, "", n) }
+
+// Cancel cancels the messages that match and were produced below an offset.
+func (o *Ops) Cancel(m proto.ScheduledMatch, below core.Offset) {
+	by := int64(byKey)
+	if m.ByID {
+		by = byID
+	}
+	o.add(opCancel, string(m.Value), int64(below), by)
+}
+
+// Forget drops the oldest cancels.
+func (o *Ops) Forget(count int) { o.add(opForget, "", int64(count)) }
+
+// Set adds, replaces or removes a recurring schedule.
+func (o *Ops) Set(s proto.RecurringSchedule, remove bool) {
+	request := proto.AlterScheduleRequest{Schedule: s, Remove: remove}
+	o.add(opSet, string(request.AppendTo(nil)))
+}
+
+// Recur moves a recurring schedule on, unless it was set to another time meanwhile.
+func (o *Ops) Recur(s *proto.RecurringSchedule, next int64) {
+	o.add(opRecur, s.Name, s.Message.DueMs, next)
+}
+
+func (o *Ops) mark(kind byte, m Mark) {
+	o.add(kind, "", int64(m.Below), m.UpTo.Due, int64(m.UpTo.Offset))
+}
+
+func (o *Ops) add(kind byte, text string, numbers ...int64) {
+	b := append(*o, kind)
+	for _, n := range numbers {
+		b = binary.AppendVarint(b, n)
+	}
+	*o = append(binary.AppendVarint(b, int64(len(text))), text...)
+}
+
+// op is one decoded change.
+type op struct {
+	kind    byte
+	numbers [7]int64
+	text    []byte
+}
+
+var errOp = errors.New("an op of a schedule topic is malformed")
+
+// next cuts the first op off.
+func (o *Ops) next() (x op, err error) {
+	b := (*o)[1:]
+	if x.kind = (*o)[0]; x.kind == 0 || int(x.kind) >= len(opNumbers) {
+		return x, fmt.Errorf("a schedule topic has an op of kind %d, which this build does not read",
+			x.kind)
+	}
+	count := opNumbers[x.kind]
+	for i := range count + 1 {
+		number, size := binary.Varint(b)
+		if size <= 0 || number < 0 {
+			return x, errOp
+		}
+		x.numbers[i], b = number, b[size:]
+	}
+	length := x.numbers[count]
+	if length > int64(len(b)) {
+		return x, errOp
+	}
+	x.text, *o = b[:length], b[length:]
+	return x, nil
+}

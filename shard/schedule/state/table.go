@@ -1,0 +1,180 @@
+package state
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Table is the state of one schedule topic. The zero value is that of an empty log.
+//
+// Invariant: a message that is neither released nor cancelled lies in exactly one run if Sorted
+// has it, and else only where it was produced.
+type Table struct {
+	Runs             []*Run
+	Sorted, Released Frontier
+	Outbox           []Staged // oldest first
+	Sequence         int64
+	Cancels          Cancels
+	Schedules        []*Recurring // in the order of their names
+}
+
+// Recurring is a recurring schedule. Its message has its next time.
+type Recurring struct {
+	proto.RecurringSchedule
+	Bytes int // as it is stored
+}
+
+// Apply carries ops out. One that speaks of something unknown does nothing: damage may have taken
+// the op before it.
+func (t *Table) Apply(ops Ops) error {
+	for len(ops) > 0 {
+		x, err := ops.next()
+		if err == nil {
+			err = t.apply(&x)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Table) apply(x *op) error {
+	n := &x.numbers
+	offset := func(i int) core.Offset { return core.Offset(n[i]) }
+	switch x.kind {
+	case opBlock:
+		if t.Run(n[0]) == nil {
+			t.Runs = append(t.Runs, &Run{ID: n[0]})
+		}
+		t.Run(n[0]).add(Block{offset(1), n[2], n[3], Position{n[4], offset(5)}})
+	case opConsume:
+		if r := t.Run(n[0]); r != nil {
+			r.consume(Place{offset(1), n[2]})
+			t.Runs = slices.DeleteFunc(t.Runs, func(r *Run) bool { return len(r.Blocks) == 0 })
+		}
+	case opSorted:
+		t.Sorted.add(Mark{offset(0), Position{n[1], offset(2)}})
+	case opReleased:
+		t.Released.add(Mark{offset(0), Position{n[1], offset(2)}})
+	case opStage:
+		t.Outbox = append(t.Outbox, Staged{offset(0), core.PartitionNumber(n[1]), n[2], n[3]})
+	case opDelivered:
+		t.Outbox = slices.DeleteFunc(t.Outbox, func(s Staged) bool { return s.Offset == offset(0) })
+	case opSequence:
+		t.Sequence = n[0]
+	case opCancel:
+		if n[1] > byID {
+			return errOp
+		}
+		t.Cancels.add(cancel{n[1], string(x.text), offset(0)})
+	case opForget:
+		t.Cancels.forget(n[0])
+	case opSet:
+		return t.set(x.text)
+	case opRecur:
+		if s := t.Schedule(string(x.text)); s != nil && s.Message.DueMs == n[0] {
+			s.Message.DueMs = n[1]
+		}
+	}
+	return nil
+}
+
+func (t *Table) set(encoded []byte) error {
+	var r proto.AlterScheduleRequest
+	if r.Decode(bytes.Clone(encoded)) != nil {
+		return errOp
+	}
+	i, found := t.search(r.Schedule.Name)
+	if found {
+		t.Schedules = slices.Delete(t.Schedules, i, i+1)
+	}
+	if !r.Remove {
+		t.Schedules = slices.Insert(t.Schedules, i, &Recurring{r.Schedule, len(encoded)})
+	}
+	return nil
+}
+
+func (t *Table) search(name string) (int, bool) {
+	return slices.BinarySearchFunc(t.Schedules, name, func(s *Recurring, name string) int {
+		return strings.Compare(s.Name, name)
+	})
+}
+
+// Schedule finds a recurring schedule; nil when there is none.
+func (t *Table) Schedule(name string) *Recurring {
+	if i, found := t.search(name); found {
+		return t.Schedules[i]
+	}
+	return nil
+}
+
+// Run finds a run; nil when nothing is left of it.
+func (t *Table) Run(id int64) *Run {
+	for _, r := range t.Runs {
+		if r.ID == id {
+			return r
+		}
+	}
+	return nil
+}
+
+// InRuns adds up all runs.
+func (t *Table) InRuns() (count, bytes int64) {
+	for _, r := range t.Runs {
+		count += r.Count
+		bytes += r.Bytes
+	}
+	return count, bytes
+}
+
+// Needed is the first offset of the log that is still needed.
+func (t *Table) Needed() core.Offset {
+	first := t.Sorted.Floor()
+	for _, r := range t.Runs {
+		first = min(first, r.Blocks[0].Offset)
+	}
+	if len(t.Outbox) > 0 {
+		first = min(first, t.Outbox[0].Offset)
+	}
+	return first
+}
+
+// Snapshot appends the ops that make this table of an empty one.
+func (t *Table) Snapshot(b []byte) []byte {
+	o := Ops(b)
+	for _, r := range t.Runs {
+		for _, block := range r.Blocks {
+			o.Block(r.ID, block)
+		}
+		o.Consume(r.ID, r.First())
+	}
+	for _, m := range t.Sorted {
+		o.Sorted(m)
+	}
+	for _, m := range t.Released {
+		o.Released(m)
+	}
+	for _, s := range t.Outbox {
+		o.Stage(s)
+	}
+	o.Sequence(t.Sequence)
+	for _, c := range t.Cancels.list {
+		o.add(opCancel, c.value, int64(c.below), c.by)
+	}
+	for _, s := range t.Schedules {
+		o.Set(s.RecurringSchedule, false)
+	}
+	return o
+}
+
+// Clone returns a table that shares nothing with this one.
+func (t *Table) Clone() *Table {
+	c := new(Table)
+	core.Assert(c.Apply(t.Snapshot(nil)) == nil, "a state that was written can be read")
+	return c
+}

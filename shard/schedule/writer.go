@@ -1,0 +1,209 @@
+package schedule
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule/state"
+)
+
+// writer changes the table by appending to the log, and is what all parts of an engine share.
+//
+// Ops take effect when they are appended. That is safe, since whatever follows from them lies
+// behind them in the same log; only answers and staged batches leave it, and wait for the commit.
+type writer struct {
+	*port.Partition
+	task
+	table *state.Table
+	// committed is the table without the frames, to return to when a single broker's write fails.
+	committed *state.Table
+	frames    core.Queue[frame]
+	change    change
+
+	committedEnd   core.Offset // what lies below was made to count by a committed frame, if at all
+	appendedBytes  int64
+	committedBytes int64 // of those
+	wakeAt         int64 // monotonic; when the next step is wanted at the latest
+	builder        proto.BatchBuilder
+	content        content // used by one call at a time
+	runID          int64   // the highest in use
+}
+
+// frame is one with ops that is not committed yet.
+type frame struct {
+	index   core.Index
+	ops     state.Ops
+	end     core.Offset
+	bytes   int64
+	request *request // nil: nobody waits for it
+}
+
+type request struct {
+	port.RequestTimeout
+	response proto.Message
+}
+
+func (r *request) answer(err *proto.Error) {
+	switch {
+	case !r.Stop():
+	case err != nil:
+		r.Shard.Refuse(&r.Request, err)
+	default:
+		r.Shard.Reply(&r.Request, r.response)
+	}
+}
+
+// change is records and the ops that make them count. Memory has moved on already, so it is tried
+// until the log takes it, and nothing is released, flushed or merged meanwhile.
+type change struct {
+	records []record
+	ops     state.Ops
+}
+
+type record struct {
+	value  []byte
+	placed func(core.Offset) // adds the op that names it
+}
+
+func newWriter(shared *Shard, p *port.Partition, table *state.Table) *writer {
+	w := &writer{Partition: p, task: task{shared: shared}, table: table,
+		committedEnd: p.Replica.LogEndOffset()}
+	if p.Shard.Options.Cluster == nil { // a leader that loses entries drops its whole state
+		w.committed = table.Clone()
+	}
+	for _, r := range table.Runs {
+		w.runID = max(w.runID, r.ID)
+	}
+	return w
+}
+
+// target is the topic that the messages wait for; nil while this node does not show both.
+func (w *writer) target() *core.Topic {
+	view := w.Shard.Ports.View()
+	if view == nil || view.TopicByID(w.Topic.ID) == nil {
+		return nil
+	}
+	name, _ := proto.ScheduledFor(w.Topic.Name)
+	return view.TopicByName(name)
+}
+
+// wakeIn asks for a step within some nanoseconds. Each step has to ask anew.
+func (w *writer) wakeIn(nanos int64) { w.wakeAt = min(w.wakeAt, w.Shard.Now+nanos) }
+
+// waits says that a message is neither released nor cancelled.
+func (w *writer) waits(m message) bool {
+	if w.table.Released.Has(m.Position) {
+		return false
+	}
+	if w.table.Cancels.Len() == 0 {
+		return true
+	}
+	w.content.open(m)
+	return !w.table.Cancels.Has(m.Offset, w.content.Key, w.content.id())
+}
+
+func (w *writer) newRun() int64 {
+	w.runID++
+	return w.runID
+}
+
+func (w *writer) blockBytes() int64 { return w.Shard.Options.ScheduleBytes / blocksPerMemtable }
+
+// mayAddBlock says that the disk keeps up; else a commit brings the next step.
+func (w *writer) mayAddBlock() bool {
+	return w.appendedBytes-w.committedBytes < uncommittedBytesMax
+}
+
+// addBlock adds a block to the change, unless it is empty. The builder must rest until that is
+// written.
+func (w *writer) addBlock(run int64, b *blockBuilder) {
+	if block := b.Block; block.Count > 0 {
+		w.shared.Counts.ScheduledRewritten += uint64(block.Bytes)
+		w.change.records = append(w.change.records, record{b.bytes, func(at core.Offset) {
+			block.Offset = at
+			w.change.ops.Block(run, block)
+		}})
+	}
+}
+
+// write appends what is left of the change, and says whether that is done.
+func (w *writer) write() bool {
+	c := &w.change
+	for ; len(c.records) > 0; c.records = c.records[1:] {
+		at, err := w.appendRecord(c.records[0].value)
+		if err != nil {
+			w.wakeIn(retryWait)
+			return false
+		}
+		c.records[0].placed(at)
+	}
+	if len(c.ops) > 0 && w.appendOps(c.ops, nil) != nil {
+		w.wakeIn(retryWait)
+		return false
+	}
+	*c = change{}
+	return true
+}
+
+// appendRecord appends a batch without attributes, which tells it from those of producers.
+func (w *writer) appendRecord(value []byte) (core.Offset, error) {
+	s := w.Shard
+	w.builder.Reset(proto.CodecNone)
+	_ = w.builder.Append(&proto.Record{Timestamp: max(0, s.WallMillis()), Value: value})
+	built, err := w.builder.Build()
+	core.Assert(err == nil, "a block fits a batch")
+	slab := s.Ports.Slabs.Get(core.BatchRoomBytes + len(built) + core.DiskAlignment)
+	if slab == nil {
+		s.Store.Relieve()
+		return 0, segment.ErrStoreBusy
+	}
+	batch := proto.Batch(slab.Bytes[core.BatchRoomBytes:][:len(built)])
+	copy(batch, built)
+	s.Entry = segment.Entry{Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(batch)),
+		Span: 1, MaxTimestamp: batch.MaxTimestamp(), RecordsCRC: batch.RecordsCRC(),
+		Level: core.DurabilitySync, AppendTime: s.Stamp}
+	at, err := w.Replica.Append(batch, &s.Entry)
+	if err != nil {
+		slab.Release()
+		return 0, err
+	}
+	w.appendedBytes += int64(len(built))
+	return at, nil
+}
+
+// appendOps appends a frame and applies it. The request, if any, is answered at its commit.
+func (w *writer) appendOps(ops state.Ops, r *request) error {
+	index, err := w.Replica.AppendControl(ops, core.DurabilitySync)
+	if err != nil {
+		return err
+	}
+	core.Assert(w.table.Apply(ops) == nil, "ops that were written can be read")
+	w.appendedBytes += int64(len(ops))
+	w.frames.Push(frame{index, ops, w.Replica.LogEndOffset(), w.appendedBytes, r})
+	return nil
+}
+
+// commit goes over the frames up to an index.
+func (w *writer) commit(index core.Index) {
+	for w.frames.Len() > 0 && w.frames.Front().index <= index {
+		f := w.frames.Pop()
+		w.committedEnd, w.committedBytes = f.end, f.bytes
+		if w.committed != nil {
+			core.Assert(w.committed.Apply(f.ops) == nil, "ops that were written can be read")
+		}
+		if f.request != nil {
+			f.request.answer(nil)
+		}
+	}
+}
+
+// fail answers who waits for a frame.
+func (w *writer) fail(err *proto.Error) {
+	for i := range w.frames.Len() {
+		if f := w.frames.At(i); f.request != nil {
+			f.request.answer(err)
+			f.request = nil
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// scheduleLedger holds scheduled messages to their promises: never early, never lost, never twice,
+// never after a cancel that came in time, and in the order of their times while clocks agree.
+type scheduleLedger struct {
+	*world
+	skew     int64 // by how much the clock of a node may be wrong
+	sent     []*scheduledMessage
+	recurred [3]int64 // by proto.CatchUp: the newest time of that schedule, milliseconds
+}
+
+type scheduledMessage struct {
+	key, id               string
+	earliest              int64 // by the right clock, at which any node may take it for due
+	acked, shown          bool
+	mayBeGone, mustBeGone bool // by a cancel
+}
+
+// scheduledPerKey messages in a row have one key.
+const scheduledPerKey = 4
+
+func (l *scheduleLedger) newMessage(wait int64) *proto.Record {
+	number, now := len(l.sent), l.clock.Now()
+	m := &scheduledMessage{key: fmt.Sprint(number / scheduledPerKey), id: fmt.Sprint(number)}
+	if number%scheduledPerKey > 0 { // a cancel of its key may still be on its way
+		m.mayBeGone = l.sent[number-1].mayBeGone
+	}
+	a := proto.Attributes{ID: []byte(m.id)}
+	if l.chance(2) {
+		a.Delay = wait / 1e6
+		m.earliest = now + a.Delay*1e6 - 2*l.skew
+	} else {
+		a.DeliverAt = (now + wait) / 1e6
+		m.earliest = a.DeliverAt*1e6 - l.skew
+	}
+	l.sent = append(l.sent, m)
+	value := make([]byte, pick(l.world, 8, 8, 8, 300))
+	binary.BigEndian.PutUint64(value, uint64(number))
+	return &proto.Record{Key: []byte(m.key), Value: value, Headers: a.AppendHeaders(nil, nil)}
+}
+
+// newCancel chooses what to cancel; answered is to be called when that is acknowledged.
+func (l *scheduleLedger) newCancel() (match proto.ScheduledMatch, answered func()) {
+	chosen := pick(l.world, l.sent...)
+	if match.ByID, match.Value = l.chance(2), []byte(chosen.key); match.ByID {
+		match.Value = []byte(chosen.id)
+	}
+	var stored []*scheduledMessage
+	for _, m := range l.sent {
+		if m == chosen || !match.ByID && m.key == chosen.key {
+			if m.mayBeGone = true; m.acked {
+				stored = append(stored, m)
+			}
+		}
+	}
+	return match, func() {
+		for _, m := range stored {
+			m.mustBeGone = m.mustBeGone || l.clock.Now() < m.earliest
+		}
+	}
+}
+
+// shown takes each record of a partition once, in order. newest is the time of the one before.
+func (l *scheduleLedger) shown(h *history, r *proto.Record, newest *int64) {
+	l.counts.shown++
+	if len(r.Value) == 1 {
+		l.recurs(h, proto.CatchUp(r.Value[0]), r.Timestamp)
+		return
+	}
+	switch m := l.sent[binary.BigEndian.Uint64(r.Value)]; {
+	case l.clock.Now() < m.earliest:
+		h.fail("message %s is %d µs early", m.id, (m.earliest-l.clock.Now())/1e3)
+	case m.shown:
+		h.fail("message %s is delivered again at offset %d", m.id, r.Offset)
+	case m.mustBeGone:
+		h.fail("message %s is delivered although it was cancelled in time", m.id)
+	case h.number != proto.PartitionForKey([]byte(m.key), uint32(len(h.topic.partitions))):
+		h.fail("message %s is not in the partition of its key", m.id)
+	case l.skew == 0 && r.Timestamp < *newest:
+		h.fail("message %s, due at %d, comes behind one due at %d", m.id, r.Timestamp, *newest)
+	default:
+		m.shown, *newest = true, r.Timestamp
+	}
+}
+
+// recurs takes a message of a schedule for every second.
+func (l *scheduleLedger) recurs(h *history, catchUp proto.CatchUp, due int64) {
+	before := l.recurred[catchUp]
+	if due%1000 != 0 || due <= before || l.clock.Now()+l.skew < due*1e6 ||
+		catchUp == proto.CatchUpAll && before != 0 && due != before+1000 {
+		h.fail("schedule %v delivers %d after %d, at %d", catchUp, due, before, l.clock.Now()/1e6)
+	}
+	l.recurred[catchUp] = due
+}
+
+// missing wants every message, and every schedule up to a time.
+func (l *scheduleLedger) missing(until int64) string {
+	for catchUp, newest := range l.recurred {
+		if newest*1e6 < until {
+			return fmt.Sprintf("schedule %v stands at %d", proto.CatchUp(catchUp), newest)
+		}
+	}
+	for _, m := range l.sent {
+		if !m.shown && !m.mayBeGone {
+			return fmt.Sprintf("message %s, due at %d, is lost", m.id, m.earliest/1e6)
+		}
+	}
+	return ""
+}
