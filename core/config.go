@@ -329,5 +329,6 @@ func (c *Config) TopicDefaults() TopicConfig {
 		TimestampAheadMax:   c.Topics.TimestampAheadMax,
 		CompressionValidate: c.Topics.ValidateCompressed,
 		Queue:               queueDefaults(),
+		Message:             messageDefaults(),
 	}
 }

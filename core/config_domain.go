@@ -272,6 +272,8 @@ func store(target any, v value) {
 		*p = TimestampType(v.number)
 	case *Overload:
 		*p = Overload(v.number)
+	case *ExpiredPolicy:
+		*p = ExpiredPolicy(v.number)
 	case *QueueAttempts:
 		*p = QueueAttempts(v.number)
 	case *Backoff:
@@ -315,6 +317,8 @@ func load(target any) value {
 	case *TimestampType:
 		return value{number: int64(*p)}
 	case *Overload:
+		return value{number: int64(*p)}
+	case *ExpiredPolicy:
 		return value{number: int64(*p)}
 	case *QueueAttempts:
 		return value{number: int64(*p)}

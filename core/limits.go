@@ -145,6 +145,10 @@ const (
 	QueuePlacesMax      = 10_000
 	QueuePlacesBytesMax = 24 * QueuePlacesMax
 
+	// IDsPerPartitionMax bounds the ids of messages that one partition remembers. They take 18 to
+	// 24 bytes each of what the others leave of its state file.
+	IDsPerPartitionMax = 500_000
+
 	// StateOwnerBytesMax bounds what a partition's owner keeps in a state file:
 	// producers, the offsets and windows of groups, or the groups themselves.
 	StateOwnerBytesMax = 16 << 20

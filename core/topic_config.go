@@ -24,6 +24,7 @@ type TopicConfig struct {
 	CompressionValidate bool
 	Overload            Overload
 	Queue               QueueConfig
+	Message             MessageConfig
 }
 
 // CleanupPolicy says how old records leave a topic.
@@ -72,7 +73,7 @@ type TopicKey struct {
 
 // Fixed is the default of a key that no key of the broker holds, as configuration writes it.
 func (k TopicKey) Fixed() string {
-	fixed := TopicConfig{Cleanup: CleanupDelete, Queue: queueDefaults()}
+	fixed := TopicConfig{Cleanup: CleanupDelete, Queue: queueDefaults(), Message: messageDefaults()}
 	return k.format(load(k.field(&fixed)))
 }
 
@@ -151,6 +152,16 @@ var topicKeys = []TopicKey{
 	{"dead.letter.topic", "", deadLetterDomain,
 		"The topic that takes the records that a queue group could not process; it must exist and not be compacted. Empty: such records stay in their partition and are passed over.",
 		func(c *TopicConfig) any { return &c.Queue.DeadLetterTopic }},
+	{"message.ttl.ms", "", Domain{Kind: KindDuration, Min: int64(time.Millisecond),
+		Max: int64(yearsTen), Unlimited: true, Millis: true},
+		"How long after it was stored a message expires: nobody gets it any more, and retention removes it.",
+		func(c *TopicConfig) any { return &c.Message.TTL }},
+	{"queue.expired", "", Domain{Kind: KindChoice, Choices: expiredPolicies},
+		"What a queue group does with a message that has expired: `drop` settles it, `dead-letter` gives it up as after its last delivery. Then expired messages stay on disk for retention.ms.",
+		func(c *TopicConfig) any { return &c.Message.Expired }},
+	{"dedup.window.ms", "", Domain{Kind: KindDuration, Max: int64(30 * Day), Millis: true},
+		"How long after a message with an id was stored others with that id are dropped; 0 stores all.",
+		func(c *TopicConfig) any { return &c.Message.DedupWindow }},
 }
 
 // TopicKeys returns the declarations in the order in which they are listed.

@@ -1,6 +1,9 @@
 package proto
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // BatchFilter makes batches with fewer records out of stored ones. Records that stay keep their
 // bytes, their offsets and their times; the batch keeps its base offset, leader epoch, last offset
@@ -80,4 +83,20 @@ func (f *BatchFilter) encode(dst []byte, b Batch, count int, latest int64) ([]by
 	}
 	be.PutUint32(out[batchCRCAt:], CRC(out[batchAttributesAt:]))
 	return dst, nil
+}
+
+// AppendEmptyBatch appends a batch without records, which moves a reader over the offsets
+// [base, next). Of more than a batch can span it has the last.
+func AppendEmptyBatch(dst []byte, base, next int64, leaderEpoch int32) []byte {
+	dst = append(dst, make([]byte, BatchHeaderBytes)...)
+	b, be := Batch(dst[len(dst)-BatchHeaderBytes:]), binary.BigEndian
+	base = max(base, next-math.MaxInt32)
+	b.SetBaseOffset(base)
+	be.PutUint32(b[batchLengthAt:], BatchHeaderBytes-batchLengthUncounted)
+	b.SetLeaderEpoch(leaderEpoch)
+	b[batchMagicAt] = batchMagic
+	be.PutUint32(b[batchLastOffsetDeltaAt:], uint32(next-base-1))
+	b.putProducer(ProducerIDNone, ProducerEpochNone, SequenceNone, false)
+	be.PutUint32(b[batchCRCAt:], CRC(b[batchAttributesAt:]))
+	return dst
 }

@@ -116,8 +116,8 @@ type HelloResponse struct {
 	BrokerVersion string
 	// Every command the broker serves with its lowest and highest version.
 	Commands []CommandRange
-	// Names of features beyond the command list that the broker has; this release has none. A client ignores names
-	// it does not know.
+	// Names of features beyond the command list that the broker has: "attributes" when it knows those of messages. A
+	// client ignores names it does not know.
 	Features []string
 	// What this broker accepts. Larger requests are refused.
 	Limits Limits

@@ -164,11 +164,20 @@ type ProduceResponse struct {
 	Durability Durability
 	// True when the batch had been stored before and was not stored again.
 	Duplicate bool
+	// The records that were not stored because their ids are known. They keep their offsets, as gaps. Absent when
+	// there are none. (Tag 0; left out when it is nil.)
+	Dropped *DroppedRecords
 }
 
 // size is the number of bytes that append writes.
 func (m *ProduceResponse) size() int {
-	n := 27 // fixed fields and the count of tags
+	n := 26 // fixed fields
+	tags := uint64(0)
+	if m.Dropped != nil {
+		tags++
+		n += sizeTag(0, m.Dropped.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -179,7 +188,16 @@ func (m *ProduceResponse) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.LogStartOffset))
 	b = append(b, byte(m.Durability))
 	b = appendBool(b, m.Duplicate)
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Dropped != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Dropped != nil {
+		b = appendTag(b, 0, m.Dropped.size())
+		b = m.Dropped.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -189,7 +207,17 @@ func (m *ProduceResponse) decode(r *reader) {
 	m.LogStartOffset = int64(r.u64("produce_response.log_start_offset"))
 	m.Durability = Durability(r.u8("produce_response.durability"))
 	m.Duplicate = r.bool("produce_response.duplicate")
-	r.skipTags("produce_response")
+	m.Dropped = nil
+	tags := r.tags("produce_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Dropped = new(DroppedRecords)
+			m.Dropped.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command is the command whose response this is.
@@ -209,4 +237,69 @@ func (m *ProduceResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("PRODUCE response")
+}
+
+// DroppedRecords lists the duplicates of a batch.
+type DroppedRecords struct {
+	// In the order of the batch.
+	Duplicates []DuplicateRecord
+}
+
+// size is the number of bytes that append writes.
+func (m *DroppedRecords) size() int {
+	n := 1 // fixed fields and the count of tags
+	n += sizeUvarint(uint64(len(m.Duplicates)))
+	for i := range m.Duplicates {
+		n += m.Duplicates[i].size()
+	}
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *DroppedRecords) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(m.Duplicates)))
+	for i := range m.Duplicates {
+		b = m.Duplicates[i].append(b)
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *DroppedRecords) decode(r *reader) {
+	m.Duplicates = grow(m.Duplicates, r.count("dropped_records.duplicates", 13))
+	for i := range m.Duplicates {
+		m.Duplicates[i].decode(r)
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("dropped_records")
+}
+
+// DuplicateRecord names a record whose id the partition had stored before.
+type DuplicateRecord struct {
+	// Its place in the batch, from 0.
+	Position uint32
+	// Where the first record with that id lies.
+	Offset int64
+}
+
+// size is the number of bytes that append writes.
+func (m *DuplicateRecord) size() int {
+	n := 13 // fixed fields and the count of tags
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *DuplicateRecord) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(m.Position))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.Offset))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *DuplicateRecord) decode(r *reader) {
+	m.Position = r.u32("duplicate_record.position")
+	m.Offset = int64(r.u64("duplicate_record.offset"))
+	r.skipTags("duplicate_record")
 }

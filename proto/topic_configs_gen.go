@@ -46,4 +46,10 @@ const (
 	TopicConfigQueuePriorities = "queue.priorities"
 	// The topic that takes the records that a queue group could not process; empty when there is none.
 	TopicConfigDeadLetterTopic = "dead.letter.topic"
+	// Nobody gets a record that was stored longer ago than this; unlimited sets no bound.
+	TopicConfigMessageTtlMs = "message.ttl.ms"
+	// Whether a queue group settles a record that has expired, or gives it up as dead.
+	TopicConfigQueueExpired = "queue.expired"
+	// For this long after a record with an id was stored, its partition drops others with that id; 0 stores all.
+	TopicConfigDedupWindowMs = "dedup.window.ms"
 )

@@ -145,6 +145,9 @@ func (o Options) withDefaults() Options {
 // LogOptions are the settings of one partition that storage acts on. A zero
 // field takes its default; -1 means no bound where that is allowed.
 type LogOptions struct {
+	// TTLNanos is the age from which on reads call frames expired; 0: never.
+	TTLNanos int64
+
 	Durability core.Durability
 	// FlushNanos and FlushBytes bound what a batch or none topic has at risk.
 	FlushNanos int64

@@ -111,8 +111,8 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 				return
 			}
 			run, more := r.take(&f, payload, limit)
-			if len(run) > 0 && r.Stored == 0 {
-				r.Stored = int64(binary.BigEndian.Uint64(c.slab.Bytes[stored:]))
+			if len(run) > 0 {
+				s.noteTime(r, int64(binary.BigEndian.Uint64(c.slab.Bytes[stored:])))
 			}
 			if len(run) > 0 && !s.copySmall(r, run) {
 				r.Slices = append(r.Slices, run)

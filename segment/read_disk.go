@@ -362,8 +362,8 @@ func (d *diskRead) takeFrame(w *frameWalk, h *format.FrameHeader, payload []byte
 	f := frameFields{kind: h.Kind, index: h.Index, term: h.Term, base: h.BaseOffset, span: h.Span,
 		bytes: int(h.Bytes)}
 	run, more := r.take(&f, payload, d.limit)
-	if len(run) > 0 && r.Stored == 0 {
-		r.Stored = h.AppendTime
+	if len(run) > 0 {
+		d.reads.noteTime(r, h.AppendTime)
 	}
 	if len(run) > 0 && !d.reads.copySmall(r, run) {
 		r.Slices = append(r.Slices, run)

@@ -51,6 +51,10 @@ type Read struct {
 	Term core.Term
 	// Stored is when the first batch was appended, nanoseconds since the Unix epoch; 0 without one.
 	Stored int64
+	// Expired is the offset before which the batches are older than the log's TTL.
+	Expired core.Offset
+	// Hidden is how many of Records the owner has taken out.
+	Hidden int
 	Err    error
 
 	copySlab *core.Slab
@@ -62,16 +66,37 @@ func (r *Read) Reset() {
 	r.Slices, r.Slabs = r.Slices[:0], r.Slabs[:0]
 	r.Bytes, r.Records, r.Next, r.Term, r.Stored, r.Err, r.copySlab, r.copyAt = 0, 0, 0, 0, 0, nil,
 		nil, 0
+	r.Expired, r.Hidden = 0, 0
 }
 
 // Release gives back the memory that the slices lie in.
 func (r *Read) Release() {
+	r.releaseSlabs()
+	r.Reset()
+}
+
+// Replace puts other batches in the place of those found.
+func (r *Read) Replace(batches []byte) {
+	r.releaseSlabs()
+	r.Slabs, r.Slices, r.Bytes = r.Slabs[:0], append(r.Slices[:0], batches), len(batches)
+}
+
+func (r *Read) releaseSlabs() {
 	for i, slab := range r.Slabs {
 		slab.Release()
 		r.Slabs[i] = nil
 	}
 	clear(r.Slices)
-	r.Reset()
+}
+
+// noteTime takes the append time of the frame whose batches a read has just taken.
+func (s *environment) noteTime(r *Read, appended int64) {
+	if r.Stored == 0 {
+		r.Stored = appended
+	}
+	if ttl := r.Log.options.TTLNanos; ttl > 0 && s.age(appended) >= ttl {
+		r.Expired = r.Next
+	}
 }
 
 // take cuts from a frame's payload the run of batches that the read wants, and

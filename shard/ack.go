@@ -30,6 +30,14 @@ type ack struct {
 	bytes      int64       // 0 for a duplicate
 	received   int64
 	appended   int64 // monotonic
+
+	dropped *proto.DroppedRecords // nil when all records were stored
+}
+
+func (a *ack) drop(duplicates []proto.DuplicateRecord) {
+	if len(duplicates) > 0 {
+		a.dropped = &proto.DroppedRecords{Duplicates: duplicates}
+	}
 }
 
 // ackQueue is in ascending order of nextOffset.
@@ -152,6 +160,9 @@ func (p *acker) answerProduce(a *ack, level core.Durability) {
 	answer.Offset, answer.Timestamp = a.base, a.appendTime
 	answer.LogStartOffset, answer.HighWatermark, answer.LogEndOffset = p.Replica.LogStartOffset(),
 		p.HighWatermark(), p.Replica.LogEndOffset()
+	if a.dropped != nil {
+		answer.Body = a.dropped
+	}
 	m.Send(a.reactor)
 }
 

@@ -92,13 +92,14 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	// Its only other copy is let go of when this one is durable, whatever the topic promises to
 	// others.
 	e.Level, e.AppendTime, e.Reserve = core.DurabilitySync, m.Stamp, false
-	base, err := p.Replica.Append(batch, e)
+	base, dropped, err := p.ids.append(batch, e)
 	if err != nil {
 		slab.Release()
 		return p.appendError(err)
 	}
 	p.producers.note(b.id, base)
 	p.producers.append(b, base, m.Stamp)
+	records -= int64(len(dropped))
 	p.Stats.MessagesIn += records
 	p.Stats.BytesIn += bytes
 	m.Stats.MessagesIn += records

@@ -5,6 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/expiry"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/push"
 )
@@ -74,6 +75,7 @@ func (h *share) reserve(want int64) *delivery {
 func (d *delivery) ReadDone(r *segment.Read) {
 	h := d.share
 	s, p := h.subscription, h.partition
+	expiry.Hide(p.Partition, r)
 	if h.Ended || r.Err != nil || p.Gone || r.Bytes == 0 || r.Next > p.HighWatermark() {
 		d.withdraw(r)
 		return

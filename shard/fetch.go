@@ -5,6 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/expiry"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -178,6 +179,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		f.release()
 		return
 	}
+	expiry.Hide(p.Partition, r)
 	if r.Err != nil || p.Gone {
 		err := p.ReadError(r)
 		r.Release()

@@ -36,6 +36,7 @@ type Machine struct {
 	schedules     schedule.Shard
 
 	lookups int // look-ups waiting
+	ids     idBudget
 	counts  Counts
 	fatal   error
 }

@@ -56,6 +56,7 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	p.subscribers = subscribers{Partition: of, shard: &m.subscriptions}
 	p.trims.Partition = of
 	p.scheduler = m.schedules.NewScheduler(of)
+	p.ids = messageIDs{partition: of, budget: &m.ids}
 	return p
 }
 
@@ -109,7 +110,8 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 		Durability:     c.Durability,
 		FlushNanos:     int64(c.FlushTime),
 		FlushBytes:     int64(c.FlushBytes),
-		RetentionNanos: bound(int64(c.RetentionTime)),
+		RetentionNanos: bound(int64(c.KeptFor())),
+		TTLNanos:       int64(c.TTL()),
 		RetentionBytes: bound(int64(c.RetentionBytes)),
 		SegmentBytes:   int64(c.SegmentBytes),
 		SegmentNanos:   int64(c.SegmentTime),
@@ -153,6 +155,7 @@ func (p *partition) advance() {
 // RolledBack is the log's word that everything from next on is gone.
 func (p *partition) RolledBack(_ *segment.Log, next core.Offset, err error) {
 	p.producers.rollback(next)
+	p.ids.table.RollBack(next)
 	p.failAcks(next, port.StorageError(err))
 	// those that were durable have been answered, or are answered when tried again
 	p.trims.end(port.StorageError(err))
@@ -177,7 +180,7 @@ func (p *partition) RolledBack(_ *segment.Log, next core.Offset, err error) {
 }
 
 // Excerpt is what Replay needs of a frame: of data the headers of batches that a producer
-// has numbered.
+// has numbered or that have attributes, the latter with their ids.
 func (p *partition) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
 	if h.Kind != format.FrameData {
 		return append(b, payload...)
@@ -185,7 +188,9 @@ func (p *partition) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []b
 	for len(payload) > 0 {
 		batch, rest, err := proto.NextBatch(payload)
 		core.Assert(err == nil, "the log replays whole batches")
-		if batch.ProducerID() != proto.ProducerIDNone {
+		if batch.HasAttributes() {
+			b = p.ids.appendExcerpt(append(b, batch[:proto.BatchHeaderBytes]...), batch)
+		} else if batch.ProducerID() != proto.ProducerIDNone {
 			b = append(b, batch[:proto.BatchHeaderBytes]...)
 		}
 		payload = rest
@@ -214,9 +219,14 @@ func (p *partition) Replay(h *format.FrameHeader, excerpt []byte) {
 	case h.Kind != format.FrameData:
 		return
 	}
-	for ; len(excerpt) > 0; excerpt = excerpt[proto.BatchHeaderBytes:] {
+	for len(excerpt) > 0 {
 		batch := proto.Batch(excerpt[:proto.BatchHeaderBytes])
-		p.producers.append(producedBatchOf(batch), core.Offset(batch.BaseOffset()), h.AppendTime)
+		if excerpt = excerpt[proto.BatchHeaderBytes:]; batch.HasAttributes() {
+			excerpt = p.ids.replay(batch, excerpt, h.AppendTime)
+		}
+		if b := producedBatchOf(batch); batch.ProducerID() != proto.ProducerIDNone {
+			p.producers.append(b, core.Offset(batch.BaseOffset()), h.AppendTime)
+		}
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 // The derived state of a partition is that of its producers alone, as it has always been
 // written, or sections:
 //
-//	version u16 (2) | sections: kind u8 (1 producers, 2 cursors, 3 queues) | length u32 | bytes
+//	version u16 (2) | sections: kind u8 (1 producers, 2 cursors, 3 queues, 4 ids) | length u32 | bytes
 //
 // That of a partition of the groups' topic is its coordinator's.
 const (
@@ -16,6 +16,7 @@ const (
 	partitionStateProducers = 1
 	partitionStateCursors   = 2
 	partitionStateQueues    = 3 // behind the cursors; only when a queue group has begun
+	partitionStateIDs       = 4 // only when a batch has had attributes
 	partitionStateSchedule  = 5 // of a schedule topic, which has producers beside it and no more
 )
 
@@ -29,15 +30,21 @@ func (p *partition) Snapshot(b []byte) []byte {
 		b = appendSection(b, partitionStateProducers, p.producers.appendState)
 		return appendSection(b, partitionStateSchedule, p.scheduler.Table.Snapshot)
 	}
-	if p.cursors == nil || p.cursors.Table.Groups() == 0 && p.cursors.Waiting.Len() == 0 {
+	unread := p.cursors == nil || p.cursors.Table.Groups() == 0 && p.cursors.Waiting.Len() == 0
+	if unread && p.AttributesEnd == 0 {
 		return p.producers.appendState(b)
 	}
 	b = binary.BigEndian.AppendUint16(b, partitionStateVersion)
 	b = appendSection(b, partitionStateProducers, p.producers.appendState)
-	table := p.cursors.Snapshot()
-	b = appendSection(b, partitionStateCursors, table.AppendSnapshot)
-	if table.Queues() > 0 {
-		b = appendSection(b, partitionStateQueues, table.AppendQueues)
+	if !unread {
+		table := p.cursors.Snapshot()
+		b = appendSection(b, partitionStateCursors, table.AppendSnapshot)
+		if table.Queues() > 0 {
+			b = appendSection(b, partitionStateQueues, table.AppendQueues)
+		}
+	}
+	if p.AttributesEnd > 0 {
+		b = appendSection(b, partitionStateIDs, p.ids.appendState)
 	}
 	return b
 }
@@ -56,6 +63,7 @@ func (p *partition) Restore(state []byte) error {
 		return p.coordinator.Restore(state)
 	}
 	p.scheduler = p.machine.schedules.NewScheduler(&p.Partition) // without a state tried before
+	p.ids.table.RollBack(0)
 	if len(state) < 2 || binary.BigEndian.Uint16(state) != partitionStateVersion {
 		return p.producers.restore(state)
 	}
@@ -80,6 +88,8 @@ func (p *partition) Restore(state []byte) error {
 				return fmt.Errorf("topic %s has the state of a schedule topic", p.Topic.Name)
 			}
 			err = p.scheduler.Table.Apply(section)
+		case partitionStateIDs:
+			err = p.ids.restore(section)
 		default:
 			err = fmt.Errorf("partition state of %d bytes: a section of kind %d, which this build does not read",
 				len(state), kind)

@@ -20,6 +20,7 @@ type appender struct {
 	coordinated bool             // a coordinator alone writes to it
 	producers   producerTable
 	scheduler   *schedule.Scheduler // of a schedule topic; else nil
+	ids         messageIDs
 }
 
 func requestBatch(r *mail.Request) proto.Batch {
@@ -70,7 +71,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 		batch.SetAppendTime(appendTime)
 	}
 	bytes, records := int64(len(batch)), int64(batch.Count())
-	base, stored := p.Replica.Append(batch,
+	base, dropped, stored := p.ids.append(batch,
 		p.entry(r, config.Durability, uint32(last.span), maxTimestamp))
 	if stored != nil {
 		return p.appendError(stored)
@@ -82,6 +83,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 		}
 		p.producers.append(last, base, m.Stamp)
 	}
+	records -= int64(len(dropped))
 	p.Stats.MessagesIn += records
 	p.Stats.BytesIn += bytes
 	m.Stats.MessagesIn += records
@@ -90,6 +92,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	a := p.newAck(r)
 	a.base, a.nextOffset, a.appendTime, a.bytes = base, base+core.Offset(last.span), appendTime,
 		bytes
+	a.drop(dropped)
 	p.wait(a, r)
 	if config.Durability == core.DurabilityNone {
 		p.owner.Advanced(p.Log)
@@ -144,6 +147,9 @@ func (p *appender) entry(r *mail.Request, level core.Durability, span uint32,
 
 // appendError is the answer to what the store refused.
 func (p *appender) appendError(err error) *proto.Error {
+	if refusal, is := err.(*proto.Error); is {
+		return refusal
+	}
 	if errors.Is(err, segment.ErrEntryTooLarge) {
 		e := proto.CodeBatchTooLarge.Errorf("the batch is larger than any that can be stored: allowed are %d bytes",
 			core.BatchBytesMax)
@@ -157,8 +163,9 @@ func (p *appender) appendError(err error) *proto.Error {
 // the original has reached the topic's durability and not before.
 func (p *appender) joinOriginal(r *mail.Request, original, span core.Offset) {
 	p.counts.Duplicates++
-	r.Slab.Release()
 	a := p.newAck(r)
+	a.drop(p.ids.recall(requestBatch(r), original))
+	r.Slab.Release()
 	a.base, a.nextOffset, a.duplicate = original, original+span, true
 	p.wait(a, r)
 	p.owner.Advanced(p.Log) // the original may be safe already

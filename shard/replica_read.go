@@ -31,6 +31,7 @@ func (r *localReplica) readHere(q *mail.Request) *proto.Error {
 		p := newPartition(r.machine(), from.ID, from.Topic, from.Number)
 		p.Log, p.Replica, r.readers = from.Log, from.Replica, p
 		p.fetches.hidden = math.MaxInt64 // nobody counts the bytes that come: every commit wakes
+		p.AttributesEnd = math.MaxInt64  // nor looks at them
 		r.watch()
 	}
 	return r.readers.receive(q)

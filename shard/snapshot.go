@@ -21,6 +21,7 @@ type PartitionSnapshot struct {
 	RiskBytes      int64 `topic:"pulsemq_topic_at_risk_bytes Bytes accepted and not durable by topic."`
 	RiskNanos      int64 // since when
 	Producers      int   `topic:"pulsemq_topic_producers Idempotent producers remembered, summed over partitions."`
+	IDs            int   `topic:"pulsemq_topic_message_ids Ids of messages remembered, summed over partitions."`
 	Damages        int   `topic:"pulsemq_topic_damages Damaged ranges by topic."`
 	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that cannot serve."`
 	Follower       bool  `topic:"pulsemq_topic_followers Partitions of which this node keeps a replica that it does not serve."`
@@ -117,7 +118,7 @@ func (m *Machine) Snapshot() *Snapshot {
 
 func (p *partition) snapshot(now int64) PartitionSnapshot {
 	s := PartitionSnapshot{PartitionStats: p.Stats, Topic: p.Topic.Name, Number: p.Number,
-		Producers: len(p.producers.byID)}
+		Producers: len(p.producers.byID), IDs: p.ids.table.Len()}
 	if p.Log == nil {
 		s.Unavailable = true
 		return s

@@ -25,6 +25,23 @@ func (m *Machine) Tick() {
 		m.Store.Tick(m.Now)
 	}
 	m.requests = 0
+	if m.ids.inUse.Load() && m.Now >= m.ids.sweepAt {
+		m.sweepIDs()
+	}
+}
+
+// sweepIDs has all partitions forget the ids of old messages, and counts the others.
+func (m *Machine) sweepIDs() {
+	m.ids.held, m.ids.sweepAt = 0, m.Now+idSweepEvery
+	for _, p := range m.partitions {
+		m.ids.held += p.ids.forget()
+	}
+	if m.replicas != nil {
+		for _, r := range m.replicas.byID {
+			m.ids.held += r.applied.ids.forget()
+		}
+	}
+	m.ids.inUse.Store(m.ids.held > 0)
 }
 
 // Flush ends a turn: what advanced is answered, what can be read is read, what

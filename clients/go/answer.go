@@ -42,6 +42,9 @@ func (q *queue) stored(b *batch, r *proto.ProduceResponse) {
 		return // given up before the answer came; the deliverer has its result
 	}
 	b.result = Result{Offset: r.BaseOffset, Durability: r.Durability, Duplicate: r.Duplicate}
+	if r.Dropped != nil {
+		b.dropped = r.Dropped.Duplicates
+	}
 	if r.AppendTimeMs >= 0 {
 		b.result.Timestamp, b.appendTime = time.UnixMilli(r.AppendTimeMs), true
 	}

@@ -50,6 +50,7 @@ type batch struct {
 
 	result     Result // of the first record
 	appendTime bool   // the broker's time replaces the records' own
+	dropped    []proto.DuplicateRecord
 	err        error
 }
 
@@ -141,7 +142,7 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 
 // give calls every callback of the batch, in the order of its records.
 func (b *batch) give() {
-	r := b.result
+	r, dropped := b.result, b.dropped
 	if b.kind == batchScheduled { // they get their places when they are due
 		r.Topic, r.Scheduled = proto.ScheduledFor(r.Topic)
 		r.Offset = OffsetUnknown
@@ -157,6 +158,11 @@ func (b *batch) give() {
 		one := r
 		if r.Offset >= 0 {
 			one.Offset = r.Offset + int64(i)
+		}
+		for ; len(dropped) > 0 && int(dropped[0].Position) <= i; dropped = dropped[1:] {
+			if int(dropped[0].Position) == i {
+				one.Offset, one.Duplicate = dropped[0].Offset, true
+			}
 		}
 		if !b.appendTime {
 			one.Timestamp = time.UnixMilli(b.times[i])

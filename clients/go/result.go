@@ -28,6 +28,6 @@ type Result struct {
 	Offset     int64     // OffsetUnknown only when Duplicate or Scheduled
 	Timestamp  time.Time // the message's own time, or the broker's when the topic says so
 	Durability Durability
-	Duplicate  bool // an earlier try had stored it already; it is stored once
+	Duplicate  bool // an earlier try, or a message with its ID, is stored at Offset
 	Scheduled  bool // it waits for its time, and has no partition and offset yet
 }

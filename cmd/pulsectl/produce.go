@@ -309,6 +309,7 @@ func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source s
 		}
 		first, last := source.lines()
 		receipt := results.expect(first, last)
+		receipt.hasID = m.ID != ""
 		if err := producer.SendAsync(ctx, &m, receipt.done); err != nil {
 			receipt.refuse(err) // it is reported with its line
 			return nil

@@ -25,7 +25,8 @@ func (f *attributeFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.at, "at", "", "deliver at this `TIME`")
 	flags.DurationVar(&f.delay, "delay", 0, "deliver after this long, such as 90s")
 	flags.DurationVar(&f.ttl, "ttl", 0, "expire this long after they are due, such as 10m")
-	flags.Uint8Var(&f.priority, "priority", 0, "priority in queue groups, 0 to 3; higher goes first")
+	flags.Uint8Var(&f.priority, "priority", 0,
+		"priority in queue groups, 0 to 3; higher goes first")
 }
 
 // apply sets what holds for every message.

@@ -26,6 +26,7 @@ type receipts struct {
 	stored     atomic.Int64
 	partitions map[uint32]struct{}
 	scheduled  bool // they have no partitions yet
+	duplicates int  // of stored
 	writeErr   error
 	firstErr   error
 	unstored   []lineRange
@@ -38,6 +39,7 @@ type lineRange struct{ first, last int }
 // receipt waits for the result of one message.
 type receipt struct {
 	line   int
+	hasID  bool
 	result pulsemq.Result
 	err    error
 	sure   bool // err says for sure that it is not stored
@@ -53,6 +55,7 @@ type receiptJSON struct {
 	Timestamp  int64  `json:"timestamp"`
 	Durability string `json:"durability"`
 	Scheduled  bool   `json:"scheduled,omitempty"`
+	Duplicate  bool   `json:"duplicate,omitempty"` // of a message with an id
 }
 
 func newReceipts(s *session) *receipts {
@@ -115,12 +118,16 @@ func (p *receipts) print() {
 		}
 		follows = false
 		p.stored.Add(1)
+		duplicate := r.hasID && r.result.Duplicate
+		if duplicate {
+			p.duplicates++
+		}
 		p.partitions[r.result.Partition] = struct{}{}
 		p.scheduled = r.result.Scheduled
 		if p.session.output == outputJSON && p.writeErr == nil {
 			p.writeErr = lines.print(receiptJSON{r.result.Topic, r.result.Partition,
 				r.result.Offset, r.result.Timestamp.UnixMilli(), r.result.Durability.String(),
-				r.result.Scheduled})
+				r.result.Scheduled, duplicate})
 		}
 		if len(p.queue) == 0 { // the next message may be long in coming
 			p.writeErr = firstError(p.writeErr, lines.flush())
@@ -140,6 +147,9 @@ func (p *receipts) finish(sendErr error) error {
 	} else if p.session.output == outputTable {
 		fmt.Fprintf(p.session.out, "%s stored in %s\n", counted(stored, "message"),
 			counted(len(p.partitions), "partition"))
+		if p.duplicates > 0 {
+			fmt.Fprintf(p.session.out, "%d of them had been stored before\n", p.duplicates)
+		}
 	}
 	err := firstError(p.firstErr, sendErr)
 	if err == nil || stored == 0 {

@@ -122,6 +122,7 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 	_ = root.RegisterFlagCompletionFunc("output",
 		cobra.FixedCompletions([]string{outputTable, outputJSON},
 			cobra.ShellCompDirectiveNoFileComp))
+	root.AddCommand(newRequest(call))
 	root.AddCommand(newTopic(call), newProduce(call), newConsume(call), newGroup(call),
 		newQueue(call), newDLQ(call), newScrub(call), newCluster(call), newDebug(call))
 	root.AddCommand(securityCommands(call)...)

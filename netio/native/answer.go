@@ -59,6 +59,7 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 			Durability:     proto.Durability(a.Durability),
 			Duplicate:      a.Duplicate,
 		}
+		m.Dropped, _ = a.Body.(*proto.DroppedRecords)
 		if a.Duplicate {
 			s.reactor.Stats.Duplicates++
 		}

@@ -23,7 +23,7 @@ response:
     - {name: node_id, type: u32, doc: 'The broker that answers. Node ids begin with 1; 0 means "no node" everywhere.'}
     - {name: broker_version, type: string, doc: 'The broker''s release, for people and logs. Never branch on it, use the command list and the features.'}
     - {name: commands, type: '[]command_range', doc: 'Every command the broker serves with its lowest and highest version.'}
-    - {name: features, type: '[]string', doc: 'Names of features beyond the command list that the broker has; this release has none. A client ignores names it does not know.'}
+    - {name: features, type: '[]string', doc: 'Names of features beyond the command list that the broker has: "attributes" when it knows those of messages. A client ignores names it does not know.'}
     - {name: limits, type: limits, doc: 'What this broker accepts. Larger requests are refused.'}
     - {name: keepalive_ms, type: u32, doc: 'Milliseconds of silence after which the broker sends a PING. A connection that stays silent is closed with CONNECTION_IDLE.'}
     - {name: window_bytes, type: u64, doc: 'Payload bytes of requests that may be unanswered on this connection at one time. CREDIT changes it.'}

@@ -40,3 +40,15 @@ response:
     - {name: log_start_offset, type: i64, doc: 'Offset of the first record that the partition still keeps.'}
     - {name: durability, type: durability, doc: 'The level the batch has reached: 0 none, 1 batch, 2 sync.'}
     - {name: duplicate, type: bool, doc: 'True when the batch had been stored before and was not stored again.'}
+  tagged:
+    - {tag: 0, name: dropped, type: dropped_records, doc: 'The records that were not stored because their ids are known. They keep their offsets, as gaps. Absent when there are none.'}
+structs:
+  - name: dropped_records
+    doc: Lists the duplicates of a batch.
+    fields:
+      - {name: duplicates, type: '[]duplicate_record', doc: 'In the order of the batch.'}
+  - name: duplicate_record
+    doc: Names a record whose id the partition had stored before.
+    fields:
+      - {name: position, type: u32, doc: 'Its place in the batch, from 0.'}
+      - {name: offset, type: i64, doc: 'Where the first record with that id lies.'}

@@ -19,3 +19,6 @@ topic_configs:
   - {key: queue.attempts, kind: choice, values: [durable, relaxed], doc: 'Whether a delivery is counted on disk before it is made, or with its outcome.'}
   - {key: queue.priorities, kind: number, doc: 'How many priority levels queue groups tell apart.'}
   - {key: dead.letter.topic, kind: text, doc: 'The topic that takes the records that a queue group could not process; empty when there is none.'}
+  - {key: message.ttl.ms, kind: duration, doc: 'Nobody gets a record that was stored longer ago than this; unlimited sets no bound.'}
+  - {key: queue.expired, kind: choice, values: [drop, dead-letter], doc: 'Whether a queue group settles a record that has expired, or gives it up as dead.'}
+  - {key: dedup.window.ms, kind: duration, doc: 'For this long after a record with an id was stored, its partition drops others with that id; 0 stores all.'}

@@ -74,7 +74,7 @@ type Answer struct {
 	Err *proto.Error
 	// Batches holds the batches of AnswerFetch and AnswerDeliver; nil when there are none.
 	Batches *Batches
-	// Body is a *proto.XxxResponse.
+	// Body is a *proto.XxxResponse; of AnswerProduce a *proto.DroppedRecords or nil.
 	Body any
 }
 

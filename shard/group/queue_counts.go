@@ -9,6 +9,7 @@ type QueueCounts struct {
 	TimedOut    uint64 `metric:"pulsemq_queue_timed_out_total Leases that were over before their outcome."`
 	Dying       uint64 `metric:"pulsemq_queue_dying_total Records that queue groups gave up, and that went on their way to a dead-letter topic."`
 	Dead        uint64 `metric:"pulsemq_queue_dead_total Records that queue groups gave up in topics without a dead-letter topic."`
+	Expired     uint64 `metric:"pulsemq_queue_expired_total Records that expired before queue groups had settled them." group:"pulsemq_group_queue_expired_total Records that expired before a queue group had settled them."`
 	Trimmed     uint64 `metric:"pulsemq_queue_trimmed_total Records that retention, trim or deletion took from the log before they were settled."`
 
 	BreakerOpened uint64 `metric:"pulsemq_queue_breaker_opened_total Times that the circuit breaker of a queue group has opened."`
@@ -23,6 +24,7 @@ func (c *QueueCounts) Add(o *QueueCounts) {
 	c.TimedOut += o.TimedOut
 	c.Dying += o.Dying
 	c.Dead += o.Dead
+	c.Expired += o.Expired
 	c.Trimmed += o.Trimmed
 }
 

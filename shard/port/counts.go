@@ -45,4 +45,7 @@ type PartitionStats struct {
 	BytesIn     int64 `topic:"pulsemq_topic_bytes_produced_total Bytes stored by topic."`
 	MessagesOut int64 `topic:"pulsemq_topic_messages_consumed_total Records handed to consumers by topic."`
 	BytesOut    int64 `topic:"pulsemq_topic_bytes_consumed_total Bytes handed to consumers by topic."`
+
+	Deduplicated int64 `topic:"pulsemq_topic_messages_deduplicated_total Records dropped because their ids were known."`
+	Expired      int64 `topic:"pulsemq_topic_messages_expired_total Expired records left out of what stream readers got, each time."`
 }

@@ -23,6 +23,8 @@ type Partition struct {
 	WhyGone     *proto.Error
 	Unreadable  bool // a read has failed that another replica may be able to serve
 	Stats       PartitionStats
+	// AttributesEnd is an offset from which on no batch has attributes.
+	AttributesEnd core.Offset
 
 	readBytes int   // in the current turn
 	readTurn  int64 // the turn that readBytes counts

@@ -31,7 +31,9 @@ func (p *Partition) ReadableAt(offset core.Offset, lastEpoch core.LeaderEpoch) *
 			return err
 		}
 	}
-	if offset < p.Replica.LogStartOffset() || offset > p.Replica.LogEndOffset() {
+	// What has expired is passed over, whether it is still there or not: package expiry.
+	if offset < p.Replica.LogStartOffset() &&
+		(offset < 0 || !p.Topic.Config.RemovesOnlyExpired()) || offset > p.Replica.LogEndOffset() {
 		return p.OutOfRange(offset)
 	}
 	return nil
@@ -102,8 +104,9 @@ func (p *Partition) LeaveToOthers() bool {
 
 // CountRead counts what consumers got.
 func (p *Partition) CountRead(r *segment.Read) {
-	p.Stats.MessagesOut += int64(r.Records)
+	p.Stats.Expired += int64(r.Hidden)
+	p.Stats.MessagesOut += int64(r.Records - r.Hidden)
 	p.Stats.BytesOut += int64(r.Bytes)
-	p.Shard.Stats.MessagesOut += int64(r.Records)
+	p.Shard.Stats.MessagesOut += int64(r.Records - r.Hidden)
 	p.Shard.Stats.BytesOut += int64(r.Bytes)
 }

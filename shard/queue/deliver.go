@@ -157,7 +157,7 @@ func (q *queueGroup) trim() {
 		v.add(window.Op{Kind: window.Settle, Base: v.window.Oldest(), Next: int64(start)})
 	}
 	if unsettled > 0 {
-		q.count(group.QueueCounts{Trimmed: uint64(unsettled)})
+		q.countRemoved(uint64(unsettled))
 	}
 }
 

@@ -34,7 +34,7 @@ func (s *leaseShare) reserve(v *level, span window.Span) *grant {
 	s.served = true
 	s.subscription.Reserve(&g.Delivery, s.queue.partition.Partition,
 		push.Wanted{Offset: core.Offset(span.Base), Bytes: queueGrantBytes,
-			Records: int(span.Next - span.Base)}, int64(span.Records), g)
+			Records: int(span.Next-span.Base) + v.expiredRun}, int64(span.Records), g)
 	return g
 }
 
@@ -56,6 +56,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 		return
 	}
 	p.Spent(r.Bytes)
+	g.level.passExpired(g.span, r)
 	g.take(r)
 	if back := g.span.Records - int(g.leased.Records); back > 0 {
 		g.level.window.Unclaim(g.span.Tag, int64(r.Next), g.span.Next)
@@ -249,7 +250,8 @@ func (g *grant) end(stale bool) {
 					break
 				}
 				g.level.window.Close(g.span.Tag, base, end)
-				g.level.add(window.Op{Kind: window.Retry, Base: base, Next: end, Attempts: attempts - 1})
+				g.level.add(window.Op{Kind: window.Retry, Base: base, Next: end,
+					Attempts: attempts - 1})
 				from = end
 			}
 		}
@@ -288,7 +290,8 @@ func (g *grant) Failed(err *proto.Error) {
 				break
 			}
 			g.level.window.Close(g.span.Tag, base, end)
-			g.level.add(window.Op{Kind: window.MarkDead, Base: base, Next: end, Reason: window.Damaged})
+			g.level.add(window.Op{Kind: window.MarkDead, Base: base, Next: end,
+				Reason: window.Damaged})
 			from = end
 		}
 		g.drop()

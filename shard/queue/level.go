@@ -30,6 +30,7 @@ type level struct {
 	deadLetters *deadLetterWriter // nil while nothing was dying
 	trimmed     core.Offset       // an op that settles what is below is under way
 	served      int64             // records, in this round of the levels
+	expiredRun  int               // records that have just expired in a row
 }
 
 // loadLevels follows the windows that the table has for the group.

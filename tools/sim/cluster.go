@@ -99,6 +99,10 @@ func (c *cluster) run() {
 		c.runSchedules()
 		return
 	}
+	if c.attributes {
+		c.runAttributes()
+		return
+	}
 	for range 1 + c.random.IntN(3) {
 		c.addTopic()
 	}

@@ -21,6 +21,8 @@ type history struct {
 	trimAsked, trimDone int64
 	ackedFrom           int64        // when the newest acknowledged batch was made
 	lastError           *proto.Error // for the report of a run that is stuck
+
+	inspect func(proto.Batch) // checks what is shown, where no writer has made it
 }
 
 // sentBatch is a batch and where it was said to be.
@@ -126,6 +128,10 @@ func (h *history) eachRecord(batch proto.Batch, do func(*proto.Record)) {
 
 // shown takes a batch that a consumer was given. Compaction and leases leave records out.
 func (h *history) shown(batch proto.Batch) (records []record) {
+	if h.inspect != nil {
+		h.inspect(batch)
+		return nil
+	}
 	h.cluster.counts.shown++
 	var b *sentBatch
 	h.eachRecord(batch, func(r *proto.Record) {

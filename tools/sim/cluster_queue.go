@@ -19,6 +19,7 @@ type workGroup struct {
 	letters *clusterTopic
 	tasks   map[int64]*task
 	low     int64  // everything below is settled
+	start   int64  // where it begins
 	unread  bool   // a failed read of the only replica has made records dead
 	state   string // as it was last described
 }
@@ -96,7 +97,7 @@ func (w *worker) lease() {
 		w.on.gone = func() { w.on.gone, w.on = nil, nil }
 		request = &proto.LeaseRequest{Group: g.topic.group(), MemberID: w.member.join.MemberID,
 			CreditRecords: leaseCredit, Add: []proto.LeasePartition{{TopicID: g.topic.id,
-				Partition: g.number, LeaderEpoch: -1, OwnerEpoch: w.owner}}}
+				Partition: g.number, LeaderEpoch: -1, OwnerEpoch: w.owner, StartOffset: g.start}}}
 	case w.used < leaseCredit/2 || !w.on.room(256):
 		return
 	}
@@ -114,6 +115,9 @@ func (w *worker) lease() {
 
 // leave ends the subscription. What it has brought is settled with the next leader.
 func (w *worker) leave(e *proto.Error) {
+	if w.attributes && e != nil && e.Offsets != nil { // the first records have expired
+		w.group.start, e = e.Offsets.Latest, nil
+	}
 	if w.on != nil {
 		w.missed(w.group.history, "who leases", e)
 		w.on.abandon()

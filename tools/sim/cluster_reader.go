@@ -103,7 +103,7 @@ func (r *reader) read(p *peer, batches []byte, highWatermark int64) {
 	h, from := r.history, r.next
 	h.eachBatch(batches, func(b proto.Batch) {
 		if b.BaseOffset() > r.next && !h.topic.compacted || b.NextOffset() <= r.next ||
-			b.NextOffset() > highWatermark || b.LeaderEpoch() < r.epoch {
+			b.NextOffset() > highWatermark || b.LeaderEpoch() < r.epoch && b.Count() > 0 {
 			h.fail("a consumer at %d of epoch %d is given [%d, %d) of epoch %d by %v, whose high watermark is %d",
 				r.next, r.epoch, b.BaseOffset(), b.NextOffset(), b.LeaderEpoch(), p.node,
 				highWatermark)

@@ -21,6 +21,7 @@ func main() {
 		"every run has queue groups, not only one in three; other runs than without it")
 	cut := flag.Bool("messages", false,
 		"messages between the shards of a node are lost, doubled and delayed, and every run has more shards than one")
+	attributes := flag.Bool("attributes", false, "runs are about ids and expiry of messages")
 	nodes := flag.Int("nodes", 1, "1, or 3 to 7 for a cluster, whose runs go one at a time")
 	scheduled := flag.Bool("scheduled", false, "runs are about scheduled and recurring messages")
 	var kinds, only []string
@@ -62,6 +63,9 @@ func main() {
 	if *cut {
 		report.how += " -messages"
 	}
+	if *attributes {
+		report.how += " -attributes"
+	}
 	if *nodes > 1 {
 		*workers = 1
 		report.how += fmt.Sprint(" -nodes ", *nodes)
@@ -69,9 +73,9 @@ func main() {
 	if only != nil {
 		report.how += " -faults " + strings.Join(only, ",")
 	}
-	r := runner{options: options{*loud, *grouped, *queued, *cut, *nodes, only, *scheduled},
-		first: first,
-		runs:  *runs, workers: *workers, keepOn: *keepOn, each: report.add}
+	r := runner{options: options{*loud, *grouped, *queued, *cut, *nodes, only, *scheduled,
+		*attributes}, first: first,
+		runs: *runs, workers: *workers, keepOn: *keepOn, each: report.add}
 	r.run()
 	report.end()
 	if report.failed > 0 {

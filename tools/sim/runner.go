@@ -18,7 +18,8 @@ type options struct {
 	nodes   int      // more than one are a cluster
 	only    []string // the kinds of faults that it may have; nil: all
 
-	scheduled bool // runs are about scheduled messages
+	scheduled  bool // runs are about scheduled messages
+	attributes bool // runs are about ids and expiry
 }
 
 // runner runs worlds, each on one goroutine, some at a time.

@@ -21,6 +21,8 @@ type world struct {
 	trace  trace
 	only   []string // the kinds of faults that a cluster may have; nil: all
 
+	attributes bool // the run is about ids and expiry
+
 	nodes     []*node
 	peers     []*peer
 	topics    []*topic
@@ -54,7 +56,7 @@ type counts struct {
 func newWorld(seed uint64, o options) *world {
 	w := &world{seed: seed, random: rand.New(rand.NewPCG(seed, 0x73696d)), clock: newClock(),
 		ids: map[int64]bool{}}
-	w.trace.loud = o.loud
+	w.trace.loud, w.attributes = o.loud, o.attributes
 	w.plan = newPlan(w.random)
 	if w.plan.clockWrong {
 		w.clock.wrong = clockErrors[w.random.IntN(len(clockErrors))]
@@ -154,6 +156,10 @@ func (w *world) run() (failed error) {
 		w.runSchedules()
 		return w.failed
 	}
+	if w.attributes {
+		w.runAttributes()
+		return w.failed
+	}
 	w.nodes[0].start()
 	w.admin = w.newAdmin()
 	for range w.plan.topics {
@@ -219,7 +225,7 @@ func (w *world) stoppedClean(n *node) {
 	}
 	for i, s := range n.step.Snapshots() {
 		under := n.answersUnderWay(i)
-		making := (w.queues != nil || w.cluster != nil) &&
+		making := (w.queues != nil || w.attributes || w.cluster != nil) &&
 			(s.MemoryAnswers-under)%core.AnswerChunkBytesMax == 0
 		if s.MemoryPending != 0 || s.MemoryAnswers != under && s.Store.ReadsUnderWay == 0 &&
 			!making {

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -119,11 +120,32 @@ func (s *site) produce() (stop func() int) {
 	return func() int { stopped.Store(true); sending.Wait(); return sent }
 }
 
+// wantAttributes wants attributes and their keys of topics taken, or refused.
+func (s *site) wantAttributes(taken bool) {
+	client := must(pulsemq.Connect(s.Context(), s.address))
+	defer client.Close()
+	_, err := client.Admin().AlterTopic(s.Context(), "ids",
+		pulsemq.TopicChange{Set: map[string]string{"dedup.window.ms": "1h"}})
+	if (err == nil) != taken {
+		s.Fatalf("set dedup.window.ms: %v", err)
+	}
+	producer := must(client.NewProducer(pulsemq.ProducerIdempotent(false)))
+	for _, m := range []pulsemq.Message{{TTL: 1}, {ID: "a", Value: []byte("stays")}, {ID: "a"}} {
+		m.Topic = "ids"
+		_, err := producer.Send(s.Context(), &m)
+		if taken && err != nil || !taken && !errors.Is(err, pulsemq.ErrUnsupportedVersion) {
+			s.Fatalf("send %+v: %v", m, err)
+		}
+	}
+}
+
 func thereAndBack(t *testing.T, old, current string, level core.Level) {
 	s := &site{T: t, folder: t.TempDir(), address: must(process.FreeAddress())}
 	must(0, s.start(old))
 	s.ctl(old, "topic create numbers --partitions 1")
 	s.ctl(current, "upgrade check --with "+current+"/pulsemq")
+	s.ctl(old, "topic create ids --partitions 1")
+	s.wantAttributes(level >= core.LevelQueues)
 	stop := s.produce()
 
 	// Each release follows the other's clean stop and its crash, and serves the other's pulsectl.
@@ -154,7 +176,9 @@ func thereAndBack(t *testing.T, old, current string, level core.Level) {
 
 	must(0, s.start(current))
 	s.ctl(current, "upgrade check --with "+current+"/pulsemq")
+	s.wantAttributes(level >= core.LevelQueues)
 	s.ctl(current, "upgrade finalize --execute")
+	s.wantAttributes(true)
 	must(0, s.broker.Terminate())
 	if level < core.LevelNewest && s.start(old) == nil {
 		t.Fatal("the earlier release starts on a level that it does not know")
@@ -162,5 +186,10 @@ func thereAndBack(t *testing.T, old, current string, level core.Level) {
 	must(0, s.start(current))
 	if s.ctl(old, "consume numbers") != all {
 		t.Fatal("records are missing after the upgrade is final")
+	}
+	for _, how := range []string{"", "-g late --queue -n 1"} {
+		if got := s.ctl(old, "consume ids "+how); got != "stays\n" {
+			t.Fatalf("of messages with attributes the earlier client reads %q", got)
+		}
 	}
 }

@@ -53,12 +53,14 @@ const (
 	Damaged
 	// TooLarge: with its provenance it is larger than the dead-letter topic takes.
 	TooLarge
+	// Outlived: it expired before it was done. It needs core.LevelQueues.
+	Outlived
 
 	reasons
 )
 
 var reasonTexts = [reasons]string{"", "nacked", "timed-out", "abandoned", "rejected",
-	"attempts-used-up", "damaged", "too-large"}
+	"attempts-used-up", "damaged", "too-large", "expired"}
 
 // String is the reason as a dead-letter record tells it.
 func (r Reason) String() string { return reasonTexts[r] }

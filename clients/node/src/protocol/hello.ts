@@ -69,8 +69,8 @@ export interface HelloResponse {
   /** Every command the broker serves with its lowest and highest version. */
   commands: CommandRange[];
   /**
-   * Names of features beyond the command list that the broker has; this release has none. A
-   * client ignores names it does not know.
+   * Names of features beyond the command list that the broker has: "attributes" when it knows
+   * those of messages. A client ignores names it does not know.
    */
   features: string[];
   /** What this broker accepts. Larger requests are refused. */

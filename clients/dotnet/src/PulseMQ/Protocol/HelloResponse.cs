@@ -31,8 +31,8 @@ public sealed record HelloResponse : IMessage<HelloResponse>
     public required IReadOnlyList<CommandRange> Commands { get; init; }
 
     /// <summary>
-    /// Names of features beyond the command list that the broker has; this release has none. A
-    /// client ignores names it does not know.
+    /// Names of features beyond the command list that the broker has: "attributes" when it knows
+    /// those of messages. A client ignores names it does not know.
     /// </summary>
     public required IReadOnlyList<string> Features { get; init; }
 

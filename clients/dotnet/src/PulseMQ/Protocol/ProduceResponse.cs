@@ -27,6 +27,12 @@ public sealed record ProduceResponse : IMessage<ProduceResponse>
     /// <summary>True when the batch had been stored before and was not stored again.</summary>
     public required bool Duplicate { get; init; }
 
+    /// <summary>
+    /// The records that were not stored because their ids are known. They keep their offsets, as
+    /// gaps. Absent when there are none.
+    /// </summary>
+    public DroppedRecords? Dropped { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 10;
 
@@ -47,7 +53,18 @@ public sealed record ProduceResponse : IMessage<ProduceResponse>
             Durability = (Durability)r.U8("produce_response.durability"),
             Duplicate = r.Bool("produce_response.duplicate"),
         };
-        r.SkipTags("produce_response");
+        foreach (var tag in r.Tags("produce_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Dropped = DroppedRecords.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -59,6 +76,11 @@ public sealed record ProduceResponse : IMessage<ProduceResponse>
         w.I64(LogStartOffset);
         w.U8((byte)Durability);
         w.Bool(Duplicate);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Dropped is { } dropped)
+        {
+            tags.Add(0, t => dropped.Write(t));
+        }
+        w.Tags(tags);
     }
 }

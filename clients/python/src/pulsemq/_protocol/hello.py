@@ -89,8 +89,9 @@ class HelloResponse(Message):
     broker_version: The broker's release, for people and logs. Never branch on it, use
         the command list and the features.
     commands: Every command the broker serves with its lowest and highest version.
-    features: Names of features beyond the command list that the broker has; this
-        release has none. A client ignores names it does not know.
+    features: Names of features beyond the command list that the broker has:
+        "attributes" when it knows those of messages. A client ignores names it does not
+        know.
     limits: What this broker accepts. Larger requests are refused.
     keepalive_ms: Milliseconds of silence after which the broker sends a PING. A
         connection that stays silent is closed with CONNECTION_IDLE.

@@ -3,10 +3,11 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._wire import Data, Message, Reader
+from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_uvarint
 
 _L0 = Struct(">16sIiBI")
 _L1 = Struct(">qqqB")
+_L2 = Struct(">Iq")
 
 
 class Acks:
@@ -112,6 +113,8 @@ class ProduceResponse(Message):
     log_start_offset: Offset of the first record that the partition still keeps.
     durability: The level the batch has reached: 0 none, 1 batch, 2 sync.
     duplicate: True when the batch had been stored before and was not stored again.
+    dropped: The records that were not stored because their ids are known. They keep
+        their offsets, as gaps. Absent when there are none.
     """
 
     __slots__ = (
@@ -120,6 +123,7 @@ class ProduceResponse(Message):
         "log_start_offset",
         "durability",
         "duplicate",
+        "dropped",
     )
     COMMAND = 10
     VERSION = 1
@@ -132,24 +136,32 @@ class ProduceResponse(Message):
         log_start_offset: int,
         durability: int,
         duplicate: bool,
+        dropped: DroppedRecords | None = None,
     ) -> None:
         self.base_offset = base_offset
         self.append_time_ms = append_time_ms
         self.log_start_offset = log_start_offset
         self.durability = durability
         self.duplicate = duplicate
+        self.dropped = dropped
 
     @classmethod
     def read(cls, r: Reader) -> ProduceResponse:
         base_offset, append_time_ms, log_start_offset, durability = r.unpack(_L1, "produce_response.base_offset")
         duplicate = r.bool("produce_response.duplicate")
-        r.skip_tags("produce_response")
+        dropped: DroppedRecords | None = None
+        for tag in r.tags("produce_response"):
+            if tag == 0:
+                dropped = DroppedRecords.read(r)
+            else:
+                r.skip_value()
         return cls(
             base_offset,
             append_time_ms,
             log_start_offset,
             durability,
             duplicate,
+            dropped,
         )
 
     def write(self, b: bytearray) -> None:
@@ -160,4 +172,69 @@ class ProduceResponse(Message):
             self.durability,
         )
         b.append(self.duplicate)
+        tags = TagWriter()
+        if self.dropped is not None:
+            value = bytearray()
+            self.dropped.write(value)
+            tags.add(0, value)
+        tags.end(b)
+
+
+class DroppedRecords(Structure):
+    """Lists the duplicates of a batch.
+
+    duplicates: In the order of the batch.
+    """
+
+    __slots__ = (
+        "duplicates",
+    )
+
+    def __init__(
+        self,
+        duplicates: list[DuplicateRecord],
+    ) -> None:
+        self.duplicates = duplicates
+
+    @classmethod
+    def read(cls, r: Reader) -> DroppedRecords:
+        duplicates = [DuplicateRecord.read(r) for _ in range(r.count("dropped_records.duplicates", 13))]
+        r.skip_tags("dropped_records")
+        return cls(duplicates)
+
+    def write(self, b: bytearray) -> None:
+        put_uvarint(b, len(self.duplicates))
+        for a_duplicates in self.duplicates:
+            a_duplicates.write(b)
+        b.append(0)
+
+
+class DuplicateRecord(Structure):
+    """Names a record whose id the partition had stored before.
+
+    position: Its place in the batch, from 0.
+    offset: Where the first record with that id lies.
+    """
+
+    __slots__ = (
+        "position",
+        "offset",
+    )
+
+    def __init__(
+        self,
+        position: int,
+        offset: int,
+    ) -> None:
+        self.position = position
+        self.offset = offset
+
+    @classmethod
+    def read(cls, r: Reader) -> DuplicateRecord:
+        position, offset = r.unpack(_L2, "duplicate_record.position")
+        r.skip_tags("duplicate_record")
+        return cls(position, offset)
+
+    def write(self, b: bytearray) -> None:
+        b += _L2.pack(self.position, self.offset)
         b.append(0)

@@ -76,8 +76,8 @@ pub struct HelloResponse {
     pub broker_version: String,
     /// Every command the broker serves with its lowest and highest version.
     pub commands: Vec<CommandRange>,
-    /// Names of features beyond the command list that the broker has; this release has none. A
-    /// client ignores names it does not know.
+    /// Names of features beyond the command list that the broker has: "attributes" when it knows
+    /// those of messages. A client ignores names it does not know.
     pub features: Vec<String>,
     /// What this broker accepts. Larger requests are refused.
     pub limits: Limits,

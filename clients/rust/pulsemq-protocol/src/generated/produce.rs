@@ -99,18 +99,28 @@ pub struct ProduceResponse {
     pub durability: Durability,
     /// True when the batch had been stored before and was not stored again.
     pub duplicate: bool,
+    /// The records that were not stored because their ids are known. They keep their offsets, as
+    /// gaps. Absent when there are none.
+    pub dropped: Option<DroppedRecords>,
 }
 
 impl Structure for ProduceResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             base_offset: r.i64("produce_response.base_offset")?,
             append_time_ms: r.i64("produce_response.append_time_ms")?,
             log_start_offset: r.i64("produce_response.log_start_offset")?,
             durability: Durability(r.u8("produce_response.durability")?),
             duplicate: r.bool("produce_response.duplicate")?,
+            ..Self::default()
         };
-        r.skip_tags("produce_response")?;
+        r.tags("produce_response", |tag, r| {
+            match tag {
+                0 => m.dropped = Some(DroppedRecords::read(r)?),
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -120,7 +130,11 @@ impl Structure for ProduceResponse {
         b.put_number(self.log_start_offset);
         b.put_number(self.durability.0);
         b.put_number(u8::from(self.duplicate));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if let Some(x) = &self.dropped {
+            tags.add(0, |b| x.write(b));
+        }
+        b.put_tags(&tags);
     }
 }
 
@@ -128,4 +142,52 @@ impl Message for ProduceResponse {
     const COMMAND: u8 = 10;
     const VERSION: u8 = 1;
     const ANSWER: bool = true;
+}
+
+/// Lists the duplicates of a batch.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DroppedRecords {
+    /// In the order of the batch.
+    pub duplicates: Vec<DuplicateRecord>,
+}
+
+impl Structure for DroppedRecords {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            duplicates: r.list("dropped_records.duplicates", 13, DuplicateRecord::read)?,
+        };
+        r.skip_tags("dropped_records")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_list(&self.duplicates, |b, x| x.write(b));
+        b.put_no_tags();
+    }
+}
+
+/// Names a record whose id the partition had stored before.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DuplicateRecord {
+    /// Its place in the batch, from 0.
+    pub position: u32,
+    /// Where the first record with that id lies.
+    pub offset: i64,
+}
+
+impl Structure for DuplicateRecord {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            position: r.u32("duplicate_record.position")?,
+            offset: r.i64("duplicate_record.offset")?,
+        };
+        r.skip_tags("duplicate_record")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.position);
+        b.put_number(self.offset);
+        b.put_no_tags();
+    }
 }

@@ -47,7 +47,8 @@ final class PartitionSender {
   private static final Set<Code> UNSURE =
       EnumSet.of(
           Code.TIMED_OUT, Code.SHUTTING_DOWN, Code.PARTITION_UNAVAILABLE, Code.STORAGE_ERROR);
-  private static final ProduceResponse OLD_DUPLICATE = new ProduceResponse(-1, -1, -1, 0, true);
+  private static final ProduceResponse OLD_DUPLICATE =
+      new ProduceResponse(-1, -1, -1, 0, true, null);
 
   private final ProducerContext context;
   private final Partition partition;

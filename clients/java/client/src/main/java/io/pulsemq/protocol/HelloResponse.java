@@ -17,8 +17,8 @@ import java.util.List;
  * @param brokerVersion The broker's release, for people and logs. Never branch on it, use
  *     the command list and the features.
  * @param commands Every command the broker serves with its lowest and highest version.
- * @param features Names of features beyond the command list that the broker has; this
- *     release has none. A client ignores names it does not know.
+ * @param features Names of features beyond the command list that the broker has:
+ *     "attributes" when it knows those of messages. A client ignores names it does not know.
  * @param limits What this broker accepts. Larger requests are refused.
  * @param keepaliveMs Milliseconds of silence after which the broker sends a PING. A
  *     connection that stays silent is closed with CONNECTION_IDLE.

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
@@ -14,13 +15,16 @@ import io.pulsemq.wire.Writer;
  * @param logStartOffset Offset of the first record that the partition still keeps.
  * @param durability The level the batch has reached: 0 none, 1 batch, 2 sync.
  * @param duplicate True when the batch had been stored before and was not stored again.
+ * @param dropped The records that were not stored because their ids are known. They keep
+ *     their offsets, as gaps. Absent when there are none.
  */
 public record ProduceResponse(
     long baseOffset,
     long appendTimeMs,
     long logStartOffset,
     int durability,
-    boolean duplicate) {
+    boolean duplicate,
+    DroppedRecords dropped) {
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static ProduceResponse read(Reader r) {
     long baseOffset = r.i64("produce_response.base_offset");
@@ -28,8 +32,14 @@ public record ProduceResponse(
     long logStartOffset = r.i64("produce_response.log_start_offset");
     int durability = r.u8("produce_response.durability");
     boolean duplicate = r.bool("produce_response.duplicate");
-    r.skipTags("produce_response");
-    return new ProduceResponse(baseOffset, appendTimeMs, logStartOffset, durability, duplicate);
+    DroppedRecords dropped = null;
+    for (Reader.TaggedFields tags = r.tags("produce_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> dropped = DroppedRecords.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new ProduceResponse(baseOffset, appendTimeMs, logStartOffset, durability, duplicate, dropped);
   }
 
   /** Writes the structure. */
@@ -39,6 +49,10 @@ public record ProduceResponse(
     w.i64(logStartOffset);
     w.u8(durability);
     w.bool(duplicate);
-    w.noTags();
+    Tags tags = new Tags();
+    if (dropped != null) {
+      tags.add(0, t -> dropped.write(t));
+    }
+    w.tags(tags);
   }
 }

@@ -1,0 +1,93 @@
+package dedup
+
+import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// eachID calls with the key of each record that has an id, and its place in the batch.
+func eachID(it *proto.RecordIterator, b proto.Batch, each func(k key, place int64)) {
+	for it.Reset(b, core.DecompressedBytesMax); it.Next(); {
+		if a, _ := proto.AttributesOf(it.Record().Headers); len(a.ID) > 0 {
+			each(keyOf(a.ID), it.Record().Offset-b.BaseOffset())
+		}
+	}
+}
+
+// Admission is a batch on its way into a log.
+type Admission struct {
+	Batch proto.Batch
+	Base  core.Offset // that it gets
+	Time  int64       // of its append
+	Room  int         // for how many new ids the shard has memory
+}
+
+// Admit takes the new ids of a batch, and returns its records with known ones, also from the same
+// batch. False: there is no room for all new ones, and none was taken.
+func (t *Table) Admit(it *proto.RecordIterator, a Admission) (found []proto.DuplicateRecord,
+	ok bool) {
+	room := max(0, min(a.Room, core.IDsPerPartitionMax-t.Len()))
+	eachID(it, a.Batch, func(k key, place int64) {
+		if first, known := t.offsets[k]; known {
+			found = append(found, proto.DuplicateRecord{Position: uint32(place), Offset: first})
+		} else if room--; room >= 0 {
+			t.add(entry{k, int64(a.Base) + place, a.Time})
+		}
+	})
+	if room < 0 {
+		t.RollBack(a.Base)
+		return nil, false
+	}
+	return found, true
+}
+
+// Recall is what Admit returned for a batch that was stored at base, as far as it is remembered.
+func (t *Table) Recall(it *proto.RecordIterator, b proto.Batch,
+	base core.Offset) (found []proto.DuplicateRecord) {
+	eachID(it, b, func(k key, place int64) {
+		if first, known := t.offsets[k]; known && first < int64(base)+place {
+			found = append(found, proto.DuplicateRecord{Position: uint32(place), Offset: first})
+		}
+	})
+	return found
+}
+
+// Cut is a copy of a batch without its duplicates. It spans as many offsets and sequences.
+func Cut(b proto.Batch, duplicates []proto.DuplicateRecord) proto.Batch {
+	var filter proto.BatchFilter
+	out, _, err := filter.Append(nil, b, core.DecompressedBytesMax, func(r *proto.Record) bool {
+		if len(duplicates) == 0 || r.Offset-b.BaseOffset() != int64(duplicates[0].Position) {
+			return true
+		}
+		duplicates = duplicates[1:]
+		return false
+	})
+	core.Assert(err == nil, "the records of a batch with attributes have been validated")
+	return out
+}
+
+const excerptIDBytes = keyBytes + 8
+
+// AppendExcerpt appends what Replay needs of a stored batch; of nil, that it has no ids.
+func AppendExcerpt(dst []byte, it *proto.RecordIterator, b proto.Batch) []byte {
+	dst = append(dst, 0, 0, 0, 0)
+	if start := len(dst); b != nil {
+		eachID(it, b, func(k key, place int64) {
+			dst = binary.BigEndian.AppendUint64(append(dst, k[:]...), uint64(b.BaseOffset()+place))
+		})
+		binary.BigEndian.PutUint32(dst[start-4:], uint32((len(dst)-start)/excerptIDBytes))
+	}
+	return dst
+}
+
+// Replay takes the ids of an excerpt, and returns what follows it.
+func (t *Table) Replay(excerpt []byte, time int64) (rest []byte) {
+	rest = excerpt[4:]
+	for range binary.BigEndian.Uint32(excerpt) {
+		t.add(entry{key(rest), int64(binary.BigEndian.Uint64(rest[keyBytes:])), time})
+		rest = rest[excerptIDBytes:]
+	}
+	return rest
+}

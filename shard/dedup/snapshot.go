@@ -1,0 +1,49 @@
+package dedup
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const entryBytesMax = keyBytes + 2*binary.MaxVarintLen64
+
+var errSnapshot = errors.New("the state of message ids is malformed")
+
+// AppendSnapshot appends the table in at most bytesMax, and says how many of the oldest ids did not
+// fit.
+func (t *Table) AppendSnapshot(b []byte, bytesMax int) (_ []byte, missing int) {
+	end, newer := len(b)+bytesMax, entry{}
+	b = slices.Grow(b, t.Len()*(keyBytes+4))
+	for missing = t.Len(); missing > 0 && len(b)+entryBytesMax <= end; missing-- {
+		e := t.entries.At(missing - 1)
+		b = append(b, e.key[:]...)
+		b = binary.AppendVarint(b, e.offset-newer.offset)
+		b = binary.AppendVarint(b, e.time-newer.time)
+		newer = *e
+	}
+	return b, missing
+}
+
+// Restore replaces the table by a snapshot.
+func (t *Table) Restore(b []byte) error {
+	list := make([]entry, 0, len(b)/(keyBytes+2))
+	for e := (entry{}); len(b) > 0; list = append(list, e) {
+		if len(b) < keyBytes || len(list) == core.IDsPerPartitionMax {
+			return errSnapshot
+		}
+		offset, n := binary.Varint(b[keyBytes:])
+		time, m := binary.Varint(b[keyBytes+max(n, 0):])
+		if n <= 0 || m <= 0 {
+			return errSnapshot
+		}
+		e, b = entry{key(b), e.offset + offset, e.time + time}, b[keyBytes+n+m:]
+	}
+	*t = Table{offsets: make(map[key]int64, len(list))}
+	for _, e := range slices.Backward(list) {
+		t.add(e)
+	}
+	return nil
+}

@@ -1,0 +1,163 @@
+package shard
+
+import (
+	"encoding/binary"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/dedup"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+const (
+	// idMemoryBytes is about what one id takes in a table.
+	idMemoryBytes = 80
+	// idStateEnd leaves room for the frames that travel with a state to another replica.
+	idStateEnd = core.StateOwnerBytesMax - 2<<20
+	// idSweepEvery is how often the ids of partitions that nobody writes to are looked at.
+	idSweepEvery = int64(time.Second)
+)
+
+// idBudget counts the ids that the partitions of a shard remember.
+type idBudget struct {
+	inUse   atomic.Bool // some may have ids; recoveries set it side by side
+	held    int         // at the last sweep, with those admitted since
+	sweepAt int64       // monotonic
+}
+
+// messageIDs takes the batches with attributes into the log of one partition, each id once.
+type messageIDs struct {
+	partition *port.Partition
+	budget    *idBudget
+	table     dedup.Table
+	records   *proto.RecordIterator // for excerpts: recoveries cannot share that of the shard
+}
+
+func (d *messageIDs) window() time.Duration {
+	if t := d.partition.Topic; t.HeedsAttributes() {
+		return t.Config.Message.DedupWindow
+	}
+	return 0
+}
+
+// forget drops the ids that have left the window, and returns how many stay.
+func (d *messageIDs) forget() int {
+	if d.table.Len() > 0 {
+		m, window := d.partition.Shard, int64(d.window())
+		clock := m.Store.SteadyClock()
+		d.table.Forget(func(at int64) bool { return window == 0 || clock.Age(at, m.Now) >= window })
+	}
+	return d.table.Len()
+}
+
+// append is Replica.Append that leaves out duplicates, and returns them. Their originals lie
+// before the batch, so its acknowledgement covers them.
+func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
+	[]proto.DuplicateRecord, error) {
+	p := d.partition
+	if !batch.HasAttributes() {
+		base, err := p.Replica.Append(batch, e)
+		return base, nil, err
+	}
+	base, before := p.Replica.LogEndOffset(), d.forget()
+	found, err := d.admit(batch, base)
+	if err == nil {
+		err = d.appendWithout(batch, e, found)
+	}
+	if err != nil {
+		d.table.RollBack(base)
+		return 0, nil, err
+	}
+	p.AttributesEnd = p.Replica.LogEndOffset()
+	p.Stats.Deduplicated += int64(len(found))
+	d.budget.held += d.table.Len() - before
+	d.budget.inUse.Store(true)
+	return base, found, nil
+}
+
+func (d *messageIDs) admit(batch proto.Batch, base core.Offset) ([]proto.DuplicateRecord, error) {
+	if d.window() == 0 {
+		return nil, nil
+	}
+	p, m := d.partition, d.partition.Shard
+	most := int(m.Options.MemoryBytes / idMemoryBytes)
+	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
+		Room: most - d.budget.held})
+	if !ok {
+		return nil, proto.CodeOverloaded.Errorf(
+			"partition %d of topic %s remembers %d message ids of at most %d, its shard %d of %d: send more slowly, shorten dedup.window.ms, or give it more partitions or memory.limit",
+			p.Number, p.Topic.Name, d.table.Len(), core.IDsPerPartitionMax, d.budget.held, most)
+	}
+	return found, nil
+}
+
+// appendWithout cuts the batch where it lies. One that is refused is whole again: it may wait for
+// room and come back.
+func (d *messageIDs) appendWithout(batch proto.Batch, e *segment.Entry,
+	duplicates []proto.DuplicateRecord) error {
+	var overwritten []byte
+	if len(duplicates) > 0 {
+		cut := dedup.Cut(batch, duplicates)
+		overwritten = append(overwritten, batch...)
+		e.Bytes, e.RecordsCRC = uint32(copy(batch, cut)), cut.RecordsCRC()
+		if e.MaxTimestamp = cut.MaxTimestamp(); cut.Count() == 0 {
+			e.MaxTimestamp = format.TimestampNone
+		}
+	}
+	_, err := d.partition.Replica.Append(batch[:e.Bytes], e)
+	if err != nil {
+		copy(batch, overwritten)
+	}
+	return err
+}
+
+// recall is what append returned for a batch that comes again.
+func (d *messageIDs) recall(batch proto.Batch, base core.Offset) []proto.DuplicateRecord {
+	if !batch.HasAttributes() {
+		return nil
+	}
+	return d.table.Recall(&d.partition.Shard.Records, batch, base)
+}
+
+// appendExcerpt appends what replay needs of a batch with attributes beside its header.
+func (d *messageIDs) appendExcerpt(b []byte, batch proto.Batch) []byte {
+	if d.window() == 0 {
+		batch = nil
+	} else if d.records == nil {
+		d.records = new(proto.RecordIterator)
+	}
+	return dedup.AppendExcerpt(b, d.records, batch)
+}
+
+// replay learns what append would have, and returns what follows the excerpt.
+func (d *messageIDs) replay(header proto.Batch, excerpt []byte, appended int64) []byte {
+	d.partition.AttributesEnd = core.Offset(header.NextOffset())
+	d.budget.inUse.Store(true)
+	return d.table.Replay(excerpt, appended)
+}
+
+// appendState appends: the offset behind the last batch with attributes i64 | the table.
+// It comes last, and takes what the sections in b have left.
+func (d *messageIDs) appendState(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(d.partition.AttributesEnd))
+	b, missing := d.table.AppendSnapshot(b, idStateEnd-len(b))
+	if p := d.partition; missing > 0 {
+		p.Shard.Ports.Log.Warn("groups leave no room for the oldest message ids in a partition's state; a restart or another leader forgets them early",
+			"topic", p.Topic.Name, "partition", p.Number, "ids", missing)
+	}
+	return b
+}
+
+func (d *messageIDs) restore(state []byte) error {
+	if len(state) < 8 {
+		return errors.New("the state of message ids is cut short")
+	}
+	d.partition.AttributesEnd = core.Offset(binary.BigEndian.Uint64(state))
+	d.budget.inUse.Store(true)
+	return d.table.Restore(state[8:])
+}

@@ -1,0 +1,96 @@
+package queue
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/expiry"
+	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+// expiredClaim ends those records of a claim that nobody is to get.
+type expiredClaim struct {
+	level *level
+	span  window.Span
+	ended int
+}
+
+// passExpired ends what has expired of a delivery. While that is all of it, it goes on through
+// twice as many records each time: a member that takes one at a time would else need a read for
+// each of an expired backlog.
+func (v *level) passExpired(span window.Span, r *segment.Read) {
+	if !expiry.Possible(v.queue.partition.Partition, r) || v.endExpired(span, r) < span.Records {
+		v.expiredRun = 0
+		return
+	}
+	limits := v.claimLimits(int64(v.expiredRun))
+	limits.End, limits.AttemptsMax = int64(r.Next), 0
+	ahead, _ := v.window.Claim(&limits, nil)
+	v.expiredRun = min(v.expiredRun+span.Records+v.endExpired(ahead, r), queueGrantRecordsMax)
+	v.window.Unclaim(ahead.Tag, ahead.Base, ahead.Next)
+}
+
+// endExpired ends the claimed records of a read that have expired, and the gaps that duplicates
+// have left. It returns how many they were.
+func (v *level) endExpired(span window.Span, r *segment.Read) int {
+	c := expiredClaim{level: v, span: span}
+	for batch := range expiry.Batches(r) {
+		switch old := batch.NextOffset() <= int64(r.Expired); {
+		case batch.NextOffset() <= span.Base || batch.BaseOffset() >= span.Next:
+		case batch.HasAttributes():
+			c.endRecords(batch, old)
+		case old:
+			c.end(batch.BaseOffset(), batch.NextOffset(), true)
+		}
+	}
+	return c.ended
+}
+
+// endRecords goes through a batch, which may be older than the topic's TTL.
+func (c *expiredClaim) endRecords(batch proto.Batch, old bool) {
+	m, at := c.level.queue.partition.Shard, max(batch.BaseOffset(), c.span.Base)
+	it := &m.Records
+	for it.Reset(batch, core.DecompressedBytesMax); at < c.span.Next && it.Next(); {
+		if r := it.Record(); r.Offset >= at {
+			c.end(at, r.Offset, false)
+			if at = r.Offset + 1; old || expiry.Expired(m, r) {
+				c.end(r.Offset, at, true)
+			}
+		}
+	}
+	if it.Err() == nil {
+		c.end(at, batch.NextOffset(), false)
+	}
+}
+
+// end ends what is claimed of a range of expired records, or of a gap.
+func (c *expiredClaim) end(from, to int64, expired bool) {
+	v, q := c.level, c.level.queue
+	for from < to {
+		base, end, attempts := v.window.Claimed(c.span.Tag, from, min(to, c.span.Next))
+		if base >= end {
+			return
+		}
+		c.ended += v.window.Close(c.span.Tag, base, end)
+		if expired {
+			q.count(group.QueueCounts{Expired: uint64(end - base)})
+		}
+		if expired && q.partition.Topic.Config.Message.Expired == core.ExpiredDeadLetter {
+			v.giveUp(base, end, attempts, window.Outlived, "")
+		} else {
+			v.add(window.Op{Kind: window.Settle, Base: base, Next: end})
+		}
+		from = end
+	}
+}
+
+// countRemoved counts records that left the log before they were settled.
+func (q *queueGroup) countRemoved(records uint64) {
+	if c := &q.partition.Topic.Config; c.RemovesOnlyExpired() &&
+		c.Message.Expired == core.ExpiredDrop {
+		q.count(group.QueueCounts{Expired: records})
+	} else {
+		q.count(group.QueueCounts{Trimmed: records})
+	}
+}
