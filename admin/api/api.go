@@ -40,6 +40,8 @@ const (
 type Options struct {
 	// Connect opens a client with a caller's login, which is zero for a caller without one.
 	Connect func(context.Context, Login) (*pulsemq.Client, error)
+	// Certificate is the login of a request that has no other, or zero. It may be nil.
+	Certificate func(*http.Request) (Login, error)
 	// Anonymous bounds what callers without a login may do; the broker may allow them less.
 	Anonymous core.AnonymousAccess
 	// TraceURL is where the console links traces to, with {trace} for the id; "": nowhere.
@@ -82,6 +84,7 @@ func New(o Options) *API {
 	mux := http.NewServeMux()
 	a.routes, a.handler = humago.New(mux, config), http.NewCrossOriginProtection().Handler(mux)
 	a.brokerRoutes()
+	a.clusterRoutes()
 	a.topicRoutes()
 	a.messageRoutes()
 	a.groupRoutes()
@@ -137,6 +140,13 @@ func operation(pattern, id, summary string) huma.Operation {
 	method, path, _ := strings.Cut(pattern, " ")
 	return huma.Operation{Method: method, Path: Prefix + path, OperationID: id, Summary: summary,
 		Tags: []string{strings.Split(path, "/")[1]}, MaxBodyBytes: bodyBytesMax}
+}
+
+// creation is an operation that answers 201.
+func creation(pattern, id, summary string) huma.Operation {
+	op := operation(pattern, id, summary)
+	op.DefaultStatus = http.StatusCreated
+	return op
 }
 
 // register adds a route whose handler acts through its caller's client.

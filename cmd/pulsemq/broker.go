@@ -24,8 +24,8 @@ import (
 )
 
 // windowShare is the part of memory.limit that all connections together may have
-// unanswered; it is the ingest arenas' part too.
-const windowShare = 8
+// unanswered; the ingest arenas hold that in slabs of twice the size, beside what shards keep.
+const windowShare = 16
 
 // broker is the running process: the shards, the clients' listener, the
 // operators' port.
@@ -116,7 +116,8 @@ func (b *broker) start(ctx context.Context) error {
 	b.progress = newStartProgress(health, b.log)
 	go newNotifier().watch(ctx, health.Progress, b.alive)
 	admin := admin.New(admin.Options{Config: b.config.Admin, Metrics: metrics, Health: health,
-		Log: b.log, Settings: b.config.List(nil), Guard: b.security.guard()})
+		Log: b.log, Settings: b.config.List(nil), Guard: b.security.guard(),
+		Connections: b.share.operators})
 	if err := admin.Start(); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"log/slog"
 	"sync"
 	"time"
@@ -36,7 +37,7 @@ func (b *broker) serveOperators(startTime time.Duration) {
 	var ctx context.Context
 	ctx, o.cancel = context.WithCancel(context.Background())
 	sources := admin.MonitorSources{Config: b.config, Metrics: b.metrics(true, historyWait),
-		Server: b.server, Events: &o.events, StartTime: startTime}
+		Server: b.server, Events: &o.events, Log: b.log, StartTime: startTime}
 	o.running.Go(func() { o.monitor.Run(ctx, sources) })
 
 	anonymous := core.AnonymousView
@@ -44,17 +45,30 @@ func (b *broker) serveOperators(startTime time.Duration) {
 		anonymous = core.AnonymousAll
 	}
 	o.api = api.New(api.Options{Connect: b.connectAs, TraceURL: b.config.Admin.TraceURL,
-		Anonymous: cmp.Or(b.config.Admin.Anonymous, anonymous)})
+		Anonymous:   cmp.Or(b.config.Admin.Anonymous, anonymous),
+		Certificate: b.security.guard().Certificate})
 	b.admin.ServeAPI(o.api)
 }
 
 // connectAs opens a client of this broker for a caller of the API, at the port that all clients
 // use.
 func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Client, error) {
-	options := append(b.security.clientOptions(), pulsemq.ClientName("admin-api"),
+	chain, err := x509.ParseCertificates([]byte(login.Chain))
+	if err != nil {
+		return nil, err
+	}
+	options := append(b.security.clientOptions(chain), pulsemq.ClientName("admin-api"),
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
 	switch required, given := b.security.Logins.Required(b.security.policy()),
 		login != (api.Login{}); {
+	case len(chain) > 0:
+		if c := &b.config.Cluster; c.Enabled() && c.CertFile == "" {
+			return nil, proto.CodeUnauthenticated.Errorf(
+				"in a cluster the API takes certificates only with cluster.cert-file: use a secret, a token or pulsectl console")
+		}
+	case b.security.TLS.Mutual():
+		return nil, proto.CodeUnauthenticated.Errorf(
+			"this broker wants a client certificate: give one, with security.admin-port=protected, or use pulsectl console")
 	case required && !given:
 		return nil, proto.CodeUnauthenticated.Errorf("log in with a user and secret, or a token")
 	case given && !required:
