@@ -50,7 +50,7 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	defer locked.Close()
 	m, err := readManifest(j.Folder)
 	if errors.Is(err, fs.ErrNotExist) {
-		m = &Manifest{Format: Format}
+		m = &Manifest{Format: 1}
 		err = m.write(j.Folder)
 	}
 	if err != nil {
@@ -60,6 +60,14 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	began := time.Now().UTC()
 	groups, err := j.groupsByTopic(ctx)
 	if err != nil {
+		return nil, err
+	}
+	// For the same reason what is scheduled comes before the ends.
+	var scheduled map[pulsemq.TopicID]Scheduled
+	if m.Queues, err = j.queueSettings(ctx); err == nil {
+		scheduled, err = j.backUpScheduled(ctx, m)
+	}
+	if err != nil && !errors.Is(err, pulsemq.ErrUnknownCommand) { // an older broker has neither
 		return nil, err
 	}
 	topics, err := j.describe(ctx)
@@ -72,7 +80,8 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 			t = &Topic{Name: d.Name, ID: d.ID.String()}
 			m.Topics = append(m.Topics, t)
 		}
-		t.Time, t.Groups = began, groups[d.ID]
+		replaced := t.Scheduled.file(j.Folder, t.ID)
+		t.Time, t.Groups, t.Scheduled = began, groups[d.ID], scheduled[d.ID]
 		s, err := j.backUpTopic(ctx, t, &d)
 		if err == nil {
 			err = m.write(j.Folder)
@@ -80,6 +89,7 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 		if err != nil {
 			return done, fmt.Errorf("topic %s: %w", d.Name, err)
 		}
+		_ = os.Remove(replaced) // there may be none
 		done = append(done, s)
 	}
 	return done, nil

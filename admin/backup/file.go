@@ -23,7 +23,27 @@ type writer struct {
 	*Partition
 	file    *os.File
 	builder proto.BatchBuilder
-	base    int64 // of the batch that is being built
+	base    int64         // of the batch that is being built
+	kind    attributeKind // the same
+}
+
+// attributeKind says what the headers of a record need of its batch.
+type attributeKind uint8
+
+const (
+	attributesNone   attributeKind = iota
+	attributesActive               // they are to count after a restore
+	attributesInert                // they only look like attributes, or their message waits
+)
+
+func kindOf(headers []proto.Header) attributeKind {
+	switch a, err := proto.AttributesOf(headers); {
+	case err != nil, a.Scheduled():
+		return attributesInert
+	case len(a.ID) > 0, a.ExpiresAt != 0, a.Priority != 0:
+		return attributesActive
+	}
+	return attributesNone
 }
 
 // newWriter cuts off what a backup has written that did not end.
@@ -54,13 +74,18 @@ func (w *writer) add(r *pulsemq.Record) error {
 	for _, h := range r.Headers {
 		record.Headers = append(record.Headers, proto.Header{Key: []byte(h.Key), Value: h.Value})
 	}
-	count := w.builder.Count()
+	count, kind := w.builder.Count(), kindOf(record.Headers)
 	if r.Offset != w.base+int64(count) || count == batchRecords ||
-		w.builder.BytesWith(&record) > batchBytes {
+		w.builder.BytesWith(&record) > batchBytes ||
+		kind|w.kind == attributesActive|attributesInert {
 		if err := w.flush(); err != nil {
 			return err
 		}
 		w.base = r.Offset
+	}
+	if w.kind |= kind; kind == attributesActive {
+		w.builder.UseAttributes()
+		w.Attributes = true
 	}
 	return w.builder.Append(&record)
 }
@@ -80,6 +105,7 @@ func (w *writer) flush() error {
 	w.CRC = crc32.Update(w.CRC, crc32.IEEETable, batch)
 	w.BatchBytesMax = max(w.BatchBytesMax, len(batch))
 	w.builder.Reset(proto.CodecZstd)
+	w.kind = attributesNone
 	return err
 }
 

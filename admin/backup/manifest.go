@@ -3,6 +3,7 @@
 //
 //	backup.json                      the Manifest
 //	<topic id>/<partition>.batches   record batches (docs/protocol/record-batch.md), one after the other
+//	<topic id>/scheduled-<n>.batches the same of scheduled messages, written anew by each backup
 //
 // Each batch has consecutive records under their original offsets. Files are only appended to, and
 // count up to the length that the manifest says, which is replaced in one step: a backup that is
@@ -21,8 +22,10 @@ import (
 	"time"
 )
 
-// Format is the version of the folder's layout. Later releases read all earlier ones.
-const Format = 1
+// Format is the version of the folder's layout. Later releases read all earlier ones. A folder
+// stays at 1 until it has attributes, schedules or settings of queue groups, which releases that
+// read only 1 would drop.
+const Format = 2
 
 const manifestName = "backup.json"
 
@@ -30,6 +33,8 @@ const manifestName = "backup.json"
 type Manifest struct {
 	Format int      `json:"format"`
 	Topics []*Topic `json:"topics"`
+	// Queues are the own settings of queue groups, by group.
+	Queues map[string]map[string]string `json:"queues,omitempty"`
 }
 
 // Topic is the copy of one topic.
@@ -40,6 +45,7 @@ type Topic struct {
 	Settings   map[string]string `json:"settings"` // its own
 	Partitions []Partition       `json:"partitions"`
 	Groups     []Group           `json:"groups"`
+	Scheduled  Scheduled         `json:"scheduled,omitzero"`
 }
 
 // Partition describes a file.
@@ -49,6 +55,7 @@ type Partition struct {
 	Bytes         int64  `json:"bytes"`
 	CRC           uint32 `json:"crc32"` // IEEE, of those bytes: a batch's own leaves its offset out
 	BatchBytesMax int    `json:"batch_bytes_max"`
+	Attributes    bool   `json:"attributes,omitempty"` // some of its batches have them
 }
 
 // Group is how far a group had come in a topic.
@@ -65,14 +72,22 @@ type Summary struct {
 	Copied  int64  `json:"copied"`  // by this run
 	Missed  int64  `json:"missed"`  // offsets that were damaged, or deleted since the run before
 	Groups  int    `json:"groups"`
+
+	Scheduled int64 `json:"scheduled,omitempty"` // messages that wait for their times
+	Schedules int   `json:"schedules,omitempty"`
 }
 
 func (t *Topic) summary() Summary {
-	s := Summary{Topic: t.Name, Groups: len(t.Groups)}
+	s := Summary{Topic: t.Name, Groups: len(t.Groups), Scheduled: t.Scheduled.File.Records,
+		Schedules: len(t.Scheduled.Schedules)}
 	for _, p := range t.Partitions {
 		s.Records += p.Records
 	}
 	return s
+}
+
+func (t *Topic) hasAttributes() bool {
+	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Attributes })
 }
 
 func (t *Topic) file(folder string, partition int) string {
@@ -110,6 +125,11 @@ func readManifest(folder string) (*Manifest, error) {
 }
 
 func (m *Manifest) write(folder string) error {
+	if len(m.Queues) > 0 || slices.ContainsFunc(m.Topics, func(t *Topic) bool {
+		return t.hasAttributes() || t.Scheduled.Run > 0
+	}) {
+		m.Format = Format
+	}
 	name := filepath.Join(folder, manifestName)
 	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {

@@ -22,14 +22,18 @@ const (
 
 // Verify reads all that the folder has of the job's topics. It needs no client.
 func (j *Job) Verify(ctx context.Context) (done []Summary, err error) {
-	topics, err := j.verified(ctx)
-	for _, t := range topics {
+	m, err := j.verified(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range m.Topics {
 		done = append(done, t.summary())
 	}
-	return done, err
+	return done, nil
 }
 
-func (j *Job) verified(ctx context.Context) ([]*Topic, error) {
+// verified is the manifest with the job's topics only.
+func (j *Job) verified(ctx context.Context) (*Manifest, error) {
 	m, err := readManifest(j.Folder)
 	if err != nil {
 		return nil, err
@@ -39,35 +43,42 @@ func (j *Job) verified(ctx context.Context) ([]*Topic, error) {
 			return nil, fmt.Errorf("%s has no topic %q", j.Folder, name)
 		}
 	}
-	topics := slices.DeleteFunc(m.Topics, func(t *Topic) bool {
+	m.Topics = slices.DeleteFunc(m.Topics, func(t *Topic) bool {
 		return len(j.Topics) > 0 && !slices.Contains(j.Topics, t.Name)
 	})
-	for _, t := range topics {
-		for i := range t.Partitions {
-			err := readBatches(t.file(j.Folder, i), &t.Partitions[i],
-				func(proto.Batch) error { return ctx.Err() })
-			if err != nil {
-				return nil, fmt.Errorf("topic %s: %w", t.Name, err)
-			}
+	pass := func(proto.Batch) error { return ctx.Err() }
+	for _, t := range m.Topics {
+		if t.Scheduled.Run > 0 {
+			err = readBatches(t.Scheduled.file(j.Folder, t.ID), &t.Scheduled.File, pass)
+		}
+		for i := 0; i < len(t.Partitions) && err == nil; i++ {
+			err = readBatches(t.file(j.Folder, i), &t.Partitions[i], pass)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
 		}
 	}
-	return topics, nil
+	return m, nil
 }
 
 // Restore makes the topics anew, with their records and their groups' places. Before it changes
 // anything it verifies the files, and that nothing is in the way. With an error it returns the
 // topics that were completed.
 func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
-	topics, err := j.verified(ctx)
+	m, err := j.verified(ctx)
 	if err != nil {
 		return nil, err
 	}
+	topics := m.Topics
 	// A dead-letter topic has to be there before a topic names it.
 	slices.SortStableFunc(topics, func(a, b *Topic) int {
 		return strings.Compare(a.Settings[deadLetterKey], b.Settings[deadLetterKey])
 	})
 	if err := j.checkRoom(ctx, topics); err != nil {
 		return nil, fmt.Errorf("nothing was restored: %w", err)
+	}
+	if err := j.restoreQueueSettings(ctx, m); err != nil {
+		return nil, err
 	}
 	for _, t := range topics {
 		if err := j.restoreTopic(ctx, t); err != nil {
@@ -118,9 +129,17 @@ func (t *Topic) loadingSettings() map[string]string {
 	for _, p := range t.Partitions {
 		largest = max(largest, p.BatchBytesMax)
 	}
-	return map[string]string{"durability": "sync", "message.timestamp.type": "create",
+	settings := map[string]string{"durability": "sync", "message.timestamp.type": "create",
 		"retention.ms": "unlimited", "retention.bytes": "unlimited",
 		"max.message.bytes": strconv.Itoa(largest)}
+	// Brokers below feature level 3 refuse the next two.
+	if t.hasAttributes() {
+		settings["dedup.window.ms"] = "0"
+	}
+	if t.Settings["message.ttl.ms"] != "" {
+		settings["message.ttl.ms"] = "unlimited"
+	}
+	return settings
 }
 
 func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
@@ -151,7 +170,10 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	_, err = within(ctx, j, func(ctx context.Context) (any, error) {
 		return j.Client.Admin().AlterTopic(ctx, t.Name, final)
 	})
-	return err
+	if err != nil || t.Scheduled.Run == 0 {
+		return err
+	}
+	return j.restoreScheduled(ctx, t) // last, since what is due is appended at once
 }
 
 // restorePartition also translates the groups' places. Offsets begin at 0 and have no gaps, so a

@@ -16,7 +16,8 @@ func newBackup(s *session) *cobra.Command {
 		Use:   "backup FOLDER [TOPIC...]",
 		Short: "Copy topics into a folder while the brokers serve",
 		Long: `Copies the records of topics, all by default, up to where they end now, with the topics' own
-settings and how far their groups have come. Into the same folder again it adds what is new.
+settings, scheduled messages and schedules, how far their groups have come, and the settings
+of queue groups. Into the same folder again it adds what is new.
 MISSED are offsets that were deleted between two backups, or damaged. Users and grants are
 not copied.`,
 		Example: "  pulsectl backup /backups/monday\n  pulsectl backup /backups/orders orders orders.dead",
@@ -82,6 +83,13 @@ func (s *session) printCopied(done []backup.Summary, err error) error {
 			fmt.Sprint(t.Copied),
 			fmt.Sprint(t.Missed), fmt.Sprint(t.Groups)})
 	}
-	return errors.Join(err, s.table([]string{"TOPIC", "RECORDS", "COPIED", "MISSED", "GROUPS"},
+	err = errors.Join(err, s.table([]string{"TOPIC", "RECORDS", "COPIED", "MISSED", "GROUPS"},
 		rows))
+	for _, t := range done {
+		if t.Scheduled > 0 || t.Schedules > 0 {
+			fmt.Fprintf(s.out, "%s: also %s, %s\n", printable(t.Topic),
+				counted(t.Scheduled, "scheduled message"), counted(t.Schedules, "schedule"))
+		}
+	}
+	return err
 }

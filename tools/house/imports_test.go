@@ -101,7 +101,7 @@ var folderRules = []folderRule{
 	{"admin/alarm", []string{"admin/history", "admin/report", "admin/words"}, nil},
 	{"admin/operate", []string{"core", "proto", "clients/go", "shard/queue/deadletter",
 		"admin/alarm", "admin/report", "admin/words"}, nil},
-	{"admin/backup", []string{"proto", "clients/go", "admin/operate"}, nil},
+	{"admin/backup", []string{"core", "proto", "clients/go", "admin/operate"}, nil},
 	{"admin/api", []string{"core", "proto", "clients/go", "admin/alarm", "admin/operate",
 		"admin/report", "cluster/access"}, []string{"github.com/danielgtaylor/huma/v2"}},
 	{"admin/audit", []string{"core"}, nil},

@@ -1,0 +1,192 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// deliveryTime is given to messages that were due, and so not listed, to reach their topics.
+const deliveryTime = time.Second
+
+// Scheduled is what was still to come to a topic at its last backup; zero when nothing was.
+type Scheduled struct {
+	// Run names the file, so that the one before stays whole until the manifest is replaced.
+	Run       int        `json:"run"`
+	File      Partition  `json:"file"`
+	Schedules []Schedule `json:"schedules"`
+}
+
+// Schedule is a recurring one.
+type Schedule struct {
+	Name     string          `json:"name"`
+	Cron     string          `json:"cron"`
+	TimeZone string          `json:"time_zone"`
+	CatchUp  pulsemq.CatchUp `json:"catch_up"` // the protocol's number
+	Message  operate.Content `json:"message"`
+}
+
+func (s *Scheduled) file(folder, topicID string) string {
+	return filepath.Join(folder, topicID, fmt.Sprintf("scheduled-%d.batches", s.Run))
+}
+
+// recordOf puts attributes and a fixed partition into headers, as the protocol has them.
+func recordOf(m *pulsemq.Message) *pulsemq.Record {
+	r := &pulsemq.Record{Timestamp: m.DeliverAt, Key: m.Key, Value: m.Value, Headers: m.Headers}
+	a := proto.Attributes{ID: []byte(m.ID), Priority: m.Priority,
+		DeliverAt: max(0, m.DeliverAt.UnixMilli()), ExpiresAt: max(0, m.ExpiresAt.UnixMilli())}
+	for _, h := range a.AppendHeaders(nil, nil) {
+		r.Headers = append(r.Headers, pulsemq.Header{Key: string(h.Key), Value: h.Value})
+	}
+	if number, fixed := m.Partition.Number(); fixed {
+		r.Headers = append(r.Headers,
+			pulsemq.Header{Key: proto.HeaderDeliverPartition, Value: fmt.Append(nil, number)})
+	}
+	return r
+}
+
+// messageOf undoes recordOf.
+func messageOf(topic string, r *proto.Record) (pulsemq.Message, error) {
+	a, err := proto.AttributesOf(r.Headers)
+	m := pulsemq.Message{Topic: topic, Key: r.Key, Value: r.Value, ID: string(a.ID),
+		Priority: a.Priority}
+	if a.DeliverAt != 0 {
+		m.DeliverAt = time.UnixMilli(a.DeliverAt)
+	}
+	if a.ExpiresAt != 0 {
+		m.ExpiresAt = time.UnixMilli(a.ExpiresAt)
+	}
+	for _, h := range r.Headers {
+		if name := string(h.Key); name == proto.HeaderDeliverPartition {
+			number, wrong := strconv.ParseUint(string(h.Value), 10, 32)
+			m.Partition, err = pulsemq.PartitionNumber(uint32(number)), cmp.Or(err, wrong)
+		} else if !proto.IsAttribute(name) {
+			m.Headers = append(m.Headers, pulsemq.Header{Key: name, Value: h.Value})
+		}
+	}
+	return m, err
+}
+
+// backUpScheduled writes new files, which count once the manifest names them.
+func (j *Job) backUpScheduled(ctx context.Context, m *Manifest) (map[pulsemq.TopicID]Scheduled,
+	error) {
+	all := map[pulsemq.TopicID]Scheduled{}
+	topics, err := j.describe(ctx)
+	for _, d := range topics {
+		page, err := j.scheduledPage(ctx, d.Name, nil)
+		if err == nil && len(page.Messages)+len(page.Cursor)+len(page.Schedules) > 0 {
+			s := Scheduled{Run: 1}
+			if before := m.topic(d.Name); before != nil {
+				s.Run += before.Scheduled.Run
+			}
+			err = j.copyScheduled(ctx, &s, &d, page)
+			all[d.ID] = s
+		}
+		if err != nil {
+			return nil, fmt.Errorf("scheduled messages of topic %s: %w", d.Name, err)
+		}
+	}
+	if len(all) > 0 {
+		time.Sleep(deliveryTime)
+	}
+	return all, err
+}
+
+func (j *Job) scheduledPage(ctx context.Context, topic string, cursor []byte) (pulsemq.Scheduled,
+	error) {
+	return within(ctx, j, func(ctx context.Context) (pulsemq.Scheduled, error) {
+		return j.Client.Admin().DescribeScheduled(ctx, topic, batchRecords, cursor)
+	})
+}
+
+// copyScheduled goes on from the first page.
+func (j *Job) copyScheduled(ctx context.Context, s *Scheduled, d *pulsemq.TopicDescription,
+	page pulsemq.Scheduled) error {
+	for _, one := range page.Schedules {
+		s.Schedules = append(s.Schedules, Schedule{one.Name, one.Cron, one.TimeZone, one.CatchUp,
+			operate.NewMessage(recordOf(&one.Message), math.MaxInt).Content})
+	}
+	name := s.file(j.Folder, d.ID.String())
+	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		return err
+	}
+	w, err := newWriter(name, &s.File)
+	if err != nil {
+		return err
+	}
+	for ; err == nil; page, err = j.scheduledPage(ctx, d.Name, page.Cursor) {
+		for i := 0; i < len(page.Messages) && err == nil; i++ {
+			r := recordOf(&page.Messages[i])
+			r.Offset = w.Next
+			w.Next++
+			j.Copied.Add(1)
+			err = w.add(r)
+		}
+		if err != nil || len(page.Cursor) == 0 {
+			break
+		}
+	}
+	return errors.Join(err, w.close())
+}
+
+func (j *Job) restoreScheduled(ctx context.Context, t *Topic) error {
+	producer, err := j.Client.NewProducer(pulsemq.ProducerDeliveryTimeout(j.Timeout))
+	if err != nil {
+		return err
+	}
+	sending, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	done := func(_ pulsemq.Result, err error) {
+		if j.Copied.Add(1); err != nil {
+			fail(err)
+		}
+	}
+	var records proto.RecordIterator
+	s := &t.Scheduled
+	err = readBatches(s.file(j.Folder, t.ID), &s.File, func(b proto.Batch) error {
+		for records.Reset(b, core.DecompressedBytesMax); records.Next(); {
+			m, err := messageOf(t.Name, records.Record())
+			if err == nil {
+				err = producer.SendAsync(sending, &m, done)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return cmp.Or(records.Err(), sending.Err())
+	})
+	closeErr := producer.Close(ctx)
+	err = cmp.Or(context.Cause(sending), err, closeErr)
+	for i := 0; i < len(s.Schedules) && err == nil; i++ {
+		err = j.restoreSchedule(ctx, t.Name, &s.Schedules[i])
+	}
+	return err
+}
+
+func (j *Job) restoreSchedule(ctx context.Context, topic string, s *Schedule) error {
+	r := proto.Record{Key: operate.Value{Text: s.Message.Key, Base64: s.Message.KeyBase64}.Bytes(),
+		Value: s.Message.Bytes()}
+	for _, h := range s.Message.Headers {
+		r.Headers = append(r.Headers, proto.Header{Key: []byte(h.Key), Value: h.Bytes()})
+	}
+	m, err := messageOf(topic, &r)
+	if err != nil {
+		return err
+	}
+	_, err = within(ctx, j, func(ctx context.Context) (time.Time, error) {
+		return j.Client.Admin().SetSchedule(ctx, pulsemq.Schedule{Name: s.Name, Cron: s.Cron,
+			TimeZone: s.TimeZone, CatchUp: s.CatchUp, Message: m})
+	})
+	return err
+}
