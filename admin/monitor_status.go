@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/alarm"
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // The windows of the figures in a status.
@@ -30,6 +32,13 @@ func (m *Monitor) status() report.Status {
 			Traffic:    m.traffic("topic_", name),
 			Partitions: int(m.last("topic_partitions", name) - m.last("topic_followers", name)),
 			SizeBytes:  int64(m.last("topic_size_bytes", name))})
+	}
+	for i := range s.Topics { // a schedule topic counts for the topic that it delivers to
+		t := &s.Topics[i]
+		if name, is := strings.CutPrefix(t.Name, proto.ScheduleTopic("")); is {
+			*t = report.TopicActivity{Name: name, SizeBytes: t.SizeBytes,
+				Scheduled: int64(m.last("scheduled_messages", name))}
+		}
 	}
 	return s
 }
@@ -81,10 +90,13 @@ func (m *Monitor) groups() (list []report.GroupActivity) {
 	for _, name := range names {
 		_, queue := slices.BinarySearch(queues, name)
 		list = append(list, report.GroupActivity{Name: name, Queue: queue,
-			Members:    int(m.last("group_size", name)),
-			Lag:        int64(m.last("group_lag_records", name)),
-			Backlog:    int64(m.last("group_backlog_records", name)),
-			LagSeconds: m.last("group_lag_seconds", name),
+			Members:     int(m.last("group_size", name)),
+			Lag:         int64(m.last("group_lag_records", name)),
+			Backlog:     int64(m.last("group_backlog_records", name)),
+			LagSeconds:  m.last("group_lag_seconds", name),
+			Paused:      m.last("group_queue_paused_partitions", name) > 0,
+			BreakerOpen: m.last("group_queue_breaker_open_partitions", name) > 0,
+			Limited:     m.last("group_queue_limited_partitions", name) > 0,
 			Growth: history.PerSecond(
 				m.history.Delta(seriesKey("group_backlog_records", name), trendWindow)),
 			Topics: map[string]int64{}})

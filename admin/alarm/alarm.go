@@ -157,8 +157,13 @@ func (a *Alarm) PromQL() string {
 		if a.Scope == Group && i == 0 {
 			c.series += fmt.Sprintf(`{group!~%q}`, regexp.QuoteMeta(ReplayGroupPrefix)+".*")
 		}
+		if c.operator == unless {
+			parts, c.operator = append(parts, "\nunless "), ">"
+		} else if i > 0 {
+			parts = append(parts, "\nand ")
+		}
 		parts = append(parts, fmt.Sprintf("%s by (%s) (%s) %s %v", combine, by,
 			c.signal(), c.operator, c.threshold))
 	}
-	return strings.Join(parts, "\nand ")
+	return strings.Join(parts, "")
 }

@@ -26,13 +26,16 @@ const (
 	forecastWindows = 8
 )
 
+// unless holds while a signal is not above its threshold, also where there is no such series.
+const unless = "unless"
+
 // condition compares a signal with a threshold. It is stated once and read twice: by Measure and
 // Judge, and as PromQL.
 type condition struct {
 	function  function
 	series    string // a metric, perhaps with one label: a_total{code="OVERLOADED"}
 	minutes   int    // of the window
-	operator  string // ">", "<", "==" or "!="
+	operator  string // ">", "<", "==", "!=" or unless
 	threshold float64
 }
 
@@ -79,6 +82,8 @@ func (c condition) holds(value float64) bool {
 		return value > c.threshold
 	case "!=":
 		return value != c.threshold
+	case unless:
+		return value <= c.threshold
 	case "<":
 		return value < c.threshold
 	}

@@ -62,13 +62,15 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "GroupFallsBehind", Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "%s falls behind",
-	Meaning: "it has members, is more than a minute behind, and its backlog has grown in 5 minutes",
+	Meaning: "it has members, is not paused, is more than a minute behind, and its backlog has grown in 5 minutes",
 	Next:    "Add members, or look at what slows them.",
 	when: []condition{
 		{last, "pulsemq_group_lag_seconds", 0, ">", 60},
 		{delta, "pulsemq_group_backlog_records", 5, ">", 0},
 		{lowest, "pulsemq_group_backlog_records", 1, ">", 0},
-		{highest, "pulsemq_group_size", 1, ">", 0}},
+		{highest, "pulsemq_group_size", 1, ">", 0},
+		{last, "pulsemq_group_queue_paused_partitions", 0, unless, 0},
+		{last, "pulsemq_group_queue_breaker_open_partitions", 0, unless, 0}},
 	detail: func(v []float64) string {
 		return words.Seconds(v[0]) + " behind, " + words.Count(v[1]) + " more unread within 5 min"
 	},
@@ -78,6 +80,18 @@ var Table = []*Alarm{down, {
 	Meaning: "a partition's window has been full for a minute",
 	Next:    "See which records with pulsectl queue describe.",
 	when:    []condition{{lowest, "pulsemq_group_queue_windows_full", 1, ">", 0}},
+}, {
+	Name: "BreakerOpen", Severity: Act, Scope: Group, Page: "queues.md",
+	Summary: "%s is stopped by its circuit breaker",
+	Meaning: "too many of its deliveries have failed",
+	Next:    "Mend what its workers need; it goes on when a trial succeeds.",
+	when:    positive("pulsemq_group_queue_breaker_open_partitions"),
+}, {
+	Name: "ScheduledDamage", Severity: Act, Scope: Node, Page: "queues.md",
+	Summary: "Scheduled messages of node %s are damaged",
+	Meaning: "some could not be read in the last hour",
+	Next:    "Read the log for their topic, and check the disk.",
+	when:    []condition{{increase, "pulsemq_scheduled_damages_total", 60, ">", 0}},
 }, {
 	Name: "InternalError", Severity: Act, Scope: Node, Page: "operations/monitoring.md",
 	Summary: "Node %s has met a bug",
@@ -110,6 +124,19 @@ var Table = []*Alarm{down, {
 	Next:    "Set dead.letter.topic, or discard them.",
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s without a dead-letter topic"),
+}, {
+	Name: "QueuePaused", Severity: Watch, Scope: Group, Page: "queues.md",
+	Summary: "%s is paused",
+	Meaning: "its members get nothing",
+	Next:    "When the reason is gone, run pulsectl queue resume.",
+	when:    positive("pulsemq_group_queue_paused_partitions"),
+}, {
+	Name: "ScheduledLate", Severity: Watch, Scope: Topic, Page: "queues.md",
+	Summary: "%s gets its scheduled messages late",
+	Meaning: "one has been due for more than a minute",
+	Next:    "Look for a full disk, or a partition without a leader.",
+	when:    []condition{{last, "pulsemq_scheduled_late_seconds", 0, ">", 60}},
+	detail:  func(v []float64) string { return "by " + words.Seconds(v[0]) },
 }, {
 	Name: "Overloaded", Severity: Watch, Scope: Node, Page: "operations/sizing.md",
 	Summary: "Node %s refuses requests",

@@ -24,9 +24,11 @@ func everyRequest() map[string]string {
 		"settleJobs": `{"jobs":[{"receipt":"r","outcome":"ack"}]}`,
 		"seekGroup":  `{"topic":"t","to":"end"}`, "setReplicas": `{"replicas":1}`,
 		"movePartition": `{"to":[1]}`, "transferLeader": `{"to":1}`, "createUser": `{"name":"n"}`,
-		"createRole": `{"name":"n"}`, "alterPrincipal": `{"grant":["role:admin"]}`}
+		"createRole": `{"name":"n"}`, "alterPrincipal": `{"grant":["role:admin"]}`,
+		"cancelScheduled": `{"id":"i","execute":true}`, "alterQueue": `{"set":{"max.rate":"1"}}`,
+		"setSchedule": `{"name":"s","cron":"@yearly","message":{}}`}
 	names := strings.NewReplacer(Prefix, "", "{topic}", "t", "{group}", "g", "{partition}", "0",
-		"{user}", "viewer", "{principal}", "user:viewer",
+		"{schedule}", "s", "{user}", "viewer", "{principal}", "user:viewer",
 		"{offset}", "0", "{node}", "1", "{id}", "1.0.0.1", "/history",
 		"/history?series=pulsemq_connections")
 	requests := map[string]string{}
@@ -41,7 +43,8 @@ func everyRequest() map[string]string {
 }
 
 // showRecords are the routes that show what records hold.
-var showRecords = []string{"searchMessages", "getValue", "tail", "countReasons"}
+var showRecords = []string{"searchMessages", "getValue", "tail", "countReasons", "listScheduled",
+	"getSchedule"}
 
 func TestAPortForViewingShowsNoRecordsAndChangesNothing(t *testing.T) {
 	t.Parallel()
@@ -137,6 +140,7 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 	ops, viewer, nobody := as("ops", secret), as("viewer", secret), as("nobody", secret)
 	ops.expect(`POST /topics {"name":"t"}`, "201")
 	ops.produce("t", "confidential")
+	ops.expect(everyRequest()["setSchedule"], "200")
 	ops.expect("GET /access", `200 {"caller":"user:ops","complete":true,.*"user:viewer"`)
 
 	as("ops", "another").expect("GET /topics", "401")
@@ -155,7 +159,8 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 		case "searchMessages", "getValue", "countReasons", "replay", "leaseJobs", "produce",
 			"createTopic", "alterTopic", "verifyTopic", "balance", "drainNode", "undrainNode",
 			"decommissionNode", "replaceNode", "setReplicas", "movePartition", "transferLeader",
-			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal":
+			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal",
+			"listScheduled", "getSchedule", "cancelScheduled", "setSchedule", "alterQueue":
 			viewer.expect(request, "403")
 		default:
 			nobody.expect(request, `(40[349]|200 {"items":\[\]})`)

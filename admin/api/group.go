@@ -61,6 +61,9 @@ type Queue struct {
 	Dying     uint64    `json:"dying"`
 	Dead      uint64    `json:"dead"`
 	Blockers  []Blocker `json:"blockers" doc:"The oldest records that are not settled."`
+
+	KeyWaiting uint64 `json:"key_waiting" doc:"For earlier records of their key, or for its rate."`
+	Hold       string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator" doc:"What holds deliveries back."`
 }
 
 // Blocker is a record that is not settled.
@@ -146,6 +149,10 @@ func getQueue(ctx context.Context, c *caller, group string) (*Queue, error) {
 		q.Delayed += p.Delayed
 		q.Dying += p.Dying
 		q.Dead += p.Dead
+		q.KeyWaiting += p.KeyWaiting
+		if p.Hold != pulsemq.QueueHoldNone && (q.Hold == "" || p.Hold == pulsemq.QueueHoldBreaker) {
+			q.Hold = p.Hold.String()
+		}
 		for _, b := range p.Blockers {
 			q.Blockers = append(q.Blockers, Blocker{p.Topic, p.Partition, b.Offset, b.Attempt,
 				b.State.String(), b.MemberID, b.Reason})

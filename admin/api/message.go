@@ -26,6 +26,13 @@ type Selection struct {
 type NewMessage struct {
 	operate.Content
 	Partition *uint32 `json:"partition,omitempty" doc:"Without it the key chooses."`
+
+	ID           string    `json:"id,omitempty" doc:"Of the messages with one id the first is stored, within the topic's dedup.window.ms."`
+	DeliverAt    time.Time `json:"deliver_at,omitzero" required:"false" doc:"Nobody gets it before."`
+	DelaySeconds float64   `json:"delay_seconds,omitempty" minimum:"0" maximum:"31622400" doc:"In place of deliver_at."`
+	ExpiresAt    time.Time `json:"expires_at,omitzero" required:"false" doc:"Nobody gets it from then on."`
+	TTLSeconds   float64   `json:"ttl_seconds,omitempty" minimum:"0.001" maximum:"315360000" doc:"In place of expires_at, from when it is due."`
+	Priority     uint8     `json:"priority,omitempty" maximum:"3" doc:"Higher goes first in queue groups, up to the topic's queue.priorities."`
 }
 
 // NewMessages are sent in their order.
@@ -38,6 +45,8 @@ type Stored struct {
 	Partition  uint32 `json:"partition"`
 	Offset     int64  `json:"offset"`
 	Durability string `json:"durability"`
+	Duplicate  bool   `json:"duplicate,omitempty" doc:"One with its id was stored before."`
+	Scheduled  bool   `json:"scheduled,omitempty" doc:"It waits for its time; partition and offset mean nothing."`
 }
 
 func (a *API) messageRoutes() {
@@ -87,7 +96,8 @@ func produce(ctx context.Context, c *caller, in *struct {
 	for i := range messages {
 		results.Add(1)
 		done := func(r pulsemq.Result, err error) {
-			stored[i], errs[i] = Stored{r.Partition, r.Offset, r.Durability.String()}, err
+			stored[i], errs[i] = Stored{r.Partition, r.Offset, r.Durability.String(),
+				r.Duplicate && messages[i].ID != "", r.Scheduled}, err
 			results.Done()
 		}
 		m, err := messages[i].to(in.Topic)
@@ -110,7 +120,10 @@ func (n *NewMessage) to(topic string) (m *pulsemq.Message, err error) {
 		return v.Bytes()
 	}
 	m = &pulsemq.Message{Topic: topic, Value: bytesOf(n.Value),
-		Key: bytesOf(operate.Value{Text: n.Key, Base64: n.KeyBase64})}
+		Key: bytesOf(operate.Value{Text: n.Key, Base64: n.KeyBase64}),
+		ID:  n.ID, Priority: n.Priority, DeliverAt: n.DeliverAt, ExpiresAt: n.ExpiresAt,
+		Delay: time.Duration(n.DelaySeconds * float64(time.Second)),
+		TTL:   time.Duration(n.TTLSeconds * float64(time.Second))}
 	for _, h := range n.Headers {
 		m.Headers = append(m.Headers, pulsemq.Header{Key: h.Key, Value: bytesOf(h.Value)})
 	}

@@ -56,6 +56,7 @@ func merge(all []report.Status) Overview {
 			others := topics[t.Name]
 			t.Add(others.Traffic)
 			t.Partitions += others.Partitions
+			t.Scheduled += others.Scheduled
 			t.SizeBytes += others.SizeBytes
 			if !Internal(t.Name) {
 				topics[t.Name] = t
@@ -64,6 +65,9 @@ func merge(all []report.Status) Overview {
 		for _, g := range s.Groups {
 			others := groups[g.Name]
 			g.Queue = g.Queue || others.Queue
+			g.Paused = g.Paused || others.Paused
+			g.BreakerOpen = g.BreakerOpen || others.BreakerOpen
+			g.Limited = g.Limited || others.Limited
 			g.Members += others.Members
 			g.Lag += others.Lag
 			g.LagSeconds = max(g.LagSeconds, others.LagSeconds)

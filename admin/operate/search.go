@@ -70,8 +70,9 @@ merge:
 	for len(found.Items) < s.Limit && shown < searchShownBytes {
 		var next *scan
 		for _, p := range scans {
-			for len(p.ahead) == 0 && p.read != p.end {
-				if found.Looked > 0 && (read >= searchBytes || time.Now().After(deadline)) {
+			for began := p.read; len(p.ahead) == 0 && p.read != p.end; {
+				advanced := found.Looked > 0 || p.read != began // as over records that have expired
+				if advanced && (read >= searchBytes || time.Now().After(deadline)) {
 					break merge
 				}
 				n, err := s.fill(ctx, c, p)

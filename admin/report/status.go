@@ -14,7 +14,8 @@ const (
 	OfSettings    = "settings"    // []Setting
 )
 
-// Status is how one broker is now. Of topics and groups it has its own share.
+// Status is how one broker is now. Of topics and groups it has its own share; entries of one
+// name add up.
 type Status struct {
 	Broker  Broker          `json:"broker"`
 	Topics  []TopicActivity `json:"topics"`
@@ -91,7 +92,8 @@ type TopicActivity struct {
 	Traffic
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
-	SizeBytes  int64  `json:"size_bytes" doc:"Of all replicas."`
+	SizeBytes  int64  `json:"size_bytes" doc:"Of all replicas, with its scheduled messages."`
+	Scheduled  int64  `json:"scheduled,omitempty" doc:"Messages that wait for their times; cancelled ones count for a while."`
 }
 
 // GroupActivity is how a group keeps up.
@@ -105,6 +107,10 @@ type GroupActivity struct {
 	Growth     float64          `json:"growth" doc:"Change of the backlog per second in the last minute."`
 	Arrivals   float64          `json:"arrivals" doc:"Records per second into its topics in that time."`
 	Topics     map[string]int64 `json:"topics" doc:"The topics that it reads, each with its lag."`
+
+	Paused      bool `json:"paused,omitempty"`
+	BreakerOpen bool `json:"breaker_open,omitempty"`
+	Limited     bool `json:"limited,omitempty" doc:"Deliveries wait for a limit of the queue group."`
 }
 
 // Setting is a key of the configuration with the value in effect.

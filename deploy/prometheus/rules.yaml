@@ -68,11 +68,13 @@ groups:
           and sum by (job, group) (delta(pulsemq_group_backlog_records[5m])) > 0
           and sum by (job, group) (min_over_time(pulsemq_group_backlog_records[1m])) > 0
           and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) > 0
+          unless sum by (job, group) (pulsemq_group_queue_paused_partitions) > 0
+          unless sum by (job, group) (pulsemq_group_queue_breaker_open_partitions) > 0
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.group }} falls behind"
-          description: "It has members, is more than a minute behind, and its backlog has grown in 5 minutes. Add members, or look at what slows them."
+          description: "It has members, is not paused, is more than a minute behind, and its backlog has grown in 5 minutes. Add members, or look at what slows them."
       - alert: PulseMQQueueBlocked
         expr: |
           sum by (job, group) (min_over_time(pulsemq_group_queue_windows_full{group!~"dlq-replay\\..*"}[1m])) > 0
@@ -81,6 +83,22 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is held up by its oldest records"
           description: "A partition's window has been full for a minute. See which records with pulsectl queue describe."
+      - alert: PulseMQBreakerOpen
+        expr: |
+          sum by (job, group) (pulsemq_group_queue_breaker_open_partitions{group!~"dlq-replay\\..*"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.group }} is stopped by its circuit breaker"
+          description: "Too many of its deliveries have failed. Mend what its workers need; it goes on when a trial succeeds."
+      - alert: PulseMQScheduledDamage
+        expr: |
+          sum by (job, instance) (increase(pulsemq_scheduled_damages_total[60m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Scheduled messages of node {{ $labels.instance }} are damaged"
+          description: "Some could not be read in the last hour. Read the log for their topic, and check the disk."
       - alert: PulseMQInternalError
         expr: |
           sum by (job, instance) (increase(pulsemq_request_failures_total{code="INTERNAL"}[60m])) > 0
@@ -121,6 +139,22 @@ groups:
         annotations:
           summary: "{{ $labels.group }} has given up records"
           description: "They are dead, and their topic has no dead-letter topic. Set dead.letter.topic, or discard them."
+      - alert: PulseMQQueuePaused
+        expr: |
+          sum by (job, group) (pulsemq_group_queue_paused_partitions{group!~"dlq-replay\\..*"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.group }} is paused"
+          description: "Its members get nothing. When the reason is gone, run pulsectl queue resume."
+      - alert: PulseMQScheduledLate
+        expr: |
+          max by (job, topic) (pulsemq_scheduled_late_seconds) > 60
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.topic }} gets its scheduled messages late"
+          description: "One has been due for more than a minute. Look for a full disk, or a partition without a leader."
       - alert: PulseMQOverloaded
         expr: |
           sum by (job, instance) (increase(pulsemq_request_failures_total{code="OVERLOADED"}[5m])) > 0

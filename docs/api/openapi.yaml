@@ -177,6 +177,47 @@ components:
         - bytes_in
         - bytes_out
       type: object
+    Cancel:
+      additionalProperties: false
+      properties:
+        execute:
+          type: boolean
+        id:
+          type: string
+        key:
+          type: string
+        key_base64:
+          contentEncoding: base64
+          type: string
+      type: object
+    CancelCount:
+      additionalProperties: false
+      properties:
+        complete:
+          description: Else more wait than were looked through in 2 s.
+          type: boolean
+        looked:
+          format: int64
+          type: integer
+        matches:
+          format: int64
+          type: integer
+      required:
+        - matches
+        - looked
+        - complete
+      type: object
+    Cancelled:
+      additionalProperties: false
+      properties:
+        count:
+          $ref: "#/components/schemas/CancelCount"
+          description: Of a dry run.
+        executed:
+          type: boolean
+      required:
+        - executed
+      type: object
     Closed:
       additionalProperties: false
       properties:
@@ -534,6 +575,17 @@ components:
         - records
         - executed
       type: object
+    EndedSchedule:
+      additionalProperties: false
+      properties:
+        executed:
+          type: boolean
+        schedule:
+          $ref: "#/components/schemas/Schedule"
+      required:
+        - schedule
+        - executed
+      type: object
     Event:
       additionalProperties: false
       properties:
@@ -700,6 +752,8 @@ components:
           description: The lag, without what a queue group has leased already.
           format: int64
           type: integer
+        breaker_open:
+          type: boolean
         growth:
           description: Change of the backlog per second in the last minute.
           format: double
@@ -712,11 +766,16 @@ components:
           description: Age of the oldest of them.
           format: double
           type: number
+        limited:
+          description: Deliveries wait for a limit of the queue group.
+          type: boolean
         members:
           format: int64
           type: integer
         name:
           type: string
+        paused:
+          type: boolean
         queue:
           type: boolean
         topics:
@@ -988,6 +1047,32 @@ components:
       required:
         - items
       type: object
+    ListNewMessage:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/NewMessage"
+          type: array
+        next:
+          description: Give it as after for the next page; absent on the last.
+          type: string
+      required:
+        - items
+      type: object
+    ListQueueSetting:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/QueueSetting"
+          type: array
+        next:
+          description: Give it as after for the next page; absent on the last.
+          type: string
+      required:
+        - items
+      type: object
     ListSetting:
       additionalProperties: false
       properties:
@@ -1172,10 +1257,27 @@ components:
     NewMessage:
       additionalProperties: false
       properties:
+        delay_seconds:
+          description: In place of deliver_at.
+          format: double
+          maximum: 31622400
+          minimum: 0
+          type: number
+        deliver_at:
+          description: Nobody gets it before.
+          format: date-time
+          type: string
+        expires_at:
+          description: Nobody gets it from then on.
+          format: date-time
+          type: string
         headers:
           items:
             $ref: "#/components/schemas/Header"
           type: array
+        id:
+          description: Of the messages with one id the first is stored, within the topic's dedup.window.ms.
+          type: string
         key:
           description: When it is UTF-8. Without this and key_base64 it is null.
           type: string
@@ -1187,6 +1289,18 @@ components:
           format: int32
           minimum: 0
           type: integer
+        priority:
+          description: Higher goes first in queue groups, up to the topic's queue.priorities.
+          format: int32
+          maximum: 3
+          minimum: 0
+          type: integer
+        ttl_seconds:
+          description: In place of expires_at, from when it is due.
+          format: double
+          maximum: 315360000
+          minimum: 0.001
+          type: number
         value:
           description: When it is UTF-8. Without this and value_base64 it is null.
           type: string
@@ -1249,6 +1363,34 @@ components:
           type: string
       required:
         - name
+      type: object
+    NewSchedule:
+      additionalProperties: false
+      properties:
+        catch_up:
+          default: latest
+          description: Which of the times of a downtime are delivered.
+          enum:
+            - latest
+            - all
+            - none
+          type: string
+        cron:
+          examples:
+            - 0 9 * * MON-FRI
+          type: string
+        message:
+          $ref: "#/components/schemas/NewMessage"
+          description: Without id, delivery time and expiry.
+        name:
+          type: string
+        time_zone:
+          description: An IANA name; UTC without.
+          type: string
+      required:
+        - message
+        - name
+        - cron
       type: object
     NewTopic:
       additionalProperties: false
@@ -1564,6 +1706,20 @@ components:
           format: int64
           minimum: 0
           type: integer
+        hold:
+          description: What holds deliveries back.
+          enum:
+            - paused
+            - breaker
+            - concurrency
+            - rate
+            - coordinator
+          type: string
+        key_waiting:
+          description: For earlier records of their key, or for its rate.
+          format: int64
+          minimum: 0
+          type: integer
         leased:
           format: int64
           minimum: 0
@@ -1575,6 +1731,37 @@ components:
         - dying
         - dead
         - blockers
+        - key_waiting
+      type: object
+    QueueChange:
+      additionalProperties: false
+      properties:
+        set:
+          additionalProperties:
+            type: string
+          type: object
+        unset:
+          items:
+            type: string
+          type: array
+      type: object
+    QueueSetting:
+      additionalProperties: false
+      properties:
+        doc:
+          type: string
+        key:
+          type: string
+        own:
+          description: It differs from the default.
+          type: boolean
+        value:
+          type: string
+      required:
+        - key
+        - value
+        - own
+        - doc
       type: object
     Reason:
       additionalProperties: false
@@ -1719,6 +1906,60 @@ components:
           minimum: 0
           type: integer
       type: object
+    Schedule:
+      additionalProperties: false
+      properties:
+        catch_up:
+          default: latest
+          description: Which of the times of a downtime are delivered.
+          enum:
+            - latest
+            - all
+            - none
+          type: string
+        cron:
+          examples:
+            - 0 9 * * MON-FRI
+          type: string
+        name:
+          type: string
+        next_due:
+          format: date-time
+          type: string
+        time_zone:
+          description: An IANA name; UTC without.
+          type: string
+      required:
+        - next_due
+        - name
+        - cron
+      type: object
+    Schedules:
+      additionalProperties: false
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        cancels_pending:
+          description: Those two may include cancelled messages.
+          type: boolean
+        items:
+          items:
+            $ref: "#/components/schemas/Schedule"
+          type: array
+        next_due:
+          format: date-time
+          type: string
+        waiting:
+          description: Scheduled messages.
+          format: int64
+          type: integer
+      required:
+        - waiting
+        - bytes
+        - cancels_pending
+        - items
+      type: object
     Secret:
       additionalProperties: false
       properties:
@@ -1835,6 +2076,9 @@ components:
     Stored:
       additionalProperties: false
       properties:
+        duplicate:
+          description: One with its id was stored before.
+          type: boolean
         durability:
           type: string
         offset:
@@ -1844,6 +2088,9 @@ components:
           format: int32
           minimum: 0
           type: integer
+        scheduled:
+          description: It waits for its time; partition and offset mean nothing.
+          type: boolean
       required:
         - partition
         - offset
@@ -1918,8 +2165,12 @@ components:
         partitions:
           format: int64
           type: integer
+        scheduled:
+          description: Messages that wait for their times; cancelled ones count for a while.
+          format: int64
+          type: integer
         size_bytes:
-          description: Of all replicas.
+          description: Of all replicas, with its scheduled messages.
           format: int64
           type: integer
       required:
@@ -2716,6 +2967,48 @@ paths:
       summary: Lease records as a member of a queue group
       tags:
         - groups
+  /api/v1/groups/{group}/pause:
+    post:
+      operationId: pauseQueue
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Stop the deliveries to a queue group
+      tags:
+        - groups
+  /api/v1/groups/{group}/resume:
+    post:
+      operationId: resumeQueue
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Undo pause
+      tags:
+        - groups
   /api/v1/groups/{group}/seek:
     post:
       operationId: seekGroup
@@ -2745,6 +3038,57 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Set how far a group has come
+      tags:
+        - groups
+  /api/v1/groups/{group}/settings:
+    get:
+      operationId: listQueueSettings
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListQueueSetting"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Order, limits, pause and circuit breaker of a queue group
+      tags:
+        - groups
+    patch:
+      operationId: alterQueue
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/QueueChange"
+        required: true
+      responses:
+        "204":
+          description: No Content
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Change them, also before the group's first member
       tags:
         - groups
   /api/v1/groups/{group}/settle:
@@ -3443,6 +3787,195 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Change the number of replicas
+      tags:
+        - topics
+  /api/v1/topics/{topic}/scheduled:
+    get:
+      operationId: listScheduled
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - explode: false
+          in: query
+          name: after
+          schema:
+            type: string
+        - explode: false
+          in: query
+          name: limit
+          schema:
+            default: 100
+            format: int64
+            maximum: 1000
+            minimum: 1
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListNewMessage"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: The messages that wait for their times, the next first
+      tags:
+        - topics
+  /api/v1/topics/{topic}/scheduled/cancel:
+    post:
+      operationId: cancelScheduled
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Cancel"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Cancelled"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Cancel the scheduled messages with a key or an id
+      tags:
+        - topics
+  /api/v1/topics/{topic}/schedules:
+    get:
+      operationId: listSchedules
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Schedules"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: The recurring schedules, and how many messages wait
+      tags:
+        - topics
+    post:
+      operationId: setSchedule
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewSchedule"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Schedule"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Add or replace a recurring schedule
+      tags:
+        - topics
+  /api/v1/topics/{topic}/schedules/{schedule}:
+    delete:
+      operationId: deleteSchedule
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: schedule
+          required: true
+          schema:
+            type: string
+        - explode: false
+          in: query
+          name: execute
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/EndedSchedule"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: End a recurring schedule
+      tags:
+        - topics
+    get:
+      operationId: getSchedule
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: schedule
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/NewSchedule"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: A recurring schedule with its message
       tags:
         - topics
   /api/v1/topics/{topic}/tail:

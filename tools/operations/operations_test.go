@@ -87,6 +87,14 @@ var scenarios = map[string][]series{
 	"UpgradeNotFinal": {steady("feature_levels_ahead", "", 1)},
 	"NodeDown":        {{2, "info", "", 1, 0, 0}},
 
+	// A group that is held back falls behind, and more members would not help.
+	"BreakerOpen": append(group("g", 2, 300, 5),
+		steady("group_queue_breaker_open_partitions", "group=g", 1)),
+	"QueuePaused": append(group("g", 2, 300, 5),
+		steady("group_queue_paused_partitions", "group=g", 1)),
+	"ScheduledLate":   {steady("scheduled_late_seconds", "topic=t", 90)},
+	"ScheduledDamage": {{1, "scheduled_damages_total", "", 0, 1, 100}},
+
 	"a group catches up":        group("g", 2, 300, -5),
 	"a job waits for its retry": group("g", 2, 300, 5)[:5], // without the backlog
 	"ages are not added up":     group("g", 2, 40, 5),

@@ -50,6 +50,24 @@ export interface Broker {
   version: string;
 }
 
+export interface Cancel {
+  execute?: boolean;
+  id?: string;
+  key?: string;
+  key_base64?: string;
+}
+
+export interface CancelCount {
+  complete: boolean;
+  looked: number;
+  matches: number;
+}
+
+export interface Cancelled {
+  count?: CancelCount;
+  executed: boolean;
+}
+
 export interface Closed {
   connection: Connection;
   executed: boolean;
@@ -160,6 +178,11 @@ export interface Effect {
   records: number;
 }
 
+export interface EndedSchedule {
+  executed: boolean;
+  schedule: Schedule;
+}
+
 export interface Event {
   fields: Record<string, string>;
   level: string;
@@ -213,11 +236,14 @@ export interface Group {
 export interface GroupActivity {
   arrivals: number;
   backlog: number;
+  breaker_open?: boolean;
   growth: number;
   lag: number;
   lag_seconds: number;
+  limited?: boolean;
   members: number;
   name: string;
+  paused?: boolean;
   queue: boolean;
   topics: Record<string, number>;
 }
@@ -309,6 +335,16 @@ export interface ListListedTopic {
   next?: string;
 }
 
+export interface ListNewMessage {
+  items: NewMessage[];
+  next?: string;
+}
+
+export interface ListQueueSetting {
+  items: QueueSetting[];
+  next?: string;
+}
+
 export interface ListSetting {
   items: Setting[];
   next?: string;
@@ -375,10 +411,16 @@ export interface NewLeader {
 }
 
 export interface NewMessage {
+  delay_seconds?: number;
+  deliver_at?: string;
+  expires_at?: string;
   headers?: Header[];
+  id?: string;
   key?: string;
   key_base64?: string;
   partition?: number;
+  priority?: number;
+  ttl_seconds?: number;
   value?: string;
   value_base64?: string;
 }
@@ -401,6 +443,14 @@ export interface NewReplicas {
 
 export interface NewRole {
   name: string;
+}
+
+export interface NewSchedule {
+  catch_up?: "latest" | "all" | "none";
+  cron: string;
+  message: NewMessage;
+  name: string;
+  time_zone?: string;
 }
 
 export interface NewTopic {
@@ -494,7 +544,21 @@ export interface Queue {
   dead: number;
   delayed: number;
   dying: number;
+  hold?: "paused" | "breaker" | "concurrency" | "rate" | "coordinator";
+  key_waiting: number;
   leased: number;
+}
+
+export interface QueueChange {
+  set?: Record<string, string>;
+  unset?: string[];
+}
+
+export interface QueueSetting {
+  doc: string;
+  key: string;
+  own: boolean;
+  value: string;
 }
 
 export interface Reason {
@@ -544,6 +608,22 @@ export interface Rotation {
   keep_old_seconds?: number;
 }
 
+export interface Schedule {
+  catch_up?: "latest" | "all" | "none";
+  cron: string;
+  name: string;
+  next_due: string;
+  time_zone?: string;
+}
+
+export interface Schedules {
+  bytes: number;
+  cancels_pending: boolean;
+  items: Schedule[];
+  next_due?: string;
+  waiting: number;
+}
+
 export interface Secret {
   executed: boolean;
   secret?: string;
@@ -587,9 +667,11 @@ export interface Stage {
 }
 
 export interface Stored {
+  duplicate?: boolean;
   durability: string;
   offset: number;
   partition: number;
+  scheduled?: boolean;
 }
 
 export interface Thread {
@@ -613,6 +695,7 @@ export interface TopicActivity {
   messages_out: number;
   name: string;
   partitions: number;
+  scheduled?: number;
   size_bytes: number;
 }
 
@@ -734,9 +817,25 @@ export interface Operations {
     input: { body: Lease; group: string };
     output: ListJob;
   };
+  pauseQueue: {
+    input: { group: string };
+    output: undefined;
+  };
+  resumeQueue: {
+    input: { group: string };
+    output: undefined;
+  };
   seekGroup: {
     input: { body: Seek; group: string };
     output: Effect;
+  };
+  listQueueSettings: {
+    input: { group: string };
+    output: ListQueueSetting;
+  };
+  alterQueue: {
+    input: { body: QueueChange; group: string };
+    output: undefined;
   };
   settleJobs: {
     input: { body: Outcomes; group: string };
@@ -830,6 +929,30 @@ export interface Operations {
     input: { body: NewFactor; topic: string };
     output: Order;
   };
+  listScheduled: {
+    input: { after?: string; limit?: number; topic: string };
+    output: ListNewMessage;
+  };
+  cancelScheduled: {
+    input: { body: Cancel; topic: string };
+    output: Cancelled;
+  };
+  listSchedules: {
+    input: { topic: string };
+    output: Schedules;
+  };
+  setSchedule: {
+    input: { body: NewSchedule; topic: string };
+    output: Schedule;
+  };
+  getSchedule: {
+    input: { schedule: string; topic: string };
+    output: NewSchedule;
+  };
+  deleteSchedule: {
+    input: { execute?: boolean; schedule: string; topic: string };
+    output: EndedSchedule;
+  };
   tail: {
     input: { filter?: string; partition?: number; topic: string };
     output: Arrivals;
@@ -876,7 +999,11 @@ export const routes = {
   deleteGroup: ["DELETE", "/api/v1/groups/{group}"],
   discardDead: ["POST", "/api/v1/groups/{group}/discard"],
   leaseJobs: ["POST", "/api/v1/groups/{group}/lease"],
+  pauseQueue: ["POST", "/api/v1/groups/{group}/pause"],
+  resumeQueue: ["POST", "/api/v1/groups/{group}/resume"],
   seekGroup: ["POST", "/api/v1/groups/{group}/seek"],
+  listQueueSettings: ["GET", "/api/v1/groups/{group}/settings"],
+  alterQueue: ["PATCH", "/api/v1/groups/{group}/settings"],
   settleJobs: ["POST", "/api/v1/groups/{group}/settle"],
   getHealth: ["GET", "/api/v1/health"],
   getHistory: ["GET", "/api/v1/history"],
@@ -900,6 +1027,12 @@ export const routes = {
   movePartition: ["POST", "/api/v1/topics/{topic}/partitions/{partition}/move"],
   transferLeader: ["POST", "/api/v1/topics/{topic}/partitions/{partition}/transfer-leader"],
   setReplicas: ["POST", "/api/v1/topics/{topic}/replicas"],
+  listScheduled: ["GET", "/api/v1/topics/{topic}/scheduled"],
+  cancelScheduled: ["POST", "/api/v1/topics/{topic}/scheduled/cancel"],
+  listSchedules: ["GET", "/api/v1/topics/{topic}/schedules"],
+  setSchedule: ["POST", "/api/v1/topics/{topic}/schedules"],
+  getSchedule: ["GET", "/api/v1/topics/{topic}/schedules/{schedule}"],
+  deleteSchedule: ["DELETE", "/api/v1/topics/{topic}/schedules/{schedule}"],
   tail: ["GET", "/api/v1/topics/{topic}/tail"],
   trimTopic: ["POST", "/api/v1/topics/{topic}/trim"],
   verifyTopic: ["POST", "/api/v1/topics/{topic}/verify"],

@@ -234,3 +234,55 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
   await see("not in sync: 3");
   await accessible();
 });
+
+test("messages and schedules are planned, seen and called off", async (t) => {
+  const { page, go, see, press, fill, accessible } = await open(t, shop.url);
+  await go("topics/mails/messages");
+  await press("Send a message");
+  await fill("Value", "your cart waits");
+  await fill("Id, against", "cart-7");
+  await fill("Deliver after", "2027-01-31T12:00");
+  await press("Send");
+  await see("is neither like");
+  await fill("Deliver after", "2h");
+  await page.getByLabel("Priority").selectOption("2");
+  await accessible();
+  await press("Send");
+  await page.getByRole("row", { name: /cart-7 your cart waits 2/ }).waitFor();
+  const { items } = await (await fetch(`${shop.url}api/v1/topics/mails/scheduled`)).json();
+  assert.equal(Math.round((Date.parse(items[0].deliver_at) - Date.now()) / 3_600_000), 2);
+  await press("Add a schedule");
+  await fill("Name", "digest");
+  await fill("Cron", "@yearly");
+  await fill("Value", "news");
+  await press("Add");
+  await press("Message");
+  await see('"value": "news"');
+  await press("Close");
+  await accessible();
+  await press("Call off");
+  await see("That is 1 message.");
+  await press("Call them off");
+  await see("No message waits.");
+  await press("End");
+  await press("End it");
+  await see("No schedule recurs.");
+});
+
+test("a queue group is limited, paused and resumed", async (t) => {
+  const { page, go, see, press, fill } = await open(t, shop.url);
+  await go("groups/mailer");
+  await page
+    .getByRole("row", { name: /^max.rate/ })
+    .getByRole("button")
+    .click();
+  await fill("Value", "500");
+  await press("Change");
+  await see("500 its own");
+  await press("Pause");
+  await press("Pause it");
+  await see("mailer is paused.");
+  await press("Resume");
+  await press("Resume it");
+  await see("mailer keeps up.");
+});

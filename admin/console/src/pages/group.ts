@@ -21,7 +21,7 @@ import { type Page, type Route, state } from "../state";
 import { count, counted, descending, exact, seconds } from "../words";
 import { course } from "./groups";
 import { messageHref } from "./messages";
-import { moveTable } from "./topic-settings";
+import { moveTable, settingTable } from "./topic-settings";
 
 function sentence(g: Group, a?: GroupActivity): string {
   if (!a) return `${g.name} has ${counted(g.lag, "message")} to read.`;
@@ -33,6 +33,9 @@ function sentence(g: Group, a?: GroupActivity): string {
     "stands still": `${behind} and comes no nearer.`,
     "nobody reads": `${behind} and has no members.`,
     "has old jobs": `${g.name} keeps up, but its oldest job is ${seconds(a.lag_seconds)} old.`,
+    paused: `${g.name} is paused.`,
+    "breaker open": `${g.name} is stopped by its circuit breaker.`,
+    "at its limit": `${behind}, and works at its limit.`,
     idle: `${g.name} has no members and nothing to read.`,
   }[course(a)];
 }
@@ -93,6 +96,30 @@ function discard(group: string): void {
   );
 }
 
+function pause(group: string): void {
+  show({
+    title: `Pause ${group}`,
+    body: html`<p>Its members would get nothing until you resume. They can settle what they have.</p>`,
+    submit: ["Pause it", () => call("pauseQueue", { group })],
+  });
+}
+
+function resume(group: string): void {
+  show({
+    title: `Resume ${group}`,
+    body: html`<p>Its members would get what has come meanwhile, within its limits.</p>`,
+    submit: ["Resume it", () => call("resumeQueue", { group })],
+  });
+}
+
+const holds = {
+  paused: "a pause",
+  breaker: "its breaker",
+  concurrency: "max.in.flight",
+  rate: "max.rate",
+  coordinator: "its coordinator",
+};
+
 function partitions(g: Group): TemplateResult {
   const most = Math.max(...g.partitions.map((p) => p.lag));
   return table(g.partitions, (p) => `${p.topic} ${p.partition}`, "It has read nothing yet.", [
@@ -140,10 +167,17 @@ export function groupPage({ name }: Route): Page {
     ]);
     const a = state.overview?.groups.find((one) => one.name === name);
     const q = g.queue;
+    const settings = q && (await call("listQueueSettings", { group: name })).items;
+    const paused = settings?.some((s) => s.key === "paused" && s.own);
+    const limits =
+      settings && settingTable(settings, (body) => call("alterQueue", { group: name, body }));
     const states = (["leased", "delayed", "dying", "dead"] as const).map(
       (s): Figure | undefined => q && [s, count(q[s])],
     );
+    if (q?.key_waiting) states.push(["waiting for their key", count(q.key_waiting)]);
+    if (q?.hold) states.push(["held back by", holds[q.hold]]);
     const actions = html`<section class="row">
+      ${q && (paused ? action("Resume", () => resume(name)) : action("Pause", () => pause(name)))}
       ${action("Move the group", () => seek(g))} ${action("Delete the group", () => remove(name))}
       ${q?.dead ? action("Discard dead records", () => discard(name)) : ""}</section>`;
     const charts = (): TemplateResult =>
@@ -156,6 +190,6 @@ export function groupPage({ name }: Route): Page {
       ${figures([["unread", count(g.lag)], ...(a ? outlook(g, a) : []), ...states])}
       ${a && charts()}
       ${columns(section("Partitions", "", partitions(g)), [section("Members", "", members(g)), actions])}
-      ${q && blockers(g, q)}`;
+      ${q && blockers(g, q)} ${limits && section("Order, limits and circuit breaker", "", limits)}`;
   };
 }

@@ -17,12 +17,18 @@ type Course =
   | "stands still"
   | "nobody reads"
   | "has old jobs"
+  | "paused"
+  | "breaker open"
+  | "at its limit"
   | "idle";
 
 export function course(g: GroupActivity): Course {
+  if (g.paused) return "paused";
+  if (g.breaker_open) return "breaker open";
   if (g.members === 0) return g.lag > 0 ? "nobody reads" : "idle";
   if (g.lag_seconds < keepsUpSeconds) return "keeps up";
   if (g.queue && g.backlog <= g.arrivals * keepsUpSeconds) return "has old jobs";
+  if (g.limited && g.growth >= 0) return "at its limit";
   if (g.growth === 0) return "stands still";
   return g.growth > 0 ? "falls behind" : "catches up";
 }

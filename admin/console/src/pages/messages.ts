@@ -1,12 +1,13 @@
 // Search and live tail. The query is part of the address, so that a search can be passed on.
 import { html, nothing, type TemplateResult } from "lit-html";
 import { call, url } from "../api";
-import { field, fieldsOf, show } from "../dialog";
+import { fieldsOf } from "../dialog";
 import { action, rowsMax, table } from "../parts";
 import type { Arrivals, Found, Message, Topic } from "../schema";
 import { href, type Route, redraw, type View } from "../state";
 import { clock, descending, exact, reason } from "../words";
 import { brief, messageDetail, place } from "./message";
+import { send } from "./send";
 
 class Browser {
   messages: Message[] = [];
@@ -89,28 +90,8 @@ function progress(b: Browser): unknown {
   const { next, reached, left } = b.found;
   if (!next) return `${looked}: that is all.`;
   const way = ["", "end"].includes(b.query.from) ? "back" : "up";
-  return html`${looked}, ${way} to ${reached && clock(reached)}; ${exact(left)} are left.
+  return html`${looked}${reached && `, ${way} to ${clock(reached)}`}; ${exact(left)} are left.
     <button @click=${() => b.search(next)}>Look further</button>`;
-}
-
-function send(b: Browser): void {
-  show({
-    title: `Send a message to ${b.topic}`,
-    body: html`${field("Key", "key", "none")}
-      <label class="field">Value <textarea name="value" rows="7"></textarea></label>
-      <label class="field">Headers
-        <textarea name="headers" rows="2" placeholder="name=value, one a line"></textarea></label>`,
-    submit: [
-      "Send",
-      async (fields) => {
-        const lines = [...fields("headers").matchAll(/^([^=\n]+)=?(.*)$/gm)];
-        const headers = lines.map(([, key = "", value]) => ({ key, value }));
-        const message = { key: fields("key") || undefined, value: fields("value"), headers };
-        await call("produce", { topic: b.topic, body: { messages: [message] } });
-        if (!b.stream) b.search();
-      },
-    ],
-  });
 }
 
 function controls(b: Browser, t: Topic): TemplateResult {
@@ -135,7 +116,7 @@ function controls(b: Browser, t: Topic): TemplateResult {
     <button>Search</button>
     <button id="live" aria-pressed=${Boolean(b.stream)}>
       <span class="in" aria-hidden="true">${b.stream ? "●" : "○"}</span> Live</button>
-    ${action("Send a message", () => send(b), "primary")}
+    ${action("Send a message", () => send(b.topic, () => b.stream || b.search()), "primary")}
   </form>`;
 }
 

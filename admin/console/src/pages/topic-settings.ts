@@ -2,7 +2,7 @@ import { html, type TemplateResult } from "lit-html";
 import { call } from "../api";
 import { field, preview, show } from "../dialog";
 import { action, code, table } from "../parts";
-import type { Effect, Topic, TopicSetting } from "../schema";
+import type { Effect, QueueChange, Topic, TopicSetting } from "../schema";
 import type { View } from "../state";
 import { counted, descending, exact } from "../words";
 import { wholeNumber } from "./topics";
@@ -20,7 +20,9 @@ export function moveTable(effect: Effect): TemplateResult {
   ]);
 }
 
-function change(topic: string, s: TopicSetting): void {
+type Alter = (change: QueueChange) => Promise<unknown>;
+
+function change(alter: Alter, s: TopicSetting): void {
   show({
     title: `Change ${s.key}`,
     body: [field("Value", "value", "empty for the default", s.value), described(s.doc)],
@@ -29,10 +31,25 @@ function change(topic: string, s: TopicSetting): void {
       (fields) => {
         const value = fields("value");
         const body = value ? { set: { [s.key]: value } } : { unset: [s.key] };
-        return call("alterTopic", { topic, body });
+        return alter(body);
       },
     ],
   });
+}
+
+/** Of a topic or a queue group. */
+export function settingTable(settings: TopicSetting[], alter: Alter): TemplateResult {
+  return table(
+    descending(settings, (s) => Number(s.own)),
+    (s) => s.key,
+    "",
+    [
+      ["Setting", (s) => code(s.key)],
+      ["Value", (s) => (s.own ? html`<b>${s.value}</b> <small>its own</small>` : s.value)],
+      ["Meaning", (s) => described(s.doc), "prose"],
+      ["(Change)", (s) => action("Change", () => change(alter, s)), "number"],
+    ],
+  );
 }
 
 function grow(t: Topic): void {
@@ -84,17 +101,7 @@ function remove(topic: string): void {
 }
 
 export function settingsView(t: Topic): View {
-  const settings = table(
-    descending(t.settings, (s) => Number(s.own)),
-    (s) => s.key,
-    "",
-    [
-      ["Setting", (s) => code(s.key)],
-      ["Value", (s) => (s.own ? html`<b>${s.value}</b> <small>its own</small>` : s.value)],
-      ["Meaning", (s) => described(s.doc), "prose"],
-      ["(Change)", (s) => action("Change", () => change(t.name, s)), "number"],
-    ],
-  );
+  const settings = settingTable(t.settings, (body) => call("alterTopic", { topic: t.name, body }));
   return () => html`<div class="row">
       ${action("Add partitions", () => grow(t))}
       ${action("Delete old messages", () => trim(t.name))}

@@ -21,6 +21,7 @@ import { bytes, count, counted, exact, sum } from "../words";
 import { groupTable } from "./groups";
 import { messagesView } from "./messages";
 import { replicasView } from "./replicas";
+import { scheduledView } from "./scheduled";
 import { settingsView } from "./topic-settings";
 
 function sentence(t: Topic, activity?: TopicActivity): string {
@@ -29,6 +30,7 @@ function sentence(t: Topic, activity?: TopicActivity): string {
   if (activity && activity.messages_in >= 1.05) {
     return `${t.name} takes ${count(activity.messages_in)} messages a second.`;
   }
+  if (t.records === 0 && activity?.scheduled) return `${t.name} is empty so far.`;
   return t.records > 0 ? `${t.name} holds ${bytes(t.size_bytes)}.` : `${t.name} is empty.`;
 }
 
@@ -104,6 +106,7 @@ async function nowView(t: Topic, activity?: TopicActivity): Promise<View> {
     ${figures([
       ...(activity ? traffic(activity) : []),
       ["stored", bytes(t.size_bytes), `${count(t.records)} offsets`],
+      activity?.scheduled ? ["scheduled", count(activity.scheduled)] : undefined,
       ["damage", damaged ? counted(damaged, "range") : "none", "known"],
     ])}
     ${activity && section("Pulse", spanChoice(3600), pulseChart(pulse))}
@@ -112,7 +115,13 @@ async function nowView(t: Topic, activity?: TopicActivity): Promise<View> {
 
 function choice(route: Route): TemplateResult {
   const replicas = (state.overview?.brokers.length ?? 0) > 1 && { Replicas: "replicas" };
-  const places = { Now: "", Messages: "messages", ...replicas, Settings: "settings" };
+  const places = {
+    Now: "",
+    Messages: "messages",
+    Scheduled: "scheduled",
+    ...replicas,
+    Settings: "settings",
+  };
   return tabs(
     "Topic",
     Object.entries(places).map(([title, tab]) => [
@@ -123,8 +132,9 @@ function choice(route: Route): TemplateResult {
   );
 }
 
-const views = new Map<string, (t: Topic) => View | Promise<View>>([
+const views = new Map<string, (t: Topic, route: Route) => View | Promise<View>>([
   ["replicas", replicasView],
+  ["scheduled", scheduledView],
   ["settings", settingsView],
 ]);
 
@@ -134,7 +144,7 @@ export function topicPage(route: Route): Page {
     const t = await call("getTopic", { topic: route.name });
     const activity = state.overview?.topics.find((one) => one.name === t.name);
     if (route.tab === "messages") messages ??= messagesView(t, route);
-    const view = messages ?? (await (views.get(route.tab)?.(t) ?? nowView(t, activity)));
+    const view = messages ?? (await (views.get(route.tab)?.(t, route) ?? nowView(t, activity)));
     return () => html`${headline(sentence(t, activity), shape(t))} ${choice(route)} ${view()}`;
   };
 }

@@ -1,0 +1,35 @@
+package api
+
+import (
+	"testing"
+)
+
+func TestAQueueIsLimitedPausedAndStoppedByItsBreaker(t *testing.T) {
+	u := newUser(t)
+	const lease, none = `POST /groups/g/lease {"topic":"t","wait_seconds":1}`, `200 {"items":\[\]}`
+	u.expect(`POST /topics {"name":"t"}`, "201")
+	u.produce("t", "a", "b", "c", "d", "e")
+	u.expect("POST /groups/typo/pause", "404")
+	u.expect(`PATCH /groups/g/settings {"set":{"max.rate":"fast"}}`, "422")
+	u.expect(`PATCH /groups/g/settings {"set":{"max.in.flight":"1"}}`, "204")
+	u.expect("GET /groups/g/settings", `200 .*"key":"max.in.flight","value":"1","own":true`)
+	job := u.lease("g", "t", 1)[0]
+	u.expect(lease, none)
+
+	u.expect("POST /groups/g/pause", "204")
+	u.expect(settling("g", job, "ack"), "204")
+	u.expect(lease, none)
+	u.await("GET /groups/g", `200 .*"hold":"paused"`)
+	u.await("GET /health", `200 .*"g is paused"`)
+	u.expect(`PATCH /groups/g/settings {"set":{"breaker.failure.percent":"50",
+		"breaker.deliveries":"2","breaker.pause.ms":"1h"},"unset":["max.in.flight"]}`, "204")
+	u.expect("POST /groups/g/resume", "204")
+
+	for _, job := range u.lease("g", "t", 3) {
+		u.expect(settling("g", job, "nack"), "204")
+	}
+	u.await("GET /health", `503 .*"alarm":"BreakerOpen"`)
+	u.expect("GET /groups/g", `200 .*"hold":"breaker"`)
+	u.expect(`PATCH /groups/g/settings {"unset":["breaker.failure.percent"]}`, "204")
+	u.await("GET /health", "200")
+}
