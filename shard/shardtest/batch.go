@@ -143,3 +143,20 @@ func ProduceN(n *Node, id core.PartitionID, batches, records, value int) {
 		}
 	}
 }
+
+// ProduceAttributes sends a batch with one record for each of the attributes, all of one key.
+func (n *Node) ProduceAttributes(id core.PartitionID, list ...proto.Attributes) mail.Answer {
+	var b proto.BatchBuilder
+	b.UseAttributes()
+	for _, a := range list {
+		if err := b.Append(&proto.Record{Key: []byte("key"),
+			Headers: a.AppendHeaders(nil, nil)}); err != nil {
+			n.T.Fatal(err)
+		}
+	}
+	batch, err := b.Build()
+	if err != nil {
+		n.T.Fatal(err)
+	}
+	return n.One(n.ProduceBatch(id, batch))
+}

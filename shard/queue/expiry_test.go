@@ -1,0 +1,39 @@
+package queue_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func TestARecordThatExpiresBeforeItsRetryFreesItsKey(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "10s")
+	alter(n, "order=key")
+	soon := proto.Attributes{ExpiresAt: n.Clock.Wall/1e6 + 5000}
+	n.ProduceAttributes(id, soon, soon, proto.Attributes{})
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	wantOffsets(t, "in time", w.Credit(10), 0)
+	w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+	wantOffsets(t, "after the back-off", w.Wait(11*time.Second), 2)
+	if expired := n.Owner(id).Snapshot().Queue.Expired; expired != 2 {
+		t.Errorf("%d are counted as expired", expired)
+	}
+}
+
+func TestAnExpiredBacklogIsPassedInFewReads(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "message.ttl.ms", "1s")
+	shardtest.ProduceN(n, id, 100, 50, 1)
+	n.Clock.Advance(2 * time.Second)
+	n.Settle()
+	shardtest.ProduceN(n, id, 1, 2, 1)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	wantOffsets(t, "one at a time", w.Credit(1), 5000)
+	wantOffsets(t, "the next", w.Credit(1), 5001)
+	if s := n.Owner(id).Snapshot().Store; s.ReadsCached+s.ReadsDisk > 50 {
+		t.Errorf("%d reads", s.ReadsCached+s.ReadsDisk)
+	}
+}
