@@ -129,7 +129,7 @@ func (s *site) wantAttributes(taken bool) {
 	if (err == nil) != taken {
 		s.Fatalf("set dedup.window.ms: %v", err)
 	}
-	producer := must(client.NewProducer(pulsemq.ProducerIdempotent(false)))
+	producer := must(client.NewProducer(pulsemq.ProducerIdempotence(false)))
 	for _, m := range []pulsemq.Message{{TTL: 1}, {ID: "a", Value: []byte("stays")}, {ID: "a"}} {
 		m.Topic = "ids"
 		_, err := producer.Send(s.Context(), &m)
