@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // producerTable is what a partition remembers of idempotent producers. All of it
@@ -170,6 +171,12 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 	}
 	for t.oldest != nil && (len(t.byID) >= core.ProducersPerPartitionMax ||
 		t.expiry > 0 && now-t.oldest.appended > t.expiry) {
+		if p := t.oldest; schedule.IsProducer(p.id) { // it repeats a batch after any downtime
+			t.unlink(p)
+			t.link(p)
+			p.appended = now
+			continue
+		}
 		t.remove(t.oldest)
 	}
 	p := &producer{id: id, producerLast: producerLast{epoch: -1}}

@@ -19,7 +19,7 @@ type broker struct {
 func (b *broker) start(ctx context.Context) (err error) {
 	b.process, err = process.Start(b.program, filepath.Join(b.folder, "broker.log"),
 		append([]string{"--data-dir", filepath.Join(b.folder, "data"), "--listen", "127.0.0.1:0",
-			"--admin", "127.0.0.1:0"}, b.arguments...)...)
+			"--admin", "127.0.0.1:0", "--set", "kafka.port=off"}, b.arguments...)...)
 	if err == nil {
 		b.client, err = pulsemq.Connect(ctx, b.process.Address)
 	}

@@ -29,7 +29,7 @@ func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 	e.intake = intake{writer: w, memtable: memtable{shared: shared}, reader: reader{writer: w},
 		next: table.Sorted.Floor(), startEnd: p.Replica.LogEndOffset()}
 	e.flusher = flusher{writer: w, in: &e.intake, lastAt: now}
-	e.merger = merger{cursors: runs, flusher: &e.flusher, lastAt: now, cancelsSince: now}
+	e.merger = merger{writer: w, flusher: &e.flusher, lastAt: now, cancelsSince: now}
 	e.recurring = recurring{w, map[*state.Recurring]*cron.Expression{}}
 	e.releaser = releaser{cursors: runs, in: &e.intake, recurring: &e.recurring,
 		stage: stage{writer: w}, next: state.End.Due}
@@ -57,10 +57,14 @@ func (e *engine) run() {
 	if !e.intake.recovered() {
 		return
 	}
-	for _, part := range [...]func(){func() { e.releaser.run(target) }, e.flusher.run,
-		e.merger.run} {
-		if written {
-			part()
+	if written {
+		e.releaser.run(target)
+		written = e.write()
+	}
+	if written && e.mayAddBlock() {
+		e.flusher.run()
+		if written = e.write(); written {
+			e.merger.run()
 			written = e.write()
 		}
 	}

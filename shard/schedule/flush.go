@@ -41,7 +41,7 @@ func (f *flusher) run() {
 	if f.block.reset(); f.due() {
 		f.begin()
 	}
-	if f.into == 0 || !f.mayAddBlock() {
+	if f.into == 0 {
 		return
 	}
 	memtable := &f.in.memtable

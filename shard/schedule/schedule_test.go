@@ -236,3 +236,41 @@ func TestWhatWaitsGoesWithItsTopic(t *testing.T) {
 	}
 	same(t, "delivered", n.delivered(), nil)
 }
+
+func TestAPartitionNeverForgetsItsScheduler(t *testing.T) {
+	n := newNode(t, 1<<20, 1)
+	n.schedule(record("", "once", after(time.Second)))
+	n.pass(2 * time.Second)
+	id := n.topic.Partitions[0].ID
+	released := slices.Clone(n.One(n.FetchRequest(id, 0)).Batches.Slices[0])
+	for producer := range int64(4) { // others are forgotten after an hour
+		n.pass(50 * time.Minute)
+		n.must(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: producer}))
+	}
+	n.Owner(id).Message(&mail.Message{Kind: mail.MessageAppendDeadLetters, Partition: id,
+		From: n.Owner(n.id).Address(), Batch: released})
+	same(t, "delivered", n.delivered(), []string{"once", "", "", "", ""})
+}
+
+func TestNewRunsAreMergedWhileAllAre(t *testing.T) {
+	n := newNode(t, 64, 1) // a run for each batch, a block for each message
+	var records []proto.Record
+	var want []string
+	for i := range 1200 {
+		want = append(want, fmt.Sprintf("%030d", i))
+		records = append(records, record("", want[i], after(time.Hour)))
+	}
+	n.schedule(records[:1120]...)
+	n.Settle()
+	n.cancel(false, "none")
+	n.Clock.Advance(time.Minute)
+	for _, r := range records[1120:] {
+		n.schedule(r)
+	}
+	if table := &n.Owner(n.id).Parts(n.id).Scheduler.Table; table.Cancels.Len() == 0 ||
+		len(table.Runs) > 50 {
+		t.Fatalf("%d cancels, %d runs", table.Cancels.Len(), len(table.Runs))
+	}
+	n.pass(2 * time.Hour)
+	same(t, "delivered", n.delivered(), want)
+}

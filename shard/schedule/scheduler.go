@@ -59,6 +59,9 @@ var errScheduleTopic = &proto.Error{Code: proto.CodeInvalidRequest,
 
 // Advance goes on with what the log has committed.
 func (s *Scheduler) Advance() {
+	if s.engine == nil {
+		return
+	}
 	s.engine.commit(s.partition.Replica.CommittedIndex(core.DurabilitySync))
 	s.engine.wake()
 }

@@ -14,15 +14,19 @@ const (
 	sequenceBits = 29
 	producerBits = 12
 
-	// producerEnd is behind the ids of all schedulers.
-	producerEnd = core.DeadLetterProducerMin + 1<<44
+	// The ids of schedulers lie among those of the broker's own producers.
+	producerFirst = core.DeadLetterProducerMin + 1<<(32+producerBits)
+	producerEnd   = producerFirst + 1<<(32+producerBits)
+
+	// A partition never forgets those of its scheduler, and has to have room for others.
+	_ = uint(core.ProducersPerPartitionMax/2 - 1<<producerBits)
 
 	stageBatchesMax = 256
 )
 
 // IsProducer says whether an id is that of a scheduler.
 func IsProducer(id core.ProducerID) bool {
-	return id >= core.DeadLetterProducerMin && id < producerEnd
+	return id >= producerFirst && id < producerEnd
 }
 
 // stage gathers due messages into a batch for each partition.
@@ -84,7 +88,7 @@ func (s *stage) close() {
 		batch, err := b.builder.Build()
 		core.Assert(err == nil, "a staged batch has a record")
 		id := int64(uint32(s.ID))<<producerBits + sequence>>sequenceBits%(1<<producerBits)
-		batch.SetProducer(int64(core.DeadLetterProducerMin)+id, 0,
+		batch.SetProducer(int64(producerFirst)+id, 0,
 			int32(sequence%(1<<sequenceBits)))
 		batch.MarkStored()
 		sequence += b.Count
