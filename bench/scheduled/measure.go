@@ -4,17 +4,18 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
 func waiting(ctx context.Context, out io.Writer, b *broker, count int) error {
-	began, peak := time.Now(), watchMemory(b.process.PID())
+	began := time.Now()
 	err := load{count, began.Add(time.Hour), 24 * time.Hour}.send(ctx, b.client)
-	took, resident := time.Since(began), peak()
+	took := time.Since(began)
 	if err != nil {
 		return err
 	}
@@ -22,8 +23,8 @@ func waiting(ctx context.Context, out io.Writer, b *broker, count int) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%d messages scheduled in %.1f s: at most %d MB resident, %d MB on disk\n",
-		count, took.Seconds(), resident/1e6, stored.Partitions[0].SizeBytes/1e6)
+	fmt.Fprintf(out, "%d messages scheduled in %.1f s: %s, %d MB on disk\n",
+		count, took.Seconds(), memory(b.process.PID()), stored.Partitions[0].SizeBytes/1e6)
 
 	b.kill()
 	began = time.Now()
@@ -43,26 +44,23 @@ func waiting(ctx context.Context, out io.Writer, b *broker, count int) error {
 	if err != nil || left.Waiting != int64(count) {
 		return fmt.Errorf("%d of %d messages wait after the start (%v)", left.Waiting, count, err)
 	}
-	fmt.Fprintf(out, "after kill -9 it delivers again in %.2f s: all wait, %d MB resident\n",
-		took.Seconds(), watchMemory(b.process.PID())()/1e6)
+	fmt.Fprintf(out, "after kill -9 it delivers again in %.2f s: all wait, %s\n",
+		took.Seconds(), memory(b.process.PID()))
 	return nil
 }
 
-// watchMemory samples a process until it is asked for the peak, which is 0 where nothing tells it.
-func watchMemory(pid int) (peak func() int64) {
-	result := make(chan int64)
-	go func() {
-		for most := int64(0); ; {
-			usage, _ := host.UsageOf(pid)
-			most = max(most, usage.Resident)
-			select {
-			case result <- most:
-				return
-			case <-time.After(20 * time.Millisecond):
-			}
-		}
-	}()
-	return func() int64 { return <-result }
+// memory is what Linux says of a process.
+func memory(pid int) string {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return "memory unknown"
+	}
+	mb := func(name string) (kib int64) {
+		_, rest, _ := strings.Cut(string(status), name)
+		fmt.Sscan(rest, &kib)
+		return kib << 10 / 1e6
+	}
+	return fmt.Sprintf("%d MB resident, %d MB at the peak", mb("VmRSS:"), mb("VmHWM:"))
 }
 
 func accuracy(ctx context.Context, out io.Writer, b *broker, l load) error {

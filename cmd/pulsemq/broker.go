@@ -138,6 +138,9 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	b.node = node
+	// The replay has kept up to a tail cache of the journal on the heap, which would grow to twice
+	// that before it is collected.
+	debug.FreeOSMemory()
 	windows := int64(b.config.Memory.Limit) / windowShare / int64(len(node.Links))
 	listeners := []netio.Listener{native.NewListener(b.config, windows, b.log)}
 	listeners[0] = native.WithOperator(listeners[0], b.operators.monitor)
