@@ -2,7 +2,7 @@ package schedule
 
 import (
 	"errors"
-	"time"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -10,19 +10,20 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// unreadableWaitMax is how long a device may refuse a read before that counts as damage.
-const unreadableWaitMax = int64(time.Minute)
+// refusalsMax is how often a device may refuse a read before that counts as damage. With waits
+// that grow by retryWait it takes five minutes.
+const refusalsMax = 250
 
 // reader reads the log for a part that asks in each step until it has its batches. It copies them,
 // so that it holds no slab and can be dropped at any time.
 type reader struct {
 	*writer
-	read         segment.Read
-	busy, done   bool
-	batches      []byte      // empty where the log is damaged
-	next         core.Offset // behind them, or behind the damage
-	retryAt      int64
-	failingSince int64
+	read       segment.Read
+	busy, done bool
+	batches    []byte      // empty where the log is damaged
+	next       core.Offset // behind them, or behind the damage
+	retryAt    int64
+	refusals   int64
 }
 
 // load says whether the batches from an offset on are there; if not, a step follows.
@@ -69,24 +70,28 @@ func (r *reader) ReadDone(read *segment.Read) {
 		}
 	}
 	if r.done = r.next > read.Offset; r.done {
-		r.failingSince = 0
+		r.refusals = 0
 	} else {
-		r.retryAt = r.Shard.Now + retryWait
+		r.retryAt = r.Shard.Now + (1+r.refusals)*retryWait
 	}
 }
 
 // behindDamage is where to go on after a failed read: at the same offset, unless what lay there is
 // lost for good. One bad block must not stop all other messages.
 func (r *reader) behindDamage() core.Offset {
-	if r.failingSince == 0 {
-		r.failingSince = r.Shard.Now
-	}
 	err, offset := r.ReadError(&r.read), r.read.Offset
-	switch start := r.Replica.LogStartOffset(); {
-	case offset < start: // consumed meanwhile, or by an op that damage has taken
-		return start
-	case err.Code != proto.CodeCorruptRecord, errors.Is(r.read.Err, format.ErrUnreadable) &&
-		r.Shard.Now-r.failingSince < unreadableWaitMax:
+	if start := r.Replica.LogStartOffset(); offset < start {
+		return start // consumed meanwhile, or by an op that damage has taken
+	}
+	if err.Code != proto.CodeCorruptRecord {
+		return offset
+	}
+	// A read that the device has refused is told as damage too, and the next one may succeed.
+	r.refusals++
+	certain := slices.ContainsFunc(r.Log.Damaged(), func(d segment.DamageRange) bool {
+		return d.Start <= offset && offset < d.Next && !errors.Is(d.Cause, format.ErrUnreadable)
+	})
+	if !certain && r.refusals < refusalsMax {
 		return offset
 	}
 	r.shared.Counts.ScheduledDamages++

@@ -10,8 +10,10 @@ import (
 const (
 	// outboxMax bounds the staged batches: then a partition that takes none stops the others.
 	outboxMax = 4_096
-	// stageWaitMax is how long the others wait for such a partition at each stage.
-	stageWaitMax = int64(50 * time.Millisecond)
+	// The others wait for such a partition at each stage, for a quarter of what it is late and
+	// within these milliseconds. A partition that is only slow then gets batches no faster than it
+	// takes them.
+	stageWaitMin, stageWaitMax = 50, 1_000
 )
 
 // releaser stages what is due, from memtable, runs and recurring schedules.
@@ -25,6 +27,7 @@ type releaser struct {
 	// of the last stage
 	lastAt     int64
 	lastOffset core.Offset
+	lastFull   bool // waiting would not have made it larger
 }
 
 // mayStage lets one stage be committed while the one before it is delivered. What falls due
@@ -37,7 +40,12 @@ func (r *releaser) mayStage() bool {
 	case n >= outboxMax || outbox[n-1].Offset >= r.committedEnd:
 		return false
 	}
-	if wait := r.lastAt + stageWaitMax - r.Shard.Now; wait > 0 && outbox[0].Offset < r.lastOffset {
+	pause := int64(stageWaitMin)
+	if !r.lastFull {
+		pause = min(max(pause, (r.Shard.WallMillis()-outbox[0].Due)/4), stageWaitMax)
+	}
+	wait := r.lastAt + pause*int64(time.Millisecond) - r.Shard.Now
+	if wait > 0 && outbox[0].Offset < r.lastOffset {
 		r.wakeIn(wait)
 		return false
 	}
@@ -57,8 +65,8 @@ func (r *releaser) run(target *core.Topic) {
 	}
 	r.consume()
 	if len(r.stage.batches) > 0 {
+		r.lastAt, r.lastOffset, r.lastFull = r.Shard.Now, r.Replica.LogEndOffset(), r.stage.full()
 		r.stage.close()
-		r.lastAt, r.lastOffset = r.Shard.Now, r.Replica.LogEndOffset()
 	}
 	if next := min(r.next, nextRecurring, now+lookAgain/int64(time.Millisecond)); next > now {
 		r.wakeIn(next*int64(time.Millisecond) - r.Shard.Wall)

@@ -274,3 +274,20 @@ func TestNewRunsAreMergedWhileAllAre(t *testing.T) {
 	n.pass(2 * time.Hour)
 	same(t, "delivered", n.delivered(), want)
 }
+
+func TestARefusedReadLosesNothing(t *testing.T) {
+	n := newNode(t, 64, 1)
+	want := []string{strings.Repeat("a", 99), strings.Repeat("b", 99)} // a block each
+	n.schedule(record("", want[0], after(time.Minute)), record("", want[1], after(time.Minute)))
+	n.Settle()
+	n.Stop()
+	n.crash(1, 0)
+	fault := &mem.Fault{Kind: core.DiskRead, Path: n.segments(), Count: 5}
+	n.Disks[0].Folder.FS.Inject(fault)
+	for range 8 {
+		n.pass(time.Minute)
+	}
+	if same(t, "delivered", n.delivered(), want); fault.Hits() == 0 {
+		t.Fatal("no read was refused")
+	}
+}

@@ -26,6 +26,20 @@ var acknowledgement = []mutant{
 		Tests: []string{"TestAckWaitsForItsOwnSync"},
 	},
 	{
+		Name:  "schedule-committed",
+		Rule:  "A batch of due messages goes to its topic only when its release is committed.",
+		Find:  "s.Offset >= o.committedEnd || ",
+		Put:   "",
+		Tests: []string{"TestScheduledMessages"},
+	},
+	{
+		Name:  "schedule-released",
+		Rule:  "A scheduled message that was released waits no more after a start.",
+		Find:  "if w.table.Released.Has(m.Position) {",
+		Put:   "if false {",
+		Tests: []string{"TestAPowerCutAtEachTurnOfARelease", "TestScheduledMessages"},
+	},
+	{
 		Name:  "shown-when-durable",
 		Rule:  "Consumers of a sync topic see nothing that is not durable.",
 		Find:  "	return r.CommittedOffset(max(level, core.DurabilityBatch))\n",

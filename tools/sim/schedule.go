@@ -83,6 +83,10 @@ func (s *scheduleRun) beginClients() {
 				CatchUp: catchUp, Message: proto.ScheduledMessage{Value: []byte{byte(catchUp)}}}},
 			func(proto.Message) {})
 	}
+	// A schedule topic can be read like any other, from followers too.
+	raw := s.newReader(s.waiting)
+	s.waiting.topic.forgets, raw.anyReplica, raw.take = true, len(s.nodes) > 1, func(proto.Batch) {}
+	s.every(500e6, func() bool { raw.fetch(); return !s.healed })
 	for _, h := range s.topic.partitions {
 		r, newest := s.newReader(h), int64(0)
 		r.take = func(b proto.Batch) {

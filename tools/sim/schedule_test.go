@@ -1,14 +1,21 @@
 package main
 
-import "testing"
+import (
+	"os"
+	"testing"
+)
 
 func TestScheduledMessages(t *testing.T) {
-	for _, nodes := range []int{1, 3} {
-		for seed := range uint64(2) {
-			o := simulate(*firstSeed+seed, options{nodes: nodes, scheduled: true})
-			if o.failed != nil {
-				t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -scheduled -nodes %d -seed %d -v",
-					o.trace, o.failed, nodes, o.seed)
+	runs := uint64(2)
+	if os.Getenv("PULSEMQ_MUTANTS") != "" {
+		runs = 100
+	}
+	for seed := range runs {
+		for _, of := range []options{{nodes: 1}, {nodes: 1, faulty: true}, {nodes: 3}} {
+			of.scheduled = true
+			if o := simulate(*firstSeed+seed, of); o.failed != nil {
+				t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -scheduled -nodes %d -messages=%v -seed %d -v",
+					o.trace, o.failed, of.nodes, of.faulty, o.seed)
 			}
 		}
 	}
