@@ -277,7 +277,7 @@ func TestNewRunsAreMergedWhileAllAre(t *testing.T) {
 
 func TestARefusedReadLosesNothing(t *testing.T) {
 	n := newNode(t, 64, 1)
-	want := []string{strings.Repeat("a", 99), strings.Repeat("b", 99)} // a block each
+	want := []string{strings.Repeat("a", 300<<10), strings.Repeat("b", 300<<10)} // a block each
 	n.schedule(record("", want[0], after(time.Minute)), record("", want[1], after(time.Minute)))
 	n.Settle()
 	n.Stop()
@@ -290,4 +290,13 @@ func TestARefusedReadLosesNothing(t *testing.T) {
 	if same(t, "delivered", n.delivered(), want); fault.Hits() == 0 {
 		t.Fatal("no read was refused")
 	}
+}
+
+func TestIDsAreDeduplicatedWhenDue(t *testing.T) {
+	n := newNode(t, 1<<20, 1, "dedup.window.ms", "1h")
+	for _, value := range []string{"a1", "a2", "b1"} {
+		n.schedule(record("", value, proto.Attributes{ID: []byte(value[:1]), Delay: 1}))
+		n.pass(time.Second)
+	}
+	same(t, "delivered", n.delivered(), []string{"a1", "b1"})
 }
