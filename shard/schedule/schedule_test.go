@@ -236,3 +236,67 @@ func TestWhatWaitsGoesWithItsTopic(t *testing.T) {
 	}
 	same(t, "delivered", n.delivered(), nil)
 }
+
+func TestAPartitionNeverForgetsItsScheduler(t *testing.T) {
+	n := newNode(t, 1<<20, 1)
+	n.schedule(record("", "once", after(time.Second)))
+	n.pass(2 * time.Second)
+	id := n.topic.Partitions[0].ID
+	released := slices.Clone(n.One(n.FetchRequest(id, 0)).Batches.Slices[0])
+	for producer := range int64(4) { // others are forgotten after an hour
+		n.pass(50 * time.Minute)
+		n.must(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: producer}))
+	}
+	n.Owner(id).Message(&mail.Message{Kind: mail.MessageAppendDeadLetters, Partition: id,
+		From: n.Owner(n.id).Address(), Batch: released})
+	same(t, "delivered", n.delivered(), []string{"once", "", "", "", ""})
+}
+
+func TestNewRunsAreMergedWhileAllAre(t *testing.T) {
+	n := newNode(t, 64, 1) // a run for each batch, a block for each message
+	var records []proto.Record
+	var want []string
+	for i := range 1200 {
+		want = append(want, fmt.Sprintf("%030d", i))
+		records = append(records, record("", want[i], after(time.Hour)))
+	}
+	n.schedule(records[:1120]...)
+	n.Settle()
+	n.cancel(false, "none")
+	n.Clock.Advance(time.Minute)
+	for _, r := range records[1120:] {
+		n.schedule(r)
+	}
+	if table := &n.Owner(n.id).Parts(n.id).Scheduler.Table; table.Cancels.Len() == 0 ||
+		len(table.Runs) > 50 {
+		t.Fatalf("%d cancels, %d runs", table.Cancels.Len(), len(table.Runs))
+	}
+	n.pass(2 * time.Hour)
+	same(t, "delivered", n.delivered(), want)
+}
+
+func TestARefusedReadLosesNothing(t *testing.T) {
+	n := newNode(t, 64, 1)
+	want := []string{strings.Repeat("a", 300<<10), strings.Repeat("b", 300<<10)} // a block each
+	n.schedule(record("", want[0], after(time.Minute)), record("", want[1], after(time.Minute)))
+	n.Settle()
+	n.Stop()
+	n.crash(1, 0)
+	fault := &mem.Fault{Kind: core.DiskRead, Path: n.segments(), Count: 5}
+	n.Disks[0].Folder.FS.Inject(fault)
+	for range 8 {
+		n.pass(time.Minute)
+	}
+	if same(t, "delivered", n.delivered(), want); fault.Hits() == 0 {
+		t.Fatal("no read was refused")
+	}
+}
+
+func TestIDsAreDeduplicatedWhenDue(t *testing.T) {
+	n := newNode(t, 1<<20, 1, "dedup.window.ms", "1h")
+	for _, value := range []string{"a1", "a2", "b1"} {
+		n.schedule(record("", value, proto.Attributes{ID: []byte(value[:1]), Delay: 1}))
+		n.pass(time.Second)
+	}
+	same(t, "delivered", n.delivered(), []string{"a1", "b1"})
+}
