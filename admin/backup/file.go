@@ -126,7 +126,7 @@ func readBatches(name string, p *Partition, each func(proto.Batch) error) error 
 		if err != nil {
 			return err
 		}
-		batch, err := proto.ParseBatch(data)
+		batch, err := proto.Batch(data), proto.ValidateHeader(data, len(data)) // as it is sent
 		if err == nil {
 			err = batch.ValidateCRC()
 		}
