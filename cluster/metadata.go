@@ -35,7 +35,8 @@ type Metadata struct {
 	ranges        tree[core.PartitionID, partitionRange] // by first id
 	deadLetters   tree[string, int]                      // by name
 	unsettled     tree[core.PartitionID, unsettled]
-	defaults      *clusterDefaults // nil: each node has its own
+	queueGroups   tree[string, *core.QueueGroup] // those with settings
+	defaults      *clusterDefaults               // nil: each node has its own
 	access        *access.Policy
 	partitions    int
 	partitionNext core.PartitionID
@@ -66,6 +67,8 @@ type Change struct {
 	PartitionsBefore int
 	// Deleted says that the topic is gone.
 	Deleted bool
+	// ScheduleTopic is that of a deleted topic, which is gone with it; nil when it had none.
+	ScheduleTopic *core.Topic
 	// Configured says that the topic's effective configuration may have changed.
 	Configured bool
 	// Defaults says that the configuration of every topic may have changed.
@@ -89,6 +92,7 @@ func NewMetadata(o Options) *Metadata {
 		unsettled: tree[core.PartitionID, unsettled]{
 			compare: cmp.Compare[core.PartitionID]},
 		deadLetters:   tree[string, int]{compare: strings.Compare},
+		queueGroups:   tree[string, *core.QueueGroup]{compare: strings.Compare},
 		partitionNext: core.PartitionIDFirst,
 	}
 }
@@ -172,6 +176,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		m.producerNext += core.ProducerID(c.Count)
 	case *AccessAlter:
 		err = m.accessAlter(c)
+	case *QueueAlter:
+		err = m.queueAlter(c)
 	case *NodeRegister:
 		err = m.nodeRegister(c)
 	case *FeatureFinalize:
@@ -210,6 +216,11 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 	}
 	if _, taken := m.byID.get(c.Topic); taken {
 		return proto.CodeTopicExists.Errorf("a topic with the id %v exists", c.Topic)
+	}
+	if target, ok := proto.ScheduledFor(c.Name); ok {
+		if _, exists := m.byName.get(target); !exists {
+			return topicUnknown(target, core.TopicID{})
+		}
 	}
 	// Others may have been created since this was planned.
 	if err := m.partitionsAllowed(c.Name, c.Partitions, 0, c.Placement); err != nil {
@@ -250,6 +261,9 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 	}
 	m.partitions -= len(topic.Partitions)
 	change.Topic, change.PartitionsBefore, change.Deleted = topic, len(topic.Partitions), true
+	if change.ScheduleTopic, ok = m.byName.get(proto.ScheduleTopic(topic.Name)); ok {
+		return m.topicDelete(&TopicDelete{Topic: change.ScheduleTopic.ID}, new(Change))
+	}
 	return nil
 }
 

@@ -139,6 +139,18 @@ func frameCases() []frameCase {
 			&DeleteTopicRequest{TopicID: vectorTopic}},
 		{"delete_topic.json", "delete topic response", 6,
 			&DeleteTopicResponse{TopicID: vectorTopic}},
+		{"alter_queue.json", "alter queue request", 88, &AlterQueueRequest{Group: "senders",
+			Set: []TopicConfig{{Key: "order", Value: "key"}}, Unset: []string{"paused"},
+			ValidateOnly: true, TimeoutMs: 5000}},
+		{"alter_queue.json", "alter queue response", 88, &AlterQueueResponse{}},
+		{"describe_queue_config.json", "describe queue config request", 89,
+			&DescribeQueueConfigRequest{Group: "senders"}},
+		{"describe_queue_config.json", "describe queue config response", 89,
+			&DescribeQueueConfigResponse{Groups: []string{"senders"}, Configs: []QueueConfigEntry{
+				{Key: "max.rate", Value: "100", Changed: true, Doc: "Deliveries a second."}}}},
+		{"describe_queue.json", "describe queue response with a hold", 33,
+			&DescribeQueueResponse{Items: []QueuePartition{{TopicID: vectorTopic,
+				Hold: QueueHoldBreaker, KeyWaiting: 7}}}},
 		{"alter_topic.json", "alter topic request", 7, &AlterTopicRequest{Name: "orders",
 			Set:   []TopicConfig{{TopicConfigRetentionBytes, "1GB"}},
 			Unset: []string{TopicConfigFlushMs}, TimeoutMs: 10_000}},
@@ -179,6 +191,20 @@ func frameCases() []frameCase {
 			&CloseConnectionRequest{Connection: "1.0.7.1"}},
 		{"close_connection.json", "close connection response", 71,
 			&CloseConnectionResponse{Closed: true}},
+		{"cancel_scheduled.json", "cancel scheduled request", 80, &CancelScheduledRequest{
+			TopicID: vectorTopic, TimeoutMs: 5000, Matches: []ScheduledMatch{
+				{Value: []byte("cart-7")}, {ByID: true, Value: []byte("reminder-9")}}}},
+		{"cancel_scheduled.json", "cancel scheduled response", 80, &CancelScheduledResponse{}},
+		{"describe_scheduled.json", "describe scheduled request", 81,
+			&DescribeScheduledRequest{TopicID: vectorTopic, MessagesMax: 1, Cursor: []byte{1, 2}}},
+		{"describe_scheduled.json", "describe scheduled response", 81, &DescribeScheduledResponse{
+			Waiting: 2, WaitingBytes: 130, CancelsPending: 1, NextDueMs: 1_800_000_000_000,
+			Messages: []ScheduledMessage{vectorSchedule.Message}, Cursor: []byte{3, 4},
+			Schedules: []RecurringSchedule{vectorSchedule}}},
+		{"alter_schedule.json", "alter schedule request", 82,
+			&AlterScheduleRequest{TopicID: vectorTopic, Schedule: vectorSchedule, TimeoutMs: 5000}},
+		{"alter_schedule.json", "alter schedule response", 82,
+			&AlterScheduleResponse{Existed: true, NextDueMs: 1_800_000_000_000}},
 		{"verify_topic.json", "verify topic request", 18, &VerifyTopicRequest{Name: "orders"}},
 		{"verify_topic.json", "verify topic request by id", 18,
 			&VerifyTopicRequest{TopicID: vectorTopic}},
@@ -353,6 +379,9 @@ func frameCases() []frameCase {
 		{"produce.json", "produce response of a duplicate", 10,
 			&ProduceResponse{BaseOffset: 1 << 40, AppendTimeMs: vectorTime,
 				Durability: DurabilityBatch, Duplicate: true}},
+		{"produce.json", "produce response with known ids", 10,
+			&ProduceResponse{BaseOffset: 1234, AppendTimeMs: -1, Durability: DurabilitySync,
+				Dropped: &DroppedRecords{Duplicates: []DuplicateRecord{{0, 17}, {2, 1235}}}}},
 		{"fetch.json", "fetch request", 12,
 			&FetchRequest{TopicID: vectorTopic, Partition: 3, LeaderEpoch: 7, Offset: 1234,
 				LastEpoch: 6,
@@ -554,3 +583,8 @@ func invalidCases(t testing.TB) []invalidVector {
 	}
 	return cases
 }
+
+var vectorSchedule = RecurringSchedule{Name: "report", Cron: "0 9 * * MON-FRI",
+	TimeZone: "Europe/Berlin", CatchUp: CatchUpAll,
+	Message: ScheduledMessage{DueMs: 1_800_000_000_000, Partition: -1, Key: []byte("k"),
+		Value: []byte("v"), Headers: []ScheduledHeader{{Key: []byte("h"), Value: []byte("1")}}}}

@@ -40,6 +40,8 @@ func (a *admin) receive(r *mail.Request) {
 		err = a.delete(r, body)
 	case *proto.AlterTopicRequest:
 		err = a.alter(r, body)
+	case *proto.AlterQueueRequest:
+		err = a.alterQueue(r, body)
 	case *proto.AlterClusterRequest:
 		err = a.alterCluster(r, body)
 	case *access.Alteration:
@@ -97,14 +99,26 @@ func (a *admin) alter(r *mail.Request, body *proto.AlterTopicRequest) *proto.Err
 	return a.submit(newChange(a, r, command, response, body.TimeoutMs))
 }
 
+func (a *admin) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *proto.Error {
+	command, err := a.metadata.PlanQueue(body)
+	if err != nil {
+		return err
+	}
+	if body.ValidateOnly {
+		a.machine.Reply(r, &proto.AlterQueueResponse{})
+		return nil
+	}
+	return a.submit(newChange(a, r, command, &proto.AlterQueueResponse{}, body.TimeoutMs))
+}
+
 // autoCreate makes those of the names that do not exist. Names that cannot be
 // made are left out: the reactor finds that they are not there and says so.
 func (a *admin) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 	group := &changeGroup{}
 	a.machine.Await(&group.RequestTimeout, r)
 	for _, name := range body.Names {
-		command, err := a.metadata.PlanCreate(&proto.CreateTopicRequest{Name: name},
-			a.machine.Ports.TopicIDs(), a.machine.Options.Rules)
+		command, err := a.metadata.PlanNamed(name, a.machine.Ports.TopicIDs(),
+			a.machine.Options.Rules)
 		if err != nil {
 			continue
 		}

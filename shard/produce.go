@@ -10,6 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // appender puts batches into the log of one partition.
@@ -18,6 +19,8 @@ type appender struct {
 	owner       segment.LogOwner // hears that a batch may count at once
 	coordinated bool             // a coordinator alone writes to it
 	producers   producerTable
+	scheduler   *schedule.Scheduler // of a schedule topic; else nil
+	ids         messageIDs
 }
 
 func requestBatch(r *mail.Request) proto.Batch {
@@ -35,6 +38,11 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	if last.id >= core.DeadLetterProducerMin {
 		return errBrokerProducer
 	}
+	if batch.HasAttributes() && p.scheduler == nil {
+		if err := p.checkAttributes(batch); err != nil {
+			return err
+		}
+	}
 	idempotent := batch.ProducerID() != proto.ProducerIDNone
 	if idempotent {
 		verdict, original, err := p.producers.check(last, r.AnySequence)
@@ -49,6 +57,11 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	if err := m.Admit(p.pendingBytes, int64(len(batch))); err != nil {
 		return err
 	}
+	if p.scheduler != nil {
+		if err := p.scheduler.Admit(batch); err != nil {
+			return err
+		}
+	}
 
 	config := &p.Topic.Config
 	appendTime, maxTimestamp := int64(-1), batch.MaxTimestamp()
@@ -58,7 +71,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 		batch.SetAppendTime(appendTime)
 	}
 	bytes, records := int64(len(batch)), int64(batch.Count())
-	base, stored := p.Replica.Append(batch,
+	base, dropped, stored := p.ids.append(batch,
 		p.entry(r, config.Durability, uint32(last.span), maxTimestamp))
 	if stored != nil {
 		return p.appendError(stored)
@@ -70,6 +83,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 		}
 		p.producers.append(last, base, m.Stamp)
 	}
+	records -= int64(len(dropped))
 	p.Stats.MessagesIn += records
 	p.Stats.BytesIn += bytes
 	m.Stats.MessagesIn += records
@@ -78,6 +92,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	a := p.newAck(r)
 	a.base, a.nextOffset, a.appendTime, a.bytes = base, base+core.Offset(last.span), appendTime,
 		bytes
+	a.drop(dropped)
 	p.wait(a, r)
 	if config.Durability == core.DurabilityNone {
 		p.owner.Advanced(p.Log)
@@ -132,6 +147,9 @@ func (p *appender) entry(r *mail.Request, level core.Durability, span uint32,
 
 // appendError is the answer to what the store refused.
 func (p *appender) appendError(err error) *proto.Error {
+	if refusal, is := err.(*proto.Error); is {
+		return refusal
+	}
 	if errors.Is(err, segment.ErrEntryTooLarge) {
 		e := proto.CodeBatchTooLarge.Errorf("the batch is larger than any that can be stored: allowed are %d bytes",
 			core.BatchBytesMax)
@@ -145,8 +163,9 @@ func (p *appender) appendError(err error) *proto.Error {
 // the original has reached the topic's durability and not before.
 func (p *appender) joinOriginal(r *mail.Request, original, span core.Offset) {
 	p.counts.Duplicates++
-	r.Slab.Release()
 	a := p.newAck(r)
+	a.drop(p.ids.recall(requestBatch(r), original))
+	r.Slab.Release()
 	a.base, a.nextOffset, a.duplicate = original, original+span, true
 	p.wait(a, r)
 	p.owner.Advanced(p.Log) // the original may be safe already

@@ -91,8 +91,12 @@ func (m *Machine) Message(r *mail.Message) {
 		m.listLagging(r)
 	case mail.MessageSetOffset, mail.MessageGetOffset:
 		m.groupOffset(r)
-	case mail.MessageFindGroup, mail.MessageShareGroup:
+	case mail.MessageFindGroup, mail.MessageShareGroup, mail.MessageQueueReport:
 		m.findGroup(r)
+	case mail.MessageQueuePermits:
+		if p := m.partitions[r.Partition]; p != nil && p.queues != nil {
+			p.queues.PermitsReserved(r.Group)
+		}
 	case mail.MessageAppendDeadLetters:
 		m.appendDeadLetters(r)
 	case mail.MessageReplicaOrder:
@@ -125,6 +129,9 @@ func (m *Machine) findGroup(r *mail.Message) {
 	case r.Kind == mail.MessageShareGroup:
 		p.coordinator.ShareGroup(r)
 		return
+	case r.Kind == mail.MessageQueueReport:
+		m.queues.Report(&p.Partition, r)
+		return
 	case !p.coordinator.Keeps(r.Group):
 		answer.Code = proto.CodeUnknownGroup
 	}
@@ -134,7 +141,7 @@ func (m *Machine) findGroup(r *mail.Message) {
 // groupOffset has a partition read or write a group's offset for its coordinator.
 func (m *Machine) groupOffset(r *mail.Message) {
 	p, err := m.serve(r.Partition, -1)
-	if err == nil && p.coordinator != nil {
+	if err == nil && core.TopicReserved(p.Topic.Name) {
 		err = group.ErrGroupsTopic
 	}
 	switch {

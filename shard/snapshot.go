@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // PartitionSnapshot is one partition at a moment.
@@ -20,6 +21,7 @@ type PartitionSnapshot struct {
 	RiskBytes      int64 `topic:"pulsemq_topic_at_risk_bytes Bytes accepted and not durable by topic."`
 	RiskNanos      int64 // since when
 	Producers      int   `topic:"pulsemq_topic_producers Idempotent producers remembered, summed over partitions."`
+	IDs            int   `topic:"pulsemq_topic_message_ids Ids of messages remembered, summed over partitions."`
 	Damages        int   `topic:"pulsemq_topic_damages Damaged ranges by topic."`
 	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that cannot serve."`
 	Follower       bool  `topic:"pulsemq_topic_followers Partitions of which this node keeps a replica that it does not serve."`
@@ -32,6 +34,8 @@ type Snapshot struct {
 	Replication
 	group.Counters
 	queue.DeadLetters
+	schedule.Totals
+	Scheduled  []schedule.Stats  // of the schedule topics that it leads
 	Queue      group.QueueCounts // of all queue groups
 	Shard      core.ShardID
 	Taken      int64 // monotonic clock at that moment
@@ -67,6 +71,7 @@ func (m *Machine) Snapshot() *Snapshot {
 	s := &Snapshot{
 		Stats: m.Stats.Copy(), Counts: m.counts, Counters: m.groups.Counts,
 		DeadLetters: m.queues.DeadLetters, Queue: m.queues.Counts, Shard: m.Options.Shard,
+		Totals:        m.schedules.Counts,
 		Taken:         m.Now,
 		Store:         m.Store.Stats(),
 		MemoryPending: m.Memory.Pending, MemoryAnswers: m.Memory.Answers,
@@ -93,6 +98,9 @@ func (m *Machine) Snapshot() *Snapshot {
 		if p.ackTimeout.timer.Armed {
 			s.Waiters += p.acks.count - 1 // all acks of a partition have one timer
 		}
+		if p.scheduler != nil {
+			s.Scheduled = append(s.Scheduled, p.scheduler.Stats())
+		}
 		if c := p.coordinator; c != nil {
 			coordinators = append(coordinators, c)
 			s.Groups += len(c.ByName)
@@ -110,7 +118,7 @@ func (m *Machine) Snapshot() *Snapshot {
 
 func (p *partition) snapshot(now int64) PartitionSnapshot {
 	s := PartitionSnapshot{PartitionStats: p.Stats, Topic: p.Topic.Name, Number: p.Number,
-		Producers: len(p.producers.byID)}
+		Producers: len(p.producers.byID), IDs: p.ids.table.Len()}
 	if p.Log == nil {
 		s.Unavailable = true
 		return s

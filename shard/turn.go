@@ -25,6 +25,23 @@ func (m *Machine) Tick() {
 		m.Store.Tick(m.Now)
 	}
 	m.requests = 0
+	if m.ids.inUse.Load() && m.Now >= m.ids.sweepAt {
+		m.sweepIDs()
+	}
+}
+
+// sweepIDs has all partitions forget the ids of old messages, and counts the others.
+func (m *Machine) sweepIDs() {
+	m.ids.held, m.ids.sweepAt = 0, m.Now+idSweepEvery
+	for _, p := range m.partitions {
+		m.ids.held += p.ids.forget()
+	}
+	if m.replicas != nil {
+		for _, r := range m.replicas.byID {
+			m.ids.held += r.applied.ids.forget()
+		}
+	}
+	m.ids.inUse.Store(m.ids.held > 0)
 }
 
 // Flush ends a turn: what advanced is answered, what can be read is read, what
@@ -34,6 +51,7 @@ func (m *Machine) Flush() {
 	m.advance()
 	m.runReads()
 	m.queues.RunDeadLetterWriters()
+	m.schedules.Run()
 	if m.admin != nil {
 		m.admin.run()
 	}
@@ -53,6 +71,7 @@ func (m *Machine) Flush() {
 // runReads serves fetches and pushes within the turn's share of bytes.
 func (m *Machine) runReads() {
 	m.BeginReads()
+	m.queues.FollowSettings()
 	for n := m.stalled.Len(); n > 0; n-- {
 		m.stalled.Pop().runHeld()
 	}
@@ -66,7 +85,7 @@ func (m *Machine) runReads() {
 // will announce, so that the loop must not park.
 func (m *Machine) Busy() bool {
 	if m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.moved.Len() > 0 ||
-		m.stalled.Len() > 0 || m.Store.Due() ||
+		m.stalled.Len() > 0 || m.Store.Due() || m.schedules.Busy() ||
 		m.MessagesWait() || m.MemoryFits() || m.groups.Busy() || m.queues.Busy() {
 		return true
 	}

@@ -21,6 +21,7 @@ import (
 //	results have been given
 type batch struct {
 	builder proto.BatchBuilder
+	kind    batchKind
 	wire    proto.Batch // built; nil while records are added
 	done    []func(Result, error)
 	times   []int64 // Unix milliseconds, as the messages have them
@@ -49,6 +50,7 @@ type batch struct {
 
 	result     Result // of the first record
 	appendTime bool   // the broker's time replaces the records' own
+	dropped    []proto.DuplicateRecord
 	err        error
 }
 
@@ -71,6 +73,14 @@ func (b *batch) recycle() {
 }
 
 func (b *batch) count() int { return len(b.done) }
+
+// need makes the batch one for messages of a kind.
+func (b *batch) need(kind batchKind) {
+	if kind > b.kind {
+		b.kind = kind
+		b.builder.UseAttributes()
+	}
+}
 
 // build makes the wire form. Nothing is added afterwards.
 func (b *batch) build() error {
@@ -96,6 +106,7 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 	for i, end := range ends {
 		piece := newBatch(codec, b.opened, b.deadline)
 		pieces[i] = piece
+		piece.need(b.kind)
 		for n := from; n < end; n++ {
 			if !it.Next() {
 				return nil, errors.Join(fmt.Errorf("pulsemq: a batch of %d records has only %d",
@@ -131,7 +142,11 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 
 // give calls every callback of the batch, in the order of its records.
 func (b *batch) give() {
-	r := b.result
+	r, dropped := b.result, b.dropped
+	if b.kind == batchScheduled { // they get their places when they are due
+		r.Topic, r.Scheduled = proto.ScheduledFor(r.Topic)
+		r.Offset = OffsetUnknown
+	}
 	for i, done := range b.done {
 		if done == nil {
 			continue
@@ -143,6 +158,11 @@ func (b *batch) give() {
 		one := r
 		if r.Offset >= 0 {
 			one.Offset = r.Offset + int64(i)
+		}
+		for ; len(dropped) > 0 && int(dropped[0].Position) <= i; dropped = dropped[1:] {
+			if int(dropped[0].Position) == i {
+				one.Offset, one.Duplicate = dropped[0].Offset, true
+			}
 		}
 		if !b.appendTime {
 			one.Timestamp = time.UnixMilli(b.times[i])

@@ -43,6 +43,12 @@ func (s *session) handle(p []byte) {
 		s.subscribe(h.RequestID, p)
 	case proto.CommandDeleteRecords:
 		s.deleteRecords(h.RequestID, p)
+	case proto.CommandCancelScheduled:
+		s.schedule(h.RequestID, &proto.CancelScheduledRequest{}, p)
+	case proto.CommandDescribeScheduled:
+		s.schedule(h.RequestID, &proto.DescribeScheduledRequest{}, p)
+	case proto.CommandAlterSchedule:
+		s.schedule(h.RequestID, &proto.AlterScheduleRequest{}, p)
 	case proto.CommandCommitOffset:
 		s.commitOffset(h.RequestID, p)
 	case proto.CommandFetchOffsets:
@@ -57,8 +63,10 @@ func (s *session) handle(p []byte) {
 		s.settleLeases(h.RequestID, p)
 	case proto.CommandDescribeQueue:
 		s.describeQueue(h.RequestID, p)
+	case proto.CommandDescribeQueueConfig:
+		s.describeQueueConfig(h.RequestID, p)
 	case proto.CommandCreateTopic, proto.CommandDeleteTopic, proto.CommandAlterTopic,
-		proto.CommandInitProducer:
+		proto.CommandInitProducer, proto.CommandAlterQueue:
 		s.admin(h.RequestID, h.Command, p)
 	default:
 		core.Assert(false, "every command with a rule has a handler")

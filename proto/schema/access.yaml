@@ -17,6 +17,9 @@ access:
   - {command: LIST_OFFSETS, topic: see}
   - {command: INIT_PRODUCER, login: true, doc: 'A missing right is told by PRODUCE, which names the topic.'}
   - {command: PRODUCE, topic: produce}
+  - {command: CANCEL_SCHEDULED, topic: produce}
+  - {command: DESCRIBE_SCHEDULED, topic: see, doc: 'With a messages_max it needs consume.'}
+  - {command: ALTER_SCHEDULE, topic: manage, doc: 'Also produce, to set one.'}
   - {command: FETCH, topic: consume}
   - {command: SUBSCRIBE, topic: consume}
   - {command: JOIN_GROUP, group: join, topic: consume, doc: 'A pattern needs consume on a prefix of the literal text that it begins with.'}
@@ -29,6 +32,8 @@ access:
   - {command: LIST_GROUPS, group: see, doc: 'Other groups are left out.'}
   - {command: DESCRIBE_GROUP, group: see, doc: 'Topics that the caller may not see are left out.'}
   - {command: DESCRIBE_QUEUE, group: see, topic: see}
+  - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Other groups are left out of the list.'}
+  - {command: ALTER_QUEUE, group: manage}
   - {command: FENCE_GROUP, group: manage}
   - {command: DELETE_GROUP, group: manage}
   - {command: ALTER_ACCESS, cluster: secure}

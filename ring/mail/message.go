@@ -29,7 +29,8 @@ const (
 	// answer has UNKNOWN_GROUP.
 	MessageFindGroup MessageKind = 4
 	// MessageAppendDeadLetters asks a partition of a dead-letter topic to store Batch. Records is
-	// how many of its records, from the first on, lie there durably.
+	// how many of its records, from the first on, lie there durably. Scheduled messages that are
+	// due come to their topic in the same way.
 	MessageAppendDeadLetters MessageKind = 5
 	// MessageAwaitMetadata asks a node to answer when its clients see the metadata of Epoch.
 	MessageAwaitMetadata MessageKind = 6
@@ -60,6 +61,16 @@ const (
 	// MessageListLagging asks a shard which voters of the partitions that it leads are not in sync;
 	// the answer has them in Body, each partition u64 | node u32.
 	MessageListLagging MessageKind = 0x50
+)
+
+// What holds a queue group to its limits.
+const (
+	// MessageQueueReport asks the partition that keeps Group for permits, with a limit.Report in
+	// Body. The answer has them in Records, and a proto.QueueHold in Owner.
+	MessageQueueReport MessageKind = 0x40
+	// MessageQueuePermits tells a partition that permits wait for its next report about Group. It
+	// is no question.
+	MessageQueuePermits MessageKind = 0x41
 )
 
 // What follows from a change of the metadata stays inside of a node: every node applies the

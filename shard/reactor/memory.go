@@ -11,6 +11,8 @@ type budget struct {
 	cache  int64 // part of local that keeps written frames for readers
 	hold   int64 // what a machine lets batches and answers hold
 	burst  int64 // what none topics may hold beyond the cache, in ingest and local
+	// schedule is port.Options.ScheduleBytes; only a simulation sets it.
+	schedule int64
 
 	// Of a node of a cluster.
 	links  int64  // arena of one shard, for batches of other nodes until its next turn

@@ -27,6 +27,9 @@ func requests(name string, id [16]byte) map[proto.Command]proto.Message {
 		&proto.DeleteRecordsRequest{TopicID: id, LeaderEpoch: -1},
 		&proto.VerifyTopicRequest{TopicID: id},
 		&proto.DescribeTopicRequest{Name: name},
+		&proto.CancelScheduledRequest{TopicID: id},
+		&proto.DescribeScheduledRequest{TopicID: id},
+		&proto.AlterScheduleRequest{TopicID: id, Remove: true},
 		&proto.ListOffsetsRequest{Items: []proto.ListOffsetsItem{{TopicID: id, LeaderEpoch: -1}}},
 		&proto.ProduceRequest{TopicID: id, LeaderEpoch: -1, Acks: proto.AcksDurable,
 			Batch: must(batch.Build())},
@@ -46,6 +49,8 @@ func requests(name string, id [16]byte) map[proto.Command]proto.Message {
 			Ranges: []proto.SettledRange{{NextOffset: 1}}},
 		&proto.DescribeGroupRequest{Group: name},
 		&proto.DescribeQueueRequest{Group: name, Items: []proto.TopicPartition{{TopicID: id}}},
+		&proto.DescribeQueueConfigRequest{Group: name},
+		&proto.AlterQueueRequest{Group: name},
 		&proto.FenceGroupRequest{Group: name},
 		&proto.DeleteGroupRequest{Group: name},
 	} {

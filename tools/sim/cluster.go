@@ -95,6 +95,14 @@ func (c *cluster) run() {
 	c.await(clusterHealTime, c.allServe)
 	c.chooseFaults()
 	c.admin = c.newClient("admin")
+	if c.plan.scheduleBytes != 0 {
+		c.runSchedules()
+		return
+	}
+	if c.attributes {
+		c.runAttributes()
+		return
+	}
 	for range 1 + c.random.IntN(3) {
 		c.addTopic()
 	}

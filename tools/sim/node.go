@@ -115,7 +115,7 @@ func (n *node) start() {
 		RequestSlots: p.requestSlots, AnswerSlots: p.answerSlots, MessageSlots: p.messageSlots,
 		JobsMax:     p.jobsMax,
 		IngestBytes: p.ingestBytes, LocalBytes: p.localBytes, HoldBytes: p.holdBytes,
-		CacheBytes: p.cacheBytes, Unspoiled: p.light,
+		CacheBytes: p.cacheBytes, Unspoiled: p.light, ScheduleBytes: p.scheduleBytes,
 		Inline: w.seed%2 == 1, BurstBytes: int64(w.seed%5) << 19,
 	}
 	n.join(&options)

@@ -1,0 +1,29 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// checkAttributes validates a batch with attributes and gives it its stored form.
+func (p *appender) checkAttributes(batch proto.Batch) *proto.Error {
+	it := &p.Shard.Records
+	it.Reset(batch, core.DecompressedBytesMax)
+	for n := 0; it.Next(); n++ {
+		a, err := proto.AttributesOf(it.Record().Headers)
+		if err != nil {
+			return proto.CodeInvalidRequest.Errorf("record %d of the batch: %s", n,
+				proto.AsError(err).Text)
+		}
+		if a.Scheduled() {
+			return proto.CodeInvalidRequest.Errorf(
+				"record %d of the batch is scheduled: send it to topic %s", n,
+				proto.ScheduleTopic(p.Topic.Name))
+		}
+	}
+	if err := it.Err(); err != nil {
+		return proto.AsError(err)
+	}
+	batch.MarkStored()
+	return nil
+}
