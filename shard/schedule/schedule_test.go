@@ -186,7 +186,7 @@ func TestCatchingUpAfterADowntime(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestWhatAScheduleTopicRefuses(t *testing.T) {
 	n := newNode(t, 1<<20, 2, "cleanup.policy", "compact", "max.message.bytes", "4096")
 	soon := after(time.Second)
 	partition := func(text string) mail.Request {
@@ -299,4 +299,21 @@ func TestIDsAreDeduplicatedWhenDue(t *testing.T) {
 		n.pass(time.Second)
 	}
 	same(t, "delivered", n.delivered(), []string{"a1", "b1"})
+}
+
+func TestNothingLeavesBeforeItsReleaseIsCommitted(t *testing.T) {
+	n := newNode(t, 1<<20, 1)
+	n.schedule(record("", "v", after(time.Second)))
+	n.Settle()
+	n.Held = true
+	n.pass(2 * time.Second)
+	n.pass(2 * time.Second)
+	if id := n.topic.Partitions[0].ID; n.Owner(id).Parts(id).Log.EndOffset() != 0 {
+		t.Fatal("it is appended to its topic")
+	}
+	if late := time.Duration(n.stats().LateNanos); late != 2999*time.Millisecond {
+		t.Errorf("it is said to be %v late", late)
+	}
+	n.Held = false
+	same(t, "delivered", n.delivered(), []string{"v"})
 }

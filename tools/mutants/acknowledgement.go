@@ -30,14 +30,14 @@ var acknowledgement = []mutant{
 		Rule:  "A batch of due messages goes to its topic only when its release is committed.",
 		Find:  "s.Offset >= o.committedEnd || ",
 		Put:   "",
-		Tests: []string{"TestScheduledMessages"},
+		Tests: []string{"TestNothingLeavesBeforeItsReleaseIsCommitted"},
 	},
 	{
 		Name:  "schedule-released",
 		Rule:  "A scheduled message that was released waits no more after a start.",
 		Find:  "if w.table.Released.Has(m.Position) {",
 		Put:   "if false {",
-		Tests: []string{"TestAPowerCutAtEachTurnOfARelease", "TestScheduledMessages"},
+		Tests: []string{"TestAPowerCutAtEachTurnOfARelease"},
 	},
 	{
 		Name:  "shown-when-durable",

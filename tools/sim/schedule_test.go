@@ -1,16 +1,9 @@
 package main
 
-import (
-	"os"
-	"testing"
-)
+import "testing"
 
 func TestScheduledMessages(t *testing.T) {
-	runs := uint64(2)
-	if os.Getenv("PULSEMQ_MUTANTS") != "" {
-		runs = 100
-	}
-	for seed := range runs {
+	for seed := range uint64(2) {
 		for _, of := range []options{{nodes: 1}, {nodes: 1, faulty: true}, {nodes: 3}} {
 			of.scheduled = true
 			if o := simulate(*firstSeed+seed, of); o.failed != nil {

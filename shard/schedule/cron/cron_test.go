@@ -56,7 +56,7 @@ func TestLatestIsWhereNextLeads(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestBadExpressionsAndZones(t *testing.T) {
 	for _, text := range []string{"", "* * *", "0 0 30 2 *", "@every 1s", "TZ=UTC", ", * * * * *",
 		"*/0 * * * *"} {
 		if _, err := Parse(text, ""); err == nil {
