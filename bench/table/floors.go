@@ -62,6 +62,7 @@ var floors = []floor{
 	// the heap of a broker at rest differs by as much
 	{"group-lives", figureLeft, report.UnitMemory, report.AtMost(4)},
 	{"queue", figureQueue, report.UnitRecords, report.AtLeast(100e3)},
+	{"queue-order", figureOrdered, report.UnitShare, report.AtLeast(0.70)},
 	{"open-loop", figureP99, report.UnitMillis, report.AtMost(5)},
 	{"open-loop", figureP999, report.UnitMillis, report.AtMost(15)},
 	{"objects", figureSingles, report.UnitObjects, report.AtMost(0.01)},

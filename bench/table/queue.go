@@ -10,6 +10,7 @@ import (
 
 const (
 	queueTopic      = "pulsebench-queue"
+	queueGroup      = "pulsebench"
 	queuePartitions = 16
 	queueMembers    = 32
 
@@ -30,7 +31,8 @@ const (
 )
 
 // queueArgs are the members of a queue group, each message of which is acknowledged on its own.
-var queueArgs = []string{"--sdk", "--queue=pulsebench", fmt.Sprintf("--consumers=%d", queueMembers),
+var queueArgs = []string{"--sdk", "--queue=" + queueGroup,
+	fmt.Sprintf("--consumers=%d", queueMembers),
 	fmt.Sprintf("--prefetch=%d", queuePrefetch),
 	fmt.Sprintf("--partitions=%d", queuePartitions),
 	fmt.Sprintf("--record-size=%d", fetchRecordBytes), "--durability=sync"}
