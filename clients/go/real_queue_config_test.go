@@ -18,7 +18,8 @@ type configuredQueue struct {
 	client *pulsemq.Client
 }
 
-var twoShards = []string{"--set", "broker.shards=2"}
+var twoShards = []string{"--set", "broker.shards=2", "--set", "broker.pin-threads=false",
+	"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB"}
 
 func newConfiguredQueue(t *testing.T, partitions int, topic,
 	group map[string]string) *configuredQueue {

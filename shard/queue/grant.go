@@ -60,7 +60,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 	g.take(r)
 	if back := g.span.Records - int(g.leased.Records); back > 0 {
 		g.level.window.Unclaim(g.span.Tag, int64(r.Next), g.span.Next)
-		q.unclaimed(back)
+		g.level.unclaimed(back)
 		s.subscription.Credit += int64(back)
 		s.subscription.Resume()
 		q.enqueue()
@@ -275,7 +275,7 @@ func (g *grant) lost() {
 func (g *grant) drop() {
 	g.Read.Release()
 	g.level.window.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
-	g.Share.queue.unclaimed(g.span.Records)
+	g.level.unclaimed(g.span.Records)
 	g.Share.subscription.Credit += int64(g.span.Records)
 	g.Returned(g.Held)
 }

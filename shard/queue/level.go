@@ -120,6 +120,15 @@ func (s *leaseShare) nextLevel(attemptsBelow int) (next *level, records int64) {
 	return next, next.quantum() - next.served
 }
 
+// unclaimed says that records were claimed and are not delivered: they count neither for the
+// level's turn nor for the group's rate.
+func (v *level) unclaimed(records int) {
+	v.served = max(0, v.served-int64(records))
+	if t := v.queue.permits; t != nil {
+		t.next.Unused += records
+	}
+}
+
 // quantum is how many records the level has in a round.
 func (v *level) quantum() int64 { return queueShareMin << (levelWeightBits * v.number) }
 

@@ -1,10 +1,12 @@
 package queue_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -60,4 +62,35 @@ func TestLevelsAreAddedWhileTheGroupRuns(t *testing.T) {
 	wantOffsets(t, "after a power cut", got, 4, 0, 2, 3)
 	settleAll(w, proto.SettlementAck, got)
 	w.WantStands(5, 5, 0, 0, 0, 0)
+}
+
+// Urgent records lie so far apart that one read brings only some of those that were claimed.
+func TestALevelIsChargedWhatItDelivers(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
+	for range 6 {
+		shardtest.ProduceN(n, id, 1, 1, 100<<10)
+		produce(n, id, proto.CodecNone, strings.Repeat("1", 10))
+	}
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	got := w.Credit(60)
+	if len(got) != 60 || slices.ContainsFunc(got, func(d shardtest.Delivered) bool {
+		return d.Offset%11 == 0
+	}) {
+		t.Errorf("delivered were %v", got)
+	}
+}
+
+func TestASeekBeginsAllLevelsAnew(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
+	produce(n, id, proto.CodecNone, "1.1.1")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	settleAll(w, proto.SettlementAck, w.Credit(4))
+	w.Disconnect()
+	n.MustCursor(id, mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 2, Offset: 1})
+	if err := w.TryLease(2, -1); err != nil {
+		t.Fatal(err)
+	}
+	wantOffsets(t, "after the seek", w.Credit(9), 2, 4, 1, 3)
 }

@@ -74,13 +74,6 @@ func (q *queueGroup) wantPermits() {
 	t.report()
 }
 
-// unclaimed says that records were claimed and are not delivered: they do not count for the rate.
-func (q *queueGroup) unclaimed(records int) {
-	if q.permits != nil {
-		q.permits.next.Unused += records
-	}
-}
-
 // countOutcomes takes down for the circuit breaker how deliveries have ended.
 func (q *queueGroup) countOutcomes(succeeded, failed int) {
 	if t := q.permits; t != nil && q.settings.HasBreaker() && succeeded+failed > 0 {
