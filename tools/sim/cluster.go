@@ -103,6 +103,10 @@ func (c *cluster) run() {
 		c.runAttributes()
 		return
 	}
+	if c.orderRun {
+		c.runOrder()
+		return
+	}
 	for range 1 + c.random.IntN(3) {
 		c.addTopic()
 	}

@@ -18,10 +18,18 @@ type workGroup struct {
 	*history
 	letters *clusterTopic
 	tasks   map[int64]*task
-	low     int64  // everything below is settled
-	start   int64  // where it begins
-	unread  bool   // a failed read of the only replica has made records dead
-	state   string // as it was last described
+	low     int64   // everything below is settled
+	start   int64   // where it begins
+	unread  bool    // a failed read of the only replica has made records dead
+	state   string  // as it was last described
+	watcher watcher // nil: nobody
+}
+
+// watcher sees what the workers of a group do.
+type watcher interface {
+	leased(*worker, *peer, proto.LeasedRange)
+	// settling may change an outcome that is about to be sent.
+	settling(*worker, *peer, *proto.SettledRange) (confirmed func())
 }
 
 // task is what became of one record.
@@ -132,6 +140,9 @@ func (w *worker) take(p *peer, _ uint64, m *proto.LeasedPush) {
 	}
 	g.eachBatch(m.Batches, func(b proto.Batch) { g.shown(b) })
 	for _, r := range m.Leases {
+		if g.watcher != nil {
+			g.watcher.leased(w, p, r)
+		}
 		g.note("leased", p, r.BaseOffset, r.NextOffset, int64(r.Attempt))
 		for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
 			t := g.task(offset)
@@ -165,6 +176,10 @@ func (w *worker) settle() {
 		if p == nil {
 			return
 		}
+		confirmed := func() {}
+		if g.watcher != nil {
+			confirmed = g.watcher.settling(w, p, &r)
+		}
 		for offset := r.BaseOffset; offset < r.NextOffset &&
 			r.Outcome == proto.SettlementAck; offset++ {
 			g.task(offset).ackSent = true
@@ -174,7 +189,10 @@ func (w *worker) settle() {
 			func(m proto.Message, _ *proto.Error) {
 				if answer, ok := m.(*proto.SettleResponse); !ok {
 					w.refresh(g.topic.name)
-				} else if !answer.Ranges[0].Error.Failed() && r.Outcome != proto.SettlementNack {
+				} else if !answer.Ranges[0].Error.Failed() {
+					if confirmed(); r.Outcome == proto.SettlementNack {
+						return
+					}
 					g.note(r.Outcome.String(), p, r.BaseOffset, r.NextOffset, int64(r.Attempt))
 					g.ended(&r)
 				}

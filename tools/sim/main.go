@@ -19,6 +19,7 @@ func main() {
 		"every run has consumer groups, not only one in three; other runs than without it")
 	queued := flag.Bool("queues", false,
 		"every run has queue groups, not only one in three; other runs than without it")
+	order := flag.Bool("order", false, "runs are about order, limits and priorities of a queue group")
 	cut := flag.Bool("messages", false,
 		"messages between the shards of a node are lost, doubled and delayed, and every run has more shards than one")
 	attributes := flag.Bool("attributes", false, "runs are about ids and expiry of messages")
@@ -54,6 +55,9 @@ func main() {
 	if *grouped {
 		report.how = " -groups"
 	}
+	if *order {
+		report.how += " -order"
+	}
 	if *queued {
 		report.how += " -queues"
 	}
@@ -73,7 +77,7 @@ func main() {
 	if only != nil {
 		report.how += " -faults " + strings.Join(only, ",")
 	}
-	r := runner{options: options{*loud, *grouped, *queued, *cut, *nodes, only, *scheduled,
+	r := runner{options: options{*loud, *grouped, *queued, *order, *cut, *nodes, only, *scheduled,
 		*attributes}, first: first,
 		runs: *runs, workers: *workers, keepOn: *keepOn, each: report.add}
 	r.run()

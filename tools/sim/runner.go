@@ -14,6 +14,7 @@ type options struct {
 	loud    bool
 	grouped bool     // every run has groups
 	queued  bool     // and queue groups
+	ordered bool     // runs are about the settings of a queue group
 	faulty  bool     // messages between shards are lost, doubled and delayed
 	nodes   int      // more than one are a cluster
 	only    []string // the kinds of faults that it may have; nil: all

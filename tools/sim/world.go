@@ -42,6 +42,7 @@ type world struct {
 	ids      map[int64]bool // producer ids given out
 	counts   counts
 	errors   [128]int // by code
+	orderRun bool     // the run is one
 	healed   bool
 	failed   error
 }
@@ -55,7 +56,7 @@ type counts struct {
 
 func newWorld(seed uint64, o options) *world {
 	w := &world{seed: seed, random: rand.New(rand.NewPCG(seed, 0x73696d)), clock: newClock(),
-		ids: map[int64]bool{}}
+		ids: map[int64]bool{}, orderRun: o.ordered}
 	w.trace.loud, w.attributes = o.loud, o.attributes
 	w.plan = newPlan(w.random)
 	if w.plan.clockWrong {
@@ -160,6 +161,10 @@ func (w *world) run() (failed error) {
 		w.runAttributes()
 		return w.failed
 	}
+	if w.orderRun {
+		w.runOrder()
+		return w.failed
+	}
 	w.nodes[0].start()
 	w.admin = w.newAdmin()
 	for range w.plan.topics {
@@ -215,6 +220,9 @@ func (w *world) tookProducerID(id int64) {
 	w.ids[id] = true
 }
 
+// workerReadBytes divides what a shard reserves for the reads of its workers.
+const workerReadBytes = 256 << 10
+
 // stoppedClean looks at what a node that has stopped still holds. An answer may be on
 // its way: an answer that came after the connections were closed, or one given back
 // when its shard took no more. A read that was under way keeps what it may have found,
@@ -225,8 +233,8 @@ func (w *world) stoppedClean(n *node) {
 	}
 	for i, s := range n.step.Snapshots() {
 		under := n.answersUnderWay(i)
-		making := (w.queues != nil || w.attributes || w.cluster != nil) &&
-			(s.MemoryAnswers-under)%core.AnswerChunkBytesMax == 0
+		making := (w.queues != nil || w.attributes || w.orderRun || w.cluster != nil) &&
+			(s.MemoryAnswers-under)%workerReadBytes == 0
 		if s.MemoryPending != 0 || s.MemoryAnswers != under && s.Store.ReadsUnderWay == 0 &&
 			!making {
 			w.fail("shard %d of %v holds %d bytes of batches and %d of answers after its stop, %d of them are in a ring",

@@ -1,0 +1,181 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// orderRun is a run, on one node or several, of a queue group with settings on a topic with
+// priorities. It works through faults first. Then, healed, it is paused, given a backlog with urgent
+// records behind it, and resumed into an outage of what its members depend on. order_audit.go says
+// what it may have been delivered.
+type orderRun struct {
+	*cluster
+	topic *clusterTopic
+
+	// Limits; 0 is none.
+	inFlight, rate, keyInFlight, keyRate int
+	levels                               int
+	breaker                              bool
+
+	deliveries []*leasedRecord // in the order of their arrival
+	backlog    []int64         // where it begins, by partition
+	resumedAt  int64           // or rather when that was first asked for
+	failing    bool            // every delivery
+}
+
+const (
+	orderLeaseTime  = 1e9
+	orderBacklog    = 100 // records of a partition
+	breakerSample   = 10
+	breakerPause    = 500e6
+	orderOutageTime = 3e9
+)
+
+func (w *world) runOrder() {
+	c := cmp.Or(w.cluster, &cluster{world: w})
+	w.groups, w.queues, w.plan.clockJumps, w.clock.wrong = nil, nil, false, 0
+	w.plan.segmentBytes = 1 << 20
+	if w.cluster == nil {
+		w.plan.endEvery = w.between(1500e6, 4e9) // a limiter gives nothing in its first second
+		w.nodes[0].start()
+		c.admin = c.newClient("admin")
+	}
+	o := &orderRun{cluster: c, inFlight: pick(w, 0, 3, 10), rate: pick(w, 0, 0, 40),
+		keyInFlight: pick(w, 0, 1, 1, 2), keyRate: pick(w, 0, 0, 4), levels: pick(w, 1, 2, 4),
+		breaker: w.chance(3)}
+	if o.begin(); w.cluster == nil {
+		w.faults.begin()
+	} else {
+		c.beginFaults()
+	}
+	c.until(c.clock.monotonic+8e9, nil)
+	c.heal()
+	c.calm = true
+	c.until(c.clock.monotonic+outageMax, nil)
+	o.drain()
+	o.pauseAndResume()
+	o.drain()
+	o.audit()
+	c.shutDown()
+}
+
+func (o *orderRun) begin() {
+	t, letters := o.newTopic(), o.newTopic()
+	o.topic, letters.letters = t, true
+	t.factor, letters.factor = min(3, len(o.nodes)), min(3, len(o.nodes))
+	t.set("segment.ms", 1000) // each has a state, from which the next start takes the windows
+	t.set("dead.letter.topic", letters.name)
+	t.set("queue.max.deliveries", deliveriesMax)
+	t.set("queue.ack.timeout.ms", int(orderLeaseTime/1e6))
+	t.set("queue.backoff.ms", pick(o.world, 0, 100))
+	t.set("queue.window.max", pick(o.world, 30, 10_000))
+	t.set("queue.priorities", o.levels)
+	o.create(letters, func() { o.create(t, func() {}) })
+	o.set("max.in.flight", o.inFlight)
+	o.set("max.rate", o.rate)
+	o.set("key.max.rate", o.keyRate)
+	if o.keyInFlight == 1 {
+		o.set("order", "key")
+	} else {
+		o.set("key.max.in.flight", o.keyInFlight)
+	}
+	if o.breaker {
+		o.set("breaker.failure.percent", 90)
+		o.set("breaker.deliveries", breakerSample)
+		o.set("breaker.pause.ms", int(breakerPause/1e6))
+	}
+	o.await(clusterHealTime, o.changed)
+	o.newWorkGroup(t, letters)
+	for _, g := range o.queues {
+		g.inspect, g.watcher = func(proto.Batch) {}, o
+	}
+	o.every(200e6, func() bool {
+		if !o.calm {
+			o.produce(pick(o.world, t.partitions...), 1+o.random.IntN(8),
+				pick(o.world, []uint8{0}, []uint8{0, 1, 2, 3})...)
+		}
+		if !o.calm && o.inFlight > 0 && o.chance(15) {
+			o.set("max.in.flight", o.inFlight-o.random.IntN(2))
+		}
+		return !o.calm
+	})
+}
+
+// set gives the group a setting, unless that is 0.
+func (o *orderRun) set(key string, value any) {
+	if value == 0 {
+		return
+	}
+	o.note(fmt.Sprint("set ", key, "=", value))
+	o.admin.insist(&proto.AlterQueueRequest{Group: o.topic.group(),
+		Set: []proto.TopicConfig{{Key: key, Value: fmt.Sprint(value)}}},
+		func(m proto.Message, e *proto.Error) bool {
+			o.unexpected("who sets "+key, e)
+			return m != nil
+		})
+}
+
+// produce stores a batch at least once: the audit goes by what the log has.
+func (o *orderRun) produce(h *history, records int, priorities ...uint8) {
+	o.builder.Reset(pick(o.world, proto.CodecNone, proto.CodecSnappy))
+	if priorities[len(priorities)-1] > 0 {
+		o.builder.UseAttributes()
+	}
+	var err error
+	for range records {
+		attributes := proto.Attributes{Priority: pick(o.world, priorities...)}
+		err = cmp.Or(err, o.builder.Append(&proto.Record{Timestamp: o.clock.Now() / 1e6,
+			Key: []byte(pick(o.world, "", "a", "b", "c", "d")), Value: make([]byte, 20),
+			Headers: attributes.AppendHeaders(nil, nil)}))
+	}
+	batch, built := o.builder.Build()
+	if err = cmp.Or(err, built); err != nil {
+		o.fail("build a batch: %v", err)
+	}
+	o.admin.insist(&proto.ProduceRequest{TopicID: h.topic.id, Partition: h.number, LeaderEpoch: -1,
+		Acks: proto.AcksDurable, Batch: append(proto.Batch(nil), batch...)},
+		func(m proto.Message, _ *proto.Error) bool {
+			if r, ok := m.(*proto.ProduceResponse); ok {
+				o.counts.acks++
+				h.end = max(h.end, r.BaseOffset+int64(records))
+			}
+			return m != nil
+		})
+}
+
+// drain waits until everything is stored and settled.
+func (o *orderRun) drain() {
+	o.await(2*clusterHealTime, func() string {
+		missing := cmp.Or(o.allServe(), o.changed())
+		for _, g := range o.queues {
+			missing = cmp.Or(missing, g.missing())
+		}
+		return missing
+	})
+}
+
+func (o *orderRun) pauseAndResume() {
+	o.set("paused", true)
+	o.await(clusterHealTime, o.changed)
+	before := len(o.deliveries)
+	for _, h := range o.topic.partitions {
+		o.backlog = append(o.backlog, h.end)
+		o.produce(h, orderBacklog, 0)
+		o.await(clusterHealTime, o.changed)
+		o.produce(h, 1, 3)
+	}
+	o.await(clusterHealTime, o.changed)
+	pick(o.world, o.nodes...).kill()
+	o.until(o.clock.monotonic+outageMax, nil)
+	o.await(clusterHealTime, o.allServe)
+	if len(o.deliveries) > before {
+		o.fail("%v is delivered while the group is paused", o.deliveries[before])
+	}
+	o.resumedAt, o.failing = o.clock.monotonic, o.breaker
+	o.set("paused", false)
+	o.until(o.clock.monotonic+orderOutageTime, nil)
+	o.failing = false
+}

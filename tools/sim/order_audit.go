@@ -1,0 +1,174 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// The checks of an orderRun go by what members can be certain of, so that nothing that is late on
+// a connection accuses the broker. That no record comes after its end, workGroup checks.
+
+// leasedRecord is one record as a member had it. Times are monotonic.
+type leasedRecord struct {
+	worker  *worker
+	wire    *wire
+	offset  int64
+	attempt uint32
+	at      int64
+	late    bool // its node had stood still: the lease may be older than it looks
+
+	sentAt    int64 // of its outcome
+	ack       bool
+	confirmed bool // the outcome took effect
+	held      bool // and the lease lasted until then
+}
+
+func (d *leasedRecord) String() string {
+	return fmt.Sprintf("record %d of partition %d (attempt %d, at %d ms)", d.offset,
+		d.worker.group.number, d.attempt, d.at/1e6)
+}
+
+// keyOf is what limits of keys count by.
+type keyOf struct {
+	key   string
+	level int
+}
+
+func (o *orderRun) leased(w *worker, p *peer, r proto.LeasedRange) {
+	now := o.clock.monotonic
+	for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
+		o.deliveries = append(o.deliveries, &leasedRecord{worker: w, wire: p.wire, offset: offset,
+			attempt: r.Attempt, at: now, late: now < p.node.pausedUntil+100e6})
+	}
+}
+
+func (o *orderRun) settling(w *worker, p *peer, r *proto.SettledRange) (confirmed func()) {
+	if o.failing {
+		r.Outcome = proto.SettlementNack
+	}
+	list := o.delivered(func(d *leasedRecord) bool {
+		return d.worker == w && d.attempt == r.Attempt && r.BaseOffset <= d.offset &&
+			d.offset < r.NextOffset
+	})
+	for _, d := range list {
+		d.sentAt, d.ack = o.clock.monotonic, r.Outcome == proto.SettlementAck
+	}
+	return func() {
+		for _, d := range list {
+			d.confirmed = true
+			d.held = p.wire == d.wire && !d.late && d.sentAt-d.at < orderLeaseTime/4
+		}
+	}
+}
+
+func (o *orderRun) delivered(which func(*leasedRecord) bool) []*leasedRecord {
+	return slices.DeleteFunc(slices.Clone(o.deliveries), func(d *leasedRecord) bool { return !which(d) })
+}
+
+func (o *orderRun) audit() {
+	for _, g := range o.queues {
+		var keys []keyOf // by offset
+		log := o.newReader(g.history)
+		log.take = func(b proto.Batch) {
+			g.eachRecord(b, func(r *proto.Record) {
+				a, _ := proto.AttributesOf(r.Headers)
+				keys = append(keys, keyOf{string(r.Key), min(int(a.Priority), o.levels-1)})
+			})
+		}
+		if o.readAll([]*reader{log, g.letterReader()}); o.failed != nil || g.unread {
+			return
+		}
+		g.auditTasks()
+		o.auditOrder(g, keys)
+		o.auditBacklog(g, keys)
+	}
+	o.auditInFlight()
+	o.auditRate("the group", o.deliveries, o.rate, 1e9)
+	o.auditBreaker()
+}
+
+// auditOrder wants fewer than the limit of a key's earlier records unfinished at each delivery.
+func (o *orderRun) auditOrder(g *workGroup, keys []keyOf) {
+	list := o.delivered(func(d *leasedRecord) bool { return d.worker.group == g })
+	unfinishedUntil, acked := make([]int64, len(keys)), make([]int64, len(keys))
+	for _, d := range list {
+		if d.confirmed {
+			unfinishedUntil[d.offset] = max(unfinishedUntil[d.offset], d.sentAt)
+		}
+		// What is no dead letter has ended by an acknowledgement: by the first at the earliest.
+		if first := acked[d.offset]; d.ack && g.task(d.offset).letters == 0 &&
+			(first == 0 || d.sentAt < first) {
+			acked[d.offset] = d.sentAt
+		}
+	}
+	for _, d := range list {
+		var unfinished []int
+		for earlier, key := range keys[:d.offset] {
+			if key == keys[d.offset] && key.key != "" &&
+				max(unfinishedUntil[earlier], acked[earlier]) > d.at {
+				unfinished = append(unfinished, earlier)
+			}
+		}
+		if o.keyInFlight > 0 && len(unfinished) >= o.keyInFlight {
+			g.fail("reordered: %v comes before %v of its key have ended", d, unfinished)
+		}
+	}
+}
+
+// auditBacklog wants the urgent record first, and each key at its rate.
+func (o *orderRun) auditBacklog(g *workGroup, keys []keyOf) {
+	list := o.delivered(func(d *leasedRecord) bool {
+		return d.worker.group == g && d.offset >= o.backlog[g.number]
+	})
+	// With a rate the key of the urgent one may not have its first token yet. Deliveries that
+	// begin together are read side by side, and may be a frame apart.
+	if o.levels > 1 && o.keyRate == 0 {
+		urgent := slices.IndexFunc(list, func(d *leasedRecord) bool { return keys[d.offset].level > 0 })
+		if urgent < 0 || list[urgent].attempt == 1 && list[urgent].at > list[0].at+200e6 {
+			g.fail("the urgent record is delivery %d of the backlog", urgent)
+		}
+	}
+	list = slices.DeleteFunc(list, func(d *leasedRecord) bool { return keys[d.offset] != keyOf{"a", 0} })
+	o.auditRate("a key", list, o.keyRate, 200e6)
+}
+
+func (o *orderRun) auditInFlight() {
+	var held []*leasedRecord
+	for _, d := range o.delivered(func(d *leasedRecord) bool { return d.held && o.inFlight > 0 }) {
+		held = append(slices.DeleteFunc(held, func(h *leasedRecord) bool { return h.sentAt <= d.at }), d)
+		if len(held) > o.inFlight {
+			o.fail("more than %d are in flight: %v", o.inFlight, held)
+		}
+	}
+}
+
+// auditRate looks at every stretch of time; burst is how much more of it may seem to have passed.
+func (o *orderRun) auditRate(whose string, list []*leasedRecord, rate int, burst int64) {
+	for i := 0; i < len(list) && rate > 0; i++ {
+		for n, last := range list[i:] {
+			if int64(n)*1e9 > int64(rate)*(last.at-list[i].at+burst) {
+				o.fail("%s has a rate of %d, and gets %d from %v to %v", whose, rate, n+1, list[i], last)
+				return
+			}
+		}
+	}
+}
+
+// auditBreaker wants nothing but trials in the outage, once two samples of it have been told.
+func (o *orderRun) auditBreaker() {
+	end := o.resumedAt + orderOutageTime
+	var failures []int64
+	for _, d := range o.deliveries {
+		if o.breaker && d.confirmed && d.at >= o.resumedAt && d.sentAt < end {
+			failures = append(failures, d.sentAt)
+		}
+	}
+	if slices.Sort(failures); len(failures) > 2*breakerSample {
+		open := failures[2*breakerSample] + 300e6
+		o.auditRate("an open breaker",
+			o.delivered(func(d *leasedRecord) bool { return open < d.at && d.at < end }),
+			1e9/breakerPause, 0)
+	}
+}
