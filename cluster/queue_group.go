@@ -17,7 +17,9 @@ type QueueAlter struct {
 
 func (*QueueAlter) kind() uint8 { return kindQueueAlter }
 
-func (c *QueueAlter) append(b []byte) []byte { return appendSettings(appendText(b, c.Group), c.Set) }
+func (c *QueueAlter) append(b []byte) []byte {
+	return appendSettings(appendText(b, c.Group), c.Set)
+}
 
 func (c *QueueAlter) decode(r *reader) { c.Group, c.Set = r.text(), r.settings() }
 

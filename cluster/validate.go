@@ -269,7 +269,8 @@ func gatherOf(noun string, known []string, set []proto.TopicConfig,
 				Problem: "the key is unset twice; give it once"})
 		case !slices.Contains(known, key):
 			faults = append(faults, core.Fault{Key: key,
-				Problem: "no such " + noun + " key, so it cannot be unset" + didYouMean(key, known)})
+				Problem: "no such " + noun + " key, so it cannot be unset" +
+					didYouMean(key, known)})
 		}
 		seen[key] = true
 	}

@@ -64,7 +64,9 @@ func (q *configuredQueue) heldBy(hold pulsemq.QueueHold) (leased uint64) {
 	var list []pulsemq.QueuePartition
 	eventually(q.t, func() bool {
 		list, _ = q.client.Admin().DescribeQueue(within(q.t), "q")
-		return slices.ContainsFunc(list, func(p pulsemq.QueuePartition) bool { return p.Hold == hold })
+		return slices.ContainsFunc(list, func(p pulsemq.QueuePartition) bool {
+			return p.Hold == hold
+		})
 	})
 	for _, p := range list {
 		leased += p.Leased

@@ -34,7 +34,9 @@ type classifier struct {
 
 // opens says whether the records of a batch have to be looked at. Those of one without attributes
 // are all of the lowest level.
-func (s *classifier) opens(b proto.Batch) bool { return b.HasAttributes() || s.keyed && s.level == 0 }
+func (s *classifier) opens(b proto.Batch) bool {
+	return b.HasAttributes() || s.keyed && s.level == 0
+}
 
 func (s *classifier) decompresses(slices [][]byte) (any bool) {
 	eachBatch(slices, func(b proto.Batch) {

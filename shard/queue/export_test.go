@@ -56,7 +56,9 @@ func (x *deadLetterWriters) Active() int               { return x.active }
 func (x *queueGroup) Left() []*leaseShare              { return x.left }
 func (x *queueGroup) Members() map[string]*leaseShare  { return x.members }
 func (x *queueGroup) Shares() []*leaseShare            { return x.shares }
-func (x *queueGroup) Window() *window.Window           { return x.partition.Cursors.Table.Window(x.name) }
+func (x *queueGroup) Window() *window.Window {
+	return x.partition.Cursors.Table.Window(x.name)
+}
 
 type DeadLetterWriter = deadLetterWriter
 type Grant = grant

@@ -69,7 +69,8 @@ func (m *team) wantLeased(least, most int, hold proto.QueueHold) {
 		leased += len(w.Got)
 	}
 	if got := m.workers[0].Describe().Hold; leased < least || leased > most || got != hold {
-		m.T.Fatalf("%d are leased, held by %v; want %d to %d, by %v", leased, got, least, most, hold)
+		m.T.Fatalf("%d are leased, held by %v; want %d to %d, by %v", leased, got, least, most,
+			hold)
 	}
 }
 

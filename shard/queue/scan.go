@@ -40,7 +40,8 @@ func (q *queueGroup) rescan() {
 		}
 		v.window.Gate(limits, q.shard().Now)
 		v.scanner = &scanner{level: v,
-			classifier: classifier{level: v.number, since: since, keyed: limits != window.NoKeyLimits}}
+			classifier: classifier{level: v.number, since: since,
+				keyed: limits != window.NoKeyLimits}}
 	}
 }
 

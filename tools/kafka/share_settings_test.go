@@ -26,7 +26,8 @@ func TestShareGroupObeysOrderAndLimits(t *testing.T) {
 		must(t, ctx.Err())
 		for _, r := range records {
 			if len(records) > 3 || r.Value[0] != '0'+accepted[string(r.Key)] {
-				t.Fatalf("%s of key %s is one of %d, after %v", r.Value, r.Key, len(records), accepted)
+				t.Fatalf("%s of key %s is one of %d, after %v", r.Value, r.Key, len(records),
+					accepted)
 			}
 		}
 		for _, r := range records {

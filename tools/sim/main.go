@@ -19,7 +19,8 @@ func main() {
 		"every run has consumer groups, not only one in three; other runs than without it")
 	queued := flag.Bool("queues", false,
 		"every run has queue groups, not only one in three; other runs than without it")
-	order := flag.Bool("order", false, "runs are about order, limits and priorities of a queue group")
+	order := flag.Bool("order", false,
+		"runs are about order, limits and priorities of a queue group")
 	cut := flag.Bool("messages", false,
 		"messages between the shards of a node are lost, doubled and delayed, and every run has more shards than one")
 	attributes := flag.Bool("attributes", false, "runs are about ids and expiry of messages")

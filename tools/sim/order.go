@@ -8,9 +8,9 @@ import (
 )
 
 // orderRun is a run, on one node or several, of a queue group with settings on a topic with
-// priorities. It works through faults first. Then, healed, it is paused, given a backlog with urgent
-// records behind it, and resumed into an outage of what its members depend on. order_audit.go says
-// what it may have been delivered.
+// priorities. It works through faults first. Then, healed, it is paused, given a backlog with
+// urgent records behind it, and resumed into an outage of what its members depend on.
+// order_audit.go says what it may have been delivered.
 type orderRun struct {
 	*cluster
 	topic *clusterTopic

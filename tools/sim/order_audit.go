@@ -64,7 +64,9 @@ func (o *orderRun) settling(w *worker, p *peer, r *proto.SettledRange) (confirme
 }
 
 func (o *orderRun) delivered(which func(*leasedRecord) bool) []*leasedRecord {
-	return slices.DeleteFunc(slices.Clone(o.deliveries), func(d *leasedRecord) bool { return !which(d) })
+	return slices.DeleteFunc(slices.Clone(o.deliveries), func(d *leasedRecord) bool {
+		return !which(d)
+	})
 }
 
 func (o *orderRun) audit() {
@@ -125,19 +127,24 @@ func (o *orderRun) auditBacklog(g *workGroup, keys []keyOf) {
 	// With a rate the key of the urgent one may not have its first token yet. Deliveries that
 	// begin together are read side by side, and may be a frame apart.
 	if o.levels > 1 && o.keyRate == 0 {
-		urgent := slices.IndexFunc(list, func(d *leasedRecord) bool { return keys[d.offset].level > 0 })
+		urgent := slices.IndexFunc(list, func(d *leasedRecord) bool {
+			return keys[d.offset].level > 0
+		})
 		if urgent < 0 || list[urgent].attempt == 1 && list[urgent].at > list[0].at+200e6 {
 			g.fail("the urgent record is delivery %d of the backlog", urgent)
 		}
 	}
-	list = slices.DeleteFunc(list, func(d *leasedRecord) bool { return keys[d.offset] != keyOf{"a", 0} })
+	list = slices.DeleteFunc(list, func(d *leasedRecord) bool {
+		return keys[d.offset] != keyOf{"a", 0}
+	})
 	o.auditRate("a key", list, o.keyRate, 200e6)
 }
 
 func (o *orderRun) auditInFlight() {
 	var held []*leasedRecord
 	for _, d := range o.delivered(func(d *leasedRecord) bool { return d.held && o.inFlight > 0 }) {
-		held = append(slices.DeleteFunc(held, func(h *leasedRecord) bool { return h.sentAt <= d.at }), d)
+		held = append(slices.DeleteFunc(held,
+			func(h *leasedRecord) bool { return h.sentAt <= d.at }), d)
 		if len(held) > o.inFlight {
 			o.fail("more than %d are in flight: %v", o.inFlight, held)
 		}
@@ -149,7 +156,8 @@ func (o *orderRun) auditRate(whose string, list []*leasedRecord, rate int, burst
 	for i := 0; i < len(list) && rate > 0; i++ {
 		for n, last := range list[i:] {
 			if int64(n)*1e9 > int64(rate)*(last.at-list[i].at+burst) {
-				o.fail("%s has a rate of %d, and gets %d from %v to %v", whose, rate, n+1, list[i], last)
+				o.fail("%s has a rate of %d, and gets %d from %v to %v", whose, rate, n+1, list[i],
+					last)
 				return
 			}
 		}

@@ -5,7 +5,8 @@ import "testing"
 func TestOrderLimitsAndPriorities(t *testing.T) {
 	for nodes, runs := range map[int]uint64{1: 4, 3: 1} {
 		for seed := range runs {
-			if o := simulate(*firstSeed+seed, options{nodes: nodes, ordered: true}); o.failed != nil {
+			if o := simulate(*firstSeed+seed,
+				options{nodes: nodes, ordered: true}); o.failed != nil {
 				t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -order -nodes %d -seed %d -v",
 					o.trace, o.failed, nodes, o.seed)
 			}

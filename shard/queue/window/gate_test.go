@@ -27,7 +27,8 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 				}
 			},
 			"end": func(t *rapid.T) {
-				op := Op{Kind: rapid.SampledFrom([]OpKind{Settle, MarkDying, MarkDead}).Draw(t, "op"),
+				op := Op{Kind: rapid.SampledFrom([]OpKind{Settle, MarkDying, MarkDead}).Draw(t,
+					"op"),
 					Base: rapid.Int64Range(w.Low(), w.High()).Draw(t, "base")}
 				op.Next = min(200, op.Base+rapid.Int64Range(1, 20).Draw(t, "records"))
 				w.Apply(&op, 0)
@@ -63,7 +64,8 @@ func TestKeysWithARateAreForgotten(t *testing.T) {
 	for o := range int64(10_000) { // a hundred new keys a second
 		now := 1e9 + o*10e6
 		w.Admit(uint64(o+1), now)
-		if span, _ := w.Claim(&ClaimLimits{Records: 1, End: o + 1, Now: now}, nil); span.Records != 1 {
+		if span, _ := w.Claim(&ClaimLimits{Records: 1, End: o + 1, Now: now},
+			nil); span.Records != 1 {
 			t.Fatalf("record %d waits", o)
 		}
 		w.Apply(&Op{Kind: Settle, Base: o, Next: o + 1}, 0)
