@@ -113,6 +113,8 @@ func (v *level) part(credit int64) int64 {
 	q, there := v.queue, int64(v.window.Ready())
 	if v.scanner == nil {
 		there += max(0, int64(q.partition.HighWatermark())-v.window.High())
+	} else if there >= admittedEnough {
+		there += v.fresh() // the scanner has only stopped because it has enough
 	}
 	even := (there + int64(q.ready.Len()) - 1) / int64(q.ready.Len())
 	return min(credit, max(even, queueShareMin))

@@ -35,6 +35,9 @@ func (s *leaseShare) reserve(v *level, span window.Span) *grant {
 	s.subscription.Reserve(&g.Delivery, s.queue.partition.Partition,
 		push.Wanted{Offset: core.Offset(span.Base), Bytes: queueGrantBytes,
 			Records: int(span.Next-span.Base) + v.expiredRun}, int64(span.Records), g)
+	if v.scanner != nil {
+		g.Read.BytesMax = min(g.Read.BytesMax, v.scanner.readBytes(span))
+	}
 	return g
 }
 

@@ -10,20 +10,24 @@ import (
 const (
 	// admittedEnough is how many records of a level are kept ready. To fill the window would take
 	// room that all groups of the partition share.
-	admittedEnough = 2 * queueGrantRecordsMax
+	admittedEnough = queueGrantRecordsMax
 
 	// scanRecordsMax bounds what one read brings, unless its first batch has more.
 	scanRecordsMax = 8192
+
+	// readSpareBytes is for the records that share a batch with the first and last of a delivery.
+	readSpareBytes = 32 << 10
 )
 
 // scanner reads the log ahead of a level's deliveries, and admits its records to the window's gate
 // with their keys. One that is no longer its level's has been replaced: what it finds is dropped.
 type scanner struct {
-	level      *level
-	read       segment.Read
-	busy       bool // with the store or a worker
-	classifier classifier
-	pending    []run // of the classifier's, those that are not admitted yet
+	level       *level
+	read        segment.Read
+	busy        bool // with the store or a worker
+	classifier  classifier
+	pending     []run // of the classifier's, those that are not admitted yet
+	recordBytes int   // on average, in the latest read
 }
 
 // rescan begins anew with what is derived from keys and priorities.
@@ -108,6 +112,7 @@ func (s *scanner) begin() {
 func (s *scanner) ReadDone(r *segment.Read) {
 	q, p := s.level.queue, s.level.queue.partition
 	p.Spent(r.Bytes)
+	s.recordBytes = r.Bytes / max(1, r.Records)
 	s.classifier.runs = s.classifier.runs[:0]
 	switch {
 	case s.level.scanner != s || p.Gone || p.shard.Stopping:
@@ -123,6 +128,12 @@ func (s *scanner) ReadDone(r *segment.Read) {
 		q.stall()
 	}
 	s.Done()
+}
+
+// readBytes is about how much a delivery has to read. The disk is asked for all that a read may
+// bring; when it is too little, the rest is the next delivery.
+func (s *scanner) readBytes(span window.Span) int {
+	return int(span.Next-span.Base)*s.recordBytes + readSpareBytes
 }
 
 // failed does what a delivery does whose read fails.

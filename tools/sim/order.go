@@ -46,6 +46,9 @@ func (w *world) runOrder() {
 	o := &orderRun{cluster: c, inFlight: pick(w, 0, 3, 10), rate: pick(w, 0, 0, 40),
 		keyInFlight: pick(w, 0, 1, 1, 2), keyRate: pick(w, 0, 0, 4), levels: pick(w, 1, 2, 4),
 		breaker: w.chance(3)}
+	if m := w.messages; m != nil {
+		m.delayMax = min(m.delayMax, 10e6) // permits that take half a second have run out
+	}
 	// A member that does not read for a while gets old leases, all at once.
 	w.plan.stalls = w.plan.stalls && o.inFlight+o.rate == 0
 	if o.begin(); w.cluster == nil {

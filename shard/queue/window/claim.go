@@ -117,7 +117,9 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 		}
 		return last == s.Last
 	}
-	for o := w.first; s.Records < limits.Records; {
+	from := w.claimFrom(limits)
+	lowest := from == w.first
+	for o := from; s.Records < limits.Records; {
 		if o = w.nextReady(o); o == w.high {
 			if !w.fits(limits) || barred(0) {
 				break
@@ -155,6 +157,9 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 			}
 		}
 		o++
+	}
+	if w.gate != nil {
+		w.gate.claimed(s, lowest, limits.Now)
 	}
 	return s, spent
 }

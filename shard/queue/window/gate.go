@@ -1,6 +1,8 @@
 package window
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
 )
@@ -38,10 +40,12 @@ var NoKeyLimits = KeyLimits{core.CountUnlimited, core.CountUnlimited}
 //
 // Invariant: exactly the records from admitted on are unread.
 type gate struct {
-	ring     []gated // as that of the window
-	admitted int64
-	waiting  int   // records that are behind or throttled
-	due      int64 // no throttled record is released before; monotonic
+	ring        []gated // as that of the window
+	admitted    int64
+	waiting     int   // records that are behind or throttled
+	due         int64 // no throttled record is released before; monotonic
+	frontier    int64 // behind the highest record that was claimed
+	gatherUntil int64 // see claimFrom
 	keys
 }
 
@@ -144,6 +148,32 @@ func (w *Window) setGated(o int64, state State, ready bool) (was bool) {
 		w.leaveKey(o)
 	}
 	return was
+}
+
+// gatherTime is for how long records whose turn has come may be left for a delivery of their own.
+const gatherTime = int64(25 * time.Millisecond)
+
+// claimFrom is where a claim begins. Records that had to wait for their key lie scattered far
+// behind the new ones, and to take each along at once makes every delivery read all between. So
+// while there are enough new ones, the others gather for a moment.
+func (w *Window) claimFrom(limits *ClaimLimits) int64 {
+	if g := w.gate; g != nil && g.waiting > 0 && g.interval == 0 && limits.Now < g.gatherUntil &&
+		w.readyCount > gatedBridgeMax/2 {
+		// One that was never delivered is passed over by no limit that would allow an earlier one.
+		if o := w.nextReady(max(g.frontier, w.first)); o < min(w.high, limits.End) &&
+			w.at(o).attempts == 0 {
+			return o
+		}
+	}
+	return w.first
+}
+
+// claimed notes how far a claim has come; lowest: it has left nothing behind.
+func (g *gate) claimed(s Span, lowest bool, now int64) {
+	if lowest && s.Next >= g.frontier {
+		g.gatherUntil = now + gatherTime
+	}
+	g.frontier = max(g.frontier, s.Next)
 }
 
 // grow follows the window's ring.

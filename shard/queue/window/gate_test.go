@@ -49,9 +49,8 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 						t.Fatalf("record %d can be claimed: %v", o, got)
 					}
 				}
-				if w.KeyWaiting() != waiting || len(w.gate.byHash) != len(seen) {
-					t.Fatalf("%d wait, not %d; %d keys are kept, not %d", w.KeyWaiting(), waiting,
-						len(w.gate.byHash), len(seen))
+				if w.KeyWaiting() != waiting {
+					t.Fatalf("%d wait, not %d", w.KeyWaiting(), waiting)
 				}
 			},
 		})
@@ -70,7 +69,25 @@ func TestKeysWithARateAreForgotten(t *testing.T) {
 		}
 		w.Apply(&Op{Kind: Settle, Base: o, Next: o + 1}, 0)
 	}
-	if n := len(w.gate.byHash); n < 100 || n > 300 {
+	if n := len(w.gate.byHash); n < 100 || n > 500 {
 		t.Errorf("%d keys are kept", n)
 	}
+}
+
+func TestRecordsWhoseTurnHasComeGatherForAMoment(t *testing.T) {
+	w := New(0, 0)
+	w.Gate(KeyLimits{1, core.CountUnlimited}, 0)
+	for o := range uint64(2000) { // the first three have one key
+		w.Admit(max(o, 2), 0)
+	}
+	claim := func(now, want int64) {
+		t.Helper()
+		if s, _ := w.Claim(&ClaimLimits{Records: 2, End: 2000, Now: now}, nil); s.Base != want {
+			t.Fatalf("claimed is %+v, not from %d on", s, want)
+		}
+	}
+	claim(0, 0)
+	w.Apply(&Op{Kind: Settle, Base: 0, Next: 1}, 0)
+	claim(gatherTime-1, 4)
+	claim(gatherTime, 1)
 }

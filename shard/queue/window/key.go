@@ -5,19 +5,23 @@ import "github.com/pulsemq/pulsemq/shard/queue/limit"
 // noRecord ends a list of records.
 const noRecord = -1
 
+// sweepFactor is by how much the keys grow before idle ones are forgotten. To delete each with its
+// last record misses the processor's cache once more, and most keys come again.
+const sweepFactor = 4
+
 // key is the records of a window with one hash that have not ended. The earliest are active; the
 // others are behind them, in a list through the gate's ring.
 //
 // Invariant: none is behind while fewer than activeMax are active.
 type key struct {
-	hash        uint64
 	active      int
 	first, last int64 // of those behind
 	bucket      limit.Bucket
 	throttled   bool // some wait for the bucket, and no later record may take their token
 }
 
-// keys are those with records in the window, and those whose rate has to be remembered.
+// keys are those with records in the window, those whose rate has to be remembered, and idle ones
+// until the next sweep.
 type keys struct {
 	byHash    map[uint64]*key
 	spare     []*key
@@ -33,27 +37,28 @@ func (ks *keys) find(hash uint64, now int64) *key {
 	if k != nil {
 		return k
 	}
-	if ks.interval > 0 && len(ks.byHash) >= ks.sweepAt {
-		for _, idle := range ks.byHash {
-			if idle.active == 0 && idle.bucket.Full(now) {
-				ks.forget(idle)
-			}
-		}
-		ks.sweepAt = 2*len(ks.byHash) + ringMin
+	if len(ks.byHash) >= ks.sweepAt {
+		ks.sweep(now)
 	}
 	if n := len(ks.spare); n > 0 {
 		k, ks.spare = ks.spare[n-1], ks.spare[:n-1]
 	} else {
 		k = new(key)
 	}
-	*k = key{hash: hash, first: noRecord, last: noRecord, bucket: limit.Bucket{Due: ks.firstDue}}
+	*k = key{first: noRecord, last: noRecord, bucket: limit.Bucket{Due: ks.firstDue}}
 	ks.byHash[hash] = k
 	return k
 }
 
-func (ks *keys) forget(k *key) {
-	delete(ks.byHash, k.hash)
-	ks.spare = append(ks.spare, k)
+// sweep forgets the keys that are as good as new.
+func (ks *keys) sweep(now int64) {
+	for hash, k := range ks.byHash {
+		if k.active == 0 && (ks.interval == 0 || k.bucket.Full(now)) {
+			delete(ks.byHash, hash)
+			ks.spare = append(ks.spare, k)
+		}
+	}
+	ks.sweepAt = sweepFactor*len(ks.byHash) + ringMin
 }
 
 // joinKey makes a record the latest of its key.
@@ -75,16 +80,14 @@ func (w *Window) joinKey(o int64, k *key) {
 
 // leaveKey says that a record has ended: the next of its key has its turn.
 func (w *Window) leaveKey(o int64) {
-	g, s := w.gate, w.gate.at(o)
+	s := w.gate.at(o)
 	switch k := s.key; {
 	case s.hold == behind: // it was trimmed, or leased before the gate began
 		w.unlink(o)
 	case k.first != noRecord:
 		w.unlink(k.first)
 	default:
-		if k.active--; k.active == 0 && g.interval == 0 {
-			g.forget(k)
-		}
+		k.active--
 	}
 	s.key = nil
 	w.setHold(o, open)
