@@ -18,7 +18,8 @@ type configuredQueue struct {
 	client *pulsemq.Client
 }
 
-var twoShards = []string{"--set", "broker.shards=2"}
+var twoShards = []string{"--set", "broker.shards=2", "--set", "broker.pin-threads=false",
+	"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB"}
 
 func newConfiguredQueue(t *testing.T, partitions int, topic,
 	group map[string]string) *configuredQueue {
@@ -63,7 +64,9 @@ func (q *configuredQueue) heldBy(hold pulsemq.QueueHold) (leased uint64) {
 	var list []pulsemq.QueuePartition
 	eventually(q.t, func() bool {
 		list, _ = q.client.Admin().DescribeQueue(within(q.t), "q")
-		return slices.ContainsFunc(list, func(p pulsemq.QueuePartition) bool { return p.Hold == hold })
+		return slices.ContainsFunc(list, func(p pulsemq.QueuePartition) bool {
+			return p.Hold == hold
+		})
 	})
 	for _, p := range list {
 		leased += p.Leased

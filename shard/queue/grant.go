@@ -35,6 +35,9 @@ func (s *leaseShare) reserve(v *level, span window.Span) *grant {
 	s.subscription.Reserve(&g.Delivery, s.queue.partition.Partition,
 		push.Wanted{Offset: core.Offset(span.Base), Bytes: s.bytesMax,
 			Records: int(span.Next-span.Base) + v.expiredRun}, int64(span.Records), g)
+	if v.scanner != nil {
+		g.Read.BytesMax = min(g.Read.BytesMax, v.scanner.readBytes(span))
+	}
 	return g
 }
 
@@ -60,7 +63,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 	g.take(r)
 	if back := g.span.Records - int(g.leased.Records); back > 0 {
 		g.level.window.Unclaim(g.span.Tag, int64(r.Next), g.span.Next)
-		q.unclaimed(back)
+		g.level.unclaimed(back)
 		s.subscription.Credit += int64(back)
 		s.subscription.Resume()
 		q.enqueue()
@@ -275,7 +278,7 @@ func (g *grant) lost() {
 func (g *grant) drop() {
 	g.Read.Release()
 	g.level.window.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
-	g.Share.queue.unclaimed(g.span.Records)
+	g.level.unclaimed(g.span.Records)
 	g.Share.subscription.Credit += int64(g.span.Records)
 	g.Returned(g.Held)
 }

@@ -1,0 +1,93 @@
+package window
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// Whatever ends records, in whichever order, exactly the oldest of each key can be claimed.
+func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		keys := rapid.SliceOfN(rapid.Uint64Range(0, 3), 200, 200).Draw(t, "keys")
+		ended, w, active := make([]bool, len(keys)), New(0, 0), 0
+		gate := func(t *rapid.T) {
+			active = rapid.IntRange(1, 3).Draw(t, "active")
+			w.Gate(KeyLimits{active, core.CountUnlimited}, 0)
+		}
+		gate(t)
+		t.Repeat(map[string]func(*rapid.T){
+			"gate": gate,
+			"rest": func(*rapid.T) { w.Rest() },
+			"admit": func(t *rapid.T) {
+				for n := rapid.IntRange(1, 90).Draw(t, "records"); n > 0 && w.Unread() < 200; n-- {
+					w.Admit(keys[w.Unread()], 0)
+				}
+			},
+			"end": func(t *rapid.T) {
+				op := Op{Kind: rapid.SampledFrom([]OpKind{Settle, MarkDying, MarkDead}).Draw(t,
+					"op"),
+					Base: rapid.Int64Range(w.Low(), w.High()).Draw(t, "base")}
+				op.Next = min(200, op.Base+rapid.Int64Range(1, 20).Draw(t, "records"))
+				w.Apply(&op, 0)
+				for o := op.Base; o < op.Next; o++ {
+					ended[o] = true
+				}
+			},
+			"": func(t *rapid.T) {
+				seen, waiting := map[uint64]int{}, 0
+				for o := w.Low(); o < w.High(); o++ {
+					want := !ended[o] && o < w.Unread()
+					if want && keys[o] != 0 {
+						if seen[keys[o]]++; seen[keys[o]] > active {
+							want, waiting = false, waiting+1
+						}
+					}
+					if got := w.nextReady(o) == o; got != want {
+						t.Fatalf("record %d can be claimed: %v", o, got)
+					}
+				}
+				if w.KeyWaiting() != waiting {
+					t.Fatalf("%d wait, not %d", w.KeyWaiting(), waiting)
+				}
+			},
+		})
+	})
+}
+
+func TestKeysWithARateAreForgotten(t *testing.T) {
+	w := New(0, 0)
+	w.Gate(KeyLimits{1, 1}, 0)
+	for o := range int64(10_000) { // a hundred new keys a second
+		now := 1e9 + o*10e6
+		w.Admit(uint64(o+1), now)
+		if span, _ := w.Claim(&ClaimLimits{Records: 1, End: o + 1, Now: now},
+			nil); span.Records != 1 {
+			t.Fatalf("record %d waits", o)
+		}
+		w.Apply(&Op{Kind: Settle, Base: o, Next: o + 1}, 0)
+	}
+	if n := len(w.gate.byHash); n < 100 || n > 500 {
+		t.Errorf("%d keys are kept", n)
+	}
+}
+
+func TestRecordsWhoseTurnHasComeGatherForAMoment(t *testing.T) {
+	w := New(0, 0)
+	w.Gate(KeyLimits{1, core.CountUnlimited}, 0)
+	for o := range uint64(2000) { // the first three have one key
+		w.Admit(max(o, 2), 0)
+	}
+	claim := func(now, want int64) {
+		t.Helper()
+		if s, _ := w.Claim(&ClaimLimits{Records: 2, End: 2000, Now: now}, nil); s.Base != want {
+			t.Fatalf("claimed is %+v, not from %d on", s, want)
+		}
+	}
+	claim(0, 0)
+	w.Apply(&Op{Kind: Settle, Base: 0, Next: 1}, 0)
+	claim(gatherTime-1, 4)
+	claim(gatherTime, 1)
+}
