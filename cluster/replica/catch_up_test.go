@@ -42,3 +42,21 @@ func TestOfferTellsANewReplicaWhereItsLeaderIs(t *testing.T) {
 		t.Error("the copy is given up before it begins")
 	}
 }
+
+type noCredit struct{ Links }
+
+func (noCredit) SendBatch(link.Address, []link.Entry, []byte, *core.Slab) bool { return false }
+
+func TestCommitIndexThatFoundNoCreditIsToldLater(t *testing.T) {
+	d, _ := withLearner()
+	leader := d.replicators[0]
+	for want, links := range []Links{noCredit{leader.ports.Links}, leader.ports.Links} {
+		leader.ports.Links = links
+		for range 4 {
+			d.tick(0)
+		}
+		if got := d.replicators[1].Replica(0).CommittedIndex(); got != core.Index(want) {
+			t.Errorf("the follower knows entry %d as committed, want %d", got, want)
+		}
+	}
+}

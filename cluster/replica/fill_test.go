@@ -179,8 +179,7 @@ func TestLearnerIsFilledByCopy(t *testing.T) {
 	s.produce(30)
 	s.must(leader.store.Trim(leader.log, 12))
 	s.pass(2e9)
-	s.replicators[0].Appointed(0, Appointment{Epoch: 1, Leader: 1, Voters: Voters{1}, Active: true,
-		Target: Voters{1, 2}})
+	s.planLearner()
 	lost := 0
 	s.until("the copy", func() bool {
 		if m := &leader.partition().others[0].to.mail; len(m.body) > 100<<10 && lost < 2 &&
@@ -224,4 +223,33 @@ func TestDamageThatAllHaveIsNotCopied(t *testing.T) {
 	if copied := s.nodes[1].store.Stats().CopiedBytes; copied > 0 || !s.nodes[0].DamagedOn(2) {
 		t.Fatalf("%d bytes were copied, or the leader does not know of the damage", copied)
 	}
+}
+
+// planLearner has node 2 filled.
+func (s *stored) planLearner() {
+	s.replicators[0].Appointed(0, Appointment{Epoch: 1, Leader: 1, Voters: Voters{1}, Active: true,
+		Target: Voters{1, 2}})
+}
+
+// A learner that is in sync is made a voter, and every write may have to wait for it.
+func TestNewLearnerIsNotInSync(t *testing.T) {
+	s := newStored(t, Voters{1})
+	s.produce(40)
+	s.planLearner()
+	s.until("being in sync", func() bool { return s.nodes[0].InSync(2) })
+	if end := s.nodes[1].log.DurableOffset(); end != 40 {
+		t.Errorf("it is in sync with %d of 40 records", end)
+	}
+}
+
+func TestRaisedDurabilityWaitsForTheFollowerToKnow(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	leader, follower := s.nodes[0], s.nodes[1]
+	follower.SetDurability(core.DurabilityBatch)
+	s.produce(1)
+	if s.pass(1e9); leader.log.CommitOffset() != 0 {
+		t.Fatal("a follower that waits for no sync has committed a record")
+	}
+	follower.SetDurability(core.DurabilitySync)
+	s.until("the commit", func() bool { return leader.log.CommitOffset() == 1 })
 }

@@ -15,6 +15,9 @@ const lagMax = int64(3 * time.Second)
 type progress struct {
 	held   core.Index
 	offset core.Offset // behind the newest record that it has acked in this epoch; 0: none
+	// joined is what was committed when it began to follow. Its lag counts from then, and says
+	// nothing until it has come so far.
+	joined core.Index
 	// The leader's log ended at goal at the time goalAt; caughtUpAt is the time of the last goal
 	// that was reached.
 	goal               core.Index
@@ -45,8 +48,8 @@ func (r *Replicator) setFollowers(p *partition, a *Appointment) {
 	p.others = slices.DeleteFunc(p.others, gone)
 	for _, node := range slices.Concat(a.Voters[:], a.Target[:], a.Base[:]) {
 		if node != r.id && a.Includes(node) && p.other(node) < 0 {
-			p.others = append(p.others,
-				follower{node: node, progress: progress{goalAt: r.now, caughtUpAt: r.now}})
+			p.others = append(p.others, follower{node: node,
+				progress: progress{joined: p.commit, goalAt: r.now, caughtUpAt: r.now}})
 		}
 	}
 	for i := changed; i < len(p.others); i++ {
@@ -66,7 +69,7 @@ func (r *Replicator) lag(p *partition, f *follower) int64 {
 }
 
 func (r *Replicator) inSync(p *partition, f *follower) bool {
-	return p.leading() && f.to != nil && !f.to.node.silent && f.held >= p.first &&
+	return p.leading() && f.to != nil && !f.to.node.silent && f.held >= max(p.first, f.joined) &&
 		r.lag(p, f) <= lagMax
 }
 

@@ -74,7 +74,8 @@ func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
 		r.refuse(p, c, e, 0)
 		return 0
 	}
-	if p.fill != nil && verdict != Held && !r.takesEntries(p.fill) ||
+	if e.Flags&entrySynced != 0 && !p.synced ||
+		p.fill != nil && verdict != Held && !r.takesEntries(p.fill) ||
 		!write(p.log, verdict, h, payload) {
 		r.refuse(p, c, e, answerLater)
 		return 0

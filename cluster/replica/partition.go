@@ -78,7 +78,8 @@ type follower struct {
 	stream uint32
 	first  bool // the next entry begins the stream
 	next   core.Index
-	// uninformed: it may be suspect, and has not been told where this log ends.
+	// uninformed: it has to be told what is committed and, as it may be suspect, where this log
+	// ends.
 	uninformed bool
 	// Its answer while an epoch is opened, and where its log parts from this one; parted is false
 	// when that has changed.

@@ -14,6 +14,9 @@ const (
 	// entryFirst marks the first entry of a stream: whoever refuses it says so, even if he has just
 	// refused another.
 	entryFirst uint32 = 1
+	// entrySynced says that the leader takes the ack for a sync. A follower that has not heard of
+	// that durability yet refuses the entry.
+	entrySynced uint32 = 2
 )
 
 // Closed takes a frame that the log of a leader has closed, before it is on disk here: the others
@@ -44,6 +47,9 @@ func (p *partition) head(f *follower, before Position, bytes int) link.Entry {
 		PreviousIndex: before.Index, Commit: p.commit, Bytes: uint32(bytes)}
 	if f.first {
 		e.Flags = entryFirst
+	}
+	if p.synced {
+		e.Flags |= entrySynced
 	}
 	return e
 }
@@ -113,6 +119,7 @@ func (r *Replicator) send(c *contact, k *pack, frames []byte, copied int) bool {
 				continue
 			}
 			if f := &p.others[n.other]; n.index == 0 {
+				f.uninformed = true
 				r.listNews(n.slot, p)
 			} else {
 				f.next, f.first = min(f.next, n.index), true
