@@ -34,6 +34,8 @@ type heldRequest struct {
 	mail.Request
 	until int64  // monotonic
 	round uint32 // of confirmations that it waits for
+	// refusal is its answer if this node still leads, and its batch is freed; nil: it is not judged.
+	refusal *proto.Error
 }
 
 // pauses says that the replica is about to serve, or about to know who does.
@@ -83,6 +85,28 @@ func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 		q.Kind == mail.RequestCursor && q.Body.(*mail.Cursor).Op != mail.CursorCommit)
 }
 
+// withhold keeps a refusal until a majority has confirmed the leader, if it may come from not
+// knowing what a successor has done. Clients act on these: they reset offsets, or leave a group.
+func (s *replicas) withhold(q *mail.Request, err *proto.Error) bool {
+	switch err.Code {
+	case proto.CodeOffsetOutOfRange, proto.CodeLogTruncated, proto.CodeOutOfOrderSequence,
+		proto.CodeUnknownProducer, proto.CodeUnknownGroup, proto.CodeUnknownMember,
+		proto.CodeStaleEpoch, proto.CodeGroupKindMismatch:
+	default:
+		return false
+	}
+	r := s.byID[q.Partition]
+	if r == nil || r.serving == nil {
+		return false
+	}
+	if s.machine.Stopping || r.hold(&r.confirming, q, s.replicator.AskNewest(r.log.Slot)) != nil {
+		s.machine.RefuseNow(q, errUnconfirmed)
+	} else {
+		r.confirming.At(r.confirming.Len() - 1).refusal = err
+	}
+	return true
+}
+
 func (r *localReplica) hold(in *core.Queue[heldRequest], q *mail.Request,
 	round uint32) *proto.Error {
 	if r.replicas.held >= heldMax {
@@ -101,13 +125,16 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 		h := from.Pop()
 		r.replicas.held--
 		var err *proto.Error
-		if h.round == 0 && r.needsConfirmation(&h.Request) {
+		switch {
+		case h.refusal != nil && r.serving != nil:
+			err = h.refusal
+		case h.round == 0 && r.needsConfirmation(&h.Request):
 			err = r.hold(&r.confirming, &h.Request, r.replicas.replicator.AskNewest(r.log.Slot))
-		} else {
+		default:
 			err = m.dispatch(r.serving, &h.Request)
 		}
 		if err != nil {
-			m.refuse(&h.Request, err)
+			h.refuse(m, err)
 		}
 	}
 	from.Rest()
@@ -119,6 +146,14 @@ func (r *localReplica) expire(from *core.Queue[heldRequest]) {
 	for from.Len() > 0 && (from.Front().until <= m.Now || m.Stopping) {
 		h := from.Pop()
 		r.replicas.held--
-		m.refuse(&h.Request, r.notLeader())
+		h.refuse(m, r.notLeader())
+	}
+}
+
+func (h *heldRequest) refuse(m *Machine, err *proto.Error) {
+	if h.refusal != nil {
+		m.RefuseNow(&h.Request, err)
+	} else {
+		m.refuse(&h.Request, err)
 	}
 }

@@ -12,6 +12,7 @@ func (r *Replicator) AskNewest(s Slot) (round uint32) {
 	case askNone:
 		p.asks = askListed
 		r.asking = append(r.asking, s)
+		r.touch(s, p) // this turn's Flush may be over
 	case askSent:
 		p.askAgain = true
 	}

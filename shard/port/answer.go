@@ -52,6 +52,13 @@ func (s *Shard) Reply(r *mail.Request, body any) {
 
 // Refuse answers a request with an error.
 func (s *Shard) Refuse(r *mail.Request, err *proto.Error) {
+	if s.Withhold == nil || !s.Withhold(r, err) {
+		s.RefuseNow(r, err)
+	}
+}
+
+// RefuseNow is Refuse without Withhold.
+func (s *Shard) RefuseNow(r *mail.Request, err *proto.Error) {
 	kind := mail.AnswerError
 	switch r.Kind { // one of many of a subscription has an answer of its own
 	case mail.RequestSubscribe:

@@ -57,10 +57,6 @@ func (k *client) to(n *node) *peer {
 		p.connect(0)
 		k.peers[n.id] = p
 	}
-	// Such a leader may refuse wrongly (ADR 36). What it says is newest is checked all the same.
-	if n.unawareUntil > k.clock.monotonic && k != k.admin && k.name != "outsider" {
-		return nil
-	}
 	// Who waits for a paused node would never come to it with what its successor has said.
 	if !p.room(4096) || n.pausedUntil > k.clock.monotonic+wakeTime {
 		return nil

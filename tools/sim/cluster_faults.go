@@ -138,9 +138,7 @@ func (c *cluster) cutWays(n *node) {
 // ended at once. The node itself may notice nothing.
 func (c *cluster) reject(n *node) {
 	lasts, unaware := c.outage(), c.chance(2)
-	if n.rejectsUntil = c.clock.monotonic + lasts; unaware {
-		n.unawareUntil = max(c.clock.monotonic, n.pausedUntil) + 2e9
-	}
+	n.rejectsUntil = c.clock.monotonic + lasts
 	for _, other := range c.nodes {
 		c.cut(n, other, lasts)
 		c.cut(other, n, lasts)

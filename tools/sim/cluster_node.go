@@ -19,7 +19,6 @@ type membership struct {
 	boots  int   // of its machine
 
 	rejectsUntil int64
-	unawareUntil int64 // that it may have been deposed
 	pausedUntil  int64
 	downUntil    int64 // it is not started before
 	held         bool  // nor while this is set
