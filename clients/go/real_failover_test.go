@@ -20,23 +20,8 @@ func TestClusterFailover(t *testing.T) {
 	}
 	nodes := newNodes(t, 3)
 	startAll(t, nodes...)
-	f := &failover{t: t, client: connect(t, nodes[0].broker)}
-	if _, err := f.client.Admin().CreateTopic(within(t),
-		pulsemq.TopicSpec{Name: "orders", Partitions: failoverPartitions,
-			Replicas: 3}); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var users sync.WaitGroup
-	defer users.Wait()
-	defer cancel()
-	for number := range uint32(failoverPartitions) {
-		users.Go(func() { f.produce(ctx, number) })
-	}
-	users.Go(func() { f.consume(ctx) })
-	users.Go(func() { f.work(ctx) })
-
-	f.movesOn("the start")
+	f := beginFailover(t, connect(t, nodes[0].broker))
+	defer f.stop()
 	for i, end := range []func(*broker){(*broker).kill, (*broker).kill, (*broker).stop,
 		(*broker).kill} {
 		n := nodes[i%len(nodes)]
@@ -52,10 +37,33 @@ const failoverPartitions = 6
 type failover struct {
 	t      *testing.T
 	client *pulsemq.Client
+	stop   func()
 
 	sent, read, worked [failoverPartitions]atomic.Int64
 	longest            atomic.Int64 // that a record took, nanoseconds
 	jobs               sync.Map     // acknowledged, by partition and offset
+}
+
+// beginFailover has producers and both kinds of groups work until stop.
+func beginFailover(t *testing.T, client *pulsemq.Client) *failover {
+	f := &failover{t: t, client: client}
+	if _, err := f.client.Admin().CreateTopic(within(t),
+		pulsemq.TopicSpec{Name: "orders", Partitions: failoverPartitions,
+			Replicas: 3}); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var users sync.WaitGroup
+	f.stop = func() { cancel(); users.Wait() }
+	t.Cleanup(f.stop)
+	for number := range uint32(failoverPartitions) {
+		users.Go(func() { f.produce(ctx, number) })
+	}
+	users.Go(func() { f.consume(ctx) })
+	users.Go(func() { f.work(ctx) })
+
+	f.movesOn("the start")
+	return f
 }
 
 // movesOn waits until both groups have had records of every partition that are not sent yet.
