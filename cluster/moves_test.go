@@ -147,10 +147,10 @@ func TestOperationsOfACluster(t *testing.T) {
 		rules, got := down(step.down), ""
 		if step.join > 0 {
 			applyAll(t, m, nodeStart(step.join, ""))
-		} else if command, _, err := m.PlanOperation(&step.ask, rules); err != nil {
+		} else if commands, _, err := m.PlanOperation(&step.ask, rules); err != nil {
 			got = err.Text
 		} else {
-			applyAll(t, m, command)
+			applyAll(t, m, commands...)
 		}
 		if carryOut(t, m, rules); got == "" {
 			got = loads(m)

@@ -7,12 +7,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// PlanOperation checks what an operator asks for. It returns the command that carries it out and
+// PlanOperation checks what an operator asks for. It returns the commands that carry it out and
 // the moves that are to be expected then. There is no command when nothing has to be done, and for
 // the transfer of a leader, which is the one move and a matter of the partition's leader.
-func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) (Command, []Move,
+func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) ([]Command, []Move,
 	*proto.Error) {
-	if r.Action == proto.ClusterActionTransferLeader {
+	switch r.Action {
+	case proto.ClusterActionAbandon:
+		return m.planAbandon(r.Replicas, rules)
+	case proto.ClusterActionTransferLeader:
 		moves, err := m.planTransfer(r, rules)
 		return nil, moves, err
 	}
@@ -24,7 +27,31 @@ func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 	if _, err := after.Apply(command); err != nil {
 		return nil, nil, err
 	}
-	return command, after.Pending(rules.Up), nil
+	moves := after.Pending(rules.Up)
+	if r.Action == proto.ClusterActionReplace {
+		moves = append(moves, after.refills(core.NodeID(r.NodeID), moves)...)
+	}
+	return []Command{command}, moves, nil
+}
+
+// refills are the replicas of a node that no move takes elsewhere: its next folder gets them.
+func (m *Metadata) refills(node core.NodeID, moves []Move) (list []Move) {
+	moved := map[core.PartitionID]bool{}
+	for _, move := range moves {
+		if !slices.Contains(move.To, node) {
+			moved[move.Partition()] = true
+		}
+	}
+	m.Appointments(func(topic *core.Topic, id core.PartitionID, a *Appointment) bool {
+		if at := slices.Index(a.Voters, node); at >= 0 && !moved[id] {
+			_, number, _ := m.Partition(id)
+			move := Move{Topic: topic, Number: number, Appointment: *a, To: a.Voters}
+			move.Voters = slices.Delete(slices.Clone(a.Voters), at, at+1)
+			list = append(list, move)
+		}
+		return true
+	})
+	return list
 }
 
 // Pending lists the moves of replicas and of leaders that operators' orders still call for.
@@ -62,7 +89,7 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 		return &NodeReplace{Node: node, Incarnation: NextFolder}, m.dispensable(node, rules)
 	}
 	return nil, proto.CodeInvalidRequest.Errorf("action %d: allowed are 0 to %d", uint8(r.Action),
-		uint8(proto.ClusterActionFinalizeLevel))
+		uint8(proto.ClusterActionAbandon))
 }
 
 // dispensable refuses to give up a node without which a partition has no majority.
@@ -74,7 +101,7 @@ func (m *Metadata) dispensable(node core.NodeID, rules Rules) (err *proto.Error)
 		if down := slices.DeleteFunc(slices.Clone(a.Voters),
 			rules.Up); 2*len(down) >= len(a.Voters) {
 			err = proto.CodeInvalidRequest.Errorf(
-				"node %d cannot be given up: a partition of topic %s is on nodes %v, and with %v down it has no majority that could be copied; start them with their data, or delete the topic",
+				"node %d cannot be given up: a partition of topic %s is on nodes %v, and with %v down it has no majority that could be copied; start them with their data, or see pulsectl cluster abandon",
 				node, core.Quote(topic.Name), a.Voters, down)
 		}
 		return err == nil

@@ -142,6 +142,10 @@ type ClusterConfig struct {
 	Advertised string // HOST:PORT; empty is Listen
 	Seeds      string // HOST:PORT, with commas between them
 
+	SuspectTimeout  time.Duration
+	CopyRate        Size // per second
+	ForceController int  // a metadata epoch; 0 is none
+
 	// Files of mutual TLS between nodes; empty is none.
 	CertFile, KeyFile, CAFile, CRLFile string
 }

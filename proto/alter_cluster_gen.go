@@ -29,12 +29,15 @@ const (
 	ClusterActionSetFactor ClusterAction = 7
 	// Finalize a feature level. Builds that do not read it cannot be started any more.
 	ClusterActionFinalizeLevel ClusterAction = 8
+	// Replace the nodes in replicas, also where they are a majority. The moves are the partitions that may lose
+	// records.
+	ClusterActionAbandon ClusterAction = 9
 )
 
 // Valid reports whether the value is one of those that are defined.
 func (v ClusterAction) Valid() bool {
 	switch v {
-	case ClusterActionBalance, ClusterActionDrain, ClusterActionUndrain, ClusterActionDecommission, ClusterActionReplace, ClusterActionMoveReplicas, ClusterActionTransferLeader, ClusterActionSetFactor, ClusterActionFinalizeLevel:
+	case ClusterActionBalance, ClusterActionDrain, ClusterActionUndrain, ClusterActionDecommission, ClusterActionReplace, ClusterActionMoveReplicas, ClusterActionTransferLeader, ClusterActionSetFactor, ClusterActionFinalizeLevel, ClusterActionAbandon:
 		return true
 	}
 	return false
@@ -61,6 +64,8 @@ func (v ClusterAction) String() string {
 		return "set_factor"
 	case ClusterActionFinalizeLevel:
 		return "finalize_level"
+	case ClusterActionAbandon:
+		return "abandon"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -75,7 +80,7 @@ type AlterClusterRequest struct {
 	Topic string
 	// A partition's number.
 	Partition uint32
-	// Node ids in any order, as many as the topic has replicas.
+	// Node ids in any order; for a move, as many as the topic has replicas.
 	Replicas []uint32
 	// A number of replicas: 1 to 7, and at most that of the nodes.
 	Factor uint16

@@ -14,6 +14,9 @@ const ownPieceBytes = 1 << 20
 // Copy is a copy of another replica on its way to take the place of a log. It grows in a folder of
 // its own, and the log stays what it is until the last piece is durable.
 type Copy struct {
+	// Diverged says that the log has another history than the source: nothing is taken from it.
+	Diverged bool
+
 	store  *Store
 	log    *Log
 	folder transfer.Folder
@@ -62,7 +65,7 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 	if p.First.Index != 0 {
 		at = p.First
 	}
-	if p.Gap(at) == 0 {
+	if p.Gap(at) == 0 || c.Diverged {
 		c.write()
 		return
 	}

@@ -18,6 +18,7 @@ type change struct {
 	request  mail.Request // of the client; kind 0 when the broker asked itself
 	group    *changeGroup // when the request needs several changes
 	command  cluster.Command
+	then     []cluster.Command // of a cluster: proposed one by one after it, before the answer
 	response any
 	deadline int64
 	answered bool
@@ -142,6 +143,11 @@ func (c *change) proceed() bool {
 // succeed answers who has asked.
 func (c *change) succeed() {
 	a := c.admin
+	if len(c.then) > 0 {
+		c.command, c.then = c.then[0], c.then[1:]
+		a.member.again = append(a.member.again, c)
+		return
+	}
 	a.machine.Wheel.Disarm(&c.timer)
 	switch {
 	case c.group != nil:

@@ -68,6 +68,7 @@ type member struct {
 	awaiting []mail.Message // questions of other nodes for an epoch that clients do not see
 
 	timer      port.Timer
+	bootedAt   int64
 	registerAt int64
 	waitsAt    int64 // when it is said next that the start waits
 }

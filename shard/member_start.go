@@ -55,8 +55,14 @@ func (m *member) found() {
 		_, err := state.Apply(c)
 		core.Assert(err == nil, "a single node can found a cluster")
 	}
-	w := &consensus.Write{Promise: consensus.Promise{Term: 1, Commit: 1},
-		Snapshot: &consensus.Snapshot{Index: 1, Term: 1,
+	m.beginAlone(state, 1, 1)
+}
+
+// beginAlone begins a log with a state, and this node as the only voter.
+func (m *member) beginAlone(state *cluster.Metadata, index core.Index, term core.Term) {
+	options := &m.admin.machine.Options
+	w := &consensus.Write{Promise: consensus.Promise{Term: term, Commit: index},
+		Snapshot: &consensus.Snapshot{Index: index, Term: term,
 			Members: consensus.Members{Voters: []core.NodeID{options.Rules.Node}},
 			State:   m.encode(state)}}
 	m.write(w, false)

@@ -16,7 +16,13 @@ import (
 // What a member does with its beat, its messages and each turn.
 
 // boot begins to take part, when the store takes records.
-func (m *member) boot() { m.Expire() }
+func (m *member) boot() {
+	machine := m.admin.machine
+	machine.Ports.Log.Info("the node looks for its cluster",
+		"metadata_epoch", m.admin.metadata.Epoch())
+	m.bootedAt = machine.Ports.Clock.Monotonic()
+	m.Expire()
+}
 
 // Expire is the beat.
 func (m *member) Expire() {
@@ -25,6 +31,9 @@ func (m *member) Expire() {
 		return
 	}
 	machine.Wheel.Arm(&m.timer, m, machine.Now+int64(memberTick))
+	if m.mustForce() {
+		m.force()
+	}
 	if m.group != nil {
 		m.group.Tick()
 		m.stepDue = true

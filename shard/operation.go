@@ -15,15 +15,17 @@ const listedMovesMax = 10_000
 
 // alterCluster does what an operator asks of nodes, replicas or the feature level.
 func (a *admin) alterCluster(r *mail.Request, body *proto.AlterClusterRequest) *proto.Error {
-	command, moves, err := a.metadata.PlanOperation(body, a.machine.Options.Rules)
+	commands, moves, err := a.metadata.PlanOperation(body, a.machine.Options.Rules)
 	if err != nil {
 		return err
 	}
 	response := &proto.AlterClusterResponse{Moves: listMoves(moves)}
 	switch {
 	case body.ValidateOnly:
-	case command != nil:
-		return a.submit(newChange(a, r, command, response, body.TimeoutMs))
+	case len(commands) > 0:
+		c := newChange(a, r, commands[0], response, body.TimeoutMs)
+		c.then = commands[1:]
+		return a.submit(c)
 	case len(moves) > 0:
 		a.member.transfer(moves[0].Partition(), moves[0].Successor)
 	}

@@ -16,6 +16,7 @@ func newReplicas(m *Machine) *replicas {
 	s := &replicas{machine: m, byID: make(map[core.PartitionID]*localReplica)}
 	s.replicator = replica.NewReplicator(m.Options.Rules.Node,
 		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s})
+	s.replicator.Limits = m.Options.Cluster.Limits
 	m.Withhold = s.withhold
 	return s
 }

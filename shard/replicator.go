@@ -64,3 +64,18 @@ func (s *replicas) Lacks(slot replica.Slot, node core.NodeID) {
 	s.machine.Ports.Log.Info("a replica needs entries that are gone, and gets a copy", "topic",
 		p.Topic.Name, "partition", int(p.Number), "node", int(node))
 }
+
+// Unclean tells that cluster.suspect-timeout has passed.
+func (s *replicas) Unclean(slot replica.Slot) {
+	p := s.bySlot[slot].applied
+	s.machine.counts.UncleanElections++
+	s.machine.Ports.Log.Warn("a partition goes on without all its replicas; records may be lost",
+		"topic", p.Topic.Name, "partition", int(p.Number))
+}
+
+// Diverged tells that a replica has returned too late.
+func (s *replicas) Diverged(slot replica.Slot) {
+	p := s.bySlot[slot].applied
+	s.machine.Ports.Log.Error("a replica has records that were given up, and is copied anew",
+		"topic", p.Topic.Name, "partition", int(p.Number))
+}

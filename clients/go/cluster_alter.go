@@ -40,6 +40,13 @@ func DecommissionNode(node uint32) ClusterChange {
 // be started with an empty one, and is filled from the others.
 func ReplaceNode(node uint32) ClusterChange { return nodeChange(proto.ClusterActionReplace, node) }
 
+// AbandonNodes is ReplaceNode for nodes without which partitions have no majority. These go on with
+// what the other nodes have, so acknowledged messages may be lost. They are the moves of the order.
+func AbandonNodes(nodes ...uint32) ClusterChange {
+	return ClusterChange{&proto.AlterClusterRequest{Action: proto.ClusterActionAbandon,
+		Replicas: nodes}}
+}
+
 // MovePartition puts a partition on the given nodes, as many as its topic has replicas. Those that
 // have it now call a move off.
 func MovePartition(topic string, partition uint32, nodes []uint32) ClusterChange {

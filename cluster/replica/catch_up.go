@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -19,6 +21,7 @@ type ReadID struct {
 	stream  uint32
 	session uint32
 	node    *peerNode
+	charged int // to the copy rate
 	// Or a replica that opens an epoch.
 	epoch core.Term
 	to    *contact
@@ -44,32 +47,45 @@ func (r *Replicator) stream(s Slot, p *partition, other int, behindOf core.Index
 func (r *Replicator) fallBehind(s Slot, other int, f *follower) {
 	if f.mode != behind {
 		f.mode = behind
-		*f.to.node.behind.push() = followerID{s, uint32(other), f.stream}
+		queue := &f.to.node.behind
+		if r.partitions[s].learns(f) {
+			queue = &r.throttled
+		}
+		*queue.push() = followerID{s, uint32(other), f.stream}
 	}
 }
 
 // readBehind reads for followers that are behind, each in its turn.
 func (r *Replicator) readBehind() {
 	for _, n := range r.nodes {
-		for n.behind.count > 0 && !n.paused && n.copied+copyBytesMax <= copiedBytesMax {
+		for n.behind.count > 0 && n.takesCopies() {
 			id := *n.behind.at(0)
 			n.behind.drop(1)
 			p := &r.partitions[id.slot]
 			if int(id.other) >= len(p.others) || p.others[id.other].stream != id.stream {
 				continue
 			}
-			f := &p.others[id.other]
-			f.mode = reads
-			n.copied += copyBytesMax
-			p.log.Read(f.next, copyBytesMax, ReadID{slot: id.slot, from: f.next, other: id.other,
-				stream: id.stream, session: n.session, node: n})
+			r.readFor(id, n, 0)
 		}
 	}
+}
+
+func (n *peerNode) takesCopies() bool { return !n.paused && n.copied+copyBytesMax <= copiedBytesMax }
+
+// readFor reads what a follower lacks next: for a learner, as much as was charged.
+func (r *Replicator) readFor(id followerID, n *peerNode, charged int) {
+	p := &r.partitions[id.slot]
+	f := &p.others[id.other]
+	f.mode = reads
+	n.copied += copyBytesMax
+	p.log.Read(f.next, cmp.Or(charged, copyBytesMax), ReadID{slot: id.slot, from: f.next,
+		other: id.other, stream: id.stream, session: n.session, node: n, charged: charged})
 }
 
 // Found takes frames that a log has read, from the index on that was asked for; none when the log
 // has it no more. They lie in the slab, of which the replicator takes over one reference.
 func (r *Replicator) Found(id ReadID, frames []byte, slab *core.Slab) {
+	r.refund(id.charged, len(frames))
 	p := &r.partitions[id.slot]
 	switch {
 	case id.to != nil:

@@ -151,5 +151,5 @@ func (r *Replicator) Heard(node core.NodeID) { r.node(node).heard = r.now }
 // quiet ends what a follower is sent, until it says where its log ends.
 func (r *Replicator) quiet(f *follower) {
 	r.streams++
-	f.mode, f.stream, f.uninformed = silent, r.streams, false
+	f.mode, f.stream, f.uninformed, f.wants = silent, r.streams, false, want{}
 }

@@ -53,6 +53,8 @@
 //	catch_up.go    followers that are behind are read for, within a quarter of a link's credit
 //	fill.go        a follower copies the log when entries are gone, or its own is damaged;
 //	               fill_source.go is the leader's side, repair.go finds out whether it would help
+//	throttle.go    the rate at which learners are filled
+//	unclean.go     the end of the wait for suspects, and replicas that return after it
 //	followers.go   who follows a leader, learners among them, and how far each is behind
 //	newest.go      confirmations
 //	tick.go        commit indexes of idle partitions, silent majorities, second attempts

@@ -56,7 +56,7 @@ func (r *Replicator) asked(c *contact, a ask) {
 		return
 	}
 	r.bound(s, p, before)
-	p.leader, p.refused = answerTo{c, true}, false
+	p.leader, p.refused = answerTo{c, !p.awaitsCopy()}, false
 	r.touch(s, p)
 }
 
@@ -186,6 +186,10 @@ func (r *Replicator) tail(from core.NodeID, t stretch, frames []byte) {
 			return // asked for again
 		}
 		e := Entry{Epoch: t.epoch, Leader: r.id, Before: before, At: Position{h.Term, h.Index}}
+		if p.diverges(&e) {
+			r.resign(s, p) // this log needs a copy too
+			return
+		}
 		verdict := p.Copy(&e, p.log)
 		if verdict == Refused || verdict == Missing || !write(p.log, verdict, h, payload) {
 			return

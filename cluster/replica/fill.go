@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
@@ -35,6 +36,8 @@ type fill struct {
 	copy    *segment.Copy // nil while it waits for its turn
 	repairs bool          // the replica goes on following meanwhile
 	writing bool
+	// divergedIn is the epoch whose log contradicts what the replica has committed; 0: none.
+	divergedIn core.Term
 
 	// Monotonic: when to ask next, when entries came last, until when the replica takes none.
 	askAt, movedAt, haltUntil int64
@@ -153,7 +156,7 @@ func (r *Replicator) piece(c *contact, asked want, body []byte) error {
 		f.askAt = r.now // the source has to apply more first
 		return nil
 	}
-	f.writing, f.movedAt = true, r.now
+	f.writing, f.movedAt, f.copy.Diverged = true, r.now, f.divergedIn != 0
 	f.copy.Write(piece, func(installed bool, err error) { r.pieceWritten(f, installed, err) })
 	return nil
 }

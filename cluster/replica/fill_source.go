@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
@@ -30,10 +32,25 @@ func (r *Replicator) pieceAsked(c *contact, w want) {
 	}
 	p.Acked(c.Node, w.epoch, min(w.held, p.closed.Index))
 	r.touch(s, p)
-	p.others[at].copiesUntil = r.now + 2*pieceWaitMax
+	f := &p.others[at]
+	f.copiesUntil = r.now + 2*pieceWaitMax
+	if !p.learns(f) || f.to == nil {
+		r.readPiece(c, l, w, 0)
+		return
+	}
+	if f.wants.partition == 0 {
+		*r.throttled.push() = followerID{s, uint32(at), f.stream}
+	}
+	f.wants = w
+}
+
+// readPiece reads and sends a piece: for a learner, as large as was charged.
+func (r *Replicator) readPiece(c *contact, l *Replicated, w want, charged int) {
 	c.pieces++
-	l.store.ReadPiece(l.log, w.from, pieceBytes, func(piece *transfer.Piece, err error) {
+	bytes := cmp.Or(charged, pieceBytes)
+	l.store.ReadPiece(l.log, w.from, bytes, func(piece *transfer.Piece, err error) {
 		if c.pieces--; err == nil && c.node.shards > 0 {
+			r.refund(charged, len(piece.Frames))
 			c.mail.add(messagePiece, piece.Append(appendWant(c.mail.body, w)))
 			r.gather(c)
 		}

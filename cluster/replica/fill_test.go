@@ -21,6 +21,7 @@ type stored struct {
 	t     *testing.T
 	now   int64
 	nodes []*storedNode
+	cuts  bool // a log may end earlier than it did
 }
 
 func (s *stored) Now() int64       { return 1_700_000_000e9 + s.now }
@@ -88,7 +89,7 @@ func (s *stored) must(err error) {
 	}
 }
 
-// turn lets 20 ms pass. No log ever ends earlier than it did: there is one epoch.
+// turn lets 20 ms pass.
 func (s *stored) turn() {
 	s.now += 20e6
 	var ops [64]*core.DiskOp
@@ -110,7 +111,7 @@ func (s *stored) turn() {
 			j.Run()
 			j.Done()
 		}
-		if n.log.LastIndex() < end {
+		if n.log.LastIndex() < end && !s.cuts {
 			s.t.Fatalf("node %d has gone back from entry %d to %d", i+1, end, n.log.LastIndex())
 		}
 	}

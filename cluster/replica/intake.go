@@ -63,6 +63,14 @@ func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
 		return 0
 	}
 	entry := Entry{Epoch: e.Epoch, Leader: c.Node, Before: previous, At: Position{h.Term, h.Index}}
+	if p.diverges(&entry) && p.takes(e.Epoch, c.Node) {
+		if e.Epoch == p.Promise.Epoch {
+			r.replaceDiverged(s, p, c)
+		}
+		r.tell(c, &answer{partition: p.id, epoch: e.Epoch, flags: answerLater})
+		p.refused = true
+		return 0
+	}
 	before := p.Promise
 	verdict := p.Take(&entry, p.log)
 	r.bound(s, p, before)

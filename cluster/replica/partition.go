@@ -43,6 +43,8 @@ type partition struct {
 	newsTold core.Index
 	others   []follower
 	round    uint32 // of confirmations, that runs or ran last
+	// suspectLooks is for how many looks it would have opened its epoch, if suspects counted.
+	suspectLooks uint32
 }
 
 // newsState: a partition without entries tells its followers what was committed at the second tick.
@@ -89,6 +91,7 @@ type follower struct {
 
 	last         Position // where it has said that its log ends
 	copiesUntil  int64    // monotonic; it has asked for a piece lately
+	wants        want     // a piece that waits for the copy rate; partition 0: none
 	damagedUntil int64    // monotonic; it has reported damage lately
 
 	progress

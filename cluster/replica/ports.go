@@ -76,6 +76,10 @@ type Owner interface {
 	// Lacks tells that a node needs entries that this log has no more: its replica has to be
 	// copied.
 	Lacks(s Slot, node core.NodeID)
+	// Unclean tells that an epoch is opened without replicas that may have kept more.
+	Unclean(s Slot)
+	// Diverged tells that this replica has committed entries that were given up, and takes a copy.
+	Diverged(s Slot)
 	// Left tells that an active epoch does without this replica: its folder may go. It is the last
 	// thing that is done with the replica, which may be removed at once.
 	Left(s Slot)

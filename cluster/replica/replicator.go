@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
@@ -10,6 +12,9 @@ import (
 // shard's thread calls it in each turn with what links, logs and metadata have to say, then with
 // the frames that its own logs have closed, and last of all Flush, before it waits for the disk.
 type Replicator struct {
+	// Limits may be set before the first Tick.
+	Limits Limits
+
 	id    core.NodeID
 	ports Ports
 
@@ -25,6 +30,8 @@ type Replicator struct {
 
 	fills        []*fill
 	fillsWaiting ring[*fill]
+	copyBudget   int64            // bytes that learners may still be sent; below 0 they were sent more
+	throttled    ring[followerID] // learners that wait for it
 
 	waits      pool[wait]
 	deliveries pool[delivery]
@@ -42,9 +49,18 @@ type Replicator struct {
 	stalled  bool // the disk, at the last look
 }
 
-// NewReplicator begins without partitions and links.
+// Limits are what an operator chooses.
+type Limits struct {
+	// SuspectTimeout is how long an epoch of a topic without syncs waits for more than a majority.
+	SuspectTimeout time.Duration
+	// CopyRate is the bytes per second that are read for learners.
+	CopyRate int64
+}
+
+// NewReplicator begins without partitions, links and limits.
 func NewReplicator(node core.NodeID, ports Ports) *Replicator {
-	return &Replicator{id: node, ports: ports, slots: make(map[core.PartitionID]Slot)}
+	return &Replicator{id: node, ports: ports, slots: make(map[core.PartitionID]Slot),
+		Limits: Limits{SuspectTimeout: core.DurationUnlimited, CopyRate: int64(core.SizeUnlimited)}}
 }
 
 // Options say what a replica is at a start.
@@ -140,7 +156,7 @@ func (r *Replicator) forget(s Slot, p *partition) {
 		p.told = false
 		r.ports.Owner.Leads(s, false)
 	}
-	p.others = p.others[:0]
+	p.others, p.suspectLooks = p.others[:0], 0
 	p.opened, p.held, p.copying, p.refused, p.askAgain, p.leader.owed = false, false, false, false,
 		false, false
 	if p.asks == askSent {
@@ -204,6 +220,7 @@ func (r *Replicator) Flush() {
 	r.dirty = r.dirty[:0]
 	r.beginRounds()
 	r.readBehind()
+	r.readThrottled()
 	waiting := r.due[:0]
 	for _, c := range r.due {
 		if c.due = !r.flush(c); c.due {

@@ -282,6 +282,9 @@ func (o simOwner) Lacks(s Slot, node core.NodeID) {
 	o.fail(o.find(s), "has nothing for node %d", node)
 }
 
+func (o simOwner) Unclean(s Slot)  { o.fail(o.find(s), "counts suspects") }
+func (o simOwner) Diverged(s Slot) { o.fail(o.find(s), "has diverged") }
+
 func (o simOwner) Left(s Slot) {
 	i := o.find(s)
 	o.sim.say("partition %d: node %d leaves", i, o.id)

@@ -19,3 +19,22 @@ func (s *State) Trust() bool {
 	s.Suspect, s.met = false, 0
 	return true
 }
+
+// WaitsForSuspects says that a majority of the base has answered, and too many of it are suspect.
+func (s *State) WaitsForSuspects() bool {
+	return s.role == opens && !s.MayOpen() && s.majority(isBase, hasAnswered)
+}
+
+// CountSuspects breaks the rule: entries that only absent replicas have kept are given up.
+func (s *State) CountSuspects() {
+	for i := range s.peers {
+		if p := &s.peers[i]; p.is&hasAnswered != 0 {
+			p.is |= hasPromised
+		}
+	}
+}
+
+// Diverges says that an entry would replace a committed one, which its leader has given up.
+func (s *State) Diverges(e *Entry, log Marks) bool {
+	return e.At.Index <= s.commit && has(log, e.Before) && !has(log, e.At)
+}

@@ -29,6 +29,7 @@ func (r *Replicator) Tick(now int64) {
 	late := max(0, now-r.now-tickLateMax)
 	r.now = now
 	r.ticks++
+	r.copyBudget = min(r.copyBudget, 0) + r.copyBytesPerTick()
 	silence := false
 	for _, n := range r.nodes {
 		n.paused = false
@@ -103,6 +104,7 @@ func (r *Replicator) lookAfter(s Slot, p *partition) {
 		r.confirm(p, &p.others[i])
 		p.others[i].look(p.closed.Index, r.now)
 	}
+	r.awaitSuspects(s, p)
 	if !p.active || !p.opened {
 		r.touch(s, p)
 	}

@@ -24,7 +24,8 @@ node. Commands that look work while any node answers; those that change need a m
 	}
 	cmd.AddCommand(newClusterInfo(s), newClusterHealth(s), newClusterNodes(s),
 		newClusterPartitions(s), newClusterMove(s), newClusterTransferLeader(s),
-		newClusterBalance(s), newClusterDrain(s), newClusterDecommission(s), newClusterReplace(s))
+		newClusterBalance(s), newClusterDrain(s), newClusterDecommission(s), newClusterReplace(s),
+		newClusterAbandon(s))
 	return cmd
 }
 

@@ -97,7 +97,10 @@ folder up for good. Then start it with an empty one: it is filled from the other
 		Args:    oneArgument("NODE"),
 	}, func(args []string) (*clusterOrder, error) {
 		node, err := nodeArgument(args[0])
-		return &clusterOrder{change: pulsemq.ReplaceNode(node), concerns: leaving(node),
+		return &clusterOrder{change: pulsemq.ReplaceNode(node),
+			concerns: func(m pulsemq.Move) bool {
+				return slices.Contains(m.Replicas, node) != slices.Contains(m.NextReplicas, node)
+			},
 			outcome: func(c *operate.ClusterState) (string, error) {
 				if c.Node(node).State == pulsemq.NodeReplacing {
 					return "", nil

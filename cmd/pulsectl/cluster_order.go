@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -26,6 +27,8 @@ type clusterOrder struct {
 	concerns func(pulsemq.Move) bool
 	// outcome is asked when nothing moves any more. It says what was reached; "": not yet.
 	outcome func(*operate.ClusterState) (string, error)
+	// warning says what the moves cost beside copies; may be nil.
+	warning func([]operate.PlannedMove) string
 
 	dryRun, noWait bool
 }
@@ -66,6 +69,7 @@ type orderResult struct {
 	Executed bool                  `json:"executed"`
 	Done     bool                  `json:"done"`
 	Result   string                `json:"result"`
+	Warning  string                `json:"warning,omitempty"`
 	Bytes    uint64                `json:"bytes"` // to be copied
 	Moves    []operate.PlannedMove `json:"moves"`
 }
@@ -88,7 +92,10 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (
 		return nil, err
 	}
 	r := &orderResult{Executed: !o.dryRun}
-	if r.Moves, r.Bytes = c.MovesLeft(o.concerns); s.output != outputJSON {
+	if r.Moves, r.Bytes = c.MovesLeft(o.concerns); o.warning != nil {
+		r.Warning = o.warning(r.Moves)
+	}
+	if s.output != outputJSON {
 		err = s.printMoves(r)
 	}
 	switch {
@@ -120,7 +127,7 @@ func (s *session) printMoves(r *orderResult) error {
 			return err
 		}
 	}
-	_, err := fmt.Fprintln(s.out, movesLeft(len(rows), r.Bytes, 0, 0))
+	_, err := fmt.Fprintln(s.out, cmp.Or(r.Warning, movesLeft(len(rows), r.Bytes, 0, 0)))
 	return err
 }
 

@@ -22,6 +22,7 @@ import (
 //	nodes start ID [FLAG...]  start one again, or the next one; with ! it has to fail, and stderr
 //	                          is its log
 //	nodes stop|kill|wipe ID   SIGTERM, SIGKILL, remove its data folder
+//	nodes force ID            start it with cluster.force-controller at the epoch that it logs
 //	nodes producer ID         take a producer id there, which has to be above the last one taken
 //	soon PATTERN ARG...       run pulsectl until its output matches
 
@@ -57,6 +58,10 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 		} else if neg {
 			_, _ = ts.Stderr().Write([]byte(n.Said()))
 		}
+	case "force":
+		epoch := loggedEpoch(ts, b.cluster, n)
+		n.Arguments = append(n.Arguments, "--set", "cluster.force-controller="+epoch)
+		ts.Check(b.cluster.Start(n))
 	case "stop":
 		ts.Check(n.Terminate())
 	case "kill":
@@ -76,6 +81,21 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 	default:
 		ts.Fatalf("usage: nodes found|start|stop|kill|wipe NUMBER")
 	}
+}
+
+// loggedEpoch runs a node until it has told the epoch of its metadata.
+func loggedEpoch(ts *testscript.TestScript, c *process.Cluster, n *process.Node) string {
+	ts.Check(os.Remove(n.Log))
+	ts.Check(c.Launch(n))
+	defer n.Destroy()
+	pattern := regexp.MustCompile(`metadata_epoch\D+(\d+)\D`)
+	for deadline := time.Now().Add(soonWait); time.Now().Before(deadline); time.Sleep(lookEvery) {
+		if found := pattern.FindStringSubmatch(n.Said()); found != nil {
+			return found[1]
+		}
+	}
+	ts.Fatalf("no epoch is logged:\n%s", n.Said())
+	return ""
 }
 
 // launchWithoutSeeds starts a node whose only seed does not answer.

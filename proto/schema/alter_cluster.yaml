@@ -21,6 +21,7 @@ enums:
       - {name: transfer_leader, value: 6, doc: 'Let node_id lead a partition of topic.'}
       - {name: set_factor, value: 7, doc: 'Give each partition of topic factor replicas.'}
       - {name: finalize_level, value: 8, doc: 'Finalize a feature level. Builds that do not read it cannot be started any more.'}
+      - {name: abandon, value: 9, doc: 'Replace the nodes in replicas, also where they are a majority. The moves are the partitions that may lose records.'}
 request:
   doc: Says what to do. Fields that the action does not name are zero or empty.
   fields:
@@ -28,7 +29,7 @@ request:
     - {name: node_id, type: u32, doc: 'A node.'}
     - {name: topic, type: string, doc: 'A topic''s name.'}
     - {name: partition, type: u32, doc: 'A partition''s number.'}
-    - {name: replicas, type: '[]u32', doc: 'Node ids in any order, as many as the topic has replicas.'}
+    - {name: replicas, type: '[]u32', doc: 'Node ids in any order; for a move, as many as the topic has replicas.'}
     - {name: factor, type: u16, doc: 'A number of replicas: 1 to 7, and at most that of the nodes.'}
     - {name: level, type: u16, doc: 'A feature level.'}
     - {name: validate_only, type: bool, doc: 'Check everything and list the moves, change nothing.'}

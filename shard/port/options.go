@@ -53,6 +53,10 @@ type Cluster struct {
 	Seeds     bool
 	Rack      string
 	Listeners []core.Listener // in ascending order of names
+	// Limits are those of this shard's replicator.
+	Limits replica.Limits
+	// ForceController is the metadata epoch at which a start does without a majority; 0: none.
+	ForceController uint64
 }
 
 // Bounds of waits when the options leave them out.

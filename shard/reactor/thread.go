@@ -170,7 +170,9 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 	}
 	if joined := n.options.Cluster; joined != nil {
 		o.Cluster = &port.Cluster{Seeds: c.Cluster.Seeds != "", Listeners: joined.Listeners,
-			Rack: c.Broker.Rack}
+			Rack: c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
+		o.Cluster.Limits.SuspectTimeout = c.Cluster.SuspectTimeout
+		o.Cluster.Limits.CopyRate = int64(c.Cluster.CopyRate) / int64(c.Broker.Shards)
 	}
 	return o
 }

@@ -93,10 +93,14 @@ func (c *cluster) cutPower(n *node) {
 	c.end(n, n.powerCut)
 }
 
-func (c *cluster) blackout(*node) {
+// blackout may leave one machine off for longer than the others wait for it.
+func (c *cluster) blackout(late *node) {
 	for _, n := range c.nodes {
 		c.cutPower(n)
 		n.downUntil = c.clock.monotonic + c.between(0, 500e6)
+	}
+	if c.chance(3) {
+		late.downUntil += 2 * outageMax
 	}
 }
 

@@ -58,7 +58,7 @@ func (h *history) note(what string, by *peer, args ...int64) {
 func (h *history) strict() bool {
 	c, t := h.cluster, h.topic
 	return t.level == proto.DurabilitySync || !c.plan.diskFaults && !c.plan.fullDisk &&
-		(c.losses == 0 || c.losses == 1 && t.factor >= 3)
+		(c.losses == 0 || c.losses == 1 && t.factor >= 3 && !t.unclean)
 }
 
 // place takes that a batch is committed at an offset.

@@ -52,6 +52,8 @@ func (n *node) join(o *reactor.StepOptions) {
 	n.config.Cluster.Listen, n.config.Cluster.Seeds = n.address(), strings.Join(seeds, ",")
 	n.config.Storage.CompactionInterval = 10 * retentionInterval
 	n.config.Storage.SegmentTime = pick(n.world, time.Second, time.Hour)
+	n.config.Cluster.SuspectTimeout = pick(n.world, 0, time.Second, time.Hour)
+	n.config.Cluster.CopyRate = pick(n.world, 4*core.MiB, core.SizeUnlimited)
 	o.Credit, o.BootID = c.credit, fmt.Sprint("boot ", n.boots)
 	o.Cluster = &reactor.Cluster{Connect: n.connect, Listeners: []core.Listener{
 		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.id)},

@@ -18,6 +18,7 @@ type clusterTopic struct {
 	compacted  bool
 	grouped    bool // a group has to read all of it
 	letters    bool // the broker writes it
+	unclean    bool // a leader has not waited for all suspects
 	made       bool
 	deleted    bool // or about to be
 }

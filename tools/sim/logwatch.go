@@ -10,6 +10,12 @@ import (
 // others; another start is the way out.
 const refusedPartition = "a partition cannot serve"
 
+// Only the first of these explains the second.
+const (
+	uncleanElection = "a partition goes on without all its replicas; records may be lost"
+	divergedReplica = "a replica has records that were given up, and is copied anew"
+)
+
 // logWatch is the nodes' log: a part of the trace, and where faults surface.
 type logWatch struct{ *node }
 
@@ -25,8 +31,13 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelWarn && l.world.plan.diskFaults {
 		l.world.faults.injected.surfaced++
 	}
-	if r.Message == refusedPartition {
+	switch c := l.world.cluster; {
+	case r.Message == refusedPartition:
 		l.refused = l.life
+	case r.Message == uncleanElection:
+		c.topicOf(r).unclean = true
+	case r.Message == divergedReplica && !c.topicOf(r).unclean:
+		c.fail("%v has committed entries of %s that its leader lacks", l.node, c.topicOf(r).name)
 	}
 	l.world.note(r.Message, int64(l.id))
 	if l.world.trace.loud {
@@ -40,3 +51,15 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 // WithAttrs and WithGroup change nothing here.
 func (l *logWatch) WithAttrs([]slog.Attr) slog.Handler { return l }
 func (l *logWatch) WithGroup(string) slog.Handler      { return l }
+
+// topicOf is the topic that a line names.
+func (c *cluster) topicOf(r slog.Record) *clusterTopic {
+	for a := range r.Attrs {
+		for _, t := range c.topics {
+			if a.Key == "topic" && a.Value.String() == t.name {
+				return t
+			}
+		}
+	}
+	return &clusterTopic{name: groupsTopic}
+}

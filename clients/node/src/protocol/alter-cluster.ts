@@ -22,6 +22,11 @@ export const ClusterAction = {
   setFactor: 7,
   /** Finalize a feature level. Builds that do not read it cannot be started any more. */
   finalizeLevel: 8,
+  /**
+   * Replace the nodes in replicas, also where they are a majority. The moves are the partitions
+   * that may lose records.
+   */
+  abandon: 9,
 } as const;
 
 /** Says what to do. Fields that the action does not name are zero or empty. */
@@ -34,7 +39,7 @@ export interface AlterClusterRequest {
   topic: string;
   /** A partition's number. */
   partition: number;
-  /** Node ids in any order, as many as the topic has replicas. */
+  /** Node ids in any order; for a move, as many as the topic has replicas. */
   replicas: number[];
   /** A number of replicas: 1 to 7, and at most that of the nodes. */
   factor: number;

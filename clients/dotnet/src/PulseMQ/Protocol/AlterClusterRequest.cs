@@ -21,7 +21,7 @@ public sealed record AlterClusterRequest : IMessage<AlterClusterRequest>
     /// <summary>A partition's number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>Node ids in any order, as many as the topic has replicas.</summary>
+    /// <summary>Node ids in any order; for a move, as many as the topic has replicas.</summary>
     public required IReadOnlyList<uint> Replicas { get; init; }
 
     /// <summary>A number of replicas: 1 to 7, and at most that of the nodes.</summary>

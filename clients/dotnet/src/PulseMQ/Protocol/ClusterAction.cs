@@ -37,4 +37,10 @@ public enum ClusterAction : byte
     /// Finalize a feature level. Builds that do not read it cannot be started any more.
     /// </summary>
     FinalizeLevel = 8,
+
+    /// <summary>
+    /// Replace the nodes in replicas, also where they are a majority. The moves are the
+    /// partitions that may lose records.
+    /// </summary>
+    Abandon = 9,
 }

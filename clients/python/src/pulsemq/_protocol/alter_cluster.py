@@ -26,6 +26,8 @@ class ClusterAction:
     SET_FACTOR: Give each partition of topic factor replicas.
     FINALIZE_LEVEL: Finalize a feature level. Builds that do not read it cannot be
         started any more.
+    ABANDON: Replace the nodes in replicas, also where they are a majority. The moves
+        are the partitions that may lose records.
     """
 
     BALANCE = 0
@@ -37,6 +39,7 @@ class ClusterAction:
     TRANSFER_LEADER = 6
     SET_FACTOR = 7
     FINALIZE_LEVEL = 8
+    ABANDON = 9
 
 
 class AlterClusterRequest(Message):
@@ -46,7 +49,7 @@ class AlterClusterRequest(Message):
     node_id: A node.
     topic: A topic's name.
     partition: A partition's number.
-    replicas: Node ids in any order, as many as the topic has replicas.
+    replicas: Node ids in any order; for a move, as many as the topic has replicas.
     factor: A number of replicas: 1 to 7, and at most that of the nodes.
     level: A feature level.
     validate_only: Check everything and list the moves, change nothing.

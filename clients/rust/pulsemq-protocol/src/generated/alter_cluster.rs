@@ -29,6 +29,9 @@ impl ClusterAction {
     pub const SET_FACTOR: Self = Self(7);
     /// Finalize a feature level. Builds that do not read it cannot be started any more.
     pub const FINALIZE_LEVEL: Self = Self(8);
+    /// Replace the nodes in replicas, also where they are a majority. The moves are the
+    /// partitions that may lose records.
+    pub const ABANDON: Self = Self(9);
 }
 
 /// Says what to do. Fields that the action does not name are zero or empty.
@@ -42,7 +45,7 @@ pub struct AlterClusterRequest {
     pub topic: String,
     /// A partition's number.
     pub partition: u32,
-    /// Node ids in any order, as many as the topic has replicas.
+    /// Node ids in any order; for a move, as many as the topic has replicas.
     pub replicas: Vec<u32>,
     /// A number of replicas: 1 to 7, and at most that of the nodes.
     pub factor: u16,

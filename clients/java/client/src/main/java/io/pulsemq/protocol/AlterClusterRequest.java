@@ -12,7 +12,7 @@ import java.util.List;
  * @param nodeId A node.
  * @param topic A topic's name.
  * @param partition A partition's number.
- * @param replicas Node ids in any order, as many as the topic has replicas.
+ * @param replicas Node ids in any order; for a move, as many as the topic has replicas.
  * @param factor A number of replicas: 1 to 7, and at most that of the nodes.
  * @param level A feature level.
  * @param validateOnly Check everything and list the moves, change nothing.

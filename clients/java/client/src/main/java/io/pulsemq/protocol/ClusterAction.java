@@ -31,4 +31,10 @@ public final class ClusterAction {
 
   /** Finalize a feature level. Builds that do not read it cannot be started any more. */
   public static final int FINALIZE_LEVEL = 8;
+
+  /**
+   * Replace the nodes in replicas, also where they are a majority. The moves are the partitions
+   * that may lose records.
+   */
+  public static final int ABANDON = 9;
 }

@@ -1,0 +1,118 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// What an operator forces when a majority is lost for good (ADR 37). Those who were lost may have
+// counted on without the survivors, and clients remember that, so numbers go on behind a gap.
+const (
+	leaderEpochGap = 1 << 10
+	metadataGap    = 1 << 20
+	producerIDGap  = 1 << 32
+)
+
+// SkipAhead leaves out the epochs and ids that a lost majority may have given.
+func (m *Metadata) SkipAhead() {
+	m.epoch += metadataGap
+	m.partitionNext += metadataGap
+	m.producerNext += producerIDGap
+	m.view = nil
+}
+
+// planAbandon gives up the data folders of nodes, also where a partition has no majority without
+// them. The moves are those partitions. The commands are applied one after the other; after any of
+// them the same request plans the rest.
+func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, *proto.Error) {
+	lost, err := m.lostNodes(nodes, rules)
+	if err != nil {
+		return nil, nil, err
+	}
+	p := m.planner(rules.Up)
+	p.topics(func(t *core.Topic) {
+		for i := 0; i < len(t.Partitions) && err == nil; i++ {
+			err = p.abandon(Move{Topic: t, Number: core.PartitionNumber(i),
+				Appointment: m.appointment(&t.Partitions[i])}, lost)
+		}
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	// An epoch that is called active makes its voters the base. Nobody has opened it, so the
+	// controller holds an election among them.
+	plan, appoint, active := &PartitionsPlan{}, &PartitionsAppoint{}, &PartitionsActive{}
+	for _, move := range p.moves {
+		id, epoch := move.Partition(), move.Epoch+leaderEpochGap
+		plan.Items = append(plan.Items, Plan{Partition: id})
+		appoint.Items = append(appoint.Items,
+			Appoint{id, epoch, move.To[slices.IndexFunc(move.To, rules.Up)], move.To})
+		active.Items = append(active.Items, Active{id, epoch})
+	}
+	commands := []Command{appoint, plan, active}
+	for _, node := range lost {
+		commands = append(commands, &NodeReplace{Node: node, Incarnation: NextFolder})
+	}
+	return commands, p.moves, nil
+}
+
+func (m *Metadata) lostNodes(ids []uint32, rules Rules) (lost []core.NodeID, _ *proto.Error) {
+	for _, id := range ids {
+		switch node := core.NodeID(id); {
+		case m.Node(node) == nil:
+			return nil, proto.CodeInvalidRequest.Errorf("there is no node with id %d", id)
+		case rules.Up(node):
+			return nil, proto.CodeInvalidRequest.Errorf(
+				"node %d is up: only nodes that are lost for good can be abandoned", id)
+		case !slices.Contains(lost, node):
+			lost = append(lost, node)
+		}
+	}
+	if lost == nil {
+		return nil, proto.CodeInvalidRequest.Errorf("no node is given: name all that are lost")
+	}
+	return lost, nil
+}
+
+// abandon moves a partition to its survivors, if it has no majority without the lost nodes.
+func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
+	var up, absent, gone []core.NodeID
+	move.holders(func(node core.NodeID) {
+		switch {
+		case p.fit(node):
+			up = append(up, node)
+		case slices.Contains(lost, node):
+			gone = append(gone, node)
+		default:
+			absent = append(absent, node)
+		}
+	})
+	holds := func(of []core.NodeID) bool {
+		return 2*len(slices.DeleteFunc(slices.Clone(of), p.fit)) < len(of)
+	}
+	switch {
+	case gone == nil || holds(move.Voters) && holds(move.Base):
+		return nil
+	case absent != nil:
+		return proto.CodeInvalidRequest.Errorf(
+			"partition %d of topic %s is also on node %d, which is down: start it, or name it too if it is lost",
+			move.Number, core.Quote(move.Topic.Name), absent[0])
+	case holds(move.Base): // a move is called off
+		move.To = move.Base
+	case up == nil: // it begins again, empty
+		if move.To = p.ids(choose(p.nodes, nil, 1)); move.To == nil {
+			return proto.CodeInvalidRequest.Errorf(
+				"no node can take partition %d of topic %s: add one, or end a drain", move.Number,
+				core.Quote(move.Topic.Name))
+		}
+	default:
+		// Any survivor may have the newest log. From three on a majority is fewer than all of
+		// them, unless lost nodes still count.
+		to := append(up, gone[:min(max(0, len(up)-2), len(gone))]...)
+		move.To = slices.Sorted(slices.Values(to[:min(len(to), core.ReplicasMax)]))
+	}
+	p.add(move)
+	return nil
+}

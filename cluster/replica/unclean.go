@@ -1,0 +1,35 @@
+package replica
+
+import "time"
+
+// After a loss of power any replica of a topic without syncs may be the only one that has kept an
+// entry, so an epoch waits for all. One that stays away is given up after Limits.SuspectTimeout:
+// what Kafka calls an unclean election. If it returns, it may have applied entries that the others
+// have replaced. Nothing that is applied can be cut, so it takes a copy.
+
+// awaitSuspects is due with each look at a leader.
+func (r *Replicator) awaitSuspects(s Slot, p *partition) {
+	if p.synced || !p.WaitsForSuspects() {
+		return
+	}
+	if time.Duration(p.suspectLooks)*ticksPerLook*TickInterval >= r.Limits.SuspectTimeout {
+		p.CountSuspects()
+		r.ports.Owner.Unclean(s)
+	}
+	p.suspectLooks++
+}
+
+// diverges says whether an entry contradicts what a log that can be copied has committed.
+func (p *partition) diverges(e *Entry) bool { return p.stored != nil && p.Diverges(e, p.log) }
+
+// replaceDiverged has a follower copy the log of the leader that it has promised.
+func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *contact) {
+	p.leader.contact = leader
+	if r.queueFill(p, leader, false); p.fill != nil && !p.awaitsCopy() {
+		p.fill.divergedIn = p.Promise.Epoch
+		r.ports.Owner.Diverged(s)
+	}
+}
+
+// awaitsCopy says that entries are of no use to a follower. Its leader sends none until it answers.
+func (p *partition) awaitsCopy() bool { return p.fill != nil && p.fill.divergedIn == p.Promise.Epoch }

@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func TestSuspectsCountAfterTheirTimeout(t *testing.T) {
+	for _, synced := range []bool{false, true} {
+		d := newDirect(3, 1)
+		for _, r := range d.replicators {
+			r.Limits.SuspectTimeout = 3 * time.Second
+			r.partitions[0].Suspect, r.partitions[0].synced = true, synced
+			r.Disconnected(3)
+		}
+		d.appoint(Appointment{Epoch: 5, Leader: 1, Voters: voters(1, 2, 3), Base: voters(1, 2, 3)})
+		for i, want := range []bool{false, !synced} {
+			for range 3 * ticksPerLook {
+				d.tick(3)
+			}
+			told := d.heard()
+			if d.replicators[0].Leads(0) != want || strings.Contains(told, "unclean") != want {
+				t.Errorf("synced %v, after %d seconds: %q", synced, 3*(i+1), told)
+			}
+		}
+	}
+}
+
+// Node 2 begins an epoch without the records that node 1 has committed.
+func TestDivergedReplicaIsCopiedAnew(t *testing.T) {
+	s := newStored(t, Voters{1})
+	s.produce(3)
+	returned, leader := s.nodes[0], s.nodes[1]
+	s.pass(1e9)
+	s.cuts = true
+	returned.Resign()
+	for _, r := range s.replicators {
+		r.Appointed(0, Appointment{Epoch: 2, Leader: 2, Voters: Voters{2}, Base: Voters{2},
+			Target: Voters{1, 2}})
+	}
+	s.until("the copy", func() bool { return leader.InSync(1) })
+	appender := leader.Replica()
+	_, err := appender.AppendControl([]byte{1}, core.DurabilitySync)
+	s.must(err)
+	if s.pass(1e9); !s.same() || returned.log.EndOffset() != 0 || returned.Last() != leader.Last() {
+		t.Errorf("the logs end at %v and %v", returned.Last(), leader.Last())
+	}
+}

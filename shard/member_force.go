@@ -1,0 +1,60 @@
+package shard
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/consensus"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// With cluster.force-controller a start that hears no majority makes this node the only voter of
+// the metadata. The setting names a metadata epoch, which the step leaves behind: forgotten in a
+// configuration, it never acts again.
+
+const (
+	// forceWait is how long a start listens for a majority first.
+	forceWait = 3 * time.Second
+
+	// The new log begins so far ahead that every other survivor takes it in place of its own.
+	forcedIndexGap = 1 << 20
+	forcedTermGap  = 1 << 16
+)
+
+// mustForce says that the operator has asked for it, and that there is no other way.
+func (m *member) mustForce() bool {
+	machine := m.admin.machine
+	if m.group == nil || m.admin.ready || m.group.Status().Leader != 0 ||
+		machine.Now < m.bootedAt+int64(forceWait) || m.records.Len()+m.written.Len() > 0 {
+		return false
+	}
+	lacks := func(voters []core.NodeID) bool {
+		down := slices.DeleteFunc(slices.Clone(voters), machine.Options.Rules.Up)
+		return len(down) > 0 && 2*len(down) >= len(voters)
+	}
+	epoch, members := machine.Options.Cluster.ForceController, m.group.Members()
+	return epoch != 0 && epoch == m.admin.metadata.Epoch() &&
+		(lacks(members.Voters) || lacks(members.Outgoing))
+}
+
+// force begins the group anew with all that this node has, which may have been committed.
+func (m *member) force() {
+	machine, state := m.admin.machine, m.admin.metadata.Clone()
+	applied, _ := m.group.Position()
+	for _, e := range m.kept.Entries {
+		if e.Index <= applied || e.Kind != consensus.EntryCommand {
+			continue
+		}
+		command, err := cluster.ParseCommand(e.Payload)
+		if err != nil {
+			machine.fatal = err
+			return
+		}
+		_, _ = state.Apply(command) // a refusal is an outcome too
+	}
+	machine.Ports.Log.Warn("this node is forced to be the only voter of the metadata",
+		"metadata_epoch", state.Epoch(), "voters", m.group.Members().Voters)
+	state.SkipAhead()
+	m.beginAlone(state, applied+forcedIndexGap, m.kept.Promise.Term+forcedTermGap)
+}
