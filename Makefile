@@ -170,7 +170,7 @@ bench-kafka: build ## Measure PulseMQ beside Kafka, with Kafka's own load progra
 
 .PHONY: sim
 sim: ## Simulate brokers, clients, faults from seeds: make sim NODES=3 SEED=7 RUNS=1
-	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 GOGC=400 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS)
+	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS)
 
 .PHONY: console
 console: ## Build the web console's files anew; needs Node

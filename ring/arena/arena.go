@@ -114,9 +114,9 @@ func (a *Arena) Close() error {
 // found out. It is called before the first Get.
 func (a *Arena) Spoil() { a.space.spoils = true }
 
-// Abandon gives the address space back although slabs are out: what the end of a
+// Abandon leaves the memory to the next arena although slabs are out: what the end of a
 // process does, for a simulated one.
-func (a *Arena) Abandon() error { return a.space.abandon() }
+func (a *Arena) Abandon() error { return a.space.end(keepAbandoned) }
 
 // Scarce says that little of the budget is left.
 func (a *Arena) Scarce() bool { return a.space.scarce() }

@@ -49,9 +49,9 @@ func (l *Local) Close() error { return l.space.close() }
 // found out. It is called before the first Get.
 func (l *Local) Spoil() { l.space.spoils = true }
 
-// Abandon gives the address space back although slabs are out: what the end of a
+// Abandon leaves the memory to the next arena although slabs are out: what the end of a
 // process does, for a simulated one.
-func (l *Local) Abandon() error { return l.space.abandon() }
+func (l *Local) Abandon() error { return l.space.end(keepAbandoned) }
 
 // Scarce says that little of the budget is left.
 func (l *Local) Scarce() bool { return l.space.scarce() }

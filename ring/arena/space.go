@@ -52,7 +52,7 @@ func newSpace(budgetBytes int64, home home) (*space, error) {
 			budgetBytes, blockBytes)
 	}
 	// One block more than is used, to find an aligned start in it.
-	mapping, err := reserve(int((count + 1) * blockBytes))
+	mapping, err := reserveOrReuse(int((count + 1) * blockBytes))
 	if err != nil {
 		return nil, fmt.Errorf("reserve %d bytes of address space for an arena: %w",
 			(count+1)*blockBytes, err)
@@ -183,16 +183,20 @@ func (s *space) trim(bytesMax int64) int64 {
 
 func (s *space) close() error {
 	core.Assert(s.inUse.Load() == 0, "an arena is closed when every slab is at home")
-	return s.abandon()
+	return s.end(unreserve)
 }
 
-// abandon gives the address space back whoever still uses it.
-func (s *space) abandon() error {
+// end gives the address space up, once, whoever still uses it.
+func (s *space) end(giveUp func(mapping []byte) error) error {
+	if s.mapping == nil {
+		return nil
+	}
 	if s.prefaulter != nil {
 		s.prefaulter.stop()
 		s.prefaulter = nil
 	}
-	err := unreserve(s.mapping)
+	err := giveUp(s.mapping)
+	s.mapping = nil
 	for _, l := range s.larges {
 		if l != nil {
 			err = errors.Join(err, unreserve(l.mapping))

@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 )
+
+const ballastBytes = 192 << 20
 
 func main() {
 	seed := flag.Uint64("seed", 0, "of the first run, the others count on from it; 0 draws one")
@@ -40,6 +43,8 @@ func main() {
 		fmt.Fprintf(os.Stderr, "-nodes is %d: allowed are 1 and 3 to 7\n", *nodes)
 		os.Exit(2)
 	}
+	// Little lives on between two runs. Without a ballast the heap would go to the kernel and back.
+	defer runtime.KeepAlive(make([]byte, ballastBytes))
 	first := *seed
 	for first == 0 {
 		first = rand.Uint64() >> 16

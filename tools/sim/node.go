@@ -43,6 +43,7 @@ type node struct {
 	wires    []*wire
 
 	shardDue   []int64 // when each shard has its next turn; 0 none
+	busyTurns  []int64 // of each shard, since it has slept
 	stopped    []bool
 	reactorDue []int64
 	kicked     []bool // reactors
@@ -98,6 +99,7 @@ func (n *node) start() {
 	shards, reactors := n.config.Broker.Shards, n.config.Broker.Reactors
 	n.drivers, n.reactors, n.wires = nil, nil, nil
 	n.shardDue, n.stopped = make([]int64, shards), make([]bool, shards)
+	n.busyTurns = make([]int64, shards)
 	n.reactorDue, n.kicked, n.jobDue = make([]int64, reactors), make([]bool, reactors), false
 	w.note("start", int64(n.id), int64(n.life), int64(shards), int64(reactors))
 	life := n.life
@@ -202,7 +204,12 @@ func (n *node) turn(id core.ShardID) {
 		n.ready()
 	}
 	at := w.clock.monotonic + w.between(500, 10e3)
+	if n.busyTurns[id]++; w.cluster != nil && n.busyTurns[id] > 32 {
+		// It polls a full ring or queue, which may last for seconds: the turns get longer.
+		at += min(n.busyTurns[id]*2e3, 1e6)
+	}
 	if sleep > 0 {
+		n.busyTurns[id] = 0
 		if w.plan.light {
 			sleep = max(sleep, 20e6) // timers are late, and most idle turns saved
 		}

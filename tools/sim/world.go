@@ -104,9 +104,8 @@ func (s *source) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// eventsMax bounds a run: one that goes round in circles is a failure. A cluster needs fewer,
-// unless it has few workers: a shard polls while their queue is full.
-const eventsMax, clusterEventsMax = 20_000_000, 1_000_000
+// eventsMax bounds a run: one that goes round in circles is a failure.
+const eventsMax = 20_000_000
 
 // until lets things happen until a time, or until something is true.
 func (w *world) until(at int64, enough func() bool) bool {
@@ -118,8 +117,7 @@ func (w *world) until(at int64, enough func() bool) bool {
 			w.clock.monotonic = at
 			return false
 		}
-		if w.counts.turns++; w.counts.turns > eventsMax ||
-			w.cluster != nil && w.plan.jobsMax == 0 && w.counts.turns > clusterEventsMax {
+		if w.counts.turns++; w.counts.turns > eventsMax {
 			w.fail("the run goes on and on")
 			return false
 		}

@@ -106,9 +106,15 @@ func (f *fileData) writeAt(p []byte, offset int64) {
 		at := offset + int64(done)
 		inPage := int(at % pageBytes)
 		part := p[done:min(len(p), done+pageBytes-inPage)]
-		content := make(page, pageBytes)
-		copy(content, f.pages[at/pageBytes])
-		copy(content[inPage:], part)
+		var content page
+		switch {
+		case len(part) < pageBytes:
+			content = make(page, pageBytes)
+			copy(content, f.pages[at/pageBytes])
+			copy(content[inPage:], part)
+		case [pageBytes]byte(part) != [pageBytes]byte{}: // journals are written with zeros first
+			content = slices.Clone(part)
+		}
 		f.setPage(at/pageBytes, content)
 		done += len(part)
 	}
@@ -169,6 +175,9 @@ func (f *fileData) sync() {
 		} else {
 			delete(f.durable, number)
 		}
+	}
+	if len(f.unsynced) == 0 { // a map that once was large is slow to walk
+		f.unsynced = map[int64][]page{}
 	}
 	f.sizeDurable = f.size
 	f.sizeUnsynced = nil
