@@ -144,6 +144,9 @@ func (m *Metadata) Appointment(id core.PartitionID) (Appointment, bool) {
 	return m.appointment(&topic.Partitions[number]), true
 }
 
+// Settled says that all epochs are active, and no other voters are planned.
+func (m *Metadata) Settled() bool { return m.unsettled.size == 0 }
+
 // Appointments calls each for every partition, until it returns false. The appointment is good for
 // the call alone.
 func (m *Metadata) Appointments(each func(*core.Topic, core.PartitionID, *Appointment) bool) {

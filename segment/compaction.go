@@ -40,7 +40,7 @@ type compactor struct {
 }
 
 // tick starts a pass when there is none and a log has enough for one.
-func (c *compactor) tick() {
+func (c *compactor) tick(looks int) {
 	c.stop.Store(c.stopping)
 	if c.waiting {
 		c.waiting = !c.ports.Workers.Submit(c.job)
@@ -49,7 +49,7 @@ func (c *compactor) tick() {
 	if c.running || c.stopping {
 		return
 	}
-	for n := min(len(c.logs.active), tickLogsMax); n > 0; n-- {
+	for n := min(len(c.logs.active), looks); n > 0; n-- {
 		if c.next++; c.next >= len(c.logs.active) {
 			c.next = 0
 		}

@@ -28,6 +28,9 @@ const minorDamagesMax = 64
 // the durable point, in ascending order and without overlap. It is read-only.
 func (l *Log) Damaged() []DamageRange { return l.damaged }
 
+// HasSeenDamage is false while no log has been Damaged since the start.
+func (s *Store) HasSeenDamage() bool { return s.logs.sawDamage }
+
 // noteDamage takes a damaged range over and tells the operator, once: how says who
 // met it. A range that is known is not news, however often it is met; one that
 // reaches further than what is known replaces it.
@@ -54,7 +57,7 @@ func (s *environment) noteDamage(l *Log, d DamageRange, how string) (news bool) 
 			i--
 		}
 	}
-	d.Found = s.wall
+	d.Found, s.sawDamage = s.wall, true
 	at, _ := slices.BinarySearchFunc(l.damaged, d.Start,
 		func(k DamageRange, start core.Offset) int {
 			return int(min(max(k.Start-start, -1), 1))

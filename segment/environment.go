@@ -29,6 +29,8 @@ type environment struct {
 	room     int64 // what Stats.SegmentBytes is when the shard's part of the free space is used up
 	salts    uint64
 	stats    Stats
+
+	sawDamage bool
 }
 
 // age is how old something is that carries the wall clock of its moment.

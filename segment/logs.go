@@ -21,6 +21,7 @@ type logLists struct {
 	kicked      []*Log // whose writer may have something to do
 	failed      []*Log // that return to their durable point
 	active      []*Log // that hold memory or files
+	usedAt      int64  // monotonic, when a log was last activated or kicked
 	journalSync bool   // what the journal has written is to be synced
 
 	checkpoints []checkpointWrite // not yet in a group
@@ -61,6 +62,7 @@ func (s *logLists) requestFlush(l *Log, upTo core.Index) {
 
 // activate puts a log among those that Tick looks at: it holds memory or files.
 func (s *logLists) activate(l *Log) {
+	s.usedAt = s.mono
 	if !l.listed.active {
 		l.listed.active = true
 		s.active = append(s.active, l)
@@ -70,6 +72,7 @@ func (s *logLists) activate(l *Log) {
 // kick notes that a log's writer may have something to do. The work itself is
 // done once per turn.
 func (s *logLists) kick(l *Log) {
+	s.usedAt = s.mono
 	if !l.listed.kicked {
 		l.listed.kicked = true
 		s.kicked = append(s.kicked, l)

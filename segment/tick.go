@@ -5,12 +5,22 @@ import "github.com/pulsemq/pulsemq/core"
 const (
 	// tickFlushesMax bounds how many idle logs one Tick sends to their segments.
 	tickFlushesMax = 8
+
+	// When no log has been used for calmNanos, only ages pass. Tick then looks at one log for each
+	// calmLookNanos, however often pings wake the shard, and at calmLogsMin at least.
+	calmNanos     = 2e9
+	calmLookNanos = 1e9 / tickLogsMax
+	calmLogsMin   = 8
 )
 
 // Tick does what time asks for: flush.ms, segment rolls, states, retention, idle
 // partitions, the free space. now is the monotonic clock; the wall clock is read
 // from the port.
 func (s *Store) Tick(now int64) {
+	looks := tickLogsMax
+	if now-s.logs.usedAt >= calmNanos && !s.full {
+		looks = int(min(max((now-s.mono)/calmLookNanos, calmLogsMin), tickLogsMax))
+	}
 	s.mono = now
 	s.clock.watch(s.ports.Clock.Now(), now)
 	s.jobs.submitWaiting()
@@ -22,7 +32,7 @@ func (s *Store) Tick(now int64) {
 	s.tickRisk()
 	s.space.watch()
 	flushes := 0
-	for n := min(len(s.logs.active), tickLogsMax); n > 0; n-- {
+	for n := min(len(s.logs.active), looks); n > 0; n-- {
 		if s.activeNext >= len(s.logs.active) {
 			s.activeNext = 0
 		}
@@ -41,7 +51,7 @@ func (s *Store) Tick(now int64) {
 		s.activeNext++
 	}
 	s.extents.submit()
-	s.compactor.tick()
+	s.compactor.tick(looks)
 	s.scrubber.tick()
 }
 

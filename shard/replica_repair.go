@@ -19,7 +19,7 @@ const (
 // records from those, and a follower repairs its log by a copy.
 func (s *replicas) yieldDamaged() {
 	now := s.machine.Now
-	if now < s.damageLookAt {
+	if now < s.damageLookAt || !s.machine.SawUnreadable && !s.machine.Store.HasSeenDamage() {
 		return
 	}
 	s.damageLookAt = now + damageLookEvery

@@ -89,6 +89,9 @@ func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
 	}
 	before, overdue := c.inactive, map[Epoch]bool{}
 	c.inactive, c.inactiveAt = map[Epoch]bool{}, now
+	if m.Settled() {
+		return nil
+	}
 	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
 		if e := (Epoch{Partition: id, Epoch: a.Epoch}); !a.Active {
 			if c.inactive[e] = true; before[e] {

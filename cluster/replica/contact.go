@@ -122,6 +122,7 @@ func (r *Replicator) Disconnected(node core.NodeID) {
 	n.shards, n.copied = 0, 0
 	n.session++
 	r.linksLost++
+	r.wakeAll()
 	n.behind.drop(n.behind.count)
 	for _, c := range n.contacts {
 		for i := range c.packs {

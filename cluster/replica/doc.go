@@ -58,6 +58,7 @@
 //	followers.go   who follows a leader, learners among them, and how far each is behind
 //	newest.go      confirmations
 //	tick.go        commit indexes of idle partitions, silent majorities, second attempts
+//	idle.go        partitions that ticks pass over
 //	message.go     what replicas say beside entries, byte by byte
 //
 // Nothing is known to have arrived when a link breaks. The leader asks again on the next one, and

@@ -73,6 +73,7 @@ func (r *Replicator) answered(from core.NodeID, a *answer) {
 	}
 	f := &p.others[at]
 	f.last = a.last
+	r.wake(s)
 	switch {
 	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&answerRefused != 0:
 		r.resign(s, p) // somebody was appointed after this node, or in its place

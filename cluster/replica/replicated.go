@@ -31,7 +31,7 @@ func (r *Replicator) Replicate(id core.PartitionID, store *segment.Store, log *s
 	l.Slot = r.Add(id, l,
 		Options{Kept: Promise(log.Promise()), Suspect: log.Suspect(), Synced: l.synced})
 	l.State().commit = log.CommitIndex()
-	l.partition().stored = l
+	l.partition().stored, r.store = l, store
 	return l
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -18,7 +19,9 @@ type Replicator struct {
 	id    core.NodeID
 	ports Ports
 
-	partitions []partition // by Slot
+	partitions []partition    // by Slot
+	idle       []bool         // by Slot
+	store      *segment.Store // of the logs that are Replicated
 	free       []Slot
 	slots      map[core.PartitionID]Slot
 	dirty      []Slot // to be settled by the next Flush
@@ -78,7 +81,7 @@ func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 	if n := len(r.free); n > 0 {
 		s, r.free = r.free[n-1], r.free[:n-1]
 	} else {
-		r.partitions = append(r.partitions, partition{})
+		r.partitions, r.idle = append(r.partitions, partition{}), append(r.idle, false)
 	}
 	r.slots[id] = s
 	p := &r.partitions[s]
@@ -202,6 +205,7 @@ func (r *Replicator) LostTail(s Slot) {
 // touch has a partition settled by the next Flush.
 func (r *Replicator) touch(s Slot, p *partition) {
 	if !p.dirty {
+		r.wake(s)
 		p.dirty = true
 		r.dirty = append(r.dirty, s)
 	}

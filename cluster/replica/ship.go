@@ -26,6 +26,7 @@ func (r *Replicator) Closed(s Slot, at Position, frame []byte, slab *core.Slab) 
 	if !p.leading() {
 		return
 	}
+	r.wake(s)
 	before := p.closed
 	p.closed, p.newsTold = at, p.commit
 	for i := range p.others {

@@ -52,7 +52,13 @@ func (r *Replicator) Tick(now int64) {
 		return
 	}
 	r.stalled = r.stalled && !look
-	for i := range r.partitions {
+	if silence || r.store != nil && r.store.HasSeenDamage() {
+		r.wakeAll()
+	}
+	for i, idle := range r.idle {
+		if idle {
+			continue
+		}
 		p := &r.partitions[i]
 		if look && p.id != 0 && p.lookAtDisk() {
 			r.stalled = true
@@ -60,14 +66,14 @@ func (r *Replicator) Tick(now int64) {
 		if look {
 			r.reportDamage(p)
 		}
-		if p.id == 0 || p.role == follows {
-			continue
-		}
-		if !p.hears(r) {
+		switch {
+		case p.id == 0 || p.role == follows:
+		case !p.hears(r):
 			r.resign(Slot(i), p)
-		} else if look {
+		case look:
 			r.lookAfter(Slot(i), p)
 		}
+		r.idle[i] = look && p.id != 0 && !p.dirty && p.isIdle()
 	}
 }
 

@@ -97,6 +97,7 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 // asks that it lead. Nobody is told of the damage then: consumers and queues would pass over them.
 func (p *Partition) LeaveToOthers() bool {
 	p.Unreadable = slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
+	p.Shard.SawUnreadable = true
 	return p.Unreadable
 }
 

@@ -30,6 +30,8 @@ type Shard struct {
 	Memory   Memory
 	Stats    Stats
 	Stopping bool
+	// SawUnreadable is false while no partition has been Unreadable.
+	SawUnreadable bool
 	// Withhold may take a refusal over, to give it later by RefuseNow; nil on a single broker.
 	Withhold func(*mail.Request, *proto.Error) bool
 	spare    []any // by pools

@@ -1,0 +1,31 @@
+package replica
+
+import "testing"
+
+// An idle partition is passed over, and that time is no lag of its followers.
+func TestIdlePartitionIsNotLookedAt(t *testing.T) {
+	d, _ := withLearner()
+	leader, log := d.replicators[0], d.logs[0][0]
+	for range 6 * ticksPerLook {
+		d.tick(0)
+	}
+	for i, r := range d.replicators {
+		if !r.idle[0] {
+			t.Errorf("node %d still looks at it", i+1)
+		}
+	}
+	d.logs[2][0].lost = 1
+	log.append(5)
+	d.write(1, 0, testFrame(17, log.last, "record"))
+	d.settle()
+	replicated := &Replicated{replicator: leader}
+	if !replicated.InSync(3) {
+		t.Error("a follower is out of sync with the first entry that it lacks")
+	}
+	for range 5 * ticksPerLook {
+		d.tick(0)
+	}
+	if replicated.InSync(3) || !d.replicators[2].Stalled() {
+		t.Error("a disk that has stalled since goes unnoticed")
+	}
+}
