@@ -10,7 +10,7 @@ const (
 	// calmLookNanos, however often pings wake the shard, and at calmLogsMin at least.
 	calmNanos     = 2e9
 	calmLookNanos = 1e9 / tickLogsMax
-	calmLogsMin   = 8
+	calmLogsMin   = 4
 )
 
 // Tick does what time asks for: flush.ms, segment rolls, states, retention, idle

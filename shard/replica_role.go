@@ -70,7 +70,7 @@ func (r *localReplica) stepDown() {
 // remove deletes the replica with its files.
 func (r *localReplica) remove() {
 	s := r.replicas
-	r.removed = true
+	r.removed, s.sorted = true, nil
 	r.endReaders()
 	delete(s.byID, r.applied.ID)
 	if log := r.log; log != nil {

@@ -17,7 +17,11 @@ type Replication struct {
 func (s *replicas) snapshot(to *Snapshot) {
 	now := s.machine.Now
 	to.Replicas = len(s.byID)
-	for _, r := range sortedByID(s.byID) {
+	to.Partitions = make([]PartitionSnapshot, 0, len(s.byID))
+	if s.sorted == nil {
+		s.sorted = sortedByID(s.byID)
+	}
+	for _, r := range s.sorted {
 		if r.log != nil && r.log.State().Suspect {
 			to.Suspects++
 		}
@@ -37,6 +41,9 @@ func (s *replicas) snapshot(to *Snapshot) {
 
 func (r *Replication) addLeader(p *partition) {
 	r.Leaders++
+	if p.local.log.Idle() {
+		return
+	}
 	under := false
 	for _, f := range p.Replica.Followers() {
 		under = under || f.Voter && !f.InSync

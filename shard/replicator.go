@@ -15,6 +15,7 @@ type replicas struct {
 	replicator *replica.Replicator
 	byID       map[core.PartitionID]*localReplica
 	bySlot     []*localReplica
+	sorted     []*localReplica // by id, for snapshots; nil after a change
 
 	moved     core.Queue[*localReplica] // to be advanced in this turn
 	yielding  []*localReplica           // that wait for their heirs' acks, turn by turn
@@ -44,7 +45,7 @@ func (m *Machine) Replicator() *replica.Replicator {
 func (s *replicas) add(at Place) *localReplica {
 	id := at.Topic.Partitions[at.Number].ID
 	r := &localReplica{replicas: s, applied: newPartition(s.machine, id, at.Topic, at.Number)}
-	s.byID[id] = r
+	s.byID[id], s.sorted = r, nil
 	return r
 }
 

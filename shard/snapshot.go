@@ -81,10 +81,11 @@ func (m *Machine) Snapshot() *Snapshot {
 	}
 	s.Ring, s.Write, s.Sync, s.Total = s.Ring.copied(), s.Write.copied(), s.Sync.copied(),
 		s.Total.copied()
-	s.Partitions = make([]PartitionSnapshot, 0, len(m.partitions))
 	var coordinators []*group.Coordinator
 	if m.replicas != nil {
 		m.replicas.snapshot(s)
+	} else {
+		s.Partitions = make([]PartitionSnapshot, 0, len(m.partitions))
 	}
 	for _, p := range sortedByID(m.partitions) {
 		if m.replicas == nil {

@@ -14,6 +14,9 @@ const (
 	// time is drawn between this and twice of it.
 	electionTicks = 10
 
+	// heartbeatTicks is the pause between heartbeats. Each wakes two threads on every node.
+	heartbeatTicks = 3
+
 	// lagTicks is how far a leader's disk may be behind what the others have committed.
 	lagTicks = 10
 
@@ -96,7 +99,7 @@ func New(o Options, kept Kept) *Group {
 			Term: new(uint64(g.promise.Term)), Vote: new(uint64(g.promise.Vote)),
 			Commit: new(uint64(g.promise.Commit)),
 		}},
-		ElectionTick: electionTicks, HeartbeatTick: 1, PreVote: true, CheckQuorum: true,
+		ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, PreVote: true, CheckQuorum: true,
 		AsyncStorageWrites: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
 		MaxSizePerMsg: messageBytesMax, MaxUncommittedEntriesSize: uncommittedBytesMax,
 		MaxInflightMsgs: inflightMax,

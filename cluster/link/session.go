@@ -9,14 +9,16 @@ import (
 )
 
 const (
-	// PingInterval is how often the nodes of a pair ping each other, and how often a session
-	// wants its Tick.
+	// PingInterval is how often a session wants its Tick, which may ping.
 	PingInterval = 100 * time.Millisecond
 
 	// SilenceMax is how long a node may be silent before it counts as not heard.
 	SilenceMax = 1500 * time.Millisecond
 
-	// idlePace is how much slower all other open connections of the pair are pinged and given up.
+	// pulsePace is at every how many ticks the nodes of a pair ping each other.
+	pulsePace = 2
+
+	// idlePace is that of all their other open connections, which may be silent so much longer.
 	idlePace = 10
 
 	// tickLateMax is what one tick adds to a silence at most. After a pause of this process the
@@ -337,6 +339,7 @@ func (s *Session) Tick(now int64) {
 			Text: fmt.Sprintf("nothing was heard for %v", s.silence)})
 		return
 	}
+	pace = max(pace, pulsePace)
 	// Ticks come a little early or late. Behind a peer that reads nothing one ping waits, not many.
 	if s.unsaid += passed; s.state == stateOpen && s.unsaid >= pace*PingInterval-PingInterval/2 &&
 		s.written-uint64(s.conn.Buffered()) >= s.pinged {

@@ -509,7 +509,7 @@ func TestNoMemoryEndsTheConnection(t *testing.T) {
 	}
 }
 
-// The pulse is pinged at every tick and given up after SilenceMax; other links ten times slower.
+// The pulse is pinged at every second tick and given up after SilenceMax; other links are slower.
 func TestPingsAndSilence(t *testing.T) {
 	for _, c := range []struct {
 		name      string
@@ -517,7 +517,7 @@ func TestPingsAndSilence(t *testing.T) {
 		pings     int // in ten seconds
 		silentFor time.Duration
 	}{
-		{"pulse", control, 100, SilenceMax},
+		{"pulse", control, 50, SilenceMax},
 		{"a shard's", nil, 10, idlePace * SilenceMax},
 		{"the higher node's", func(p *pair) { p.link, p.self[0].Hello.Node = Control, 3 }, 10,
 			idlePace * SilenceMax},

@@ -9,7 +9,7 @@ func (p *partition) isIdle() bool {
 		return false
 	}
 	for i := range p.others {
-		if f := &p.others[i]; f.mode != streams || f.held < p.closed.Index {
+		if f := &p.others[i]; f.mode != streams || f.to.node.silent || f.held < p.closed.Index {
 			return false
 		}
 	}
@@ -33,3 +33,6 @@ func (r *Replicator) wakeAll() {
 		r.wake(Slot(s))
 	}
 }
+
+// Idle says of a leader that all its followers are heard and have everything.
+func (l *Replicated) Idle() bool { return l.replicator.idle[l.Slot] }

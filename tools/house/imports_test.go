@@ -42,7 +42,7 @@ var folderRules = []folderRule{
 	{"segment/disk", []string{"core", "ring", "segment/disk/..."}, []string{"golang.org/x/sys"}},
 	{"segment/disk/disktest", []string{"core", "ring", "segment/disk/..."},
 		[]string{"pgregory.net/rapid"}},
-	{"segment/disk/uring", []string{"core", "ring", "segment/disk/..."},
+	{"segment/disk/uring", []string{"core", "ring", "ring/blocking", "segment/disk/..."},
 		[]string{"golang.org/x/sys", "github.com/iceber/iouring-go/syscall"}},
 	{"cluster", []string{"core", "cluster/access", "proto", "segment"}, nil},
 	{"cluster/consensus", []string{"core"},

@@ -13,7 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/blocking"
 )
+
+// longWaitNanos is longer than a shard parks that has worked lately.
+const longWaitNanos = 5e6
 
 type (
 	submission = iouring.SubmissionQueueEntry64
@@ -146,6 +150,10 @@ func (k *kernel) enter(wait bool, timeout int64) syscall.Errno {
 			k.arg = getEventsArg{timeout: uint64(uintptr(unsafe.Pointer(&k.timeout)))}
 			arg, argBytes = unsafe.Pointer(&k.arg), unsafe.Sizeof(k.arg)
 		}
+	}
+	if wait && timeout > longWaitNanos {
+		return blocking.Syscall6(iouring.SYS_IO_URING_ENTER, uintptr(k.fd), uintptr(k.prepared()),
+			least, flags, uintptr(arg), argBytes)
 	}
 	// Not a raw system call even without a wait: a submission may block in the file
 	// system, and the scheduler must be able to hand this thread's work to others.
