@@ -52,7 +52,7 @@
 // # Who lives
 //
 // The control link of the node with the lower number is the pair's pulse: both ping
-// each other on it every 100 ms, and close it after 1.5 s without a byte. A node is alive for
+// each other on it every 200 ms, and close it after 1.5 s without a byte. A node is alive for
 // another one when the two hear each other on it. All other connections have ten times as long, and
 // end with a pulse that has fallen silent.
 package link

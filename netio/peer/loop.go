@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/panjf2000/gnet/v2"
@@ -44,7 +45,10 @@ type Loop struct {
 	listener *net.TCPListener
 	tls      loopTLS
 
-	wake *wake.Wake
+	wake    *wake.Wake
+	tickDue atomic.Bool
+	tasks   atomic.Int32 // that gnet has been given and has not run
+	recent  int          // events, halved at each tick; of the loop's thread
 
 	current *conn // whose event it is; of the loop's thread
 
@@ -103,7 +107,9 @@ func (l *Loop) Address() net.Addr { return l.listener.Addr() }
 func (l *Loop) Do(f func()) { _ = l.run(f) }
 
 func (l *Loop) run(f func()) error {
+	l.tasks.Add(1)
 	return l.events.Execute(l.stopping, gnet.RunnableFunc(func(context.Context) error {
+		l.tasks.Add(-1)
 		f()
 		l.flush()
 		return nil
@@ -146,21 +152,37 @@ func (l *Loop) tick() {
 	defer l.helpers.Done()
 	ticker := time.NewTicker(link.PingInterval)
 	defer ticker.Stop()
-	done := make(chan struct{})
 	for {
 		select {
 		case <-l.stopping.Done():
 			return
 		case <-ticker.C:
+			l.tickDue.Store(true)
+			l.Kick()
 		}
-		if l.run(func() {
-			call(l.options.Ticked)
-			l.peers.Tick(l.options.Clock.Monotonic(), l.dial)
-			done <- struct{}{}
-		}) != nil {
-			return
-		}
-		<-done // ticks do not gather behind a busy loop, and none dials after the last helper
+	}
+}
+
+// kicked is the event that Kick brings.
+func (l *Loop) kicked() {
+	call(l.options.Kicked)
+	if l.tickDue.Swap(false) {
+		l.recent /= 2
+		call(l.options.Ticked)
+		l.peers.Tick(l.options.Clock.Monotonic(), l.dial)
+	}
+	l.flush()
+}
+
+// idleEventsMax is more than pings and heartbeats bring in two ticks.
+const idleEventsMax = 32
+
+// wait ends an event. The next tick ends a sleep at the latest.
+func (l *Loop) wait() {
+	if l.recent++; l.recent <= idleEventsMax && l.tasks.Load() == 0 && l.stopping.Err() == nil {
+		l.wake.Sleep(l.events)
+	} else {
+		l.wake.Wait(l.events, false)
 	}
 }
 
@@ -226,6 +248,8 @@ func (l *Loop) enroll(socket *net.TCPConn, c *conn) error {
 	// connection, as if it had allocated it; these strings are not its to reuse.
 	socket.LocalAddr().(*net.TCPAddr).Zone = ""
 	socket.RemoteAddr().(*net.TCPAddr).Zone = ""
+	l.tasks.Add(1)
+	defer l.tasks.Add(-1)
 	_, err := l.client.EnrollContext(socket, c)
 	if err == nil && c.socket == nil { // the loop could not watch it, which gnet does not report
 		err = errors.New("the loop could not take it")
@@ -256,14 +280,13 @@ func (e *events) OnTraffic(socket gnet.Conn) gnet.Action {
 	c, ok := socket.Context().(*conn)
 	if !ok {
 		e.loop.wake.Taken(socket)
-		call(e.loop.options.Kicked)
-		e.loop.flush()
-		e.loop.wake.Wait(e.loop.events, false)
+		e.loop.kicked()
+		e.loop.wait()
 		return gnet.None
 	}
 	action := e.during(c, c.traffic)
 	if action == gnet.None {
-		e.loop.wake.Wait(e.loop.events, false)
+		e.loop.wait()
 	}
 	return action
 }

@@ -10,3 +10,6 @@ import (
 
 // poll leaves the waiting to gnet.
 func (w *Wake) poll(gnet.EventLoop, time.Duration) bool { return true }
+
+// Sleep does so too.
+func (w *Wake) Sleep(gnet.EventLoop) {}

@@ -32,6 +32,7 @@ type Wake struct {
 
 	// Of the loop's thread.
 	epoll  int
+	polled unix.PollFd // by Sleep
 	yield  ring.Yielder
 	waited time.Time
 	spin   ring.Spinner
