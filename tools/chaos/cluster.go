@@ -142,17 +142,31 @@ func (r *clusterRun) playHistory(ctx context.Context, first int, rounds []nodeFa
 		time.Sleep(time.Duration(r.random.IntN(1000)) * time.Millisecond)
 		n, began := r.Nodes[r.random.IntN(clusterNodes)], time.Now()
 		r.history.hurt()
+		machine, err := watchMachine(ctx, r.folder)
+		if err != nil {
+			return err
+		}
 		outage, err := fault.play(ctx, r, n)
 		if err == nil {
 			err = r.settled(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("round %d, %s of node %d: %w", first+i+1, fault.name, n.ID, err)
+			return fmt.Errorf("round %d, %s of node %d: %w; %s", first+i+1, fault.name, n.ID, err,
+				machine())
 		}
-		r.say("round %d: %s of node %d; the slowest write took %v, the round %v", first+i+1,
-			fault.name, n.ID, outage.Round(time.Millisecond), time.Since(began).Round(time.Second))
+		r.say("round %d: %s of node %d; the slowest write took %v, the round %v; %s", first+i+1,
+			fault.name, n.ID, outage.Round(time.Millisecond), time.Since(began).Round(time.Second),
+			machine())
 	}
-	return r.history.verify(ctx, r.stage)
+	machine, err := watchMachine(ctx, r.folder)
+	if err != nil {
+		return err
+	}
+	defer machine()
+	if err := r.history.verify(ctx, r.stage); err != nil {
+		return fmt.Errorf("%w; %s", err, machine())
+	}
+	return nil
 }
 
 func (r *clusterRun) dial(ctx context.Context, kind, address string) (net.Conn, error) {
