@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -17,6 +19,7 @@ type view struct {
 	byID      tree[core.TopicID, *core.Topic]
 	ranges    tree[core.PartitionID, partitionRange]
 	next      core.PartitionID
+	retired   [][16]byte
 }
 
 // View returns the picture of the current state. It is made once per change, by the
@@ -30,7 +33,7 @@ func (m *Metadata) View() core.View {
 				Listeners: n.Listeners, Shards: int(n.Shards), Incarnation: n.Incarnation,
 				Start: n.Start, Vacant: n.Vacant(), Leaders: n.Leaders})
 		}
-		v.access = m.access
+		v.access, v.retired = m.access, m.retired
 		m.view = v
 	}
 	return m.view
@@ -72,3 +75,6 @@ func (v *view) TopicsAfter(name string, each func(*core.Topic) bool) {
 	}
 	v.byName.after(name, visit)
 }
+
+// Retired says whether a data folder was given up.
+func (v *view) Retired(incarnation [16]byte) bool { return slices.Contains(v.retired, incarnation) }

@@ -20,7 +20,8 @@ func (m *member) boot() {
 	machine := m.admin.machine
 	machine.Ports.Log.Info("the node looks for its cluster",
 		"metadata_epoch", m.admin.metadata.Epoch())
-	m.bootedAt = machine.Ports.Clock.Monotonic()
+	machine.ReadClock() // the recovery has taken its time
+	m.bootedAt = machine.Now
 	m.Expire()
 }
 

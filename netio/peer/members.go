@@ -166,7 +166,13 @@ func (r *Router) bound(node *link.Hello) bool {
 
 // refuse allows replication only between data folders that this node's own metadata know. Another
 // folder under the same number is another replica: it has promised nothing of what the former did.
+// A folder that was given up while its node was down hears of it here, as Raft tells it nothing.
 func (r *Router) refuse(peer *link.Hello) *link.Refusal {
+	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.Incarnation) {
+		return &link.Refusal{Reason: link.ReasonIncarnation, Text: fmt.Sprintf(
+			"node %d was decommissioned or replaced, and its data folder given up: to join again, start it with an empty one",
+			peer.Node)}
+	}
 	if peer.Link == link.Control || r.bound(peer) && r.bound(&r.Peers.Self.Hello) {
 		return nil
 	}
