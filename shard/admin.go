@@ -71,10 +71,8 @@ func (a *admin) append(command []byte, reserve bool) (next core.Offset, refused 
 			len(batch), core.RequestBytesMax)
 	}
 	// Behind the batch there is room for its padding.
-	slab := m.Ports.Slabs.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
-	if slab == nil {
-		return 0, port.ErrOverloadedTotal
-	}
+	// Not from the arena: the tail cache may hold all of that, and every failover would wait.
+	slab := core.HeapSlabs{}.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
 	copy(slab.Bytes[core.BatchRoomBytes:], batch)
 	batch = proto.Batch(slab.Bytes[core.BatchRoomBytes : core.BatchRoomBytes+len(batch)])
 	m.Entry = segment.Entry{

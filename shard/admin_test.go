@@ -296,3 +296,16 @@ func TestCommandOfANewerBuildStopsTheStart(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+type exhaustedSlabs struct{}
+
+func (exhaustedSlabs) Get(int) *core.Slab { return nil }
+
+// The tail cache may hold every block of the arena for a minute, and failovers write metadata too.
+func TestMetadataAreWrittenWithoutAFreeSlab(t *testing.T) {
+	n := shardtest.New(t, 1)
+	n.Machines[0].Ports.Slabs = exhaustedSlabs{}
+	if a := n.Admin(&proto.CreateTopicRequest{Name: "t", Partitions: 1}); a.Err != nil {
+		t.Fatal(a.Err)
+	}
+}
