@@ -69,7 +69,7 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 
 // doubtLeaders has every leader confirmed before it goes on: the shard has stood still or lost a
 // link, and others may take the node for dead. A leader that was replaced commits nothing, but
-// would tell clients that the offsets, sequences and groups of its successor do not exist.
+// would describe partitions, groups and leases as they were before its successor.
 func (s *replicas) doubtLeaders() {
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil && r.appointment.Voters.Count() > 1 {

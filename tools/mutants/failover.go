@@ -1,5 +1,7 @@
 package main
 
+import "github.com/pulsemq/pulsemq/tools/overlay"
+
 // failover are the rules by which shards answer clients while leaders change. Simulated clusters
 // hold them.
 var failover = []mutant{
@@ -36,14 +38,8 @@ var failover = []mutant{
 		Rule:  "A leader that has stood still is confirmed before it refuses anything.",
 		Find:  "m.Now-s.tickedAt >= stallMin {",
 		Put:   "false {",
+		Also:  []overlay.Edit{{Find: "m.Withhold = s.withhold", Put: "m.Withhold = nil"}},
 		Tests: []string{"TestClustersWithPauses"},
-	},
-	{
-		Name:  "failover-doubt-after-lost-link",
-		Rule:  "A leader whose link has broken is confirmed before it refuses anything.",
-		Find:  "lost != s.linksLost {",
-		Put:   "lost < 0 {",
-		Tests: []string{"TestClustersWithFirewalls"},
 	},
 	{
 		Name:  "failover-newest-is-confirmed",
@@ -65,5 +61,12 @@ var failover = []mutant{
 		Find:  "at.Base = withoutLostFolder(metadata, a.Base)",
 		Put:   "at.Base = a.Base",
 		Tests: []string{"TestClustersWithLostDisks"},
+	},
+	{
+		Name:  "failover-refusal-is-confirmed",
+		Rule:  "A deposed leader does not call its successor's offsets and sequences invalid.",
+		Find:  "m.Withhold = s.withhold",
+		Put:   "m.Withhold = nil",
+		Tests: []string{"TestClustersWithFirewalls"},
 	},
 }

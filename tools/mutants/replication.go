@@ -205,4 +205,25 @@ var replication = []mutant{
 		Put:   "p.asks == askSent",
 		Tests: []string{"TestLateConfirmationDoesNotCount"},
 	},
+	{
+		Name:  "learner-is-filled-first",
+		Rule:  "A learner is not in sync before it has what was committed when it came.",
+		Find:  "max(p.first, f.joined)",
+		Put:   "p.first",
+		Tests: []string{"TestNewLearnerIsNotInSync"},
+	},
+	{
+		Name:  "sync-is-known-to-followers",
+		Rule:  "A follower that waits for no sync takes no entry that needs one.",
+		Find:  "e.Flags&entrySynced != 0 && !p.synced",
+		Put:   "false",
+		Tests: []string{"TestRaisedDurabilityWaitsForTheFollowerToKnow"},
+	},
+	{
+		Name:  "suspects-of-sync-never-count",
+		Rule:  "No time-out gives up entries of a topic with syncs.",
+		Find:  "p.synced || !p.WaitsForSuspects()",
+		Put:   "!p.WaitsForSuspects()",
+		Tests: []string{"TestSuspectsCountAfterTheirTimeout"},
+	},
 }
