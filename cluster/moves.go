@@ -97,7 +97,9 @@ func (p *planner) add(move Move) {
 func (p *planner) repair(topic *core.Topic) {
 	wished := p.m.ReplicasWished(topic)
 	leaves := func(node core.NodeID) bool { return p.m.Node(node).Leaves() }
-	calm := p.m.Settled() && !slices.ContainsFunc(p.m.nodes, func(n Node) bool { return n.Leaves() })
+	calm := p.m.Settled() && !slices.ContainsFunc(p.m.nodes, func(n Node) bool {
+		return n.Leaves()
+	})
 	for i := range topic.Partitions {
 		if calm && len(topic.Partitions[i].Voters) == wished {
 			continue // the controller comes by every second

@@ -34,7 +34,8 @@ type heldRequest struct {
 	mail.Request
 	until int64  // monotonic
 	round uint32 // of confirmations that it waits for
-	// refusal is its answer if this node still leads, and its batch is freed; nil: it is not judged.
+	// refusal is its answer if this node still leads, and its batch is freed; nil: it is not
+	// judged.
 	refusal *proto.Error
 }
 

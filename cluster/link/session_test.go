@@ -566,7 +566,7 @@ func TestOnePingWaits(t *testing.T) {
 	now := int64(1e9)
 	pings := func(buffered int) int {
 		p.conn[0].buffered, p.conn[0].written = buffered, nil
-		for range 5 {
+		for range 5 * pulsePace {
 			now += int64(PingInterval)
 			p.session[0].Tick(now)
 		}

@@ -70,7 +70,9 @@ func (r *Replicator) readBehind() {
 	}
 }
 
-func (n *peerNode) takesCopies() bool { return !n.paused && n.copied+copyBytesMax <= copiedBytesMax }
+func (n *peerNode) takesCopies() bool {
+	return !n.paused && n.copied+copyBytesMax <= copiedBytesMax
+}
 
 // readFor reads what a follower lacks next: for a learner, as much as was charged.
 func (r *Replicator) readFor(id followerID, n *peerNode, charged int) {

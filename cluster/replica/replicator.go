@@ -33,8 +33,9 @@ type Replicator struct {
 
 	fills        []*fill
 	fillsWaiting ring[*fill]
-	copyBudget   int64            // bytes that learners may still be sent; below 0 they were sent more
-	throttled    ring[followerID] // learners that wait for it
+	// bytes that learners may still be sent; below 0 they were sent more
+	copyBudget int64
+	throttled  ring[followerID] // learners that wait for it
 
 	waits      pool[wait]
 	deliveries pool[delivery]

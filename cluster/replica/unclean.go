@@ -32,4 +32,6 @@ func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *contact) {
 }
 
 // awaitsCopy says that entries are of no use to a follower. Its leader sends none until it answers.
-func (p *partition) awaitsCopy() bool { return p.fill != nil && p.fill.divergedIn == p.Promise.Epoch }
+func (p *partition) awaitsCopy() bool {
+	return p.fill != nil && p.fill.divergedIn == p.Promise.Epoch
+}
