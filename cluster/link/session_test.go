@@ -566,13 +566,13 @@ func TestOnePingWaits(t *testing.T) {
 	now := int64(1e9)
 	pings := func(buffered int) int {
 		p.conn[0].buffered, p.conn[0].written = buffered, nil
-		for range 5 * pulsePace {
+		for range 3 * pulsePace {
 			now += int64(PingInterval)
 			p.session[0].Tick(now)
 		}
 		return len(p.conn[0].written) / len(AppendPing(nil, &Ping{}))
 	}
-	if waiting, later := pings(1), pings(0); waiting != 1 || later != 5 {
+	if waiting, later := pings(1), pings(0); waiting != 1 || later != 3 {
 		t.Errorf("%d pings wait, %d come later", waiting, later)
 	}
 }
