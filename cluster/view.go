@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -19,6 +21,7 @@ type view struct {
 	next      core.PartitionID
 
 	queueGroups tree[string, *core.QueueGroup]
+	retired     [][16]byte
 }
 
 // View returns the picture of the current state. It is made once per change, by the
@@ -33,6 +36,7 @@ func (m *Metadata) View() core.View {
 				Start: n.Start, Vacant: n.Vacant(), Leaders: n.Leaders})
 		}
 		v.access, v.queueGroups = m.access, m.queueGroups
+		v.retired = m.retired
 		m.view = v
 	}
 	return m.view
@@ -74,3 +78,6 @@ func (v *view) TopicsAfter(name string, each func(*core.Topic) bool) {
 	}
 	v.byName.after(name, visit)
 }
+
+// Retired says whether a data folder was given up.
+func (v *view) Retired(incarnation [16]byte) bool { return slices.Contains(v.retired, incarnation) }

@@ -34,6 +34,9 @@ type heldRequest struct {
 	mail.Request
 	until int64  // monotonic
 	round uint32 // of confirmations that it waits for
+	// refusal is its answer if this node still leads, and its batch is freed; nil: it is not
+	// judged.
+	refusal *proto.Error
 }
 
 // pauses says that the replica is about to serve, or about to know who does.
@@ -67,7 +70,7 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 
 // doubtLeaders has every leader confirmed before it goes on: the shard has stood still or lost a
 // link, and others may take the node for dead. A leader that was replaced commits nothing, but
-// would tell clients that the offsets, sequences and groups of its successor do not exist.
+// would describe partitions, groups and leases as they were before its successor.
 func (s *replicas) doubtLeaders() {
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil && r.appointment.Voters.Count() > 1 {
@@ -82,6 +85,28 @@ func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 	return r.serving != nil && (q.Kind == mail.RequestListOffset ||
 		q.Kind == mail.RequestSchedule ||
 		q.Kind == mail.RequestCursor && q.Body.(*mail.Cursor).Op != mail.CursorCommit)
+}
+
+// withhold keeps a refusal until a majority has confirmed the leader, if it may come from not
+// knowing what a successor has done. Clients act on these: they reset offsets, or leave a group.
+func (s *replicas) withhold(q *mail.Request, err *proto.Error) bool {
+	switch err.Code {
+	case proto.CodeOffsetOutOfRange, proto.CodeLogTruncated, proto.CodeOutOfOrderSequence,
+		proto.CodeUnknownProducer, proto.CodeUnknownGroup, proto.CodeUnknownMember,
+		proto.CodeStaleEpoch, proto.CodeGroupKindMismatch:
+	default:
+		return false
+	}
+	r := s.byID[q.Partition]
+	if r == nil || r.serving == nil {
+		return false
+	}
+	if s.machine.Stopping || r.hold(&r.confirming, q, s.replicator.AskNewest(r.log.Slot)) != nil {
+		s.machine.RefuseNow(q, errUnconfirmed)
+	} else {
+		r.confirming.At(r.confirming.Len() - 1).refusal = err
+	}
+	return true
 }
 
 func (r *localReplica) hold(in *core.Queue[heldRequest], q *mail.Request,
@@ -102,13 +127,16 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 		h := from.Pop()
 		r.replicas.held--
 		var err *proto.Error
-		if h.round == 0 && r.needsConfirmation(&h.Request) {
+		switch {
+		case h.refusal != nil && r.serving != nil:
+			err = h.refusal
+		case h.round == 0 && r.needsConfirmation(&h.Request):
 			err = r.hold(&r.confirming, &h.Request, r.replicas.replicator.AskNewest(r.log.Slot))
-		} else {
+		default:
 			err = m.dispatch(r.serving, &h.Request)
 		}
 		if err != nil {
-			m.refuse(&h.Request, err)
+			h.refuse(m, err)
 		}
 	}
 	from.Rest()
@@ -120,6 +148,14 @@ func (r *localReplica) expire(from *core.Queue[heldRequest]) {
 	for from.Len() > 0 && (from.Front().until <= m.Now || m.Stopping) {
 		h := from.Pop()
 		r.replicas.held--
-		m.refuse(&h.Request, r.notLeader())
+		h.refuse(m, r.notLeader())
+	}
+}
+
+func (h *heldRequest) refuse(m *Machine, err *proto.Error) {
+	if h.refusal != nil {
+		m.RefuseNow(&h.Request, err)
+	} else {
+		m.refuse(&h.Request, err)
 	}
 }

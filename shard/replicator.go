@@ -15,6 +15,7 @@ type replicas struct {
 	replicator *replica.Replicator
 	byID       map[core.PartitionID]*localReplica
 	bySlot     []*localReplica
+	sorted     []*localReplica // by id, for snapshots; nil after a change
 
 	moved     core.Queue[*localReplica] // to be advanced in this turn
 	yielding  []*localReplica           // that wait for their heirs' acks, turn by turn
@@ -44,7 +45,7 @@ func (m *Machine) Replicator() *replica.Replicator {
 func (s *replicas) add(at Place) *localReplica {
 	id := at.Topic.Partitions[at.Number].ID
 	r := &localReplica{replicas: s, applied: newPartition(s.machine, id, at.Topic, at.Number)}
-	s.byID[id] = r
+	s.byID[id], s.sorted = r, nil
 	return r
 }
 
@@ -63,4 +64,19 @@ func (s *replicas) Lacks(slot replica.Slot, node core.NodeID) {
 	p := s.bySlot[slot].applied
 	s.machine.Ports.Log.Info("a replica needs entries that are gone, and gets a copy", "topic",
 		p.Topic.Name, "partition", int(p.Number), "node", int(node))
+}
+
+// Unclean tells that cluster.suspect-timeout has passed.
+func (s *replicas) Unclean(slot replica.Slot) {
+	p := s.bySlot[slot].applied
+	s.machine.counts.UncleanElections++
+	s.machine.Ports.Log.Warn("a partition goes on without all its replicas; records may be lost",
+		"topic", p.Topic.Name, "partition", int(p.Number))
+}
+
+// Diverged tells that a replica has returned too late.
+func (s *replicas) Diverged(slot replica.Slot) {
+	p := s.bySlot[slot].applied
+	s.machine.Ports.Log.Error("a replica has records that were given up, and is copied anew",
+		"topic", p.Topic.Name, "partition", int(p.Number))
 }

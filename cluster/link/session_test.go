@@ -509,7 +509,7 @@ func TestNoMemoryEndsTheConnection(t *testing.T) {
 	}
 }
 
-// The pulse is pinged at every tick and given up after SilenceMax; other links ten times slower.
+// The pulse is pinged at every second tick and given up after SilenceMax; other links are slower.
 func TestPingsAndSilence(t *testing.T) {
 	for _, c := range []struct {
 		name      string
@@ -517,7 +517,7 @@ func TestPingsAndSilence(t *testing.T) {
 		pings     int // in ten seconds
 		silentFor time.Duration
 	}{
-		{"pulse", control, 100, SilenceMax},
+		{"pulse", control, 50, SilenceMax},
 		{"a shard's", nil, 10, idlePace * SilenceMax},
 		{"the higher node's", func(p *pair) { p.link, p.self[0].Hello.Node = Control, 3 }, 10,
 			idlePace * SilenceMax},
@@ -566,13 +566,13 @@ func TestOnePingWaits(t *testing.T) {
 	now := int64(1e9)
 	pings := func(buffered int) int {
 		p.conn[0].buffered, p.conn[0].written = buffered, nil
-		for range 5 {
+		for range 3 * pulsePace {
 			now += int64(PingInterval)
 			p.session[0].Tick(now)
 		}
 		return len(p.conn[0].written) / len(AppendPing(nil, &Ping{}))
 	}
-	if waiting, later := pings(1), pings(0); waiting != 1 || later != 5 {
+	if waiting, later := pings(1), pings(0); waiting != 1 || later != 3 {
 		t.Errorf("%d pings wait, %d come later", waiting, later)
 	}
 }

@@ -122,6 +122,7 @@ func (r *Replicator) Disconnected(node core.NodeID) {
 	n.shards, n.copied = 0, 0
 	n.session++
 	r.linksLost++
+	r.wakeAll()
 	n.behind.drop(n.behind.count)
 	for _, c := range n.contacts {
 		for i := range c.packs {
@@ -151,5 +152,5 @@ func (r *Replicator) Heard(node core.NodeID) { r.node(node).heard = r.now }
 // quiet ends what a follower is sent, until it says where its log ends.
 func (r *Replicator) quiet(f *follower) {
 	r.streams++
-	f.mode, f.stream, f.uninformed = silent, r.streams, false
+	f.mode, f.stream, f.uninformed, f.wants = silent, r.streams, false, want{}
 }

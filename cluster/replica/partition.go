@@ -43,6 +43,8 @@ type partition struct {
 	newsTold core.Index
 	others   []follower
 	round    uint32 // of confirmations, that runs or ran last
+	// suspectLooks is for how many looks it would have opened its epoch, if suspects counted.
+	suspectLooks uint32
 }
 
 // newsState: a partition without entries tells its followers what was committed at the second tick.
@@ -78,7 +80,8 @@ type follower struct {
 	stream uint32
 	first  bool // the next entry begins the stream
 	next   core.Index
-	// uninformed: it may be suspect, and has not been told where this log ends.
+	// uninformed: it has to be told what is committed and, as it may be suspect, where this log
+	// ends.
 	uninformed bool
 	// Its answer while an epoch is opened, and where its log parts from this one; parted is false
 	// when that has changed.
@@ -88,6 +91,7 @@ type follower struct {
 
 	last         Position // where it has said that its log ends
 	copiesUntil  int64    // monotonic; it has asked for a piece lately
+	wants        want     // a piece that waits for the copy rate; partition 0: none
 	damagedUntil int64    // monotonic; it has reported damage lately
 
 	progress

@@ -1,7 +1,10 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
@@ -10,10 +13,15 @@ import (
 // shard's thread calls it in each turn with what links, logs and metadata have to say, then with
 // the frames that its own logs have closed, and last of all Flush, before it waits for the disk.
 type Replicator struct {
+	// Limits may be set before the first Tick.
+	Limits Limits
+
 	id    core.NodeID
 	ports Ports
 
-	partitions []partition // by Slot
+	partitions []partition    // by Slot
+	idle       []bool         // by Slot
+	store      *segment.Store // of the logs that are Replicated
 	free       []Slot
 	slots      map[core.PartitionID]Slot
 	dirty      []Slot // to be settled by the next Flush
@@ -25,6 +33,9 @@ type Replicator struct {
 
 	fills        []*fill
 	fillsWaiting ring[*fill]
+	// bytes that learners may still be sent; below 0 they were sent more
+	copyBudget int64
+	throttled  ring[followerID] // learners that wait for it
 
 	waits      pool[wait]
 	deliveries pool[delivery]
@@ -42,9 +53,18 @@ type Replicator struct {
 	stalled  bool // the disk, at the last look
 }
 
-// NewReplicator begins without partitions and links.
+// Limits are what an operator chooses.
+type Limits struct {
+	// SuspectTimeout is how long an epoch of a topic without syncs waits for more than a majority.
+	SuspectTimeout time.Duration
+	// CopyRate is the bytes per second that are read for learners.
+	CopyRate int64
+}
+
+// NewReplicator begins without partitions, links and limits.
 func NewReplicator(node core.NodeID, ports Ports) *Replicator {
-	return &Replicator{id: node, ports: ports, slots: make(map[core.PartitionID]Slot)}
+	return &Replicator{id: node, ports: ports, slots: make(map[core.PartitionID]Slot),
+		Limits: Limits{SuspectTimeout: core.DurationUnlimited, CopyRate: int64(core.SizeUnlimited)}}
 }
 
 // Options say what a replica is at a start.
@@ -62,7 +82,7 @@ func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 	if n := len(r.free); n > 0 {
 		s, r.free = r.free[n-1], r.free[:n-1]
 	} else {
-		r.partitions = append(r.partitions, partition{})
+		r.partitions, r.idle = append(r.partitions, partition{}), append(r.idle, false)
 	}
 	r.slots[id] = s
 	p := &r.partitions[s]
@@ -140,7 +160,7 @@ func (r *Replicator) forget(s Slot, p *partition) {
 		p.told = false
 		r.ports.Owner.Leads(s, false)
 	}
-	p.others = p.others[:0]
+	p.others, p.suspectLooks = p.others[:0], 0
 	p.opened, p.held, p.copying, p.refused, p.askAgain, p.leader.owed = false, false, false, false,
 		false, false
 	if p.asks == askSent {
@@ -186,6 +206,7 @@ func (r *Replicator) LostTail(s Slot) {
 // touch has a partition settled by the next Flush.
 func (r *Replicator) touch(s Slot, p *partition) {
 	if !p.dirty {
+		r.wake(s)
 		p.dirty = true
 		r.dirty = append(r.dirty, s)
 	}
@@ -204,6 +225,7 @@ func (r *Replicator) Flush() {
 	r.dirty = r.dirty[:0]
 	r.beginRounds()
 	r.readBehind()
+	r.readThrottled()
 	waiting := r.due[:0]
 	for _, c := range r.due {
 		if c.due = !r.flush(c); c.due {

@@ -93,10 +93,14 @@ func (c *cluster) cutPower(n *node) {
 	c.end(n, n.powerCut)
 }
 
-func (c *cluster) blackout(*node) {
+// blackout may leave one machine off for longer than the others wait for it.
+func (c *cluster) blackout(late *node) {
 	for _, n := range c.nodes {
 		c.cutPower(n)
 		n.downUntil = c.clock.monotonic + c.between(0, 500e6)
+	}
+	if c.chance(3) {
+		late.downUntil += 2 * outageMax
 	}
 }
 
@@ -138,9 +142,7 @@ func (c *cluster) cutWays(n *node) {
 // ended at once. The node itself may notice nothing.
 func (c *cluster) reject(n *node) {
 	lasts, unaware := c.outage(), c.chance(2)
-	if n.rejectsUntil = c.clock.monotonic + lasts; unaware {
-		n.unawareUntil = max(c.clock.monotonic, n.pausedUntil) + 2e9
-	}
+	n.rejectsUntil = c.clock.monotonic + lasts
 	for _, other := range c.nodes {
 		c.cut(n, other, lasts)
 		c.cut(other, n, lasts)
