@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -223,6 +224,7 @@ func (j *javaFile) structure(l layout) {
 	}
 	j.doc("", l.Doc, docs)
 	j.p("public record %s(%s) {", name, strings.Join(params, ","))
+	j.optionalFields(l, params)
 	j.p("  /** Reads the structure; fields of bytes are slices of what is read. */")
 	j.p("  public static %s read(Reader r) {", name)
 	for _, f := range l.Fields {
@@ -263,6 +265,31 @@ func (j *javaFile) structure(l layout) {
 		j.p("    w.rest(%s);", lowerCamel(blk.Name))
 	}
 	j.p("  }\n}")
+}
+
+// optionalFields writes a constructor without the tagged fields and a with-method for each of them.
+// Code that uses these still compiles when the schema gains a tagged field.
+func (j *javaFile) optionalFields(l layout, params []string) {
+	if len(l.Tagged) == 0 {
+		return
+	}
+	var names []string
+	for _, param := range params {
+		names = append(names, strings.Fields(param)[1])
+	}
+	name, first, arguments := typeName(l.Name), len(l.Fields), slices.Clone(names)
+	for i, f := range l.Tagged {
+		arguments[first+i] = javaZero(f.typ)
+	}
+	required := strings.Join(slices.Concat(params[:first], params[first+len(l.Tagged):]), ",")
+	j.p("  /** Without tagged fields. Unlike the canonical constructor it never changes. */")
+	j.p("  public %s(%s) {", name, strings.ReplaceAll(required, "\n", "\n  "))
+	j.p("    this(%s);\n  }\n", strings.Join(arguments, ", "))
+	for i, f := range l.Tagged {
+		j.p("  /** A copy with this tagged field. */")
+		j.p("  public %s with%s(%s) {", name, pascal(f.Name), strings.TrimSpace(params[first+i]))
+		j.p("    return new %s(%s);\n  }\n", name, strings.Join(names, ", "))
+	}
 }
 
 func (j *javaFile) commands(s *schema) {

@@ -92,7 +92,7 @@ public class MqException extends RuntimeException {
   }
 
   private static Failure failure(Code code, String text) {
-    return new Failure(code.number, text, 0, null, null, null, null, 0, null);
+    return new Failure(code.number, text);
   }
 
   private static String describe(Throwable cause) {

@@ -123,20 +123,14 @@ public final class Admin {
   public void alterTopic(String name, Map<String, String> set, String... unset) {
     alter(
         new AlterTopicRequest(
-            name, Topic.NO_ID, configs(set), List.of(unset), false, timeout.toMillis(), 0));
+            name, Topic.NO_ID, configs(set), List.of(unset), false, timeout.toMillis()));
   }
 
   /** Raises the number of partitions. Keys move to other partitions; records stay. */
   public void growTopic(String name, int partitions) {
     alter(
-        new AlterTopicRequest(
-            name,
-            Topic.NO_ID,
-            List.of(),
-            List.of(),
-            false,
-            timeout.toMillis(),
-            Require.positive("partitions", partitions)));
+        new AlterTopicRequest(name, Topic.NO_ID, List.of(), List.of(), false, timeout.toMillis())
+            .withPartitions(Require.positive("partitions", partitions)));
   }
 
   /** Deletes a topic and its records. */

@@ -9,7 +9,6 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Socket;
-import java.util.List;
 import java.util.Objects;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
@@ -81,7 +80,7 @@ final class Dialer {
   private static Connection greet(
       Connection connection, ClientSettings settings, Deadline deadline) {
     try {
-      var request = new HelloRequest(MAGIC, settings.name(), VERSION, List.of());
+      var request = new HelloRequest(MAGIC, settings.name(), VERSION);
       HelloResponse hello =
           deadline.await(
               connection.call(new Call<>(Command.HELLO, request::write, HelloResponse::read)));

@@ -24,6 +24,38 @@ public record AccessChange(
     AccessSecret secret,
     long keepOldMs,
     AccessQuota quota) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public AccessChange(
+      int op,
+      String principal) {
+    this(op, principal, null, "", null, 0, null);
+  }
+
+  /** A copy with this tagged field. */
+  public AccessChange withGrant(AccessGrant grant) {
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+  }
+
+  /** A copy with this tagged field. */
+  public AccessChange withRole(String role) {
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+  }
+
+  /** A copy with this tagged field. */
+  public AccessChange withSecret(AccessSecret secret) {
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+  }
+
+  /** A copy with this tagged field. */
+  public AccessChange withKeepOldMs(long keepOldMs) {
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+  }
+
+  /** A copy with this tagged field. */
+  public AccessChange withQuota(AccessQuota quota) {
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AccessChange read(Reader r) {
     int op = r.u8("access_change.op");

@@ -22,6 +22,25 @@ public record AccessGrant(
     boolean prefix,
     String grantedBy,
     long grantedMs) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public AccessGrant(
+      int right,
+      int resource,
+      String name,
+      boolean prefix) {
+    this(right, resource, name, prefix, "", 0);
+  }
+
+  /** A copy with this tagged field. */
+  public AccessGrant withGrantedBy(String grantedBy) {
+    return new AccessGrant(right, resource, name, prefix, grantedBy, grantedMs);
+  }
+
+  /** A copy with this tagged field. */
+  public AccessGrant withGrantedMs(long grantedMs) {
+    return new AccessGrant(right, resource, name, prefix, grantedBy, grantedMs);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AccessGrant read(Reader r) {
     int right = r.u8("access_grant.right");

@@ -22,6 +22,24 @@ public record AccessSecret(
     ByteBuffer serverKey,
     long createdMs,
     long expiresMs) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public AccessSecret(
+      ByteBuffer salt,
+      ByteBuffer storedKey,
+      ByteBuffer serverKey) {
+    this(salt, storedKey, serverKey, 0, 0);
+  }
+
+  /** A copy with this tagged field. */
+  public AccessSecret withCreatedMs(long createdMs) {
+    return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs);
+  }
+
+  /** A copy with this tagged field. */
+  public AccessSecret withExpiresMs(long expiresMs) {
+    return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AccessSecret read(Reader r) {
     ByteBuffer salt = r.bytes("access_secret.salt");

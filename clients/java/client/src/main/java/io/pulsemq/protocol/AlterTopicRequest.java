@@ -29,6 +29,22 @@ public record AlterTopicRequest(
     boolean validateOnly,
     long timeoutMs,
     long partitions) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public AlterTopicRequest(
+      String name,
+      UUID topicId,
+      List<TopicConfig> set,
+      List<String> unset,
+      boolean validateOnly,
+      long timeoutMs) {
+    this(name, topicId, set, unset, validateOnly, timeoutMs, 0);
+  }
+
+  /** A copy with this tagged field. */
+  public AlterTopicRequest withPartitions(long partitions) {
+    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AlterTopicRequest read(Reader r) {
     String name = r.string("alter_topic_request.name");

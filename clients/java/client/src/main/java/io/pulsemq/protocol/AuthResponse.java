@@ -22,6 +22,28 @@ public record AuthResponse(
     String principal,
     long lifetimeMs,
     String brokerVersion) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public AuthResponse(
+      boolean done,
+      ByteBuffer data) {
+    this(done, data, "", 0, "");
+  }
+
+  /** A copy with this tagged field. */
+  public AuthResponse withPrincipal(String principal) {
+    return new AuthResponse(done, data, principal, lifetimeMs, brokerVersion);
+  }
+
+  /** A copy with this tagged field. */
+  public AuthResponse withLifetimeMs(long lifetimeMs) {
+    return new AuthResponse(done, data, principal, lifetimeMs, brokerVersion);
+  }
+
+  /** A copy with this tagged field. */
+  public AuthResponse withBrokerVersion(String brokerVersion) {
+    return new AuthResponse(done, data, principal, lifetimeMs, brokerVersion);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AuthResponse read(Reader r) {
     boolean done = r.bool("auth_response.done");

@@ -28,6 +28,23 @@ public record DeliverPush(
     long logStartOffset,
     Failure error,
     ByteBuffer batches) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public DeliverPush(
+      UUID topicId,
+      long partition,
+      long cookie,
+      int leaderEpoch,
+      long highWatermark,
+      long logStartOffset,
+      ByteBuffer batches) {
+    this(topicId, partition, cookie, leaderEpoch, highWatermark, logStartOffset, null, batches);
+  }
+
+  /** A copy with this tagged field. */
+  public DeliverPush withError(Failure error) {
+    return new DeliverPush(topicId, partition, cookie, leaderEpoch, highWatermark, logStartOffset, error, batches);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DeliverPush read(Reader r) {
     UUID topicId = r.topicId("deliver_push.topic_id");

@@ -29,6 +29,48 @@ public record Failure(
     DamagedRange damage,
     long limit,
     VersionRange versions) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public Failure(
+      int code,
+      String text) {
+    this(code, text, 0, null, null, null, null, 0, null);
+  }
+
+  /** A copy with this tagged field. */
+  public Failure withWaitMs(long waitMs) {
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+  }
+
+  /** A copy with this tagged field. */
+  public Failure withLeader(LeaderHint leader) {
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+  }
+
+  /** A copy with this tagged field. */
+  public Failure withTruncation(Truncation truncation) {
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+  }
+
+  /** A copy with this tagged field. */
+  public Failure withOffsets(OffsetRange offsets) {
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+  }
+
+  /** A copy with this tagged field. */
+  public Failure withDamage(DamagedRange damage) {
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+  }
+
+  /** A copy with this tagged field. */
+  public Failure withLimit(long limit) {
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+  }
+
+  /** A copy with this tagged field. */
+  public Failure withVersions(VersionRange versions) {
+    return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static Failure read(Reader r) {
     int code = r.u16("error.code");

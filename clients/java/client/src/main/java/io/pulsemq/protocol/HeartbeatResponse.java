@@ -14,6 +14,17 @@ import io.pulsemq.wire.Writer;
 public record HeartbeatResponse(
     long groupEpoch,
     GroupAssignment assignment) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public HeartbeatResponse(
+      long groupEpoch) {
+    this(groupEpoch, null);
+  }
+
+  /** A copy with this tagged field. */
+  public HeartbeatResponse withAssignment(GroupAssignment assignment) {
+    return new HeartbeatResponse(groupEpoch, assignment);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static HeartbeatResponse read(Reader r) {
     long groupEpoch = r.i64("heartbeat_response.group_epoch");

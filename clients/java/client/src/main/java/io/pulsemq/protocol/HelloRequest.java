@@ -22,6 +22,19 @@ public record HelloRequest(
     String clientName,
     String clientVersion,
     List<CommandRange> commands) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public HelloRequest(
+      long magic,
+      String clientName,
+      String clientVersion) {
+    this(magic, clientName, clientVersion, List.of());
+  }
+
+  /** A copy with this tagged field. */
+  public HelloRequest withCommands(List<CommandRange> commands) {
+    return new HelloRequest(magic, clientName, clientVersion, commands);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static HelloRequest read(Reader r) {
     long magic = r.u32("hello_request.magic");

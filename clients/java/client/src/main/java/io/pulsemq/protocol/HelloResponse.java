@@ -43,6 +43,31 @@ public record HelloResponse(
     long windowRequests,
     List<String> mechanisms,
     String principal) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public HelloResponse(
+      long magic,
+      String clusterId,
+      long nodeId,
+      String brokerVersion,
+      List<CommandRange> commands,
+      List<String> features,
+      Limits limits,
+      long keepaliveMs,
+      long windowBytes,
+      long windowRequests) {
+    this(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests, List.of(), "");
+  }
+
+  /** A copy with this tagged field. */
+  public HelloResponse withMechanisms(List<String> mechanisms) {
+    return new HelloResponse(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests, mechanisms, principal);
+  }
+
+  /** A copy with this tagged field. */
+  public HelloResponse withPrincipal(String principal) {
+    return new HelloResponse(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests, mechanisms, principal);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static HelloResponse read(Reader r) {
     long magic = r.u32("hello_response.magic");

@@ -36,6 +36,24 @@ public record LeaseRequest(
     long ackTimeoutMs,
     boolean close,
     long workers) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public LeaseRequest(
+      long subscription,
+      String group,
+      String memberId,
+      List<LeasePartition> add,
+      List<TopicPartition> remove,
+      long creditRecords,
+      long ackTimeoutMs,
+      boolean close) {
+    this(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, 0);
+  }
+
+  /** A copy with this tagged field. */
+  public LeaseRequest withWorkers(long workers) {
+    return new LeaseRequest(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, workers);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static LeaseRequest read(Reader r) {
     long subscription = r.u64("lease_request.subscription");

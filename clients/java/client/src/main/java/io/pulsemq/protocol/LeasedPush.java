@@ -27,6 +27,22 @@ public record LeasedPush(
     List<LeasedRange> leases,
     Failure error,
     ByteBuffer batches) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public LeasedPush(
+      UUID topicId,
+      long partition,
+      int leaderEpoch,
+      long timeoutMs,
+      List<LeasedRange> leases,
+      ByteBuffer batches) {
+    this(topicId, partition, leaderEpoch, timeoutMs, leases, null, batches);
+  }
+
+  /** A copy with this tagged field. */
+  public LeasedPush withError(Failure error) {
+    return new LeasedPush(topicId, partition, leaderEpoch, timeoutMs, leases, error, batches);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static LeasedPush read(Reader r) {
     UUID topicId = r.topicId("leased_push.topic_id");

@@ -19,6 +19,19 @@ public record LeasedRange(
     long nextOffset,
     long attempt,
     boolean last) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public LeasedRange(
+      long baseOffset,
+      long nextOffset,
+      long attempt) {
+    this(baseOffset, nextOffset, attempt, false);
+  }
+
+  /** A copy with this tagged field. */
+  public LeasedRange withLast(boolean last) {
+    return new LeasedRange(baseOffset, nextOffset, attempt, last);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static LeasedRange read(Reader r) {
     long baseOffset = r.i64("leased_range.base_offset");

@@ -18,6 +18,19 @@ public record MetadataBroker(
     String host,
     int port,
     String rack) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public MetadataBroker(
+      long nodeId,
+      String host,
+      int port) {
+    this(nodeId, host, port, "");
+  }
+
+  /** A copy with this tagged field. */
+  public MetadataBroker withRack(String rack) {
+    return new MetadataBroker(nodeId, host, port, rack);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static MetadataBroker read(Reader r) {
     long nodeId = r.u32("metadata_broker.node_id");

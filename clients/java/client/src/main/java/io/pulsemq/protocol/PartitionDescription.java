@@ -30,6 +30,24 @@ public record PartitionDescription(
     long logEndOffset,
     long sizeBytes,
     PartitionStorage storage) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public PartitionDescription(
+      Failure error,
+      long leader,
+      int leaderEpoch,
+      List<Long> replicas,
+      long logStartOffset,
+      long highWatermark,
+      long logEndOffset,
+      long sizeBytes) {
+    this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, null);
+  }
+
+  /** A copy with this tagged field. */
+  public PartitionDescription withStorage(PartitionStorage storage) {
+    return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static PartitionDescription read(Reader r) {
     Failure error = Failure.read(r);

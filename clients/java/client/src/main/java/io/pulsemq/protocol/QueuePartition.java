@@ -50,9 +50,31 @@ public record QueuePartition(
     long windowRecords,
     long windowRecordsMax,
     List<QueueBlocker> blockers,
-    List<QueuePlace> deadPlaces,
-    int hold,
-    long keyWaiting) {
+    List<QueuePlace> deadPlaces) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public QueuePartition(
+      UUID topicId,
+      long partition,
+      Failure error,
+      long lowOffset,
+      long highOffset,
+      long highWatermark,
+      long available,
+      long leased,
+      long delayed,
+      long dying,
+      long dead,
+      long windowRecords,
+      long windowRecordsMax,
+      List<QueueBlocker> blockers) {
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of());
+  }
+
+  /** A copy with this tagged field. */
+  public QueuePartition withDeadPlaces(List<QueuePlace> deadPlaces) {
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static QueuePartition read(Reader r) {
     UUID topicId = r.topicId("queue_partition.topic_id");

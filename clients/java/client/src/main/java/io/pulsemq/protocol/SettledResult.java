@@ -18,6 +18,18 @@ public record SettledResult(
     Failure error,
     long settled,
     long dead) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public SettledResult(
+      Failure error,
+      long settled) {
+    this(error, settled, 0);
+  }
+
+  /** A copy with this tagged field. */
+  public SettledResult withDead(long dead) {
+    return new SettledResult(error, settled, dead);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static SettledResult read(Reader r) {
     Failure error = Failure.read(r);

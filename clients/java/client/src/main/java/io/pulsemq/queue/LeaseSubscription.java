@@ -43,8 +43,7 @@ final class LeaseSubscription {
     this.connection = connection;
     this.memberId = memberId;
     Loop loop = context.loop();
-    var request =
-        new LeaseRequest(0, context.group(), memberId, List.of(), List.of(), 0, 0, false, 0);
+    var request = new LeaseRequest(0, context.group(), memberId, List.of(), List.of(), 0, 0, false);
     made =
         connection.subscribe(
             new Call<>(Command.LEASE, request::write, LeaseResponse::read),
@@ -114,15 +113,15 @@ final class LeaseSubscription {
         answer -> {
           var request =
               new LeaseRequest(
-                  answer.subscription(),
-                  "",
-                  "",
-                  add,
-                  remove,
-                  more,
-                  settings.ackTimeout().toMillis(),
-                  close,
-                  settings.concurrency());
+                      answer.subscription(),
+                      "",
+                      "",
+                      add,
+                      remove,
+                      more,
+                      settings.ackTimeout().toMillis(),
+                      close)
+                  .withWorkers(settings.concurrency());
           return connection.call(new Call<>(Command.LEASE, request::write, LeaseResponse::read));
         });
   }
