@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+from hashlib import sha256
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -94,3 +96,22 @@ def test_keys() -> None:
         key = bytes.fromhex(vector["key"])
         assert murmur2(key) == vector["hash"]
         assert partition_for(key, vector["partitions"]) == vector["partition"]
+
+
+def test_frames_of_the_reference_libraries() -> None:
+    files = list((Path(__file__).parents[2] / "conformance/frames").glob("*.*.*"))
+    assert files
+    for file in files:
+        _, digest, codec = file.name.split(".")
+        content = _codec.decompress(_codec.NUMBERS[codec], file.read_bytes())
+        assert sha256(content).hexdigest().startswith(digest), file.name
+
+
+def test_numbers_of_every_width() -> None:
+    builder, edges = _batch.Builder(), [0, 63, 64, 8191, 8192, 1 << 20]
+    records = [(2**21 + sign * n, bytes(n), bytes(n)) for n in edges for sign in (1, -1)]
+    records += [(0, b"", b"")] * 8200
+    for record in records:
+        builder.add(*record, (), 1 << 30)
+    read = [(r.offset, (r.timestamp, r.key, r.value)) for r in builder.records()]
+    assert read == list(enumerate(records))

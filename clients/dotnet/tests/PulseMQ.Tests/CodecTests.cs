@@ -4,7 +4,8 @@ internal static class CodecTests
 {
     public static void FramesOfTheReferenceLibrariesAreRead()
     {
-        var files = new DirectoryInfo("tests/testdata").GetFiles().Where(f => f.Extension != ".md");
+        var files = new DirectoryInfo("../conformance/frames").GetFiles()
+            .Where(f => f.Extension != ".md");
         Assert.Equal(6, files.Count());
         foreach (var file in files)
         {

@@ -75,3 +75,16 @@ fn keys_have_their_partitions() {
         assert_eq!(found, v["partition"]);
     }
 }
+
+#[test]
+#[cfg(all(feature = "security", feature = "zstd"))]
+fn frames_of_the_reference_libraries_are_read() {
+    for file in std::fs::read_dir("../../conformance/frames").unwrap().flatten() {
+        let name = file.file_name().into_string().unwrap();
+        let [_, digest, kind] = name.split('.').collect::<Vec<_>>()[..] else { continue };
+        let packed = std::fs::read(file.path()).unwrap().into();
+        let content = codec::decompress(if kind == "lz4" { 3 } else { 4 }, &packed).expect(&name);
+        let found = ring::digest::digest(&ring::digest::SHA256, &content);
+        assert_eq!(found.as_ref()[..8], bytes(&digest.into()).unwrap(), "{name}");
+    }
+}

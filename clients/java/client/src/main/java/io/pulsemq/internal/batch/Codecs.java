@@ -13,7 +13,6 @@ import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.util.zip.GZIPInputStream;
 import java.util.zip.GZIPOutputStream;
-import net.jpountz.lz4.LZ4FrameInputStream;
 import net.jpountz.lz4.LZ4FrameOutputStream;
 import org.xerial.snappy.Snappy;
 import org.xerial.snappy.SnappyOutputStream;
@@ -64,7 +63,7 @@ public final class Codecs {
         case NONE -> data;
         case GZIP -> drain(new GZIPInputStream(stream(data)));
         case SNAPPY -> SnappyCodec.read(data);
-        case LZ4 -> drain(Lz4Codec.reader(stream(data)));
+        case LZ4 -> Lz4Reader.read(data);
         case ZSTD -> drain(ZstdCodec.reader(stream(data)));
       };
     } catch (IOException | RuntimeException | LinkageError e) {
@@ -90,7 +89,7 @@ public final class Codecs {
     }
   }
 
-  private static void checkSize(long bytes) throws IOException {
+  static void checkSize(long bytes) throws IOException {
     if (bytes > DECOMPRESSED_BYTES_MAX) {
       throw new IOException("more than " + DECOMPRESSED_BYTES_MAX + " bytes");
     }
@@ -99,10 +98,6 @@ public final class Codecs {
   private static final class Lz4Codec {
     static OutputStream writer(OutputStream out) throws IOException {
       return new LZ4FrameOutputStream(out, LZ4FrameOutputStream.BLOCKSIZE.SIZE_64KB);
-    }
-
-    static InputStream reader(InputStream in) throws IOException {
-      return new LZ4FrameInputStream(in);
     }
   }
 

@@ -10,10 +10,14 @@ import io.pulsemq.RecordHeader;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.producer.Partitioner;
 import io.pulsemq.wire.Malformed;
+import java.io.File;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.MessageDigest;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Locale;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Named;
 import org.junit.jupiter.api.Test;
@@ -129,6 +133,28 @@ class BatchTest {
                     Compression.SNAPPY.ordinal(), ByteBuffer.wrap(HEX.parseHex("ffffffff070061"))))
         .isInstanceOf(Malformed.class);
     assertThatThrownBy(() -> Varint.getBytes(ByteBuffer.wrap(HEX.parseHex("feffffff0f"))))
+        .isInstanceOf(Malformed.class);
+  }
+
+  @Test
+  void readsFramesOfTheReferenceLibraries() throws Exception {
+    File[] files =
+        new File("../../conformance/frames").listFiles((dir, name) -> !name.endsWith(".md"));
+    assertThat(files).isNotEmpty();
+    for (File file : files) {
+      String[] name = file.getName().split("[.]");
+      int codec = Compression.valueOf(name[2].toUpperCase(Locale.ROOT)).ordinal();
+      var hash = MessageDigest.getInstance("SHA-256");
+      hash.update(Codecs.decompress(codec, ByteBuffer.wrap(Files.readAllBytes(file.toPath()))));
+      assertThat(HEX.formatHex(hash.digest())).as(name[0]).startsWith(name[1]);
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"10610000", "10610200", "f0ffff00", "1f610100"})
+  void refusesABrokenLz4Block(String block) {
+    var frame = ByteBuffer.wrap(HEX.parseHex("04224d18604082" + "04000000" + block + "00000000"));
+    assertThatThrownBy(() -> Codecs.decompress(Compression.LZ4.ordinal(), frame))
         .isInstanceOf(Malformed.class);
   }
 
