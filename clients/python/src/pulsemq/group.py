@@ -6,7 +6,7 @@ import asyncio
 import inspect
 from functools import partial
 from time import monotonic
-from typing import Unpack
+from typing import Self, Unpack
 
 from pulsemq._backoff import retry
 from pulsemq._cluster import TOPIC_GONE, Cluster, Place
@@ -79,6 +79,14 @@ class GroupConsumer(Reading):
             self._member.start()
             if self._commit_interval:
                 self._committer = spawn(self._commit_often(self._commit_interval))
+
+    def __aiter__(self) -> Self:
+        """Begin a loop. The record at which the last one was left comes again."""
+        if (p := self._at_hand) and p.position != p.processed:
+            self._fetcher.stop(p)
+            p.move(p.processed, p.processed_epoch)
+            self._fetcher.start(p)
+        return self
 
     def _stuck(self) -> bool:
         away = monotonic() - max(self._heard, self._turn_ends)

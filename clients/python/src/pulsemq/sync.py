@@ -40,10 +40,9 @@ class _Closing:
     def __init__(self, loop: Loop, inner: Closing) -> None:
         self._loop, self._inner = loop, inner
 
-    def close(self, timeout: float = 30.0) -> None:
+    def close(self, timeout: float = 30.0) -> object:
         """Close as the asynchronous one does. It may be called twice."""
-        if not self._loop.ended:
-            self._loop.wait(lambda: self._inner.close(timeout))
+        return None if self._loop.ended else self._loop.wait(lambda: self._inner.close(timeout))
 
     def __enter__(self) -> Self:
         return self
@@ -97,6 +96,10 @@ class Producer(_Closing):
 
         return self._loop.wait(send)
 
+    def close(self, timeout: float = 30.0) -> int:
+        """Take no more records, flush, and say how many failed since the last flush."""
+        return 0 if self._loop.ended else self._loop.wait(lambda: self._producer.close(timeout))
+
 
 class Consumer(_Closing):
     """Reads records: see pulsemq.Consumer. for record in consumer."""
@@ -135,6 +138,10 @@ class GroupConsumer(Consumer):
         super().__init__(loop, consumer)
         self._member = consumer
         self.commit = loop.blocking(consumer.commit)
+
+    def __iter__(self) -> Iterator[Record]:
+        self._loop.call(self._member.__aiter__)
+        return iter(self.__next__, None)  # iter() of this begins no further loop
 
     def close(self, timeout: float = 30.0) -> None:
         """Commit and leave. Another thread than the reader's waits for the record at hand."""

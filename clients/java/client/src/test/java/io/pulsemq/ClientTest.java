@@ -146,6 +146,21 @@ class ClientTest {
   }
 
   @Test
+  void whatALoopIsLeftWithComesAgain() {
+    fill(1, 6);
+    GroupConsumer group = client.groupConsumer(topic, topic);
+    assertThat(read(group, 2)).containsExactly("0", "1");
+    assertThat(read(group, 2)).containsExactly("1", "2");
+    group.commit();
+    assertThat(read(group, 1)).containsExactly("3");
+
+    QueueConsumer queue = client.queueConsumer(topic + "-queue", topic);
+    String left = queue.iterator().next().text();
+    assertThat(Stream.generate(queue.iterator()::next).limit(6).map(QueueMessage::text))
+        .contains(left);
+  }
+
+  @Test
   void aMemberOfTheWrongKindIsToldByEveryPoll() {
     fill(1, 1);
     read(client.groupConsumer(topic, topic), 1);

@@ -21,8 +21,9 @@ import java.util.Set;
  *
  * <p>A record counts as processed when the next poll begins, and is committed in the background.
  * Closing does not commit the record at hand; who polls on after a failure has to seek back to it,
- * as {@link #handle} does. One thread polls; all other methods are for any thread. Seeking or
- * pausing a partition that the member does not have does nothing, since it may move at any moment.
+ * as a new loop and {@link #handle} do. One thread polls; all other methods are for any thread.
+ * Seeking or pausing a partition that the member does not have does nothing, since it may move at
+ * any moment.
  */
 public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   private final Cluster cluster;
@@ -78,9 +79,13 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
     return records;
   }
 
-  /** Waits for one record after the other, until the consumer is closed. */
+  /**
+   * Waits for one record after the other, until the consumer is closed. The one at which the last
+   * loop was left comes again, unless it was marked or committed.
+   */
   @Override
   public Iterator<ConsumerRecord> iterator() {
+    handout.takeBack();
     return new PollingIterator<>(this::poll);
   }
 

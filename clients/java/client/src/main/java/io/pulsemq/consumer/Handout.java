@@ -20,6 +20,7 @@ final class Handout {
   /** The partitions of the last poll's records, until the next poll. */
   private final Set<GroupOffsets.Progress> atHand = new HashSet<>();
 
+  private @Nullable ConsumerRecord last;
   private @Nullable Thread holder;
   private @Nullable MqException end;
   private long activeNanos = System.nanoTime();
@@ -61,6 +62,7 @@ final class Handout {
       for (ConsumerRecord record : records) {
         GroupOffsets.Progress progress = offsets.owned().get(record.partition());
         progress.given = Place.after(record);
+        last = record;
         atHand.add(progress);
       }
     }
@@ -103,6 +105,9 @@ final class Handout {
       if (progress == null) {
         return;
       }
+      if (last != null && last.partition().equals(partition)) {
+        last = null;
+      }
       Place to = position instanceof Position.Offset at ? Place.at(at.offset()) : Place.UNKNOWN;
       if (to.offset() < progress.given.offset()) {
         progress.given = to;
@@ -112,6 +117,16 @@ final class Handout {
       }
       if (fetcher.partitions().contains(partition)) {
         fetcher.seek(partition, position);
+      }
+    }
+  }
+
+  /** The last record comes again, if it is at hand and not marked. */
+  void takeBack() {
+    synchronized (fetcher) {
+      GroupOffsets.Progress progress = last == null ? null : offsets.owned().get(last.partition());
+      if (atHand.contains(progress) && progress.processed.offset() <= last.offset()) {
+        seek(last.partition(), Position.offset(last.offset()));
       }
     }
   }

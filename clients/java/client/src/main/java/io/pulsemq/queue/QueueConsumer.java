@@ -33,6 +33,7 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
   private final Settings settings;
   private final QueueMember member;
   private final Membership membership;
+  private final ThreadLocal<List<QueueMessage>> loopAtHand = ThreadLocal.withInitial(List::of);
 
   /** A prefetch of 0 follows the pace of the application; an ack timeout of 0 is the topic's. */
   record Settings(
@@ -74,11 +75,13 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
 
   /**
    * Waits for one message after the other. Asking for the next acknowledges one that is not
-   * settled.
+   * settled; the one at which this thread's last loop was left comes again.
    */
   @Override
   public Iterator<QueueMessage> iterator() {
+    loopAtHand.get().forEach(message -> message.nack(Duration.ZERO, "the loop was left"));
     List<QueueMessage> atHand = new ArrayList<>();
+    loopAtHand.set(atHand);
     return new PollingIterator<>(
         (max, timeout) -> {
           atHand.forEach(QueueMessage::ack);

@@ -58,10 +58,11 @@ final class ConsumerVerbs {
     options.duration("poll_interval").ifPresent(builder::pollInterval);
     options.duration("commit_interval").ifPresent(builder::commitInterval);
     GroupConsumer consumer = builder.build();
+    Iterator<ConsumerRecord> records = consumer.iterator();
     return request -> {
       switch (request.verb()) {
         case "next" -> {
-          return describe(consumer.iterator().next());
+          return describe(records.next());
         }
         case "assignment" -> {
           return counts.toString();
