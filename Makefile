@@ -78,6 +78,10 @@ test: check ## Check the source and run every test of every module
 sdks: ## Check and test the SDKs in other languages than Go: make sdks ONLY=python
 	@"$(ROOT)/clients/check" $(ONLY)
 
+.PHONY: sdk-installs
+sdk-installs: ## Install each SDK into an empty project as its README says, and run that README
+	@"$(ROOT)/clients/check-installs" $(ONLY)
+
 # Where Kafka and its clients are kept between runs.
 KAFKA_CLIENTS ?= $(ROOT)/bin/kafka
 

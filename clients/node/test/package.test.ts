@@ -1,7 +1,7 @@
 // The README's programs and the shop run with the packed package, without its optional packages.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 
 import { startBroker } from './broker.js';
@@ -20,6 +20,12 @@ void test('the package is installed and used', async (t) => {
   run('npm', 'install', '--omit=optional', '--prefer-offline', '--no-audit', `./${packed}`);
 
   assert.equal(run('node', '-p', 'typeof require("pulsemq").connect'), 'function');
+  // The declarations are checked too: stripInternal can leave them with holes.
+  copyFileSync('examples/shop.ts', `${folder}/shop.mts`);
+  const strict = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node'];
+  const modules = `${process.cwd()}/node_modules`;
+  run(`${modules}/.bin/tsc`, ...strict, '--typeRoots', `${modules}/@types`, 'shop.mts');
+
   const blocks = readFileSync('README.md', 'utf8').match(/(?<=```js\n)[^]*?(?=```)/g) ?? [];
   assert.deepEqual(blocks.flatMap(program), ['0n two chairs', 'bill anna', 'mail anna 1']);
   assert.deepEqual(program(readFileSync('build/examples/shop.js', 'utf8')), [

@@ -8,6 +8,8 @@ from pathlib import Path
 
 from conftest import Broker
 
+import pulsemq
+
 FOLDER = Path(__file__).parents[1]
 
 
@@ -32,3 +34,8 @@ def test_shop(broker: Broker) -> None:
         "replayed the mail to bert",
         "mailed bert in attempt 1",
     ]
+
+
+def test_package_is_typed_and_plain() -> None:
+    files = list(Path(pulsemq.__file__).parent.rglob("*.*"))
+    assert {file.suffix for file in files} - {".pyc"} == {".py", ".typed"}
