@@ -29,12 +29,19 @@ var languages = []language{
 		{"@platformatic/kafka 1.35.0", `node "$WORK/speed.mjs"`},
 	}},
 	{"rust", 4e6, `cd clients/rust &&
-		cargo build --quiet --locked --release --no-default-features --example speed`, []client{
+		cargo build --quiet --locked --release --no-default-features --example speed &&
+		cd "$KAFKA" && cargo build --quiet --locked --release --target-dir "$WORK"`, []client{
 		{"PulseMQ", `clients/rust/target/release/examples/speed`},
+		{"rdkafka 0.40.0", `"$WORK/release/kafka-speed"`},
 	}},
-	{"java", 4e6, `mvn -B -q -f clients/java package -DskipTests`, []client{
+	{"java", 4e6, `mvn -B -q -f clients/java package -DskipTests &&
+		for jar in org.apache.kafka:kafka-clients:4.4.0 org.slf4j:slf4j-api:2.0.20; do
+			mvn -B -q dependency:3.8.1:copy -Dartifact=$jar -DoutputDirectory="$WORK" || exit
+		done && javac -cp "$WORK/*" -d "$WORK" "$KAFKA/Speed.java"`, []client{
 		{"PulseMQ", `cd clients/java/conformance/target &&
 			java -cp 'classes:dependency/*' io.pulsemq.conformance.Speed`},
+		{"kafka-clients 4.4.0",
+			`java -Dslf4j.internal.verbosity=ERROR -cp "$WORK:$WORK/*" Speed`},
 	}},
 	{"dotnet", 4e6, dotnet + `build --disable-build-servers -c Release -o "$WORK" \
 		clients/dotnet/tests/PulseMQ.Conformance`, []client{

@@ -21,6 +21,7 @@ func main() {
 	flag.StringVar(&b.dir, "dir", ".", "where the broker keeps its data")
 	flag.IntVar(&b.runs, "runs", 5, "how often each is measured")
 	flag.Float64Var(&b.scale, "scale", 1, "a factor for the number of records")
+	flag.BoolVar(&b.build, "build", true, "false takes the programs of the last run")
 	out := flag.String("out", "bench/results", "where sdks.md goes")
 	flag.Parse()
 	chosen := slices.DeleteFunc(languages, func(l language) bool {

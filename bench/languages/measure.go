@@ -19,6 +19,7 @@ type bench struct {
 	broker, dir string
 	runs        int
 	scale       float64
+	build       bool
 }
 
 func (l language) shell(command string) ([]byte, error) {
@@ -32,8 +33,10 @@ func (l language) shell(command string) ([]byte, error) {
 
 // measure gives the rows of a language. Its clients take turns, so that they meet the same machine.
 func (b bench) measure(l language) (rows string, _ error) {
-	if said, err := l.shell(l.build); err != nil {
-		return "", fmt.Errorf("build: %w\n%s", err, said)
+	if b.build {
+		if said, err := l.shell(l.build); err != nil {
+			return "", fmt.Errorf("build: %w\n%s", err, said)
+		}
 	}
 	produced, consumed := map[client][]float64{}, map[client][]float64{}
 	for range b.runs {
