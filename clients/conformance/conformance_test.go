@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,6 +25,19 @@ func TestPageIsFresh(t *testing.T) {
 	}
 	if got, _ := os.ReadFile(inRepository(pagePath)); !bytes.Equal(got, want) {
 		t.Errorf("%s is stale: go run ./clients/conformance -write", pagePath)
+	}
+}
+
+func TestPitfallsNameScenarios(t *testing.T) {
+	readme, _ := os.ReadFile("README.md")
+	rows := regexp.MustCompile(`(?m)^\| \d+ \|.*`).FindAllString(string(readme), -1)
+	if len(rows) == 0 {
+		t.Fatal("the README has no table of pitfalls")
+	}
+	for _, name := range regexp.MustCompile(`\w+/[\w-]+`).FindAllString(strings.Join(rows, ""), -1) {
+		if !slices.ContainsFunc(scenarios(), func(s scenario) bool { return s.name == name }) {
+			t.Errorf("the README names %s, which is no scenario", name)
+		}
 	}
 }
 

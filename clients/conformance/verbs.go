@@ -65,6 +65,8 @@ func (r *run) doBroker(verb string, f line.Fields) (err error) {
 		err = r.startCluster()
 	case verb == "kill" && r.cluster != nil:
 		err = r.cluster.Nodes[f.Int("node")-1].Kill()
+	case verb == "halt" && r.cluster != nil:
+		err = r.cluster.Nodes[f.Int("node")-1].Halt()
 	case verb == "restart" && r.broker != r.kit.shared:
 		err = cmp.Or(r.broker.kill(), r.broker.start())
 	default:

@@ -14,11 +14,12 @@ type client struct{ *pulsemq.Client }
 func connect(ctx context.Context, _ *pulsemq.Client, f line.Fields) (object, error) {
 	token := func(context.Context) (string, error) { return f["token"], nil }
 	c, err := pulsemq.Connect(ctx, f["brokers"], given(f, map[string]pulsemq.ClientOption{
-		"keepalive": pulsemq.ClientKeepalive(f.Duration("keepalive")),
-		"ca":        pulsemq.ClientCA(f["ca"]),
-		"cert":      pulsemq.ClientCertificate(f["cert"], f["cert_key"]),
-		"user":      pulsemq.ClientUser(f["user"], f["secret"]),
-		"token":     pulsemq.ClientToken(token),
+		"keepalive":       pulsemq.ClientKeepalive(f.Duration("keepalive")),
+		"request_timeout": pulsemq.ClientRequestTimeout(f.Duration("request_timeout")),
+		"ca":              pulsemq.ClientCA(f["ca"]),
+		"cert":            pulsemq.ClientCertificate(f["cert"], f["cert_key"]),
+		"user":            pulsemq.ClientUser(f["user"], f["secret"]),
+		"token":           pulsemq.ClientToken(token),
 	})...)
 	return client{c}, err
 }

@@ -6,6 +6,7 @@ import { GroupConsumer } from './consume/group.js';
 import { withDefaults } from './defaults.js';
 import { parseBrokers } from './net/address.js';
 import { Cluster } from './net/cluster.js';
+import { watchLeaders } from './net/failover.js';
 import type {
   ConnectOptions,
   ConsumerOptions,
@@ -90,5 +91,6 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
     cluster.dialer.close();
     throw e;
   }
+  void watchLeaders(cluster);
   return new Client(cluster);
 }

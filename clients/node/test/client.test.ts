@@ -85,4 +85,5 @@ void test('wrong arguments are refused by name', async () => {
   await assert.rejects(client.producer().send('wrong', {} as never), /bytes, a string or null/);
   await assert.rejects(client.admin.deleteRecords('wrong', 0, 2 ** 53), /a bigint/);
   await assert.rejects(connect(`mq://${broker.address}`, { tls: {} }), /write mqs/);
+  await assert.rejects(connect('mq://me:hush@127.0.0.1'), (e) => !String(e).includes('hush'));
 });

@@ -77,7 +77,7 @@ class Producer:
             self.results.append(result := asyncio.Future[pulsemq.Result | Exception]())
             try:
                 (await self.sdk.submit(topic, decode(value), **f)).when_done(result.set_result)
-            except pulsemq.Error as e:
+            except (pulsemq.Error, ValueError) as e:
                 result.set_result(e)
         return None
 

@@ -25,3 +25,9 @@ def test_parse(text: str, addresses: list[tuple[str, int]]) -> None:
 def test_refuse(text: str) -> None:
     with pytest.raises(ValueError, match="broker list"):
         parse(text)
+
+
+def test_secret_is_not_repeated() -> None:
+    with pytest.raises(ValueError, match="credentials") as refused:
+        parse("mq://me:hush@a")
+    assert "hush" not in str(refused.value)

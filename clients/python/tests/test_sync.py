@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from itertools import islice
 
 import pytest
 from conftest import Broker
@@ -62,3 +63,24 @@ def test_group_and_queue(broker: Broker) -> None:
             assert (again.value, again.attempt) == (b"2", 2)
             again.ack()
             assert queue.poll(0.1) is None
+
+
+def test_close_counts_failures(broker: Broker) -> None:
+    with pulsemq.sync.connect(broker.address) as client:
+        client.admin.create_topic("small", 1, config={"max.message.bytes": "2000"})
+        producer = client.producer()
+        producer.send("small", "fits", headers={"kind": "text"})
+        producer.submit("small", bytes(3000))
+        assert producer.close() == 1
+        assert next(client.consumer("small")).headers == (("kind", b"text"),)
+
+
+def test_record_at_which_a_loop_is_left_comes_again(broker: Broker) -> None:
+    with pulsemq.sync.connect(broker.address) as client:
+        client.admin.create_topic("left", 1)
+        client.producer().send_all("left", [(None, "v")] * 6)
+        group = client.group_consumer("left", "left")
+        assert [r.offset for r in islice(group, 2)] == [0, 1]
+        assert [r.offset for r in islice(group, 2)] == [1, 2]
+        group.commit()
+        assert [r.offset for r in islice(group, 1)] == [3]

@@ -19,6 +19,7 @@ internal sealed class ClientVerbs(MqClient client)
         {
             ConnectTimeout = r.Timeout,
             Keepalive = r.Time("keepalive") ?? new ClientOptions().Keepalive,
+            RequestTimeout = r.Time("request_timeout") ?? new ClientOptions().RequestTimeout,
             Tls = tls.CaFile is null ? null : tls,
             Credentials = user ?? token,
         };

@@ -51,15 +51,25 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
                 Timestamp = r.Number("timestamp"),
                 Headers = [.. r.Pairs("headers").Select(ToHeader)],
             };
+            results.Add(await Take(record));
+        }
+    }
+
+    private async Task<Task<string>> Take(ProducerRecord record)
+    {
+        try
+        {
             if (made["full"] != "refuse")
             {
-                results.Add(Describe(await producer.SubmitAsync(record)));
+                return Describe(await producer.SubmitAsync(record));
             }
-            else
-            {
-                var taken = producer.TrySend(record, out var result);
-                results.Add(taken ? Describe(result!) : Task.FromResult("BUFFER_FULL"));
-            }
+
+            var taken = producer.TrySend(record, out var result);
+            return taken ? Describe(result!) : Task.FromResult("BUFFER_FULL");
+        }
+        catch (ArgumentException)
+        {
+            return Task.FromResult("OTHER");
         }
     }
 

@@ -62,6 +62,7 @@ func (p *Patience) Expect(within time.Duration) {
 func (c *Conn) watch() {
 	every := max(min(c.options.Patience.Keepalive(), c.options.RequestTimeout)/watchFraction,
 		time.Millisecond)
+	every = min(every, probeAfter) // a long keepalive must not delay a failover
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
 	var silent time.Duration

@@ -20,6 +20,8 @@ export function parseAddress(text: string): Address | undefined {
 
 /** Reads mq://host:port,host:port, the same with mqs://, or the list alone. */
 export function parseBrokers(text: string): { scheme: string | undefined; seeds: Address[] } {
+  // This error does not repeat the text, which may hold a secret.
+  if (text.includes('@')) throw new TypeError('a broker list has no user: set credentials');
   const [, scheme, list = text] = /^(mqs?):\/\/(.*?)\/?$/i.exec(text) ?? [];
   const seeds = list.split(',').map((part) => {
     const address = parseAddress(part.trim());

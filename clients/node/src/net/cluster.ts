@@ -45,7 +45,7 @@ export class Cluster {
   /** Producers and consumers that are open. */
   readonly users = new Set<{ close(timeout: number): Promise<unknown> }>();
   limits!: Limits; // once a broker has answered
-  private readonly brokers = new Map<number, Address>();
+  readonly brokers = new Map<number, Address>();
   private readonly lookups = new Map<string, Promise<Topic>>();
 
   constructor(
@@ -95,9 +95,9 @@ export class Cluster {
     }
   }
 
-  async metadata(request: Partial<MetadataRequest>): Promise<MetadataResponse> {
+  async metadata(request: Partial<MetadataRequest>, at?: Connection): Promise<MetadataResponse> {
     const failing = request.names?.some((name) => this.topics.get(name)?.failing);
-    const live = (failing ? this.secondOpinion() : undefined) ?? (await this.any());
+    const live = at ?? (failing ? this.secondOpinion() : undefined) ?? (await this.any());
     const answer = await live.ask(calls.metadata, {
       selection: TopicSelection.names,
       names: [],
@@ -133,9 +133,12 @@ export class Cluster {
   private async lookUp(name: string): Promise<Topic> {
     const answer = await this.metadata({ names: [name] }).finally(() => this.lookups.delete(name));
     this.topics.delete(name);
-    const freshUntil = performance.now() + this.settings.metadataAge;
-    const topic = { ...PulseError.check(answer.topics[0]), freshUntil };
-    this.topics.set(name, topic);
+    return this.store(PulseError.check(answer.topics[0]));
+  }
+
+  store(found: MetadataTopic): Topic {
+    const topic = { ...found, freshUntil: performance.now() + this.settings.metadataAge };
+    this.topics.set(topic.name, topic);
     return topic;
   }
 

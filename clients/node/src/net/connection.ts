@@ -54,6 +54,7 @@ export class Connection {
   hello!: HelloResponse;
   failure: PulseError | undefined;
   lastId = 0n;
+  silentTicks = 0; // counted by watchLeaders
   /** Who takes the pushes of a subscription, and at last why the connection has ended. */
   readonly listeners = new Map<bigint, (push: Reader | PulseError) => void>();
   private readonly pending = new Map<bigint, Pending>();
@@ -135,7 +136,7 @@ export class Connection {
   }
 
   private read(data: Buffer): void {
-    this.silence = 0;
+    this.silence = this.silentTicks = 0;
     this.input.push(data);
     if ((this.missing -= data.length) > 0) return;
     let rest = this.input.length > 1 ? Buffer.concat(this.input) : data;

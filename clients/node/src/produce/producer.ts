@@ -8,6 +8,7 @@ import { type Cluster, placeIn, type Topic } from '../net/cluster.js';
 import type { Abortable, ProducerOptions } from '../options.js';
 import type { Unsent } from '../records/builder.js';
 import { codecFor } from '../records/codec.js';
+import { ownHeaders } from '../records/headers.js';
 import { partitionFor } from '../records/partitioner.js';
 import type { Data, Result, SendOptions } from '../records/record.js';
 import { Condition, ignore, limited, race, retry, turnMax } from '../waiting.js';
@@ -114,12 +115,12 @@ export class Producer {
   }
 
   private take(topic: Topic, value: Data, options: SendOptions, now: number): Delivery {
-    const { key: given = null, headers: named, partition, timestamp = Date.now() } = options;
+    const { key: given = null, partition, timestamp = Date.now() } = options;
     if (!Number.isInteger(timestamp) || timestamp < 0 || timestamp > 2 ** 52) {
       throw new RangeError(`timestamp is ${timestamp}: it is in Unix milliseconds`);
     }
     const key = typeof given === 'string' ? Buffer.from(given) : given;
-    const headers = !named ? [] : Array.isArray(named) ? [...named] : Object.entries(named);
+    const headers = ownHeaders(options);
     let senders = this.topics.get(topic.name);
     if (!senders) this.topics.set(topic.name, (senders = { all: new Map() }));
     const number = partition ?? (key ? partitionFor(key, topic.partitions.length) : undefined);

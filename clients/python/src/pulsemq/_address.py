@@ -12,6 +12,8 @@ Address = tuple[str, int]
 
 def parse(text: str) -> list[Address]:
     """Read mq://host:port,host:port, or the list without the scheme."""
+    if "@" in text:  # the text is not repeated: it may hold a secret
+        raise ValueError("a broker list has no user: set credentials")
     rest = text
     if "://" in text:
         scheme, _, rest = text.removesuffix("/").partition("://")

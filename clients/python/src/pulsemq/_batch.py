@@ -32,6 +32,7 @@ _BODY = Struct(">HiqqqhiI")  # from the attributes to the record count
 _CRC_FROM = 21
 _LENGTH_FROM = 12
 _APPEND_TIME = 8
+_NULL = 1  # the length -1
 
 
 def _encode_varint(n: int) -> bytes:
@@ -47,6 +48,16 @@ def _encode_varint(n: int) -> bytes:
 # Most varints are small. Negative ones are at the end, where Python looks for them.
 _SMALL = 1 << 13
 _VARINTS = [_encode_varint(n) for n in (*range(_SMALL), *range(-_SMALL, 0))]
+
+
+# The value and the width of a varint by its first two bytes; None if it is longer.
+_SHORT: list[list[tuple[int, int] | None]] = [[None] * 256 for _ in range(256)]
+for _n in range(-_SMALL, _SMALL):
+    match tuple(_VARINTS[_n]):
+        case (_only,):
+            _SHORT[_only] = [(_n, 1)] * 256
+        case (_first, _second):
+            _SHORT[_first][_second] = (_n, 2)
 
 
 def _varint(n: int) -> bytes:
@@ -93,14 +104,16 @@ class Builder:
             )
         )
         size = len(body)
-        body = (_VARINTS[size] if size < _SMALL else _varint(size)) + body
-        if count and HEADER_BYTES + len(self.area) + len(body) > bytes_max:
+        length, area = _VARINTS[size] if size < _SMALL else _varint(size), self.area
+        size += len(length)
+        if count and HEADER_BYTES + len(area) + size > bytes_max:
             return 0
-        self.area += body
+        area += length
+        area += body
         self.count = count + 1
         if timestamp > self._latest:
             self._latest = timestamp
-        return len(body)
+        return size
 
     def build(self, compression: str, producer: tuple[int, int, int] = (-1, -1, -1)) -> bytes:
         """Make the batch. producer is its id, its epoch, and the sequence of the first record."""
@@ -148,19 +161,33 @@ class Batch:
         base, time, scale = self.base, self._base_time, 1
         if self._attributes & _APPEND_TIME:
             time, scale = self._times, 0
-        records, new, at = [], tuple.__new__, 0
+        records, new, short = [], tuple.__new__, _SHORT
+        at, last_delta, stamp = 0, 0, time
         try:
             for _ in range(self._count):
-                size, at = _read_varint(area, at)
-                end = at + size
-                delta, at = _read_varint(area, at + 1)  # behind the attributes
-                offset, at = _read_varint(area, at)
-                key, at = (None, at + 1) if area[at] == 1 else _read_sized(area, at)
-                value, at = _read_sized(area, at)
-                headers, at = _read_headers(area, at) if area[at] else ((), at + 1)
+                # Calls are what costs here, so the usual numbers are looked up in place.
+                size, width = short[area[at]][area[at + 1]] or _read_varint(area, at)
+                end = at + width + size
+                at += width + 1  # and the attributes
+                delta, width = short[area[at]][area[at + 1]] or _read_varint(area, at)
+                at += width
+                offset, width = short[area[at]][area[at + 1]] or _read_varint(area, at)
+                at += width
+                if area[at] == _NULL:
+                    key, at = None, at + 1
+                else:
+                    key, at = _read_sized(area, at)
+                size, width = short[area[at]][area[at + 1]] or _read_varint(area, at)
+                at += width
+                value = None if size < 0 else area[at : (at := at + size)]
+                if area[at]:
+                    headers, at = _read_headers(area, at)
+                else:
+                    headers, at = (), at + 1
                 if at != end:
                     raise Malformed(f"a record of the batch at offset {base} breaks off")
-                stamp = time + delta * scale
+                if delta != last_delta:
+                    last_delta, stamp = delta, time + delta * scale
                 fields = (topic, partition, base + offset, stamp, key, value, headers)
                 records.append(new(Record, fields))
         except IndexError as e:
@@ -171,7 +198,8 @@ class Batch:
 
 
 def _read_headers(area: bytes, at: int) -> tuple[tuple[Header, ...], int]:
-    count, at = _read_varint(area, at)
+    count, width = _read_varint(area, at)
+    at += width
     headers = []
     for _ in range(count):
         name, at = _read_sized(area, at)
@@ -181,24 +209,21 @@ def _read_headers(area: bytes, at: int) -> tuple[tuple[Header, ...], int]:
 
 
 def _read_varint(area: bytes, at: int) -> tuple[int, int]:
-    byte = area[at]
-    at += 1
-    if byte < 0x80:
-        return byte >> 1 ^ -(byte & 1), at
-    n, shift = byte & 0x7F, 7
-    while True:
-        byte = area[at]
-        at += 1
-        n |= (byte & 0x7F) << shift
+    """Give its value and its width."""
+    n = width = 0
+    while width < 10:
+        byte = area[at + width]
+        n |= (byte & 0x7F) << 7 * width
+        width += 1
         if byte < 0x80:
-            return n >> 1 ^ -(n & 1), at
-        if shift > 63:
-            raise Malformed("a number is too long")
-        shift += 7
+            return n >> 1 ^ -(n & 1), width
+    raise Malformed("a number is too long")
 
 
 def _read_sized(area: bytes, at: int) -> tuple[bytes | None, int]:
-    size, at = _read_varint(area, at)
+    first = area[at]  # it may be the last byte of all
+    size, width = _SHORT[first][first > 0x7F and area[at + 1]] or _read_varint(area, at)
+    at += width
     if size < 0:
         return None, at
     if at + size > len(area):

@@ -64,7 +64,7 @@ class Cluster:
 
     def __init__(self, seeds: list[Address], settings: Settings) -> None:
         self._seeds, self.settings, self.dialer = seeds, settings, Dialer(settings)
-        self._brokers: dict[int, Address] = {}
+        self.brokers: dict[int, Address] = {}
         self._lookups: dict[str, asyncio.Task[Topic]] = {}
         self._process = os.getpid()
         self.topics: dict[str, Topic] = {}
@@ -83,7 +83,7 @@ class Cluster:
         for live in self.dialer.connections(role):
             return live
         failures = []
-        addresses = {*self._brokers.values(), *self._seeds}
+        addresses = {*self.brokers.values(), *self._seeds}
         attempts = [shared(self.dialer.connect(role, address)) for address in addresses]
         for attempt in asyncio.as_completed(attempts):
             try:
@@ -94,16 +94,16 @@ class Cluster:
 
     async def node(self, role: Role, node: int) -> Connection:
         self.check()
-        if node not in self._brokers:
+        if node not in self.brokers:
             raise Refused.of(Code.PARTITION_UNAVAILABLE, "the partition has no leader now")
         try:
-            return await self.dialer.connect(role, self._brokers[node])
+            return await self.dialer.connect(role, self.brokers[node])
         except Unreachable:
-            before = self.dialer.answered.get(node, self._brokers[node])
-            if before == self._brokers[node]:
+            before = self.dialer.answered.get(node, self.brokers[node])
+            if before == self.brokers[node]:
                 raise
         live = await self.dialer.connect(role, before)
-        self._brokers[node] = before
+        self.brokers[node] = before
         return live
 
     async def metadata(self, request: MetadataRequest) -> MetadataResponse:
@@ -111,12 +111,12 @@ class Cluster:
         if any(name in self.topics and self.topics[name].failing for name in request.names):
             # A broker that is cut off from the others would name a deposed leader for ever. So all
             # are connected to in the background, and one of those that have answered is drawn.
-            for address in self._brokers.values():
+            for address in self.brokers.values():
                 shared(self.dialer.connect("produce", address))
             live = random.choice(self.dialer.connections("produce") or [live])
         answer = await live.ask(request, MetadataResponse)
         self.limits = live.hello.limits
-        self._brokers.update({b.node_id: (b.host, b.port) for b in answer.brokers})
+        self.brokers.update({b.node_id: (b.host, b.port) for b in answer.brokers})
         return answer
 
     async def topic(self, name: str, refresh: bool = False) -> Topic:
@@ -135,8 +135,11 @@ class Cluster:
             del self._lookups[name]
         self.topics.pop(name, None)
         Refused.check(answer.topics[0].error)
-        self.topics[name] = Topic(answer.topics[0], monotonic() + self.settings.metadata_age)
-        return self.topics[name]
+        return self.store(answer.topics[0])
+
+    def store(self, found: MetadataTopic) -> Topic:
+        self.topics[found.name] = Topic(found, monotonic() + self.settings.metadata_age)
+        return self.topics[found.name]
 
     @contextlib.asynccontextmanager
     async def leader(self, role: Role, place: Place) -> AsyncIterator[Connection]:
@@ -161,7 +164,7 @@ class Cluster:
             topic.fresh_until, topic.failing = 0, e.retriable
             return
         with contextlib.suppress(ValueError):  # without an address that of METADATA holds
-            self._brokers[hint.node_id] = _address.parse(hint.address)[0]
+            self.brokers[hint.node_id] = _address.parse(hint.address)[0]
         topic.leaders[place.number], topic.epochs[place.number] = hint.node_id, hint.leader_epoch
         e.redirected = True
 

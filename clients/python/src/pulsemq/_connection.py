@@ -64,6 +64,7 @@ class Connection(asyncio.Protocol):
         self._request_bytes_max = _FRAME_BYTES_MAX
         self._input = bytearray()
         self._silence = 0.0
+        self.silent_ticks = 0  # counted by _failover
         self.last_id = 0
         self.failure: Error | None = None
         # Who takes the pushes of a subscription, and at last why the connection has ended.
@@ -116,7 +117,7 @@ class Connection(asyncio.Protocol):
             self._transport.write(frame)
 
     def data_received(self, data: bytes) -> None:
-        self._silence = 0
+        self._silence = self.silent_ticks = 0
         self._input += data
         try:
             while len(self._input) >= _HEADER.size and not self.failure:

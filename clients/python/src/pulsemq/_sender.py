@@ -155,7 +155,7 @@ class Sender:
         batch.attempts += 1
         batch.unsure += 1
         _, topic_id, partition = self.place
-        request = ProduceRequest(topic_id, partition, -1, Acks.DURABLE, 0, batch.packed)
+        request = ProduceRequest(topic_id, partition, -1, Acks.DURABLE, 0, batch=batch.packed)
         answer = live.ask(request, ProduceResponse)
         answer.add_done_callback(lambda _: self._changed.notify())
         self._flight.append((batch, answer))

@@ -6,12 +6,12 @@ import asyncio
 import ssl
 from typing import Unpack
 
-from pulsemq import _address
+from pulsemq import _address, _failover
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
 from pulsemq._dialer import Settings
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
-from pulsemq._tasks import Closing
+from pulsemq._tasks import Closing, spawn
 from pulsemq.admin import Admin
 from pulsemq.consumer import Consumer
 from pulsemq.group import GroupConsumer
@@ -33,6 +33,7 @@ class Client(Closing):
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self.admin = Admin(cluster)
+        self._failover = spawn(_failover.watch(cluster))
 
     def producer(self, **options: Unpack[ProducerOptions]) -> Producer:
         """Make a producer. What is retried is stored once."""
@@ -62,6 +63,7 @@ class Client(Closing):
                 *[u.close(timeout if isinstance(u, Producer) else 0) for u in users]
             )
         finally:
+            self._failover.cancel()
             self._cluster.dialer.close()
 
 
@@ -71,7 +73,7 @@ async def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
     One broker of it is enough. It raises Unreachable with the reason when none has answered in
     time, and Refused at once when the login fails.
     """
-    s = Settings(**options)
+    seeds, s = _address.parse(brokers), Settings(**options)
     require_positive(timeout=s.timeout, connect_timeout=s.connect_timeout, keepalive=s.keepalive)
     require_positive(request_timeout=s.request_timeout, metadata_age=s.metadata_age)
     if s.credentials and s.token:
@@ -80,7 +82,7 @@ async def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
         raise ValueError(f"tls is given, and {brokers!r} asks for none: write mqs://")
     if brokers.lower().startswith("mqs://"):
         s.tls = s.tls or ssl.create_default_context()
-    cluster = Cluster(_address.parse(brokers), s)
+    cluster = Cluster(seeds, s)
     brokers_alone = MetadataRequest(TopicSelection.NAMES, [], [], b"", 0)
     try:
         await retry(lambda: cluster.metadata(brokers_alone), s.timeout, brokers)

@@ -42,8 +42,9 @@ class Delivery:
 
     __slots__ = ("_index", "_outcome")
 
-    def __init__(self, outcome: Outcome, index: int) -> None:
-        self._outcome, self._index = outcome, index
+    # The producer sets them: an __init__ would be one more call for each record.
+    _outcome: Outcome
+    _index: int
 
     def __await__(self) -> Generator[Any, None, Result]:
         while (result := self._outcome.get(self._index)) is None:

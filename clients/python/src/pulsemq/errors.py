@@ -30,6 +30,14 @@ class Error(Exception):
     retriable = False
     redirected = False
 
+    def __reduce__(self) -> tuple[object, ...]:
+        # Process pools pickle errors. By default __init__ would be called with the text alone.
+        return _restore, (type(self), self.args), self.__dict__
+
+
+def _restore(kind: type[Error], args: tuple[object, ...]) -> Error:
+    return kind.__new__(kind, *args)
+
 
 class Refused(Error):
     """A broker's refusal. Compare code with those of Code; details has what came with it."""

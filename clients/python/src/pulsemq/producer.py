@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from time import monotonic, time_ns
 from typing import Literal
 
-from pulsemq import _codec
+from pulsemq import _codec, _headers
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster, Topic
+from pulsemq._headers import Headers
 from pulsemq._partitioner import partition_for
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
 from pulsemq._sender import Batch, Sender
@@ -19,8 +20,6 @@ from pulsemq.delivery import Delivery, Outcome
 from pulsemq.errors import BufferFull, Closed, Code, DeliveryTimeout, Error, Refused
 from pulsemq.options import require_one_of, require_positive
 from pulsemq.record import Header, Result
-
-Headers = Mapping[str, bytes | None] | Iterable[Header]
 
 # The records of a batch share the first one's deadline, so it takes others only for so long.
 _OPEN_MAX = 0.1
@@ -108,9 +107,9 @@ class Producer(Closing):
             or (partition is not None and not 0 <= partition < len(found.leaders))
         ):
             found, now = await self._admit(topic, partition), monotonic()
-        if isinstance(key, str):
+        if key is not None and isinstance(key, str):
             key = key.encode()
-        if isinstance(value, str):
+        if type(value) is not bytes and isinstance(value, str):  # isinstance is slow to say no
             value = value.encode()
         sender = self._sticky.get(topic) if key is None and partition is None else None
         if sender is None or sender.open is None:
@@ -119,14 +118,33 @@ class Producer(Closing):
             timestamp = time_ns() // 1_000_000
         elif not 0 <= timestamp < 1 << 62:
             raise ValueError(f"timestamp is {timestamp}: it is in Unix milliseconds")
-        if not headers and not self._interceptors:
-            return self._append(sender, now, timestamp, key, value, ())
-        listed: list[Header] = list(headers.items() if isinstance(headers, Mapping) else headers)
-        callbacks = [interceptor.on_send(topic, listed) for interceptor in self._interceptors]
-        delivery = self._append(sender, now, timestamp, key, value, listed)
-        for callback in filter(None, callbacks):
-            delivery.when_done(callback)
+        listed: Sequence[Header] = ()
+        if headers or self._interceptors:
+            listed = _headers.own(headers)
+            callbacks = self._intercept(topic, listed)
+
+        # This is not a method of its own, since calls are what sending costs.
+        batch, size = sender.open, 0
+        if batch and batch.count < self._batch_records and now - batch.opened < _OPEN_MAX:
+            size = batch.add(timestamp, key, value, listed, sender.bytes_max)
+        if not batch or not size:
+            if batch:  # it is full: the next records without a key go elsewhere
+                self._sticky.pop(topic, None)
+            batch = Batch(Outcome(), 0, now)
+            size = batch.add(timestamp, key, value, listed, sender.bytes_max)
+            sender.enqueue(batch)
+        self._held += size
+        delivery = Delivery()
+        delivery._outcome, delivery._index = batch.outcome, batch.count - 1
+        if self._interceptors:
+            for callback in filter(None, callbacks):
+                delivery.when_done(callback)
         return delivery
+
+    def _intercept(
+        self, topic: str, headers: list[Header]
+    ) -> list[Callable[[Result | Exception], None] | None]:
+        return [interceptor.on_send(topic, headers) for interceptor in self._interceptors]
 
     async def _admit(self, name: str, partition: int | None) -> Topic:
         """Wait for the topic and for room, in the order of the calls."""
@@ -173,27 +191,6 @@ class Producer(Closing):
         if sender is None:
             sender = self._senders[name, number] = Sender(self, topic.places[number])
         return sender
-
-    def _append(
-        self,
-        sender: Sender,
-        now: float,
-        timestamp: int,
-        key: bytes | None,
-        value: bytes | None,
-        headers: Sequence[Header],
-    ) -> Delivery:
-        batch, size = sender.open, 0
-        if batch and batch.count < self._batch_records and now - batch.opened < _OPEN_MAX:
-            size = batch.add(timestamp, key, value, headers, sender.bytes_max)
-        if not batch or not size:
-            if batch:  # it is full: the next records without a key go elsewhere
-                self._sticky.pop(sender.place.topic, None)
-            batch = Batch(Outcome(), 0, now)
-            size = batch.add(timestamp, key, value, headers, sender.bytes_max)
-            sender.enqueue(batch)
-        self._held += size
-        return Delivery(batch.outcome, batch.count - 1)
 
     async def _identify(self, used: InitProducerResponse | None) -> InitProducerResponse:
         """Give a producer id other than the one under which a partition was numbered."""

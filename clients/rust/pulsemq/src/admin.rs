@@ -28,7 +28,11 @@ pub struct Admin(pub(crate) Arc<Cluster>);
 fn settings(config: &[(&str, &str)]) -> Vec<TopicConfig> {
     config
         .iter()
-        .map(|&(key, value)| TopicConfig { key: key.into(), value: value.into() })
+        .map(|&(key, value)| TopicConfig {
+            key: key.into(),
+            value: value.into(),
+            ..Default::default()
+        })
         .collect()
 }
 
@@ -175,7 +179,7 @@ impl Admin {
 
     /// Gives a group's state, and its members with their partitions.
     pub async fn describe_group(&self, group: &str) -> Result<DescribeGroupResponse> {
-        let request = DescribeGroupRequest { group: group.into() };
+        let request = DescribeGroupRequest { group: group.into(), ..Default::default() };
         retry(self.limit(), || self.0.ask_coordinator(group, request.clone(), Duration::ZERO)).await
     }
 
@@ -232,8 +236,10 @@ impl Admin {
         offsets: &[(u32, i64)],
         force: bool,
     ) -> Result<()> {
-        let (topic, fence) =
-            (self.topic(topic).await?, FenceGroupRequest { group: group.into(), force });
+        let (topic, fence) = (
+            self.topic(topic).await?,
+            FenceGroupRequest { group: group.into(), force, ..Default::default() },
+        );
         // Twice does no harm.
         let fenced =
             retry(self.limit(), || self.0.ask_coordinator(group, fence.clone(), Duration::ZERO))
@@ -247,8 +253,12 @@ impl Admin {
                 last_epoch: -1,
                 ..Default::default()
             };
-            let request =
-                CommitOffsetRequest { group: group.into(), seek: true, items: vec![item] };
+            let request = CommitOffsetRequest {
+                group: group.into(),
+                seek: true,
+                items: vec![item],
+                ..Default::default()
+            };
             let place = topic.place(partition);
             let [result] = exactly(
                 self.0.with_leader(Role::Produce, &place, |live| live.ask(&request)).await?.items,
@@ -260,7 +270,7 @@ impl Admin {
 
     /// Deletes a group without members, and what it has committed.
     pub async fn delete_group(&self, group: &str) -> Result<()> {
-        let request = DeleteGroupRequest { group: group.into() };
+        let request = DeleteGroupRequest { group: group.into(), ..Default::default() };
         self.0.ask_coordinator(group, request, Duration::ZERO).await.map(drop)
     }
 }

@@ -117,6 +117,7 @@ impl Member {
             instance_id,
             member_epoch: joined.member_epoch,
             returning: false,
+            ..Default::default()
         };
         self.state.update(|state| {
             (state.joining, state.joined) = (false, Some(who.clone()));
@@ -148,6 +149,7 @@ impl Member {
                     member_epoch,
                     applied,
                     wait_ms,
+                    ..Default::default()
                 };
                 self.cluster.ask_coordinator(&who.group, request, usual)
             };

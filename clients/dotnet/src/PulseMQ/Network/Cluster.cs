@@ -18,6 +18,7 @@ internal sealed class Cluster
         Pool = new(Loop, seeds, options);
         Metadata = new(Loop, Pool);
         Loop.Start(Pool.Supervise);
+        Loop.Start(new Failover(Pool, Metadata).Watch);
     }
 
     public ClientOptions Options { get; }

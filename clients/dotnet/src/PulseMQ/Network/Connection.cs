@@ -33,6 +33,7 @@ internal sealed class Connection
     private long inWindowBytes;
     private ulong ids;
     private long heard = Environment.TickCount64;
+    private int silentTicks;
     private Task ping = Task.CompletedTask;
 
     public Connection(Loop loop, Address address, Stream stream, TimeSpan requestTimeout)
@@ -51,6 +52,9 @@ internal sealed class Connection
     public Task Ended => ended.Task;
 
     public bool IsOpen => !Ended.IsCompleted;
+
+    /// <summary>How often CountSilence was called since the last byte came.</summary>
+    public int SilentTicks => Volatile.Read(ref silentTicks);
 
     /// <summary>
     /// Sends a request, in the order of the calls. An answer of several frames needs "last", which
@@ -120,6 +124,10 @@ internal sealed class Connection
     public void Credit(CreditRequest credit) =>
         outgoing.Writer.TryWrite(Frame.Of(CreditRequest.Command, ++ids, credit.Write));
 
+    public int CountSilence() => Interlocked.Increment(ref silentTicks);
+
+    public Task Ping() => Call<PingResponse>(new PingRequest { Opaque = 0 }.Write);
+
     /// <summary>Pings a silent broker; ends if it stays silent or owes an answer.</summary>
     public void Supervise(TimeSpan keepalive)
     {
@@ -128,7 +136,7 @@ internal sealed class Connection
         {
             // After a pause of this process the broker still gets its time to answer.
             Volatile.Write(ref heard, Environment.TickCount64 - (long)keepalive.TotalMilliseconds);
-            ping = Call<PingResponse>(new PingRequest { Opaque = 0 }.Write);
+            ping = Ping();
             Loop.Forget(ping);
         }
         else if (silence > KeepalivesMax * keepalive || pending.Values.Any(p => p.Deadline.Passed))
@@ -206,7 +214,11 @@ internal sealed class Connection
     private async Task ReadFrames()
     {
         var buffered = new BufferedStream(stream, BufferBytes);
-        Action alive = () => Volatile.Write(ref heard, Environment.TickCount64);
+        Action alive = () =>
+        {
+            Volatile.Write(ref heard, Environment.TickCount64);
+            Volatile.Write(ref silentTicks, 0);
+        };
         while (IsOpen)
         {
             var frame = await Frame.Read(buffered, alive);

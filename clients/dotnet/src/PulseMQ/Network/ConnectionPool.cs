@@ -20,15 +20,16 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
     private readonly Dictionary<(uint Node, Lane Lane), Slot> slots = [];
     private readonly Dictionary<uint, Address> answeredAt = [];
     private TimeSpan keepalive = options.Keepalive;
-    private bool closed;
+
+    public bool Closed { get; private set; }
 
     public Dictionary<uint, Address> Advertised { get; } = [];
 
-    private List<Connection> Open => [.. slots.Values.Select(s => s.Open).OfType<Connection>()];
+    public List<Connection> Open => [.. slots.Values.Select(s => s.Open).OfType<Connection>()];
 
     public async Task Supervise()
     {
-        while (!closed)
+        while (!Closed)
         {
             Open.ForEach(connection => connection.Supervise(keepalive));
             await Task.Delay(100);
@@ -77,7 +78,7 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
 
     public void Close()
     {
-        closed = true;
+        Closed = true;
         Open.ForEach(connection => connection.Close(MqException.Closed("client")));
     }
 
@@ -87,7 +88,7 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
     private async Task<Connection> Dial(Slot slot, uint node, Lane lane)
     {
         await Task.Delay(slot.NotBefore.Timeout);
-        if (closed)
+        if (Closed)
         {
             throw MqException.Closed("client");
         }
@@ -121,7 +122,7 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
     private Connection Admit(Connection connection, uint wanted, Lane lane)
     {
         var hello = connection.Hello;
-        var refusal = closed ? MqException.Closed("client") : null;
+        var refusal = Closed ? MqException.Closed("client") : null;
         if (Open.Any(old => old.Hello.ClusterId != hello.ClusterId))
         {
             refusal = new(ErrorKind.Connection, $"{connection.Address} belongs to another cluster");

@@ -47,15 +47,28 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     public Task<Topic> Refresh(string name) =>
         asking.GetValueOrDefault(name) ?? (asking[name] = loop.Run(() => LookUp(name)));
 
+    /// <summary>Asks another broker about the topics of which one leads a partition.</summary>
+    public async Task<IReadOnlyList<MetadataTopic>> RefreshLedBy(uint node, Connection other)
+    {
+        var led = topics.Values.Where(topic => topic.Leaders.Any(leader => leader.Node == node));
+        var answer = await Ask(Request([.. led.Select(topic => topic.Name)]), other);
+        foreach (var found in answer.Topics)
+        {
+            Store(found.Name, answer, found);
+        }
+
+        return answer.Topics;
+    }
+
     public void Forget(string name)
     {
         topics.Remove(name);
         asking.Remove(name);
     }
 
-    public async Task<MetadataResponse> Ask(MetadataRequest request)
+    public async Task<MetadataResponse> Ask(MetadataRequest request, Connection? at = null)
     {
-        var answer = await (await pool.Any()).Call<MetadataResponse>(request.Write);
+        var answer = await (at ?? await pool.Any()).Call<MetadataResponse>(request.Write);
         foreach (var broker in answer.Brokers)
         {
             pool.Advertised[broker.NodeId] = new(broker.Host, broker.Port);
@@ -96,7 +109,8 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
     {
         try
         {
-            return Store(name, await Ask(Request([name])));
+            var answer = await Ask(Request([name]));
+            return Store(name, answer, answer.Topics[0]);
         }
         finally
         {
@@ -104,7 +118,7 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
         }
     }
 
-    private Topic Store(string name, MetadataResponse answer)
+    private Topic Store(string name, MetadataResponse answer, MetadataTopic found)
     {
         if (answer.ClusterId != clusterId)
         {
@@ -117,7 +131,6 @@ internal sealed class Metadata(Loop loop, ConnectionPool pool)
             return old;
         }
 
-        var found = answer.Topics[0];
         topics.Remove(name);
         MqException.ThrowIfSet(found.Error);
         var leaders = found.Partitions.Select(each => (each.Leader, each.LeaderEpoch));

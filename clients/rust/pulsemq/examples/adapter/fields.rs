@@ -51,6 +51,7 @@ impl Fields {
         Ok(ConnectOptions {
             timeout: self.time("timeout").unwrap_or(usual.timeout),
             keepalive: self.time("keepalive").unwrap_or(usual.keepalive),
+            request_timeout: self.time("request_timeout").unwrap_or(usual.request_timeout),
             tls: ca
                 .map(|ca| Tls::from_pem(Some(&ca), cert.as_deref().zip(key.as_deref())))
                 .transpose()?,

@@ -70,7 +70,11 @@ impl Delivering {
     }
 
     fn route(&self, push: DeliverPush) {
-        let request = CreditRequest { subscription: self.id, bytes: push.batches.len() as u64 };
+        let request = CreditRequest {
+            subscription: self.id,
+            bytes: push.batches.len() as u64,
+            ..Default::default()
+        };
         let credit = Credit(self.live.clone(), request);
         if let Some(route) = self.routes.lock().all.get(&(push.topic_id, push.partition))
             && route.cookie == push.cookie
@@ -96,6 +100,7 @@ impl Delivering {
             offset: from.offset,
             last_epoch: from.epoch,
             cookie,
+            ..Default::default()
         }];
         let added =
             self.live.ask(&SubscribeRequest { add, remove: place.as_list(), ..self.request() });

@@ -78,7 +78,8 @@ impl Fetcher<'_> {
     async fn take_over(&mut self, live: Arc<Connection>, group: &str) -> Result<()> {
         let ((topic_id, partition), owner_epoch) =
             (self.place.key(), self.partition(|p| p.owner_epoch)?);
-        let items = vec![FetchOffsetsItem { topic_id, partition, owner_epoch }];
+        let items =
+            vec![FetchOffsetsItem { topic_id, partition, owner_epoch, ..Default::default() }];
         let request = FetchOffsetsRequest { group: group.into(), items, ..Default::default() };
         let [found] = exactly(live.ask(&request).await?.items)?;
         match found.error.code {

@@ -2,6 +2,7 @@
 
 use std::net::Ipv6Addr;
 
+use crate::error::require;
 use crate::{ErrorKind, Result};
 
 const PORT_DEFAULT: u16 = 9090;
@@ -26,6 +27,8 @@ pub fn parse_address(text: &str) -> Option<Address> {
 
 /// Gives whether the scheme asks for TLS, if there is one, and the addresses.
 pub fn parse_brokers(text: &str) -> Result<(Option<bool>, Vec<Address>)> {
+    // This error does not repeat the text, which may hold a secret.
+    require(!text.contains('@'), "a broker list has no user: set the option login")?;
     let (tls, list) = match text.trim_end_matches('/').split_once("://") {
         Some((scheme, list)) if scheme.eq_ignore_ascii_case("mq") => (Some(false), list),
         Some((scheme, list)) if scheme.eq_ignore_ascii_case("mqs") => (Some(true), list),
@@ -41,6 +44,7 @@ fn lists_of_brokers() {
     let seeds = [("a", 9090), ("b", 2), ("::1", 7), ("::2", 9090), ("::3", 9090)];
     let seeds = seeds.map(|(host, port)| (host.into(), port)).to_vec();
     assert_eq!(parse_brokers("MQS://a, b:2,[::1]:7,::2,[::3]/").unwrap(), (Some(true), seeds));
+    assert!(!parse_brokers("mq://me:hush@a").unwrap_err().to_string().contains("hush"));
     for text in ["", "http://a", "a:0", "a:65536", "a:b", ":1", "a,,b", "user@a", "a/b"] {
         assert!(parse_brokers(text).is_err(), "{text}");
     }

@@ -32,7 +32,11 @@ impl Place {
     }
 
     pub fn as_list(&self) -> Vec<protocol::TopicPartition> {
-        vec![protocol::TopicPartition { topic_id: self.topic_id, partition: self.name.partition }]
+        vec![protocol::TopicPartition {
+            topic_id: self.topic_id,
+            partition: self.name.partition,
+            ..Default::default()
+        }]
     }
 }
 
@@ -72,7 +76,7 @@ struct State {
 pub struct Cluster {
     pub runtime: Handle,
     pub lifetime: Lifetime,
-    dialer: Arc<Dialer>,
+    pub(super) dialer: Arc<Dialer>,
     seeds: Vec<Address>,
     state: Watched<State>,
     looking_up: tokio::sync::Mutex<()>,
@@ -88,7 +92,9 @@ impl Cluster {
     pub fn new(seeds: Vec<Address>, options: ConnectOptions) -> Arc<Self> {
         let (runtime, dialer) = (Handle::current(), Dialer::new(options));
         let (lifetime, state, looking_up) = Default::default();
-        Arc::new(Self { runtime, lifetime, dialer, seeds, state, looking_up })
+        let made = Arc::new(Self { runtime, lifetime, dialer, seeds, state, looking_up });
+        made.runtime.spawn(super::failover::watch(Arc::downgrade(&made)));
+        made
     }
 
     pub fn close(&self) {
@@ -189,20 +195,28 @@ impl Cluster {
         }
         let (selection, names) = (TopicSelection::NAMES, vec![name.into()]);
         let request = MetadataRequest { selection, names, ..Default::default() };
-        let [MetadataTopic { error, topic_id: id, partitions, .. }] =
-            exactly(self.metadata(&request).await?.topics)?;
-        let mut state = self.state.lock();
-        state.topics.remove(name);
-        check(&error)?;
-        let topic = Arc::new(Topic {
-            name: name.into(),
-            id,
-            partitions,
-            asked: Some(Instant::now()),
-            failing: false,
-        });
-        state.topics.insert(topic.name.clone(), topic.clone());
-        Ok(topic)
+        let [found] = exactly(self.metadata(&request).await?.topics)?;
+        check(&found.error).inspect_err(|_| _ = self.state.lock().topics.remove(name))?;
+        Ok(self.store(found))
+    }
+
+    pub(super) fn store(&self, found: MetadataTopic) -> Arc<Topic> {
+        let MetadataTopic { name, topic_id: id, partitions, .. } = found;
+        let asked = Some(Instant::now());
+        let topic = Arc::new(Topic { name: name.into(), id, partitions, asked, failing: false });
+        self.state.lock().topics.insert(topic.name.clone(), topic.clone());
+        topic
+    }
+
+    pub(super) fn nodes(&self) -> Vec<u32> {
+        self.state.lock().brokers.keys().copied().collect()
+    }
+
+    /// The known topics of which a broker leads a partition.
+    pub(super) fn led_by(&self, node: u32) -> Vec<String> {
+        let state = self.state.lock();
+        let led = state.topics.values().filter(|t| t.partitions.iter().any(|p| p.leader == node));
+        led.map(|topic| topic.name.to_string()).collect()
     }
 
     /// Does something with a partition's leader, once, and learns from what fails.
@@ -281,6 +295,7 @@ impl Cluster {
             leader_epoch: -1,
             kind,
             timestamp_ms,
+            ..Default::default()
         };
         let wanted = match at {
             Start::Earliest => item(OffsetKind::EARLIEST, 0),
@@ -288,7 +303,10 @@ impl Cluster {
             Start::Time(time) => item(OffsetKind::TIMESTAMP, unix_millis(time)),
         };
         // The end is asked first, so that no record can come between the two answers unseen.
-        let request = ListOffsetsRequest { items: vec![item(OffsetKind::LATEST, 0), wanted] };
+        let request = ListOffsetsRequest {
+            items: vec![item(OffsetKind::LATEST, 0), wanted],
+            ..Default::default()
+        };
         self.with_leader(Role::Consume, place, |live| async move {
             let [end, found] = exactly(live.ask(&request).await?.items)?;
             check(&end.error).and(check(&found.error))?;

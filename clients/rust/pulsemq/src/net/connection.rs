@@ -4,6 +4,7 @@ use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
 use std::marker::PhantomData;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -61,6 +62,7 @@ struct State {
 pub struct Connection {
     state: Watched<State>,
     writable: Notify,
+    pub(super) silent_ticks: AtomicU32, // counted by failover
     hello: OnceLock<HelloResponse>,
     request_timeout: Duration,
 }
@@ -137,12 +139,14 @@ impl Connection {
             command: c.number,
             version_min: c.version_min,
             version_max: c.version_max,
+            ..Default::default()
         };
         let request = HelloRequest {
             magic: MAGIC,
             client_name: name.into(),
             client_version: env!("CARGO_PKG_VERSION").into(),
             commands: COMMANDS.iter().map(range).collect(),
+            ..Default::default()
         };
         let hello = self.ask(&request).await?;
         crate::error::require(self.hello.get_or_init(|| hello).magic == MAGIC, "no PulseMQ broker")
@@ -255,6 +259,7 @@ impl Connection {
                 return Err(disconnected("the broker has closed it"));
             }
             self.state.lock().silence = Duration::ZERO;
+            self.silent_ticks.store(0, Ordering::Relaxed);
         }
     }
 
@@ -332,7 +337,7 @@ impl State {
         if command == HelloResponse::COMMAND {
             // Here, since a CREDIT may be the next frame.
             let HelloResponse { window_bytes, window_requests, .. } = decode(payload)?;
-            self.window = CreditPush { window_bytes, window_requests };
+            self.window = CreditPush { window_bytes, window_requests, ..Default::default() };
         } else if command == FetchResponse::COMMAND && decode::<FetchResponse>(payload)?.more {
             return Ok(());
         }

@@ -4,6 +4,7 @@ mod address;
 mod cluster;
 mod connection;
 mod dialer;
+mod failover;
 #[cfg(feature = "security")]
 mod login;
 #[cfg(feature = "security")]

@@ -72,6 +72,7 @@ impl Producer {
 
     /// Takes a record to be sent. It waits only while the topic is not known or the buffer is full.
     pub async fn submit(&self, mut message: Message<'_>) -> Result<Delivery> {
+        message.keep_own_headers()?;
         let cluster = &self.shared.cluster;
         let mut callbacks = Vec::new();
         for interceptor in &cluster.options().interceptors {

@@ -140,6 +140,7 @@ impl Sender<'_> {
                     acks: Acks::DURABLE,
                     timeout_ms: 0,
                     batch,
+                    ..Default::default()
                 };
                 self.flight.push_back((id, live.ask(&request)));
             } else if let Some((id, answer)) = self.flight.front_mut() {

@@ -171,6 +171,7 @@ impl Subscriber {
                     leader_epoch: -1,
                     owner_epoch: p.owner_epoch,
                     start_offset,
+                    ..Default::default()
                 }],
                 ack_timeout_ms: queue.options.ack_timeout.map_or(0, millis),
                 workers: queue.options.concurrency,

@@ -57,7 +57,14 @@ impl Settler {
             }
             let (topic_id, partition) = self.place.key();
             let (group, member_id) = (self.group.clone(), self.member_id.clone());
-            let request = SettleRequest { group, member_id, topic_id, partition, ranges };
+            let request = SettleRequest {
+                group,
+                member_id,
+                topic_id,
+                partition,
+                ranges,
+                ..Default::default()
+            };
             let results =
                 retry(self.cluster.options().request_timeout, || self.send(&request)).await;
             let results = results.unwrap_or_else(|e| vec![Err(e); waiters.len()]);

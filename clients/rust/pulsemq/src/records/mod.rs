@@ -3,6 +3,7 @@
 mod batch;
 mod builder;
 mod codec;
+mod headers;
 mod partitioner;
 #[cfg(test)]
 mod tests;

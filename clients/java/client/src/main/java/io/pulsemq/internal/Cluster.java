@@ -47,6 +47,7 @@ public final class Cluster {
     this.settings = settings;
     pool = new ConnectionPool(settings);
     metadata = new Metadata(pool);
+    pool.every(Failover.TICK, new Failover(pool, metadata)::tick);
   }
 
   /** The client's settings. */

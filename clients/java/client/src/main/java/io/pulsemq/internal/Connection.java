@@ -32,6 +32,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -58,6 +59,9 @@ public final class Connection {
           Code.CONNECTION_IDLE,
           Code.SLOW_CONSUMER,
           Code.LOGIN_ENDED);
+
+  /** Counted by {@link Failover}. */
+  final AtomicInteger silentTicks = new AtomicInteger();
 
   private final Address address;
 
@@ -173,8 +177,7 @@ public final class Connection {
       pinging = true;
       // After a pause of this process the broker still gets its time to answer.
       heardNanos = System.nanoTime() - keepalive.toNanos();
-      call(new Call<>(Command.PING, new PingRequest(0)::write, PingResponse::read))
-          .whenComplete((answer, error) -> pinging = false);
+      ping().whenComplete((answer, error) -> pinging = false);
     } else if (silence > KEEPALIVES_MAX * keepalive.toNanos()) {
       close(new SocketTimeoutException("the broker does not answer PING"));
     }
@@ -183,6 +186,10 @@ public final class Connection {
         close(new SocketTimeoutException("no answer to " + request.call.command() + " in time"));
       }
     }
+  }
+
+  CompletableFuture<PingResponse> ping() {
+    return call(new Call<>(Command.PING, new PingRequest(0)::write, PingResponse::read));
   }
 
   /** Ends the connection and fails what is unanswered. */
@@ -227,6 +234,7 @@ public final class Connection {
             public int read(byte[] into, int offset, int length) throws IOException {
               int count = super.read(into, offset, length);
               heardNanos = System.nanoTime();
+              silentTicks.set(0);
               return count;
             }
           };

@@ -62,6 +62,19 @@ final class ConnectionPool {
     keepalive = Collections.min(List.of(keepalive, fitting));
   }
 
+  /** Runs a task until the pool is closed. */
+  void every(Duration period, Runnable task) {
+    supervisor.every(period, task);
+  }
+
+  Set<Connection> open() {
+    return open;
+  }
+
+  synchronized List<Long> nodesBut(long node) {
+    return advertised.keySet().stream().filter(each -> each != node).toList();
+  }
+
   synchronized void advertise(long node, Address address) {
     advertised.put(node, address);
   }
@@ -183,7 +196,7 @@ final class ConnectionPool {
     open.forEach(connection -> connection.close(Cluster.closedError()));
   }
 
-  private static <T> T pick(List<T> choices) {
+  static <T> T pick(List<T> choices) {
     return choices.get(ThreadLocalRandom.current().nextInt(choices.size()));
   }
 }

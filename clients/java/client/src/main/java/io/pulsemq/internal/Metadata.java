@@ -56,7 +56,7 @@ public final class Metadata {
       return running;
     }
     ask(TopicSelection.NAMES, List.of(name), ByteBuffer.allocate(0))
-        .thenApply(answer -> store(name, answer))
+        .thenApply(answer -> store(name, answer, answer.topics().get(0)))
         .whenComplete(
             (topic, error) -> {
               asking.remove(name, result);
@@ -69,6 +69,21 @@ public final class Metadata {
     return result;
   }
 
+  /** Asks another broker about the topics of which this one is known to lead a partition. */
+  CompletableFuture<List<MetadataTopic>> refreshLedBy(long node, Connection other) {
+    List<String> names =
+        topics.values().stream()
+            .filter(topic -> topic.leaders().stream().anyMatch(leader -> leader.node() == node))
+            .map(Topic::name)
+            .toList();
+    return ask(other, TopicSelection.NAMES, names, ByteBuffer.allocate(0))
+        .thenApply(
+            answer -> {
+              answer.topics().forEach(found -> store(found.name(), answer, found));
+              return answer.topics();
+            });
+  }
+
   /** Drops a topic that this client has changed. */
   public void forget(String name) {
     topics.remove(name);
@@ -78,14 +93,19 @@ public final class Metadata {
   /** Asks any broker for one page, and notes where the brokers listen. */
   public CompletableFuture<MetadataResponse> ask(
       int selection, List<String> names, ByteBuffer cursor) {
+    return pool.any().thenCompose(broker -> ask(broker, selection, names, cursor));
+  }
+
+  private CompletableFuture<MetadataResponse> ask(
+      Connection broker, int selection, List<String> names, ByteBuffer cursor) {
     var request = new MetadataRequest(selection, names, List.of(), cursor, 0);
     var call = new Call<>(Command.METADATA, request::write, MetadataResponse::read);
-    return pool.any()
-        .thenCompose(connection -> connection.call(call))
+    return broker
+        .call(call)
         .thenApply(
             answer -> {
-              for (MetadataBroker broker : answer.brokers()) {
-                pool.advertise(broker.nodeId(), new Address(broker.host(), broker.port()));
+              for (MetadataBroker each : answer.brokers()) {
+                pool.advertise(each.nodeId(), new Address(each.host(), each.port()));
               }
               return answer;
             });
@@ -121,7 +141,7 @@ public final class Metadata {
     return true;
   }
 
-  private synchronized Topic store(String name, MetadataResponse answer) {
+  private synchronized Topic store(String name, MetadataResponse answer, MetadataTopic found) {
     if (!answer.clusterId().equals(clusterId)) {
       clusterId = answer.clusterId();
       topics.clear();
@@ -130,7 +150,6 @@ public final class Metadata {
     if (old != null && answer.metadataEpoch() < old.metadataEpoch()) {
       return old;
     }
-    MetadataTopic found = answer.topics().get(0);
     if (found.error().code() != Code.NONE.number) {
       topics.remove(name);
       throw new MqException("topic '" + name + "'", new MqException(found.error()));

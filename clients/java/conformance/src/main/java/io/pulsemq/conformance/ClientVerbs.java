@@ -19,6 +19,7 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
     MqClient.Builder builder =
         MqClient.builder(request.text("brokers")).connectTimeout(request.timeout());
     request.duration("keepalive").ifPresent(builder::keepalive);
+    request.duration("request_timeout").ifPresent(builder::requestTimeout);
     request
         .option("ca")
         .map(Path::of)

@@ -1,6 +1,7 @@
 package io.pulsemq.conformance;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.pulsemq.Compression;
 import io.pulsemq.MqClient;
@@ -46,6 +47,17 @@ final class ProducerVerbs implements Adapter.Verbs {
   }
 
   private void submit(Request request, String value) {
+    try {
+      ProducerRecord record = record(request, value);
+      var result = refuse ? producer.trySend(record) : producer.send(record);
+      results.add(
+          result.handle((stored, error) -> error != null ? Adapter.name(error) : describe(stored)));
+    } catch (IllegalArgumentException e) {
+      results.add(completedFuture(Adapter.name(e)));
+    }
+  }
+
+  private static ProducerRecord record(Request request, String value) {
     var record =
         ProducerRecord.of(request.text("topic"), Request.bytes(value))
             .withKey(Request.bytes(request.option("key").orElse("null")));
@@ -56,9 +68,7 @@ final class ProducerVerbs implements Adapter.Verbs {
       record =
           record.withHeader(new String(Request.bytes(header[0]), UTF_8), Request.bytes(header[1]));
     }
-    var result = refuse ? producer.trySend(record) : producer.send(record);
-    results.add(
-        result.handle((stored, error) -> error != null ? Adapter.name(error) : describe(stored)));
+    return record;
   }
 
   private static String describe(SendResult stored) {

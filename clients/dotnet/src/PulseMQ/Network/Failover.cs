@@ -1,0 +1,54 @@
+namespace PulseMQ.Network;
+
+/// <summary>
+/// Leaves a broker that hangs: "A silent leader" in docs/protocol/behaviour.md. Silence is counted
+/// in ticks, since a pause of this process is not the broker's fault.
+/// </summary>
+internal sealed class Failover(ConnectionPool pool, Metadata metadata)
+{
+    private const int TickMs = 250;
+    private const int PingTicks = 3;
+    private const int StalledTicks = 8;
+    private const int AnswerWaitMs = 1000;
+
+    private IEnumerable<Connection> Stalled => pool.Open.Where(c => c.SilentTicks >= StalledTicks);
+
+    public async Task Watch()
+    {
+        while (!pool.Closed)
+        {
+            foreach (var connection in pool.Advertised.Count > 1 ? pool.Open : [])
+            {
+                if (connection.CountSilence() == PingTicks)
+                {
+                    Loop.Forget(connection.Ping());
+                }
+            }
+
+            foreach (var node in Stalled.Select(each => each.Hello.NodeId).Distinct())
+            {
+                // After a failure another broker is drawn at the next tick.
+                var left = LeaveIfDeposed(node);
+                Loop.Forget(left);
+                await Task.WhenAny(left, Task.Delay(AnswerWaitMs));
+            }
+
+            await Task.Delay(TickMs);
+        }
+    }
+
+    private async Task LeaveIfDeposed(uint node)
+    {
+        var drawn = pool.Advertised.Keys.Shuffle().First(other => other != node);
+        var topics = await metadata.RefreshLedBy(node, await pool.To(drawn, Lane.Produce));
+        if (topics.SelectMany(t => t.Partitions).Any(p => p.Leader == node && p.Replicas.Count > 1))
+        {
+            return;
+        }
+
+        foreach (var connection in Stalled.Where(each => each.Hello.NodeId == node))
+        {
+            connection.Close(new TimeoutException("the broker is silent, and others answer"));
+        }
+    }
+}

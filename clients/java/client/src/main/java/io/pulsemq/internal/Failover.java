@@ -1,0 +1,61 @@
+package io.pulsemq.internal;
+
+import io.pulsemq.protocol.MetadataTopic;
+import java.net.SocketTimeoutException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Leaves a broker that hangs: "A silent leader" in docs/protocol/behaviour.md. Silence is counted
+ * in ticks, since a pause of this process is not the broker's fault.
+ */
+final class Failover {
+  static final Duration TICK = Duration.ofMillis(250);
+  private static final int PING_TICKS = 3;
+  private static final int STALLED_TICKS = 8;
+  private static final int ANSWER_WAIT_MILLIS = 1000;
+
+  private final ConnectionPool pool;
+  private final Metadata metadata;
+
+  /** The brokers about which a question is unanswered. */
+  private final Set<Long> asking = ConcurrentHashMap.newKeySet();
+
+  Failover(ConnectionPool pool, Metadata metadata) {
+    this.pool = pool;
+    this.metadata = metadata;
+  }
+
+  void tick() {
+    for (Connection connection : pool.open()) {
+      long node = connection.hello().nodeId();
+      List<Long> others = pool.nodesBut(node);
+      int ticks = others.isEmpty() ? 0 : connection.silentTicks.incrementAndGet();
+      if (ticks == PING_TICKS) {
+        connection.ping();
+      } else if (ticks >= STALLED_TICKS && asking.add(node)) {
+        pool.to(ConnectionPool.pick(others), Lane.PRODUCE)
+            .thenCompose(other -> metadata.refreshLedBy(node, other))
+            .thenAccept(topics -> leaveIfDeposed(node, topics))
+            .orTimeout(ANSWER_WAIT_MILLIS, TimeUnit.MILLISECONDS)
+            .whenComplete((done, error) -> asking.remove(node));
+      }
+    }
+  }
+
+  private void leaveIfDeposed(long node, List<MetadataTopic> topics) {
+    if (topics.stream()
+        .flatMap(topic -> topic.partitions().stream())
+        .anyMatch(each -> each.leader() == node && each.replicas().size() > 1)) {
+      return;
+    }
+    for (Connection connection : pool.open()) {
+      if (connection.hello().nodeId() == node && connection.silentTicks.get() >= STALLED_TICKS) {
+        connection.close(new SocketTimeoutException("the broker is silent, and others answer"));
+      }
+    }
+  }
+}

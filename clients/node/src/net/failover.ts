@@ -1,0 +1,47 @@
+/** Leaving a broker that hangs: "A silent leader" in docs/protocol/behaviour.md. */
+
+import { setTimeout } from 'node:timers/promises';
+
+import { PulseError } from '../errors.js';
+import { calls } from '../protocol/tables.js';
+import { ignore, limited, race } from '../waiting.js';
+import type { Cluster } from './cluster.js';
+
+const tickMs = 250;
+const pingTicks = 3;
+const stalledTicks = 8;
+const answerWait = 1000;
+
+/** Counts silence in ticks: an event loop that was blocked is not the broker's fault. */
+export async function watchLeaders(cluster: Cluster): Promise<void> {
+  while (!cluster.dialer.closed) {
+    const stalled = new Set<number>();
+    for (const live of cluster.brokers.size > 1 ? cluster.dialer.connections() : []) {
+      if (++live.silentTicks === pingTicks) live.tell(calls.ping, { opaque: 0n });
+      if (live.silentTicks >= stalledTicks) stalled.add(live.hello.nodeId);
+    }
+    for (const node of stalled) {
+      // After a failure another broker is drawn at the next tick.
+      const left = leaveIfDeposed(cluster, node);
+      await limited(answerWait, (signal) => race(left, signal)).catch(ignore);
+    }
+    await setTimeout(tickMs, undefined, { ref: false });
+  }
+}
+
+async function leaveIfDeposed(cluster: Cluster, node: number): Promise<void> {
+  const others = [...cluster.brokers.keys()].filter((id) => id !== node);
+  const drawn = others[Math.floor(Math.random() * others.length)] ?? 0;
+  const other = await cluster.node('produce', drawn);
+  const led = [...cluster.topics.values()].filter((t) =>
+    t.partitions.some((p) => p.leader === node),
+  );
+  const { topics } = await cluster.metadata({ names: led.map((t) => t.name) }, other);
+  for (const topic of topics) if (!topic.error.code) cluster.store(topic);
+  const partitions = topics.flatMap((t) => t.partitions);
+  if (partitions.some((p) => p.leader === node && p.replicas.length > 1)) return;
+  for (const live of cluster.dialer.connections()) {
+    if (live.hello.nodeId === node && live.silentTicks >= stalledTicks)
+      live.end(new PulseError('DISCONNECTED', `broker ${node} is silent, and others answer`));
+  }
+}

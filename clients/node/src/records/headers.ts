@@ -1,0 +1,23 @@
+/** The headers that are sent: "Reserved headers" in docs/protocol/behaviour.md. */
+
+import type { Header, SendOptions } from './record.js';
+
+const leftOut = new Set([
+  'mq-topic',
+  'mq-partition',
+  'mq-offset',
+  'mq-timestamp',
+  'mq-group',
+  'mq-attempts',
+  'mq-reason',
+]);
+
+/** Gives the application's own headers. */
+export function ownHeaders({ headers }: SendOptions): Header[] {
+  if (!headers) return [];
+  return (Array.isArray(headers) ? headers : Object.entries(headers)).filter(([name]) => {
+    if (!name.startsWith('mq-')) return true;
+    if (leftOut.has(name)) return false;
+    throw new RangeError(`header "${name}": names that begin with mq- are reserved`);
+  });
+}

@@ -1,0 +1,48 @@
+"""Leaving a broker that hangs: "A silent leader" in docs/protocol/behaviour.md."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import random
+
+from pulsemq._cluster import Cluster
+from pulsemq._protocol.metadata import MetadataRequest, MetadataResponse, TopicSelection
+from pulsemq._protocol.ping import PingRequest
+from pulsemq._tasks import within
+from pulsemq.errors import Disconnected, Error
+
+_TICK = 0.25
+_PING_TICKS, _STALLED_TICKS = 3, 8
+_ANSWER_WAIT = 1.0
+
+
+async def watch(cluster: Cluster) -> None:
+    """Count silence in ticks: an event loop that was blocked is not the broker's fault."""
+    while not cluster.dialer.closed:
+        stalled = set()
+        for live in cluster.dialer.connections() if len(cluster.brokers) > 1 else ():
+            live.silent_ticks += 1
+            if live.silent_ticks == _PING_TICKS:
+                live.tell(PingRequest(0))
+            elif live.silent_ticks >= _STALLED_TICKS:
+                stalled.add(live.hello.node_id)
+        for node in stalled:
+            with contextlib.suppress(Error):  # another broker is drawn at the next tick
+                await within(_ANSWER_WAIT, _leave_if_deposed(cluster, node))
+        await asyncio.sleep(_TICK)
+
+
+async def _leave_if_deposed(cluster: Cluster, node: int) -> None:
+    other = await cluster.node("produce", random.choice(list(cluster.brokers.keys() - {node})))
+    led = [name for name, topic in cluster.topics.items() if node in topic.leaders]
+    request = MetadataRequest(TopicSelection.NAMES, led, [], b"", 0)
+    topics = (await other.ask(request, MetadataResponse)).topics
+    for topic in topics:
+        if not topic.error.code:
+            cluster.store(topic)
+    if any(p.leader == node and len(p.replicas) > 1 for t in topics for p in t.partitions):
+        return
+    for live in cluster.dialer.connections():
+        if live.hello.node_id == node and live.silent_ticks >= _STALLED_TICKS:
+            live.end(Disconnected(f"broker {node} is silent, and others answer"))

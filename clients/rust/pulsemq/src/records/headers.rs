@@ -1,0 +1,26 @@
+//! The headers that are sent: "Reserved headers" in `docs/protocol/behaviour.md`.
+
+use super::Message;
+use crate::{ErrorKind, Result};
+
+const LEFT_OUT: &[&str] = &[
+    "mq-topic",
+    "mq-partition",
+    "mq-offset",
+    "mq-timestamp",
+    "mq-group",
+    "mq-attempts",
+    "mq-reason",
+];
+
+impl Message<'_> {
+    /// Leaves the application's own headers.
+    pub(crate) fn keep_own_headers(&mut self) -> Result<()> {
+        self.headers.retain(|(name, _)| !LEFT_OUT.contains(&name.as_str()));
+        if let Some((name, _)) = self.headers.iter().find(|(name, _)| name.starts_with("mq-")) {
+            let text = format!("header {name:?}: names that begin with mq- are reserved");
+            return Err(ErrorKind::Invalid.because(text));
+        }
+        Ok(())
+    }
+}
