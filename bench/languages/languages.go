@@ -36,7 +36,8 @@ var languages = []language{
 	}},
 	{"java", 4e6, `mvn -B -q -f clients/java package -DskipTests &&
 		for jar in org.apache.kafka:kafka-clients:4.4.0 org.slf4j:slf4j-api:2.0.20; do
-			mvn -B -q dependency:3.8.1:copy -Dartifact=$jar -DoutputDirectory="$WORK" || exit
+			mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
+				-Dartifact=$jar -DoutputDirectory="$WORK" || exit
 		done && javac -cp "$WORK/*" -d "$WORK" "$KAFKA/Speed.java"`, []client{
 		{"PulseMQ", `cd clients/java/conformance/target &&
 			java -cp 'classes:dependency/*' io.pulsemq.conformance.Speed`},
