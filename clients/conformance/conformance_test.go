@@ -34,7 +34,8 @@ func TestPitfallsNameScenarios(t *testing.T) {
 	if len(rows) == 0 {
 		t.Fatal("the README has no table of pitfalls")
 	}
-	for _, name := range regexp.MustCompile(`\w+/[\w-]+`).FindAllString(strings.Join(rows, ""), -1) {
+	names := regexp.MustCompile(`\w+/[\w-]+`).FindAllString(strings.Join(rows, ""), -1)
+	for _, name := range names {
 		if !slices.ContainsFunc(scenarios(), func(s scenario) bool { return s.name == name }) {
 			t.Errorf("the README names %s, which is no scenario", name)
 		}

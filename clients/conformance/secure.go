@@ -38,7 +38,9 @@ func (k *kit) startSecure() (line.Fields, error) {
 	if err := os.WriteFile(admin, []byte("app:"+secret), 0o600); err != nil {
 		return nil, err
 	}
-	b, err := k.startBroker("tls.cert-file="+server.Cert, "tls.key-file="+server.Key,
+	b, err := k.startBroker(
+		"network.handshake-timeout=1m", // a runtime's first TLS is slow on a busy machine
+		"tls.cert-file="+server.Cert, "tls.key-file="+server.Key,
 		"tls.client-ca-file="+authority.Cert, "security.admin-file="+admin,
 		"oidc.issuer="+issuer.URL, "oidc.audience="+logintest.Audience)
 	if err != nil {
