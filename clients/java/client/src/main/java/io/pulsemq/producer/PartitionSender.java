@@ -48,7 +48,7 @@ final class PartitionSender {
       EnumSet.of(
           Code.TIMED_OUT, Code.SHUTTING_DOWN, Code.PARTITION_UNAVAILABLE, Code.STORAGE_ERROR);
   private static final ProduceResponse OLD_DUPLICATE =
-      new ProduceResponse(-1, -1, -1, 0, true, null);
+      new ProduceResponse(-1, -1, -1, 0, true);
 
   private final ProducerContext context;
   private final Partition partition;

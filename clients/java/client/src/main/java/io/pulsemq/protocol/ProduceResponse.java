@@ -25,6 +25,21 @@ public record ProduceResponse(
     int durability,
     boolean duplicate,
     DroppedRecords dropped) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public ProduceResponse(
+      long baseOffset,
+      long appendTimeMs,
+      long logStartOffset,
+      int durability,
+      boolean duplicate) {
+    this(baseOffset, appendTimeMs, logStartOffset, durability, duplicate, null);
+  }
+
+  /** A copy with this tagged field. */
+  public ProduceResponse withDropped(DroppedRecords dropped) {
+    return new ProduceResponse(baseOffset, appendTimeMs, logStartOffset, durability, duplicate, dropped);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static ProduceResponse read(Reader r) {
     long baseOffset = r.i64("produce_response.base_offset");

@@ -50,7 +50,9 @@ public record QueuePartition(
     long windowRecords,
     long windowRecordsMax,
     List<QueueBlocker> blockers,
-    List<QueuePlace> deadPlaces) {
+    List<QueuePlace> deadPlaces,
+    int hold,
+    long keyWaiting) {
   /** Without tagged fields. Unlike the canonical constructor it never changes. */
   public QueuePartition(
       UUID topicId,
@@ -67,12 +69,22 @@ public record QueuePartition(
       long windowRecords,
       long windowRecordsMax,
       List<QueueBlocker> blockers) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of());
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0);
   }
 
   /** A copy with this tagged field. */
   public QueuePartition withDeadPlaces(List<QueuePlace> deadPlaces) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
+  }
+
+  /** A copy with this tagged field. */
+  public QueuePartition withHold(int hold) {
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
+  }
+
+  /** A copy with this tagged field. */
+  public QueuePartition withKeyWaiting(long keyWaiting) {
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
