@@ -32,6 +32,7 @@ type fetch struct {
 	bytesLeft   int
 	recordsLeft int
 	bytesMin    int
+	gaps        mail.Gaps
 	deadline    int64
 	wakeBytes   int64 // of partition.appendedBytes, from which there may be enough
 
@@ -79,7 +80,7 @@ func (p *fetches) fetch(r *mail.Request) *proto.Error {
 	}
 	f := fetchPool.Take(m)
 	f.partition, f.conn, f.id, f.reactor, f.received = p, r.Conn, r.ID, r.Reactor, r.Received
-	f.offset, f.lastEpoch, f.waiting = r.Offset, r.LastEpoch, -1
+	f.offset, f.lastEpoch, f.gaps, f.waiting = r.Offset, r.LastEpoch, r.Gaps, -1
 	f.bytesLeft = limited(r.BytesMax, m.Options.FetchBytesMax)
 	f.recordsLeft = limited(r.RecordsMax, m.Options.FetchRecordsMax)
 	f.bytesMin = min(int(r.BytesMin), f.bytesLeft, core.AnswerChunkBytesMax)
@@ -194,8 +195,14 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		f.enqueue()
 		return
 	}
+	if f.gaps == mail.GapsHidden {
+		expiry.DropEmpty(p.Partition, r)
+	}
 	found := r.Bytes
 	p.Spent(found)
+	if f.gaps == mail.GapsSkipped && f.skipGap(r) {
+		return
+	}
 	if !f.sent && !f.late && found < f.bytesMin && r.Next >= p.HighWatermark() &&
 		found < f.bytesLeft {
 		r.Release()
@@ -224,6 +231,24 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		return
 	}
 	f.answer(r)
+}
+
+// skipGapMax is how long beyond its wait a fetch looks for the end of a gap.
+const skipGapMax = 1e9
+
+// skipGap reads on when no batch of a read has a record left and the log has more.
+func (f *fetch) skipGap(r *segment.Read) bool {
+	p := f.partition
+	if r.Bytes == 0 || r.Next >= p.HighWatermark() || p.Shard.Now >= f.deadline+skipGapMax ||
+		expiry.HasRecords(r) {
+		return false
+	}
+	p.Stats.Expired += int64(r.Hidden)
+	f.offset, f.lastEpoch = r.Next, core.LeaderEpoch(r.Term)
+	r.Release()
+	f.unhold()
+	f.enqueue()
+	return true
 }
 
 // answer sends one chunk.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -36,6 +37,26 @@ func TestFetchReadsWhatWasProduced(t *testing.T) {
 	a = n.One(n.FetchRequest(id, 3))
 	if records = shardtest.RecordsIn(t, a.Batches); len(records) != 4 || records[0].Offset != 2 {
 		t.Errorf("from 3: %d records", len(records))
+	}
+}
+
+func TestFetchReadsOnBehindExpiredRecordsAndDuplicates(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1, "dedup.window.ms", "1h").Partitions[0].ID
+	same := proto.Attributes{ID: []byte("a")}
+	for _, a := range []proto.Attributes{same, {ExpiresAt: 1}, same, {}, same} {
+		n.ProduceAttributes(id, a)
+	}
+	for _, gaps := range []mail.Gaps{mail.GapsSkipped, mail.GapsHidden} {
+		f := n.FetchRequest(id, 1)
+		f.Gaps, f.BytesMax, f.Received = gaps, 1, n.Owner(id).Now // a batch in each read
+		if got := shardtest.RecordsIn(t, n.One(f).Batches); len(got) != 1 || got[0].Offset != 3 {
+			t.Errorf("gaps %d, behind one: %+v", gaps, got)
+		}
+		f.Offset = 4
+		if a := n.One(f); a.Err != nil || (a.Batches == nil) != (gaps == mail.GapsHidden) {
+			t.Errorf("gaps %d, at the log's end: %+v", gaps, a)
+		}
 	}
 }
 

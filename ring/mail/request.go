@@ -111,6 +111,8 @@ type Request struct {
 	Version uint8 // of the command
 	// RequestProduce: a producer that the partition does not know may begin with any sequence
 	AnySequence bool
+	// Gaps is for RequestFetch.
+	Gaps Gaps
 
 	Conn ConnRef
 	ID   uint64 // request id of the wire; for subscriptions the subscription's
@@ -147,3 +149,15 @@ type Request struct {
 	// Batches are given back by RequestReturn.
 	Batches *Batches
 }
+
+// Gaps says how a reader is told of offsets whose records have expired or were duplicates.
+type Gaps uint8
+
+const (
+	// GapsShown covers each with a batch without records.
+	GapsShown Gaps = iota
+	// GapsSkipped reads on when an answer would have only such batches and the log has more.
+	GapsSkipped
+	// GapsHidden never sends such a batch. The reader stays before a gap until a record follows it.
+	GapsHidden
+)

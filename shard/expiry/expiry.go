@@ -33,6 +33,37 @@ func Batches(r *segment.Read) iter.Seq[proto.Batch] {
 	}
 }
 
+// HasRecords is false for a read that is all gap.
+func HasRecords(r *segment.Read) bool {
+	for batch := range Batches(r) {
+		if batch.Count() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// DropEmpty takes the batches without records out of a read.
+func DropEmpty(p *port.Partition, r *segment.Read) {
+	empty := 0
+	for batch := range Batches(r) {
+		if batch.Count() == 0 {
+			empty += len(batch)
+		}
+	}
+	if empty == 0 {
+		return
+	}
+	out := make([]byte, 0, r.Bytes-empty)
+	for batch := range Batches(r) {
+		if batch.Count() > 0 {
+			out = append(out, batch...)
+		}
+	}
+	p.Spent(empty)
+	r.Replace(out)
+}
+
 // Expired says whether a record of a batch with attributes has expired by its own time.
 func Expired(m *port.Shard, r *proto.Record) bool {
 	a, _ := proto.AttributesOf(r.Headers)
