@@ -81,7 +81,6 @@ type fetchPart struct {
 	offset    core.Offset
 	bytesMax  int
 	state     partState
-	gaps      mail.Gaps
 
 	code                          code
 	highWatermark, logStartOffset core.Offset
@@ -159,8 +158,7 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 		topic = s.judge(t.name, topic.Topic, proto.RightConsume)
 	}
 	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
-		p := fetchPart{number: r.i32(), epoch: -1, highWatermark: -1, logStartOffset: -1,
-			gaps: gapsFor(version)}
+		p := fetchPart{number: r.i32(), epoch: -1, highWatermark: -1, logStartOffset: -1}
 		if version >= 9 {
 			p.epoch = r.i32()
 		}
@@ -185,16 +183,6 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 	}
 	r.tags(flexible)
 	f.topics = append(f.topics, t)
-}
-
-// gapsFor allows for clients that mistake batches without records. After an answer of only such,
-// kafkajs asks for the same offset again, and kafka-go, whose readers send version 10 at most,
-// returns to the log's start.
-func gapsFor(version int16) mail.Gaps {
-	if version <= 10 {
-		return mail.GapsHidden
-	}
-	return mail.GapsSkipped
 }
 
 var errNegativeOffset = &proto.Error{Code: proto.CodeOffsetOutOfRange,
@@ -300,7 +288,7 @@ func fetchRequest(s *session, p *fetchPart) mail.Request {
 		Kind: mail.RequestFetch, Partition: p.partition.ID, LastEpoch: -1,
 		LeaderEpoch: believedEpoch(p.partition, p.epoch),
 		Offset:      p.offset, RecordsMax: uint32(s.reactor.settings.FetchRecordsMax),
-		Received: s.reactor.Now(), Gaps: p.gaps,
+		Received: s.reactor.Now(), Gaps: gapsFor(s.fetch.header.version),
 	}
 }
 
