@@ -230,7 +230,7 @@ func fetchRequest(s *session, p *fetchPart) mail.Request {
 		Kind: mail.RequestFetch, Partition: p.partition.ID, LastEpoch: -1,
 		LeaderEpoch: believedEpoch(p.partition, p.epoch),
 		Offset:      p.offset, RecordsMax: uint32(s.reactor.settings.FetchRecordsMax),
-		Received: s.reactor.Now(),
+		Received: s.reactor.Now(), Gaps: gapsFor(s.fetch.header.version),
 	}
 }
 
