@@ -25,6 +25,10 @@ func (q *queue) sift(b *batch, code proto.Code, err error) {
 	if !again {
 		b.verdict = &verdict{timeMin: math.MaxInt64}
 	}
+	if b.kind != batchPlain && b.count() > 1 { // only the broker knows whose attributes it refuses
+		q.replace(b, err, b.count()/2, b.count())
+		return
+	}
 	v := b.verdict
 	var bad []bool
 	if code == ErrInvalidTimestamp {
