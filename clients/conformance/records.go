@@ -64,13 +64,15 @@ func (c columns) add(name, value string) { c[name] = append(c[name], value) }
 func (c columns) addResults(results []string) {
 	for _, result := range results {
 		parts := strings.Split(result, ":")
-		if len(parts) != 3 {
+		if len(parts) != 5 {
 			c.add("error", result)
 			continue
 		}
 		c.add("partitions", parts[0])
 		c.add("offsets", parts[1])
 		c.add("durability", strings.ToLower(parts[2]))
+		c.add("duplicate", strings.ToLower(parts[3]))
+		c.add("scheduled", strings.ToLower(parts[4]))
 	}
 }
 

@@ -74,6 +74,9 @@ func (r *run) play(s scenario) (err error) {
 
 // variable is the value of $NAME: the address of a client's proxy, or a name of this run's own.
 func (r *run) variable(name string) string {
+	if name == "in_an_hour" {
+		return fmt.Sprint(time.Now().Add(time.Hour).UnixMilli())
+	}
 	if o := r.objects[name]; o != nil && o.proxy != nil {
 		return o.proxy.Address()
 	}

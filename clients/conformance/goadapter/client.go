@@ -91,15 +91,8 @@ func (c client) groups(ctx context.Context, verb string, f line.Fields) (line.Fi
 		return nil, admin.SeekGroup(ctx, group, f["topic"], offsets, f.Has("force"))
 	case "delete_group":
 		return nil, admin.DeleteGroup(ctx, group)
-	case "describe_queue":
-		found, err := admin.DescribeQueue(ctx, group)
-		var available, leased uint64
-		for _, p := range found {
-			available, leased = available+p.Available, leased+p.Leased
-		}
-		return line.Fields{"available": fmt.Sprint(available), "leased": fmt.Sprint(leased)}, err
 	}
-	return nil, errUnsupported
+	return c.queues(ctx, verb, f)
 }
 
 // list is an answer with one field, which has something of each item.

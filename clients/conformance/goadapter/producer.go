@@ -53,8 +53,13 @@ func message(f line.Fields, value string) *pulsemq.Message {
 	if f.Has("partition") {
 		m.Partition = pulsemq.PartitionNumber(uint32(f.Int("partition")))
 	}
-	if f.Has("timestamp") {
-		m.Timestamp = time.UnixMilli(int64(f.Int("timestamp")))
+	m.ID, m.Priority = f["id"], uint8(f.Int("priority"))
+	m.Delay, m.TTL = f.Duration("delay"), f.Duration("ttl")
+	for name, field := range map[string]*time.Time{"timestamp": &m.Timestamp,
+		"deliver_at": &m.DeliverAt, "expires_at": &m.ExpiresAt} {
+		if f.Has(name) {
+			*field = time.UnixMilli(int64(f.Int(name)))
+		}
 	}
 	for _, pair := range f.List("headers") {
 		name, value, _ := strings.Cut(pair, ":")
@@ -72,7 +77,8 @@ func (p *producer) submit(ctx context.Context, m *pulsemq.Message) {
 			result <- errorName(err)
 			return
 		}
-		result <- fmt.Sprintf("%d:%d:%v", r.Partition, r.Offset, r.Durability)
+		result <- fmt.Sprintf("%d:%d:%v:%v:%v", r.Partition, r.Offset, r.Durability, r.Duplicate,
+			r.Scheduled)
 	}); err != nil {
 		result <- errorName(err)
 	}

@@ -42,6 +42,14 @@ var answerFaults = map[string]effect{
 		return true
 	},
 	"compact": compact,
+	"no-features": func(_ *link, f *frame, _ *fault) bool {
+		var hello proto.HelloResponse
+		if hello.Decode(f.payload) == nil {
+			hello.Features = nil
+			f.payload = hello.AppendTo(nil)
+		}
+		return true
+	},
 }
 
 // Fault orders one, with the fields that the README lists.

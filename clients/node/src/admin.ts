@@ -13,6 +13,7 @@ import type { ListedGroup } from './protocol/list-groups.js';
 import { type MetadataTopic, TopicSelection } from './protocol/metadata.js';
 import type { TopicConfig } from './protocol/shared.js';
 import { calls } from './protocol/tables.js';
+import { Scheduler } from './scheduler.js';
 import { ignore, retry } from './waiting.js';
 
 const byName = { topicId: '0'.repeat(32), validateOnly: false, timeoutMs: 0 };
@@ -28,6 +29,13 @@ export type GroupOffset = FetchOffsetsResult & { topic: string };
 
 const settings = (config: TopicOptions['config'] = {}): TopicConfig[] =>
   Object.entries(config).flatMap(([key, value]) => (value === null ? [] : { key, value }));
+
+const changes = (
+  config: Record<string, string | null>,
+): { set: TopicConfig[]; unset: string[] } => ({
+  set: settings(config),
+  unset: Object.keys(config).filter((key) => config[key] === null),
+});
 
 async function pages<Page extends { cursor: Uint8Array }>(
   ask: (cursor: Uint8Array) => Promise<Page>,
@@ -72,8 +80,7 @@ export class Admin {
 
   /** Gives a topic more partitions, or other settings. */
   alterTopic(name: string, { partitions = 0, config = {} }: TopicOptions): Promise<void> {
-    const [set, unset] = [settings(config), Object.keys(config).filter((k) => config[k] === null)];
-    return this.change(calls.alterTopic, { ...byName, name, partitions, set, unset });
+    return this.change(calls.alterTopic, { ...byName, name, partitions, ...changes(config) });
   }
 
   /** Deletes a topic with all of its records. */
@@ -117,6 +124,11 @@ export class Admin {
     return (await answer).logStartOffset;
   }
 
+  /** Gives the scheduled records and recurring schedules of a topic. */
+  scheduler(topic: string): Scheduler {
+    return new Scheduler(this.cluster, topic);
+  }
+
   groups(): Promise<ListedGroup[]> {
     return this.retry(async () => {
       const nodes = new Set(
@@ -141,6 +153,27 @@ export class Admin {
   /** Counts what a queue group has available, leased and dead in each partition. */
   describeQueue(group: string): Promise<(QueuePartition & { topic: string })[]> {
     return this.askLeaders(calls.describeQueue, { group, all: true, items: [] });
+  }
+
+  /** Changes settings of a queue group, such as order or max.rate; null is the default. */
+  async alterQueue(group: string, config: Record<string, string | null>): Promise<void> {
+    const request = { group, ...changes(config), validateOnly: false, timeoutMs: 0 };
+    await (await this.retry(() => this.cluster.any())).ask(calls.alterQueue, request);
+  }
+
+  /** Stops the deliveries to all members. What is leased can still be settled. */
+  pauseQueue(group: string): Promise<void> {
+    return this.alterQueue(group, { paused: 'true' });
+  }
+
+  resumeQueue(group: string): Promise<void> {
+    return this.alterQueue(group, { paused: null });
+  }
+
+  /** Gives every setting of a queue group. */
+  async queueConfig(group: string): Promise<Record<string, string>> {
+    const { configs } = await this.retry(() => this.ask(calls.describeQueueConfig, { group }));
+    return Object.fromEntries(configs.map(({ key, value }) => [key, value]));
   }
 
   /** Puts together the items of each broker that leads something, by topic and partition. */

@@ -6,6 +6,7 @@ const choices: Record<string, unknown[] | undefined> = {
   start: ['earliest', 'latest'],
   reset: ['stop', 'earliest', 'latest'],
   mode: ['pull', 'push'],
+  catchUp: ['latest', 'all', 'none'],
 };
 
 export type Filled<Options, Key extends keyof Options> = Options & Required<Pick<Options, Key>>;

@@ -9,3 +9,4 @@ export type { Producer } from './produce/producer.js';
 export type { QueueConsumer } from './queue/consumer.js';
 export type { QueueMessage } from './queue/message.js';
 export type * from './records/record.js';
+export type * from './scheduler.js';

@@ -9,10 +9,13 @@ type Fields = pulsemq.ConnectOptions &
   pulsemq.ProducerOptions &
   pulsemq.GroupOptions &
   pulsemq.QueueOptions &
+  pulsemq.Attributes &
+  Record<'name' | 'cron' | 'value', string> &
   Record<'brokers' | 'client' | 'topic' | 'group' | 'values' | 'setting' | 'secret', string> &
   Partial<Record<'key' | 'headers' | 'config' | 'ca' | 'cert' | 'certKey' | 'user', string>> &
   Record<'partition' | 'partitions' | 'offset' | 'before' | 'timestamp' | 'delay', number> & {
     full?: 'refuse';
+    limit: number;
     at: pulsemq.Start;
     as: 'ack' | 'nack' | 'reject' | 'release' | 'extend';
     reason?: string;
@@ -51,7 +54,7 @@ function steps<T>(source: AsyncIterable<T>): () => Promise<T> {
 function producer(sdk: pulsemq.Producer): Verbs {
   const results: Promise<string>[] = [];
   const stored = (r: pulsemq.Result): string =>
-    [r.partition, r.offset ?? -1, r.durability].join(':');
+    [r.partition, r.offset ?? -1, r.durability, r.duplicate, r.scheduled].join(':');
   return {
     close: (f) => sdk.close(f.timeout),
     results: async () => ({ results: await Promise.all(results.splice(0)) }),
@@ -60,7 +63,7 @@ function producer(sdk: pulsemq.Producer): Verbs {
         String(decode(k)),
         decode(v),
       ]);
-      const options = { key: decode(f.key), headers, partition, timestamp };
+      const options = { ...f, key: decode(f.key), headers, partition, timestamp };
       for (const value of values.split(',')) {
         const taken = sdk.submit(topic, decode(value), options);
         results.push(taken.then((delivery) => delivery.result()).then(stored, errorName));
@@ -141,7 +144,41 @@ function administration(admin: pulsemq.Admin): Verbs {
     describe_queue: async (f) => {
       const all = await admin.describeQueue(f.group);
       const sum = (of: 'available' | 'leased'): bigint => all.reduce((n, p) => n + p[of], 0n);
-      return { available: sum('available'), leased: sum('leased') };
+      return {
+        available: sum('available'),
+        leased: sum('leased'),
+        hold: all.reduce((n, p) => n + (p.hold ?? 0), 0),
+      };
+    },
+    alter_queue: (f) =>
+      admin.alterQueue(
+        f.group,
+        Object.fromEntries(pairs(f.config).map(([k, v]) => [k, v || null])),
+      ),
+    pause_queue: (f) => admin.pauseQueue(f.group),
+    resume_queue: (f) => admin.resumeQueue(f.group),
+    queue_config: async (f) => ({ setting: (await admin.queueConfig(f.group))[f.setting] }),
+  };
+}
+
+function scheduling(of: (f: Fields) => pulsemq.Scheduler): Verbs {
+  return {
+    cancel_by_key: (f) => of(f).cancelByKey(...f.values.split(',')),
+    cancel_by_id: (f) => of(f).cancelById(...f.values.split(',')),
+    set_schedule: async (f) => {
+      const options = { ...f, headers: pairs(f.headers) };
+      const due = await of(f).setSchedule(f.name, f.cron.replaceAll('_', ' '), f.value, options);
+      return { minute: due.getUTCMinutes() };
+    },
+    delete_schedule: async (f) => ({ existed: await of(f).deleteSchedule(f.name) }),
+    scheduled: async (f) => {
+      const pages = [await of(f).describe(f.limit)];
+      for (const { cursor } of pages) if (cursor) pages.push(await of(f).describe(f.limit, cursor));
+      return {
+        waiting: pages[0]?.waiting,
+        values: pages.flatMap((page) => page.records.map((r) => r.value)),
+        schedules: pages[0]?.schedules.map((s) => `${s.name}:${s.timeZone}:${s.catchUp}`),
+      };
     },
   };
 }
@@ -153,6 +190,7 @@ async function connect(given: Fields): Promise<Verbs> {
   const sdk = await pulsemq.connect(given.brokers, given);
   return {
     ...administration(sdk.admin),
+    ...scheduling((f) => sdk.admin.scheduler(f.topic)),
     close: (f) => sdk.close(f.timeout),
     producer: (f) => producer(sdk.producer({ ...f, whenFull: f.full ?? 'wait' })),
     consumer: async (f) => consumer(await sdk.consumer(f.topic, f)),
@@ -164,6 +202,7 @@ async function connect(given: Fields): Promise<Verbs> {
 function parse(pair: string): [string, unknown] {
   const [name = '', text = ''] = pair.split(/=(.*)/);
   const camel = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+  if (name.endsWith('_at')) return [camel, new Date(Number(text))];
   if (text.startsWith('time:')) return [camel, new Date(Number(text.slice(5)))];
   return [camel, /^\d+$/.test(text) ? Number(text) : text];
 }

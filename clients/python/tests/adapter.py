@@ -16,8 +16,19 @@ import pulsemq
 
 Fields = dict[str, Any]
 
-TIMES = ("timeout", "interval", "keepalive", "delay")
-NUMBERS = ("bytes", "records", "partition", "partitions", "offset", "timestamp", "before", "fetch")
+TIMES = ("timeout", "interval", "keepalive", "delay", "ttl")
+NUMBERS = (
+    "bytes",
+    "records",
+    "partition",
+    "partitions",
+    "offset",
+    "timestamp",
+    "before",
+    "fetch",
+    "priority",
+    "limit",
+)
 CODES = {number: name for name, number in vars(pulsemq.Code).items() if name.isupper()}
 ERRORS: dict[type[Exception], str] = {
     NotImplementedError: "UNSUPPORTED",
@@ -36,6 +47,8 @@ def parse(name: str, text: str) -> Any:
         return int(text) / 1000
     if name == "start" and text.startswith("time:"):
         return datetime.fromtimestamp(int(text[5:]) / 1000, UTC)
+    if name.endswith("_at"):
+        return datetime.fromtimestamp(int(text) / 1000, UTC)
     if name in ("config", "headers"):
         return [pair.split(":") for pair in text.split(",")]
     return int(text) if name.endswith(NUMBERS) else text
@@ -85,7 +98,8 @@ class Producer:
     def show(r: pulsemq.Result | Exception) -> str:
         if isinstance(r, Exception):
             return error_name(r)
-        return f"{r.partition}:{-1 if r.offset is None else r.offset}:{r.durability}"
+        offset = -1 if r.offset is None else r.offset
+        return f"{r.partition}:{offset}:{r.durability}:{r.duplicate}:{r.scheduled}"
 
 
 class Consumer:
@@ -148,10 +162,43 @@ class Client:
                 await admin.delete_group(group)
             case "describe_queue":
                 parts = (await admin.describe_queue(group)).values()
-                return {n: sum(getattr(p, n) for p in parts) for n in ("available", "leased")}
+                names = ("available", "leased", "hold")
+                return {n: sum(getattr(p, n) for p in parts) for n in names}
+            case "alter_queue":
+                await admin.alter_queue(group, {k: v or None for k, v in f["config"]})
+            case "pause_queue" | "resume_queue":
+                await getattr(admin, verb)(group)
+            case "queue_config":
+                return {"setting": (await admin.queue_config(group))[f["setting"]]}
             case _:
-                raise NotImplementedError(verb)
+                return await schedule(admin.scheduler(topic), verb, f)
         return None
+
+
+async def schedule(scheduler: pulsemq.Scheduler, verb: str, f: Fields) -> Fields | None:
+    match verb:
+        case "cancel_by_key" | "cancel_by_id":
+            await getattr(scheduler, verb)(*f["values"].split(","))
+        case "set_schedule":
+            due = await scheduler.set_schedule(cron=f.pop("cron").replace("_", " "), **f)
+            return {"minute": due.minute}
+        case "delete_schedule":
+            return {"existed": str(await scheduler.delete_schedule(**f)).lower()}
+        case "scheduled":
+            pages = [await scheduler.describe(f["limit"])]
+            while pages[-1].cursor:
+                pages.append(await scheduler.describe(f["limit"], pages[-1].cursor))
+            records = [record for page in pages for record in page.records]
+            return {
+                "waiting": pages[0].waiting,
+                "values": join(r.value.decode() for r in records),
+                "schedules": join(
+                    f"{s.name}:{s.time_zone}:{s.catch_up}" for s in pages[0].schedules
+                ),
+            }
+        case _:
+            raise NotImplementedError(verb)
+    return None
 
 
 async def connect(f: Fields) -> Client:

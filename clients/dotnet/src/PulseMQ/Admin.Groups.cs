@@ -80,7 +80,9 @@ public sealed partial class Admin
                 (long)item.Leased,
                 (long)item.Delayed,
                 (long)item.Dying,
-                (long)item.Dead);
+                (long)item.Dead,
+                (long)item.KeyWaiting,
+                item.Hold);
         return [.. found];
     }
 
@@ -108,6 +110,46 @@ public sealed partial class Admin
             MqException.ThrowIfSet(answer.Items[0].Error);
             return answer;
         }, cancel).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Changes settings of a queue group, such as order or max.rate; null is the default.
+    /// </summary>
+    public Task AlterQueueAsync(
+        string group,
+        IReadOnlyDictionary<string, string?> settings,
+        CancellationToken cancel = default)
+    {
+        var unset = settings.ToLookup(each => each.Value is null);
+        var request = new AlterQueueRequest
+        {
+            Group = group,
+            Set = [.. unset[false].Select(each => Config(each.Key, each.Value!))],
+            Unset = [.. unset[true].Select(each => each.Key)],
+            ValidateOnly = false,
+            TimeoutMs = TimeoutMs,
+        };
+        return cluster.Loop.Run(() => cluster.CallAny<AlterQueueResponse>(request.Write), cancel);
+    }
+
+    /// <summary>Stops the deliveries to all members. What is leased can still be settled.</summary>
+    public Task PauseQueueAsync(string group, CancellationToken cancel = default) =>
+        AlterQueueAsync(group, new Dictionary<string, string?> { ["paused"] = "true" }, cancel);
+
+    /// <summary>Ends a pause.</summary>
+    public Task ResumeQueueAsync(string group, CancellationToken cancel = default) =>
+        AlterQueueAsync(group, new Dictionary<string, string?> { ["paused"] = null }, cancel);
+
+    /// <summary>Every setting of a queue group.</summary>
+    public Task<Dictionary<string, string>> GetQueueConfigAsync(
+        string group, CancellationToken cancel = default)
+    {
+        var request = new DescribeQueueConfigRequest { Group = group };
+        return Ask(async () =>
+        {
+            var answer = await cluster.CallAny<DescribeQueueConfigResponse>(request.Write);
+            return answer.Configs.ToDictionary(each => each.Key, each => each.Value);
+        }, cancel);
     }
 
     /// <summary>Deletes a group without members, and what it has committed.</summary>

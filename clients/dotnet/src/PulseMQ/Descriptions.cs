@@ -39,4 +39,32 @@ public sealed record GroupOffset(Partition Partition, long Committed, long Lag);
 /// The records of a partition that a queue group has not settled, by their state.
 /// </summary>
 public sealed record QueueInfo(
-    Partition Partition, long Available, long Leased, long Delayed, long Dying, long Dead);
+    Partition Partition,
+    long Available,
+    long Leased,
+    long Delayed,
+    long Dying,
+    long Dead,
+    long KeyWaiting,
+    QueueHold Hold);
+
+/// <summary>
+/// When a recurring schedule delivers, once in the whole cluster. The cron expression has five
+/// fields, or six with seconds first; the zone is an IANA name, or empty for UTC.
+/// </summary>
+public sealed record Schedule(
+    string Name, string Cron, string TimeZone = "", CatchUp CatchUp = CatchUp.Latest);
+
+/// <summary>A record that is not due yet. Without a partition its key decides.</summary>
+public sealed record WaitingRecord(
+    DateTimeOffset Due, int? Partition, byte[]? Key, byte[] Value, IReadOnlyList<Header> Headers);
+
+/// <summary>
+/// One page of what waits for a topic. Waiting counts all records, for a while cancelled ones too.
+/// The cursor names the next page and is null on the last; the first has the schedules.
+/// </summary>
+public sealed record Scheduled(
+    long Waiting,
+    IReadOnlyList<WaitingRecord> Records,
+    byte[]? Cursor,
+    IReadOnlyList<(Schedule Schedule, WaitingRecord Next)> Schedules);

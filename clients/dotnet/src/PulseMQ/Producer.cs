@@ -86,6 +86,14 @@ public sealed class Producer : IAsyncDisposable
     private PendingRecord Prepare(ProducerRecord record)
     {
         record = cluster.Options.OnSend?.Invoke(record) ?? record;
+        if (record is { IsScheduled: true, Partition: null }
+            && (record.Key is not null || record.Id?.Length > 0)
+            && buffer.Options.Partitioner != Murmur2.Partition)
+        {
+            throw new ArgumentException(
+                "The broker places scheduled records without your Partitioner: set Partition.");
+        }
+
         var activity = Telemetry.Sending(ref record);
         return new(record, activity);
     }

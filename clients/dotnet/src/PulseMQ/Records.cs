@@ -33,14 +33,44 @@ public sealed record ProducerRecord(string Topic, byte[]? Value)
 
     /// <summary>Names that begin with mq- are refused; a dead letter's are left out.</summary>
     public IReadOnlyList<Header> Headers { get; init; } = [];
+
+    /// <summary>
+    /// Within the topic's dedup.window.ms only the first record with an id is stored. Without a key
+    /// it chooses the partition.
+    /// </summary>
+    public string? Id { get; init; }
+
+    /// <summary>Before which nobody gets it.</summary>
+    public DateTimeOffset? DeliverAt { get; init; }
+
+    /// <summary>The same, from its arrival at the broker.</summary>
+    public TimeSpan Delay { get; init; }
+
+    /// <summary>From which on nobody gets it.</summary>
+    public DateTimeOffset? ExpiresAt { get; init; }
+
+    /// <summary>The same, from when it is due, by this machine's clock.</summary>
+    public TimeSpan Ttl { get; init; }
+
+    /// <summary>For queue groups, 0 to 3; higher goes first.</summary>
+    public int Priority { get; init; }
+
+    internal bool IsScheduled => DeliverAt is not null || Delay != default;
+
+    internal bool HasAttributes =>
+        IsScheduled || Id?.Length > 0 || ExpiresAt is not null || Ttl != default || Priority != 0;
 }
 
 /// <summary>
-/// The broker's word that a record is stored. A duplicate was stored by an earlier attempt and is
-/// there once; its offset is -1 if the broker no longer knows it.
+/// The broker's word that a record is stored. A duplicate was stored by an earlier attempt, or
+/// under its id, and is there once; its offset is -1 if the broker no longer knows it.
 /// </summary>
 public readonly record struct SendResult(
-    Partition Partition, long Offset, long Timestamp, Durability Durability, bool Duplicate);
+    Partition Partition, long Offset, long Timestamp, Durability Durability, bool Duplicate)
+{
+    /// <summary>It waits for its time, and has no partition and offset yet.</summary>
+    public bool Scheduled { get; init; }
+}
 
 /// <summary>A record that was read. Its timestamp is in Unix milliseconds.</summary>
 public sealed record ConsumerRecord(

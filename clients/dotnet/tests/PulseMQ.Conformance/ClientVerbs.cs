@@ -40,6 +40,10 @@ internal sealed class ClientVerbs(MqClient client)
             "delete_records" => admin.DeleteRecordsAsync(r.Partition, r.Number("before") ?? 0),
             "seek_group" => admin.SeekGroupAsync(r.Group, r.Partition, r.Offset),
             "delete_group" => admin.DeleteGroupAsync(r.Group),
+            "pause_queue" => admin.PauseQueueAsync(r.Group),
+            "resume_queue" => admin.ResumeQueueAsync(r.Group),
+            "alter_queue" => admin.AlterQueueAsync(
+                r.Group, settings.ToDictionary(s => s.Key, s => s.Value == "" ? null : s.Value)),
             _ => Ask(r),
         };
     }
@@ -66,9 +70,12 @@ internal sealed class ClientVerbs(MqClient client)
                 return "offsets=" + string.Join(',', committed.Select(each => each.Committed));
             case "describe_queue":
                 var all = await admin.DescribeQueueAsync(r.Group);
-                return $"available={all.Sum(q => q.Available)} leased={all.Sum(q => q.Leased)}";
+                return $"available={all.Sum(q => q.Available)} leased={all.Sum(q => q.Leased)}"
+                    + $" hold={all.Sum(q => (int)q.Hold)}";
+            case "queue_config":
+                return "setting=" + (await admin.GetQueueConfigAsync(r.Group))[r["setting"]!];
             default:
-                throw new NotSupportedException(r.Verb);
+                return await ScheduleVerbs.Perform(admin, r);
         }
     }
 }

@@ -28,8 +28,8 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
     {
         try
         {
-            var (partition, offset, _, durability, _) = await result;
-            return $"{partition.Number}:{offset}:{durability}".ToLowerInvariant();
+            var s = await result;
+            return $"{s.Partition.Number}:{s.Offset}:{s.Durability}:{s.Duplicate}:{s.Scheduled}";
         }
         catch (MqException e)
         {
@@ -50,6 +50,12 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
                 Partition = r.Count("partition"),
                 Timestamp = r.Number("timestamp"),
                 Headers = [.. r.Pairs("headers").Select(ToHeader)],
+                Id = r["id"],
+                DeliverAt = DateTimeOffset.UnixEpoch + r.Time("deliver_at"),
+                Delay = r.Time("delay") ?? default,
+                ExpiresAt = DateTimeOffset.UnixEpoch + r.Time("expires_at"),
+                Ttl = r.Time("ttl") ?? default,
+                Priority = r.Count("priority") ?? 0,
             };
             results.Add(await Take(record));
         }

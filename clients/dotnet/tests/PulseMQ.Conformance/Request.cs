@@ -29,7 +29,8 @@ internal sealed class Request(string[] words)
 
     public int? Count(string name) => (int?)Number(name);
 
-    public TimeSpan? Time(string name) => Number(name) * TimeSpan.FromMilliseconds(1);
+    public TimeSpan? Time(string name) =>
+        Number(name) is { } ms ? TimeSpan.FromMilliseconds(ms) : null;
 
     public string[] List(string name) => this[name] is [_, ..] text ? text.Split(',') : [];
 

@@ -5,6 +5,8 @@ import type { Result } from '../records/record.js';
 
 /** What became of the records of one batch. They share it: a promise each would cost too much. */
 export class Outcome {
+  /** By index: the offset of the first record with its id. */
+  readonly duplicates = new Map<number, bigint>();
   // There are several when the batch was split; first is the result of the record at from.
   private readonly parts: { from: number; to: number; first: Result | PulseError }[] = [];
   private changed: Promise<void> | undefined;
@@ -21,6 +23,8 @@ export class Outcome {
       for (const { from, to, first } of this.parts) {
         if (index < from || index >= to) continue;
         if (first instanceof PulseError) throw first;
+        const offset = this.duplicates.get(index);
+        if (offset !== undefined) return { ...first, offset, duplicate: true };
         return first.offset === null
           ? first
           : { ...first, offset: first.offset + BigInt(index - from) };

@@ -8,6 +8,7 @@ import { type Cluster, placeIn, type Topic } from '../net/cluster.js';
 import type { Abortable, ProducerOptions } from '../options.js';
 import type { Unsent } from '../records/builder.js';
 import { codecFor } from '../records/codec.js';
+import { addAttributes, isScheduled, schedulePrefix } from '../records/attributes.js';
 import { ownHeaders } from '../records/headers.js';
 import { partitionFor } from '../records/partitioner.js';
 import type { Data, Result, SendOptions } from '../records/record.js';
@@ -17,6 +18,9 @@ import { PendingBatch, Sender, type Shared } from './sender.js';
 
 /** The records of a batch share the first one's deadline, so it takes others only for so long. */
 const openMax = 100;
+
+/** Scheduled records wait in the one partition of their schedule topic. */
+const partitionOf = (o: SendOptions): number | undefined => (isScheduled(o) ? 0 : o.partition);
 
 /** The senders of a topic by partition, and the one that takes records without a key. */
 interface Senders {
@@ -63,12 +67,13 @@ export class Producer {
   async submit(topic: string, value: Data, options: SendOptions = {}): Promise<Delivery> {
     if (this.closed) throw new PulseError('CLOSED', 'the producer is closed');
     options.signal?.throwIfAborted();
-    const known = this.cluster.topics.get(topic);
+    const name = isScheduled(options) ? schedulePrefix + topic : topic;
+    const known = this.cluster.topics.get(name);
     const now = performance.now();
     const full = this.shared.held >= this.shared.bufferBytes;
-    if (this.queued || full || !known?.partitions[options.partition ?? 0]) {
+    if (this.queued || full || !known?.partitions[partitionOf(options) ?? 0]) {
       this.queued++;
-      const taken = this.admission.then(() => this.admit(topic, value, options, now));
+      const taken = this.admission.then(() => this.admit(name, value, options, now));
       this.admission = taken.catch(ignore);
       return race(taken, options.signal);
     }
@@ -90,7 +95,7 @@ export class Producer {
     const { shared } = this;
     try {
       let topic = this.cluster.topics.get(name);
-      if (!topic?.partitions[options.partition ?? 0]) topic = await this.lookUp(name, since);
+      if (!topic?.partitions[partitionOf(options) ?? 0]) topic = await this.lookUp(name, since);
       while (shared.held >= shared.bufferBytes) {
         if (shared.whenFull === 'refuse')
           throw new PulseError('BUFFER_FULL', `${shared.held} bytes wait for their results`);
@@ -120,13 +125,18 @@ export class Producer {
       throw new RangeError(`timestamp is ${timestamp}: it is in Unix milliseconds`);
     }
     const key = typeof given === 'string' ? Buffer.from(given) : given;
-    const headers = ownHeaders(options);
+    const headers = addAttributes(ownHeaders(options), options);
+    if (partition !== undefined && isScheduled(options))
+      headers.push(['mq-deliver-partition', String(partition)]);
     let senders = this.topics.get(topic.name);
     if (!senders) this.topics.set(topic.name, (senders = { all: new Map() }));
-    const number = partition ?? (key ? partitionFor(key, topic.partitions.length) : undefined);
+    const placedBy = key ?? (options.id ? Buffer.from(options.id) : null);
+    const number =
+      partitionOf(options) ??
+      (placedBy ? partitionFor(placedBy, topic.partitions.length) : undefined);
     const sender = this.choose(senders, topic, number);
     const { interceptors, onError } = this.cluster.settings;
-    const callbacks = interceptors.map((each) => each.onSend?.(topic.name, headers));
+    const callbacks = interceptors.map((each) => each.onSend?.(sender.destination, headers));
     const delivery = this.append(senders, sender, { timestamp, key, value, headers }, now);
     for (const callback of callbacks)
       if (callback) delivery.result().then(callback, callback).catch(onError);

@@ -9,6 +9,7 @@ import type { ProducerOptions } from '../options.js';
 import type { InitProducerResponse } from '../protocol/init-producer.js';
 import { Acks } from '../protocol/produce.js';
 import { calls } from '../protocol/tables.js';
+import { schedulePrefix } from '../records/attributes.js';
 import { Batch } from '../records/batch.js';
 import { Builder } from '../records/builder.js';
 import { type Codec, codecFor } from '../records/codec.js';
@@ -91,6 +92,12 @@ export class Sender {
     private readonly place: Place,
   ) {
     this.bytesMax = Math.min(shared.batchBytes, shared.cluster.limits.batchBytesMax);
+  }
+
+  /** The topic that the application has named. */
+  get destination(): string {
+    const { topic } = this.place;
+    return topic.startsWith(schedulePrefix) ? topic.slice(schedulePrefix.length) : topic;
   }
 
   enqueue(batch: PendingBatch): void {
@@ -202,7 +209,7 @@ export class Sender {
     batch.unsure++;
     batch.answer = undefined;
     this.flight.push(batch);
-    void this.produce(live, batch.packed).then((answer) => {
+    void this.produce(live, batch, batch.packed).then((answer) => {
       batch.answer = answer;
       if (!(answer instanceof PulseError)) this.finish(batch, answer);
       else if (!unsure.has(answer.code)) batch.unsure--;
@@ -210,8 +217,18 @@ export class Sender {
     });
   }
 
-  private async produce(live: Connection, batch: Buffer): Promise<Result | PulseError> {
+  private async produce(
+    live: Connection,
+    pending: PendingBatch,
+    batch: Buffer,
+  ): Promise<Result | PulseError> {
+    if (pending.hasAttributes && !live.hello.features.includes('attributes'))
+      return new PulseError(
+        'UNSUPPORTED_VERSION',
+        'the broker knows no attributes of messages: upgrade it',
+      );
     const { topic, topicId, partition } = this.place;
+    const where = { topic: this.destination, partition, scheduled: topic !== this.destination };
     const request = {
       topicId,
       partition,
@@ -221,12 +238,15 @@ export class Sender {
       batch,
     };
     try {
-      const { baseOffset: offset, durability } = await live.ask(calls.produce, request);
-      return { topic, partition, offset, durability: durabilities[durability] ?? 'none' };
+      const { baseOffset, durability, duplicate, dropped } = await live.ask(calls.produce, request);
+      for (const known of dropped?.duplicates ?? [])
+        pending.outcome.duplicates.set(pending.first + known.position, known.offset);
+      const offset = where.scheduled ? null : baseOffset;
+      return { ...where, offset, duplicate, durability: durabilities[durability] ?? 'none' };
     } catch (e) {
       const error = PulseError.from(e);
       if (error.code !== 'DUPLICATE_SEQUENCE') return error;
-      return { topic, partition, offset: null, durability: 'none' };
+      return { ...where, offset: null, duplicate: true, durability: 'none' };
     }
   }
 

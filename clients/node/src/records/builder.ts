@@ -1,6 +1,7 @@
 /** Writing record batches: docs/protocol/record-batch.md. */
 
 import type { InitProducerResponse } from '../protocol/init-producer.js';
+import { attributeNames } from './attributes.js';
 import { layout } from './batch.js';
 import type { Codec } from './codec.js';
 import { crc32c } from './crc.js';
@@ -12,6 +13,8 @@ export interface Unsent {
   value: Data;
   headers: Header[];
 }
+
+const attributesBit = 0x4000;
 
 const zigzag = (n: number): number => (n < 0 ? -2 * n - 1 : 2 * n);
 
@@ -36,6 +39,7 @@ function sizedBytes(data: Data): number {
 /** Gathers records as the bytes of a batch. */
 export class Builder {
   count = 0;
+  hasAttributes = false;
   size: number = layout.records;
   private data: Buffer;
   private baseTime = 0;
@@ -67,6 +71,7 @@ export class Builder {
     this.sized(value);
     this.varint(headers.length);
     for (const [name, content] of headers) {
+      this.hasAttributes ||= attributeNames.has(name);
       this.sized(name);
       this.sized(content);
     }
@@ -92,13 +97,15 @@ export class Builder {
   /** Makes the batch, which is good until the next call. */
   build(codec: Codec, producer: InitProducerResponse, sequence: number): Buffer {
     const plain = this.data.subarray(0, this.size).fill(0, 0, layout.records);
-    const packed = codec.compress(plain.subarray(layout.records));
+    const area = plain.subarray(layout.records);
+    const packed = this.hasAttributes ? area : codec.compress(area);
+    const flags = this.hasAttributes ? attributesBit : 0;
     const smaller = packed.length < this.size - layout.records;
     const batch = smaller ? Buffer.concat([plain.subarray(0, layout.records), packed]) : plain;
     batch.writeInt32BE(batch.length - layout.epoch, layout.length);
     batch.writeInt32BE(-1, layout.epoch);
     batch.writeInt8(2, layout.magic);
-    batch.writeInt16BE(smaller ? codec.number : 0, layout.attributes);
+    batch.writeInt16BE(smaller ? codec.number : flags, layout.attributes);
     batch.writeInt32BE(this.count - 1, layout.lastDelta);
     batch.writeBigInt64BE(BigInt(this.baseTime), layout.baseTime);
     batch.writeBigInt64BE(BigInt(this.maxTime), layout.maxTime);

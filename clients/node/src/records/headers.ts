@@ -1,5 +1,6 @@
 /** The headers that are sent: "Reserved headers" in docs/protocol/behaviour.md. */
 
+import { attributeNames } from './attributes.js';
 import type { Header, SendOptions } from './record.js';
 
 const leftOut = new Set([
@@ -10,6 +11,8 @@ const leftOut = new Set([
   'mq-group',
   'mq-attempts',
   'mq-reason',
+  'mq-schedule',
+  ...attributeNames,
 ]);
 
 /** Gives the application's own headers. */

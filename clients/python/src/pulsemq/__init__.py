@@ -29,6 +29,7 @@ from pulsemq.producer import Producer
 from pulsemq.queue import QueueConsumer
 from pulsemq.queue_message import QueueMessage
 from pulsemq.record import Header, Record, Result
+from pulsemq.scheduler import Scheduler
 
 __all__ = [
     "Admin",
@@ -53,6 +54,7 @@ __all__ = [
     "Record",
     "Refused",
     "Result",
+    "Scheduler",
     "Unreachable",
     "connect",
 ]

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from struct import Struct
 from struct import error as struct_error
 
-from pulsemq import _codec
+from pulsemq import _attributes, _codec
 from pulsemq._wire import Data, Malformed
 from pulsemq.record import Header, Record
 
@@ -32,6 +32,7 @@ _BODY = Struct(">HiqqqhiI")  # from the attributes to the record count
 _CRC_FROM = 21
 _LENGTH_FROM = 12
 _APPEND_TIME = 8
+_HAS_ATTRIBUTES = 0x4000
 _NULL = 1  # the length -1
 
 
@@ -73,6 +74,7 @@ class Builder:
 
     def __init__(self) -> None:
         self.area = bytearray()
+        self.has_attributes = False
         self.count = self._base_time = self._latest = 0
 
     def add(
@@ -110,6 +112,8 @@ class Builder:
             return 0
         area += length
         area += body
+        if headers and not self.has_attributes:
+            self.has_attributes = not _attributes.NAMES.isdisjoint(dict(headers))
         self.count = count + 1
         if timestamp > self._latest:
             self._latest = timestamp
@@ -117,11 +121,13 @@ class Builder:
 
     def build(self, compression: str, producer: tuple[int, int, int] = (-1, -1, -1)) -> bytes:
         """Make the batch. producer is its id, its epoch, and the sequence of the first record."""
-        packed, codec = bytes(self.area), 0
-        if len(smaller := _codec.compress(compression, packed)) < len(packed):
-            packed, codec = smaller, _codec.NUMBERS[compression]
+        packed, flags = bytes(self.area), 0
+        if self.has_attributes:
+            flags = _HAS_ATTRIBUTES
+        elif len(smaller := _codec.compress(compression, packed)) < len(packed):
+            packed, flags = smaller, _codec.NUMBERS[compression]
         times = self._base_time, self._latest
-        body = _BODY.pack(codec, self.count - 1, *times, *producer, self.count)
+        body = _BODY.pack(flags, self.count - 1, *times, *producer, self.count)
         length = HEADER_BYTES + len(packed) - _LENGTH_FROM
         return _HEAD.pack(0, length, -1, 2, crc32c(packed, crc32c(body))) + body + packed
 

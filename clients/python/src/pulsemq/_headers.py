@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from pulsemq import _attributes
 from pulsemq.record import Header
 
 Headers = Mapping[str, bytes | str | None] | Iterable[tuple[str, bytes | str | None]]
@@ -16,6 +17,8 @@ _LEFT_OUT = {
     "mq-group",
     "mq-attempts",
     "mq-reason",
+    "mq-schedule",
+    *_attributes.NAMES,
 }
 
 

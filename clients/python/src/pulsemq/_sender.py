@@ -7,13 +7,13 @@ from collections import deque
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from pulsemq import _batch
+from pulsemq import _attributes, _batch
 from pulsemq._backoff import Backoff
 from pulsemq._cluster import Place, Topic
 from pulsemq._connection import Connection
 from pulsemq._protocol.init_producer import InitProducerResponse
 from pulsemq._protocol.produce import Acks, ProduceRequest, ProduceResponse
-from pulsemq._tasks import Signal, log, spawn, within
+from pulsemq._tasks import Signal, fail, log, spawn, within
 from pulsemq.delivery import Outcome
 from pulsemq.errors import Code, DeliveryTimeout, Error, Refused
 from pulsemq.record import Result
@@ -156,7 +156,12 @@ class Sender:
         batch.unsure += 1
         _, topic_id, partition = self.place
         request = ProduceRequest(topic_id, partition, -1, Acks.DURABLE, 0, batch=batch.packed)
-        answer = live.ask(request, ProduceResponse)
+        if not batch.has_attributes or "attributes" in live.hello.features:
+            answer = live.ask(request, ProduceResponse)
+        else:
+            answer = asyncio.Future()
+            text = "the broker knows no attributes of messages: upgrade it"
+            fail(answer, Refused.of(Code.UNSUPPORTED_VERSION, text))
         answer.add_done_callback(lambda _: self._changed.notify())
         self._flight.append((batch, answer))
 
@@ -171,15 +176,22 @@ class Sender:
 
     async def _answer(self) -> Error | None:
         batch, answer = self._flight.popleft()
-        offset, durability = None, "none"
+        offset, durability, duplicate = None, "none", True
         try:
             stored = await answer
             offset, durability = stored.base_offset, _DURABILITY.get(stored.durability, "none")
+            duplicate = stored.duplicate
+            for known in stored.dropped.duplicates if stored.dropped else ():
+                batch.outcome.duplicates[batch.first + known.position] = known.offset
         except Error as e:
             if e.code != Code.DUPLICATE_SEQUENCE:
                 batch.unsure -= e.code not in _UNSURE
                 return e
-        self._finish(batch, Result(self.place.topic, self.place.number, offset, durability))
+        topic = self.place.topic.removeprefix(_attributes.SCHEDULE_PREFIX)
+        result = Result(topic, self.place.number, offset, durability, duplicate)
+        if topic != self.place.topic:
+            result = result._replace(offset=None, scheduled=True)
+        self._finish(batch, result)
         return None
 
     def _recover(self, head: Batch, e: Error) -> None:

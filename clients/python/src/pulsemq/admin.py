@@ -10,6 +10,7 @@ from typing import NamedTuple, TypeVar
 from pulsemq._backoff import retry
 from pulsemq._cluster import GROUPS, Cluster, Place
 from pulsemq._connection import M
+from pulsemq._protocol.alter_queue import AlterQueueRequest, AlterQueueResponse
 from pulsemq._protocol.alter_topic import AlterTopicRequest, AlterTopicResponse
 from pulsemq._protocol.commit_offset import (
     CommitOffsetItem,
@@ -26,6 +27,10 @@ from pulsemq._protocol.describe_queue import (
     DescribeQueueResponse,
     QueuePartition,
 )
+from pulsemq._protocol.describe_queue_config import (
+    DescribeQueueConfigRequest,
+    DescribeQueueConfigResponse,
+)
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.fence_group import FenceGroupRequest, FenceGroupResponse
 from pulsemq._protocol.fetch_offsets import FetchOffsetsRequest, FetchOffsetsResponse
@@ -35,6 +40,7 @@ from pulsemq._protocol.shared import TopicConfig
 from pulsemq._wire import Message
 from pulsemq.errors import Code, Error, Refused
 from pulsemq.options import Start, require_start
+from pulsemq.scheduler import Scheduler
 
 T = TypeVar("T")
 
@@ -83,9 +89,7 @@ class Admin:
         self, name: str, *, partitions: int = 0, config: Mapping[str, str | None] | None = None
     ) -> None:
         """Give a topic more partitions, or other settings; None sets one back to the default."""
-        changes = (config or {}).items()
-        settings = [TopicConfig(key, value) for key, value in changes if value is not None]
-        unset = [key for key, value in changes if value is None]
+        settings, unset = _changes(config or {})
         request = AlterTopicRequest(name, _BY_NAME, settings, unset, False, 0, partitions)
         await self._change_topic(name, request, AlterTopicResponse)
 
@@ -132,6 +136,10 @@ class Admin:
         async with self._cluster.leader("produce", place) as live:
             request = DeleteRecordsRequest(place.topic_id, partition, -1, before, 0)
             return (await live.ask(request, DeleteRecordsResponse)).log_start_offset
+
+    def scheduler(self, topic: str) -> Scheduler:
+        """Give the scheduled records and recurring schedules of a topic."""
+        return Scheduler(self._cluster, topic)
 
     async def groups(self) -> list[ListedGroup]:
         """List all groups, by their names."""
@@ -184,6 +192,24 @@ class Admin:
         names, found = await self._retry(lambda: self._ask_leaders(request, DescribeQueueResponse))
         return {(names.get(bytes(p.topic_id), ""), p.partition): p for a in found for p in a.items}
 
+    async def alter_queue(self, group: str, config: Mapping[str, str | None]) -> None:
+        """Change settings of a queue group, such as order or max.rate; None is the default."""
+        request = AlterQueueRequest(group, *_changes(config), False, 0)
+        await (await self._retry(self._cluster.any)).ask(request, AlterQueueResponse)
+
+    async def pause_queue(self, group: str) -> None:
+        """Stop the deliveries to all members. What is leased can still be settled."""
+        await self.alter_queue(group, {"paused": "true"})
+
+    async def resume_queue(self, group: str) -> None:
+        """End a pause."""
+        await self.alter_queue(group, {"paused": None})
+
+    async def queue_config(self, group: str) -> dict[str, str]:
+        """Give every setting of a queue group."""
+        ask = partial(self._ask, DescribeQueueConfigRequest(group), DescribeQueueConfigResponse)
+        return {entry.key: entry.value for entry in (await self._retry(ask)).configs}
+
     async def seek_group(
         self, group: str, topic: str, offsets: Mapping[int, int], *, force: bool = False
     ) -> None:
@@ -200,3 +226,8 @@ class Admin:
     async def delete_group(self, group: str) -> None:
         """Delete a group without members, and what it has committed."""
         await self._cluster.ask_coordinator(group, DeleteGroupRequest(group), DeleteGroupResponse)
+
+
+def _changes(config: Mapping[str, str | None]) -> tuple[list[TopicConfig], list[str]]:
+    settings = [TopicConfig(key, value) for key, value in config.items() if value is not None]
+    return settings, [key for key, value in config.items() if value is None]

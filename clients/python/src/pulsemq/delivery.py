@@ -17,6 +17,7 @@ class Outcome:
         # By the index of their first record; there are several when the batch was split.
         self._parts: list[tuple[range, Result | Exception]] = []
         self.callbacks: list[tuple[int, Callable[[Result | Exception], None]]] = []
+        self.duplicates: dict[int, int] = {}  # by index: the offset of the first with its id
         self.changed = Signal()
 
     def set(self, indexes: range, first: Result | Exception) -> None:
@@ -32,8 +33,10 @@ class Outcome:
                 continue
             if isinstance(first, Exception) or first.offset is None:
                 return first
+            if index in self.duplicates:
+                return first._replace(offset=self.duplicates[index], duplicate=True)
             offset = first.offset + index - indexes.start
-            return Result(first.topic, first.partition, offset, first.durability)
+            return Result(first.topic, first.partition, offset, first.durability, first.duplicate)
         return None
 
 

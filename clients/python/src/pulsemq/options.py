@@ -60,6 +60,23 @@ class ProducerOptions(TypedDict, total=False):
     """Until a record that was taken has its result; 30."""
 
 
+class Attributes(TypedDict, total=False):
+    """What the broker acts on of a record. A batch with any of them is not compressed."""
+
+    id: str | None
+    """Within dedup.window.ms only the first is stored. Without a key it chooses the partition."""
+    deliver_at: datetime | None
+    """Before which nobody gets it."""
+    delay: float
+    """The same, from its arrival at the broker."""
+    expires_at: datetime | None
+    """From which on nobody gets it."""
+    ttl: float
+    """The same, from when it is due, by this machine's clock."""
+    priority: int
+    """For queue groups, 0 to 3; higher goes first."""
+
+
 class ConsumerOptions(TypedDict, total=False):
     start: Start
     """Where to begin, in a group when nothing is committed; "earliest". A time needs its zone."""

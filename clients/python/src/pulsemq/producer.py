@@ -6,9 +6,9 @@ import asyncio
 import random
 from collections.abc import Callable, Sequence
 from time import monotonic, time_ns
-from typing import Literal
+from typing import Literal, Unpack
 
-from pulsemq import _codec, _headers
+from pulsemq import _attributes, _codec, _headers
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster, Topic
 from pulsemq._headers import Headers
@@ -18,7 +18,7 @@ from pulsemq._sender import Batch, Sender
 from pulsemq._tasks import Closing, Signal, within
 from pulsemq.delivery import Delivery, Outcome
 from pulsemq.errors import BufferFull, Closed, Code, DeliveryTimeout, Error, Refused
-from pulsemq.options import require_one_of, require_positive
+from pulsemq.options import Attributes, require_one_of, require_positive
 from pulsemq.record import Header, Result
 
 # The records of a batch share the first one's deadline, so it takes others only for so long.
@@ -74,11 +74,18 @@ class Producer(Closing):
         headers: Headers = (),
         partition: int | None = None,
         timestamp: int | None = None,
+        **attributes: Unpack[Attributes],
     ) -> Result:
         """Send a record and wait until it is stored; submit waits for less."""
         return await (
             await self.submit(
-                topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp
+                topic,
+                value,
+                key=key,
+                headers=headers,
+                partition=partition,
+                timestamp=timestamp,
+                **attributes,
             )
         )
 
@@ -91,12 +98,24 @@ class Producer(Closing):
         headers: Headers = (),
         partition: int | None = None,
         timestamp: int | None = None,
+        **attributes: Unpack[Attributes],
     ) -> Delivery:
         """Take a record to be sent, and return its result to come.
 
         It waits only while the topic is not known or the buffer is full. Records with one key go to
         one partition. The time is in Unix milliseconds, now by default.
         """
+        if key is not None and isinstance(key, str):
+            key = key.encode()
+        listed: Sequence[Header] = ()
+        named, placed_by = topic, key
+        if attributes:
+            listed = _attributes.encode(**attributes)
+            placed_by = dict(listed).get("mq-id") if key is None else key
+            if attributes.get("delay") or attributes.get("deliver_at"):
+                if partition is not None:
+                    listed.append(("mq-deliver-partition", b"%d" % partition))
+                topic, partition = _attributes.SCHEDULE_PREFIX + topic, 0
         found, now = self._cluster.topics.get(topic), monotonic()
         if (
             found is None
@@ -107,21 +126,18 @@ class Producer(Closing):
             or (partition is not None and not 0 <= partition < len(found.leaders))
         ):
             found, now = await self._admit(topic, partition), monotonic()
-        if key is not None and isinstance(key, str):
-            key = key.encode()
         if type(value) is not bytes and isinstance(value, str):  # isinstance is slow to say no
             value = value.encode()
-        sender = self._sticky.get(topic) if key is None and partition is None else None
+        sender = self._sticky.get(topic) if placed_by is None and partition is None else None
         if sender is None or sender.open is None:
-            sender = self._choose(topic, found, key, partition)
+            sender = self._choose(topic, found, placed_by, partition)
         if timestamp is None:
             timestamp = time_ns() // 1_000_000
         elif not 0 <= timestamp < 1 << 62:
             raise ValueError(f"timestamp is {timestamp}: it is in Unix milliseconds")
-        listed: Sequence[Header] = ()
         if headers or self._interceptors:
-            listed = _headers.own(headers)
-            callbacks = self._intercept(topic, listed)
+            listed = [*_headers.own(headers), *listed]
+            callbacks = self._intercept(named, listed)
 
         # This is not a method of its own, since calls are what sending costs.
         batch, size = sender.open, 0

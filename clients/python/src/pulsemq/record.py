@@ -24,9 +24,13 @@ class Result(NamedTuple):
 
     offset: None when the broker knows that it has the record, and no longer where.
     durability: "sync" (on disk), "batch" (written) or "none" (in memory), as the topic demands.
+    duplicate: an earlier attempt, or a record with its id, is stored at the offset.
+    scheduled: it waits for its time, and has no partition and offset yet.
     """
 
     topic: str
     partition: int
     offset: int | None
     durability: str
+    duplicate: bool = False
+    scheduled: bool = False

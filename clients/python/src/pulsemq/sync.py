@@ -188,6 +188,17 @@ class QueueConsumer(_Closing):
                 self._loop.post(partial(message._message._settle, how, self._consumer._report))
 
 
+class Scheduler:
+    """What waits for a topic: see pulsemq.Scheduler."""
+
+    def __init__(self, loop: Loop, scheduler: pulsemq.Scheduler) -> None:
+        self.cancel_by_key = loop.blocking(scheduler.cancel_by_key)
+        self.cancel_by_id = loop.blocking(scheduler.cancel_by_id)
+        self.describe = loop.blocking(scheduler.describe)
+        self.set_schedule = loop.blocking(scheduler.set_schedule)
+        self.delete_schedule = loop.blocking(scheduler.delete_schedule)
+
+
 class Admin:
     """Topics and groups: see pulsemq.Admin."""
 
@@ -205,6 +216,14 @@ class Admin:
         self.describe_queue = loop.blocking(admin.describe_queue)
         self.seek_group = loop.blocking(admin.seek_group)
         self.delete_group = loop.blocking(admin.delete_group)
+        self.alter_queue = loop.blocking(admin.alter_queue)
+        self.pause_queue = loop.blocking(admin.pause_queue)
+        self.resume_queue = loop.blocking(admin.resume_queue)
+        self.queue_config = loop.blocking(admin.queue_config)
+        self._loop, self._admin = loop, admin
+
+    def scheduler(self, topic: str) -> Scheduler:
+        return Scheduler(self._loop, self._admin.scheduler(topic))
 
 
 def _on_thread(callback: Callback | None) -> Callback | None:

@@ -37,7 +37,7 @@ fn settings(config: &[(&str, &str)]) -> Vec<TopicConfig> {
 }
 
 impl Admin {
-    fn limit(&self) -> Duration {
+    pub(crate) fn limit(&self) -> Duration {
         self.0.options().request_timeout
     }
 
@@ -51,7 +51,7 @@ impl Admin {
         self.0.node(Role::Produce, node).await?.ask(request).await
     }
 
-    async fn topic(&self, name: &str) -> Result<Arc<Topic>> {
+    pub(crate) async fn topic(&self, name: &str) -> Result<Arc<Topic>> {
         self.0.doubt(name);
         retry(self.limit(), || self.0.topic(name)).await
     }
@@ -205,6 +205,36 @@ impl Admin {
             self.ask_leaders(&request, |a| a.items, |p| (p.topic_id, p.partition))
         })
         .await
+    }
+
+    /// Sets settings of a queue group, such as `order` or `max.rate`, and others back to default.
+    pub async fn alter_queue(
+        &self,
+        group: &str,
+        set: &[(&str, &str)],
+        unset: &[&str],
+    ) -> Result<()> {
+        let (set, unset) = (settings(set), unset.iter().map(|key| key.to_string()).collect());
+        let request = AlterQueueRequest { group: group.into(), set, unset, ..Default::default() };
+        retry(self.limit(), || self.0.any(Role::Produce)).await?.ask(&request).await.map(drop)
+    }
+
+    /// Stops the deliveries to all members. What is leased can still be settled.
+    pub async fn pause_queue(&self, group: &str) -> Result<()> {
+        self.alter_queue(group, &[("paused", "true")], &[]).await
+    }
+
+    /// Ends a pause.
+    pub async fn resume_queue(&self, group: &str) -> Result<()> {
+        self.alter_queue(group, &[], &["paused"]).await
+    }
+
+    /// Gives every setting of a queue group.
+    pub async fn queue_config(&self, group: &str) -> Result<BTreeMap<String, String>> {
+        let request = DescribeQueueConfigRequest { group: group.into(), ..Default::default() };
+        let attempt = || async { self.0.any(Role::Produce).await?.ask(&request).await };
+        let configs = retry(self.limit(), attempt).await?.configs;
+        Ok(configs.into_iter().map(|entry| (entry.key, entry.value)).collect())
     }
 
     /// Puts together the items of each broker that leads something.

@@ -15,6 +15,7 @@ mod options;
 mod produce;
 mod queue;
 mod records;
+mod scheduler;
 mod waiting;
 
 pub use admin::{Admin, TopicOptions};
@@ -25,8 +26,9 @@ pub use error::{Error, ErrorKind, PartitionNotice, Result};
 pub use net::{Login, Tls};
 pub use options::*;
 pub use produce::{Delivery, Producer};
-pub use pulsemq_protocol::{self as protocol, Code, Durability};
+pub use pulsemq_protocol::{self as protocol, CatchUp, Code, Durability};
 pub use queue::{QueueConsumer, QueueMessage, Settling};
-pub use records::{Compression, Header, Message, Record, Stored, TopicPartition};
+pub use records::{Compression, Header, Message, Record, Stored, TopicPartition, When};
+pub use scheduler::Schedule;
 #[cfg(feature = "security")]
 pub use tokio_rustls::rustls;

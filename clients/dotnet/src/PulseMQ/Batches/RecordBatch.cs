@@ -27,6 +27,7 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
     private const byte Magic = 2;
     private const int CodecMask = 0b111;
     private const int AppendTimeBit = 0b1000;
+    private const short HasAttributesBit = 0x4000;
 
     public int Size => bytes.Length;
 
@@ -88,6 +89,8 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
             batch.Add(record.Body.Span);
         }
 
+        var hasAttributes = records.Exists(record => record.HasAttributes);
+        codec = hasAttributes ? Compression.None : codec;
         var packed = Codecs.Compress(codec, batch.Written[HeaderBytes..]);
         if (packed.Length < batch.Length - HeaderBytes)
         {
@@ -105,7 +108,7 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
         header.I32(Cluster.NoEpoch);
         header.U8(Magic);
         header.I32(0); // checksum
-        header.I16((short)codec);
+        header.I16(hasAttributes ? HasAttributesBit : (short)codec);
         header.I32(records.Count - 1);
         header.I64(records[0].Timestamp);
         header.I64(records.Max(r => r.Timestamp));

@@ -6,6 +6,7 @@ namespace PulseMQ.Network;
 internal sealed class Cluster
 {
     public const string GroupsTopic = "__groups";
+    public const string SchedulePrefix = "__pulsemq.scheduled.";
     public const int NoEpoch = -1;
 
     private readonly Dictionary<object, Func<Deadline, Task>> children = [];

@@ -213,6 +213,13 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
                 throw new MqException(Code.BatchTooLarge, $"{size} bytes, of {limit} at most");
             }
 
+            if (!leader.Hello.Features.Contains("attributes") && batch.HasAttributes)
+            {
+                throw new MqException(
+                    Code.UnsupportedVersion,
+                    "the broker knows no attributes of messages: upgrade it");
+            }
+
             batch.InFlight = true;
             batch.Attempts++;
             batch.Answer = await leader.Call<ProduceResponse>(request.Write, request.TimeoutMs);
@@ -254,6 +261,10 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             case Code.BatchTooLarge when divisible:
                 var limit = (long)failure.Details.Limit;
                 batchBytes = limit > 0 ? Math.Min(batchBytes, limit) : batchBytes / 2;
+                Replace(records[..(records.Count / 2)], records[(records.Count / 2)..]);
+                break;
+            case Code.InvalidRequest or Code.InvalidTimestamp when divisible && first.HasAttributes:
+                // Only the broker knows which of them it refuses.
                 Replace(records[..(records.Count / 2)], records[(records.Count / 2)..]);
                 break;
             case Code.InvalidRequest when divisible && records.Any(r => r.Key is null):
@@ -325,12 +336,20 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             return;
         }
 
+        var scheduled =
+            partition.Topic.StartsWith(Cluster.SchedulePrefix, StringComparison.Ordinal);
+        var named =
+            scheduled ? new(partition.Topic[Cluster.SchedulePrefix.Length..], 0) : partition;
+        var duplicates = stored.Dropped?.Duplicates.ToDictionary(each => (int)each.Position);
         foreach (var (i, record) in batch.Records.Index())
         {
-            var offset = stored.BaseOffset < 0 ? -1 : stored.BaseOffset + i;
+            var offset = stored.BaseOffset < 0 || scheduled ? -1 : stored.BaseOffset + i;
             var time = stored.AppendTimeMs < 0 ? record.Timestamp : stored.AppendTimeMs;
             buffer.Release(record);
-            record.Succeed(new(partition, offset, time, stored.Durability, stored.Duplicate));
+            var result = new SendResult(named, offset, time, stored.Durability, stored.Duplicate);
+            record.Succeed(duplicates?.GetValueOrDefault(i) is { } first
+                ? result with { Offset = first.Offset, Duplicate = true }
+                : result with { Scheduled = scheduled });
         }
     }
 }

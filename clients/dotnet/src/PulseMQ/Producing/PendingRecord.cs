@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text;
 
 namespace PulseMQ.Producing;
 
@@ -6,24 +7,20 @@ namespace PulseMQ.Producing;
 internal sealed class PendingRecord(ProducerRecord record, Activity? activity = null)
     : TaskCompletionSource<SendResult>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
-    private static readonly string[] DeadLetterHeaders =
-    [
-        "mq-topic",
-        "mq-partition",
-        "mq-offset",
-        "mq-timestamp",
-        "mq-group",
-        "mq-attempts",
-        "mq-reason",
-    ];
+    public string Topic { get; } =
+        record.IsScheduled ? Cluster.SchedulePrefix + record.Topic : record.Topic;
 
-    public string Topic { get; } = record.Topic;
-    public int? Partition { get; } = record.Partition;
-    public byte[]? Key { get; } = record.Key?[..];
+    public int? Partition { get; } = record.IsScheduled ? 0 : record.Partition;
+
+    /// <summary>The id stands in for a missing one.</summary>
+    public byte[]? Key { get; } =
+        record.Key?[..] ?? (record.Id?.Length > 0 ? Encoding.UTF8.GetBytes(record.Id) : null);
+
+    public bool HasAttributes { get; } = record.HasAttributes;
     public TimeSpan SentAt { get; } = Deadline.Now;
     public long Timestamp { get; } = TimeOf(record);
     public ReadOnlyMemory<byte> Body { get; } =
-        RecordBatch.Body(record.Key, record.Value, HeadersOf(record));
+        RecordBatch.Body(record.Key, record.Value, SentHeaders.Of(record));
     public Activity? Activity => activity;
     public int Size => Body.Length + RecordBatch.RecordOverheadMax;
 
@@ -46,20 +43,14 @@ internal sealed class PendingRecord(ProducerRecord record, Activity? activity = 
         record.Timestamp is { } given
             ? Require.Within(given, 0, long.MaxValue, nameof(Timestamp))
             : DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-
-    private static Header[] HeadersOf(ProducerRecord record)
-    {
-        Header[] headers = [.. record.Headers.Where(h => !DeadLetterHeaders.Contains(h.Name))];
-        return headers.Any(h => h.Name.StartsWith("mq-", StringComparison.Ordinal))
-            ? throw new ArgumentException("Headers that begin with mq- are reserved.")
-            : headers;
-    }
 }
 
 /// <summary>Records that are sent together, and what has become of the attempts.</summary>
 internal sealed class PendingBatch(List<PendingRecord> records)
 {
     public List<PendingRecord> Records => records;
+
+    public bool HasAttributes => records.Exists(record => record.HasAttributes);
 
     /// <summary>It never changes while the batch may be stored.</summary>
     public Sequence? Sequence { get; set; }

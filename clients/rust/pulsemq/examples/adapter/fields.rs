@@ -30,6 +30,10 @@ impl Fields {
         self.get(name).map(Duration::from_millis)
     }
 
+    pub fn when(&self, at: &str, after: &str) -> Option<When> {
+        self.time(at).map(|since| (UNIX_EPOCH + since).into()).or(self.time(after).map(When::from))
+    }
+
     pub fn pairs(&self, name: &str) -> Vec<(&str, &str)> {
         self.text(name).split(',').filter_map(|pair| pair.split_once(':')).collect()
     }

@@ -1,6 +1,7 @@
 //! The adapter for the conformance kit: `clients/conformance/README.md`.
 
 mod fields;
+mod schedules;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -86,9 +87,20 @@ async fn administer(admin: Admin, verb: &str, f: &Fields) -> Result<String> {
         "describe_queue" => {
             let all = admin.describe_queue(group).await?;
             let sums = all.values().fold((0, 0), |(a, l), p| (a + p.available, l + p.leased));
-            Ok(format!("available={} leased={}", sums.0, sums.1))
+            let hold: u8 = all.values().map(|p| p.hold.0).sum();
+            Ok(format!("available={} leased={} hold={hold}", sums.0, sums.1))
         }
-        _ => Ok(UNSUPPORTED.into()),
+        "alter_queue" => {
+            let set: Vec<_> = config.iter().copied().filter(|c| !c.1.is_empty()).collect();
+            let unset: Vec<_> = config.iter().filter(|c| c.1.is_empty()).map(|c| c.0).collect();
+            admin.alter_queue(group, &set, &unset).await.map(done)
+        }
+        "pause_queue" => admin.pause_queue(group).await.map(done),
+        "resume_queue" => admin.resume_queue(group).await.map(done),
+        "queue_config" => {
+            Ok(list("setting", admin.queue_config(group).await?.get(f.text("setting"))))
+        }
+        _ => schedules::call(admin, verb, f).await,
     }
 }
 
@@ -108,6 +120,10 @@ async fn submit(producer: &Producer, taken: &mut Vec<Result<Delivery>>, f: &Fiel
             key: key.as_deref(),
             value: value.as_deref(),
             headers,
+            id: Some(f.text("id")),
+            deliver: f.when("deliver_at", "delay"),
+            expire: f.when("expires_at", "ttl"),
+            priority: f.number("priority"),
         };
         taken.push(producer.submit(message).await);
     }
@@ -117,9 +133,9 @@ async fn results(taken: Vec<Result<Delivery>>) -> String {
     let mut results = Vec::new();
     for delivery in taken {
         results.push(match async { delivery?.await }.await {
-            Ok(Stored { partition, offset, durability }) => {
+            Ok(Stored { partition, offset, durability, duplicate, scheduled }) => {
                 let durability = ["none", "batch", "sync"][usize::from(durability.0)];
-                format!("{partition}:{}:{durability}", offset.unwrap_or(-1))
+                format!("{partition}:{}:{durability}:{duplicate}:{scheduled}", offset.unwrap_or(-1))
             }
             Err(e) => error_name(&e).into(),
         });

@@ -75,6 +75,13 @@ pub struct Answer<R> {
 }
 
 impl<R: Structure> Answer<R> {
+    /// Of a request that is not sent.
+    pub fn refused(why: Error) -> Self {
+        let (answer, frames) = oneshot::channel();
+        _ = answer.send(Err(why));
+        Self { id: 0, frames, kind: PhantomData }
+    }
+
     /// For FETCH, which may be answered by several.
     pub async fn all_frames(self) -> Result<Vec<R>> {
         self.frames.await.map_err(runtime_gone)??.into_iter().map(decode).collect()

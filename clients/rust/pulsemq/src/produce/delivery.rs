@@ -8,8 +8,8 @@ use std::task::{Context, Poll};
 use crate::waiting::Watched;
 use crate::{Result, Stored};
 
-/// What became of the records of one batch, which share it: ranges of them, more than one when the
-/// batch was split, each with the result of its first record.
+/// What became of the records of one batch, which share it: ranges of them, each with the result of
+/// its first record. Each duplicate has a range of its own, before that of its batch.
 pub type Outcome = Watched<Vec<(Range<usize>, Result<Stored>)>>;
 
 /// A record that a producer has taken. Await it for its result; it is sent either way.

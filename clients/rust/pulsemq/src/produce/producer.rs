@@ -11,7 +11,7 @@ use super::{Delivery, sender};
 use crate::error::require;
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::net::Cluster;
-use crate::records::{Builder, Numbers, partition_for};
+use crate::records::{Builder, Numbers, SCHEDULE_PREFIX, partition_for};
 use crate::waiting::{Watched, random, retry, unix_millis};
 use crate::{ErrorKind, Message, ProducerOptions, Result, Stored};
 
@@ -73,11 +73,17 @@ impl Producer {
     /// Takes a record to be sent. It waits only while the topic is not known or the buffer is full.
     pub async fn submit(&self, mut message: Message<'_>) -> Result<Delivery> {
         message.keep_own_headers()?;
+        message.add_attributes()?;
         let cluster = &self.shared.cluster;
         let mut callbacks = Vec::new();
         for interceptor in &cluster.options().interceptors {
             callbacks.extend(interceptor.on_send(message.topic, &mut message.headers));
         }
+        let schedule_topic = message.deliver.map(|_| [SCHEDULE_PREFIX, message.topic].concat());
+        let mut message = match &schedule_topic {
+            Some(topic) => Message { topic, partition: Some(0), ..message },
+            None => message,
+        };
         let taken = self.admit(&mut message).await;
         for callback in callbacks {
             let taken = taken.clone();
@@ -170,7 +176,8 @@ impl Producer {
         let Buffer { routes, queues, senders, .. } = buffer;
         let route = routes.get_mut(m.topic)?;
         let partitions = &route.topic.partitions;
-        let fixed = m.partition.or_else(|| Some(partition_for(m.key?, partitions.len())));
+        let placed_by = m.key.or(m.id.map(str::as_bytes));
+        let fixed = m.partition.or_else(|| Some(partition_for(placed_by?, partitions.len())));
         let open = |queue: usize| queues[queue].batches.back().is_some_and(|b| b.records.is_open());
         if fixed.is_none() && route.sticky.is_some_and(open) {
             return route.sticky;

@@ -11,9 +11,9 @@ use super::buffer::{BatchId, Buffer};
 use super::producer::Shared;
 use crate::net::{Answer, Connection, Place, Role, Topic};
 use crate::protocol::{Acks, InitProducerRequest, ProduceRequest, ProduceResponse};
-use crate::records::{Builder, Numbers};
+use crate::records::{Builder, Numbers, SCHEDULE_PREFIX};
 use crate::waiting::Backoff;
-use crate::{Code, Durability, Error, ErrorKind, Result, Stored};
+use crate::{Code, Error, ErrorKind, Result, Stored};
 
 const IN_FLIGHT_MAX: u8 = 5;
 const DAMAGED_RETRIES: u32 = 3;
@@ -83,6 +83,11 @@ fn expire(buffer: &mut Buffer, queue: usize, timeout: Duration) -> Duration {
     timeout
 }
 
+fn too_old() -> Error {
+    ErrorKind::Refused(Code::UNSUPPORTED_VERSION)
+        .because("the broker knows no attributes of messages: upgrade it")
+}
+
 impl Sender<'_> {
     async fn run(&mut self) {
         let buffer = &self.shared.buffer;
@@ -142,7 +147,10 @@ impl Sender<'_> {
                     batch,
                     ..Default::default()
                 };
-                self.flight.push_back((id, live.ask(&request)));
+                let unknown = records.has_attributes
+                    && live.hello().features.iter().all(|f| f != "attributes");
+                let answer = if unknown { Answer::refused(too_old()) } else { live.ask(&request) };
+                self.flight.push_back((id, answer));
             } else if let Some((id, answer)) = self.flight.front_mut() {
                 let id = *id;
                 tokio::select! {
@@ -191,9 +199,11 @@ impl Sender<'_> {
     fn answered(&mut self, id: BatchId, answer: Result<ProduceResponse>) -> Result<()> {
         self.flight.pop_front();
         let mut buffer = self.shared.buffer.lock();
-        let (offset, durability) = match answer {
-            Ok(answer) => (Some(answer.base_offset), answer.durability),
-            Err(e) if e.code() == Code::DUPLICATE_SEQUENCE => (None, Durability::NONE),
+        let ProduceResponse { base_offset, durability, duplicate, dropped, .. } = match answer {
+            Ok(answer) => answer,
+            Err(e) if e.code() == Code::DUPLICATE_SEQUENCE => {
+                ProduceResponse { base_offset: -1, duplicate: true, ..Default::default() }
+            }
             Err(e) => {
                 if let Some(batch) = buffer.batch(self.queue, id)
                     && !UNSURE.contains(&e.code())
@@ -203,7 +213,16 @@ impl Sender<'_> {
                 return Err(e);
             }
         };
-        let stored = Stored { partition: self.place.name.partition, offset, durability };
+        let partition = self.place.name.partition;
+        let scheduled = self.place.name.topic.starts_with(SCHEDULE_PREFIX);
+        let offset = (base_offset >= 0 && !scheduled).then_some(base_offset);
+        let stored = Stored { partition, offset, durability, duplicate, scheduled };
+        if let Some((dropped, batch)) = dropped.zip(buffer.batch(self.queue, id)) {
+            batch.outcome.lock().extend(dropped.duplicates.iter().map(|known| {
+                let (index, offset) = (id.1 + known.position as usize, Some(known.offset));
+                (index..index + 1, Ok(Stored { offset, duplicate: true, ..stored }))
+            }));
+        }
         buffer.finish(self.queue, |batch| batch.id == id, &Ok(stored));
         (buffer.queues[self.queue].cause, self.damaged) = (None, 0);
         buffer.notify();

@@ -3,7 +3,9 @@
 use bytes::{BufMut, Bytes};
 
 use super::batch::{CRC_FROM, HEADER_BYTES, LENGTH_FROM};
-use super::{Compression, Message, codec};
+use super::{Compression, Message, attributes, codec};
+
+const HAS_ATTRIBUTES: u16 = 0x4000;
 
 /// By which a broker knows a batch that it has stored.
 #[derive(Clone, Copy, Default)]
@@ -17,6 +19,7 @@ pub struct Numbers {
 #[derive(Clone, Default)]
 pub struct Builder {
     pub count: usize,
+    pub has_attributes: bool,
     open: Vec<u8>,
     sealed: Bytes,
     base_time: i64,
@@ -70,6 +73,7 @@ impl Builder {
         self.varint(m.headers.len() as i64);
         headers.for_each(|part| self.sized(part));
         self.max_time = self.max_time.max(time);
+        self.has_attributes |= m.headers.iter().any(|h| attributes::NAMES.contains(&h.0.as_str()));
         self.count += 1;
         true
     }
@@ -98,6 +102,7 @@ impl Builder {
 
     /// Makes the batch of what is sealed.
     pub fn build(&self, compression: Compression, numbers: Numbers) -> Bytes {
+        let compression = if self.has_attributes { Compression::None } else { compression };
         let (compression, area) = match codec::compress(compression, &self.sealed) {
             Ok(packed) if packed.len() < self.sealed.len() => (compression, packed),
             _ => (Compression::None, self.sealed.clone()),
@@ -108,7 +113,7 @@ impl Builder {
         b.put_i32(-1);
         b.put_u8(2);
         b.put_u32(0);
-        b.put_u16(compression as u16);
+        b.put_u16(if self.has_attributes { HAS_ATTRIBUTES } else { compression as u16 });
         b.put_i32(self.count as i32 - 1);
         b.put_i64(self.base_time);
         b.put_i64(self.max_time);

@@ -1,5 +1,6 @@
 //! What is sent and read, and its bytes.
 
+mod attributes;
 mod batch;
 mod builder;
 mod codec;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::Durability;
+pub use attributes::{SCHEDULE_PREFIX, When};
 pub use batch::Batch;
 pub use builder::{Builder, Numbers};
 pub use codec::Compression;
@@ -45,6 +47,14 @@ pub struct Message<'a> {
     pub value: Option<&'a [u8]>,
     /// They keep their order.
     pub headers: Vec<Header>,
+    /// Within `dedup.window.ms` only the first is stored. Without a key it chooses the partition.
+    pub id: Option<&'a str>,
+    /// Before which nobody gets it. A span counts from its arrival at the broker.
+    pub deliver: Option<When>,
+    /// From which on nobody gets it. A span counts from when it is due, by this machine's clock.
+    pub expire: Option<When>,
+    /// For queue groups, 0 to 3; higher goes first.
+    pub priority: u8,
 }
 
 impl<'a> Message<'a> {
@@ -74,6 +84,10 @@ pub struct Stored {
     pub offset: Option<i64>,
     /// On disk, written, or in memory, as the topic demands.
     pub durability: Durability,
+    /// An earlier attempt, or a record with its id, is stored at the offset.
+    pub duplicate: bool,
+    /// It waits for its time, and has no partition and offset yet.
+    pub scheduled: bool,
 }
 
 /// A record as it was read. Its bytes share the memory of its batch: copy what is kept for long.
@@ -99,6 +113,13 @@ pub struct Record {
 impl<'a> From<&'a Record> for Message<'a> {
     fn from(r: &'a Record) -> Self {
         let (key, value, headers) = (r.key.as_deref(), r.value.as_deref(), r.headers.clone());
-        Self { topic: &r.topic, partition: None, timestamp: Some(r.timestamp), key, value, headers }
+        Self {
+            topic: &r.topic,
+            timestamp: Some(r.timestamp),
+            key,
+            value,
+            headers,
+            ..Self::default()
+        }
     }
 }

@@ -15,6 +15,8 @@ import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.Membership.Ownership;
 import io.pulsemq.internal.Require;
 import io.pulsemq.internal.Topic;
+import io.pulsemq.protocol.AlterQueueRequest;
+import io.pulsemq.protocol.AlterQueueResponse;
 import io.pulsemq.protocol.AlterTopicRequest;
 import io.pulsemq.protocol.AlterTopicResponse;
 import io.pulsemq.protocol.Command;
@@ -31,6 +33,8 @@ import io.pulsemq.protocol.DeleteTopicRequest;
 import io.pulsemq.protocol.DeleteTopicResponse;
 import io.pulsemq.protocol.DescribeGroupRequest;
 import io.pulsemq.protocol.DescribeGroupResponse;
+import io.pulsemq.protocol.DescribeQueueConfigRequest;
+import io.pulsemq.protocol.DescribeQueueConfigResponse;
 import io.pulsemq.protocol.DescribeQueueRequest;
 import io.pulsemq.protocol.DescribeQueueResponse;
 import io.pulsemq.protocol.DescribeTopicRequest;
@@ -48,6 +52,7 @@ import io.pulsemq.protocol.ListGroupsResponse;
 import io.pulsemq.protocol.MetadataPartition;
 import io.pulsemq.protocol.MetadataResponse;
 import io.pulsemq.protocol.MetadataTopic;
+import io.pulsemq.protocol.QueueConfigEntry;
 import io.pulsemq.protocol.QueuePartition;
 import io.pulsemq.protocol.TopicConfig;
 import io.pulsemq.protocol.TopicSelection;
@@ -185,6 +190,11 @@ public final class Admin {
         .logStartOffset();
   }
 
+  /** The scheduled records and recurring schedules of a topic. */
+  public Scheduler scheduler(String topic) {
+    return new Scheduler(cluster, this, topic);
+  }
+
   /** The names of all groups, in order. */
   public List<String> groups() {
     Set<String> names = new TreeSet<>();
@@ -273,7 +283,9 @@ public final class Admin {
                       item.leased(),
                       item.delayed(),
                       item.dying(),
-                      item.dead()));
+                      item.dead(),
+                      item.keyWaiting(),
+                      item.hold()));
             }
           }
         });
@@ -323,6 +335,35 @@ public final class Admin {
         });
   }
 
+  /** Sets settings of a queue group, such as order or max.rate, and others back to default. */
+  public void alterQueue(String group, Map<String, String> set, String... unset) {
+    var request =
+        new AlterQueueRequest(group, configs(set), List.of(unset), false, timeout.toMillis());
+    var call = new Call<>(Command.ALTER_QUEUE, request::write, AlterQueueResponse::read);
+    deadline().await(cluster.callAny(call));
+  }
+
+  /** Stops the deliveries to all members. What is leased can still be settled. */
+  public void pauseQueue(String group) {
+    alterQueue(group, Map.of("paused", "true"));
+  }
+
+  /** Ends a pause. */
+  public void resumeQueue(String group) {
+    alterQueue(group, Map.of(), "paused");
+  }
+
+  /** Every setting of a queue group. */
+  public Map<String, String> queueConfig(String group) {
+    var call =
+        new Call<>(
+            Command.DESCRIBE_QUEUE_CONFIG,
+            new DescribeQueueConfigRequest(group)::write,
+            DescribeQueueConfigResponse::read);
+    return ask(() -> cluster.callAny(call)).configs().stream()
+        .collect(Collectors.toMap(QueueConfigEntry::key, QueueConfigEntry::value));
+  }
+
   /** Deletes a group without members, and what it has committed. */
   public void deleteGroup(String group) {
     cluster.retryCoordinator(
@@ -340,7 +381,7 @@ public final class Admin {
     return new DeadLetterReplay(cluster, this, topic).run(timeout);
   }
 
-  private Deadline deadline() {
+  Deadline deadline() {
     return Deadline.after(timeout);
   }
 

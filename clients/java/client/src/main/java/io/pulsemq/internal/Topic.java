@@ -12,6 +12,9 @@ public record Topic(
   /** The id that stands for none. */
   public static final UUID NO_ID = new UUID(0, 0);
 
+  /** Before a topic's name: the topic in whose one partition its scheduled records wait. */
+  public static final String SCHEDULE_PREFIX = "__pulsemq.scheduled.";
+
   /** A leader; node 0 while there is none, epoch -1 if the broker does not say. */
   public record Leader(long node, int epoch) {}
 

@@ -47,8 +47,7 @@ final class PartitionSender {
   private static final Set<Code> UNSURE =
       EnumSet.of(
           Code.TIMED_OUT, Code.SHUTTING_DOWN, Code.PARTITION_UNAVAILABLE, Code.STORAGE_ERROR);
-  private static final ProduceResponse OLD_DUPLICATE =
-      new ProduceResponse(-1, -1, -1, 0, true);
+  private static final ProduceResponse OLD_DUPLICATE = new ProduceResponse(-1, -1, -1, 0, true);
 
   private final ProducerContext context;
   private final Partition partition;
@@ -228,6 +227,12 @@ final class PartitionSender {
               new MqException(
                   Code.BATCH_TOO_LARGE,
                   bytes.remaining() + " bytes, and the broker takes " + bytesMax));
+    } else if (!to.hello().features().contains("attributes") && batch.hasAttributes()) {
+      answer =
+          failedFuture(
+              new MqException(
+                  Code.UNSUPPORTED_VERSION,
+                  "the broker knows no attributes of messages: upgrade it"));
     } else {
       int timeout =
           batch
@@ -331,8 +336,10 @@ final class PartitionSender {
       fail(first, failure);
       return;
     }
-    long limit = failure.details().limit();
-    batchBytes = limit > 0 ? Math.min(batchBytes, limit) : batchBytes / 2;
+    if (failure.code() == Code.BATCH_TOO_LARGE) {
+      long limit = failure.details().limit();
+      batchBytes = limit > 0 ? Math.min(batchBytes, limit) : batchBytes / 2;
+    }
     batches.remove();
     batches.addFirst(new PendingBatch(first.records.subList(count / 2, count)));
     batches.addFirst(new PendingBatch(first.records.subList(0, count / 2)));
@@ -340,6 +347,10 @@ final class PartitionSender {
   }
 
   private void sift(PendingBatch first, MqException failure, Predicate<PendingRecord> blamed) {
+    if (first.hasAttributes()) { // Only the broker knows which of them it refuses.
+      halve(first, failure);
+      return;
+    }
     var parts = first.records.stream().collect(Collectors.partitioningBy(blamed));
     if (first.maybeStored || parts.get(true).isEmpty() || parts.get(false).isEmpty()) {
       fail(first, failure);

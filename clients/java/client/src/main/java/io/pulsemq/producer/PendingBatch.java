@@ -2,10 +2,14 @@ package io.pulsemq.producer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
+import io.pulsemq.internal.Topic;
 import io.pulsemq.internal.batch.BatchWriter;
 import io.pulsemq.protocol.ProduceResponse;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
 /** Records that are sent together, and what has become of the attempts. */
@@ -31,6 +35,10 @@ final class PendingBatch {
     this.records = records;
   }
 
+  boolean hasAttributes() {
+    return records.stream().anyMatch(PendingRecord::hasAttributes);
+  }
+
   boolean isReported() {
     return reported;
   }
@@ -52,16 +60,31 @@ final class PendingBatch {
               maybeStored || inFlight));
       return;
     }
+    buffer.succeed(records, results(partition, stored));
+  }
+
+  private IntFunction<SendResult> results(Partition partition, ProduceResponse stored) {
     SendResult.Durability[] levels = SendResult.Durability.values();
     SendResult.Durability durability = levels[Math.min(stored.durability(), levels.length - 1)];
-    buffer.succeed(
-        records,
-        i ->
-            new SendResult(
-                partition,
-                stored.baseOffset() < 0 ? -1 : stored.baseOffset() + i,
-                stored.appendTimeMs() < 0 ? records.get(i).timestamp() : stored.appendTimeMs(),
-                durability,
-                stored.duplicate()));
+    boolean scheduled = partition.topic().startsWith(Topic.SCHEDULE_PREFIX);
+    Partition named =
+        scheduled
+            ? new Partition(partition.topic().substring(Topic.SCHEDULE_PREFIX.length()), 0)
+            : partition;
+    Map<Long, Long> duplicates = new HashMap<>();
+    if (stored.dropped() != null) {
+      stored.dropped().duplicates().forEach(each -> duplicates.put(each.position(), each.offset()));
+    }
+    return i -> {
+      Long first = duplicates.isEmpty() ? null : duplicates.get((long) i);
+      long offset = stored.baseOffset() < 0 || scheduled ? -1 : stored.baseOffset() + i;
+      return new SendResult(
+          named,
+          first == null ? offset : first,
+          stored.appendTimeMs() < 0 ? records.get(i).timestamp() : stored.appendTimeMs(),
+          durability,
+          stored.duplicate() || first != null,
+          scheduled);
+    };
   }
 }

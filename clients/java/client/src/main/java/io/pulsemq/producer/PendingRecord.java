@@ -6,13 +6,17 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** A record from the sending until its result. The partition is -1 if the producer chooses. */
+/**
+ * A record from the sending until its result. The partition is -1 if the producer chooses; the id
+ * stands in for a missing key.
+ */
 record PendingRecord(
     String topic,
     int partition,
     byte @Nullable [] key,
     long timestamp,
     byte[] body,
+    boolean hasAttributes,
     long sentNanos,
     SendBuffer.Generation generation,
     CompletableFuture<SendResult> result)

@@ -4,7 +4,9 @@ import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
+import io.pulsemq.internal.Topic;
 import io.pulsemq.internal.batch.BatchWriter;
+import io.pulsemq.protocol.Code;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -53,7 +55,16 @@ final class SendBuffer {
   /** Takes a record; true if the producer's thread has to be told. */
   boolean add(ProducerRecord record, CompletableFuture<SendResult> result, boolean wait) {
     byte[] body = BatchWriter.body(record.key(), record.value(), record.headers());
-    byte[] key = record.key() == null ? null : record.key().clone();
+    byte[] key = record.placedBy();
+    boolean scheduled = record.attributes().scheduled();
+    if (scheduled
+        && key != null
+        && record.partition() < 0
+        && settings.partitioner() != Partitioner.MURMUR2) {
+      throw new MqException(
+          Code.INVALID_REQUEST,
+          "the broker places scheduled records without your partitioner: name the partition");
+    }
     long timestamp = record.timestamp() < 0 ? System.currentTimeMillis() : record.timestamp();
     synchronized (this) {
       if (!fits(body)) {
@@ -74,11 +85,12 @@ final class SendBuffer {
       count++;
       incoming.add(
           new PendingRecord(
-              record.topic(),
-              record.partition(),
+              scheduled ? Topic.SCHEDULE_PREFIX + record.topic() : record.topic(),
+              scheduled ? 0 : record.partition(),
               key,
               timestamp,
               body,
+              record.attributes().any(),
               System.nanoTime(),
               generation,
               result));

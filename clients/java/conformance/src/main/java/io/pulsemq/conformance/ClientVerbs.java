@@ -64,6 +64,16 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
               Map.of(request.partition(), request.offset()),
               request.text("force").equals("true"));
       case "delete_group" -> admin.deleteGroup(group);
+      case "pause_queue" -> admin.pauseQueue(group);
+      case "resume_queue" -> admin.resumeQueue(group);
+      case "alter_queue" -> {
+        String[] unset =
+            config.keySet().stream()
+                .filter(key -> config.get(key).isEmpty())
+                .toArray(String[]::new);
+        config.values().removeIf(String::isEmpty);
+        admin.alterQueue(group, config, unset);
+      }
       default -> {
         return ask(request, admin, topic, group);
       }
@@ -95,9 +105,12 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
         yield "available="
             + all.stream().mapToLong(QueueInfo::available).sum()
             + " leased="
-            + all.stream().mapToLong(QueueInfo::leased).sum();
+            + all.stream().mapToLong(QueueInfo::leased).sum()
+            + " hold="
+            + all.stream().mapToInt(QueueInfo::hold).sum();
       }
-      default -> throw new UnsupportedOperationException(request.verb());
+      case "queue_config" -> "setting=" + admin.queueConfig(group).get(request.text("setting"));
+      default -> new SchedulerVerbs(admin.scheduler(topic)).perform(request);
     };
   }
 }

@@ -64,6 +64,12 @@ final class ProducerVerbs implements Adapter.Verbs {
     record = request.number("partition").map(record::withPartition).orElse(record);
     record =
         request.option("timestamp").map(Long::valueOf).map(record::withTimestamp).orElse(record);
+    record = request.option("id").map(record::withId).orElse(record);
+    record = request.time("deliver_at").map(record::withDeliverAt).orElse(record);
+    record = request.duration("delay").map(record::withDelay).orElse(record);
+    record = request.time("expires_at").map(record::withExpiresAt).orElse(record);
+    record = request.duration("ttl").map(record::withTtl).orElse(record);
+    record = request.number("priority").map(record::withPriority).orElse(record);
     for (String[] header : request.pairs("headers")) {
       record =
           record.withHeader(new String(Request.bytes(header[0]), UTF_8), Request.bytes(header[1]));
@@ -72,10 +78,12 @@ final class ProducerVerbs implements Adapter.Verbs {
   }
 
   private static String describe(SendResult stored) {
-    return stored.partition().number()
-        + ":"
-        + stored.offset()
-        + ":"
-        + stored.durability().name().toLowerCase(Locale.ROOT);
+    return "%s:%s:%s:%s:%s"
+        .formatted(
+            stored.partition().number(),
+            stored.offset(),
+            stored.durability(),
+            stored.duplicate(),
+            stored.scheduled());
   }
 }

@@ -41,6 +41,10 @@ record Request(String id, String object, String verb, Map<String, String> fields
     return number(name).map(Duration::ofMillis);
   }
 
+  Optional<Instant> time(String name) {
+    return option(name).map(Long::valueOf).map(Instant::ofEpochMilli);
+  }
+
   Duration timeout() {
     return duration("timeout").orElse(Duration.ofSeconds(30));
   }

@@ -13,6 +13,8 @@ public final class BatchWriter {
   /** What a record takes beside its body, at most: length, attributes and two deltas. */
   public static final int RECORD_OVERHEAD_BYTES = 5 + 1 + 10 + 5;
 
+  private static final int ATTRIBUTES_BIT = 0x4000;
+
   private BatchWriter() {}
 
   /** A record whose place in a batch is not known yet. */
@@ -22,6 +24,11 @@ public final class BatchWriter {
 
     /** What {@link BatchWriter#body} made. */
     byte[] body();
+
+    /** Whether it has headers that the broker is to act on. */
+    default boolean hasAttributes() {
+      return false;
+    }
   }
 
   /** What lets the broker recognise a repeated batch. */
@@ -65,7 +72,10 @@ public final class BatchWriter {
       Varint.put(out, i);
       out.put(entry.body());
     }
-    Compression used = compress(out, compression);
+    int flags =
+        entries.stream().anyMatch(Entry::hasAttributes)
+            ? ATTRIBUTES_BIT
+            : compress(out, compression).ordinal();
     out.flip();
     out.duplicate()
         .putLong(0) // base offset
@@ -73,7 +83,7 @@ public final class BatchWriter {
         .putInt(-1) // leader epoch
         .put(RecordBatch.MAGIC)
         .putInt(0) // checksum
-        .putShort((short) used.ordinal())
+        .putShort((short) flags)
         .putInt(entries.size() - 1)
         .putLong(baseTimestamp)
         .putLong(maxTimestamp)

@@ -1,0 +1,45 @@
+/** Ids, times and priorities: "Attributes of messages" in docs/protocol/behaviour.md. */
+
+import type { Attributes, Header } from './record.js';
+
+export const attributeNames = new Set([
+  'mq-id',
+  'mq-deliver-at',
+  'mq-delay',
+  'mq-expires-at',
+  'mq-priority',
+]);
+export const schedulePrefix = '__pulsemq.scheduled.';
+
+const idBytesMax = 255;
+const priorityMax = 3;
+const msMax = 9e12;
+
+export const isScheduled = (a: Attributes): boolean => Boolean(a.deliverAt ?? a.delay);
+
+/** Rounds up, so that nothing comes early. */
+function whole(name: string, value = 0, most = msMax): number {
+  if (value >= 0 && value <= most) return Math.ceil(value);
+  throw new RangeError(`${name} is ${value}: 0 to ${most} are allowed`);
+}
+
+const time = (name: string, at?: Date): number => (at ? whole(name, Math.max(at.getTime(), 1)) : 0);
+
+export function addAttributes(headers: Header[], a: Attributes): Header[] {
+  const at = time('deliverAt', a.deliverAt);
+  const delay = whole('delay', a.delay);
+  const end = time('expiresAt', a.expiresAt);
+  const ttl = whole('ttl', a.ttl);
+  const priority = whole('priority', a.priority, priorityMax);
+  if ((at && delay) || (end && ttl))
+    throw new TypeError('deliverAt excludes delay, and expiresAt excludes ttl: give one of each');
+  if (a.id) {
+    whole('the size of id', Buffer.byteLength(a.id), idBytesMax);
+    headers.push(['mq-id', a.id]);
+  }
+  if (at) headers.push(['mq-deliver-at', String(at)]);
+  if (delay) headers.push(['mq-delay', String(delay)]);
+  if (end || ttl) headers.push(['mq-expires-at', String(end || (at || Date.now() + delay) + ttl)]);
+  if (priority) headers.push(['mq-priority', String(priority)]);
+  return headers;
+}

@@ -1,0 +1,157 @@
+/** What waits to be delivered to a topic: scheduled records, and recurring schedules. */
+
+import { withDefaults } from './defaults.js';
+import { PulseError } from './errors.js';
+import { type Cluster, placeIn } from './net/cluster.js';
+import type { Call } from './net/connection.js';
+import { CatchUp } from './protocol/alter-schedule.js';
+import type { RecurringSchedule, ScheduledMessage } from './protocol/shared.js';
+import { calls } from './protocol/tables.js';
+import { addAttributes, schedulePrefix } from './records/attributes.js';
+import { ownHeaders } from './records/headers.js';
+import type { ConsumerRecord, Data, SendOptions } from './records/record.js';
+import { retry } from './waiting.js';
+
+const catchUps = ['latest', 'all', 'none'] as const;
+
+export interface ScheduleOptions extends Pick<
+  SendOptions,
+  'key' | 'headers' | 'partition' | 'priority'
+> {
+  /** An IANA name; UTC by default. */
+  timeZone?: string;
+  /** Which of the times that passed in a downtime are delivered; the latest by default. */
+  catchUp?: keyof typeof CatchUp;
+}
+
+/** A record that is not due yet. Without a partition its key decides. */
+export interface WaitingRecord extends Pick<ConsumerRecord, 'key' | 'value' | 'headers'> {
+  due: Date;
+  partition: number | null;
+}
+
+/** A recurring schedule, and what it delivers next. */
+export interface Schedule extends Required<Pick<ScheduleOptions, 'timeZone' | 'catchUp'>> {
+  name: string;
+  cron: string;
+  next: WaitingRecord;
+}
+
+/** One page of what waits. */
+export interface Scheduled {
+  /** All records; for a while it may include cancelled ones. */
+  waiting: bigint;
+  records: WaitingRecord[];
+  /** Names the next page; null on the last. */
+  cursor: Uint8Array | null;
+  /** On the first page. */
+  schedules: Schedule[];
+}
+
+const bytes = (data?: Data): Buffer => Buffer.from(data ?? '');
+
+const waiting = (m: ScheduledMessage): WaitingRecord => ({
+  due: new Date(Number(m.dueMs)),
+  partition: m.partition < 0 ? null : m.partition,
+  key: m.key.length ? bytes(m.key) : null,
+  value: bytes(m.value),
+  headers: m.headers.map((h) => [bytes(h.key).toString(), bytes(h.value)]),
+});
+
+function encode(
+  name: string,
+  cron: string,
+  value: Data,
+  options: ScheduleOptions,
+): RecurringSchedule {
+  const { key, partition = -1, priority = 0, ...rest } = options;
+  const { timeZone, catchUp } = withDefaults(rest, { timeZone: '', catchUp: 'latest' });
+  const listed = addAttributes(ownHeaders(options), { priority });
+  const headers = listed.map(([k, v]) => ({ key: bytes(k), value: bytes(v) }));
+  const message = { dueMs: 0n, partition, key: bytes(key), value: bytes(value), headers };
+  return { name, cron, timeZone, catchUp: CatchUp[catchUp], message };
+}
+
+/** Of one topic. Calls are repeated until the request timeout. */
+export class Scheduler {
+  /** @internal */
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly topic: string,
+  ) {}
+
+  /** Cancels what was stored with one of up to 1,000 keys and is not due yet. */
+  cancelByKey(...keys: (Uint8Array | string)[]): Promise<void> {
+    return this.cancel(false, keys);
+  }
+
+  /** The same for ids. */
+  cancelById(...ids: string[]): Promise<void> {
+    return this.cancel(true, ids);
+  }
+
+  private async cancel(byId: boolean, values: Data[]): Promise<void> {
+    const matches = values.map((value) => ({ byId, value: bytes(value) }));
+    if (matches.length) await this.ask(calls.cancelScheduled, { matches, timeoutMs: 0 });
+  }
+
+  /** Lists up to 1,000 records by their times. A limit of 0 needs no right to consume. */
+  async describe(limit = 100, cursor?: Uint8Array): Promise<Scheduled> {
+    if (!(await this.inUse())) return { waiting: 0n, records: [], cursor: null, schedules: [] };
+    const request = { messagesMax: limit, cursor: bytes(cursor) };
+    const page = await this.ask(calls.describeScheduled, request);
+    return {
+      waiting: page.waiting,
+      records: page.messages.map(waiting),
+      cursor: page.cursor.length ? page.cursor : null,
+      schedules: page.schedules.map(({ message, catchUp, ...rest }) => ({
+        ...rest,
+        catchUp: catchUps[catchUp] ?? 'latest',
+        next: waiting(message),
+      })),
+    };
+  }
+
+  /**
+   * Has a record delivered at each time of a cron expression, and gives the next time. That stays
+   * when expression and zone do, so every instance may set it at its start.
+   */
+  async setSchedule(
+    name: string,
+    cron: string,
+    value: Uint8Array | string,
+    options: ScheduleOptions = {},
+  ): Promise<Date> {
+    const request = { remove: false, schedule: encode(name, cron, value, options), timeoutMs: 0 };
+    return new Date(Number((await this.ask(calls.alterSchedule, request)).nextDueMs));
+  }
+
+  /** Ends a recurring schedule, and says whether there was one. */
+  async deleteSchedule(name: string): Promise<boolean> {
+    const request = { remove: true, schedule: encode(name, '', null, {}), timeoutMs: 0 };
+    return (await this.inUse()) && (await this.ask(calls.alterSchedule, request)).existed;
+  }
+
+  /** Says whether the schedule topic exists, without making it as METADATA would. */
+  private inUse(): Promise<boolean> {
+    const request = { name: schedulePrefix + this.topic, topicId: '0'.repeat(32) };
+    return retry(async () => {
+      try {
+        await (await this.cluster.any()).ask(calls.describeTopic, request);
+        return true;
+      } catch (e) {
+        if (!['UNKNOWN_TOPIC', 'INVALID_NAME'].includes(PulseError.from(e).code)) throw e;
+        await this.cluster.topic(this.topic, true);
+        return false;
+      }
+    }, this.cluster.settings.requestTimeout);
+  }
+
+  private ask<Q, A>(call: Call<Q, A>, request: NoInfer<Omit<Q, 'topicId'>>): Promise<A> {
+    return retry(async () => {
+      const place = placeIn(await this.cluster.topic(schedulePrefix + this.topic, true), 0);
+      const whole = { ...request, topicId: place.topicId } as Q;
+      return this.cluster.withLeader('produce', place, (live) => live.ask(call, whole));
+    }, this.cluster.settings.requestTimeout);
+  }
+}

@@ -1,0 +1,55 @@
+"""Ids, times and priorities: "Attributes of messages" in docs/protocol/behaviour.md."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+
+from pulsemq.record import Header
+
+NAMES = frozenset({"mq-id", "mq-deliver-at", "mq-delay", "mq-expires-at", "mq-priority"})
+SCHEDULE_PREFIX = "__pulsemq.scheduled."
+
+_ID_BYTES_MAX, _PRIORITY_MAX, _MS_MAX = 255, 3, 9 * 10**12
+_EPOCH, _MS = datetime.fromtimestamp(0, UTC), timedelta(milliseconds=1)
+
+
+def encode(
+    *,
+    id: str | None = None,
+    deliver_at: datetime | None = None,
+    delay: float = 0,
+    expires_at: datetime | None = None,
+    ttl: float = 0,
+    priority: int = 0,
+) -> list[Header]:
+    if (deliver_at and delay) or (expires_at and ttl):
+        raise ValueError("deliver_at excludes delay, and expires_at excludes ttl: give one of each")
+    if id and len(id.encode()) > _ID_BYTES_MAX:
+        raise ValueError(f"id has {len(id.encode())} bytes: {_ID_BYTES_MAX} are allowed")
+    if priority not in range(_PRIORITY_MAX + 1):
+        raise ValueError(f"priority is {priority}: 0 to {_PRIORITY_MAX} are allowed")
+    at, wait = _time("deliver_at", deliver_at), _span("delay", delay)
+    end = _time("expires_at", expires_at)
+    if ttl:
+        end = (at or _time("now", datetime.now(UTC)) + wait) + _span("ttl", ttl)
+    numbers = {"mq-deliver-at": at, "mq-delay": wait, "mq-expires-at": end, "mq-priority": priority}
+    named: list[Header] = [("mq-id", id.encode())] if id else []
+    return named + [(name, b"%d" % number) for name, number in numbers.items() if number]
+
+
+def _span(name: str, seconds: float) -> int:
+    if not 0 <= seconds * 1000 <= _MS_MAX:
+        raise ValueError(f"{name} is {seconds}: 0 to {_MS_MAX // 1000} seconds are allowed")
+    return _rounded_up(timedelta(seconds=seconds))
+
+
+def _time(name: str, time: datetime | None) -> int:
+    if time is None:
+        return 0
+    if time.tzinfo is None or time - _EPOCH > _MS_MAX * _MS:
+        raise ValueError(f"{name} is {time}: it needs a time zone, and a year before 2255")
+    return max(_rounded_up(time - _EPOCH), 1)
+
+
+def _rounded_up(span: timedelta) -> int:
+    return -(-span // _MS)

@@ -1,0 +1,172 @@
+"""What waits to be delivered to a topic: scheduled records, and recurring schedules."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import UTC, datetime
+from typing import Literal, NamedTuple, get_args
+
+from pulsemq import _attributes, _headers
+from pulsemq._backoff import retry
+from pulsemq._cluster import Cluster
+from pulsemq._connection import M
+from pulsemq._protocol.alter_schedule import AlterScheduleRequest, AlterScheduleResponse
+from pulsemq._protocol.cancel_scheduled import (
+    CancelScheduledRequest,
+    CancelScheduledResponse,
+    ScheduledMatch,
+)
+from pulsemq._protocol.describe_scheduled import DescribeScheduledRequest, DescribeScheduledResponse
+from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
+from pulsemq._protocol.shared import RecurringSchedule, ScheduledHeader, ScheduledMessage
+from pulsemq._wire import Message
+from pulsemq.errors import Code, Refused
+from pulsemq.options import require_one_of
+from pulsemq.record import Header
+
+CatchUp = Literal["latest", "all", "none"]  # in the order of their numbers
+
+
+class WaitingRecord(NamedTuple):
+    """A record that is not due yet. Without a partition its key decides."""
+
+    due: datetime
+    partition: int | None
+    key: bytes | None
+    value: bytes
+    headers: tuple[Header, ...]
+
+
+class Schedule(NamedTuple):
+    """A recurring schedule, and what it delivers next."""
+
+    name: str
+    cron: str
+    time_zone: str
+    catch_up: CatchUp
+    next: WaitingRecord
+
+
+class Scheduled(NamedTuple):
+    """One page of what waits.
+
+    waiting: all records; for a while it may include cancelled ones.
+    cursor: names the next page; empty on the last.
+    schedules: on the first page.
+    """
+
+    waiting: int
+    records: list[WaitingRecord]
+    cursor: bytes
+    schedules: list[Schedule]
+
+
+class Scheduler:
+    """Of one topic. Calls are repeated until the request timeout."""
+
+    def __init__(self, cluster: Cluster, topic: str) -> None:
+        self._cluster, self._topic, self._name = cluster, topic, _attributes.SCHEDULE_PREFIX + topic
+
+    async def cancel_by_key(self, *keys: bytes | str) -> None:
+        """Cancel what was stored with one of up to 1,000 keys and is not due yet."""
+        await self._cancel([ScheduledMatch(False, _bytes(key)) for key in keys])
+
+    async def cancel_by_id(self, *ids: str) -> None:
+        """The same for ids."""
+        await self._cancel([ScheduledMatch(True, one.encode()) for one in ids])
+
+    async def _cancel(self, matches: list[ScheduledMatch]) -> None:
+        if matches:
+            await self._ask(
+                lambda t: CancelScheduledRequest(t, matches, 0), CancelScheduledResponse
+            )
+
+    async def describe(self, limit: int = 100, cursor: bytes = b"") -> Scheduled:
+        """List up to 1,000 records by their times. A limit of 0 needs no right to consume."""
+        if not await self._in_use():
+            return Scheduled(0, [], b"", [])
+        page = await self._ask(
+            lambda t: DescribeScheduledRequest(t, limit, cursor), DescribeScheduledResponse
+        )
+        ways = get_args(CatchUp)
+        schedules = [
+            Schedule(s.name, s.cron, s.time_zone, ways[s.catch_up], _waiting(s.message))
+            for s in page.schedules
+        ]
+        records = [_waiting(message) for message in page.messages]
+        return Scheduled(page.waiting, records, bytes(page.cursor), schedules)
+
+    async def set_schedule(
+        self,
+        name: str,
+        cron: str,
+        value: bytes | str,
+        *,
+        time_zone: str = "",
+        catch_up: CatchUp = "latest",
+        key: bytes | str = b"",
+        headers: _headers.Headers = (),
+        partition: int | None = None,
+        priority: int = 0,
+    ) -> datetime:
+        """Have a record delivered at each time of a cron expression, and give the next time.
+
+        That stays when expression and zone (UTC by default) do, so every instance may set it at
+        its start. catch_up says which of the times that passed in a downtime are delivered.
+        """
+        require_one_of("catch_up", catch_up, *get_args(CatchUp))
+        listed = _headers.own(headers) + _attributes.encode(priority=priority)
+        pairs = [ScheduledHeader(header.encode(), content or b"") for header, content in listed]
+        number = -1 if partition is None else partition
+        message = ScheduledMessage(0, number, _bytes(key), _bytes(value), pairs)
+        way = get_args(CatchUp).index(catch_up)
+        answer = await self._alter(False, RecurringSchedule(name, cron, time_zone, way, message))
+        return _time(answer.next_due_ms)
+
+    async def delete_schedule(self, name: str) -> bool:
+        """End a recurring schedule, and say whether there was one."""
+        named = RecurringSchedule(name, "", "", 0, ScheduledMessage(0, -1, b"", b"", []))
+        return await self._in_use() and (await self._alter(True, named)).existed
+
+    async def _alter(self, remove: bool, s: RecurringSchedule) -> AlterScheduleResponse:
+        return await self._ask(
+            lambda t: AlterScheduleRequest(t, remove, s, 0), AlterScheduleResponse
+        )
+
+    async def _in_use(self) -> bool:
+        """Say whether the schedule topic exists, without making it as METADATA would."""
+
+        async def attempt() -> bool:
+            live = await self._cluster.any()
+            try:
+                await live.ask(DescribeTopicRequest(self._name, bytes(16)), DescribeTopicResponse)
+            except Refused as e:
+                if e.code not in (Code.UNKNOWN_TOPIC, Code.INVALID_NAME):
+                    raise
+                await self._cluster.topic(self._topic, refresh=True)
+                return False
+            return True
+
+        return await retry(attempt, self._cluster.settings.request_timeout)
+
+    async def _ask(self, request: Callable[[bytes], Message], kind: type[M]) -> M:
+        async def attempt() -> M:
+            place = (await self._cluster.topic(self._name, refresh=True)).places[0]
+            async with self._cluster.leader("produce", place) as live:
+                return await live.ask(request(place.topic_id), kind)
+
+        return await retry(attempt, self._cluster.settings.request_timeout)
+
+
+def _bytes(data: bytes | str) -> bytes:
+    return data.encode() if isinstance(data, str) else data
+
+
+def _time(unix_ms: int) -> datetime:
+    return datetime.fromtimestamp(unix_ms / 1000, UTC)
+
+
+def _waiting(m: ScheduledMessage) -> WaitingRecord:
+    headers = tuple((bytes(h.key).decode(errors="replace"), bytes(h.value)) for h in m.headers)
+    partition = None if m.partition < 0 else m.partition
+    return WaitingRecord(_time(m.due_ms), partition, bytes(m.key) or None, bytes(m.value), headers)

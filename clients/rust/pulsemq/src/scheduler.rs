@@ -1,0 +1,141 @@
+//! What waits to be delivered to a topic: scheduled records, and recurring schedules.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use bytes::Bytes;
+
+use crate::net::Role;
+use crate::protocol::*;
+use crate::records::SCHEDULE_PREFIX;
+use crate::waiting::retry;
+use crate::{Admin, Message, Result};
+
+/// Delivers a message at each time of a cron expression, once in the whole cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Schedule<'a> {
+    /// Unique in its topic.
+    pub name: &'a str,
+    /// Five fields, six with seconds first, or one such as `@daily`.
+    pub cron: &'a str,
+    /// An IANA name; empty is UTC.
+    pub time_zone: &'a str,
+    /// Which of the times that passed in a downtime are delivered.
+    pub catch_up: CatchUp,
+    /// What is delivered, and where. It may have a priority, but no id or times.
+    pub message: Message<'a>,
+}
+
+/// These calls are repeated until the request timeout.
+impl Admin {
+    /// Cancels what was stored with one of up to 1,000 keys and is not due yet.
+    pub async fn cancel_by_key(&self, topic: &str, keys: &[impl AsRef<[u8]>]) -> Result<()> {
+        self.cancel(topic, false, keys).await
+    }
+
+    /// The same for ids.
+    pub async fn cancel_by_id(&self, topic: &str, ids: &[&str]) -> Result<()> {
+        self.cancel(topic, true, ids).await
+    }
+
+    async fn cancel(&self, topic: &str, by_id: bool, values: &[impl AsRef<[u8]>]) -> Result<()> {
+        if values.is_empty() {
+            return Ok(());
+        }
+        let request = |topic_id| {
+            let values = values.iter().map(|value| Bytes::copy_from_slice(value.as_ref()));
+            let matches = values.map(|value| ScheduledMatch { by_id, value, ..Default::default() });
+            CancelScheduledRequest { topic_id, matches: matches.collect(), ..Default::default() }
+        };
+        self.ask_scheduler(topic, request).await.map(drop)
+    }
+
+    /// Lists up to 1,000 waiting records by their times, and the schedules. The cursor is that of
+    /// the page before, or empty. A limit of 0 needs no right to consume.
+    pub async fn describe_scheduled(
+        &self,
+        topic: &str,
+        limit: u32,
+        cursor: &[u8],
+    ) -> Result<DescribeScheduledResponse> {
+        if !self.has_schedule_topic(topic).await? {
+            return Ok(DescribeScheduledResponse { next_due_ms: -1, ..Default::default() });
+        }
+        let request = |topic_id| DescribeScheduledRequest {
+            topic_id,
+            messages_max: limit,
+            cursor: Bytes::copy_from_slice(cursor),
+            ..Default::default()
+        };
+        self.ask_scheduler(topic, request).await
+    }
+
+    /// Adds or replaces a schedule, and gives its next time. That stays when expression and zone
+    /// do, so every instance may set it at its start.
+    pub async fn set_schedule(&self, schedule: Schedule<'_>) -> Result<SystemTime> {
+        let due = self.alter_schedule(schedule, false).await?.next_due_ms;
+        Ok(UNIX_EPOCH + Duration::from_millis(due.max(0) as u64))
+    }
+
+    /// Ends a schedule, and says whether there was one.
+    pub async fn delete_schedule(&self, topic: &str, name: &str) -> Result<bool> {
+        let named = Schedule { name, message: Message::new(topic, ""), ..Default::default() };
+        Ok(self.has_schedule_topic(topic).await? && self.alter_schedule(named, true).await?.existed)
+    }
+
+    async fn alter_schedule(&self, s: Schedule<'_>, remove: bool) -> Result<AlterScheduleResponse> {
+        let topic = s.message.topic;
+        let schedule = RecurringSchedule {
+            name: s.name.into(),
+            cron: s.cron.into(),
+            time_zone: s.time_zone.into(),
+            catch_up: s.catch_up,
+            message: encode(s.message)?,
+            ..Default::default()
+        };
+        let request = |topic_id| AlterScheduleRequest {
+            topic_id,
+            remove,
+            schedule: schedule.clone(),
+            ..Default::default()
+        };
+        self.ask_scheduler(topic, request).await
+    }
+
+    /// METADATA would make it.
+    async fn has_schedule_topic(&self, topic: &str) -> Result<bool> {
+        match self.describe_topic(&[SCHEDULE_PREFIX, topic].concat()).await {
+            Err(e) if matches!(e.code(), Code::UNKNOWN_TOPIC | Code::INVALID_NAME) => {
+                self.topic(topic).await.map(|_| false)
+            }
+            found => found.map(|_| true),
+        }
+    }
+
+    async fn ask_scheduler<R: Request>(
+        &self,
+        topic: &str,
+        request: impl Fn([u8; 16]) -> R,
+    ) -> Result<R::Response> {
+        let place = self.topic(&[SCHEDULE_PREFIX, topic].concat()).await?.place(0);
+        let request = request(place.topic_id);
+        let attempt = || self.0.with_leader(Role::Produce, &place, |live| live.ask(&request));
+        retry(self.limit(), attempt).await
+    }
+}
+
+fn encode(mut m: Message<'_>) -> Result<ScheduledMessage> {
+    m.keep_own_headers()?;
+    m.add_attributes()?;
+    let headers = m.headers.into_iter().map(|(name, value)| ScheduledHeader {
+        key: name.into(),
+        value: value.unwrap_or_default(),
+        ..Default::default()
+    });
+    Ok(ScheduledMessage {
+        partition: m.partition.map_or(-1, |number| number.try_into().unwrap_or(i32::MAX)),
+        key: Bytes::copy_from_slice(m.key.unwrap_or_default()),
+        value: Bytes::copy_from_slice(m.value.unwrap_or_default()),
+        headers: headers.collect(),
+        ..Default::default()
+    })
+}
