@@ -21,10 +21,7 @@ from pulsemq._protocol.describe_broker import DescribeBrokerRequest, DescribeBro
 from pulsemq._protocol.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 from pulsemq._protocol.describe_group import DescribeGroupRequest, DescribeGroupResponse
 from pulsemq._protocol.describe_queue import DescribeQueueRequest, DescribeQueueResponse
-from pulsemq._protocol.describe_queue_config import (
-    DescribeQueueConfigRequest,
-    DescribeQueueConfigResponse,
-)
+from pulsemq._protocol.describe_queue_config import DescribeQueueConfigRequest, DescribeQueueConfigResponse
 from pulsemq._protocol.describe_replicas import DescribeReplicasRequest, DescribeReplicasResponse
 from pulsemq._protocol.describe_scheduled import DescribeScheduledRequest, DescribeScheduledResponse
 from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
