@@ -12,6 +12,8 @@ mod lifetime;
 mod member;
 mod net;
 mod options;
+#[cfg(feature = "otel")]
+pub mod otel;
 mod produce;
 mod queue;
 mod records;

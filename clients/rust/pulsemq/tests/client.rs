@@ -120,3 +120,65 @@ async fn hooks_see_records_and_seek() -> Result<()> {
     assert_eq!(seen.recv().await.unwrap(), "traceparent Some(\"g\")");
     Ok(())
 }
+
+#[cfg(feature = "otel")]
+#[tokio::test]
+async fn one_trace_goes_through_send_to_receive() -> Result<()> {
+    use opentelemetry::trace::{
+        FutureExt, SpanKind, Status, TraceContextExt, Tracer, TracerProvider,
+    };
+    use opentelemetry_sdk::propagation::TraceContextPropagator;
+    use opentelemetry_sdk::trace::{SdkTracerProvider, SpanData, SpanExporter};
+
+    #[derive(Debug)]
+    struct Exporter(mpsc::UnboundedSender<SpanData>);
+    impl SpanExporter for Exporter {
+        async fn export(&self, spans: Vec<SpanData>) -> opentelemetry_sdk::error::OTelSdkResult {
+            spans.into_iter().for_each(|span| _ = self.0.send(span));
+            Ok(())
+        }
+    }
+    let attributes = |span: &SpanData| -> Vec<String> {
+        span.attributes.iter().map(|a| format!("{}={}", a.key, a.value)).collect()
+    };
+
+    let (broker, (sender, mut ended)) = (Broker::start("otel"), mpsc::unbounded_channel());
+    let patience = std::time::Duration::from_secs(60);
+    let mut span = async || tokio::time::timeout(patience, ended.recv()).await.unwrap().unwrap();
+    let provider = SdkTracerProvider::builder().with_simple_exporter(Exporter(sender)).build();
+    let tracing = otel::Tracing::new(provider.tracer("pulsemq"), TraceContextPropagator::new());
+    let options = ConnectOptions { interceptors: vec![Arc::new(tracing)], ..Default::default() };
+    let client = Client::connect_with(&broker.address, options).await?;
+    client.admin().create_topic("t", TOPIC).await?;
+    let producer = client.producer(Default::default())?;
+
+    let request = opentelemetry::Context::new().with_span(provider.tracer("shop").start("request"));
+    let message = Message::new("t", "v").header("traceparent", "old");
+    producer.send(message).with_context(request.clone()).await?;
+    let sent = span().await;
+    assert_eq!((&*sent.name, &sent.span_kind), ("send t", &SpanKind::Producer));
+    assert_eq!(attributes(&sent).last().unwrap(), "messaging.pulsemq.offset=0");
+
+    let record = next(&mut client.group_consumer("g", &["t"], Default::default())?).await?;
+    let (trace, id) = (request.span().span_context().trace_id(), sent.span_context.span_id());
+    let traceparent = format!("00-{trace}-{id}-01");
+    assert_eq!(record.headers, [("traceparent".into(), Some(traceparent.into()))]);
+    let received = span().await;
+    assert_eq!((&*received.name, received.parent_span_id), ("receive t", id));
+    let wanted = [
+        "messaging.system=pulsemq",
+        "messaging.operation.name=receive",
+        "messaging.operation.type=receive",
+        "messaging.destination.name=t",
+        "messaging.destination.partition.id=0",
+        "messaging.pulsemq.offset=0",
+        "messaging.consumer.group.name=g",
+    ];
+    assert_eq!(attributes(&received), wanted);
+
+    producer.send(Message { partition: Some(7), ..Message::new("t", "v") }).await.unwrap_err();
+    let failed = span().await;
+    assert!(matches!(failed.status, Status::Error { .. }));
+    assert_eq!(attributes(&failed).last().unwrap(), "error.type=INVALID_PARTITION");
+    Ok(())
+}

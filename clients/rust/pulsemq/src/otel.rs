@@ -1,0 +1,98 @@
+//! Spans for OpenTelemetry: put [`Tracing`] among the `interceptors`. It needs the feature `otel`.
+
+use opentelemetry::propagation::{Extractor, Injector, TextMapPropagator};
+use opentelemetry::trace::{SpanKind, SpanRef, Status, TraceContextExt, Tracer};
+use opentelemetry::{Context, KeyValue};
+
+use crate::{Header, Interceptor, OnResult, Record};
+
+/// Makes a span for each record that is sent or received, and carries it in the headers.
+#[derive(Debug)]
+pub struct Tracing<T> {
+    tracer: T,
+    propagator: Box<dyn TextMapPropagator + Send + Sync>,
+}
+
+impl<T: Tracer<Span: Send + Sync + 'static>> Tracing<T> {
+    /// The `TraceContextPropagator` of `opentelemetry_sdk` writes `traceparent`, as other clients
+    /// do. The global one is not taken because it writes nothing unless it was set.
+    pub fn new(tracer: T, propagator: impl TextMapPropagator + Send + Sync + 'static) -> Self {
+        Self { tracer, propagator: Box::new(propagator) }
+    }
+
+    /// The context in which a record was sent, as the parent of the application's spans.
+    pub fn context_of(&self, record: &Record) -> Context {
+        self.propagator.extract_with_context(&Context::new(), &Carrier(&record.headers[..]))
+    }
+
+    fn start(&self, name: &'static str, topic: &str, kind: SpanKind, parent: &Context) -> Context {
+        let builder = self.tracer.span_builder(format!("{name} {topic}")).with_attributes([
+            KeyValue::new("messaging.system", "pulsemq"),
+            KeyValue::new("messaging.operation.name", name),
+            KeyValue::new("messaging.operation.type", name),
+            KeyValue::new("messaging.destination.name", topic.to_owned()),
+        ]);
+        parent.with_span(builder.with_kind(kind).start_with_context(&self.tracer, parent))
+    }
+}
+
+impl<T: Tracer<Span: Send + Sync + 'static> + Send + Sync> Interceptor for Tracing<T> {
+    fn on_send(&self, topic: &str, headers: &mut Vec<Header>) -> Option<OnResult> {
+        let context = self.start("send", topic, SpanKind::Producer, &Context::current());
+        self.propagator.inject_context(&context, &mut Carrier(headers));
+        Some(Box::new(move |result| {
+            let span = context.span();
+            match result {
+                Ok(stored) if stored.scheduled => {}
+                Ok(stored) => set_place(&span, stored.partition, stored.offset),
+                Err(error) => {
+                    let refusal = error.code().info().filter(|_| error.code() != crate::Code::NONE);
+                    let name = refusal.map_or("_OTHER", |(name, ..)| name);
+                    span.set_attribute(KeyValue::new("error.type", name));
+                    span.set_status(Status::error(error.to_string()));
+                }
+            }
+            span.end();
+        }))
+    }
+
+    fn on_receive(&self, record: &Record, group: Option<&str>) {
+        let sent = self.context_of(record);
+        let context = self.start("receive", &record.topic, SpanKind::Consumer, &sent);
+        let span = context.span();
+        set_place(&span, record.partition, Some(record.offset));
+        if let Some(group) = group {
+            span.set_attribute(KeyValue::new("messaging.consumer.group.name", group.to_owned()));
+        }
+        span.end();
+    }
+}
+
+fn set_place(span: &SpanRef<'_>, partition: u32, offset: Option<i64>) {
+    span.set_attribute(KeyValue::new("messaging.destination.partition.id", partition.to_string()));
+    span.set_attributes(offset.map(|offset| KeyValue::new("messaging.pulsemq.offset", offset)));
+}
+
+/// A record's headers, for propagators.
+struct Carrier<H>(H);
+
+impl Injector for Carrier<&mut Vec<Header>> {
+    fn set(&mut self, key: &str, value: String) {
+        // A record that is sent on has the headers of its first sender.
+        self.0.retain(|(name, _)| name != key);
+        if !value.is_empty() {
+            self.0.push((key.into(), Some(value.into())));
+        }
+    }
+}
+
+impl Extractor for Carrier<&[Header]> {
+    fn get(&self, key: &str) -> Option<&str> {
+        let (_, value) = self.0.iter().rfind(|(name, _)| name == key)?;
+        std::str::from_utf8(value.as_ref()?).ok()
+    }
+
+    fn keys(&self) -> Vec<&str> {
+        self.0.iter().map(|(name, _)| name.as_str()).collect()
+    }
+}
