@@ -89,7 +89,7 @@ func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 
 // withhold keeps a refusal until a majority has confirmed the leader, if it may come from not
 // knowing what a successor has done. Clients act on these: they reset offsets, or leave a group.
-func (s *replicas) withhold(q *mail.Request, err *proto.Error) bool {
+func (s *replicas) withhold(q mail.Request, err *proto.Error) bool {
 	switch err.Code {
 	case proto.CodeOffsetOutOfRange, proto.CodeLogTruncated, proto.CodeOutOfOrderSequence,
 		proto.CodeUnknownProducer, proto.CodeUnknownGroup, proto.CodeUnknownMember,
@@ -101,8 +101,8 @@ func (s *replicas) withhold(q *mail.Request, err *proto.Error) bool {
 	if r == nil || r.serving == nil {
 		return false
 	}
-	if s.machine.Stopping || r.hold(&r.confirming, q, s.replicator.AskNewest(r.log.Slot)) != nil {
-		s.machine.RefuseNow(q, errUnconfirmed)
+	if s.machine.Stopping || r.hold(&r.confirming, &q, s.replicator.AskNewest(r.log.Slot)) != nil {
+		s.machine.RefuseNow(&q, errUnconfirmed)
 	} else {
 		r.confirming.At(r.confirming.Len() - 1).refusal = err
 	}

@@ -52,7 +52,7 @@ func (s *Shard) Reply(r *mail.Request, body any) {
 
 // Refuse answers a request with an error.
 func (s *Shard) Refuse(r *mail.Request, err *proto.Error) {
-	if s.Withhold == nil || !s.Withhold(r, err) {
+	if s.Withhold == nil || !s.Withhold(*r, err) {
 		s.RefuseNow(r, err)
 	}
 }

@@ -33,7 +33,8 @@ type Shard struct {
 	// SawUnreadable is false while no partition has been Unreadable.
 	SawUnreadable bool
 	// Withhold may take a refusal over, to give it later by RefuseNow; nil on a single broker.
-	Withhold func(*mail.Request, *proto.Error) bool
+	// It takes a copy, or every request would escape to the heap.
+	Withhold func(mail.Request, *proto.Error) bool
 	spare    []any // by pools
 
 	connections map[connectionKey]*Connection
