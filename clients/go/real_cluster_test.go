@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 // node is a broker of a cluster: where it listens stays the same when it starts again.
@@ -22,12 +22,11 @@ type node struct {
 // freeAddress is one that nobody listens on. Nodes have to know each other's before they start.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := process.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	return address
 }
 
 var smallBroker = []string{"--set", "broker.shards=2", "--set", "broker.reactors=1", "--set",
