@@ -22,6 +22,17 @@ func (s *session) widen(needed int64) {
 	s.pushWindow()
 }
 
+// widenBesidePoll makes room for a largest batch beside a request that stays unanswered for
+// seconds. A batch above the window would wait that long to be alone, and all that the client sends
+// behind it. Members may never send one, so they get half of the budget at most.
+func (s *session) widenBesidePoll() {
+	r := s.reactor
+	if want := int64(r.settings.BatchBytesMax) + windowBytesMin; s.window.granted < want &&
+		r.windows.granted < r.windows.total/2 {
+		s.widen(max(want/windowGrowth, s.window.granted/2) + 1)
+	}
+}
+
 // balanceWindow takes a window back while they are scarce: from a quiet connection all but the
 // smallest, from a busy one what is above the fair one.
 func (s *session) balanceWindow() {

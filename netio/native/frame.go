@@ -196,6 +196,9 @@ func requestTooLarge(h *proto.FrameHeader) *proto.Error {
 func (s *session) charge(h *proto.FrameHeader) bool {
 	bytes := int64(h.PayloadBytes())
 	s.widen(s.window.bytes + bytes)
+	if h.Command == proto.CommandHeartbeat {
+		s.widenBesidePoll()
+	}
 	switch {
 	case s.pendings.find(h.RequestID) != nil:
 		s.fail(h.RequestID,

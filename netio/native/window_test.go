@@ -323,3 +323,17 @@ func TestWindowBudgetNeverOverdrawn(t *testing.T) {
 		})
 	})
 }
+
+// A member's heartbeat is always unanswered, so its batches are never alone.
+func TestLargestBatchFitsBesideAHeartbeat(t *testing.T) {
+	b := newBench(t, benchOptions{settings: func(s *Settings) {
+		s.WindowBytes, s.WindowBudgetBytes, s.BatchBytesMax = 8<<20, 16<<20, 1<<20
+	}})
+	for i := range 20 {
+		s := b.user().s
+		b.receive(s, proto.AppendFrame(nil, 100, &proto.HeartbeatRequest{Group: "g"}))
+		if fits := s.window.granted > 1<<20; fits != (i < 8) {
+			t.Errorf("member %d has a window of %d bytes", i, s.window.granted)
+		}
+	}
+}
