@@ -27,10 +27,11 @@ func (b *broker) bombs(t *testing.T) {
 		}
 		t.Logf("%v: %d bytes become %d MiB", codec, len(bomb), size>>20)
 		c := b.dial(t)
-		for i := range uint64(3) { // several at a time
+		count := uint64(min(3, 1<<20/len(bomb))) // several at a time, within the window
+		for i := range count {
 			write(t, c, produce(checked, 10+i, bomb))
 		}
-		for _, a := range answers(t, c, 10, 13) {
+		for _, a := range answers(t, c, 10, 10+count) {
 			h, p := a.header, a.payload
 			if e := refusal(p); h.Command != proto.CommandError ||
 				e.Code != proto.CodeBatchTooLarge && e.Code != proto.CodeCorruptBatch &&

@@ -32,8 +32,8 @@ var bites = []bite{
 		{Find: "err = syncData(file)", Put: "err = nil"},
 	}},
 	{name: "no fdatasync of segments", edits: []overlay.Edit{
-		{Find: "\tif w.sync {\n\t\tw.add(core.DiskOp{Kind: core.DiskSync, File: g.file})\n\t}\n\ts.submitChain(w)",
-			Put: "\ts.submitChain(w)"},
+		{Find: "true, 0\n\t\tw.add(core.DiskOp{Kind: core.DiskSync, File: g.file})",
+			Put: "true, 0"},
 	}},
 	{name: "no sync of a new segment's folder", strict: true, edits: []overlay.Edit{
 		{Find: "w.add(core.DiskOp{Kind: core.DiskSyncDir, Path: g.dir()})", Put: ""},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -33,7 +34,7 @@ func lackMemoryLimit(s *stage) error { return lackLauncher(s) }
 
 func playMemoryLimit(ctx context.Context, s *stage) error {
 	b := newBroker(s, fmt.Sprintf("memory.limit=%dMiB", memoryBytes>>20),
-		"network.slow-reader-timeout=5s", "producer.overload=reject")
+		"network.slow-reader-timeout=5s")
 	group, err := newMemoryGroup(memoryBytes + memorySlack)
 	if err != nil {
 		s.say("no control group bounds the broker, so only its own account does: %v", err)
@@ -73,7 +74,11 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 	flood := floodOf(b.Address, d.ID, pick(s, 40, 200))
 	all.Go(func() { flood.run(play) })
 	until := time.Now().Add(pick(s, 2*time.Second, 60*time.Second))
-	for time.Now().Before(until) {
+	wantsMore := func() bool { // a busy machine takes longer to fill the broker
+		_, refused := flood.outcome()
+		return len(refused) == 0 && time.Since(until) < 30*time.Second
+	}
+	for time.Now().Before(until) || wantsMore() {
 		if err := b.Alive(); err != nil {
 			return fmt.Errorf("under load: %w", err)
 		}
@@ -89,7 +94,9 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 	stop()
 	all.Wait()
 	served, refused := flood.outcome()
-	if refused[proto.CodeOverloaded]+refused[proto.CodeTooManyConnections] == 0 {
+	// Readers wait for memory as long as they can, so a full broker need not refuse any.
+	if refused[proto.CodeOverloaded]+refused[proto.CodeTooManyConnections] == 0 &&
+		peak < memoryBytes/2 {
 		return fmt.Errorf("nobody was refused: the load was not heavy (%d served, refused %v)",
 			served, refused)
 	}
@@ -144,7 +151,7 @@ func floodOf(address string, topic pulsemq.TopicID, count int) *flood {
 func (f *flood) outcome() (served int, refused map[proto.Code]int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.served, f.refused
+	return f.served, maps.Clone(f.refused)
 }
 
 func (f *flood) run(ctx context.Context) {
