@@ -14,6 +14,9 @@ const (
 	// file goes as a whole.
 	reclaimStepBytes = 4 << 20
 
+	// reclaimStepsMax is how many steps are taken as one when they fall behind.
+	reclaimStepsMax = 64
+
 	// reclaimRateMin is how many bytes are given back in a second, unless all that waits
 	// would take longer than reclaimTime.
 	reclaimRateMin = 256 << 20
@@ -72,25 +75,34 @@ func (r *reclaimer) wants(file *File) bool {
 }
 
 func (r *reclaimer) run() {
+	step := int64(reclaimStepBytes)
 	for file := r.next(); file != nil; file = r.next() {
 		size, err := file.size()
-		for err == nil && size > reclaimStepBytes {
+		for err == nil && size > step {
 			rest, closed := r.pause()
 			if closed {
 				break
 			}
 			began := time.Now()
-			size -= reclaimStepBytes
+			size -= step
 			if err = file.truncate(size); err == nil {
 				// Or the file system would gather steps, and let go of all of them together.
 				err = file.Sync()
 			}
-			r.gone(reclaimStepBytes)
-			time.Sleep(rest - time.Since(began))
+			r.gone(step)
+			took := time.Since(began)
+			step = stepAfter(took, rest)
+			time.Sleep(rest - took)
 		}
 		r.gone(size)
 		_ = file.close() // after a failure too: the rest goes as it would have without steps
 	}
+}
+
+// stepAfter is the step that keeps the rate when the last one took longer than it should. On a
+// saturated disk each waits behind the writes, and retention has to keep up with those.
+func stepAfter(took, planned time.Duration) int64 {
+	return reclaimStepBytes * min(1+int64(took/planned), reclaimStepsMax)
 }
 
 // pause is how long a step may take, so that the disk is left to others in between.

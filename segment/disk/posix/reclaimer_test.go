@@ -187,3 +187,14 @@ func TestRemoveAllFollowsNoLink(t *testing.T) {
 	}
 	until(t, file, 3*reclaimStepBytes+1)
 }
+
+func TestSlowStepsKeepTheRate(t *testing.T) {
+	const planned = 10 * time.Millisecond
+	for took, steps := range map[time.Duration]int64{
+		planned / 2: 1, 5*planned - 1: 5, time.Minute: reclaimStepsMax,
+	} {
+		if got := stepAfter(took, planned); got != steps*reclaimStepBytes {
+			t.Errorf("after %v the step is %d bytes, want %d steps", took, got, steps)
+		}
+	}
+}
