@@ -2,6 +2,7 @@ package shard
 
 import (
 	"math"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -17,8 +18,13 @@ func (r *localReplica) readsFromFollower(q *mail.Request) bool {
 		(q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe) && r.keepsUp()
 }
 
+// keepsUp needs every voter to be heard: a silent one may lead by now, while the former leader
+// lives on and has nothing more to send.
 func (r *localReplica) keepsUp() bool {
-	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping
+	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping &&
+		!slices.ContainsFunc(r.appointment.Voters[:], func(node core.NodeID) bool {
+			return node != 0 && !r.log.Hears(node)
+		})
 }
 
 // readHere takes a FETCH or SUBSCRIBE on a follower.

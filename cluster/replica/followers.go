@@ -80,6 +80,11 @@ func (l *Replicated) InSync(node core.NodeID) bool {
 	return node == p.Node || at >= 0 && l.replicator.inSync(p, &p.others[at])
 }
 
+// Hears says whether a node is this one, or not silent.
+func (l *Replicated) Hears(node core.NodeID) bool {
+	return node == l.replicator.id || !l.replicator.node(node).silent
+}
+
 // KeepsUp says whether this node follows a leader that it hears, and is not far behind it.
 func (l *Replicated) KeepsUp() bool {
 	p, r := l.partition(), l.replicator
