@@ -25,10 +25,12 @@ func (s *Store) Truncate(l *Log, next core.Index) bool {
 	if next <= l.replica.applied || s.takesFrames(l) != nil {
 		return false
 	}
-	last, end := l.replica.lastBefore(next) // damage right before the index goes too
-	next = last + 1
-	if !s.settled(l, next) {
+	last, end := l.replica.lastBefore(next)
+	if !s.settled(l, last+1) {
 		return false
+	}
+	if last+1 < next { // damage right before the index goes too, and may have been acked
+		next, l.replica.suspect, l.replica.trustAt = last+1, true, 0
 	}
 	s.Resign(l)
 	l.durableIndex, l.durable = last, end

@@ -74,6 +74,13 @@ func (s *replicas) Unclean(slot replica.Slot) {
 		"topic", p.Topic.Name, "partition", int(p.Number))
 }
 
+// Discarded tells that records which nobody was told of are gone. Their producers send them again.
+func (s *replicas) Discarded(slot replica.Slot) {
+	p := s.bySlot[slot].applied
+	s.machine.Ports.Log.Warn("a damaged tail that was never committed is discarded",
+		"topic", p.Topic.Name, "partition", int(p.Number))
+}
+
 // Diverged tells that a replica has returned too late.
 func (s *replicas) Diverged(slot replica.Slot) {
 	p := s.bySlot[slot].applied

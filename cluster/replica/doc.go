@@ -37,12 +37,13 @@
 //	 6. A replica that may have lost what it acknowledged is suspect: it promises and stores, and does
 //	    not count until it holds what the leader had when they met.
 //	 7. A leader asks for confirmations before it says what is newest: others may have followed it.
+//	 8. A leader discards an entry that it cannot read only if no majority of the base can hold it.
 //
 // # Where to look
 //
 // State holds these rules and does nothing else: appointment.go, promise.go, open.go, follow.go,
-// commit.go, confirm.go, suspect.go, install.go. explorer_test.go visits every state that
-// small clusters can reach, and tools/mutants takes the rules out one by one.
+// commit.go, confirm.go, suspect.go, install.go, discard.go. explorer_test.go visits every state
+// that small clusters can reach, and tools/mutants takes the rules out one by one.
 //
 // Replicator drives the States of a shard through its Ports, for all partitions of a turn at once:
 //

@@ -155,6 +155,8 @@ func TestEveryState(t *testing.T) {
 			})}},
 		{"lossy", bounds{nodes: 3, epochs: 2, length: 2, crashes: 1, lossy: true, sets: three,
 			leaders: []core.NodeID{1, 2}}},
+		{"damage", bounds{nodes: 3, epochs: 3, length: 3, crashes: 1, damage: true, sets: three,
+			leaders: []core.NodeID{1}, after: opened(1, 1, 2)}},
 		{"slow disks", bounds{nodes: 3, epochs: 2, length: 2, crashes: 1, slow: true, sets: three,
 			leaders: []core.NodeID{1, 2}}},
 		{"wiped", bounds{nodes: 4, epochs: 2, length: 2, wipes: 1, sets: twoSets,

@@ -83,8 +83,8 @@ type follower struct {
 	// uninformed: it has to be told what is committed and, as it may be suspect, where this log
 	// ends.
 	uninformed bool
-	// Its answer while an epoch is opened, and where its log parts from this one; parted is false
-	// when that has changed.
+	// Its last answer, and where its log parted from this one then. The flags count while an epoch
+	// is opened; parted is false when this log has changed since.
 	answered, parted bool
 	answer           Answer
 	part             core.Index

@@ -80,6 +80,8 @@ type Owner interface {
 	Unclean(s Slot)
 	// Diverged tells that this replica has committed entries that were given up, and takes a copy.
 	Diverged(s Slot)
+	// Discarded tells that a leader has cut off a damaged tail that was never committed.
+	Discarded(s Slot)
 	// Left tells that an active epoch does without this replica: its folder may go. It is the last
 	// thing that is done with the replica, which may be removed at once.
 	Left(s Slot)

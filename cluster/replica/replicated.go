@@ -77,8 +77,7 @@ func (l *Replicated) Advanced() { l.replicator.Advanced(l.Slot) }
 // Trust ends the suspicion on disk, once that holds what the log has now.
 func (l *Replicated) Trust() { l.store.Trust(l.log) }
 
-// RolledBack tells that a failed write has cost the log its tail, perhaps entries that it had
-// acked.
+// RolledBack tells that the disk has cost the log its tail, perhaps entries that it had acked.
 func (l *Replicated) RolledBack() {
 	if s := l.State(); l.log.Suspect() {
 		s.Suspect, s.met = true, 0
@@ -142,7 +141,11 @@ func (l *Replicated) Follow(h *format.FrameHeader, payload []byte) bool {
 }
 
 // Truncate takes entries back.
-func (l *Replicated) Truncate(next core.Index) bool { return l.store.Truncate(l.log, next) }
+func (l *Replicated) Truncate(next core.Index) bool {
+	done := l.store.Truncate(l.log, next)
+	l.State().Suspect = l.State().Suspect || l.log.Suspect()
+	return done
+}
 
 // Keep puts a promise on disk. That of a replica which leaves would go with its folder: the
 // metadata, which are durable on this node, stand for it.

@@ -111,6 +111,7 @@ func (r *Replicator) lookAfter(s Slot, p *partition) {
 		p.others[i].look(p.closed.Index, r.now)
 	}
 	r.awaitSuspects(s, p)
+	r.discardUnreadable(s, p)
 	if !p.active || !p.opened {
 		r.touch(s, p)
 	}

@@ -225,12 +225,31 @@ func (b *bounds) lead(w *world, i int, try tryStep) {
 			return b.append(w, &w.nodes[i], records+1)
 		})
 	}
+	for at := uint8(0); b.damage && at < n.log.end; at++ {
+		try(step{kind: "discard", node: n.Node, n: at + 1}, func(w *world) bool {
+			return w.discard(i, at)
+		})
+	}
 	if b.reads && w.reader == 0 {
 		try(step{kind: "ask", node: n.Node}, func(w *world) bool {
 			w.reader, w.readEpoch, w.readCommitted = n.Node, n.Promise.Epoch, w.committed.end
 			return w.nodes[i].Ask()
 		})
 	}
+}
+
+// discard has a leader give up an entry, by the word of those that have promised its epoch.
+func (w *world) discard(i int, at uint8) bool {
+	n := &w.nodes[i]
+	if !n.MayDiscard(core.Index(at)+1, func(node core.NodeID) bool {
+		f := &w.nodes[node-1]
+		return f.Promise == n.Promise && !f.Suspect && f.log.entries[at] != n.log.entries[at]
+	}) {
+		return false
+	}
+	n.log.cut(at)
+	n.LostTail(core.Index(at))
+	return true
 }
 
 func (b *bounds) hear(w *world, i, j int) bool {

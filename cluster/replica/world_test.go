@@ -126,6 +126,7 @@ type bounds struct {
 	lossy   bool            // a crash may take what was acknowledged, of one replica at a time
 	leaves  bool            // removed replicas drop their folders
 	copies  bool            // whole logs are copied, and put in place late
+	damage  bool            // a leader may be unable to read any entry
 	reads   bool
 	news    bool   // of what leaders have, without entries
 	after   []step // that have happened when it begins

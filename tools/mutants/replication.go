@@ -10,6 +10,13 @@ var replication = []mutant{
 		Tests: []string{"TestEveryState"},
 	},
 	{
+		Name:  "discard-uncommitted-only",
+		Rule:  "A leader discards an entry only if no majority of the base can hold it.",
+		Find:  "	return 2*holders <= all\n",
+		Put:   "	return holders < all\n",
+		Tests: []string{"TestEveryState"},
+	},
+	{
 		Name:  "commit-own-epoch",
 		Rule:  "A leader commits entries of earlier epochs only with the first one of its own.",
 		Find:  "	if reached < s.first || reached <= s.commit {\n",

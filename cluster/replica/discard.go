@@ -1,0 +1,70 @@
+package replica
+
+import "github.com/pulsemq/pulsemq/core"
+
+// A leader may be unable to read an entry that is not committed and that its followers lack. A
+// copy does not get them past it, as it holds committed entries only, and nothing behind it can be
+// committed without them. The leader discards it, and all behind it, once it knows that no earlier
+// leader has committed it either.
+
+// MayDiscard says whether a leader that has committed nothing yet may cut an entry off and resign:
+// those of the base that may hold it are no majority. lacks says that a node has promised this
+// epoch without the entry, and cannot have lost it.
+func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool {
+	if s.role != leads || s.commit >= min(index, s.first) {
+		return false
+	}
+	all, holders := 0, 0
+	for _, p := range s.peers {
+		if p.is&isBase != 0 {
+			all++
+			if p.node == s.Node || !lacks(p.node) {
+				holders++
+			}
+		}
+	}
+	return 2*holders <= all
+}
+
+// stopsAt says that a node cannot be sent an entry.
+func (p *partition) stopsAt(node core.NodeID, index core.Index) bool {
+	at := p.other(node)
+	return at >= 0 && p.others[at].mode == lacks && p.others[at].next <= index
+}
+
+// unreadable is the first entry that too many followers stop at for it to be committed; 0: none.
+func (p *partition) unreadable() (first core.Index) {
+	for i := range p.others {
+		f := &p.others[i]
+		if f.mode == lacks && f.next > p.commit && (first == 0 || f.next < first) &&
+			!p.Reaches(func(node core.NodeID) bool { return !p.stopsAt(node, f.next) }) {
+			first = f.next
+		}
+	}
+	return first
+}
+
+// neverHeld says that a node has not acknowledged an entry in an earlier epoch. The word of a
+// suspect is good enough for a topic without syncs.
+func (p *partition) neverHeld(node core.NodeID, index core.Index) bool {
+	if !p.stopsAt(node, index) {
+		return false
+	}
+	f := &p.others[p.other(node)]
+	ends := f.last.before(Position{p.log.TermAt(index), index})
+	return (ends || 0 < f.part && f.part < index) && !(f.answer.Suspect && p.synced)
+}
+
+// discardUnreadable is due with each look at a leader.
+func (r *Replicator) discardUnreadable(s Slot, p *partition) {
+	index := p.unreadable()
+	switch {
+	case index == 0 || p.stored == nil:
+	case index >= p.first:
+		r.resign(s, p) // a log that takes appends cannot be cut: the next epoch does that
+	case p.MayDiscard(index, func(node core.NodeID) bool { return p.neverHeld(node, index) }) &&
+		p.log.Truncate(index):
+		r.ports.Owner.Discarded(s)
+		p.stored.RolledBack()
+	}
+}
