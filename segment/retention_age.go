@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"slices"
+	"cmp"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -162,11 +164,10 @@ func (j *ageLook) Run() {
 		return
 	}
 	sc.Past = j.end.Index + 1
-	if !sc.NextIndexed() {
-		j.err = sc.Err()
-		return
+	if sc.NextIndexed() {
+		j.first = sc.Frame.AppendTime
 	}
-	if j.first = sc.Frame.AppendTime; j.start < 0 {
+	if j.err = sc.Err(); j.err != nil || j.start < 0 {
 		return
 	}
 	low, high := j.from, j.end.Position
@@ -180,14 +181,18 @@ func (j *ageLook) Run() {
 			high = middle
 		}
 	}
-	j.found = agePoint{offset: j.end.NextOffset, segment: j.header.Segment, position: low}
-	for sc.SeekMark(low); sc.Next(); {
-		if sc.Frame.Kind == format.FrameWriteMark {
-			j.found.position = sc.Position
-		} else if format.FrameIndexed(sc.Frame.Kind) && !j.goes(&sc.Frame, sc.Position) {
-			j.found.offset, j.found.time, j.found.fresh = sc.Frame.BaseOffset, sc.Frame.AppendTime,
-				true
-			break
+	// Only up to the end of a frame that may go: damaged ones behind it may be young, and whole on
+	// other replicas.
+	j.found = agePoint{offset: j.header.BaseOffset, segment: j.header.Segment, position: low}
+	for sc.SeekMark(low); !j.found.fresh && sc.Next(); {
+		switch h := &sc.Frame; {
+		case h.Kind == format.FrameWriteMark:
+			low = sc.Position
+		case !format.FrameIndexed(h.Kind):
+		case j.goes(h, sc.Position):
+			j.found.offset, j.found.position = h.Next(), low
+		default:
+			j.found.time, j.found.fresh = h.AppendTime, true
 		}
 	}
 	if j.err = sc.Err(); j.err == nil && sc.Window.Unreadable > 0 {
@@ -205,18 +210,36 @@ func (j *ageLook) Done() {
 		s.removals.unused(g)
 		return
 	}
-	if j.err != nil || l.state == logDropped {
+	if j.err != nil || l.state == logDropped || j.start < 0 && j.first == 0 {
 		return // damage is told by who reads the records; they are kept
 	}
 	if g.appendFirst == 0 {
 		g.appendFirst = j.first
 	}
 	if j.start >= 0 && l.options == j.options && l.state == logServing {
-		l.retention.aged = j.found
-		l.retention.aged.offset = max(l.retention.aged.offset, j.start)
+		a := &l.retention.aged
+		*a = j.found
+		if a.offset = max(a.offset, j.start); !a.fresh && a.offset < j.end.NextOffset {
+			if !s.endsOld(g) {
+				return // until the next interval
+			}
+			a.offset = j.end.NextOffset
+		}
 	}
 	l.retention.at = 0
 	s.logs.activate(l)
+}
+
+// endsOld says of a segment whose last frames are damaged that they are too old, by the first later
+// time that is known.
+func (s *retention) endsOld(g *segment) bool {
+	l, at := g.log, g.appendLast
+	for _, later := range l.segments[slices.Index(l.segments, g)+1:] {
+		if at = cmp.Or(at, later.appendFirst); at == 0 && !later.empty() {
+			s.lookForAge(later, -1, 0)
+		}
+	}
+	return at != 0 && l.options.RetentionNanos >= 0 && s.age(at) > l.options.RetentionNanos
 }
 
 var _ core.Job = (*ageLook)(nil)

@@ -440,3 +440,39 @@ func TestFullDiskGivesSpaceBack(t *testing.T) {
 		})
 	}
 }
+
+// A damaged frame tells no age, wherever it lies. It stays while it may be young, since other
+// replicas have it, and does not hold retention up afterwards.
+func TestDamagedFramesStayForTheirTime(t *testing.T) {
+	r, o := agedRig(t, func(o *rigOptions) {
+		o.log.RetentionNanos, o.log.SegmentBytes = 60*second, 32<<10
+		o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
+	})
+	const records = 24
+	for range records {
+		o.append(1, 3000)
+		r.tick(2 * second)
+	}
+	r.stop()
+	for _, g := range o.log.segments[:2] {
+		for at := int64(format.FileHeaderBytes) + 2000; at < g.position; at += 3000 {
+			c := r.branch(r.fs.Kill(1))
+			f, err := c.fs.Open(g.path)
+			if err == nil {
+				_, err = f.WriteAt([]byte("damage"), at)
+			}
+			if err != nil || f.Close() != nil {
+				t.Fatal(err)
+			}
+			o := c.reopen(16)[0]
+			for age := 2 * records; age < 120; age++ {
+				c.tick(second)
+				if start := int(o.log.StartOffset()); start > max(0, age-57)/2 {
+					t.Fatalf("damage at %d of %s: the log starts at %d after %d s", at, g.path,
+						start, age)
+				}
+			}
+			o.startsAt(records)
+		}
+	}
+}
