@@ -111,3 +111,24 @@ func TestIdleNoneLogIsSyncedAndRests(t *testing.T) {
 		t.Errorf("%d bytes are at risk, %d in memory", o.log.unsynced, held)
 	}
 }
+
+// The cache wants its memory back all the time during a burst.
+func TestBurstIsNotSyncedChainByChain(t *testing.T) {
+	r := newRig(t, func(o *rigOptions) {
+		o.log.Durability, o.log.FlushBytes, o.log.SegmentBytes = core.DurabilityNone, 8<<20, 1<<30
+		o.store.CacheBytes, o.store.BurstBytes, o.store.BurstNanos = 32<<20, 64<<20, 5e9
+	})
+	o := r.serve(1)[0]
+	o.append(1, 100)
+	r.tick(1)
+	for range 160 {
+		o.append(1, 250<<10)
+	}
+	before := r.store.stats.SegmentSyncs
+	r.store.logs.requestFlush(o.log, o.log.index)
+	r.settle()
+	if syncs := r.store.stats.SegmentSyncs - before; syncs > 8 ||
+		o.log.sealed.Index != o.log.index {
+		t.Errorf("%d syncs have sealed %d of %d frames", syncs, o.log.sealed.Index, o.log.index)
+	}
+}

@@ -327,11 +327,19 @@ func (s *writers) writeChunks(w *writer) {
 		s.stats.SegmentBytes += uint64(c.bytes())
 	}
 	// A sync that was asked for meanwhile goes with this chain: there may never be a pause.
-	if w.sync || l.writing.syncIndex > l.sealed.Index || s.unsynced >= spreadBytes {
+	asked := l.writing.syncIndex > l.sealed.Index && !s.syncsLater(l)
+	if w.sync || asked || s.unsynced >= spreadBytes {
 		w.sync, s.unsynced = true, 0
 		w.add(core.DiskOp{Kind: core.DiskSync, File: g.file})
 	}
 	s.submitChain(w)
+}
+
+// syncsLater says that a log in a burst leaves a sync to one of the chains that are sure to follow.
+// The cache asks for one all the time then, and the disk would spend most of its time on them.
+func (s *writers) syncsLater(l *Log) bool {
+	share := s.options.CacheBytes / 4 / int64(max(len(s.logs.unsynced), 1))
+	return s.behind(l) && s.unsyncedBytes(l) < min(l.options.FlushBytes, share)
 }
 
 // takeAlong notes frames that go to the segment before they went to the journal:
