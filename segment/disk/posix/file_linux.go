@@ -16,6 +16,8 @@ func setDirect(file *File) {
 	fd := uintptr(file.fd)
 	if flags, err := unix.FcntlInt(fd, unix.F_GETFL, 0); err == nil {
 		_, _ = unix.FcntlInt(fd, unix.F_SETFL, flags|unix.O_DIRECT)
+		// Recovery has read it. io_uring hands a write over cached pages to a worker thread.
+		file.Uncache(0, 0)
 	}
 }
 
