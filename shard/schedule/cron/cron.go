@@ -6,8 +6,12 @@
 package cron
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // for machines and images without a database of zones
@@ -47,7 +51,7 @@ func Parse(text, zone string) (*Expression, error) {
 		strings.HasPrefix(text, "@every") {
 		return nil, fmt.Errorf("cron expression %s: %s", core.Quote(text), allowed)
 	}
-	parsed, err := parser.Parse(text)
+	parsed, err := parser.Parse(withSundayZero(text))
 	if err != nil {
 		return nil, fmt.Errorf("cron expression %s: %v; %s", core.Quote(text), err, allowed)
 	}
@@ -57,6 +61,39 @@ func Parse(text, zone string) (*Expression, error) {
 		return nil, fmt.Errorf("cron expression %s is never due", core.Quote(text))
 	}
 	return e, nil
+}
+
+var (
+	weekdays = []string{"0", "1", "2", "3", "4", "5", "6", "7",
+		"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
+	// toSunday is a 7, or a range that ends with Sunday; its groups are the first day and the step.
+	toSunday = regexp.MustCompile(`^(?:7|(\w+)-(?:7|sun))(?:/([1-9]\d?))?$`)
+)
+
+// withSundayZero spells out the weekdays that end a week with Sunday, which the library knows only
+// as day 0. What is malformed stays, for the library to refuse.
+func withSundayZero(text string) string {
+	fields := strings.Fields(text)
+	if len(fields) < 5 {
+		return text
+	}
+	var days []string
+	for item := range strings.SplitSeq(strings.ToLower(fields[len(fields)-1]), ",") {
+		match, first := toSunday.FindStringSubmatch(item), -1
+		if match != nil {
+			first = slices.Index(weekdays, cmp.Or(match[1], "7")) % 8
+		}
+		if first < 0 || first == 0 && strings.Contains(item, "-sun") { // which is one day
+			days = append(days, item)
+			continue
+		}
+		step, _ := strconv.Atoi(cmp.Or(match[2], "1"))
+		for day := first; day <= 7; day += step {
+			days = append(days, weekdays[day%7])
+		}
+	}
+	fields[len(fields)-1] = strings.Join(days, ",")
+	return strings.Join(fields, " ")
 }
 
 // Next is the first time after a moment.

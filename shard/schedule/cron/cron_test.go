@@ -46,6 +46,16 @@ func TestTimes(t *testing.T) {
 	}
 }
 
+func TestSundayEndsTheWeekToo(t *testing.T) {
+	for days, same := range map[string]string{"7": "0", "1,7": "0,1", "5-7": "5,6,0", "0-7": "0-6",
+		"SAT-SUN": "6,0", "SUN-SUN": "0", "mon-7/2": "1,3,5,0", "2-7/2": "2,4,6", "*/7": "0"} {
+		want, _ := Parse("7 7 7 7 "+same, "")
+		if got, err := Parse("7 7 7 7 "+days, ""); err != nil || *got.fields != *want.fields {
+			t.Errorf("%s is not %s: %v", days, same, err)
+		}
+	}
+}
+
 func TestLatestIsWhereNextLeads(t *testing.T) {
 	e, _ := Parse("*/20 7 2,3 * * SUN", "Europe/Berlin")
 	first := e.Next(1_770_000_000_000)
@@ -58,7 +68,7 @@ func TestLatestIsWhereNextLeads(t *testing.T) {
 
 func TestBadExpressionsAndZones(t *testing.T) {
 	for _, text := range []string{"", "* * *", "0 0 30 2 *", "@every 1s", "TZ=UTC", ", * * * * *",
-		"*/0 * * * *"} {
+		"*/0 * * * *", "* * * * 8", "* * * * 17", "* * * * 8-7", "* * * * 1-7/0"} {
 		if _, err := Parse(text, ""); err == nil {
 			t.Errorf("expression %q is taken", text)
 		}
