@@ -14,24 +14,18 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
 
 	"github.com/pulsemq/pulsemq/bench/groups/measure"
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := build(func(program string) error {
-		return run(ctx, os.Stdout, program,
-			os.Args[1:])
-	}); err != nil {
-		fmt.Fprintln(os.Stderr, "groups:", err)
-		os.Exit(1)
-	}
+	process.Main("groups", func(ctx context.Context) error {
+		return build(func(program string) error {
+			return run(ctx, os.Stdout, program, os.Args[1:])
+		})
+	})
 }
 
 // build builds the broker for as long as something uses it.
@@ -41,10 +35,11 @@ func build(use func(program string) error) error {
 		return err
 	}
 	defer os.RemoveAll(folder)
-	if err := process.Build(folder, "pulsemq"); err != nil {
+	program, err := process.BuildBroker(folder)
+	if err != nil {
 		return err
 	}
-	return use(filepath.Join(folder, "pulsemq"))
+	return use(program)
 }
 
 // measurement is one of the commands.

@@ -10,24 +10,17 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"os"
-	"os/signal"
-	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Stdout, os.Args[1:]); err != nil {
-		fmt.Fprintln(os.Stderr, "scheduled:", err)
-		os.Exit(1)
-	}
+	process.Main("scheduled", func(ctx context.Context) error {
+		return run(ctx, os.Stdout, os.Args[1:])
+	})
 }
 
 func run(ctx context.Context, out io.Writer, args []string) (err error) {
@@ -48,10 +41,9 @@ func run(ctx context.Context, out io.Writer, args []string) (err error) {
 	}
 	defer os.RemoveAll(b.folder)
 	if b.arguments = flags.Args(); b.program == "" {
-		if err := process.Build(b.folder, "pulsemq"); err != nil {
+		if b.program, err = process.BuildBroker(b.folder); err != nil {
 			return err
 		}
-		b.program = filepath.Join(b.folder, "pulsemq")
 	}
 	defer b.kill()
 	if err := b.start(ctx); err != nil {
