@@ -124,6 +124,11 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 		return nil, nil, err
 	}
 	added := max(0, int(r.Partitions)-len(topic.Partitions))
+	if added > 0 && keepsDedupWindow(topic, set, after) {
+		return nil, nil, proto.CodeInvalidPartitionCount.Errorf(
+			"topic %s deduplicates by id, and more partitions move ids: a message of the last %v that is sent again could be stored twice. To accept that, give dedup.window.ms in the same change",
+			core.Quote(topic.Name), topic.Config.Message.DedupWindow)
+	}
 	placement, err := m.place(added, topic, rules)
 	if err != nil {
 		return nil, nil, err
@@ -225,6 +230,13 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 		return err
 	}
 	return nil
+}
+
+// keepsDedupWindow says that a topic has a window of its own, which a change does not mention. The
+// default one does not count: every topic has it, also those that never see an id.
+func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
+	const key = proto.TopicConfigDedupWindowMs
+	return topic.Config.Message.DedupWindow > 0 && after[key] != "" && set[key] == ""
 }
 
 func partitionsFewer(topic *core.Topic, count uint32) *proto.Error {

@@ -57,11 +57,17 @@ func (p *delayer) place(r *mail.Request) *proto.Error {
 	}
 	if p.delays == nil {
 		err := p.appendBatch(r)
-		if err == nil || err.Code != proto.CodeOverloaded || mode != core.OverloadDelay {
+		if !passesSoon(err) || mode != core.OverloadDelay {
 			return err
 		}
 	}
 	return p.delay(r, p.Shard.Deadline(r))
+}
+
+// passesSoon says that a batch lacks room which the disk is about to make. One that has met the
+// limit of ids may lack it for days: it would be hashed in each turn, and hold up all behind it.
+func passesSoon(err *proto.Error) bool {
+	return err != nil && err.Code == proto.CodeOverloaded && err.Limit == 0
 }
 
 // throttle is how long a batch waits that comes now: the longer the fuller the partition
@@ -132,7 +138,7 @@ func (d *delays) run() bool {
 		if err == nil {
 			err = p.appendBatch(&b.request)
 		}
-		if err != nil && err.Code == proto.CodeOverloaded && mode == core.OverloadDelay && waits {
+		if passesSoon(err) && mode == core.OverloadDelay && waits {
 			d.arm()
 			return false
 		}

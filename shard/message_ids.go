@@ -23,11 +23,12 @@ const (
 	idSweepEvery = int64(time.Second)
 )
 
-// idBudget counts the ids that the partitions of a shard remember.
+// idBudget counts the ids that the partitions of a shard remember: those of the last sweep, and
+// those admitted since.
 type idBudget struct {
 	inUse   atomic.Bool // some may have ids; recoveries set it side by side
-	held    int         // at the last sweep, with those admitted since
-	sweepAt int64       // monotonic
+	held    dedup.Shares
+	sweepAt int64 // monotonic
 }
 
 // messageIDs takes the batches with attributes into the log of one partition, each id once.
@@ -55,6 +56,21 @@ func (d *messageIDs) forget() int {
 	return d.table.Len()
 }
 
+// sweep is forget that counts those that stay.
+func (d *messageIDs) sweep() {
+	if n := d.forget(); n > 0 {
+		d.budget.held.Add(d.partition.Topic.ID, n)
+	}
+}
+
+// copies is how often a leader keeps an id: in a cluster also in the state of what is committed.
+func (d *messageIDs) copies() int {
+	if d.partition.Shard.Options.Cluster != nil {
+		return 2
+	}
+	return 1
+}
+
 // append is Replica.Append that leaves out duplicates, and returns them. Their originals lie
 // before the batch, so its acknowledgement covers them.
 func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
@@ -75,7 +91,7 @@ func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
 	}
 	p.AttributesEnd = p.Replica.LogEndOffset()
 	p.Stats.Deduplicated += int64(len(found))
-	d.budget.held += d.table.Len() - before
+	d.budget.held.Add(p.Topic.ID, (d.table.Len()-before)*d.copies())
 	d.budget.inUse.Store(true)
 	return base, found, nil
 }
@@ -85,13 +101,15 @@ func (d *messageIDs) admit(batch proto.Batch, base core.Offset) ([]proto.Duplica
 		return nil, nil
 	}
 	p, m := d.partition, d.partition.Shard
-	most := int(m.Options.MemoryBytes / idMemoryBytes)
+	room := d.budget.held.Room(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
-		Room: most - d.budget.held})
+		Room: room})
 	if !ok {
-		return nil, proto.CodeOverloaded.Errorf(
-			"partition %d of topic %s remembers %d message ids of at most %d, its shard %d of %d: send more slowly, shorten dedup.window.ms, or give it more partitions or memory.limit",
-			p.Number, p.Topic.Name, d.table.Len(), core.IDsPerPartitionMax, d.budget.held, most)
+		err := proto.CodeOverloaded.Errorf(
+			"partition %d of topic %s remembers %d message ids of at most %d, and the topic's share of the memory has room for %d more: send more slowly, shorten dedup.window.ms, or give it more partitions or memory.limit",
+			p.Number, p.Topic.Name, d.table.Len(), core.IDsPerPartitionMax, room)
+		err.Limit = uint64(min(max(1, d.table.Len()+room), core.IDsPerPartitionMax))
+		return nil, err
 	}
 	return found, nil
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
@@ -35,6 +36,56 @@ func TestIDsOfAnIdlePartitionMakeRoomForOthers(t *testing.T) {
 	if s := n.Metadata().Snapshot().Partitions; s[0].IDs != 0 || s[0].Deduplicated != 60 ||
 		s[1].IDs != 60 {
 		t.Errorf("%+v", s)
+	}
+}
+
+func TestATopicLeavesRoomForTheIDsOfOthers(t *testing.T) {
+	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 8000 })
+	sent := 0
+	fill := func(topic *core.Topic) (taken int) {
+		for ; taken < 100; taken++ {
+			sent++
+			id := proto.Attributes{ID: fmt.Append(nil, sent)}
+			// The refusal comes at once, although other batches of these topics would wait.
+			if a := n.ProduceAttributes(topic.Partitions[sent%2].ID, id); a.Err != nil {
+				shardtest.WantCode(t, a.Err, proto.CodeOverloaded)
+				break
+			}
+		}
+		return taken
+	}
+	greedy := n.Create("greedy", 2, "dedup.window.ms", "1d", "producer.overload", "delay")
+	late := n.Create("late", 2, "dedup.window.ms", "2m", "producer.overload", "delay")
+	for _, want := range [][2]int{{80, 16}, {0, 16}} {
+		if got := [2]int{fill(greedy), fill(late)}; got != want {
+			t.Errorf("they take %v of 100 ids, want %v", got, want)
+		}
+		n.Clock.Advance(3 * time.Minute)
+		n.Settle()
+	}
+}
+
+func TestATopicThatDeduplicatesGrowsOnlyWithConsent(t *testing.T) {
+	n := shardtest.New(t, 1)
+	n.Defaults.Message.DedupWindow = time.Minute
+	shardtest.PowerCut(n) // defaults are read at a start
+	const key = "dedup.window.ms"
+	n.Create("own", 1, key, "1h")
+	n.Create("off", 1, key, "0")
+	if n.Create("default", 1).Config.Message.DedupWindow == 0 {
+		t.Fatal("there is no default window")
+	}
+	shardtest.WantCode(t, n.Admin(&proto.AlterTopicRequest{Name: "own", Partitions: 2}).Err,
+		proto.CodeInvalidPartitionCount)
+	for _, r := range []proto.AlterTopicRequest{
+		{Name: "off", Partitions: 2}, {Name: "default", Partitions: 2},
+		{Name: "own", Partitions: 1},
+		{Name: "own", Partitions: 2, Set: []proto.TopicConfig{{Key: key, Value: "1h"}}},
+		{Name: "own", Partitions: 3, Unset: []string{key}},
+	} {
+		if a := n.Admin(&r); a.Err != nil {
+			t.Errorf("%+v: %v", r, a.Err)
+		}
 	}
 }
 

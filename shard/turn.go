@@ -32,16 +32,17 @@ func (m *Machine) Tick() {
 
 // sweepIDs has all partitions forget the ids of old messages, and counts the others.
 func (m *Machine) sweepIDs() {
-	m.ids.held, m.ids.sweepAt = 0, m.Now+idSweepEvery
+	m.ids.sweepAt = m.Now + idSweepEvery
+	m.ids.held.Reset()
 	for _, p := range m.partitions {
-		m.ids.held += p.ids.forget()
+		p.ids.sweep()
 	}
 	if m.replicas != nil {
 		for _, r := range m.replicas.byID {
-			m.ids.held += r.applied.ids.forget()
+			r.applied.ids.sweep()
 		}
 	}
-	m.ids.inUse.Store(m.ids.held > 0)
+	m.ids.inUse.Store(m.ids.held.Total() > 0)
 }
 
 // Flush ends a turn: what advanced is answered, what can be read is read, what

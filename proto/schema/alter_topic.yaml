@@ -5,7 +5,8 @@ answered: true
 errors: [UNKNOWN_TOPIC, INVALID_PARTITION_COUNT, INVALID_CONFIG, INVALID_REQUEST, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Changes a topic's settings or adds partitions. All changes of one request take effect together or not at all. Adding
-  partitions moves keys to other partitions; existing records stay where they are.
+  partitions moves keys to other partitions; existing records stay where they are. It moves ids too, so a topic with a
+  `dedup.window.ms` of its own above 0 answers INVALID_PARTITION_COUNT unless the request sets or unsets that key.
 request:
   doc: Names the topic and the changes.
   fields:
