@@ -73,11 +73,16 @@ type DescribeScheduledResponse struct {
 	Cursor []byte
 	// All recurring schedules in the order of their names, on the first page.
 	Schedules []RecurringSchedule
+	// Present while messages that fell due are listed no more, and may not be in their topic yet. (Tag 0; left out
+	// when it is nil.)
+	InTransit *ScheduledTransit
+	// Tells null from empty in `messages`. Absent when its lists are empty. (Tag 1; left out when it is nil.)
+	Nulls *ScheduledNulls
 }
 
 // size is the number of bytes that append writes.
 func (m *DescribeScheduledResponse) size() int {
-	n := 29 // fixed fields and the count of tags
+	n := 28 // fixed fields
 	n += sizeUvarint(uint64(len(m.Messages)))
 	for i := range m.Messages {
 		n += m.Messages[i].size()
@@ -87,6 +92,16 @@ func (m *DescribeScheduledResponse) size() int {
 	for i := range m.Schedules {
 		n += m.Schedules[i].size()
 	}
+	tags := uint64(0)
+	if m.InTransit != nil {
+		tags++
+		n += sizeTag(0, m.InTransit.size())
+	}
+	if m.Nulls != nil {
+		tags++
+		n += sizeTag(1, m.Nulls.size())
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -105,7 +120,23 @@ func (m *DescribeScheduledResponse) append(b []byte) []byte {
 	for i := range m.Schedules {
 		b = m.Schedules[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.InTransit != nil {
+		tags++
+	}
+	if m.Nulls != nil {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.InTransit != nil {
+		b = appendTag(b, 0, m.InTransit.size())
+		b = m.InTransit.append(b)
+	}
+	if m.Nulls != nil {
+		b = appendTag(b, 1, m.Nulls.size())
+		b = m.Nulls.append(b)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -129,7 +160,21 @@ func (m *DescribeScheduledResponse) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("describe_scheduled_response")
+	m.InTransit = nil
+	m.Nulls = nil
+	tags := r.tags("describe_scheduled_response")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.InTransit = new(ScheduledTransit)
+			m.InTransit.decode(r)
+		case 1:
+			m.Nulls = new(ScheduledNulls)
+			m.Nulls.decode(r)
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command is the command whose response this is.
@@ -149,4 +194,98 @@ func (m *DescribeScheduledResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_SCHEDULED response")
+}
+
+// ScheduledTransit bounds the messages on their way. They have arrived once a first page has neither a from_ms
+// nor a next_due_ms up to this to_ms.
+type ScheduledTransit struct {
+	// Unix milliseconds at which the earliest was due.
+	FromMs int64
+	// Unix milliseconds up to which to wait.
+	ToMs int64
+}
+
+// size is the number of bytes that append writes.
+func (m *ScheduledTransit) size() int {
+	n := 17 // fixed fields and the count of tags
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ScheduledTransit) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.FromMs))
+	b = binary.BigEndian.AppendUint64(b, uint64(m.ToMs))
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ScheduledTransit) decode(r *reader) {
+	m.FromMs = int64(r.u64("scheduled_transit.from_ms"))
+	m.ToMs = int64(r.u64("scheduled_transit.to_ms"))
+	r.skipTags("scheduled_transit")
+}
+
+// ScheduledNulls names places in a page, from 0 on and ascending.
+type ScheduledNulls struct {
+	// The messages whose key is empty and not null.
+	EmptyKeys []uint32
+	// The messages whose value is null.
+	NullValues []uint32
+	// The headers whose value is null, counted through all messages.
+	NullHeaders []uint32
+}
+
+// size is the number of bytes that append writes.
+func (m *ScheduledNulls) size() int {
+	n := 1 // fixed fields and the count of tags
+	n += sizeUvarint(uint64(len(m.EmptyKeys)))
+	n += 4 * len(m.EmptyKeys)
+	n += sizeUvarint(uint64(len(m.NullValues)))
+	n += 4 * len(m.NullValues)
+	n += sizeUvarint(uint64(len(m.NullHeaders)))
+	n += 4 * len(m.NullHeaders)
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *ScheduledNulls) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(m.EmptyKeys)))
+	for i := range m.EmptyKeys {
+		b = binary.BigEndian.AppendUint32(b, uint32(m.EmptyKeys[i]))
+	}
+	b = binary.AppendUvarint(b, uint64(len(m.NullValues)))
+	for i := range m.NullValues {
+		b = binary.BigEndian.AppendUint32(b, uint32(m.NullValues[i]))
+	}
+	b = binary.AppendUvarint(b, uint64(len(m.NullHeaders)))
+	for i := range m.NullHeaders {
+		b = binary.BigEndian.AppendUint32(b, uint32(m.NullHeaders[i]))
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *ScheduledNulls) decode(r *reader) {
+	m.EmptyKeys = grow(m.EmptyKeys, r.count("scheduled_nulls.empty_keys", 4))
+	for i := range m.EmptyKeys {
+		m.EmptyKeys[i] = r.u32("scheduled_nulls.empty_keys")
+		if r.failed() {
+			return
+		}
+	}
+	m.NullValues = grow(m.NullValues, r.count("scheduled_nulls.null_values", 4))
+	for i := range m.NullValues {
+		m.NullValues[i] = r.u32("scheduled_nulls.null_values")
+		if r.failed() {
+			return
+		}
+	}
+	m.NullHeaders = grow(m.NullHeaders, r.count("scheduled_nulls.null_headers", 4))
+	for i := range m.NullHeaders {
+		m.NullHeaders[i] = r.u32("scheduled_nulls.null_headers")
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("scheduled_nulls")
 }

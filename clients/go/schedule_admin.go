@@ -1,8 +1,10 @@
 package pulsemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
@@ -43,6 +45,11 @@ type Scheduled struct {
 	Messages  []Message  // in the order of their DeliverAt; never a cancelled one
 	Cursor    []byte     // names the next page; empty on the last
 	Schedules []Schedule // by name, on the first page
+
+	// Messages that fell due are not listed while they are on their way to the topic. They have
+	// arrived once a first page has neither a TransitFrom nor a Next up to this TransitTo. Both are
+	// zero when none is on its way.
+	TransitFrom, TransitTo time.Time
 }
 
 // CancelByKey cancels the scheduled messages with one of up to 1,000 keys that were acknowledged
@@ -131,17 +138,43 @@ func (a *Admin) DescribeScheduled(ctx context.Context, topic string, limit int,
 	if answer.NextDueMs >= 0 {
 		page.Next = time.UnixMilli(answer.NextDueMs)
 	}
-	for _, from := range answer.Messages {
-		m := waitingMessage(topic, from)
-		m.DeliverAt = time.UnixMilli(from.DueMs)
-		page.Messages = append(page.Messages, m)
+	if t := answer.InTransit; t != nil {
+		page.TransitFrom, page.TransitTo = time.UnixMilli(t.FromMs), time.UnixMilli(t.ToMs)
 	}
+	page.Messages = waitingMessages(topic, answer)
 	for _, s := range answer.Schedules {
 		page.Schedules = append(page.Schedules, Schedule{Name: s.Name, Cron: s.Cron,
 			TimeZone: s.TimeZone, CatchUp: s.CatchUp, Message: waitingMessage(topic, s.Message),
 			Next: time.UnixMilli(s.Message.DueMs)})
 	}
 	return page, nil
+}
+
+// waitingMessages are those of a page, with null and empty as they were sent.
+func waitingMessages(topic string, page *proto.DescribeScheduledResponse) (list []Message) {
+	nulls, headers := cmp.Or(page.Nulls, new(proto.ScheduledNulls)), 0
+	among := func(places []uint32, place int) bool {
+		_, found := slices.BinarySearch(places, uint32(place))
+		return found
+	}
+	for i, from := range page.Messages {
+		for h := range from.Headers {
+			if among(nulls.NullHeaders, headers+h) {
+				from.Headers[h].Value = nil
+			}
+		}
+		headers += len(from.Headers)
+		m := waitingMessage(topic, from)
+		m.DeliverAt = time.UnixMilli(from.DueMs)
+		if among(nulls.EmptyKeys, i) {
+			m.Key = []byte{}
+		}
+		if among(nulls.NullValues, i) {
+			m.Value = nil
+		}
+		list = append(list, m)
+	}
+	return list
 }
 
 func waitingMessage(topic string, from proto.ScheduledMessage) Message {

@@ -27,3 +27,18 @@ response:
     - {name: messages, type: '[]scheduled_message', doc: 'In the order of their delivery; never a cancelled one. A page ends early at 256 KiB.'}
     - {name: cursor, type: bytes, doc: 'Names the next page; empty on the last.'}
     - {name: schedules, type: '[]recurring_schedule', doc: 'All recurring schedules in the order of their names, on the first page.'}
+  tagged:
+    - {tag: 0, name: in_transit, type: scheduled_transit, doc: 'Present while messages that fell due are listed no more, and may not be in their topic yet.'}
+    - {tag: 1, name: nulls, type: scheduled_nulls, doc: 'Tells null from empty in `messages`. Absent when its lists are empty.'}
+structs:
+  - name: scheduled_transit
+    doc: Bounds the messages on their way. They have arrived once a first page has neither a from_ms nor a next_due_ms up to this to_ms.
+    fields:
+      - {name: from_ms, type: i64, doc: 'Unix milliseconds at which the earliest was due.'}
+      - {name: to_ms, type: i64, doc: 'Unix milliseconds up to which to wait.'}
+  - name: scheduled_nulls
+    doc: Names places in a page, from 0 on and ascending.
+    fields:
+      - {name: empty_keys, type: '[]u32', doc: 'The messages whose key is empty and not null.'}
+      - {name: null_values, type: '[]u32', doc: 'The messages whose value is null.'}
+      - {name: null_headers, type: '[]u32', doc: 'The headers whose value is null, counted through all messages.'}

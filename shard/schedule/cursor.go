@@ -18,6 +18,7 @@ type cursor struct {
 	place  state.Place
 	rest   decoder // of the block, behind head
 	reader reader
+	kept   int // the size of the copy that head and rest lie in; 0: they lie in the reader
 }
 
 // seek finds the first message from place on that lies in a block which reaches behind a position.
@@ -43,7 +44,7 @@ func (c *cursor) seek(after state.Position) bool {
 		c.place.Index = blocks[i].Count
 		return true
 	}
-	c.rest, c.ready = block, true
+	c.rest, c.ready, c.kept = block, true, 0
 	for range c.place.Index + 1 {
 		c.head = c.rest.message()
 	}
@@ -56,6 +57,29 @@ func (c *cursor) pop() {
 	if c.ready = len(c.rest) > 0; c.ready {
 		c.head = c.rest.message()
 	}
+}
+
+func (c *cursor) bytes() int64 { return int64(c.kept + cap(c.reader.batches)) }
+
+// shrink gives up the block but for a copy of the next messages that fit a size. The others are
+// read again when their turn comes. A cursor that is waited for keeps its head, or its read.
+func (c *cursor) shrink(bytesMax int64, awaited bool) {
+	if c.bytes() <= bytesMax || awaited && (!c.ready || c.kept == len(c.head.body)) {
+		return
+	}
+	c.reader.release()
+	head, rest := len(c.head.body), 0
+	if !c.ready || !awaited && int64(head) > bytesMax {
+		c.head.body, c.rest, c.ready, c.kept = nil, nil, false, 0
+		return
+	}
+	for d := c.rest; len(d) > 0; rest = len(c.rest) - len(d) {
+		if d.message(); int64(head+len(c.rest)-len(d)) > bytesMax {
+			break
+		}
+	}
+	kept := slices.Concat(c.head.body, c.rest[:rest])
+	c.head.body, c.rest, c.kept = kept[:head], kept[head:], len(kept)
 }
 
 // cursors walk over several runs in the order of delivery. There are few, so they need no heap.
@@ -86,13 +110,7 @@ func (s *cursors) follow(runs []*state.Run) {
 // be read to tell.
 func (s *cursors) first(before state.Position) (*cursor, bool) {
 	for {
-		var first *cursor
-		lowest := before
-		for _, c := range s.list {
-			if c.head.Before(lowest) {
-				first, lowest = c, c.head.Position
-			}
-		}
+		first := s.lowest(before)
 		if first == nil || first.ready {
 			return first, true
 		}
@@ -100,6 +118,16 @@ func (s *cursors) first(before state.Position) (*cursor, bool) {
 			return nil, false
 		}
 	}
+}
+
+// lowest is the cursor that may have the next message, if that may lie before a position.
+func (s *cursors) lowest(before state.Position) (lowest *cursor) {
+	for _, c := range s.list {
+		if c.head.Before(before) {
+			lowest, before = c, c.head.Position
+		}
+	}
+	return lowest
 }
 
 // consume adds to the change that the runs lose what the cursors have passed.

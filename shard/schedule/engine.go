@@ -19,12 +19,13 @@ type engine struct {
 	releaser  releaser
 	outbox    outbox
 	lister    lister
+	blocks    blockAccount
 	trimAt    int64 // monotonic
 }
 
 func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 	w, now := newWriter(shared, p, table), p.Shard.Now
-	e := &engine{writer: w}
+	e := &engine{writer: w, blocks: blockAccount{writer: w}}
 	runs := cursors{writer: w, after: state.Start}
 	e.intake = intake{writer: w, memtable: memtable{shared: shared}, reader: reader{writer: w},
 		next: table.Sorted.Floor(), startEnd: p.Replica.LogEndOffset()}
@@ -34,7 +35,7 @@ func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 	e.releaser = releaser{cursors: runs, in: &e.intake, recurring: &e.recurring,
 		stage: stage{writer: w}, next: state.End.Due}
 	e.outbox = outbox{writer: w, busy: map[core.PartitionNumber]bool{}}
-	e.lister = lister{writer: w, in: &e.intake, flusher: &e.flusher}
+	e.lister = lister{writer: w, in: &e.intake, flusher: &e.flusher, stage: &e.releaser.stage}
 	w.step = e.run
 	w.wake()
 	return e
@@ -69,7 +70,21 @@ func (e *engine) run() {
 		}
 	}
 	e.lister.run(!written)
+	e.fitBlocks()
 	e.trim()
+}
+
+func (e *engine) fitBlocks() {
+	clear(e.blocks.sets)
+	sets := append(e.blocks.sets[:0], &e.releaser.cursors)
+	for m := e.merger.current; m != nil; m = m.outer {
+		sets = append(sets, &m.cursors)
+	}
+	if e.lister.pages.Len() > 0 {
+		sets = append(sets, &(*e.lister.pages.Front()).runs)
+	}
+	e.blocks.sets = sets
+	e.blocks.fit()
 }
 
 // trim moves the log start behind what is needed no more. That lies behind the ops which say so.
@@ -77,6 +92,18 @@ func (e *engine) trim() {
 	if e.Shard.Now >= e.trimAt {
 		e.trimAt = e.Shard.Now + lookAgain
 		_ = e.Replica.MoveLogStart(e.table.Needed()) // or the next time
+		e.dropBuffers()
+	}
+}
+
+// dropBuffers lets a topic whose messages only wait hold no more than is counted.
+func (e *engine) dropBuffers() {
+	e.builder, e.content, e.intake.body = proto.BatchBuilder{}, content{}, nil
+	if e.intake.reader.next <= e.intake.next {
+		e.intake.reader.release()
+	}
+	if e.flusher.block.Count == 0 {
+		e.flusher.block = blockBuilder{}
 	}
 }
 
@@ -85,6 +112,7 @@ func (e *engine) end(err *proto.Error) {
 	e.ended = true
 	e.Shard.Wheel.Disarm(&e.timer)
 	e.intake.memtable.clear()
+	e.blocks.end()
 	e.outbox.end()
 	e.lister.end(err)
 	e.fail(err)

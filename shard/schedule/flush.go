@@ -24,8 +24,9 @@ func (f *flusher) logBytes() int64 { return f.appendedBytes + f.in.readBytes }
 
 func (f *flusher) due() bool {
 	full, held := f.Shard.Options.ScheduleBytes, f.in.memtable.bytes
+	shardFull := min(memtablesPerShard*full, f.budgetBytes())
 	return held >= full ||
-		held >= f.blockBytes() && f.shared.memtableBytes >= memtablesPerShard*full ||
+		held >= f.blockBytes() && f.shared.memtableBytes >= shardFull ||
 		f.logBytes()-f.lastBytes >= replayMemtables*full ||
 		held == 0 && f.table.Sorted.Floor() < f.in.next && f.Shard.Now-f.lastAt >= idleFlushWait
 }

@@ -100,6 +100,12 @@ func (in *intake) prune() {
 	}
 }
 
+// hasUnread says whether a producer's batch below an offset is not read yet.
+func (in *intake) hasUnread(below core.Offset) bool {
+	in.prune()
+	return in.unread.Len() > 0 && in.unread.Front().base < below
+}
+
 // horizon is the time up to which messages may go without overtaking one that is not read yet.
 func (in *intake) horizon() int64 {
 	in.prune()

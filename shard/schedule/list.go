@@ -16,6 +16,7 @@ type lister struct {
 	*writer
 	in      *intake
 	flusher *flusher
+	stage   *stage
 	pages   core.Queue[*page]
 }
 
@@ -24,6 +25,8 @@ type page struct {
 	request
 	proto.DescribeScheduledResponse
 	messagesMax, bytes int
+	nulls              proto.ScheduledNulls
+	headers            uint32      // of its messages
 	seen               core.Offset // what was acknowledged before the request lies below
 	runs               cursors
 	memtable           *memtable // a copy, since its messages may move behind the cursors
@@ -48,19 +51,21 @@ func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest)
 	return nil
 }
 
-// run goes on with the first page. While the log takes nothing it does without what is not read.
+// run goes on with the first page. While the log takes nothing, counts do without what is not
+// read; lists wait for it, since a backup must miss nothing.
 func (l *lister) run(stalled bool) {
 	if l.pages.Len() == 0 {
 		return
 	}
 	p := *l.pages.Front()
-	if p.memtable == nil {
-		if l.in.next < p.seen && !stalled {
+	if p.memtable == nil && !p.Expired() {
+		if l.in.next < p.seen && (!stalled || p.messagesMax > 0 && l.in.hasUnread(p.seen)) {
 			return
 		}
 		l.begin(p)
 	}
 	if p.Expired() || l.fill(p) {
+		p.InTransit = l.stage.inTransit()
 		l.pages.Pop().answer(nil)
 		l.wake()
 	}
@@ -138,8 +143,26 @@ func (p *page) add(m message) bool {
 	for _, h := range c.Headers {
 		shown.Headers = append(shown.Headers, proto.ScheduledHeader(h))
 	}
+	p.noteNulls(&c)
 	p.Messages, p.bytes, p.runs.after = append(p.Messages, shown), p.bytes+len(m.body), m.Position
 	return true
+}
+
+// noteNulls says of the next message what its fields on the wire cannot.
+func (p *page) noteNulls(c *content) {
+	nulls, place := &p.nulls, uint32(len(p.Messages))
+	if c.Key != nil && len(c.Key) == 0 {
+		p.Nulls, nulls.EmptyKeys = nulls, append(nulls.EmptyKeys, place)
+	}
+	if c.Value == nil {
+		p.Nulls, nulls.NullValues = nulls, append(nulls.NullValues, place)
+	}
+	for _, h := range c.Headers {
+		if h.Value == nil {
+			p.Nulls, nulls.NullHeaders = nulls, append(nulls.NullHeaders, p.headers)
+		}
+		p.headers++
+	}
 }
 
 func (l *lister) end(err *proto.Error) {

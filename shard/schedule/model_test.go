@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-var seeds = flag.Uint64("seeds", 1, "how many runs against the model")
+var seeds = flag.Uint64("seeds", 2, "how many runs against the model")
 
 // model is a sorted slice.
 type model []modelled
@@ -54,6 +54,10 @@ func TestAgainstASortedSlice(t *testing.T) {
 
 func runModel(t *testing.T, seed uint64) {
 	random, n := rand.New(rand.NewPCG(seed, 1)), newNode(t, 2<<(10+seed%3), 1)
+	if seed%2 == 1 { // blocks are cut short and read again
+		n.memoryBytes = 2 << 10
+		n.started()
+	}
 	var m model
 	sent := 0
 	check := func() {

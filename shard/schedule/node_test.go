@@ -1,6 +1,7 @@
 package schedule_test
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ type node struct {
 	topic         *core.Topic
 	id            core.PartitionID // of the schedule topic
 	memtableBytes int64
+	memoryBytes   int64 // of its shard; 0 is the default
 }
 
 func newNode(t testing.TB, memtableBytes int64, partitions uint32, settings ...string) *node {
@@ -32,7 +34,8 @@ func newNode(t testing.TB, memtableBytes int64, partitions uint32, settings ...s
 }
 
 func (n *node) started() {
-	n.Owner(n.id).Options.ScheduleBytes = n.memtableBytes
+	o := &n.Owner(n.id).Options
+	o.ScheduleBytes, o.MemoryBytes = n.memtableBytes, cmp.Or(n.memoryBytes, o.MemoryBytes)
 	n.pass(20 * time.Millisecond)
 }
 

@@ -54,6 +54,9 @@ func (r *reader) value(offset core.Offset) (value []byte, loaded bool) {
 	return it.Record().Value, true
 }
 
+// release gives up what was read.
+func (r *reader) release() { r.batches, r.done = nil, false }
+
 // ReadDone takes what was found.
 func (r *reader) ReadDone(read *segment.Read) {
 	defer read.Release()

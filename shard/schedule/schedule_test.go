@@ -317,3 +317,59 @@ func TestNothingLeavesBeforeItsReleaseIsCommitted(t *testing.T) {
 	n.Held = false
 	same(t, "delivered", n.delivered(), []string{"v"})
 }
+
+func TestAMessageIsListedOrInTransitOrInItsTopic(t *testing.T) {
+	n := newNode(t, 1<<20, 1)
+	id, seen := n.topic.Partitions[0].ID, 0
+	for turns := range 12 {
+		due := n.now() + 1000
+		n.schedule(record("", "v", proto.Attributes{DeliverAt: due}))
+		n.Clock.Advance(2 * time.Second)
+		for range turns {
+			n.Turn()
+		}
+		describe := n.command(&proto.DescribeScheduledRequest{MessagesMax: 1})
+		page := n.must(describe).(*proto.DescribeScheduledResponse)
+		if way := page.InTransit; way != nil && way.FromMs == due && way.ToMs == due {
+			seen++
+		} else if len(page.Messages)+int(n.Owner(id).Parts(id).HighWatermark()) != turns+1 {
+			t.Fatalf("after %d turns it is nowhere: %+v", turns, page)
+		}
+		if n.Settle(); n.must(describe).(*proto.DescribeScheduledResponse).InTransit != nil {
+			t.Fatal("it stays in transit")
+		}
+	}
+	if seen == 0 {
+		t.Error("none was seen in transit")
+	}
+}
+
+func TestBlocksKeepToTheMemoryOfTheShard(t *testing.T) {
+	n := newNode(t, 32<<10, 1)
+	const runs, each = 12, 300
+	want := make([]string, runs*each)
+	first := n.now() + time.Hour.Milliseconds()
+	for run := range runs {
+		var records []proto.Record
+		for i := run; i < len(want); i += runs {
+			want[i] = fmt.Sprintf("%080d", i)
+			records = append(records,
+				record("", want[i], proto.Attributes{DeliverAt: first + int64(i)}))
+		}
+		n.schedule(records...)
+		n.Settle()
+	}
+	const budget = 4 << 10
+	if held := n.stats().MemoryBytes; held < 2*budget {
+		t.Fatalf("%d bytes are held without need to save", held)
+	}
+	n.Owner(n.id).Options.MemoryBytes = 4 * budget
+	same(t, "listed", n.listed(), want)
+	n.Clock.Advance(time.Hour)
+	for range 8 {
+		if n.pass(500 * time.Millisecond); n.stats().MemoryBytes > budget {
+			t.Fatalf("%d bytes are held", n.stats().MemoryBytes)
+		}
+	}
+	same(t, "delivered", n.delivered(), want)
+}

@@ -92,6 +92,7 @@ func (s *Scheduler) Stats() Stats {
 		return stats
 	}
 	stats.Messages, stats.Bytes = s.engine.lister.waiting()
+	stats.MemoryBytes = s.engine.intake.memtable.bytes + s.engine.blocks.held.bytes
 	now := s.partition.Shard.WallMillis()
 	oldest := min(now, s.engine.releaser.next)
 	for _, staged := range s.Table.Outbox {

@@ -17,6 +17,8 @@ type Stats struct {
 	LateNanos int64  `topic:"pulsemq_scheduled_late_seconds For how long the oldest message has been due that is not in its topic yet."`
 	Cancels   int    `topic:"pulsemq_scheduled_cancels_pending Cancelled keys and ids whose messages are not yet removed."`
 	Schedules int    `topic:"pulsemq_schedules Recurring schedules."`
+
+	MemoryBytes int64 `topic:"pulsemq_scheduled_memory_bytes Memory that waiting messages take while they are sorted or read."`
 }
 
 // Shard is what the schedulers of a shard share.
@@ -24,7 +26,11 @@ type Shard struct {
 	Counts        Totals
 	runnable      core.Queue[*task]
 	memtableBytes int64
+	blocks        blockCount
 }
+
+// blockCount is how many cursors there are, and what they hold.
+type blockCount struct{ cursors, bytes int64 }
 
 // Run gives each scheduler that has something to do one step.
 func (s *Shard) Run() {

@@ -36,6 +36,8 @@ type stage struct {
 	batches    []stagedBatch
 	bytes      int
 	round      uint32 // chooses the partition of messages that may go anywhere
+
+	due proto.ScheduledTransit // of the first and the last message of the newest stage
 }
 
 type stagedBatch struct {
@@ -59,6 +61,10 @@ func (s *stage) partitionOf(c *content) uint32 {
 }
 
 func (s *stage) add(c *content) {
+	if len(s.batches) == 0 {
+		s.due = proto.ScheduledTransit{FromMs: c.Timestamp, ToMs: c.Timestamp}
+	}
+	widen(&s.due, c.Timestamp)
 	number, i := core.PartitionNumber(s.partitionOf(c)), 0
 	for i < len(s.batches) && s.batches[i].Partition != number {
 		i++
@@ -73,7 +79,7 @@ func (s *stage) add(c *content) {
 	}
 	before := b.builder.Bytes()
 	core.Assert(b.builder.Append(&c.Record) == nil, "a due message fits a batch")
-	b.Count++
+	b.Count, b.Due = b.Count+1, min(b.Due, c.Timestamp)
 	s.bytes += b.builder.Bytes() - before
 }
 
@@ -98,6 +104,27 @@ func (s *stage) close() {
 		}})
 	}
 	s.change.ops.Sequence(sequence)
-	s.batches, s.bytes = nil, 0
+	s.batches, s.bytes, s.change.stages = nil, 0, true
 	s.round++
+}
+
+// inTransit bounds the times of the batches that have not arrived; nil without any. Of a stage that
+// is not committed it covers each message, since another leader would batch them anew.
+func (s *stage) inTransit() *proto.ScheduledTransit {
+	outbox, due := s.table.Outbox, s.due
+	switch n := len(outbox); {
+	case s.change.stages:
+	case n == 0:
+		return nil
+	case outbox[n-1].Offset < s.committedEnd:
+		due = proto.ScheduledTransit{FromMs: outbox[0].Due, ToMs: outbox[0].Due}
+	}
+	for _, staged := range outbox {
+		widen(&due, staged.Due)
+	}
+	return &due
+}
+
+func widen(t *proto.ScheduledTransit, due int64) {
+	t.FromMs, t.ToMs = min(t.FromMs, due), max(t.ToMs, due)
 }

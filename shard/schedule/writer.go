@@ -59,6 +59,7 @@ func (r *request) answer(err *proto.Error) {
 type change struct {
 	records []record
 	ops     state.Ops
+	stages  bool // its records are due messages
 }
 
 type record struct {
@@ -109,6 +110,10 @@ func (w *writer) newRun() int64 {
 }
 
 func (w *writer) blockBytes() int64 { return w.Shard.Options.ScheduleBytes / blocksPerMemtable }
+
+// budgetBytes is what the memtables of a shard may take together, and its blocks once more: a
+// sixteenth of its part of memory.limit.
+func (w *writer) budgetBytes() int64 { return w.Shard.Options.MemoryBytes / 4 }
 
 // mayAddBlock says that the disk keeps up; else a commit brings the next step.
 func (w *writer) mayAddBlock() bool {

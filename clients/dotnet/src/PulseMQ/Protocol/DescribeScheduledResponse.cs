@@ -39,6 +39,15 @@ public sealed record DescribeScheduledResponse : IMessage<DescribeScheduledRespo
     /// </summary>
     public required IReadOnlyList<RecurringSchedule> Schedules { get; init; }
 
+    /// <summary>
+    /// Present while messages that fell due are listed no more, and may not be in their topic
+    /// yet.
+    /// </summary>
+    public ScheduledTransit? InTransit { get; set; }
+
+    /// <summary>Tells null from empty in `messages`. Absent when its lists are empty.</summary>
+    public ScheduledNulls? Nulls { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 81;
 
@@ -61,7 +70,21 @@ public sealed record DescribeScheduledResponse : IMessage<DescribeScheduledRespo
             Cursor = r.Bytes("describe_scheduled_response.cursor"),
             Schedules = r.List("describe_scheduled_response.schedules", 21, () => RecurringSchedule.Read(r)),
         };
-        r.SkipTags("describe_scheduled_response");
+        foreach (var tag in r.Tags("describe_scheduled_response"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.InTransit = ScheduledTransit.Read(r);
+                    break;
+                case 1:
+                    m.Nulls = ScheduledNulls.Read(r);
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -75,6 +98,15 @@ public sealed record DescribeScheduledResponse : IMessage<DescribeScheduledRespo
         w.List(Messages, x => x.Write(w));
         w.Bytes(Cursor);
         w.List(Schedules, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (InTransit is { } inTransit)
+        {
+            tags.Add(0, t => inTransit.Write(t));
+        }
+        if (Nulls is { } nulls)
+        {
+            tags.Add(1, t => nulls.Write(t));
+        }
+        w.Tags(tags);
     }
 }

@@ -4,10 +4,12 @@ from __future__ import annotations
 from struct import Struct
 
 from pulsemq._protocol.shared import RecurringSchedule, ScheduledMessage
-from pulsemq._wire import Data, Message, Reader, put_bytes, put_uvarint
+from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">16sI")
 _L1 = Struct(">QQIq")
+_L2 = Struct(">qq")
+_L3 = Struct(">I")
 
 
 class DescribeScheduledRequest(Message):
@@ -65,6 +67,9 @@ class DescribeScheduledResponse(Message):
         at 256 KiB.
     cursor: Names the next page; empty on the last.
     schedules: All recurring schedules in the order of their names, on the first page.
+    in_transit: Present while messages that fell due are listed no more, and may not be
+        in their topic yet.
+    nulls: Tells null from empty in `messages`. Absent when its lists are empty.
     """
 
     __slots__ = (
@@ -75,6 +80,8 @@ class DescribeScheduledResponse(Message):
         "messages",
         "cursor",
         "schedules",
+        "in_transit",
+        "nulls",
     )
     COMMAND = 81
     VERSION = 1
@@ -89,6 +96,8 @@ class DescribeScheduledResponse(Message):
         messages: list[ScheduledMessage],
         cursor: Data,
         schedules: list[RecurringSchedule],
+        in_transit: ScheduledTransit | None = None,
+        nulls: ScheduledNulls | None = None,
     ) -> None:
         self.waiting = waiting
         self.waiting_bytes = waiting_bytes
@@ -97,6 +106,8 @@ class DescribeScheduledResponse(Message):
         self.messages = messages
         self.cursor = cursor
         self.schedules = schedules
+        self.in_transit = in_transit
+        self.nulls = nulls
 
     @classmethod
     def read(cls, r: Reader) -> DescribeScheduledResponse:
@@ -104,7 +115,15 @@ class DescribeScheduledResponse(Message):
         messages = [ScheduledMessage.read(r) for _ in range(r.count("describe_scheduled_response.messages", 16))]
         cursor = r.bytes("describe_scheduled_response.cursor")
         schedules = [RecurringSchedule.read(r) for _ in range(r.count("describe_scheduled_response.schedules", 21))]
-        r.skip_tags("describe_scheduled_response")
+        in_transit: ScheduledTransit | None = None
+        nulls: ScheduledNulls | None = None
+        for tag in r.tags("describe_scheduled_response"):
+            if tag == 0:
+                in_transit = ScheduledTransit.read(r)
+            elif tag == 1:
+                nulls = ScheduledNulls.read(r)
+            else:
+                r.skip_value()
         return cls(
             waiting,
             waiting_bytes,
@@ -113,6 +132,8 @@ class DescribeScheduledResponse(Message):
             messages,
             cursor,
             schedules,
+            in_transit,
+            nulls,
         )
 
     def write(self, b: bytearray) -> None:
@@ -129,4 +150,90 @@ class DescribeScheduledResponse(Message):
         put_uvarint(b, len(self.schedules))
         for a_schedules in self.schedules:
             a_schedules.write(b)
+        tags = TagWriter()
+        if self.in_transit is not None:
+            value = bytearray()
+            self.in_transit.write(value)
+            tags.add(0, value)
+        if self.nulls is not None:
+            value = bytearray()
+            self.nulls.write(value)
+            tags.add(1, value)
+        tags.end(b)
+
+
+class ScheduledTransit(Structure):
+    """Bounds the messages on their way. They have arrived once a first page has neither a
+    from_ms nor a next_due_ms up to this to_ms.
+
+    from_ms: Unix milliseconds at which the earliest was due.
+    to_ms: Unix milliseconds up to which to wait.
+    """
+
+    __slots__ = (
+        "from_ms",
+        "to_ms",
+    )
+
+    def __init__(
+        self,
+        from_ms: int,
+        to_ms: int,
+    ) -> None:
+        self.from_ms = from_ms
+        self.to_ms = to_ms
+
+    @classmethod
+    def read(cls, r: Reader) -> ScheduledTransit:
+        from_ms, to_ms = r.unpack(_L2, "scheduled_transit.from_ms")
+        r.skip_tags("scheduled_transit")
+        return cls(from_ms, to_ms)
+
+    def write(self, b: bytearray) -> None:
+        b += _L2.pack(self.from_ms, self.to_ms)
+        b.append(0)
+
+
+class ScheduledNulls(Structure):
+    """Names places in a page, from 0 on and ascending.
+
+    empty_keys: The messages whose key is empty and not null.
+    null_values: The messages whose value is null.
+    null_headers: The headers whose value is null, counted through all messages.
+    """
+
+    __slots__ = (
+        "empty_keys",
+        "null_values",
+        "null_headers",
+    )
+
+    def __init__(
+        self,
+        empty_keys: list[int],
+        null_values: list[int],
+        null_headers: list[int],
+    ) -> None:
+        self.empty_keys = empty_keys
+        self.null_values = null_values
+        self.null_headers = null_headers
+
+    @classmethod
+    def read(cls, r: Reader) -> ScheduledNulls:
+        empty_keys = [r.one(_L3, "scheduled_nulls.empty_keys") for _ in range(r.count("scheduled_nulls.empty_keys", 4))]
+        null_values = [r.one(_L3, "scheduled_nulls.null_values") for _ in range(r.count("scheduled_nulls.null_values", 4))]
+        null_headers = [r.one(_L3, "scheduled_nulls.null_headers") for _ in range(r.count("scheduled_nulls.null_headers", 4))]
+        r.skip_tags("scheduled_nulls")
+        return cls(empty_keys, null_values, null_headers)
+
+    def write(self, b: bytearray) -> None:
+        put_uvarint(b, len(self.empty_keys))
+        for a_empty_keys in self.empty_keys:
+            b += _L3.pack(a_empty_keys)
+        put_uvarint(b, len(self.null_values))
+        for a_null_values in self.null_values:
+            b += _L3.pack(a_null_values)
+        put_uvarint(b, len(self.null_headers))
+        for a_null_headers in self.null_headers:
+            b += _L3.pack(a_null_headers)
         b.append(0)

@@ -65,11 +65,16 @@ pub struct DescribeScheduledResponse {
     pub cursor: Bytes,
     /// All recurring schedules in the order of their names, on the first page.
     pub schedules: Vec<RecurringSchedule>,
+    /// Present while messages that fell due are listed no more, and may not be in their topic
+    /// yet.
+    pub in_transit: Option<ScheduledTransit>,
+    /// Tells null from empty in `messages`. Absent when its lists are empty.
+    pub nulls: Option<ScheduledNulls>,
 }
 
 impl Structure for DescribeScheduledResponse {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             waiting: r.u64("describe_scheduled_response.waiting")?,
             waiting_bytes: r.u64("describe_scheduled_response.waiting_bytes")?,
             cancels_pending: r.u32("describe_scheduled_response.cancels_pending")?,
@@ -77,8 +82,16 @@ impl Structure for DescribeScheduledResponse {
             messages: r.list("describe_scheduled_response.messages", 16, ScheduledMessage::read)?,
             cursor: r.bytes("describe_scheduled_response.cursor")?,
             schedules: r.list("describe_scheduled_response.schedules", 21, RecurringSchedule::read)?,
+            ..Self::default()
         };
-        r.skip_tags("describe_scheduled_response")?;
+        r.tags("describe_scheduled_response", |tag, r| {
+            match tag {
+                0 => m.in_transit = Some(ScheduledTransit::read(r)?),
+                1 => m.nulls = Some(ScheduledNulls::read(r)?),
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -90,7 +103,14 @@ impl Structure for DescribeScheduledResponse {
         b.put_list(&self.messages, |b, x| x.write(b));
         b.put_sized(&self.cursor);
         b.put_list(&self.schedules, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if let Some(x) = &self.in_transit {
+            tags.add(0, |b| x.write(b));
+        }
+        if let Some(x) = &self.nulls {
+            tags.add(1, |b| x.write(b));
+        }
+        b.put_tags(&tags);
     }
 }
 
@@ -98,4 +118,61 @@ impl Message for DescribeScheduledResponse {
     const COMMAND: u8 = 81;
     const VERSION: u8 = 1;
     const ANSWER: bool = true;
+}
+
+/// Bounds the messages on their way. They have arrived once a first page has neither a from_ms
+/// nor a next_due_ms up to this to_ms.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScheduledTransit {
+    /// Unix milliseconds at which the earliest was due.
+    pub from_ms: i64,
+    /// Unix milliseconds up to which to wait.
+    pub to_ms: i64,
+}
+
+impl Structure for ScheduledTransit {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            from_ms: r.i64("scheduled_transit.from_ms")?,
+            to_ms: r.i64("scheduled_transit.to_ms")?,
+        };
+        r.skip_tags("scheduled_transit")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.from_ms);
+        b.put_number(self.to_ms);
+        b.put_no_tags();
+    }
+}
+
+/// Names places in a page, from 0 on and ascending.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScheduledNulls {
+    /// The messages whose key is empty and not null.
+    pub empty_keys: Vec<u32>,
+    /// The messages whose value is null.
+    pub null_values: Vec<u32>,
+    /// The headers whose value is null, counted through all messages.
+    pub null_headers: Vec<u32>,
+}
+
+impl Structure for ScheduledNulls {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            empty_keys: r.list("scheduled_nulls.empty_keys", 4, |r| r.u32("scheduled_nulls.empty_keys"))?,
+            null_values: r.list("scheduled_nulls.null_values", 4, |r| r.u32("scheduled_nulls.null_values"))?,
+            null_headers: r.list("scheduled_nulls.null_headers", 4, |r| r.u32("scheduled_nulls.null_headers"))?,
+        };
+        r.skip_tags("scheduled_nulls")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_list(&self.empty_keys, |b, x| b.put_number(*x));
+        b.put_list(&self.null_values, |b, x| b.put_number(*x));
+        b.put_list(&self.null_headers, |b, x| b.put_number(*x));
+        b.put_no_tags();
+    }
 }

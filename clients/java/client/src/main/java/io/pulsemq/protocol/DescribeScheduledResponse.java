@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -20,6 +21,9 @@ import java.util.List;
  *     at 256 KiB.
  * @param cursor Names the next page; empty on the last.
  * @param schedules All recurring schedules in the order of their names, on the first page.
+ * @param inTransit Present while messages that fell due are listed no more, and may not be
+ *     in their topic yet.
+ * @param nulls Tells null from empty in `messages`. Absent when its lists are empty.
  */
 public record DescribeScheduledResponse(
     long waiting,
@@ -28,7 +32,31 @@ public record DescribeScheduledResponse(
     long nextDueMs,
     List<ScheduledMessage> messages,
     ByteBuffer cursor,
-    List<RecurringSchedule> schedules) {
+    List<RecurringSchedule> schedules,
+    ScheduledTransit inTransit,
+    ScheduledNulls nulls) {
+  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  public DescribeScheduledResponse(
+      long waiting,
+      long waitingBytes,
+      long cancelsPending,
+      long nextDueMs,
+      List<ScheduledMessage> messages,
+      ByteBuffer cursor,
+      List<RecurringSchedule> schedules) {
+    this(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules, null, null);
+  }
+
+  /** A copy with this tagged field. */
+  public DescribeScheduledResponse withInTransit(ScheduledTransit inTransit) {
+    return new DescribeScheduledResponse(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules, inTransit, nulls);
+  }
+
+  /** A copy with this tagged field. */
+  public DescribeScheduledResponse withNulls(ScheduledNulls nulls) {
+    return new DescribeScheduledResponse(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules, inTransit, nulls);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeScheduledResponse read(Reader r) {
     long waiting = r.u64("describe_scheduled_response.waiting");
@@ -38,8 +66,16 @@ public record DescribeScheduledResponse(
     List<ScheduledMessage> messages = r.list("describe_scheduled_response.messages", 16, () -> ScheduledMessage.read(r));
     ByteBuffer cursor = r.bytes("describe_scheduled_response.cursor");
     List<RecurringSchedule> schedules = r.list("describe_scheduled_response.schedules", 21, () -> RecurringSchedule.read(r));
-    r.skipTags("describe_scheduled_response");
-    return new DescribeScheduledResponse(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules);
+    ScheduledTransit inTransit = null;
+    ScheduledNulls nulls = null;
+    for (Reader.TaggedFields tags = r.tags("describe_scheduled_response"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> inTransit = ScheduledTransit.read(r);
+        case 1 -> nulls = ScheduledNulls.read(r);
+        default -> tags.skip();
+      }
+    }
+    return new DescribeScheduledResponse(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules, inTransit, nulls);
   }
 
   /** Writes the structure. */
@@ -51,6 +87,13 @@ public record DescribeScheduledResponse(
     w.list(messages, x -> x.write(w));
     w.bytes(cursor);
     w.list(schedules, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (inTransit != null) {
+      tags.add(0, t -> inTransit.write(t));
+    }
+    if (nulls != null) {
+      tags.add(1, t -> nulls.write(t));
+    }
+    w.tags(tags);
   }
 }
