@@ -17,9 +17,6 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// deliveryTime is given to messages that were due, and so not listed, to reach their topics.
-const deliveryTime = time.Second
-
 // Scheduled is what was still to come to a topic at its last backup; zero when nothing was.
 type Scheduled struct {
 	// Run names the file, so that the one before stays whole until the manifest is replaced.
@@ -97,17 +94,39 @@ func (j *Job) backUpScheduled(ctx context.Context, m *Manifest) (map[pulsemq.Top
 			return nil, fmt.Errorf("scheduled messages of topic %s: %w", d.Name, err)
 		}
 	}
-	if len(all) > 0 {
-		time.Sleep(deliveryTime)
-	}
 	return all, err
 }
 
+// scheduledPage returns when what the page leaves out for being due has reached the topic.
 func (j *Job) scheduledPage(ctx context.Context, topic string, cursor []byte) (pulsemq.Scheduled,
 	error) {
 	return within(ctx, j, func(ctx context.Context) (pulsemq.Scheduled, error) {
-		return j.Client.Admin().DescribeScheduled(ctx, topic, batchRecords, cursor)
+		admin := j.Client.Admin()
+		page, err := admin.DescribeScheduled(ctx, topic, batchRecords, cursor)
+		if err == nil && !page.TransitTo.IsZero() {
+			err = awaitDelivery(ctx, page.TransitTo, func() (pulsemq.Scheduled, error) {
+				return admin.DescribeScheduled(ctx, topic, 0, nil)
+			})
+		}
+		return page, err
 	})
+}
+
+// awaitDelivery waits until nothing that was due up to a time is on its way, or waits again.
+func awaitDelivery(ctx context.Context, upTo time.Time,
+	describe func() (pulsemq.Scheduled, error)) error {
+	behind := func(due time.Time) bool { return due.IsZero() || due.After(upTo) }
+	for wait := time.Millisecond; ; wait = min(2*wait, pollTime) {
+		now, err := describe()
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return fmt.Errorf("some that are due have not reached the topic, and would be missing: %w",
+				err)
+		}
+		if behind(now.TransitFrom) && behind(now.Next) {
+			return nil
+		}
+		time.Sleep(wait)
+	}
 }
 
 // copyScheduled goes on from the first page.
