@@ -226,9 +226,12 @@ func (p *Producer) choose(ctx context.Context, t *producerTopic, m *Message, siz
 	partitions := t.partitions()
 	number, set := m.Partition.Number()
 	if !set {
+		if m.ID != "" {
+			partitions = p.recentPartitions(ctx, t)
+		}
 		if number = p.config.partitioner(m, partitions); number == StickyPartition {
 			if m.ID != "" { // its duplicates have to meet it
-				return proto.PartitionForKey([]byte(m.ID), partitions), nil
+				return partitionByID(m, partitions), nil
 			}
 			return t.stick(size), nil
 		}
@@ -240,6 +243,18 @@ func (p *Producer) choose(ctx context.Context, t *producerTopic, m *Message, siz
 		return 0, partitionError(t.name, number, int(partitions))
 	}
 	return number, nil
+}
+
+// recentPartitions is for messages with ids: a producer that was idle may not know of partitions
+// that were added long ago. A busy one renews its metadata in time, and never waits here.
+func (p *Producer) recentPartitions(ctx context.Context, t *producerTopic) uint32 {
+	meta := t.meta.Load()
+	if time.Since(meta.Fetched)/2 > p.client.config.metadataAge && t.waitedAt.Load() != meta {
+		if p.grown(ctx, t); ctx.Err() == nil {
+			t.waitedAt.Store(meta)
+		}
+	}
+	return t.partitions()
 }
 
 // grown asks how many partitions a topic has by now. What is known stands when nobody answers in

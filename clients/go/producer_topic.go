@@ -19,6 +19,8 @@ type producerTopic struct {
 	queues   atomic.Pointer[[]*queue] // by partition; it only grows
 
 	scheduleTopic string // its name
+	// waitedAt is the last meta whose renewal was waited for: in an outage that is done once.
+	waitedAt atomic.Pointer[cluster.Topic]
 
 	batchBytesMax atomic.Int64 // what its broker accepts in one batch, as far as known
 	sticky        atomic.Uint32

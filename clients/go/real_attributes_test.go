@@ -123,6 +123,34 @@ func TestRealBrokerDeduplicates(t *testing.T) {
 	}
 }
 
+func TestRealBrokerDuplicatesMeetWhoeverSendsThem(t *testing.T) {
+	s := newAttributeSite(t, 1, map[string]string{"dedup.window.ms": "1h"})
+	const age = 20 * time.Millisecond
+	client, err := pulsemq.Connect(within(t), s.broker.address, pulsemq.ClientMetadataAge(age))
+	s.check(err)
+	defer client.Close()
+	idle, err := client.NewProducer()
+	s.check(err)
+	s.send(idle, 1, func(int, *pulsemq.Message) {})
+	_, err = s.client.Admin().AlterTopic(within(t), "t",
+		pulsemq.TopicChange{Partitions: 7, Set: map[string]string{"dedup.window.ms": "1h"}})
+	s.check(err)
+	time.Sleep(3 * age)
+	random, err := s.client.NewProducer(pulsemq.ProducerPartitioner(pulsemq.PartitionAtRandom))
+	s.check(err)
+	for round, p := range []*pulsemq.Producer{s.producer, idle, random} {
+		for i, r := range s.send(p, 20, func(i int, m *pulsemq.Message) {
+			if m.ID, m.Priority = fmt.Sprint("id", i), uint8(round); i%2 == 0 {
+				m.Key = m.Value
+			}
+		}) {
+			if r.Duplicate != (round > 0) {
+				t.Errorf("message %d of producer %d: %+v", i, round, r)
+			}
+		}
+	}
+}
+
 func TestRealBrokerExpiresMessages(t *testing.T) {
 	s := newAttributeSite(t, 1,
 		map[string]string{"dead.letter.topic": "other", "queue.expired": "dead-letter"})
@@ -174,6 +202,9 @@ func TestRealBrokerRequestAndReply(t *testing.T) {
 	if _, err := ask(t.Context(), "other", "never"); !errors.Is(err, pulsemq.ErrInvalidRequest) {
 		t.Errorf("without a deadline: %v", err)
 	}
+	if _, err := ask(within(t), "t", "never"); !errors.Is(err, pulsemq.ErrInvalidRequest) {
+		t.Errorf("to the topic of the replies: %v", err)
+	}
 	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if _, err := ask(short, "other", "never"); !errors.Is(err, context.DeadlineExceeded) {
@@ -198,6 +229,8 @@ func TestRealBrokerRequestAndReply(t *testing.T) {
 		switch string(r.Value) {
 		case "never":
 			t.Errorf("the responder got %+v", r)
+		case "large":
+			return make([]byte, 4<<20), nil
 		case "bad":
 			return nil, errors.New("no such thing")
 		}
@@ -210,6 +243,9 @@ func TestRealBrokerRequestAndReply(t *testing.T) {
 	if _, err := ask(within(t), "other", "bad"); !errors.As(err, &failed) ||
 		failed.Text != "no such thing" {
 		t.Errorf("a request that fails: %v", err)
+	}
+	if _, err := ask(within(t), "other", "large"); !errors.As(err, &failed) {
+		t.Errorf("a reply that is too large: %v", err)
 	}
 	settled(t, s.client)
 }

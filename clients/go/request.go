@@ -6,17 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/reply"
 )
 
 // The headers of requests and replies. They are not reserved, so that any client can take either
 // side.
 const (
-	HeaderReplyTo        = "reply-to"        // of a request: the topic for its reply
-	HeaderReplyPartition = "reply-partition" // and the partition, in decimal
-	HeaderCorrelationID  = "correlation-id"  // of a request, repeated by its reply
-	HeaderReplyError     = "reply-error"     // of a reply: why the request has failed
+	HeaderReplyTo        = reply.HeaderTopic         // of a request: the topic for its reply
+	HeaderReplyPartition = reply.HeaderPartition     // and the partition, in decimal
+	HeaderCorrelationID  = reply.HeaderCorrelationID // of a request, repeated by its reply
+	HeaderReplyError     = reply.HeaderError         // of a reply: why the request has failed
 )
 
 // ReplyError is what a responder has answered in place of a value.
@@ -28,12 +30,12 @@ func (e *ReplyError) Error() string { return "pulsemq: the request has failed: "
 type Requester struct {
 	producer *Producer
 	consumer *Consumer
-	replyTo  []Header
+	topic    string        // of the replies
 	ended    chan struct{} // closed when no replies are read any more, with err
 	err      error
 
-	mu      sync.Mutex
-	waiting map[string]chan Record // by correlation id
+	mu    sync.Mutex
+	inbox *reply.Inbox[chan Record]
 }
 
 // NewRequester makes a requester whose replies come through a topic, of which it reads one
@@ -46,9 +48,8 @@ func (c *Client) NewRequester(ctx context.Context, replyTopic string,
 		return nil, wrapTopic(replyTopic, err)
 	}
 	partition := PartitionAtRandom(nil, uint32(len(t.Partitions)))
-	r := &Requester{ended: make(chan struct{}), waiting: map[string]chan Record{},
-		replyTo: []Header{{HeaderReplyTo, []byte(replyTopic)},
-			{HeaderReplyPartition, strconv.AppendUint(nil, uint64(partition), 10)}}}
+	r := &Requester{topic: replyTopic, ended: make(chan struct{}),
+		inbox: reply.NewInbox[chan Record](replyTopic, partition)}
 	if r.consumer, err = c.NewConsumer(ConsumerReset(ConsumerResetEarliest),
 		ConsumerSkipCorrupt(true)); err != nil {
 		return nil, err
@@ -73,6 +74,11 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 		return Record{}, ErrInvalidRequest.Errorf(
 			"a request to topic %q has no deadline: use context.WithTimeout", m.Topic)
 	}
+	if m.Topic == r.topic {
+		return Record{}, ErrInvalidRequest.Errorf(
+			"a request to topic %q would be taken for its own reply: give replies another topic",
+			m.Topic)
+	}
 	select {
 	case <-r.ended:
 		return Record{}, r.err
@@ -80,38 +86,48 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 	}
 	id, replied := rand.Text(), make(chan Record, 1)
 	r.mu.Lock()
-	r.waiting[id] = replied
+	address := r.inbox.Expect(id, replied)
 	r.mu.Unlock()
-	defer r.take(id)
+	defer r.end(id)
 
 	request := *m
 	request.ExpiresAt, request.TTL = deadline, 0
-	request.Headers = slices.Concat(m.Headers, r.replyTo,
-		[]Header{{HeaderCorrelationID, []byte(id)}})
-	if _, err := r.producer.Send(ctx, &request); err != nil {
+	request.Headers = slices.Concat(m.Headers, clientHeaders(address))
+	sent, err := r.producer.Send(ctx, &request)
+	if err != nil {
 		return Record{}, err
 	}
 	select {
-	case reply := <-replied:
-		if text := reply.header(HeaderReplyError); text != nil {
-			return reply, &ReplyError{string(text)}
+	case first := <-replied:
+		if text := first.header(HeaderReplyError); text != nil {
+			return first, &ReplyError{string(text)}
 		}
-		return reply, nil
+		return first, nil
 	case <-r.ended:
 		return Record{}, r.err
 	case <-ctx.Done():
+		// Not known earlier: a second try of this very request is a duplicate too.
+		if sent.Duplicate && m.ID != "" {
+			return Record{}, fmt.Errorf("pulsemq: no reply to a request to topic %q, which has seen its ID %q before: %w",
+				m.Topic, m.ID, ctx.Err())
+		}
 		return Record{}, fmt.Errorf("pulsemq: no reply to a request to topic %q: %w", m.Topic,
 			ctx.Err())
 	}
 }
 
-// take ends the wait for a reply; nil when there is none.
-func (r *Requester) take(id string) chan Record {
+func (r *Requester) end(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	replied := r.waiting[id]
-	delete(r.waiting, id)
-	return replied
+	r.inbox.End(id)
+}
+
+func clientHeaders(from []proto.Header) []Header {
+	headers := make([]Header, len(from))
+	for i, h := range from {
+		headers[i] = Header{string(h.Key), h.Value}
+	}
+	return headers
 }
 
 func (r *Requester) read() {
@@ -124,7 +140,10 @@ func (r *Requester) read() {
 			return
 		}
 		for i := range records {
-			if replied := r.take(string(records[i].header(HeaderCorrelationID))); replied != nil {
+			r.mu.Lock()
+			replied, found := r.inbox.Match(records[i].header)
+			r.mu.Unlock()
+			if found {
 				replied <- records[i].Clone()
 			}
 		}

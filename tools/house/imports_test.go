@@ -27,6 +27,7 @@ var folderRules = []folderRule{
 	{"ring/mail", []string{"core", "proto", "ring", "cluster/link"}, nil},
 	{"ring/arena", []string{"core", "ring"}, []string{"golang.org/x/sys"}},
 	{"proto", nil, []string{"github.com/klauspost/compress", "github.com/pierrec/lz4/v4"}},
+	{"proto/reply", []string{"proto"}, nil},
 	{"proto/sasl", []string{"proto"}, nil},
 	{"segment", []string{"core", "proto", "segment/compact", "segment/datafolder",
 		"segment/format", "segment/lookup", "segment/replay", "segment/scrub",
