@@ -40,6 +40,13 @@ var acknowledgement = []mutant{
 		Tests: []string{"TestAPowerCutAtEachTurnOfARelease"},
 	},
 	{
+		Name:  "request-deadline",
+		Rule:  "A queue group is not given a request after its deadline.",
+		Find:  "old || expiry.Expired(m, r)",
+		Put:   "old",
+		Tests: []string{"TestRequestsAndReplies"},
+	},
+	{
 		Name:  "shown-when-durable",
 		Rule:  "Consumers of a sync topic see nothing that is not durable.",
 		Find:  "	return r.CommittedOffset(max(level, core.DurabilityBatch))\n",

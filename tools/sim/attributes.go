@@ -27,14 +27,7 @@ type attributeRun struct {
 const never = int64(3600e9)
 
 func (w *world) runAttributes() {
-	c := cmp.Or(w.cluster, &cluster{world: w})
-	// What expires when is known only while clocks are about right.
-	w.groups, w.queues, w.plan.clockJumps, w.clock.wrong = nil, nil, false, 0
-	w.plan.segmentBytes = 1 << 20
-	if w.cluster == nil {
-		w.nodes[0].start()
-		c.admin = c.newClient("admin")
-	}
+	c := w.withRightClocks()
 	a := &attributeRun{cluster: c, window: pick(w, 2e9, never), ttl: pick(w, 1500e6, never),
 		deadLetters: w.chance(2), passed: map[int64]int64{}}
 	letters := a.createTopics()
@@ -47,16 +40,7 @@ func (w *world) runAttributes() {
 		a.groupBegan = c.clock.Now()
 		c.newWorkGroup(a.log.topic, letters)
 	})
-	if w.cluster == nil {
-		w.faults.begin()
-	} else {
-		c.kinds = append(slices.DeleteFunc(c.kinds, func(f clusterFault) bool {
-			return f.name == "clock"
-		}), clusterFaults[0])
-		c.beginFaults()
-	}
-	c.until(c.clock.monotonic+8e9, nil)
-	c.heal()
+	w.faultsButClocks(c)
 	c.calm = true
 	c.await(clusterHealTime, func() string {
 		if a.unanswered > 0 {
@@ -71,6 +55,33 @@ func (w *world) runAttributes() {
 	if w.cluster != nil {
 		c.verifyFolders()
 	}
+}
+
+// withRightClocks begins a run on one node or several.
+func (w *world) withRightClocks() *cluster {
+	c := cmp.Or(w.cluster, &cluster{world: w})
+	// What expires when is known only while clocks are about right.
+	w.groups, w.queues, w.plan.clockJumps, w.clock.wrong = nil, nil, false, 0
+	w.plan.segmentBytes = 1 << 20
+	if w.cluster == nil {
+		w.nodes[0].start()
+		c.admin = c.newClient("admin")
+	}
+	return c
+}
+
+// faultsButClocks lets faults come for some seconds, and heals them.
+func (w *world) faultsButClocks(c *cluster) {
+	if w.cluster == nil {
+		w.faults.begin()
+	} else {
+		c.kinds = append(slices.DeleteFunc(c.kinds, func(f clusterFault) bool {
+			return f.name == "clock"
+		}), clusterFaults[0])
+		c.beginFaults()
+	}
+	c.until(c.clock.monotonic+8e9, nil)
+	c.heal()
 }
 
 func (a *attributeRun) createTopics() (letters *clusterTopic) {
@@ -94,40 +105,13 @@ func (a *attributeRun) createTopics() (letters *clusterTopic) {
 	return letters
 }
 
-// produce sends one batch after the other, each until it is acknowledged.
 func (a *attributeRun) produce() {
-	w := &writer{client: a.newClient("producer"), history: a.log}
-	var batch proto.Batch
-	var messages []*sentMessage
-	answered := func(m proto.Message, e *proto.Error) {
-		w.flying = 0
-		if r, ok := m.(*proto.ProduceResponse); ok {
-			a.acked(messages, r)
-			w.sequence, batch = w.sequence+int32(len(messages)), nil
-		} else {
-			w.missed(a.log, "a producer", e)
+	a.sendInTurn(a.log, func() *outgoing {
+		if a.calm {
+			return nil
 		}
-	}
-	a.every(100e6, func() bool {
-		if a.calm && batch == nil {
-			return false
-		}
-		switch w.on = w.leaderOf(a.log); {
-		case w.on == nil || w.flying > 0:
-		case w.id == nil:
-			w.askForID()
-		default:
-			if batch == nil {
-				batch, messages = a.nextBatch()
-				batch.SetProducer(w.id.ProducerID, w.id.ProducerEpoch, w.sequence)
-			}
-			if w.on.room(len(batch) + 64) {
-				w.flying = 1
-				w.on.ask(&proto.ProduceRequest{TopicID: a.log.topic.id, LeaderEpoch: -1,
-					Acks: proto.AcksDurable, Batch: batch}, answered)
-			}
-		}
-		return true
+		batch, messages := a.nextBatch()
+		return &outgoing{batch, func(r *proto.ProduceResponse) { a.acked(messages, r) }}
 	})
 }
 

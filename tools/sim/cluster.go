@@ -99,6 +99,10 @@ func (c *cluster) run() {
 		c.runSchedules()
 		return
 	}
+	if c.requestRun {
+		c.runRequests()
+		return
+	}
 	if c.attributes {
 		c.runAttributes()
 		return

@@ -23,6 +23,9 @@ type workGroup struct {
 	unread  bool    // a failed read of the only replica has made records dead
 	state   string  // as it was last described
 	watcher watcher // nil: nobody
+
+	// handle adds the outcomes of a lease to the work, now or later; nil draws them.
+	handle func(*worker, proto.LeasedRange)
 }
 
 // watcher sees what the workers of a group do.
@@ -49,6 +52,7 @@ type worker struct {
 	owner        int64
 	on           *peer // nil without a subscription
 	subscription uint64
+	subscribedAt int64  // by the wall clock
 	used         uint32 // credit
 	work         []proto.SettledRange
 }
@@ -117,7 +121,7 @@ func (w *worker) lease() {
 		}
 	})
 	if w.used = 0; request.Subscription == 0 {
-		w.subscription = id
+		w.subscription, w.subscribedAt = id, w.clock.Now()
 	}
 }
 
@@ -157,6 +161,10 @@ func (w *worker) take(p *peer, _ uint64, m *proto.LeasedPush) {
 		}
 		if !w.healed && w.chance(20) {
 			continue // its lease runs out
+		}
+		if g.handle != nil {
+			g.handle(w, r)
+			continue
 		}
 		outcome := proto.SettlementAck
 		if w.chance(4) {

@@ -146,3 +146,43 @@ func nothingStored(e *proto.Error) bool {
 		proto.CodeFencedLeaderEpoch,
 		proto.CodeOverloaded, proto.CodeStorageFull, proto.CodeOutOfOrderSequence}, e.Code)
 }
+
+// outgoing is a batch, and who hears of its acknowledgement.
+type outgoing struct {
+	batch proto.Batch
+	acked func(*proto.ProduceResponse)
+}
+
+// sendInTurn adds a producer that sends one batch after the other, each until it is acknowledged.
+// next returns nil while there is none.
+func (c *cluster) sendInTurn(h *history, next func() *outgoing) {
+	w := &writer{client: c.newClient("producer"), history: h}
+	var out *outgoing
+	answered := func(m proto.Message, e *proto.Error) {
+		w.flying = 0
+		if r, ok := m.(*proto.ProduceResponse); ok {
+			out.acked(r)
+			w.sequence, out = w.sequence+int32(out.batch.Count()), nil
+		} else {
+			w.missed(h, "a producer", e)
+		}
+	}
+	c.every(100e6, func() bool {
+		if out == nil {
+			if out = next(); out == nil {
+				return true
+			}
+		}
+		switch w.on = w.leaderOf(h); {
+		case w.on == nil || w.flying > 0:
+		case w.id == nil:
+			w.askForID()
+		case w.on.room(len(out.batch) + 64):
+			w.flying = 1
+			out.batch.SetProducer(w.id.ProducerID, w.id.ProducerEpoch, w.sequence)
+			w.on.ask(&proto.ProduceRequest{TopicID: h.topic.id, Partition: h.number,
+				LeaderEpoch: -1, Acks: proto.AcksDurable, Batch: out.batch}, answered)
+		}
+		return true
+	})
+}

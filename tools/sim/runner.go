@@ -21,6 +21,7 @@ type options struct {
 
 	scheduled  bool // runs are about scheduled messages
 	attributes bool // runs are about ids and expiry
+	requests   bool // runs are about requests and replies
 }
 
 // runner runs worlds, each on one goroutine, some at a time.

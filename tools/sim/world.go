@@ -22,6 +22,7 @@ type world struct {
 	only   []string // the kinds of faults that a cluster may have; nil: all
 
 	attributes bool // the run is about ids and expiry
+	requestRun bool // or about requests and replies
 
 	nodes     []*node
 	peers     []*peer
@@ -57,7 +58,7 @@ type counts struct {
 func newWorld(seed uint64, o options) *world {
 	w := &world{seed: seed, random: rand.New(rand.NewPCG(seed, 0x73696d)), clock: newClock(),
 		ids: map[int64]bool{}, orderRun: o.ordered}
-	w.trace.loud, w.attributes = o.loud, o.attributes
+	w.trace.loud, w.attributes, w.requestRun = o.loud, o.attributes, o.requests
 	w.plan = newPlan(w.random)
 	if w.plan.clockWrong {
 		w.clock.wrong = clockErrors[w.random.IntN(len(clockErrors))]
@@ -155,6 +156,10 @@ func (w *world) run() (failed error) {
 		w.runSchedules()
 		return w.failed
 	}
+	if w.requestRun {
+		w.runRequests()
+		return w.failed
+	}
 	if w.attributes {
 		w.runAttributes()
 		return w.failed
@@ -231,7 +236,8 @@ func (w *world) stoppedClean(n *node) {
 	}
 	for i, s := range n.step.Snapshots() {
 		under := n.answersUnderWay(i)
-		making := (w.queues != nil || w.attributes || w.orderRun || w.cluster != nil) &&
+		making := (w.queues != nil || w.attributes || w.orderRun || w.requestRun ||
+			w.cluster != nil) &&
 			((s.MemoryAnswers-under)%workerReadBytes == 0 || n.step.JobsOut(i) > 0)
 		if s.MemoryPending != 0 || s.MemoryAnswers != under && s.Store.ReadsUnderWay == 0 &&
 			!making {

@@ -1,0 +1,152 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/reply"
+)
+
+// servedMin is how many replies in time each requester has to get once the faults have ended.
+const servedMin = 5
+
+// call is what is known of one request. Times are of the right wall clock.
+type call struct {
+	text             string // its value, which is its number
+	requester        int
+	sentAt, deadline int64
+	fails            bool // its reply is an error
+	afterFaults      bool
+
+	offset      int64            // -1: not known yet
+	headers     []proto.Header   // as responders get them
+	notBefore   map[uint32]int64 // by attempt: the end of the delay that was given for it
+	replyStored bool
+	outcome     string
+}
+
+// patient says that it does not expire in the run.
+func (k *call) patient() bool { return k.deadline-k.sentAt == never }
+
+func (k *call) String() string {
+	return fmt.Sprintf("request %s at offset %d, for %d ms", k.text, k.offset,
+		(k.deadline-k.sentAt)/1e6)
+}
+
+// requestLedger checks what requesters and responders see.
+type requestLedger struct {
+	*cluster
+	group  *workGroup
+	calls  []*call
+	at     map[int64]*call // by offset
+	served []int           // by requester
+}
+
+func newRequestLedger(c *cluster, g *workGroup) *requestLedger {
+	l := &requestLedger{cluster: c, group: g, at: map[int64]*call{}}
+	g.watcher, g.inspect = l, func(b proto.Batch) { g.eachRecord(b, l.shown) }
+	return l
+}
+
+func (l *requestLedger) newCall(requester int, timeout int64) *call {
+	now := l.clock.Now()
+	k := &call{text: fmt.Sprint(len(l.calls)), requester: requester, sentAt: now,
+		deadline: now + timeout, fails: l.chance(5), afterFaults: l.healed, offset: -1,
+		notBefore: map[uint32]int64{}}
+	l.calls = append(l.calls, k)
+	return k
+}
+
+func (l *requestLedger) stored(k *call, offset int64) {
+	if other := l.at[offset]; other != k && (other != nil || k.offset >= 0) {
+		l.fail("duplicate: %v is at %d too, where %v was", k, offset, other)
+	}
+	k.offset, l.at[offset], l.group.end = offset, k, max(l.group.end, offset+1)
+}
+
+func (l *requestLedger) shown(r *proto.Record) {
+	number, _ := strconv.Atoi(string(r.Value))
+	k := l.calls[number]
+	l.stored(k, r.Offset)
+	k.headers = nil
+	for _, h := range r.Headers {
+		k.headers = append(k.headers,
+			proto.Header{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)})
+	}
+}
+
+// leased goes by the earliest moment at which the broker can have decided: what is late on a
+// connection accuses nobody.
+func (l *requestLedger) leased(w *worker, p *peer, r proto.LeasedRange) {
+	for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
+		k := l.at[offset]
+		if late := max(w.subscribedAt, k.notBefore[r.Attempt]) - k.deadline; late > clockSlack {
+			l.fail("late: %v hands out %v, %d ms after its deadline", p.node, k, late/1e6)
+		}
+	}
+}
+
+func (l *requestLedger) settling(_ *worker, _ *peer, r *proto.SettledRange) func() {
+	until := l.clock.Now() + int64(r.DelayMs)*1e6
+	return func() { l.at[r.BaseOffset].notBefore[r.Attempt+1] = until }
+}
+
+func (l *requestLedger) replied(k *call, r *proto.Record) {
+	l.counts.shown++
+	failure := headersOf(r.Headers)(reply.HeaderError)
+	if string(r.Value)+string(failure) != "re "+k.text || (failure != nil) != k.fails {
+		l.fail("%v gets a reply that is not its own: %q, error %q", k, r.Value, failure)
+	}
+	if l.conclude(k, "replied"); k.afterFaults && !k.patient() {
+		l.served[k.requester]++
+	}
+}
+
+func (l *requestLedger) conclude(k *call, outcome string) {
+	l.note(outcome, k.offset, int64(k.requester))
+	if k.outcome != "" {
+		l.fail("duplicate: %v has two outcomes: %s and %s", k, k.outcome, outcome)
+	}
+	k.outcome = outcome
+}
+
+func (l *requestLedger) stalled() string {
+	if slices.Min(l.served) < servedMin {
+		return fmt.Sprintf("since the faults the requesters have got %v replies in time; last error: %v",
+			l.served, l.group.lastError)
+	}
+	return ""
+}
+
+// unanswered names a request that is not stored, or whose outcome is still to come.
+func (l *requestLedger) unanswered() string {
+	for _, k := range l.calls {
+		if k.offset < 0 || k.outcome == "" && (k.replyStored || !k.patient()) {
+			return fmt.Sprintf("%v has no outcome; its reply is stored: %v", k, k.replyStored)
+		}
+	}
+	return ""
+}
+
+// audit wants a request that has not expired answered, or a dead letter.
+func (l *requestLedger) audit() {
+	for _, k := range l.calls {
+		if t := l.group.task(k.offset); k.outcome == "" && t.letters == 0 && !l.group.unread {
+			l.fail("lost: %v has no reply and is no dead letter: %+v", k, *t)
+		}
+	}
+}
+
+func headersOf(list []proto.Header) reply.Headers {
+	return func(name string) []byte {
+		for _, h := range slices.Backward(list) {
+			if string(h.Key) == name {
+				return h.Value
+			}
+		}
+		return nil
+	}
+}
