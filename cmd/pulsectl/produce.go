@@ -88,6 +88,9 @@ stored.
 			f.keyGiven, f.separatorGiven, f.nullGiven = changed("key"), changed("key-separator"),
 				changed("null-value")
 			f.partitionGiven, f.timestampGiven = changed("partition"), changed("timestamp")
+			if changed("id") && f.attributes.id == "" { // as from a variable that is not set
+				fmt.Fprintln(s.err, "pulsectl: --id is empty: messages are not deduplicated")
+			}
 			if changed("delimiter") {
 				letters := []rune(strings.ReplaceAll(delimiter, `\t`, "\t"))
 				if len(letters) != 1 || strings.ContainsRune("\"\r\n\x00", letters[0]) {
@@ -294,7 +297,7 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 // send sends until the input ends, what it says is wrong, or a message failed.
 func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source source,
 	template *pulsemq.Message, idFromKey bool, results *receipts) error {
-	for !results.failed() {
+	for warned := false; !results.failed(); {
 		m := *template
 		err := source.next(&m)
 		if errors.Is(err, io.EOF) {
@@ -305,7 +308,10 @@ func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source s
 			return err
 		}
 		if idFromKey {
-			m.ID = string(m.Key)
+			if m.ID = string(m.Key); m.ID == "" && !warned {
+				warned = true
+				fmt.Fprintln(s.err, "pulsectl: messages without a key are not deduplicated")
+			}
 		}
 		first, last := source.lines()
 		receipt := results.expect(first, last)

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -58,6 +60,10 @@ func newScheduledDescribe(s *session) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if !d.TransitFrom.IsZero() {
+			fmt.Fprintf(s.err, "pulsectl: more are on their way to the topic, due since %s\n",
+				dueText(d.TransitFrom))
+		}
 		if s.output == outputJSON {
 			return printJSON(s, scheduledJSON{topic, d.Waiting, d.Bytes, d.CancelsPending,
 				len(d.Schedules), d.Next.UTC()})
@@ -94,48 +100,67 @@ func newScheduledList(s *session) *cobra.Command {
 		Use:     "list TOPIC",
 		Short:   "List the messages that wait, the next one first",
 		Example: "  pulsectl scheduled list mails\n  pulsectl scheduled list mails -n 5000 -o json",
-	}, func(ctx context.Context, a *pulsemq.Admin, topic string) (err error) {
-		var rows [][]string
-		var page pulsemq.Scheduled
-		for left, more := int(count), true; left > 0 && more; left -= len(page.Messages) {
-			if page, err = a.DescribeScheduled(ctx, topic, left, page.Cursor); err != nil {
-				return err
-			}
-			var lines []waitingJSON
-			for _, m := range page.Messages {
-				if s.output == outputJSON {
-					lines = append(lines, newWaitingJSON(&m, m.DeliverAt))
-				} else {
-					rows = append(rows, []string{dueText(m.DeliverAt), cellText(m.Key),
-						cellText([]byte(m.ID)), cellText(m.Value)})
-				}
-			}
-			if err := printJSON(s, lines...); err != nil {
-				return err
-			}
-			more = len(page.Cursor) > 0
-		}
-		if len(page.Cursor) > 0 {
-			defer fmt.Fprintln(s.err, "pulsectl: more messages wait; -n lists more")
-		}
-		if s.output == outputJSON {
-			return nil
-		}
-		return s.table([]string{"DUE", "KEY", "ID", "VALUE"}, rows)
+	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
+		return s.listWaiting(ctx, a, topic, int(count), func(*pulsemq.Message) bool { return true })
 	})
 	cmd.Flags().Uint32VarP(&count, "count", "n", 20, "list at most this many")
 	return cmd
 }
 
+// listWaiting prints up to count of the messages that are wanted.
+func (s *session) listWaiting(ctx context.Context, a *pulsemq.Admin, topic string, count int,
+	wanted func(*pulsemq.Message) bool) (err error) {
+	var rows [][]string
+	var page pulsemq.Scheduled
+	for more := true; count > 0 && more; more = len(page.Cursor) > 0 {
+		if page, err = a.DescribeScheduled(ctx, topic, count, page.Cursor); err != nil {
+			return err
+		}
+		var lines []waitingJSON
+		for _, m := range page.Messages {
+			if !wanted(&m) {
+				continue
+			}
+			if count--; s.output == outputJSON {
+				lines = append(lines, newWaitingJSON(&m, m.DeliverAt))
+			} else {
+				rows = append(rows, []string{dueText(m.DeliverAt), cellText(m.Key),
+					cellText([]byte(m.ID)), cellText(m.Value)})
+			}
+		}
+		if err := printJSON(s, lines...); err != nil {
+			return err
+		}
+	}
+	if len(page.Cursor) > 0 {
+		defer fmt.Fprintln(s.err, "pulsectl: more messages wait; -n lists more")
+	}
+	if s.output == outputJSON {
+		return nil
+	}
+	return s.table([]string{"DUE", "KEY", "ID", "VALUE"}, rows)
+}
+
 func newScheduledCancel(s *session) *cobra.Command {
 	var keys, ids []string
+	var dryRun bool
 	cmd := s.onTopic(&cobra.Command{
 		Use:   "cancel TOPIC",
 		Short: "Cancel the messages that wait with a key or an id",
 		Long: `Cancels those that are stored by now and not due yet. The broker does not tell whether there
-were any. What is scheduled with the same key or id later is delivered.`,
+were any. What is scheduled with the same key or id later is delivered.
+
+--dry-run lists them instead. It reads all messages that wait, within --timeout.`,
 		Example: "  pulsectl scheduled cancel mails --key cart-7 --id reminder-9",
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
+		if slices.Contains(keys, "") || slices.Contains(ids, "") { // before a part is cancelled
+			return pulsemq.ErrInvalidRequest.Errorf("an empty --key or --id names no message")
+		}
+		if dryRun {
+			return s.listWaiting(ctx, a, topic, math.MaxInt, func(m *pulsemq.Message) bool {
+				return slices.Contains(keys, string(m.Key)) || slices.Contains(ids, m.ID)
+			})
+		}
 		var raw [][]byte
 		for _, key := range keys {
 			raw = append(raw, []byte(key))
@@ -155,6 +180,7 @@ were any. What is scheduled with the same key or id later is delivered.`,
 	})
 	cmd.Flags().StringArrayVarP(&keys, "key", "k", nil, "a key; may be repeated")
 	cmd.Flags().StringArrayVar(&ids, "id", nil, "an id; may be repeated")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the messages and cancel nothing")
 	cmd.MarkFlagsOneRequired("key", "id")
 	return cmd
 }
