@@ -128,7 +128,7 @@ func (w *worker) lease() {
 // leave ends the subscription. What it has brought is settled with the next leader.
 func (w *worker) leave(e *proto.Error) {
 	if w.attributes && e != nil && e.Offsets != nil { // the first records have expired
-		w.group.start, e = e.Offsets.Latest, nil
+		w.group.start, e = e.Offsets.Earliest, nil
 	}
 	if w.on != nil {
 		w.missed(w.group.history, "who leases", e)
