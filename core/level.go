@@ -20,6 +20,10 @@ const (
 	// LevelQueues brings the attributes of messages, and all that acts on them.
 	LevelQueues
 
+	// LevelWindows brings windows of queue groups that are compacted, and that remember an open
+	// circuit breaker.
+	LevelWindows
+
 	levelNext
 )
 
@@ -31,6 +35,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelFirst:   {"one broker, groups and queue groups", "0.1"},
 	LevelCluster: {"clusters, logins, Kafka groups", "0.2"},
 	LevelQueues:  {"schedules, expiry, ids, order by key", "0.2"},
+	LevelWindows: {"compacted queue windows, stored circuit breakers", "0.2"},
 }
 
 // A level without a description is none.

@@ -130,7 +130,7 @@ var topicKeys = []TopicKey{
 		"What becomes of a batch for which there is no room in memory: `reject` answers OVERLOADED at once, `delay` has it wait until there is room, `throttle` slows producers down before that.",
 		func(c *TopicConfig) any { return &c.Overload }},
 	{"queue.window.max", "", Domain{Kind: KindCount, Min: 1, Max: QueueWindowMax},
-		"How many records of a partition a queue group may have between the oldest that is not settled and the newest that was leased. When it is full, nothing further is leased until the oldest is settled.",
+		"How many records of a partition a queue group may have between the oldest that is not settled and the newest that was leased. When it is full, nothing further is leased until the oldest is settled. With order or limits by key, or priorities, a run of settled records counts as one.",
 		func(c *TopicConfig) any { return &c.Queue.WindowMax }},
 	{"queue.ack.timeout.ms", "", Domain{Kind: KindDuration, Min: int64(QueueAckTimeoutMin),
 		Max: int64(QueueAckTimeoutMax), Millis: true},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -197,5 +198,11 @@ func (s *session) queueHolds(list []queuePartition) {
 	}
 	if waiting > 0 {
 		fmt.Fprintf(s.out, "\nRecords that wait for their key: %d.\n", waiting)
+	}
+	if slices.ContainsFunc(list, func(p queuePartition) bool {
+		return p.Window >= p.WindowMax && p.Available <= p.KeyWaiting && p.High < p.HighWatermark
+	}) {
+		fmt.Fprintln(s.out,
+			"\nA window is full: newer records of its partition wait until old ones are settled, or queue.window.max is raised.")
 	}
 }

@@ -85,3 +85,14 @@ func TestQueueDiscard(t *testing.T) {
 	check([]string{`"low":4,"high":4,"end":4,`, `"dead":0,"window":0,`}, "queue", "describe", "g",
 		"-o", "json")
 }
+
+func TestQueueDescribeTellsOfAFullWindow(t *testing.T) {
+	for available, full := range map[uint64]bool{0: true, 1: true, 10: false} {
+		var out bytes.Buffer
+		(&session{out: &out}).queueHolds([]queuePartition{{High: 10, HighWatermark: 11, Window: 10,
+			WindowMax: 10, Available: available, KeyWaiting: 10 - available}})
+		if strings.Contains(out.String(), "A window is full") != full {
+			t.Errorf("with %d available it says %q", available, &out)
+		}
+	}
+}

@@ -50,6 +50,6 @@ func (q *queueGroup) stands() group.GroupQueue {
 // full says that the level is given nothing new until its oldest record is settled.
 func (v *level) full() bool {
 	w, q := v.window, v.queue
-	return w.Ready()+w.Unadmitted() == 0 && w.Records() >= q.config().WindowMax &&
+	return w.Ready()+w.Unadmitted() == 0 && w.Records() >= v.claimLimits(1).WindowMax &&
 		int64(q.partition.HighWatermark()) > w.High()
 }

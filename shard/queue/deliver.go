@@ -88,7 +88,7 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 }
 
 // claim takes the records of the share's next delivery. changed says that some were found spent or
-// throttled, so that another look may find others.
+// held by their key, so that another look may find others.
 func (s *leaseShare) claim() (v *level, span window.Span, changed bool) {
 	q := s.queue
 	below := q.attemptsBelow()
@@ -135,6 +135,7 @@ func (p *Partition) Begin() {
 		q.trim()
 		q.arm()
 		q.writeDeadLetters()
+		q.enqueue() // a level may trail
 	}
 }
 

@@ -21,6 +21,7 @@
 //	level.go              a window for each priority, and whose turn it is
 //	scan.go               reads ahead for keys and priorities (classifier.go), for the window's gate
 //	permits.go            a partition's side of the limits of the whole group
+//	breaker.go            and of its circuit breaker
 //	limiter.go            the coordinator's side, around package limit
 //
 // A group without settings on a topic without priorities has one level, no scanner and no permits.

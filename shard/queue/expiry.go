@@ -20,7 +20,8 @@ type expiredClaim struct {
 // twice as many records each time: a member that takes one at a time would else need a read for
 // each of an expired backlog.
 func (v *level) passExpired(span window.Span, r *segment.Read) {
-	if !expiry.Possible(v.queue.partition.Partition, r) || v.endExpired(span, r) < span.Records {
+	if !expiry.Possible(v.queue.partition.Partition, r) || v.endExpired(span, r) < span.Records ||
+		v.queue.findsLocks() {
 		v.expiredRun = 0
 		return
 	}

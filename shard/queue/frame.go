@@ -222,6 +222,7 @@ func (q *queueGroup) revert(ops []window.Op, settles []*settlement, grants []*gr
 			v.deadLetters.restart()
 		}
 	}
+	q.loadBreaker()
 	if q.begun() && (q.levels[0].scanner != nil || q.lacksLevels()) {
 		q.rescan() // records of other levels may be available again
 		q.stall()

@@ -59,11 +59,13 @@ type queueGroup struct {
 	name      string
 	levels    []*level // by priority; none before it is begun, and when it is forgotten
 
-	settings     core.QueueGroupConfig
-	permits      *permits // nil while nothing is counted over all partitions
-	failing      bool     // it has a circuit breaker, and the latest outcome was a failure
-	addingLevels bool     // their ops are under way
-	searchUntil  int64    // see searching; 0 when that is over
+	settings      core.QueueGroupConfig
+	permits       *permits // nil while nothing is counted over all partitions
+	failing       bool     // it has a circuit breaker, and the latest outcome was a failure
+	breakerOpen   bool     // as it was last heard of
+	breakerStored bool     // as the window has it, once the ops under way are stored
+	addingLevels  bool     // their ops are under way
+	searchUntil   int64    // see searching; 0 when that is over
 
 	ops     []window.Op
 	settles []*settlement // to be answered when ops are durable
@@ -102,6 +104,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 		settings: core.QueueGroupDefaults(), place: len(p.list)}
 	q.ready.Begin(p.Shard, &p.shard.Leasable, q)
 	q.loadLevels()
+	q.breakerOpen, q.failing = q.breakerStored, q.breakerStored
 	q.configure(p.shard.settingsOf(group))
 	p.byName[group] = q
 	p.list = append(p.list, q)
@@ -160,7 +163,7 @@ func (q *queueGroup) enqueue() {
 // withholds says that nothing is delivered now, whatever the windows have.
 func (q *queueGroup) withholds() bool {
 	return q.partition.Gone || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
-		q.backedUp() || q.searching()
+		q.backedUp() || q.searching() || q.findsLocks()
 }
 
 // claimable says whether there is something to lease to some member.

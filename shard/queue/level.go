@@ -44,6 +44,7 @@ func (q *queueGroup) loadLevels() {
 		q.levels = append(q.levels, &level{queue: q, number: uint8(i), window: windows[i]})
 	}
 	q.addingLevels = false
+	q.loadBreaker()
 	q.rescan()
 	q.beginSearch()
 }

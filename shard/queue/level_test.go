@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -93,4 +94,56 @@ func TestASeekBeginsAllLevelsAnew(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantOffsets(t, "after the seek", w.Credit(9), 2, 4, 1, 3)
+}
+
+func TestLevelsTakeTurnsWithAKey(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
+	alter(n, "order=key")
+	produce(n, id, proto.CodecNone, "aaAAA")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	got := w.Credit(9)
+	for _, want := range []int64{2, 0, 3, 1, 4} {
+		wantOffsets(t, "one at a time", got, want)
+		settleAll(w, proto.SettlementAck, got)
+		got = w.Fresh()
+	}
+}
+
+// The record at work is compressed, so that the urgent one is found first.
+func TestAKeyStaysWithItsRecordThroughAPowerCut(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.backoff.ms", "10s")
+	alter(n, "order=key")
+	produce(n, id, proto.CodecZstd, strings.Repeat("a", 50))
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	wantOffsets(t, "the first", w.Credit(1), 0)
+	produce(n, id, proto.CodecNone, "AB")
+	shardtest.PowerCut(n)
+	w.Lease(-1)
+	wantOffsets(t, "after a power cut", w.Credit(9), 51)
+	wantOffsets(t, "the retry", w.Wait(11*time.Second), 0)
+	w.Ack(2, 0, 1)
+	wantOffsets(t, "the urgent one", w.Fresh(), 50)
+}
+
+func TestUrgentRecordsFarApartGoSideBySide(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.window.max", "20")
+	produce(n, id, proto.CodecNone, "1"+strings.Repeat(".", 99)+"1")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	wantOffsets(t, "both", append(w.Credit(1), w.Credit(1)...), 0, 100)
+}
+
+// The member leaves before the higher level has room to pass what the lower one has settled.
+func TestLevelsCatchUpWithoutMembers(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.window.max", "1")
+	produce(n, id, proto.CodecNone, "1.....")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	wantOffsets(t, "the urgent one", w.Credit(1), 0)
+	wantOffsets(t, "the others", ackAll(w, w.Credit(5)), 1, 2, 3, 4, 5)
+	w.Disconnect()
+	w.Ack(1, 0, 1)
+	w.WantStands(6, 6, 0, 0, 0, 0)
 }

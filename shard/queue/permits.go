@@ -74,28 +74,6 @@ func (q *queueGroup) wantPermits() {
 	t.report()
 }
 
-// countOutcomes takes down for the circuit breaker how deliveries have ended.
-func (q *queueGroup) countOutcomes(succeeded, failed int) {
-	if t := q.permits; t != nil && q.settings.HasBreaker() && succeeded+failed > 0 {
-		t.next.Succeeded += succeeded
-		t.next.Failed += failed
-		q.failing = failed > 0
-	}
-}
-
-// attemptsBelow spares records that have failed before while deliveries fail: those that were tried
-// least go first, so that an outage takes one attempt of many records and not all of a few. 0: any.
-func (q *queueGroup) attemptsBelow() int {
-	if !q.failing {
-		return 0
-	}
-	least := q.levels[0].leastAttempts()
-	for _, v := range q.levels[1:] {
-		least = min(least, v.leastAttempts())
-	}
-	return least + 1
-}
-
 func (q *queueGroup) endPermits() {
 	if t := q.permits; t != nil {
 		t.question.Withdraw()
@@ -139,7 +117,7 @@ func (t *permits) report() {
 	if len(q.shares) == 0 {
 		r.Wanted = 0
 	}
-	r.Partition, r.Epoch = q.partition.ID, q.partition.LeaderEpoch()
+	r.Partition, r.Epoch, r.BreakerOpen = q.partition.ID, q.partition.LeaderEpoch(), q.breakerOpen
 	t.asking, t.askedAt, t.due, t.counted = true, m.Now, false, r.Held
 	coordinator := proto.PartitionForKey([]byte(q.name), uint32(len(groups.Partitions)))
 	m.Ask(&t.question, t, &mail.Message{Kind: mail.MessageQueueReport, Group: q.name,
@@ -154,6 +132,9 @@ func (t *permits) Answered(answer *mail.Message) {
 	if t.asking, t.hold = false, proto.QueueHold(answer.Owner); answer.Code != proto.CodeNone {
 		t.hold = proto.QueueHoldCoordinator
 	}
+	if t.hold != proto.QueueHoldCoordinator {
+		t.queue.noteBreaker(t.hold == proto.QueueHoldBreaker)
+	}
 	if n := int(answer.Records); n > 0 {
 		t.left, t.counted, t.next.Wanted = n, t.counted+n, 0
 		t.until = min(m.Now+int64(permitsKeptFor), t.askedAt+int64(limit.PermitLifetime))
@@ -163,7 +144,7 @@ func (t *permits) Answered(answer *mail.Message) {
 	switch {
 	case t.left > 0:
 		m.Wheel.Arm(&t.timer, t, t.until)
-	case t.counted+t.next.Wanted > 0 || t.hold == proto.QueueHoldBreaker:
+	case t.counted+t.next.Wanted > 0 || t.queue.breakerOpen:
 		m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.ReportEvery))
 	default:
 		m.Wheel.Disarm(&t.timer)

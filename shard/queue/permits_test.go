@@ -112,3 +112,28 @@ func TestBreakerOpensAndCloses(t *testing.T) {
 	m.settle(proto.SettlementAck)
 	m.wantLeased(10, 10, proto.QueueHoldConcurrency)
 }
+
+func TestBreakerStaysOpenThroughPowerCuts(t *testing.T) {
+	m := newTeam(t, "max.in.flight=20", "breaker.failure.percent=50", "breaker.pause.ms=2s")
+	restart := func() {
+		shardtest.PowerCut(m.Node)
+		for _, w := range m.workers {
+			w.Fresh()
+			w.Lease(-1)
+			w.Credit(1000)
+		}
+		m.pass(1500 * time.Millisecond)
+	}
+	m.settle(proto.SettlementNack)
+	for range 3 {
+		m.settle(proto.SettlementNack)
+		restart()
+		m.wantLeased(0, 0, proto.QueueHoldBreaker)
+		m.pass(time.Second)
+		m.wantLeased(1, 1, proto.QueueHoldBreaker)
+	}
+	m.settle(proto.SettlementAck)
+	m.pass(time.Second)
+	restart()
+	m.wantLeased(20, 20, proto.QueueHoldConcurrency)
+}

@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
@@ -28,11 +30,17 @@ type scanner struct {
 	classifier  classifier
 	pending     []run // of the classifier's, those that are not admitted yet
 	recordBytes int   // on average, in the latest read
+	locksUntil  int64 // records below may have had their key's lock before the gate began
+	unreadable  bool  // a read has failed for good: only a member has it tried again
 }
 
 // rescan begins anew with what is derived from keys and priorities.
 func (q *queueGroup) rescan() {
 	limits := q.keyLimits()
+	var locks window.KeyLocks
+	if len(q.levels) > 1 && limits.Active != core.CountUnlimited {
+		locks = window.KeyLocks{}
+	}
 	var since []int64
 	for _, v := range q.levels {
 		since = append(since, v.window.Since)
@@ -42,16 +50,40 @@ func (q *queueGroup) rescan() {
 			v.window.Ungate()
 			continue
 		}
-		v.window.Gate(limits, q.shard().Now)
+		v.window.Gate(limits, locks, q.shard().Now)
 		v.scanner = &scanner{level: v,
 			classifier: classifier{level: v.number, since: since,
 				keyed: limits != window.NoKeyLimits}}
+		if locks != nil {
+			v.scanner.locksUntil = v.window.High()
+		}
 	}
+}
+
+// findsLocks says that nothing may be claimed yet: a level may have a record at work whose key is
+// not known.
+func (q *queueGroup) findsLocks() bool {
+	return len(q.levels) > 1 && slices.ContainsFunc(q.levels, func(v *level) bool {
+		return v.window.Unread() < min(v.scanner.locksUntil, int64(q.partition.HighWatermark()))
+	})
 }
 
 // scans says whether the group reads ahead. It does while its members are busy, too: an urgent
 // record is then found by the time that one of them is free.
-func (q *queueGroup) scans() bool { return q.levels[0].scanner != nil && len(q.shares) > 0 }
+func (q *queueGroup) scans() bool {
+	return q.levels[0].scanner != nil &&
+		(len(q.shares) > 0 || slices.ContainsFunc(q.levels, (*level).trails))
+}
+
+// trails says that the level may hold the group's offset back only because it has not passed what
+// other levels have settled. It does that without members, too.
+func (v *level) trails() bool {
+	w := v.window
+	return w.Ready() == 0 && !v.scanner.unreadable &&
+		slices.ContainsFunc(v.queue.levels, func(other *level) bool {
+			return other != v && other.window.High() > w.Unread()
+		})
+}
 
 // scan admits what there is room for, and says whether that was anything, and whether more is to be
 // read than the turn or the memory allow.
@@ -76,8 +108,12 @@ func (q *queueGroup) scan() (admitted, more bool) {
 func (s *scanner) admit() bool {
 	v, w := s.level, s.level.window
 	limits := v.claimLimits(1)
-	end := min(limits.End, max(w.High(), w.Low()+int64(limits.WindowMax)))
-	for o := w.Unread(); o < end && w.Ready() < admittedEnough; o++ {
+	end := w.High() + int64(max(0, limits.WindowMax-w.Records()))
+	for o := w.Unread(); o < limits.End && s.wants(o); o = w.Unread() {
+		if o >= end {
+			v.compact()
+			break
+		}
 		for len(s.pending) > 0 && s.pending[0].next <= o {
 			s.pending = s.pending[1:]
 		}
@@ -95,6 +131,23 @@ func (s *scanner) admit() bool {
 		}
 	}
 	return false
+}
+
+// wants says whether the next record is to be admitted.
+func (s *scanner) wants(offset int64) bool {
+	if len(s.level.queue.shares) == 0 {
+		return s.level.trails()
+	}
+	return s.level.window.Ready() < admittedEnough || offset < s.locksUntil
+}
+
+// compact makes room in a full window that has nothing to deliver, so that records that wait do not
+// stop those of other keys.
+func (v *level) compact() {
+	if w := v.window; w.Ready() == 0 && v.queue.shard().writes(core.LevelWindows) &&
+		w.TakeCompaction() {
+		v.add(window.Op{Kind: window.Compact})
+	}
 }
 
 func (s *scanner) begin() {
@@ -146,6 +199,7 @@ func (s *scanner) failed(err *proto.Error) {
 		q.stall()
 	default:
 		q.stall()
+		s.unreadable = true
 		q.endShares(err)
 	}
 }

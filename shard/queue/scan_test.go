@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -68,4 +69,54 @@ func TestRateOfAKey(t *testing.T) {
 		want = append(want, i, 5000+i)
 	}
 	wantOffsets(t, "in three seconds", w.Fresh(), want...)
+}
+
+// ackAll acknowledges until nothing more comes, and returns what has come.
+func ackAll(w *shardtest.Worker, got []shardtest.Delivered) (all []shardtest.Delivered) {
+	for ; len(got) > 0; got = w.Fresh() {
+		all = append(all, got...)
+		settleAll(w, proto.SettlementAck, got)
+	}
+	return all
+}
+
+func TestAFailingKeyWaitsAloneBeyondTheWindow(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1m", "queue.window.max", "20")
+	alter(n, "order=key")
+	produce(n, id, proto.CodecNone, strings.Repeat("a"+strings.Repeat("bc.", 33), 3))
+	produce(n, id, proto.CodecNone, strings.Repeat("a", 20)+"b")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	wantOffsets(t, "the first", w.Credit(1), 0)
+	w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+	passed := len(ackAll(w, w.Credit(150)))
+	shardtest.PowerCut(n)
+	w.Lease(-1)
+	if passed += len(ackAll(w, w.Credit(1000))); passed != 297 {
+		t.Fatalf("%d records have passed the key", passed)
+	}
+	if d := w.Describe(); d.WindowRecords != 20 || d.LowOffset != 0 || d.Available != 0 {
+		t.Fatalf("the key's own records fill the window, and it is described as %+v", d)
+	}
+	wantOffsets(t, "after the retry", ackAll(w, w.Wait(61*time.Second))[:2], 0, 100)
+	w.WantStands(321, 321, 0, 0, 0, 0)
+}
+
+// olderView is that of a broker whose upgrade is not final.
+type olderView struct{ core.View }
+
+func (olderView) Level() core.Level { return core.LevelQueues }
+
+func TestWindowsAreNotCompactedBelowTheirLevel(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0, "queue.window.max", "20")
+	alter(n, "order=key")
+	produce(n, id, proto.CodecNone, strings.Repeat(".", 50))
+	ports := &n.Owner(id).Parts(id).Shard.Ports
+	view := olderView{ports.View()}
+	ports.View = func() core.View { return view }
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	if passed := len(ackAll(w, w.Credit(99)[1:])); passed != 19 {
+		t.Fatalf("%d records have passed the first", passed)
+	}
 }

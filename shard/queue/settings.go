@@ -20,6 +20,12 @@ func (m *Shard) view() core.View {
 	return m.Ports.View()
 }
 
+// writes says whether what a feature level brings may be stored.
+func (m *Shard) writes(level core.Level) bool {
+	view := m.view()
+	return view != nil && view.Level() >= level
+}
+
 func (m *Shard) settingsOf(group string) core.QueueGroupConfig {
 	if view := m.view(); view != nil {
 		if g := view.QueueGroup(group); g != nil {
@@ -60,7 +66,10 @@ func (q *queueGroup) configure(settings core.QueueGroupConfig) {
 	if q.endPermits(); settings.Coordinated() {
 		q.permits = &permits{queue: q, due: true}
 	}
-	q.failing = q.failing && settings.HasBreaker()
+	if !settings.HasBreaker() {
+		q.failing = false
+		q.noteBreaker(false)
+	}
 	q.enqueue()
 }
 

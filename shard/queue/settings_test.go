@@ -28,17 +28,20 @@ func alter(n *shardtest.Node, settings ...string) {
 }
 
 // produce stores a batch with a record for each character: a letter is its key, a digit its
-// priority, and a dot has neither.
+// priority, and a dot has neither. A capital has the key of its small letter, and priority 1.
 func produce(n *shardtest.Node, id core.PartitionID, codec proto.Codec, records string) {
 	n.T.Helper()
 	var b proto.BatchBuilder
-	if b.Reset(codec); strings.ContainsAny(records, "123") {
+	if b.Reset(codec); strings.ContainsAny(records, "123AB") {
 		b.UseAttributes()
 	}
 	for _, c := range []byte(records) {
 		r := proto.Record{Timestamp: n.Clock.Wall / 1e6, Value: []byte("a value of some length")}
 		if c >= 'a' {
 			r.Key = []byte{c}
+		} else if c >= 'A' {
+			r.Key = []byte{c - 'A' + 'a'}
+			r.Headers = (&proto.Attributes{Priority: 1}).AppendHeaders(nil, nil)
 		} else if c != '.' {
 			r.Headers = (&proto.Attributes{Priority: c - '0'}).AppendHeaders(nil, nil)
 		}

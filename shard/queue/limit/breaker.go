@@ -6,6 +6,7 @@ import "github.com/pulsemq/pulsemq/core"
 // nothing for its pause; after that it is half open, and the next outcome decides.
 type breaker struct {
 	open              bool
+	judged            bool // it knows better than what partitions remember
 	openedAt          int64
 	succeeded, failed int // of the sample
 }
@@ -15,6 +16,13 @@ func (b *breaker) trialAt(c *core.QueueGroupConfig) int64 {
 	return b.openedAt + int64(c.BreakerPause)
 }
 
+// inherit opens a new breaker because the one before it was open.
+func (b *breaker) inherit(c *core.QueueGroupConfig, now int64) {
+	if c.HasBreaker() && !b.judged {
+		*b = breaker{open: true, judged: true, openedAt: now}
+	}
+}
+
 func (b *breaker) count(c *core.QueueGroupConfig, now int64, succeeded, failed int) {
 	if !c.HasBreaker() || b.open && now < b.trialAt(c) {
 		return // those of deliveries from before it opened
@@ -22,6 +30,6 @@ func (b *breaker) count(c *core.QueueGroupConfig, now int64, succeeded, failed i
 	b.succeeded += succeeded
 	b.failed += failed
 	if all := b.succeeded + b.failed; all >= c.BreakerDeliveries || b.open && all > 0 {
-		*b = breaker{open: 100*b.failed >= c.BreakerPercent*all, openedAt: now}
+		*b = breaker{open: 100*b.failed >= c.BreakerPercent*all, judged: true, openedAt: now}
 	}
 }

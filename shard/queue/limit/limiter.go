@@ -85,6 +85,9 @@ func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 	h.epoch, h.number, h.heardAt, h.held, h.wanted = r.Epoch, number, now, r.Held, r.Wanted
 	l.bucket.Refund(l.interval(), r.Unused)
 	wasOpen := l.breaker.open
+	if r.BreakerOpen {
+		l.breaker.inherit(&l.config, now)
+	}
 	if l.breaker.count(&l.config, now, r.Succeeded, r.Failed); l.breaker.open && !wasOpen {
 		for _, other := range l.holders {
 			l.unreserve(other)

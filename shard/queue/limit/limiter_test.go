@@ -41,11 +41,15 @@ func TestReportsThatAreLostRepeatedAndLate(t *testing.T) {
 }
 
 func TestReportLayout(t *testing.T) {
-	r := Report{1, 2, 3, 4, 5, 6, 7}
+	r := Report{1, 2, 3, 4, 5, 6, 7, false}
 	b := r.Bytes()
 	const want = "0000000000000001000000020000000300000004000000050000000600000007"
 	if parsed, ok := ParseReport(b); !ok || parsed != r || hex.EncodeToString(b) != want {
 		t.Errorf("%x is read as %+v", b, parsed)
+	}
+	r.BreakerOpen = true
+	if parsed, _ := ParseReport(r.Bytes()); parsed != r {
+		t.Errorf("%+v is read as %+v", r, parsed)
 	}
 	if _, ok := ParseReport(b[1:]); ok {
 		t.Error("a short report is read")

@@ -29,6 +29,7 @@ const (
 // Report is what a partition tells the limiter of one group.
 //
 //	partition u64 | leader epoch u32 | held u32 | wanted u32 | unused u32 | succeeded u32 | failed u32
+//	and a byte 1 when the breaker is open
 type Report struct {
 	Partition core.PartitionID
 	Epoch     core.LeaderEpoch
@@ -39,15 +40,20 @@ type Report struct {
 	// its breaker judges a little later.
 	Unused            int // permits
 	Succeeded, Failed int // deliveries
+
+	BreakerOpen bool // as the partition last heard, maybe from another limiter
 }
 
 const reportBytes = 8 + 6*4
 
 // Bytes is the report as the body of a message.
 func (r *Report) Bytes() []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, reportBytes), uint64(r.Partition))
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, reportBytes+1), uint64(r.Partition))
 	for _, n := range [...]int{int(r.Epoch), r.Held, r.Wanted, r.Unused, r.Succeeded, r.Failed} {
 		b = binary.BigEndian.AppendUint32(b, uint32(n))
+	}
+	if r.BreakerOpen {
+		b = append(b, 1)
 	}
 	return b
 }
@@ -59,5 +65,6 @@ func ParseReport(b []byte) (r Report, ok bool) {
 	}
 	field := func(i int) int { return int(binary.BigEndian.Uint32(b[8+4*i:])) }
 	return Report{core.PartitionID(binary.BigEndian.Uint64(b)), core.LeaderEpoch(field(0)),
-		field(1), field(2), field(3), field(4), field(5)}, true
+		field(1), field(2), field(3), field(4), field(5),
+		len(b) > reportBytes && b[reportBytes] == 1}, true
 }

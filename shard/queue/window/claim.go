@@ -51,7 +51,7 @@ type Span struct {
 
 // fits says whether a record behind high may be claimed.
 func (w *Window) fits(limits *ClaimLimits) bool {
-	return w.gate == nil && w.high < limits.End && int(w.high-w.low) < limits.WindowMax
+	return w.gate == nil && w.High() < limits.End && int(w.high-w.low) < limits.WindowMax
 }
 
 // Claimable says whether Claim finds something.
@@ -63,8 +63,8 @@ func (w *Window) Claimable(limits *ClaimLimits) bool {
 	if fits && !limits.isLast(0) {
 		return true
 	}
-	for o := w.nextReady(w.first); o < w.high; o = w.nextReady(o + 1) {
-		if !limits.isLast(w.at(o).attempts) {
+	for i := w.nextReady(w.first); i < w.high; i = w.nextReady(i + 1) {
+		if !limits.isLast(w.at(i).attempts) {
 			return true
 		}
 	}
@@ -78,8 +78,8 @@ func (w *Window) LeastAttempts(limits *ClaimLimits) int {
 		return 0
 	}
 	least := AttemptsMax
-	for o := w.nextReady(w.first); o < w.high && least > 0; o = w.nextReady(o + 1) {
-		least = min(least, int(w.at(o).attempts))
+	for i := w.nextReady(w.first); i < w.high && least > 0; i = w.nextReady(i + 1) {
+		least = min(least, int(w.at(i).attempts))
 	}
 	return least
 }
@@ -87,8 +87,8 @@ func (w *Window) LeastAttempts(limits *ClaimLimits) int {
 // lastLeft is how many more records on their last delivery the holder may have.
 func (w *Window) lastLeft(limits *ClaimLimits) int {
 	left := limits.LastMax
-	for o := w.low; o < w.high && w.byMark[leased]+w.byMark[settling] > 0; o++ {
-		if r := w.at(o); (r.mark == leased || r.mark == settling) && r.tag == limits.Holder &&
+	for i := w.low; i < w.high && w.byMark[leased]+w.byMark[settling] > 0; i++ {
+		if r := w.at(i); (r.mark == leased || r.mark == settling) && r.tag == limits.Holder &&
 			r.attempts >= limits.AttemptsMax {
 			left--
 		}
@@ -119,8 +119,10 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 	}
 	from := w.claimFrom(limits)
 	lowest := from == w.first
-	for o := from; s.Records < limits.Records; {
-		if o = w.nextReady(o); o == w.high {
+	for i := from; s.Records < limits.Records; {
+		i = w.nextReady(i)
+		o := w.offsetOf(i)
+		if i == w.high {
 			if !w.fits(limits) || barred(0) {
 				break
 			}
@@ -135,18 +137,18 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 		if s.Records > 0 && o-s.Next > bridge {
 			break
 		}
-		r := w.at(o)
+		r := w.at(i)
 		if barred(r.attempts) ||
 			limits.AttemptsBelow > 0 && int(r.attempts) >= limits.AttemptsBelow {
-			o++
+			i++
 			continue
 		}
 		if limits.AttemptsMax > 0 && r.attempts >= limits.AttemptsMax {
-			w.set(o, r, r.state, closing, false)
+			w.set(i, r, r.state, closing, false)
 			spent = addRange(spent, o)
-		} else if k := w.ratedKey(o); k == nil || w.takeToken(o, k, limits.Now) {
+		} else if w.gate == nil || w.keyAllows(i, limits.Now) {
 			r.tag = s.Tag
-			w.set(o, r, r.state, claimed, false)
+			w.set(i, r, r.state, claimed, false)
 			if s.Records == 0 {
 				s.Base = o
 			}
@@ -156,7 +158,7 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 				s.Last++
 			}
 		}
-		o++
+		i++
 	}
 	if w.gate != nil {
 		w.gate.claimed(s, lowest, limits.Now)
@@ -167,16 +169,15 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 // Claimed is the next run of a claim's records in [from, next) that were delivered equally often;
 // base is next when there is none.
 func (w *Window) Claimed(tag uint32, from, next int64) (base, end int64, attempts uint16) {
-	from, next = max(from, w.low), min(next, w.high)
-	for ; from < next; from++ {
-		if r := w.at(from); r.mark == claimed && r.tag == tag {
-			attempts = r.attempts
-			for end = from + 1; end < next; end++ {
-				if r := w.at(end); r.mark != claimed || r.tag != tag || r.attempts != attempts {
+	for i, to := w.slots(from, next); i < to; i++ {
+		if r := w.at(i); r.mark == claimed && r.tag == tag {
+			base, attempts = w.offsetOf(i), r.attempts
+			for i++; i < to; i++ {
+				if r := w.at(i); r.mark != claimed || r.tag != tag || r.attempts != attempts {
 					break
 				}
 			}
-			return from, end, attempts
+			return base, w.offsetOf(i), attempts
 		}
 	}
 	return next, next, 0
@@ -184,22 +185,23 @@ func (w *Window) Claimed(tag uint32, from, next int64) (base, end int64, attempt
 
 // Alike is up to where records from an offset on were delivered equally often, and how often.
 func (w *Window) Alike(from, next int64) (end int64, attempts uint16) {
-	if from = max(from, w.low); from >= min(next, w.high) {
+	i, to := w.slots(from, next)
+	if i >= to {
 		return next, 0
 	}
-	attempts = w.at(from).attempts
-	for end = from + 1; end < min(next, w.high) && w.at(end).attempts == attempts; end++ {
+	attempts = w.at(i).attempts
+	for i < to && w.at(i).attempts == attempts {
+		i++
 	}
-	return end, attempts
+	return w.offsetOf(i), attempts
 }
 
 // Unclaim gives the records of a claim in [base, next) back, and returns how many there were.
 func (w *Window) Unclaim(tag uint32, base, next int64) (records int) {
-	next = min(next, w.high)
-	for o := max(base, w.low); o < next; o++ {
-		if r := w.at(o); r.mark == claimed && r.tag == tag {
-			w.set(o, r, r.state, free, true)
-			w.refundToken(o)
+	for i, to := w.slots(base, next); i < to; i++ {
+		if r := w.at(i); r.mark == claimed && r.tag == tag {
+			w.set(i, r, r.state, free, true)
+			w.refundToken(i)
 			records++
 		}
 	}
@@ -209,11 +211,10 @@ func (w *Window) Unclaim(tag uint32, base, next int64) (records int) {
 // Close says that an op for the records of a claim in [base, next) is on its way, and returns how
 // many there are.
 func (w *Window) Close(tag uint32, base, next int64) (records int) {
-	next = min(next, w.high)
-	for o := max(base, w.low); o < next; o++ {
-		if r := w.at(o); r.mark == claimed && r.tag == tag {
-			w.set(o, r, r.state, closing, false)
-			w.refundToken(o)
+	for i, to := w.slots(base, next); i < to; i++ {
+		if r := w.at(i); r.mark == claimed && r.tag == tag {
+			w.set(i, r, r.state, closing, false)
+			w.refundToken(i)
 			records++
 		}
 	}
@@ -224,11 +225,10 @@ func (w *Window) Close(tag uint32, base, next int64) (records int) {
 // deadline, nanoseconds of the monotonic clock. It returns how many there were: fewer when the log
 // was trimmed meanwhile.
 func (w *Window) Grant(tag uint32, base, next int64, holder uint32, deadline int64) (records int) {
-	next = min(next, w.high)
-	for o := max(base, w.low); o < next; o++ {
-		if r := w.at(o); r.mark == claimed && r.tag == tag {
+	for i, to := w.slots(base, next); i < to; i++ {
+		if r := w.at(i); r.mark == claimed && r.tag == tag {
 			r.tag, r.at = holder, deadline
-			w.set(o, r, Available, leased, false)
+			w.set(i, r, Available, leased, false)
 			records++
 		}
 	}

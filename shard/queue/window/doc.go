@@ -26,9 +26,11 @@
 //	5 die        reason u8, text: length uvarint, bytes       on the way to the dead-letter topic
 //	6 mark dead  reason u8, text                              dead, until somebody takes them out
 //	7 add level  identity u64                                 the level's window begins at base
+//	8 compact                                                 each run of settled ones takes one slot (slot.go)
+//	9, 10                                                     nothing: the group's circuit breaker is open, closed
 //
 // An op that does not fit a record's state leaves the record alone; what is settled stays settled.
 //
 // A group has a window for each priority level. Where levels or keys matter, a gate (gate.go,
-// key.go) decides which of the available records may be claimed.
+// key.go, lock.go) decides which of the available records may be claimed.
 package window

@@ -15,14 +15,16 @@ const (
 	open                  // nothing holds it
 	behind                // earlier records of its key have not ended
 	throttled             // its key has had its rate
+	lockedOut             // records of other priority levels have its key's lock
 )
 
 // gated is what a gate knows of one record.
 type gated struct {
-	key            *key  // nil without one, and when the record has ended
-	previous, next int64 // of those that are behind in its key
+	key            *key // nil without one, and when the record has ended
+	previous, next slot // of those that are behind in its key
 	hold           hold
 	ready          bool // by its state and mark
+	locked         bool // it has its key's lock
 }
 
 // KeyLimits bound each key of a window; core.CountUnlimited does not.
@@ -41,50 +43,56 @@ var NoKeyLimits = KeyLimits{core.CountUnlimited, core.CountUnlimited}
 // Invariant: exactly the records from admitted on are unread.
 type gate struct {
 	ring        []gated // as that of the window
-	admitted    int64
-	waiting     int   // records that are behind or throttled
-	due         int64 // no throttled record is released before; monotonic
-	frontier    int64 // behind the highest record that was claimed
-	gatherUntil int64 // see claimFrom
+	admitted    slot
+	settled     int      // records, since the last compaction
+	locks       KeyLocks // nil with one level, and without a limit
+	waiting     int      // records that their key holds
+	due         int64    // no throttled record is released before; monotonic
+	frontier    int64    // behind the highest record that was claimed
+	gatherUntil int64    // see claimFrom
 	keys
 }
 
-func (g *gate) at(offset int64) *gated { return &g.ring[int(offset)&(len(g.ring)-1)] }
+func (g *gate) at(i slot) *gated { return &g.ring[int(i)&(len(g.ring)-1)] }
 
-// Gate begins a gate, or begins it anew: nothing is claimed until it is admitted.
-func (w *Window) Gate(limits KeyLimits, now int64) {
+// Gate begins a gate, or begins it anew: nothing is claimed until it is admitted. Windows that
+// share locks begin and end their gates together.
+func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 	w.Ungate()
 	g := &gate{ring: make([]gated, len(w.ring)), admitted: w.low, due: never,
+		settled: w.byState[Settled], locks: locks,
 		keys: keys{byHash: map[uint64]*key{}, activeMax: limits.Active}}
 	if limits.Rate != core.CountUnlimited {
 		g.interval = limit.Interval(limits.Rate)
 		g.firstDue = now + g.interval
 	}
-	for o := w.nextReady(w.low); o < w.high; o = w.nextReady(o + 1) {
-		g.at(o).ready = true
-		w.setReady(o, false)
+	for i := w.nextReady(w.low); i < w.high; i = w.nextReady(i + 1) {
+		g.at(i).ready = true
+		w.setReady(i, false)
 	}
 	w.gate = g
 }
 
 // Ungate ends the gate, if there is one.
 func (w *Window) Ungate() {
-	for o := w.low; o < w.high && w.gate != nil; o++ {
-		w.setReady(o, w.gate.at(o).ready)
+	for i := w.low; i < w.high && w.gate != nil; i++ {
+		w.setReady(i, w.gate.at(i).ready)
 	}
 	w.gate = nil
 }
 
 // Unread is the record of a gated window that Admit or Exclude takes next.
-func (w *Window) Unread() int64 { return max(w.gate.admitted, w.low) }
+func (w *Window) Unread() int64 { return w.offsetOf(w.unread()) }
+
+func (w *Window) unread() slot { return max(w.gate.admitted, w.low) }
 
 // Unadmitted is how many records are available, and wait for nothing but being read.
 func (w *Window) Unadmitted() (records int) {
 	if w.gate == nil {
 		return 0
 	}
-	for o := w.Unread(); o < w.high; o++ {
-		if w.gate.at(o).ready {
+	for i := w.unread(); i < w.high; i++ {
+		if w.gate.at(i).ready {
 			records++
 		}
 	}
@@ -101,51 +109,57 @@ func (w *Window) KeyWaiting() int {
 
 // Admit lets the next record have its turn among those with the same hash; 0 is no key.
 func (w *Window) Admit(hash uint64, now int64) {
-	o, r := w.read()
+	i, r := w.read()
 	if hash == 0 || r.state.ended() {
-		w.setHold(o, open)
+		w.setHold(i, open)
 		return
 	}
-	w.joinKey(o, w.gate.find(hash, now))
+	w.joinKey(i, w.gate.find(hash, now))
+	if (r.attempts > 0 || r.mark != free) && w.gate.at(i).hold == open {
+		w.lock(i) // it had it before this gate
+	}
 }
 
 // Exclude says that the next record is not to be delivered from this window. True: it is marked,
 // for the caller to end.
 func (w *Window) Exclude() bool {
-	o, r := w.read()
+	i, r := w.read()
 	marked := !r.state.ended() && (r.mark == free || r.mark == resting)
 	if marked {
-		w.set(o, r, r.state, closing, false)
+		w.set(i, r, r.state, closing, false)
 	}
-	w.setHold(o, open)
+	w.setHold(i, open)
 	return marked
 }
 
-func (w *Window) read() (int64, *record) {
-	o := w.Unread()
-	w.gate.admitted = o + 1
-	w.reach(o + 1)
-	return o, w.at(o)
+func (w *Window) read() (slot, *record) {
+	i := w.unread()
+	w.gate.admitted = i + 1
+	w.reach(i + 1)
+	return i, w.at(i)
 }
 
-func (w *Window) setHold(o int64, h hold) {
-	s := w.gate.at(o)
+func (w *Window) setHold(i slot, h hold) {
+	s := w.gate.at(i)
 	if s.hold > open {
 		w.gate.waiting--
 	}
 	if s.hold = h; h > open {
 		w.gate.waiting++
 	}
-	w.setReady(o, s.ready && h == open)
+	w.setReady(i, s.ready && h == open)
 }
 
 // setGated is the gate's part of set. It returns whether the record was ready by state and mark.
-func (w *Window) setGated(o int64, state State, ready bool) (was bool) {
-	s := w.gate.at(o)
+func (w *Window) setGated(i slot, state State, ready bool) (was bool) {
+	s := w.gate.at(i)
 	was, s.ready = s.ready, ready
-	w.setReady(o, ready && s.hold == open)
+	w.setReady(i, ready && s.hold == open)
+	if state == Settled {
+		w.gate.settled++
+	}
 	if s.key != nil && state.ended() {
-		w.leaveKey(o)
+		w.leaveKey(i)
 	}
 	return was
 }
@@ -156,13 +170,13 @@ const gatherTime = int64(25 * time.Millisecond)
 // claimFrom is where a claim begins. Records that had to wait for their key lie scattered far
 // behind the new ones, and to take each along at once makes every delivery read all between. So
 // while there are enough new ones, the others gather for a moment.
-func (w *Window) claimFrom(limits *ClaimLimits) int64 {
+func (w *Window) claimFrom(limits *ClaimLimits) slot {
 	if g := w.gate; g != nil && g.waiting > 0 && g.interval == 0 && limits.Now < g.gatherUntil &&
 		w.readyCount > gatedBridgeMax/2 {
 		// One that was never delivered is passed over by no limit that would allow an earlier one.
-		if o := w.nextReady(max(g.frontier, w.first)); o < min(w.high, limits.End) &&
-			w.at(o).attempts == 0 {
-			return o
+		from, to := w.slots(g.frontier, limits.End)
+		if i := w.nextReady(max(from, w.first)); i < to && w.at(i).attempts == 0 {
+			return i
 		}
 	}
 	return w.first
@@ -177,10 +191,10 @@ func (g *gate) claimed(s Span, lowest bool, now int64) {
 }
 
 // grow follows the window's ring.
-func (g *gate) grow(size int, low, high int64) {
+func (g *gate) grow(size int, low, high slot) {
 	was := *g
 	g.ring = make([]gated, size)
-	for o := low; o < high; o++ {
-		*g.at(o) = *was.at(o)
+	for i := low; i < high; i++ {
+		*g.at(i) = *was.at(i)
 	}
 }

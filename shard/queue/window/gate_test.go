@@ -15,12 +15,13 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 		ended, w, active := make([]bool, len(keys)), New(0, 0), 0
 		gate := func(t *rapid.T) {
 			active = rapid.IntRange(1, 3).Draw(t, "active")
-			w.Gate(KeyLimits{active, core.CountUnlimited}, 0)
+			w.Gate(KeyLimits{active, core.CountUnlimited}, nil, 0)
 		}
 		gate(t)
 		t.Repeat(map[string]func(*rapid.T){
-			"gate": gate,
-			"rest": func(*rapid.T) { w.Rest() },
+			"gate":    gate,
+			"rest":    func(*rapid.T) { w.Rest() },
+			"compact": func(*rapid.T) { w.Apply(&Op{Kind: Compact}, 0) },
 			"admit": func(t *rapid.T) {
 				for n := rapid.IntRange(1, 90).Draw(t, "records"); n > 0 && w.Unread() < 200; n-- {
 					w.Admit(keys[w.Unread()], 0)
@@ -45,7 +46,7 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 							want, waiting = false, waiting+1
 						}
 					}
-					if got := w.nextReady(o) == o; got != want {
+					if got := w.nextReady(w.slotOf(o)) == w.slotOf(o); got != want {
 						t.Fatalf("record %d can be claimed: %v", o, got)
 					}
 				}
@@ -59,7 +60,7 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 
 func TestKeysWithARateAreForgotten(t *testing.T) {
 	w := New(0, 0)
-	w.Gate(KeyLimits{1, 1}, 0)
+	w.Gate(KeyLimits{1, 1}, nil, 0)
 	for o := range int64(10_000) { // a hundred new keys a second
 		now := 1e9 + o*10e6
 		w.Admit(uint64(o+1), now)
@@ -76,7 +77,7 @@ func TestKeysWithARateAreForgotten(t *testing.T) {
 
 func TestRecordsWhoseTurnHasComeGatherForAMoment(t *testing.T) {
 	w := New(0, 0)
-	w.Gate(KeyLimits{1, core.CountUnlimited}, 0)
+	w.Gate(KeyLimits{1, core.CountUnlimited}, nil, 0)
 	for o := range uint64(2000) { // the first three have one key
 		w.Admit(max(o, 2), 0)
 	}

@@ -14,8 +14,9 @@ const sweepFactor = 4
 //
 // Invariant: none is behind while fewer than activeMax are active.
 type key struct {
+	hash        uint64
 	active      int
-	first, last int64 // of those behind
+	first, last slot // of those behind
 	bucket      limit.Bucket
 	throttled   bool // some wait for the bucket, and no later record may take their token
 }
@@ -45,7 +46,7 @@ func (ks *keys) find(hash uint64, now int64) *key {
 	} else {
 		k = new(key)
 	}
-	*k = key{first: noRecord, last: noRecord, bucket: limit.Bucket{Due: ks.firstDue}}
+	*k = key{hash: hash, first: noRecord, last: noRecord, bucket: limit.Bucket{Due: ks.firstDue}}
 	ks.byHash[hash] = k
 	return k
 }
@@ -62,40 +63,64 @@ func (ks *keys) sweep(now int64) {
 }
 
 // joinKey makes a record the latest of its key.
-func (w *Window) joinKey(o int64, k *key) {
-	g, s := w.gate, w.gate.at(o)
+func (w *Window) joinKey(i slot, k *key) {
+	g, s := w.gate, w.gate.at(i)
 	if s.key = k; k.active < g.activeMax {
 		k.active++
-		w.setHold(o, open)
+		w.setHold(i, open)
 		return
 	}
+	w.link(i)
+}
+
+// link makes a record the last of those that are behind.
+func (w *Window) link(i slot) {
+	g, s := w.gate, w.gate.at(i)
+	k := s.key
 	if s.previous, s.next = k.last, noRecord; k.last == noRecord {
-		k.first = o
+		k.first = i
 	} else {
-		g.at(k.last).next = o
+		g.at(k.last).next = i
 	}
-	k.last = o
-	w.setHold(o, behind)
+	k.last = i
+	w.setHold(i, behind)
+}
+
+// relink makes the lists of those that are behind anew: they have other slots.
+func (w *Window) relink() {
+	for i := w.low; i < w.high; i++ {
+		if s := w.gate.at(i); s.hold == behind {
+			s.key.last = noRecord
+		}
+	}
+	for i := w.low; i < w.high; i++ {
+		if w.gate.at(i).hold == behind {
+			w.link(i)
+		}
+	}
 }
 
 // leaveKey says that a record has ended: the next of its key has its turn.
-func (w *Window) leaveKey(o int64) {
-	s := w.gate.at(o)
+func (w *Window) leaveKey(i slot) {
+	s := w.gate.at(i)
+	if s.locked || s.hold == lockedOut {
+		w.unlock(i)
+	}
 	switch k := s.key; {
 	case s.hold == behind: // it was trimmed, or leased before the gate began
-		w.unlink(o)
+		w.unlink(i)
 	case k.first != noRecord:
 		w.unlink(k.first)
 	default:
 		k.active--
 	}
 	s.key = nil
-	w.setHold(o, open)
+	w.setHold(i, open)
 }
 
 // unlink takes a record from those that are behind.
-func (w *Window) unlink(o int64) {
-	g, s := w.gate, w.gate.at(o)
+func (w *Window) unlink(i slot) {
+	g, s := w.gate, w.gate.at(i)
 	if s.previous == noRecord {
 		s.key.first = s.next
 	} else {
@@ -106,22 +131,28 @@ func (w *Window) unlink(o int64) {
 	} else {
 		g.at(s.next).previous = s.previous
 	}
-	w.setHold(o, open)
+	w.setHold(i, open)
 }
 
 // ratedKey is the key of a record, when keys have a rate.
-func (w *Window) ratedKey(o int64) *key {
+func (w *Window) ratedKey(i slot) *key {
 	if w.gate == nil || w.gate.interval == 0 {
 		return nil
 	}
-	return w.gate.at(o).key
+	return w.gate.at(i).key
+}
+
+// keyAllows says whether the key of an open record allows a claim now; if not, it holds the record.
+func (w *Window) keyAllows(i slot, now int64) bool {
+	k := w.ratedKey(i)
+	return w.lock(i) && (k == nil || w.takeToken(i, k, now))
 }
 
 // takeToken says whether the rate of a key allows a claim; if not, the record is throttled.
-func (w *Window) takeToken(o int64, k *key, now int64) bool {
+func (w *Window) takeToken(i slot, k *key, now int64) bool {
 	if k.throttled = k.throttled || k.bucket.Due > now; k.throttled {
 		w.gate.due = min(w.gate.due, k.bucket.Due)
-		w.setHold(o, throttled)
+		w.setHold(i, throttled)
 		return false
 	}
 	k.bucket.Take(now, w.gate.interval, 1)
@@ -129,8 +160,8 @@ func (w *Window) takeToken(o int64, k *key, now int64) bool {
 }
 
 // refundToken says that a claim has not become a delivery.
-func (w *Window) refundToken(o int64) {
-	if k := w.ratedKey(o); k != nil {
+func (w *Window) refundToken(i slot) {
+	if k := w.ratedKey(i); k != nil {
 		k.bucket.Refund(w.gate.interval, 1)
 		w.gate.due = min(w.gate.due, k.bucket.Due)
 	}
@@ -140,14 +171,14 @@ func (w *Window) refundToken(o int64) {
 func (w *Window) unthrottle(now int64) {
 	g := w.gate
 	g.due = never
-	for o := w.low; o < w.high; o++ {
-		switch s := g.at(o); {
+	for i := w.low; i < w.high; i++ {
+		switch s := g.at(i); {
 		case s.hold != throttled:
 		case s.key.bucket.Due > now:
 			g.due = min(g.due, s.key.bucket.Due)
 		default:
 			s.key.throttled = false
-			w.setHold(o, open)
+			w.setHold(i, open)
 		}
 	}
 }

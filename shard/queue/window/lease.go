@@ -14,25 +14,24 @@ const Nobody = 0
 // Take marks the next run of records in [from, next) that the holder has leased in that attempt:
 // what becomes of them is on its way. base is next when there is none.
 func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, end int64) {
-	from, next = max(from, w.low), min(next, w.high)
-	for ; from < next; from++ {
-		if w.isHeld(from, holder, attempts) {
-			for end = from; end < next && w.isHeld(end, holder, attempts); end++ {
-				r := w.at(end)
+	for i, to := w.slots(from, next); i < to; i++ {
+		if w.isHeld(i, holder, attempts) {
+			for base = w.offsetOf(i); i < to && w.isHeld(i, holder, attempts); i++ {
+				r := w.at(i)
 				if holder == Nobody {
 					// so that it is available at once when the outcome is lost
 					r.at, r.tag = 0, Nobody
 				}
-				w.set(end, r, Available, settling, false)
+				w.set(i, r, Available, settling, false)
 			}
-			return from, end
+			return base, w.offsetOf(i)
 		}
 	}
 	return next, next
 }
 
-func (w *Window) isHeld(o int64, holder uint32, attempts uint16) bool {
-	r := w.at(o)
+func (w *Window) isHeld(i slot, holder uint32, attempts uint16) bool {
+	r := w.at(i)
 	if holder == Nobody {
 		return (r.mark == resting || r.mark == free && r.state == Available) &&
 			r.attempts == attempts && attempts > 0
@@ -43,14 +42,13 @@ func (w *Window) isHeld(o int64, holder uint32, attempts uint16) bool {
 // Resume leases records to a holder that nobody has had since that attempt, and returns how many:
 // their member has lost its connection, and works on them still.
 func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
-	next = min(next, w.high)
-	for o := max(base, w.low); o < next; o++ {
-		if !w.isHeld(o, Nobody, attempts) {
+	for i, to := w.slots(base, next); i < to; i++ {
+		if !w.isHeld(i, Nobody, attempts) {
 			continue
 		}
-		r := w.at(o)
+		r := w.at(i)
 		r.tag, r.at = holder, deadline
-		w.set(o, r, Available, leased, false)
+		w.set(i, r, Available, leased, false)
 		records++
 	}
 	if records > 0 {
@@ -61,10 +59,9 @@ func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int
 
 // Extend begins leases anew, and returns how many.
 func (w *Window) Extend(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
-	next = min(next, w.high)
-	for o := max(base, w.low); o < next; o++ {
-		if w.isHeld(o, holder, attempts) {
-			w.at(o).at = deadline
+	for i, to := w.slots(base, next); i < to; i++ {
+		if w.isHeld(i, holder, attempts) {
+			w.at(i).at = deadline
 			records++
 		}
 	}
@@ -83,34 +80,32 @@ func (w *Window) TakeDead(from, next int64) (base, end int64) {
 			return max(p.base, from), min(p.next, next)
 		}
 	}
-	from, next = max(from, w.low), min(next, w.high)
-	for ; from < next; from++ {
-		if w.isDead(from) {
-			for end = from; end < next && w.isDead(end); end++ {
-				w.set(end, w.at(end), Dead, closing, false)
+	for i, to := w.slots(from, next); i < to; i++ {
+		if w.isDead(i) {
+			for base = w.offsetOf(i); i < to && w.isDead(i); i++ {
+				w.set(i, w.at(i), Dead, closing, false)
 			}
-			return from, end
+			return base, w.offsetOf(i)
 		}
 	}
 	return next, next
 }
 
-func (w *Window) isDead(o int64) bool {
-	r := w.at(o)
+func (w *Window) isDead(i slot) bool {
+	r := w.at(i)
 	return r.state == Dead && r.mark == free
 }
 
 // Revert says that the op for [base, next) is lost with the log's tail: who had leased the records
 // has them again.
 func (w *Window) Revert(base, next int64) {
-	next = min(next, w.high)
-	for o := max(base, w.low); o < next; o++ {
-		switch r := w.at(o); r.mark {
+	for i, to := w.slots(base, next); i < to; i++ {
+		switch r := w.at(i); r.mark {
 		case settling:
-			w.set(o, r, r.state, leased, false)
+			w.set(i, r, r.state, leased, false)
 			w.leaseDue = min(w.leaseDue, r.at)
 		case closing:
-			w.set(o, r, r.state, free, r.state == Available || r.state == Delayed)
+			w.set(i, r, r.state, free, r.state == Available || r.state == Delayed)
 		}
 	}
 }
@@ -125,8 +120,8 @@ func (w *Window) Leave(holder uint32, now int64, attemptsMax uint16, rest Rest, 
 	if w.byMark[leased] == 0 {
 		return
 	}
-	for o := w.low; o < w.high; o++ {
-		r := w.at(o)
+	for i := w.low; i < w.high; i++ {
+		r := w.at(i)
 		if r.mark != leased || r.tag != holder {
 			continue
 		}
@@ -134,19 +129,19 @@ func (w *Window) Leave(holder uint32, now int64, attemptsMax uint16, rest Rest, 
 		if attemptsMax > 0 && r.attempts >= attemptsMax {
 			wait = grace
 		}
-		w.rest(o, r, now, wait)
+		w.rest(i, r, now, wait)
 	}
 }
 
 // rest ends a lease: the record is available after a while.
-func (w *Window) rest(o int64, r *record, now, wait int64) {
+func (w *Window) rest(i slot, r *record, now, wait int64) {
 	if wait <= 0 {
 		r.at, r.tag = 0, Nobody
-		w.set(o, r, Available, free, true)
+		w.set(i, r, Available, free, true)
 		return
 	}
 	r.at, r.tag = now+wait, Nobody
-	w.set(o, r, Available, resting, false)
+	w.set(i, r, Available, resting, false)
 	w.leaseDue = min(w.leaseDue, r.at)
 }
 
@@ -171,28 +166,28 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, rest Rest) (e Expir
 		return e
 	}
 	w.leaseDue, w.delayDue = never, never
-	for o := w.low; o < w.high; o++ {
-		r := w.at(o)
+	for i := w.low; i < w.high; i++ {
+		r := w.at(i)
 		switch {
 		case (r.mark == leased || r.mark == resting) && r.at > now:
 			w.leaseDue = min(w.leaseDue, r.at)
 		case r.mark == leased:
 			e.Over++
 			if attemptsMax > 0 && r.attempts >= attemptsMax {
-				w.set(o, r, Available, closing, false)
-				e.Spent = addRange(e.Spent, o)
+				w.set(i, r, Available, closing, false)
+				e.Spent = addRange(e.Spent, w.offsetOf(i))
 				continue
 			}
-			w.rest(o, r, now, rest(r.attempts))
+			w.rest(i, r, now, rest(r.attempts))
 		case r.mark == resting:
 			if attemptsMax > 0 && r.attempts >= attemptsMax {
-				w.set(o, r, Available, closing, false)
-				e.Left = addRange(e.Left, o)
+				w.set(i, r, Available, closing, false)
+				e.Left = addRange(e.Left, w.offsetOf(i))
 				continue
 			}
-			w.rest(o, r, now, 0)
+			w.rest(i, r, now, 0)
 		case r.state == Delayed && r.mark == free && (r.at <= wall || r.at-wall > delayMax):
-			w.set(o, r, Delayed, free, true)
+			w.set(i, r, Delayed, free, true)
 		case r.state == Delayed && r.mark == free:
 			w.delayDue = min(w.delayDue, r.at)
 		}
@@ -204,11 +199,11 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, rest Rest) (e Expir
 // clock may have gone back. Records whose last delivery has no outcome rest first, as those of a
 // member that went away.
 func (w *Window) Started(now int64, rest Rest) {
-	for o := w.low; o < w.high; o++ {
-		if r := w.at(o); r.mark == free && r.state == Available && r.attempts > 0 {
+	for i := w.low; i < w.high; i++ {
+		if r := w.at(i); r.mark == free && r.state == Available && r.attempts > 0 {
 			if wait := rest(r.attempts); wait > 0 {
 				r.at, r.tag = now+wait, Nobody
-				w.set(o, r, Available, resting, false)
+				w.set(i, r, Available, resting, false)
 				w.leaseDue = min(w.leaseDue, r.at)
 			}
 		}

@@ -15,19 +15,21 @@ func (w *Window) AppendDying(list []DyingRecord, number uint64, most int) []Dyin
 	w.forgetNotDying()
 	for i := 0; i < w.dying.Len() && len(list) < most; i++ {
 		o := *w.dying.At(i)
-		if o < w.low || w.at(o).state != Dying || uint64(w.at(o).at) < number {
+		if !w.isDying(o) || uint64(w.at(w.slotOf(o)).at) < number {
 			continue
 		}
-		r := w.at(o)
+		r := w.at(w.slotOf(o))
 		reason, text := w.causes.of(r)
 		list = append(list, DyingRecord{o, uint64(r.at), r.attempts, reason, text})
 	}
 	return list
 }
 
+func (w *Window) isDying(o int64) bool { return o >= w.Low() && w.at(w.slotOf(o)).state == Dying }
+
 func (w *Window) forgetNotDying() {
 	for w.dying.Len() > 0 {
-		if o := *w.dying.Front(); o >= w.low && w.at(o).state == Dying {
+		if w.isDying(*w.dying.Front()) {
 			return
 		}
 		w.dying.Pop()
@@ -69,9 +71,9 @@ func (w *Window) Find(from int64, which func(Look) bool) (Look, bool) {
 			}
 		}
 	}
-	for o := max(from, w.low); o < w.high; o++ {
-		if r := w.at(o); r.state != Settled {
-			if l := w.look(o, r); which == nil || which(l) {
+	for i := w.slotOf(from); i < w.high; i++ {
+		if r := w.at(i); r.state != Settled {
+			if l := w.look(i, r); which == nil || which(l) {
 				return l, true
 			}
 		}
@@ -79,15 +81,15 @@ func (w *Window) Find(from int64, which func(Look) bool) (Look, bool) {
 	return Look{}, false
 }
 
-func (w *Window) look(o int64, r *record) Look {
-	l := Look{Offset: o, Attempts: r.attempts, State: r.state,
+func (w *Window) look(i slot, r *record) Look {
+	l := Look{Offset: w.offsetOf(i), Attempts: r.attempts, State: r.state,
 		Leased: r.mark == leased || r.mark == settling}
 	if r.mark == resting {
 		l.State, l.Rests, l.Lease = Delayed, true, r.at
 	} else if l.Leased {
 		l.Holder, l.Lease = r.tag, r.at
 	} else if r.state == Delayed {
-		if l.Delay = r.at; w.nextReady(o) == o {
+		if l.Delay = r.at; w.nextReady(i) == i {
 			l.State, l.Delay = Available, 0 // its time is over, which is counted so too
 		}
 	}
@@ -98,10 +100,10 @@ func (w *Window) look(o int64, r *record) Look {
 // Unsettled is how many records below an offset are not settled, those that the window does not
 // hold yet among them.
 func (w *Window) Unsettled(below int64) (records int64) {
-	for o := w.low; o < min(below, w.high); o++ {
-		if w.at(o).state != Settled {
+	for i, to := w.slots(0, below); i < to; i++ {
+		if w.at(i).state != Settled {
 			records++
 		}
 	}
-	return records + max(0, below-w.high)
+	return records + max(0, below-w.High())
 }

@@ -42,7 +42,7 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 	}
 	passed, behind := 0, int64(-1)
 	for _, p := range w.passed {
-		if p.base < behind || p.next <= p.base || p.next > w.low {
+		if p.base < behind || p.next <= p.base || p.next > w.Low() {
 			t.Fatalf("places %+v, low is %d", w.passed, w.low)
 		}
 		behind = p.next
@@ -387,8 +387,8 @@ func TestQueueModel(t *testing.T) {
 					had[o] = true
 				}
 				r.w.Resume(holder, attempts, from, next, r.now+100)
-				for o := max(from, r.w.low); o < min(next, r.w.high); o++ {
-					if w := r.w.at(o); w.mark == leased && w.tag == holder && !had[o] {
+				for o := max(from, r.w.Low()); o < min(next, r.w.High()); o++ {
+					if w := r.w.at(r.w.slotOf(o)); w.mark == leased && w.tag == holder && !had[o] {
 						if w.attempts != attempts {
 							t.Fatalf("record %d is resumed in attempt %d, and was delivered %d times",
 								o, attempts, w.attempts)
@@ -401,7 +401,7 @@ func TestQueueModel(t *testing.T) {
 				from, next := range2(t)
 				r.w.Extend(2, 1, from, next, r.now+200)
 				for o := from; o < next; o++ {
-					if r.held[o] == 2 && r.w.at(o).attempts == 1 {
+					if r.held[o] == 2 && r.w.at(r.w.slotOf(o)).attempts == 1 {
 						r.until[o] = r.now + 200
 					}
 				}
@@ -430,7 +430,7 @@ func TestQueueModel(t *testing.T) {
 				over := e.Over
 				before := len(r.held)
 				r.forget(func(o int64) bool {
-					return o < r.w.low || o >= r.w.high || r.w.at(o).mark != leased
+					return o < r.w.Low() || o >= r.w.High() || r.w.at(r.w.slotOf(o)).mark != leased
 				})
 				for o := range r.held {
 					if r.until[o] <= r.now {
@@ -448,17 +448,24 @@ func TestQueueModel(t *testing.T) {
 				to := rapid.Int64Range(0, r.end).Draw(t, "to")
 				r.ops = Add(r.ops, Op{Kind: Settle, Base: 0, Next: to})
 			},
+			"compact": func(*rapid.T) { r.ops = Add(r.ops, Op{Kind: Compact}) },
+			"breaker": func(t *rapid.T) {
+				kind := rapid.SampledFrom([]OpKind{OpenBreaker, CloseBreaker}).Draw(t, "op")
+				r.ops = Add(r.ops, Op{Kind: kind})
+			},
 			"frame": func(*rapid.T) { r.frame() },
 			"sync": func(t *rapid.T) {
 				r.durable(t, rapid.IntRange(0, len(r.frames)).Draw(t, "frames"))
 				// What was trimmed is with nobody any more.
-				r.forget(func(o int64) bool { return o < r.w.low || r.w.at(o).state == Settled })
+				r.forget(func(o int64) bool {
+					return o < r.w.Low() || r.w.at(r.w.slotOf(o)).state == Settled
+				})
 			},
 			"lose": func(*rapid.T) {
 				r.lost()
 				clear(r.held) // the books of members that were told of an error are open
-				for o := r.w.low; o < r.w.high; o++ {
-					if w := r.w.at(o); w.mark == leased {
+				for o := r.w.Low(); o < r.w.High(); o++ {
+					if w := r.w.at(r.w.slotOf(o)); w.mark == leased {
 						r.held[o], r.until[o] = w.tag, w.at
 						r.given[o] = int(w.attempts)
 					}
@@ -474,13 +481,13 @@ func TestQueueModel(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				r.w.check(t)
-				if r.w.low != r.plain.low {
-					t.Fatalf("low %d, by the list %d", r.w.low, r.plain.low)
+				if r.w.Low() != r.plain.low {
+					t.Fatalf("low %d, by the list %d", r.w.Low(), r.plain.low)
 				}
-				for o := r.w.low; o < max(r.w.high, r.end); o++ {
+				for o := r.w.Low(); o < max(r.w.High(), r.end); o++ {
 					got := durable{}
-					if o < r.w.high {
-						got = r.w.durable(o)
+					if o < r.w.High() {
+						got = r.w.durable(r.w.slotOf(o))
 					}
 					if got != r.plain.known[o] {
 						t.Fatalf("record %d is %+v, by the list %+v", o, got, r.plain.known[o])

@@ -27,6 +27,13 @@ const (
 	MarkDead OpKind = 6
 	// AddLevel makes the window of the next priority level. It needs core.LevelQueues.
 	AddLevel OpKind = 7
+	// Compact makes room in the window. It and the next two have no records, and need
+	// core.LevelWindows.
+	Compact OpKind = 8
+	// OpenBreaker notes that the group's circuit breaker has opened.
+	OpenBreaker OpKind = 9
+	// CloseBreaker notes that it has closed.
+	CloseBreaker OpKind = 10
 )
 
 // kindBits is how much of an op's first byte is its kind; the rest is its level.
@@ -241,7 +248,7 @@ func Parse(body []byte, ops []Op) (Head, []Op, error) {
 			op.Identity = r.u64()
 		case Lease:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
-		case Settle:
+		case Settle, Compact, OpenBreaker, CloseBreaker:
 		case Retry:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
 			op.Time = r.time()

@@ -106,7 +106,7 @@ func (w *Window) Oldest() int64 {
 	if len(w.passed) > 0 {
 		return w.passed[0].base
 	}
-	return w.low
+	return w.Low()
 }
 
 // PassDead moves low over dead records at its place. A window that a former build has written may
@@ -114,7 +114,7 @@ func (w *Window) Oldest() int64 {
 func (w *Window) PassDead() { w.advance() }
 
 func (w *Window) appendPassed(b []byte) []byte {
-	if len(w.passed) == 0 {
+	if len(w.passed) == 0 && !w.BreakerOpen {
 		return b
 	}
 	b = binary.AppendUvarint(b, uint64(len(w.passed)))
@@ -135,8 +135,8 @@ func (w *Window) appendPassed(b []byte) []byte {
 func (w *Window) readPassed(r *reader) {
 	behind := int64(0)
 	for n := r.uvarint(uint64(len(r.b))); n > 0 && r.err == nil; n-- {
-		p := passed{base: behind + int64(r.uvarint(uint64(w.low-behind)))}
-		p.next = p.base + int64(r.uvarint(uint64(w.low-p.base)))
+		p := passed{base: behind + int64(r.uvarint(uint64(w.Low()-behind)))}
+		p.next = p.base + int64(r.uvarint(uint64(w.Low()-p.base)))
 		p.attempts = uint16(r.uvarint(AttemptsMax))
 		reason, text := r.reason()
 		if r.err != nil {

@@ -21,6 +21,14 @@ import (
 // passed:
 //
 //	place  base, from the next of the place before: uvarint | records uvarint | attempts uvarint | reason u8, text
+//
+// From core.LevelWindows on a run may have the state compactedRun, and then counts as one record in
+// the head; and behind the places, of which there may be 0, may come the byte breakerOpenFlag.
+
+const (
+	compactedRun    = 0x80 | Settled
+	breakerOpenFlag = 1
+)
 
 // durable is a record as a snapshot has it.
 type durable struct {
@@ -31,8 +39,8 @@ type durable struct {
 	text     string
 }
 
-func (w *Window) durable(offset int64) durable {
-	r := w.at(offset)
+func (w *Window) durable(i slot) durable {
+	r := w.at(i)
 	d := durable{state: r.state, attempts: r.attempts}
 	switch r.state {
 	case Settled:
@@ -45,8 +53,8 @@ func (w *Window) durable(offset int64) durable {
 }
 
 // put is the other way round.
-func (w *Window) put(offset int64, d durable) {
-	r := w.at(offset)
+func (w *Window) put(i slot, d durable) {
+	r := w.at(i)
 	r.attempts, r.at = d.attempts, d.at
 	if d.state == Dying || d.state == Dead {
 		r.tag = w.causes.add(d.reason, d.text)
@@ -54,7 +62,7 @@ func (w *Window) put(offset int64, d durable) {
 	if d.state == Delayed {
 		w.delayDue = min(w.delayDue, d.at)
 	}
-	w.set(offset, r, d.state, free, d.state == Available)
+	w.set(i, r, d.state, free, d.state == Available)
 }
 
 const (
@@ -76,22 +84,25 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 	for end > w.low && w.durable(end-1) == (durable{}) {
 		end--
 	}
-	b = binary.AppendVarint(b, w.low)
+	b = binary.AppendVarint(b, w.Low())
 	b = binary.BigEndian.AppendUint64(b, w.identity)
 	b = binary.AppendUvarint(b, w.numbered)
 	b = binary.AppendUvarint(b, uint64(end-w.low))
-	for o := w.low; o < end; {
-		first := w.durable(o)
-		base, d := o, first
-		for o++; o < end; o++ {
+	for i := w.low; i < end; {
+		first := w.durable(i)
+		if w.width(i) > 1 {
+			first.state = compactedRun
+		}
+		base, d := w.offsetOf(i), first
+		for i++; i < end; i++ {
 			if d.state == Dying {
 				d.at++
 			}
-			if w.durable(o) != d {
+			if w.durable(i) != d || w.width(i) > 1 {
 				break
 			}
 		}
-		b = binary.AppendUvarint(b, uint64(o-base))
+		b = binary.AppendUvarint(b, uint64(w.offsetOf(i)-base))
 		b = append(b, byte(first.state))
 		b = binary.AppendUvarint(b, uint64(first.attempts))
 		switch first.state {
@@ -104,7 +115,10 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 			b = appendReason(b, first.reason, first.text)
 		}
 	}
-	return w.appendPassed(b)
+	if b = w.appendPassed(b); w.BreakerOpen {
+		b = append(b, breakerOpenFlag)
+	}
+	return b
 }
 
 // Restore is the window that AppendSnapshot wrote.
@@ -117,10 +131,14 @@ func Restore(b []byte) (*Window, error) {
 	w := New(low, r.u64())
 	w.numbered = r.uvarint(timeMax)
 	records := r.uvarint(core.QueueWindowMax)
-	w.reach(low + int64(records))
-	for o := low; o < w.high && r.err == nil; {
-		n := int64(r.uvarint(uint64(w.high - o)))
+	w.reach(w.low + slot(records))
+	for i := w.low; i < w.high && r.err == nil; {
+		n := int64(r.uvarint(math.MaxInt64))
 		d := durable{state: State(r.u8()), attempts: uint16(r.uvarint(AttemptsMax))}
+		if d.state == compactedRun && n > 1 && n < math.MaxInt64-core.QueueWindowMax-w.High() {
+			w.widen(i, n)
+			n, d.state = 1, Settled
+		}
 		switch d.state {
 		case Available, Settled, Dead:
 		case Delayed:
@@ -137,24 +155,27 @@ func Restore(b []byte) (*Window, error) {
 		if d.state == Dying || d.state == Dead {
 			d.reason, d.text = r.reason()
 		}
-		if n == 0 {
-			r.fail(fmt.Errorf("a run without records"))
+		if n == 0 || n > int64(w.high-i) {
+			r.fail(fmt.Errorf("a run of %d records, and %d are left", n, w.high-i))
 		}
 		for ; n > 0 && r.err == nil; n-- {
-			if d.state == Settled && o == w.low {
+			if d.state == Settled && i == w.low {
 				r.fail(fmt.Errorf("a low offset that is settled"))
 				break
 			}
-			w.put(o, d)
+			w.put(i, d)
 			if d.state == Dying {
-				w.dying.Push(o)
+				w.dying.Push(w.offsetOf(i))
 				d.at++
 			}
-			o++
+			i++
 		}
 	}
 	if r.err == nil && len(r.b) > 0 {
 		w.readPassed(&r)
+	}
+	if w.BreakerOpen = len(r.b) == 1 && r.b[0] == breakerOpenFlag; w.BreakerOpen {
+		r.u8()
 	}
 	if len(r.b) > 0 {
 		r.fail(fmt.Errorf("%d bytes behind its end", len(r.b)))
@@ -172,7 +193,9 @@ func (w *Window) sortDying() {
 	for w.dying.Len() > 0 {
 		offsets = append(offsets, w.dying.Pop())
 	}
-	slices.SortFunc(offsets, func(a, b int64) int { return cmp.Compare(w.at(a).at, w.at(b).at) })
+	slices.SortFunc(offsets, func(a, b int64) int {
+		return cmp.Compare(w.at(w.slotOf(a)).at, w.at(w.slotOf(b)).at)
+	})
 	for _, o := range offsets {
 		w.dying.Push(o)
 	}

@@ -3,6 +3,7 @@ package window
 import (
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -67,10 +68,15 @@ type Window struct {
 	// belong to a lower one.
 	Since int64
 
-	low, high int64
-	ring      []record // by offset modulo its length, a power of two
+	// BreakerOpen is what the partition last heard of the group's circuit breaker.
+	BreakerOpen bool
+
+	low, high slot
+	offsets   []int64  // of the slots from low on, up to the last that has several records
+	shift     int64    // from the slots behind those to their offsets
+	ring      []record // by slot modulo its length, a power of two
 	ready     []uint64 // bits, by the same
-	first     int64
+	first     slot
 	gate      *gate // nil while keys and priorities do not matter
 
 	readyCount int
@@ -79,8 +85,8 @@ type Window struct {
 	waiting    int // delayed, and their time has not come
 
 	identity uint64
-	numbered uint64 // that have been numbered
-	dying    core.Queue[int64]
+	numbered uint64            // that have been numbered
+	dying    core.Queue[int64] // offsets
 	causes   causes
 
 	passed      []passed // dead records below low, ascending
@@ -96,17 +102,17 @@ const never = math.MaxInt64
 
 // New is an empty window.
 func New(low int64, identity uint64) *Window {
-	return &Window{low: low, high: low, first: low, identity: identity, leaseDue: never,
-		delayDue: never}
+	return &Window{low: slot(low), high: slot(low), first: slot(low), identity: identity,
+		leaseDue: never, delayDue: never}
 }
 
 // Low is the offset below which everything is settled, High that from which on nothing was leased.
-func (w *Window) Low() int64 { return w.low }
+func (w *Window) Low() int64 { return w.offsetOf(w.low) }
 
 // High is the offset from which on nothing was ever leased.
-func (w *Window) High() int64 { return w.high }
+func (w *Window) High() int64 { return int64(w.high) + w.shift }
 
-// Records is how many records there are between.
+// Records is how many records there are between; a compacted run counts as one.
 func (w *Window) Records() int { return int(w.high - w.low) }
 
 // Ready is how many records of the window can be leased now.
@@ -121,8 +127,8 @@ func (w *Window) Claims() int { return w.byMark[claimed] }
 // Holders are those that have records leased.
 func (w *Window) Holders() map[uint32]struct{} {
 	holders := make(map[uint32]struct{})
-	for o := w.low; o < w.high; o++ {
-		if r := w.at(o); r.mark == leased || r.mark == settling {
+	for i := w.low; i < w.high; i++ {
+		if r := w.at(i); r.mark == leased || r.mark == settling {
 			holders[r.tag] = struct{}{}
 		}
 	}
@@ -141,10 +147,10 @@ func (w *Window) Dying() int { return w.byState[Dying] }
 // Identity tells the window from one that was forgotten before it.
 func (w *Window) Identity() uint64 { return w.identity }
 
-func (w *Window) at(offset int64) *record { return &w.ring[int(offset)&(len(w.ring)-1)] }
+func (w *Window) at(i slot) *record { return &w.ring[int(i)&(len(w.ring)-1)] }
 
 // set is the only way in which a record changes its state, its mark or its readiness.
-func (w *Window) set(offset int64, r *record, s State, m mark, ready bool) {
+func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
 	delayed := r.state == Delayed && r.mark == free
 	w.byState[r.state]--
 	w.byState[s]++
@@ -153,9 +159,9 @@ func (w *Window) set(offset int64, r *record, s State, m mark, ready bool) {
 	r.state, r.mark = s, m
 	var was bool
 	if w.gate == nil {
-		was = w.setReady(offset, ready)
+		was = w.setReady(i, ready)
 	} else {
-		was = w.setGated(offset, s, ready)
+		was = w.setGated(i, s, ready)
 	}
 	if delayed && !was {
 		w.waiting--
@@ -166,37 +172,37 @@ func (w *Window) set(offset int64, r *record, s State, m mark, ready bool) {
 }
 
 // setReady says whether a record can be claimed, and returns whether it could.
-func (w *Window) setReady(offset int64, ready bool) (was bool) {
-	slot := uint64(offset) & uint64(len(w.ring)-1)
-	bit := uint64(1) << (slot % 64)
-	was = w.ready[slot/64]&bit != 0
+func (w *Window) setReady(i slot, ready bool) (was bool) {
+	place := uint64(i) & uint64(len(w.ring)-1)
+	bit := uint64(1) << (place % 64)
+	was = w.ready[place/64]&bit != 0
 	switch {
 	case ready && !was:
-		w.ready[slot/64] |= bit
+		w.ready[place/64] |= bit
 		w.readyCount++
-		w.first = min(w.first, offset)
+		w.first = min(w.first, i)
 	case !ready && was:
-		w.ready[slot/64] &^= bit
+		w.ready[place/64] &^= bit
 		w.readyCount--
 	}
 	return was
 }
 
-// nextReady is the lowest offset from which on that can be leased; high when there is none.
-func (w *Window) nextReady(offset int64) int64 {
-	for offset < w.high {
-		slot := uint64(offset) & uint64(len(w.ring)-1)
-		if word := w.ready[slot/64] >> (slot % 64); word != 0 {
+// nextReady is the lowest slot from which on that can be leased; high when there is none.
+func (w *Window) nextReady(i slot) slot {
+	for i < w.high {
+		place := uint64(i) & uint64(len(w.ring)-1)
+		if word := w.ready[place/64] >> (place % 64); word != 0 {
 			// A ring that is full holds the window's begin behind its end in one word.
-			return min(offset+int64(bits.TrailingZeros64(word)), w.high)
+			return min(i+slot(bits.TrailingZeros64(word)), w.high)
 		}
-		offset += 64 - int64(slot%64)
+		i += 64 - slot(place%64)
 	}
 	return w.high
 }
 
 // reach makes the window hold the records up to next.
-func (w *Window) reach(next int64) {
+func (w *Window) reach(next slot) {
 	w.grow(int(next - w.low))
 	for ; w.high < next; w.high++ {
 		r := w.at(w.high)
@@ -224,9 +230,9 @@ func (w *Window) grow(records int) {
 	}
 	was := *w
 	w.ring, w.ready = make([]record, size), make([]uint64, size/64)
-	for o := w.low; o < w.high; o++ {
-		*w.at(o) = *was.at(o)
-		from, to := uint64(o)&uint64(len(was.ring)-1), uint64(o)&uint64(size-1)
+	for i := w.low; i < w.high; i++ {
+		*w.at(i) = *was.at(i)
+		from, to := uint64(i)&uint64(len(was.ring)-1), uint64(i)&uint64(size-1)
 		w.ready[to/64] |= was.ready[from/64] >> (from % 64) & 1 << (to % 64)
 	}
 }
@@ -234,7 +240,7 @@ func (w *Window) grow(records int) {
 // Rest gives back memory that an empty window does not need.
 func (w *Window) Rest() {
 	if w.low == w.high {
-		w.ring, w.ready = nil, nil
+		w.ring, w.ready, w.offsets = nil, nil, nil
 		if w.gate != nil {
 			w.gate.ring, w.gate.spare = nil, nil
 		}
@@ -250,11 +256,13 @@ func (w *Window) advance() {
 			break
 		}
 		if r.state == Dead {
-			w.keep(w.low, r)
+			w.keep(w.Low(), r)
 		}
 		w.byState[r.state]--
 		w.byMark[r.mark]--
-		w.low++
+		if w.low++; len(w.offsets) > 0 {
+			w.offsets = w.offsets[1:]
+		}
 	}
 	w.first = max(w.first, w.low)
 }
@@ -262,44 +270,53 @@ func (w *Window) advance() {
 // Apply lets a stored op take effect. room is how many bytes of text may be kept of why records
 // died; what does not fit is left out.
 func (w *Window) Apply(op *Op, room int) {
-	base, next := max(op.Base, w.low), op.Next
-	if op.Kind == Settle && op.Base < w.low {
-		w.unpass(op.Base, min(next, w.low))
-	}
-	if op.Kind == Settle && op.Base <= w.low && next > w.high {
-		w.pass(next)
+	switch op.Kind {
+	case Begin, AddLevel:
+		return
+	case Compact:
+		w.compact()
+		return
+	case OpenBreaker, CloseBreaker:
+		w.BreakerOpen = op.Kind == OpenBreaker
 		return
 	}
-	next = min(next, w.low+core.QueueWindowMax)
-	if base >= next || op.Kind == Begin || op.Kind == AddLevel {
+	if op.Kind == Settle && op.Base < w.Low() {
+		w.unpass(op.Base, min(op.Next, w.Low()))
+	}
+	if op.Kind == Settle && op.Base <= w.Low() && op.Next > w.High() {
+		w.pass(w.slotOf(op.Next))
+		return
+	}
+	base, next := w.slotOf(op.Base), min(w.slotOf(op.Next), w.low+core.QueueWindowMax)
+	if base >= next {
 		return
 	}
 	w.reach(max(next, w.high))
-	for o := base; o < next; o++ {
-		r := w.at(o)
+	for i := base; i < next; i++ {
+		r := w.at(i)
 		if r.state == Settled {
 			continue
 		}
 		switch op.Kind {
 		case Lease:
-			w.lease(o, r, op.Attempts)
+			w.lease(i, r, op.Attempts)
 		case Settle:
 			w.causes.drop(r)
-			w.set(o, r, Settled, free, false)
+			w.set(i, r, Settled, free, false)
 		case Retry:
-			w.retry(o, r, op)
+			w.retry(i, r, op)
 		case MarkDying:
 			if r.state != Dying && r.state != Dead {
 				room -= w.die(r, op, room)
 				r.at = int64(w.numbered)
 				w.numbered++
-				w.set(o, r, Dying, free, false)
-				w.dying.Push(o)
+				w.set(i, r, Dying, free, false)
+				w.dying.Push(w.offsetOf(i))
 			}
 		case MarkDead:
 			room -= w.die(r, op, room)
 			r.at = 0
-			w.set(o, r, Dead, free, false)
+			w.set(i, r, Dead, free, false)
 		}
 	}
 	if (op.Kind == Settle || op.Kind == MarkDead) && base == w.low {
@@ -308,28 +325,28 @@ func (w *Window) Apply(op *Op, room int) {
 }
 
 // lease counts a delivery. The mark of a claim stays: the delivery follows.
-func (w *Window) lease(o int64, r *record, attempts uint16) {
+func (w *Window) lease(i slot, r *record, attempts uint16) {
 	if r.state == Dying || r.state == Dead {
 		return
 	}
 	r.attempts = attempts
 	if r.mark == free {
-		w.set(o, r, Available, free, true)
+		w.set(i, r, Available, free, true)
 	} else {
-		w.set(o, r, Available, r.mark, false)
+		w.set(i, r, Available, r.mark, false)
 	}
 }
 
-func (w *Window) retry(o int64, r *record, op *Op) {
+func (w *Window) retry(i slot, r *record, op *Op) {
 	if r.state == Dying || r.state == Dead {
 		return
 	}
 	r.attempts, r.at, r.tag = op.Attempts, op.Time, 0
 	if op.Time == 0 {
-		w.set(o, r, Available, free, true)
+		w.set(i, r, Available, free, true)
 		return
 	}
-	w.set(o, r, Delayed, free, false)
+	w.set(i, r, Delayed, free, false)
 	w.delayDue = min(w.delayDue, op.Time)
 }
 
@@ -345,11 +362,11 @@ func (w *Window) die(r *record, op *Op, room int) int {
 }
 
 // pass settles everything up to next, which is behind the window.
-func (w *Window) pass(next int64) {
-	for o := w.low; o < w.high; o++ {
-		r := w.at(o)
+func (w *Window) pass(next slot) {
+	for i := w.low; i < w.high; i++ {
+		r := w.at(i)
 		w.causes.drop(r)
-		w.set(o, r, Settled, free, false)
+		w.set(i, r, Settled, free, false)
 	}
 	w.advance()
 	w.low, w.high, w.first = next, next, next
@@ -360,7 +377,7 @@ func (w *Window) pass(next int64) {
 // the gate, as Reset does.
 func (w *Window) Truncate(next int64) {
 	w.Ungate()
-	for w.high > max(next, w.low) {
+	for end := max(w.slotOf(next), w.low+slot(len(w.offsets))); w.high > end; {
 		w.high--
 		r := w.at(w.high)
 		w.causes.drop(r)
@@ -375,9 +392,9 @@ func (w *Window) Truncate(next int64) {
 // on: those of the window before may still be under way.
 func (w *Window) Reset(offset int64) {
 	w.Ungate()
-	w.pass(max(offset, w.high+1))
-	w.unpass(w.Oldest(), w.low)
-	w.low, w.high, w.first = offset, offset, offset
+	w.pass(w.high)
+	w.unpass(w.Oldest(), w.Low())
+	w.low, w.high, w.first, w.shift = slot(offset), slot(offset), slot(offset), 0
 	w.leaseDue, w.delayDue = never, never
 }
 
@@ -386,11 +403,12 @@ func (w *Window) TextBytes() int { return w.causes.bytes }
 
 // Clone is a window of its own, without marks.
 func (w *Window) Clone() *Window {
-	c := New(w.low, w.identity)
-	c.numbered, c.Since = w.numbered, w.Since
+	c := New(int64(w.low), w.identity)
+	c.numbered, c.Since, c.BreakerOpen = w.numbered, w.Since, w.BreakerOpen
+	c.offsets, c.shift = slices.Clone(w.offsets), w.shift
 	c.reach(w.high)
-	for o := w.low; o < w.high; o++ {
-		c.put(o, w.durable(o))
+	for i := w.low; i < w.high; i++ {
+		c.put(i, w.durable(i))
 	}
 	for i := range w.dying.Len() {
 		c.dying.Push(*w.dying.At(i))

@@ -236,7 +236,7 @@ func FuzzParse(f *testing.F) {
 				t.Fatalf("what was parsed does not parse: %v", err)
 			}
 			if _, err := Restore(w.AppendSnapshot(nil)); err != nil &&
-				w.low < math.MaxInt64-core.QueueWindowMax {
+				w.Low() < math.MaxInt64-core.QueueWindowMax {
 				t.Fatal(err)
 			}
 		}
