@@ -18,10 +18,11 @@ type workGroup struct {
 	*history
 	letters *clusterTopic
 	tasks   map[int64]*task
-	low     int64   // everything below is settled
-	start   int64   // where it begins
-	unread  bool    // a failed read of the only replica has made records dead
-	state   string  // as it was last described
+	low     int64  // everything below is settled
+	start   int64  // where it begins
+	unread  bool   // a failed read of the only replica has made records dead
+	state   string // as it was last described
+	hold    proto.QueueHold
 	watcher watcher // nil: nobody
 
 	// handle adds the outcomes of a lease to the work, now or later; nil draws them.
@@ -229,6 +230,7 @@ func (g *workGroup) describe(k *client) {
 		TopicID: g.topic.id, Partition: g.number}}}, func(m proto.Message, _ *proto.Error) {
 		if r, ok := m.(*proto.DescribeQueueResponse); ok && !r.Items[0].Error.Failed() {
 			q := &r.Items[0]
+			g.hold = q.Hold
 			g.unread = q.Dead > 0 && k.plan.diskFaults && g.topic.factor == 1
 			g.low, g.state = q.LowOffset, fmt.Sprintf("%d leased, %d delayed, %d dying, %d dead",
 				q.Leased, q.Delayed, q.Dying, q.Dead)

@@ -3,14 +3,15 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
 
 // orderRun is a run, on one node or several, of a queue group with settings on a topic with
 // priorities. It works through faults first. Then, healed, it is paused, given a backlog with
-// urgent records behind it, and resumed into an outage of what its members depend on.
-// order_audit.go says what it may have been delivered.
+// urgent records behind it, and resumed into an outage of what its members depend on. At last one
+// key fails alone. order_audit.go says what it may have been delivered.
 type orderRun struct {
 	*cluster
 	topic *clusterTopic
@@ -24,14 +25,17 @@ type orderRun struct {
 	backlog    []int64         // where it begins, by partition
 	resumedAt  int64           // or rather when that was first asked for
 	failing    bool            // every delivery
+	retryDelay uint32          // of those, milliseconds
+	keys       []string        // that records are given
+
+	openAt, repairedAt int64 // when the breaker was seen to be open, and the outage ended
 }
 
 const (
-	orderLeaseTime  = 1e9
-	orderBacklog    = 100 // records of a partition
-	breakerSample   = 10
-	breakerPause    = 500e6
-	orderOutageTime = 3e9
+	orderLeaseTime = 1e9
+	orderBacklog   = 100 // records of a partition
+	breakerSample  = 10
+	breakerPause   = 500e6
 )
 
 func (w *world) runOrder() {
@@ -45,10 +49,7 @@ func (w *world) runOrder() {
 	}
 	o := &orderRun{cluster: c, inFlight: pick(w, 0, 3, 10), rate: pick(w, 0, 0, 40),
 		keyInFlight: pick(w, 0, 1, 1, 2), keyRate: pick(w, 0, 0, 4), levels: pick(w, 1, 2, 4),
-		breaker: w.chance(3)}
-	if m := w.messages; m != nil {
-		m.delayMax = min(m.delayMax, 10e6) // permits that take half a second have run out
-	}
+		breaker: w.chance(3), keys: []string{"", "a", "b", "c", "d"}}
 	// A member that does not read for a while gets old leases, all at once.
 	w.plan.stalls = w.plan.stalls && o.inFlight+o.rate == 0
 	if o.begin(); w.cluster == nil {
@@ -59,11 +60,18 @@ func (w *world) runOrder() {
 	c.until(c.clock.monotonic+8e9, nil)
 	c.heal()
 	c.calm = true
+	if m := w.messages; m != nil {
+		// Each permit takes a round trip: at half a second the backlog would need minutes.
+		m.delayMax = min(m.delayMax, 10e6)
+	}
 	c.until(c.clock.monotonic+outageMax, nil)
 	o.drain()
 	o.pauseAndResume()
 	o.drain()
 	o.audit()
+	if o.keyInFlight == 1 && o.failed == nil && !o.queues[0].unread {
+		o.failOneKey(o.queues[0])
+	}
 	c.shutDown()
 }
 
@@ -133,7 +141,7 @@ func (o *orderRun) produce(h *history, records int, priorities ...uint8) {
 	for range records {
 		attributes := proto.Attributes{Priority: pick(o.world, priorities...)}
 		err = cmp.Or(err, o.builder.Append(&proto.Record{Timestamp: o.clock.Now() / 1e6,
-			Key: []byte(pick(o.world, "", "a", "b", "c", "d")), Value: make([]byte, 20),
+			Key: []byte(pick(o.world, o.keys...)), Value: make([]byte, 20),
 			Headers: attributes.AppendHeaders(nil, nil)}))
 	}
 	batch, built := o.builder.Build()
@@ -173,14 +181,75 @@ func (o *orderRun) pauseAndResume() {
 		o.produce(h, 1, 3)
 	}
 	o.await(clusterHealTime, o.changed)
-	pick(o.world, o.nodes...).kill()
-	o.until(o.clock.monotonic+outageMax, nil)
-	o.await(clusterHealTime, o.allServe)
+	o.killOne()
 	if len(o.deliveries) > before {
 		o.fail("%v is delivered while the group is paused", o.deliveries[before])
 	}
 	o.resumedAt, o.failing = o.clock.monotonic, o.breaker
 	o.set("paused", false)
-	o.until(o.clock.monotonic+orderOutageTime, nil)
+	if o.breaker {
+		o.awaitThat("the breaker opens", func() bool {
+			return slices.ContainsFunc(o.queues, func(g *workGroup) bool {
+				return g.hold == proto.QueueHoldBreaker
+			})
+		})
+		o.until(o.clock.monotonic+breakerPause, nil) // permits that were given run out
+		o.openAt = o.clock.monotonic
+		o.killOne()
+	}
+	o.failing, o.repairedAt = false, o.clock.monotonic
+}
+
+// failOneKey has a record wait an hour for its retry. Several windows of other keys are to pass it,
+// before and after a kill, and none of its own key, whatever its priority.
+func (o *orderRun) failOneKey(g *workGroup) {
+	store := func(records int, priority uint8, keys ...string) (base int64) {
+		o.keys = keys
+		o.produce(g.history, records, priority)
+		o.await(clusterHealTime, o.changed)
+		return g.end - int64(records)
+	}
+	o.failing, o.retryDelay = true, 3600e3
+	failed := store(1, 0, "fails")
+	o.awaitThat("a record fails", func() bool {
+		return slices.ContainsFunc(o.deliveries, func(d *leasedRecord) bool {
+			return d.worker.group == g && d.offset == failed && d.confirmed
+		})
+	})
 	o.failing = false
+	waiting := []int64{store(1, 0, "fails"), store(1, 3, "fails")}
+	for round := range 2 {
+		if round > 0 {
+			o.killOne()
+		}
+		next := store(orderBacklog, 0, "", "", "", "a", "b")
+		o.awaitThat("other keys pass one that fails", func() bool {
+			for len(g.task(next).attempts) > 0 {
+				next++
+			}
+			return next >= g.end
+		})
+	}
+	o.until(o.clock.monotonic+3e9, nil) // the last outcomes and dead letters are stored
+	for _, offset := range waiting {
+		if len(g.task(offset).attempts) > 0 {
+			g.fail("reordered: record %d comes while %d of its key waits for a retry", offset,
+				failed)
+		}
+	}
+}
+
+func (o *orderRun) killOne() {
+	pick(o.world, o.nodes...).kill()
+	o.until(o.clock.monotonic+outageMax, nil)
+	o.await(clusterHealTime, o.allServe)
+}
+
+func (o *orderRun) awaitThat(what string, done func() bool) {
+	o.await(clusterHealTime, func() string {
+		if done() {
+			return ""
+		}
+		return "it does not happen that " + what
+	})
 }

@@ -30,7 +30,7 @@ func (d *leasedRecord) String() string {
 		d.worker.group.number, d.attempt, d.at/1e6)
 }
 
-// keyOf is what limits of keys count by.
+// keyOf is what the order and the rate of keys go by.
 type keyOf struct {
 	key   string
 	level int
@@ -46,7 +46,7 @@ func (o *orderRun) leased(w *worker, p *peer, r proto.LeasedRange) {
 
 func (o *orderRun) settling(w *worker, p *peer, r *proto.SettledRange) (confirmed func()) {
 	if o.failing {
-		r.Outcome = proto.SettlementNack
+		r.Outcome, r.DelayMs = proto.SettlementNack, o.retryDelay
 	}
 	list := o.delivered(func(d *leasedRecord) bool {
 		return d.worker == w && d.attempt == r.Attempt && r.BaseOffset <= d.offset &&
@@ -91,7 +91,8 @@ func (o *orderRun) audit() {
 	o.auditBreaker()
 }
 
-// auditOrder wants fewer than the limit of a key's earlier records unfinished at each delivery.
+// auditOrder wants fewer than the limit of a key's earlier records unfinished at each delivery,
+// and no more than the limit begun and unfinished over all levels.
 func (o *orderRun) auditOrder(g *workGroup, keys []keyOf) {
 	list := o.delivered(func(d *leasedRecord) bool { return d.worker.group == g })
 	unfinishedUntil, acked := make([]int64, len(keys)), make([]int64, len(keys))
@@ -105,7 +106,16 @@ func (o *orderRun) auditOrder(g *workGroup, keys []keyOf) {
 			acked[d.offset] = d.sentAt
 		}
 	}
+	begun := map[string][]int64{}
 	for _, d := range list {
+		if key := keys[d.offset].key; key != "" && !slices.Contains(begun[key], d.offset) {
+			begun[key] = slices.DeleteFunc(append(begun[key], d.offset), func(offset int64) bool {
+				return max(unfinishedUntil[offset], acked[offset]) <= d.at
+			})
+			if o.keyInFlight > 0 && len(begun[key]) > o.keyInFlight {
+				g.fail("with %v the records %v of one key are at work together", d, begun[key])
+			}
+		}
 		var unfinished []int
 		for earlier, key := range keys[:d.offset] {
 			if key == keys[d.offset] && key.key != "" &&
@@ -164,9 +174,10 @@ func (o *orderRun) auditRate(whose string, list []*leasedRecord, rate int, burst
 	}
 }
 
-// auditBreaker wants nothing but trials in the outage, once two samples of it have been told.
+// auditBreaker wants nothing but trials in the outage, once two samples of it have been told or
+// the breaker was seen to be open. A node is killed in that time.
 func (o *orderRun) auditBreaker() {
-	end := o.resumedAt + orderOutageTime
+	open, end := o.openAt, o.repairedAt
 	var failures []int64
 	for _, d := range o.deliveries {
 		if o.breaker && d.confirmed && d.at >= o.resumedAt && d.sentAt < end {
@@ -174,7 +185,9 @@ func (o *orderRun) auditBreaker() {
 		}
 	}
 	if slices.Sort(failures); len(failures) > 2*breakerSample {
-		open := failures[2*breakerSample] + 300e6
+		open = min(open, failures[2*breakerSample]+300e6)
+	}
+	if o.breaker {
 		o.auditRate("an open breaker",
 			o.delivered(func(d *leasedRecord) bool { return open < d.at && d.at < end }),
 			1e9/breakerPause, 0)
