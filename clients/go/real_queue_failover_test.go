@@ -1,0 +1,91 @@
+package pulsemq_test
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// The partition's leader is killed twice: with records at work, and while the group is paused.
+func TestClusterKeepsOrderLimitAndPause(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts four brokers")
+	}
+	const messages, inFlight = 120, 3
+	nodes := newNodes(t, 3)
+	startAll(t, nodes...)
+	q := &configuredQueue{client: connect(t, nodes[0].broker),
+		queueRun: queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}}
+	admin := q.client.Admin()
+	queueTopic(t, q.client, 1, map[string]string{"queue.max.deliveries": "unlimited"})
+	q.must(admin.AlterQueue(within(t), "q", pulsemq.QueueChange{
+		Set: map[string]string{"order": "key", "max.in.flight": strconv.Itoa(inFlight)}}))
+	killLeader := func() (leader *node) {
+		eventually(t, func() bool {
+			d, err := admin.DescribeTopic(within(t), "t")
+			if err == nil && d.Partitions[0].Leader != 0 {
+				leader = nodes[d.Partitions[0].Leader-1]
+			}
+			return leader != nil
+		})
+		leader.kill()
+		return leader
+	}
+
+	var handled [messages]atomic.Bool
+	var resumed atomic.Bool
+	var atWork atomic.Int64
+	blocked, unblock := context.WithCancel(t.Context())
+	defer q.consume(q.client, func(ctx context.Context, m *pulsemq.QueueMessage) error {
+		n, _ := strconv.Atoi(string(m.Value))
+		switch {
+		case n >= 10 && !handled[n-10].Load():
+			t.Errorf("%d comes before %d is done", n, n-10)
+		case n >= messages/2 && !resumed.Load():
+			t.Errorf("%d comes while the group is paused", n)
+		case n%7 == 0 && m.Attempt == 1:
+			return pulsemq.RetryAfter(100*time.Millisecond, errors.New("not yet"))
+		case n >= messages/4:
+			atWork.Add(1)
+			<-blocked.Done()
+		}
+		handled[n].Store(true)
+		q.ack(ctx, m)
+		return nil
+	}, pulsemq.QueueConcurrency(16))()
+	defer unblock()
+	wantLimit := func() {
+		eventually(t, func() bool {
+			return q.heldBy(pulsemq.QueueHoldConcurrency) == inFlight && atWork.Load() >= inFlight
+		})
+	}
+
+	q.send(0, messages/2, 0)
+	wantLimit()
+	killed := killLeader()
+	wantLimit()
+	unblock()
+	startAll(t, killed)
+	settled(t, q.client)
+
+	q.must(admin.PauseQueue(within(t), "q"))
+	q.heldBy(pulsemq.QueueHoldPaused)
+	killLeader()
+	q.send(messages/2, messages, 0)
+	if leased := q.heldBy(pulsemq.QueueHoldPaused); leased > 0 {
+		t.Fatalf("%d are leased while the group is paused", leased)
+	}
+	resumed.Store(true)
+	q.must(admin.ResumeQueue(within(t), "q"))
+	settled(t, q.client)
+	for n := range handled {
+		if !handled[n].Load() {
+			t.Errorf("%d was never handled", n)
+		}
+	}
+}
