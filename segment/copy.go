@@ -71,8 +71,12 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 	}
 	// The log may have what damage has taken from the source.
 	p.State = nil
+	r := c.log.replica
+	early := r.applied < min(r.commit, at.Index+p.Gap(at)-1)
 	c.store.ReadPiece(c.log, at.Index, ownPieceBytes, func(own *transfer.Piece, err error) {
-		if c.err = err; err == nil && len(own.Frames) > 0 && own.Gap(at) < p.Gap(at) {
+		if c.err = err; early {
+			p.Frames = nil // they are asked for again, behind the sync that the read has asked for
+		} else if err == nil && len(own.Frames) > 0 && own.Gap(at) < p.Gap(at) {
 			p.Frames, p.Compacted = own.Frames, own.Compacted
 		}
 		c.write()

@@ -1,8 +1,8 @@
 package segment
 
 import (
-	"slices"
 	"cmp"
+	"slices"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"

@@ -107,7 +107,7 @@ func (r *Replicator) Found(id ReadID, frames []byte, slab *core.Slab) {
 	case len(frames) == 0, id.from > 1 && p.log.TermAt(id.from-1) == 0: // nothing to go on behind
 		id.node.copied -= copyBytesMax
 		p.others[id.other].mode = lacks
-		r.offer(p, &p.others[id.other])
+		r.offer(id.slot, p, int(id.other))
 		r.ports.Owner.Lacks(id.slot, id.node.id)
 	default:
 		id.node.copied -= copyBytesMax

@@ -10,8 +10,7 @@ func TestUnreadableTailIsDiscardedUnlessItMayBeCommitted(t *testing.T) {
 		leader, follower := s.nodes[0], s.nodes[1]
 		s.produce(2)
 		s.until("replication", s.same)
-		leader.replicator.Disconnected(2)
-		s.links[0].sequence[2] = 0
+		s.disconnect()
 		s.produce(20)
 		s.hurt(leader, 4)
 		follower.State().Suspect, s.cuts = suspect, !suspect

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
@@ -155,6 +156,12 @@ func (r *Replicator) piece(c *contact, asked want, body []byte) error {
 	if len(piece.Frames) == 0 && piece.State == nil {
 		f.askAt = r.now // the source has to apply more first
 		return nil
+	}
+	if h, err := format.ParseFrameHeader(piece.Frames); err == nil {
+		// Only applied entries of this log can fill a gap before the piece.
+		p.Commit(asked.epoch, c.Node, h.Index)
+		f.log.Commit()
+		r.touch(s, p)
 	}
 	f.writing, f.movedAt, f.copy.Diverged = true, r.now, f.divergedIn != 0
 	f.copy.Write(piece, func(installed bool, err error) { r.pieceWritten(f, installed, err) })

@@ -11,7 +11,15 @@ import (
 const pieceBytes = 2 << 20
 
 // offer tells a follower that it has to copy the log. It is repeated with every look.
-func (r *Replicator) offer(p *partition, f *follower) {
+func (r *Replicator) offer(s Slot, p *partition, other int) {
+	f := &p.others[other]
+	// It fills gaps of the copy from its own log, as far as it knows that to be this one's. The end
+	// of this log goes first: a suspect takes the first position that it is told for that.
+	if common := (Position{p.log.TermAt(f.part), f.part}); common.Term != 0 &&
+		!(r.pack(s, p, other, p.closed, 0, nil, nil) && r.pack(s, p, other, common, 0, nil, nil) &&
+			r.sendPack(f.to, p.packFor(f.to))) {
+		return
+	}
 	m := &f.to.mail
 	m.add(messageOffer, appendStretch(m.body, stretch{p.id, p.Promise.Epoch, f.last}))
 	r.gather(f.to)
@@ -33,6 +41,9 @@ func (r *Replicator) pieceAsked(c *contact, w want) {
 	p.Acked(c.Node, w.epoch, min(w.held, p.closed.Index))
 	r.touch(s, p)
 	f := &p.others[at]
+	if f.mode == lacks && w.held >= f.next { // it has what could not be sent a second time
+		r.stream(s, p, at, w.held)
+	}
 	f.copiesUntil = r.now + 2*pieceWaitMax
 	if !p.learns(f) || f.to == nil {
 		r.readPiece(c, l, w, 0)

@@ -139,20 +139,24 @@ func (s *stored) same() bool {
 func storedValue(offset int) []byte { return bytes.Repeat([]byte{byte(1 + offset)}, 200<<10) }
 
 func (s *stored) produce(records int) {
-	leader := s.nodes[0].Replica()
 	for range records {
-		var b proto.BatchBuilder
-		s.must(b.Append(&proto.Record{Value: storedValue(int(leader.LogEndOffset()))}))
-		batch, err := b.Build()
-		s.must(err)
-		e := segment.Entry{Slab: core.HeapSlabs{}.Get(256 << 10), Start: core.BatchRoomBytes,
-			Span:       1,
-			RecordsCRC: batch.RecordsCRC(), Level: core.DurabilitySync, AppendTime: s.Now()}
-		e.Bytes = uint32(copy(e.Slab.Bytes[e.Start:], batch))
-		_, err = leader.Append(e.Slab.Bytes[e.Start:e.Start+e.Bytes], &e)
-		s.must(err)
+		s.append()
 		s.pass(100e6)
 	}
+}
+
+func (s *stored) append() {
+	leader := s.nodes[0].Replica()
+	var b proto.BatchBuilder
+	s.must(b.Append(&proto.Record{Value: storedValue(int(leader.LogEndOffset()))}))
+	batch, err := b.Build()
+	s.must(err)
+	e := segment.Entry{Slab: core.HeapSlabs{}.Get(256 << 10), Start: core.BatchRoomBytes,
+		Span:       1,
+		RecordsCRC: batch.RecordsCRC(), Level: core.DurabilitySync, AppendTime: s.Now()}
+	e.Bytes = uint32(copy(e.Slab.Bytes[e.Start:], batch))
+	_, err = leader.Append(e.Slab.Bytes[e.Start:e.Start+e.Bytes], &e)
+	s.must(err)
 }
 
 // hurt damages a record in the segments of a node, and waits until the node knows.
@@ -253,4 +257,50 @@ func TestRaisedDurabilityWaitsForTheFollowerToKnow(t *testing.T) {
 	}
 	follower.SetDurability(core.DurabilitySync)
 	s.until("the commit", func() bool { return leader.log.CommitOffset() == 1 })
+}
+
+// A follower holds a record of which it does not know that it is committed, as after a start. The
+// leader cannot read that record, nor perhaps the next one.
+func TestFollowerKeepsWhatItsLeaderHasLost(t *testing.T) {
+	for _, damaged := range [][]int{{2}, {2, 3}} {
+		s := newStored(t, Voters{1})
+		leader, follower := s.nodes[0], s.nodes[1]
+		s.planLearner()
+		s.produce(2)
+		s.until("replication", s.same)
+		s.append()
+		s.until("the third record", func() bool { return follower.log.EndOffset() == 3 })
+		s.disconnect()
+		s.produce(20)
+		follower.State().matched = 0
+		for _, offset := range damaged {
+			s.hurt(leader, offset)
+		}
+		leader.replicator.Connected(2, 1)
+		s.until("catching up", s.same)
+		if lost := follower.damage(); len(lost) != len(damaged)-1 ||
+			lost != nil && lost[0].Start != 3 {
+			t.Errorf("the leader has lost %v, the follower %v", damaged, lost)
+		}
+	}
+}
+
+// The ack of a record is lost with a link, and the leader cannot read it to send it again.
+func TestUnreadableEntryThatAFollowerHasIsCommitted(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	leader, follower := s.nodes[0], s.nodes[1]
+	s.append()
+	s.until("the record", func() bool { return follower.log.EndOffset() == 1 })
+	s.disconnect()
+	s.produce(20)
+	s.hurt(leader, 0)
+	leader.replicator.Connected(2, 1)
+	s.until("catching up", s.same)
+}
+
+// disconnect ends the leader's link. The nodes still hear each other.
+func (s *stored) disconnect() {
+	s.replicators[0].Disconnected(2)
+	s.replicators[0].node(2).flight.reset()
+	s.links[0].sequence[2] = 0
 }

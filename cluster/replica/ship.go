@@ -55,15 +55,18 @@ func (p *partition) head(f *follower, before Position, bytes int) link.Entry {
 	return e
 }
 
+func (p *partition) packFor(c *contact) *pack {
+	if p.synced {
+		return &c.packs[0]
+	}
+	return &c.packs[1]
+}
+
 // pack puts a frame into the batch that gathers for a follower. False: there is no room.
 func (r *Replicator) pack(s Slot, p *partition, other int, before Position, index core.Index,
 	frame []byte, slab *core.Slab) bool {
 	f := &p.others[other]
-	c := f.to
-	k := &c.packs[1]
-	if p.synced {
-		k = &c.packs[0]
-	}
+	c, k := f.to, p.packFor(f.to)
 	alone := len(frame) >= core.DirectWriteBytesMin
 	if (alone || k.used+len(frame) > packBytes || len(k.entries) == link.EntriesMax) &&
 		!r.sendPack(c, k) {

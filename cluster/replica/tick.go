@@ -104,8 +104,8 @@ func (r *Replicator) lookAfter(s Slot, p *partition) {
 		if f := &p.others[i]; f.mode == silent && (p.opened || !f.answered) {
 			r.ask(p, f)
 		}
-		if f := &p.others[i]; f.mode == lacks {
-			r.offer(p, f)
+		if p.others[i].mode == lacks {
+			r.offer(s, p, i)
 		}
 		r.confirm(p, &p.others[i])
 		p.others[i].look(p.closed.Index, r.now)

@@ -201,8 +201,8 @@ var replication = []mutant{
 	{
 		Name:  "sent-again-until-committed",
 		Rule:  "After a new link what was not committed is sent again: its acks may be lost.",
-		Find:  "min(part(p.log, a), max(p.commit, p.first-1))",
-		Put:   "part(p.log, a)",
+		Find:  "min(f.part, max(p.commit, p.first-1))",
+		Put:   "f.part",
 		Tests: []string{"TestAcksThatWereLostComeAgain"},
 	},
 	{
