@@ -72,6 +72,10 @@ func (r *localReplica) configure(topic *core.Topic) {
 		r.machine().Store.SetOptions(r.applied.Log, r.logOptions())
 		r.log.SetDurability(topic.Config.Durability)
 	}
+	if p := r.readers; p != nil {
+		p.Topic = topic
+		p.Advanced(p.Log) // what is visible goes by the durability
+	}
 	if p := r.serving; p != nil {
 		if p.Topic = topic; changed {
 			p.configured()

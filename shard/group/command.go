@@ -207,6 +207,9 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 	if err != nil {
 		return err
 	}
+	if b.Applied > member.Version && c.shard().Options.Cluster != nil {
+		return errSucceeded
+	}
 	if b.Applied > member.Version {
 		return proto.CodeInvalidRequest.Errorf("applied %d: the newest assignment of the member is %d",
 			b.Applied, member.Version)

@@ -44,3 +44,20 @@ func TestSameSeedSameCluster(t *testing.T) {
 		t.Errorf("the traces are %x and %x", once.digest, again.digest)
 	}
 }
+
+// Runs that meet what one in a thousand does.
+func TestRareRuns(t *testing.T) {
+	for name, run := range map[string]struct {
+		nodes int
+		seed  uint64
+	}{
+		"damage that only the leader has, uncommitted":    {3, 1988},
+		"a copy with a gap for a follower that has it":    {3, 4990},
+		"a heartbeat at a deposed coordinator":            {5, 5421},
+		"durability is lowered under a follower's reader": {3, 7096},
+	} {
+		if o := simulate(run.seed, options{nodes: run.nodes}); o.failed != nil {
+			t.Errorf("%s: %v", name, o.failed)
+		}
+	}
+}
