@@ -241,6 +241,7 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 		if w, err := Restore(b); err == nil {
+			w.PassDead() // as the table does: a former build left dead records at low
 			w.check(t)
 			again, err := Restore(w.AppendSnapshot(nil))
 			if err != nil || string(again.AppendSnapshot(nil)) != string(w.AppendSnapshot(nil)) {
