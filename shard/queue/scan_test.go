@@ -106,8 +106,9 @@ func TestAFailingKeyWaitsAloneBeyondTheWindow(t *testing.T) {
 type olderView struct{ core.View }
 
 func (olderView) Level() core.Level { return core.LevelQueues }
+func (v olderView) Epoch() uint64   { return v.View.Epoch() - 1 }
 
-func TestWindowsAreNotCompactedBelowTheirLevel(t *testing.T) {
+func TestWindowsAreCompactedFromTheirLevelOn(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.window.max", "20")
 	alter(n, "order=key")
 	produce(n, id, proto.CodecNone, strings.Repeat(".", 50))
@@ -118,5 +119,9 @@ func TestWindowsAreNotCompactedBelowTheirLevel(t *testing.T) {
 	w.Lease(0)
 	if passed := len(ackAll(w, w.Credit(99)[1:])); passed != 19 {
 		t.Fatalf("%d records have passed the first", passed)
+	}
+	ports.View = func() core.View { return view.View }
+	if passed := len(ackAll(w, w.Wait(time.Second))); passed != 30 {
+		t.Fatalf("%d more have passed it since the upgrade is final", passed)
 	}
 }

@@ -45,10 +45,14 @@ func (m *Shard) FollowSettings() {
 	if view == nil || view.Epoch() == m.followed {
 		return
 	}
-	m.followed = view.Epoch()
+	upgraded := view.Level() != m.level
+	m.followed, m.level = view.Epoch(), view.Level()
 	for _, p := range m.partitions {
 		for _, q := range p.list {
 			q.configure(m.settingsOf(q.name))
+			if upgraded {
+				q.enqueue() // a full window may be compacted now
+			}
 		}
 	}
 	m.configureLimiters()

@@ -3,6 +3,7 @@ package queue
 import (
 	"slices"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/push"
@@ -20,6 +21,7 @@ type Shard struct {
 	partitions []*Partition        // in the order in which they began
 	limiters   map[string]*limiter // of the groups with limits that this shard coordinates
 	followed   uint64              // the epoch of the metadata that groups have their settings from
+	level      core.Level          // and their feature level
 
 	Counts      group.QueueCounts
 	DeadLetters DeadLetters
