@@ -44,15 +44,15 @@ func (p *partition) unreadable() (first core.Index) {
 	return first
 }
 
-// neverHeld says that a node has not acknowledged an entry in an earlier epoch. The word of a
+// neverHeld says that a node has not acknowledged an entry in an earlier epoch. That its log
+// differs there is no proof, since damage may have taken a whole term from this one. The word of a
 // suspect is good enough for a topic without syncs.
 func (p *partition) neverHeld(node core.NodeID, index core.Index) bool {
 	if !p.stopsAt(node, index) {
 		return false
 	}
 	f := &p.others[p.other(node)]
-	ends := f.last.before(Position{p.log.TermAt(index), index})
-	return (ends || 0 < f.part && f.part < index) && !(f.answer.Suspect && p.synced)
+	return f.last.before(Position{p.log.TermAt(index), index}) && !(f.answer.Suspect && p.synced)
 }
 
 // discardUnreadable is due with each look at a leader.
