@@ -92,6 +92,7 @@ type directLinks struct {
 	messages []link.Message // the next turn delivers them
 	to       []link.Address
 	acks     [8][]byte
+	noCredit bool // for answers
 }
 
 type directBatch struct {
@@ -126,7 +127,7 @@ func (l *directLinks) Send(to link.Address, kind link.MessageKind, body []byte) 
 }
 
 func (l *directLinks) Answer(to link.Address, kind link.MessageKind, body []byte) bool {
-	return l.Send(to, kind, body)
+	return !l.noCredit && l.Send(to, kind, body)
 }
 
 func (l *directLinks) Ack(d *Delivery) {

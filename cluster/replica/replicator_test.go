@@ -159,6 +159,23 @@ func TestEntriesOfEarlierLeaderAreRefused(t *testing.T) {
 	d.want(t, "the refusal", "3: committed 1; 1: leads false; 1: resigned from 5")
 }
 
+// A replica is removed before an entry is durable. The ack of its batch must not commit that, also
+// when the link has no credit for the refusal at first.
+func TestLostEntryIsRefusedBeforeItsAck(t *testing.T) {
+	d := newPair(t)
+	d.lead()
+	d.entry()
+	d.logs[0][0].lost = 0
+	d.replicators[1].Remove(0)
+	for _, d.links[1].noCredit = range []bool{true, false} {
+		d.deliver(2)
+		d.replicators[0].Flush()
+		if commit := d.replicators[0].Replica(0).CommittedIndex(); commit != 1 {
+			t.Fatalf("entry %d is committed, and the follower has 1", commit)
+		}
+	}
+}
+
 // Acks that were lost with a link come again.
 func TestAcksThatWereLostComeAgain(t *testing.T) {
 	d := newPair(t)

@@ -182,7 +182,7 @@ var replication = []mutant{
 		Rule:  "A leader hears that an entry was refused before its batch is acked.",
 		Find:  "	if !c.answers.send(c.Address, r.ports.Links.Answer) {\n		return false\n	}\n",
 		Put:   "	c.answers.send(c.Address, r.ports.Links.Answer)\n",
-		Tests: []string{"TestHistories"},
+		Tests: []string{"TestLostEntryIsRefusedBeforeItsAck"},
 	},
 	{
 		Name:  "acks-of-earlier-streams",
@@ -196,7 +196,7 @@ var replication = []mutant{
 		Rule:  "Entries that a log has lost before they were durable are refused, not acked.",
 		Find:  "			r.answer(c, p, answerLater)\n			told = c\n",
 		Put:   "			told = c\n",
-		Tests: []string{"TestEntriesOfEarlierLeaderAreRefused"},
+		Tests: []string{"TestLostEntryIsRefusedBeforeItsAck"},
 	},
 	{
 		Name:  "sent-again-until-committed",

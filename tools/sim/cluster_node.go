@@ -23,6 +23,7 @@ type membership struct {
 	downUntil    int64 // it is not started before
 	held         bool  // nor while this is set
 	leaves       bool  // it is decommissioned, and may end by itself
+	replaced     bool  // it has got an empty data folder
 	dark         bool  // its machine is off, and refuses no connection
 
 	router       *nodes.Router // nil without a process

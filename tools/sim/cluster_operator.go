@@ -147,7 +147,9 @@ func (c *cluster) replace(n *node) {
 		n.held = true
 		n.kill()
 		c.order(proto.ClusterActionReplace, n, func() {
-			c.once(vacant, func() { n.files, n.rules, n.held = mem.New(), nil, false })
+			c.once(vacant, func() {
+				n.files, n.rules, n.held, n.replaced = mem.New(), nil, false, true
+			})
 		})
 	})
 }

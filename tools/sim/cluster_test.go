@@ -45,8 +45,8 @@ func TestSameSeedSameCluster(t *testing.T) {
 	}
 }
 
-// Runs that meet what one in a thousand does.
-func TestRareRuns(t *testing.T) {
+// Seeds that have found what one run in a thousand meets.
+func TestKeptSeedsOfClusters(t *testing.T) {
 	for name, run := range map[string]struct {
 		nodes int
 		seed  uint64

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"strings"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
@@ -176,6 +178,10 @@ func (f *faults) fillDisk() {
 // afterEnd looks whether a process had a reason to end by itself.
 func (f *faults) afterEnd(n *node, err error) {
 	if f.world.plan.diskFaults || f.world.plan.fullDisk || n.leaves {
+		return
+	}
+	// A replacement may reach only nodes that have not heard of it. It is started again.
+	if f.on && n.replaced && strings.Contains(err.Error(), "the cluster knows it with") {
 		return
 	}
 	f.world.fail("%v ended by itself although its disk has no fault: %v", n, err)
