@@ -24,16 +24,22 @@ func (s *replicas) yieldDamaged() {
 	}
 	s.damageLookAt = now + damageLookEvery
 	for _, r := range s.bySlot {
-		if r == nil || r.serving == nil || now < r.damageYieldAt ||
-			!r.serving.Unreadable && !r.log.DamagedOn(s.machine.Options.Rules.Node) {
-			continue
+		if r != nil && r.serving != nil {
+			r.yieldDamaged()
 		}
-		intact := func(node core.NodeID) bool {
-			return r.mayYieldTo(node) && !r.log.DamagedOn(node)
-		}
-		if i := slices.IndexFunc(r.appointment.Voters[:], intact); i >= 0 {
-			r.damageYieldAt = now + damageYieldEvery
-			r.yield(core.LeaderEpoch(r.appointment.Epoch), r.appointment.Voters[i])
-		}
+	}
+}
+
+func (r *localReplica) damaged() bool { return r.log.DamagedOn(r.machine().Options.Rules.Node) }
+
+func (r *localReplica) yieldDamaged() {
+	now := r.machine().Now
+	if now < r.damageYieldAt || !r.serving.Unreadable && !r.damaged() {
+		return
+	}
+	intact := func(node core.NodeID) bool { return r.mayYieldTo(node) && !r.log.DamagedOn(node) }
+	if i := slices.IndexFunc(r.appointment.Voters[:], intact); i >= 0 {
+		r.damageYieldAt = now + damageYieldEvery
+		r.yield(core.LeaderEpoch(r.appointment.Epoch), r.appointment.Voters[i])
 	}
 }

@@ -67,7 +67,8 @@ func (r *localReplica) position() controller.Note {
 	return controller.Note{Kind: controller.NotePosition, Partition: r.applied.ID,
 		// A single broker has raised its log's term without a promise.
 		Epoch: core.LeaderEpoch(max(state.Promise.Epoch, r.applied.Log.Term())),
-		Term:  last.Term, Index: last.Index, Suspect: state.Suspect, InOffice: r.log.InOffice()}
+		Term:  last.Term, Index: last.Index, InOffice: r.log.InOffice(),
+		Suspect: state.Suspect || r.damaged()}
 }
 
 // mayYieldTo says whether a node could lead instead of this one without a pause.

@@ -49,6 +49,8 @@ func (r *localReplica) serve() {
 	p.local, p.Stats, p.Unavailable, r.serving = r, from.Stats, from.replayErr, p
 	p.begin(from.Log, r.log.Replica())
 	m.counts.Elections++
+	// Before the first request: a start that has met damage has built its state without it.
+	r.yieldDamaged()
 	r.damageYieldAt = m.Now + int64(replica.DamageKnownAfter)
 }
 
