@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -152,4 +154,21 @@ func (c *cluster) replace(n *node) {
 			})
 		})
 	})
+}
+
+var damagedFolder = regexp.MustCompile(`(topics/\w+/\d+)/\S+: file header`)
+
+// removeDamaged does what the manual says about a replica that no start can open.
+func (c *cluster) removeDamaged(n *node, refusal slog.Record) {
+	for a := range refusal.Attrs {
+		if found := damagedFolder.FindStringSubmatch(a.Value.String()); found != nil {
+			c.after(1e6, func() {
+				n.kill()
+				if err := n.files.Rename(found[1],
+					strings.ReplaceAll(found[1], "/", "-")); err != nil {
+					c.fail("move %s away: %v", found[1], err)
+				}
+			})
+		}
+	}
 }

@@ -54,6 +54,7 @@ func TestKeptSeedsOfClusters(t *testing.T) {
 		"damage that only the leader has, uncommitted":    {3, 1988},
 		"a copy with a gap for a follower that has it":    {3, 4990},
 		"an election after a start that met damage":       {3, 43564},
+		"a replica that no start can open":                {3, 80003},
 		"a heartbeat at a deposed coordinator":            {5, 5421},
 		"durability is lowered under a follower's reader": {3, 7096},
 	} {

@@ -33,7 +33,9 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 	}
 	switch c := l.world.cluster; {
 	case r.Message == refusedPartition:
-		l.refused = l.life
+		if l.refused = l.life; c != nil && c.healed && c.plan.flips {
+			c.removeDamaged(l.node, r)
+		}
 	case r.Message == uncleanElection:
 		c.topicOf(r).unclean = true
 	case r.Message == divergedReplica && !c.topicOf(r).unclean:
