@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"slices"
@@ -27,6 +28,8 @@ type Router struct {
 	ticks   int
 	seeds   []*seed
 	links   []*link.Link // to the nodes of the metadata
+
+	admittedBy int // the tick from which on a refusal of this data folder is final; 0: none came
 
 	open      []*connection // oldest first
 	bySession map[*link.Session]*connection
@@ -145,13 +148,14 @@ func (r *Router) Closed(s *link.Session, err error) {
 	}
 }
 
-// admissionTicks is how long after its start every node that admits this one has said so.
-const admissionTicks = 10
+// admissionTicks is how long after a first refusal every node that admits this one has said so.
+const admissionTicks = 30
 
 // mayBeReplacement says that a node which refuses this data folder may merely not have heard yet
 // that the former one is given up: another node of the cluster admits it, or may still do so.
 func (r *Router) mayBeReplacement() bool {
-	return r.ticks < admissionTicks || slices.ContainsFunc(r.open, func(c *connection) bool {
+	r.admittedBy = cmp.Or(r.admittedBy, r.ticks+admissionTicks)
+	return r.ticks < r.admittedBy || slices.ContainsFunc(r.open, func(c *connection) bool {
 		return c.Dialed() && c.Peer().Epoch > 0
 	})
 }

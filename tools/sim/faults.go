@@ -180,8 +180,10 @@ func (f *faults) afterEnd(n *node, err error) {
 	if f.world.plan.diskFaults || f.world.plan.fullDisk || n.leaves {
 		return
 	}
-	// A replacement may reach only nodes that have not heard of it. It is started again.
-	if f.on && n.replaced && strings.Contains(err.Error(), "the cluster knows it with") {
+	// A replacement may reach only nodes that have not heard of it. It is started again,
+	// once.
+	if n.replaced && strings.Contains(err.Error(), "the cluster knows it with") {
+		n.replaced = false
 		return
 	}
 	f.world.fail("%v ended by itself although its disk has no fault: %v", n, err)
