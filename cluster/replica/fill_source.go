@@ -13,16 +13,22 @@ const pieceBytes = 2 << 20
 // offer tells a follower that it has to copy the log. It is repeated with every look.
 func (r *Replicator) offer(s Slot, p *partition, other int) {
 	f := &p.others[other]
-	// It fills gaps of the copy from its own log, as far as it knows that to be this one's. The end
-	// of this log goes first: a suspect takes the first position that it is told for that.
-	if common := (Position{p.log.TermAt(f.part), f.part}); common.Term != 0 &&
-		!(r.pack(s, p, other, p.closed, 0, nil, nil) && r.pack(s, p, other, common, 0, nil, nil) &&
-			r.sendPack(f.to, p.packFor(f.to))) {
+	if !r.tellCommon(s, p, other) {
 		return
 	}
 	m := &f.to.mail
 	m.add(messageOffer, appendStretch(m.body, stretch{p.id, p.Promise.Epoch, f.last}))
 	r.gather(f.to)
+}
+
+// tellCommon tells a follower up to where its log is this one's: from there it fills the gaps of a
+// copy. The end of this log goes first, since a suspect takes the first position that it is told
+// for that. False: there is no credit.
+func (r *Replicator) tellCommon(s Slot, p *partition, other int) bool {
+	f := &p.others[other]
+	common := Position{p.log.TermAt(f.part), f.part}
+	return common.Term == 0 || r.pack(s, p, other, p.closed, 0, nil, nil) &&
+		r.pack(s, p, other, common, 0, nil, nil) && r.sendPack(f.to, p.packFor(f.to))
 }
 
 // pieceAsked reads a piece for a follower. What is not answered is asked for again, so nothing

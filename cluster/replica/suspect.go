@@ -7,7 +7,6 @@ import "github.com/pulsemq/pulsemq/core"
 func (s *State) Meet(epoch core.Term, end core.Index) {
 	if s.Suspect && epoch == s.Promise.Epoch && s.met == 0 {
 		s.met = end + 1
-		s.matched = 0
 	}
 }
 

@@ -55,6 +55,7 @@ func TestKeptSeedsOfClusters(t *testing.T) {
 		"a copy with a gap for a follower that has it":    {3, 4990},
 		"an election after a start that met damage":       {3, 43564},
 		"a replica that no start can open":                {3, 80003},
+		"a suspect is offered a copy behind entries":      {5, 126203},
 		"a heartbeat at a deposed coordinator":            {5, 5421},
 		"durability is lowered under a follower's reader": {3, 7096},
 	} {
