@@ -68,6 +68,8 @@ func (noKicks) Kick() {}
 // testView has one topic of two partitions, 16 and 17.
 type testView struct{ core.View }
 
+func (testView) Level() core.Level { return core.LevelNewest }
+
 var testTopic = &core.Topic{ID: core.TopicID{1}, Name: "orders",
 	Config:     core.TopicConfig{MessageBytesMax: 1 << 20},
 	Partitions: []core.TopicPartition{{ID: 16, Leader: 1}, {ID: 17, Leader: 1}}}

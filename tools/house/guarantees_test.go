@@ -16,7 +16,7 @@ var heldBy = regexp.MustCompile("`((?:Test|Fuzz|Example)[A-Za-z0-9_]+)` in `([a-
 // guaranteeRows is how many rows each table of docs/operations/guarantees.md has.
 // They are counted here as well, so that a promise does not go away unseen together
 // with its test.
-var guaranteeRows = map[string]int{"R": 10, "D": 7, "S": 19, "P": 9, "N": 8, "C": 6, "Q": 12,
+var guaranteeRows = map[string]int{"R": 11, "D": 7, "S": 19, "P": 9, "N": 8, "C": 6, "Q": 12,
 	"T": 6}
 
 func TestREADMEGuaranteesAreTested(t *testing.T) {
