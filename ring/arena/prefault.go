@@ -12,7 +12,8 @@ const (
 	// prefaultFromBytes is the size up to which an arena holds no more than it has needed.
 	prefaultFromBytes = 16 << 20
 
-	// prefaultBlocks is how many free blocks are kept resident beyond that.
+	// prefaultBlocks is how many free blocks are kept resident beyond that, at most one for each
+	// prefaultFromBytes of the arena.
 	prefaultBlocks = 16
 )
 
@@ -48,10 +49,11 @@ func (s *space) prefaulting() bool {
 
 // prefault replaces a free block that was taken.
 func (s *space) prefault() {
-	if s.prefaulter == nil || s.touched.Load() < prefaultFromBytes {
+	if s.prefaulter == nil {
 		return
 	}
-	for len(s.freeTouched) < prefaultBlocks && len(s.freeUntouched) > 0 {
+	ahead := min(prefaultBlocks, int(s.touched.Load()/prefaultFromBytes))
+	for len(s.freeTouched) < ahead && len(s.freeUntouched) > 0 {
 		number := s.freeUntouched[len(s.freeUntouched)-1]
 		select {
 		case s.prefaulter.blocks <- s.blockBytes(number):

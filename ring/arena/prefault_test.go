@@ -21,8 +21,8 @@ func TestRoomyArena(t *testing.T) {
 		slab.Bytes[0], slab.Bytes[len(slab.Bytes)-1] = byte(len(slabs)), byte(len(slabs))
 		slabs = append(slabs, slab)
 	}
-	if g := a.Gauges(); g.TouchedBytes < g.InUseBytes+prefaultBlocks*blockBytes {
-		t.Errorf("nothing is prefaulted: %+v", g)
+	if ahead := len(a.space.freeTouched); ahead < 3 || ahead > 5 {
+		t.Errorf("%d blocks are prefaulted, want about an eighth: %+v", ahead, a.Gauges())
 	}
 	for i, slab := range slabs {
 		if slab.Bytes[0] != byte(i) || slab.Bytes[len(slab.Bytes)-1] != byte(i) {
