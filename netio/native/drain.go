@@ -27,6 +27,7 @@ func (s *session) drain() {
 	s.refused = make(map[uint64]struct{}, len(ids))
 	for _, id := range ids {
 		s.refused[id] = struct{}{}
+		delete(s.creating, id) // or it would go on, and be answered again
 		s.conn.Withdraw(id)
 		s.refuse(id, errShuttingDown)
 	}

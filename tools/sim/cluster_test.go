@@ -56,6 +56,7 @@ func TestKeptSeedsOfClusters(t *testing.T) {
 		"an election after a start that met damage":       {3, 43564},
 		"a replica that no start can open":                {3, 80003},
 		"a suspect is offered a copy behind entries":      {5, 126203},
+		"a stop while a heartbeat waits for its topic":    {3, 122827},
 		"a heartbeat at a deposed coordinator":            {5, 5421},
 		"durability is lowered under a follower's reader": {3, 7096},
 	} {
