@@ -73,7 +73,7 @@ func (r *Replicator) answered(from core.NodeID, a *answer) {
 	}
 	f := &p.others[at]
 	f.last = a.last
-	answer := Answer{Epoch: a.epoch, Last: a.last, Suspect: a.flags&answerSuspect != 0}
+	said := Answer{Epoch: a.epoch, Last: a.last, Suspect: a.flags&answerSuspect != 0}
 	r.wake(s)
 	switch {
 	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&answerRefused != 0:
@@ -84,13 +84,13 @@ func (r *Replicator) answered(from core.NodeID, a *answer) {
 	case p.leading():
 		// What was under way when the link broke is sent again until it is committed: its acks may
 		// be lost. The first entry of the epoch is always sent, and proves all before it.
-		f.answer, f.part = answer, part(p.log, a)
+		f.answer, f.part = said, part(p.log, a)
 		r.stream(s, p, at, min(f.part, max(p.commit, p.first-1)))
 		f.uninformed = true
 		r.listNews(s, p)
 	case a.flags&answerPromised != 0:
 		f.answered, f.parted = true, true
-		f.answer, f.part = answer, part(p.log, a)
+		f.answer, f.part = said, part(p.log, a)
 		r.touch(s, p)
 	}
 }

@@ -208,7 +208,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 		return err
 	}
 	if b.Applied > member.Version && c.shard().Options.Cluster != nil {
-		return errSucceeded
+		return errDeposedCoordinator
 	}
 	if b.Applied > member.Version {
 		return proto.CodeInvalidRequest.Errorf("applied %d: the newest assignment of the member is %d",

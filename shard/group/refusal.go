@@ -11,7 +11,7 @@ import (
 var (
 	errGroupBeingDeleted = &proto.Error{Code: proto.CodePartitionUnavailable,
 		Text: "the group is being deleted: try again in a moment"}
-	errSucceeded = &proto.Error{Code: proto.CodePartitionUnavailable,
+	errDeposedCoordinator = &proto.Error{Code: proto.CodePartitionUnavailable,
 		Text: "the member has a newer assignment than this node knows: ask who coordinates the group now"}
 	ErrGroupsTopic = &proto.Error{Code: proto.CodeInvalidRequest,
 		Text: fmt.Sprintf("topic %s is the broker's own and holds no records", core.GroupsTopic)}
