@@ -74,12 +74,9 @@ shows as 134.`,
 		Example: `  pulsemq
   pulsemq --data-dir /var/lib/pulsemq --listen 0.0.0.0:9090
   pulsemq --config /etc/pulsemq.yaml --set durability.mode=batch`,
-		Version:       versionText(),
-		Args:          cobra.NoArgs,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.SetVersionTemplate("{{.Version}}\n")
 	flags := root.PersistentFlags()
 	texts := []struct {
 		name, usage string
@@ -104,8 +101,19 @@ shows as 134.`,
 		}
 	}
 
-	if run != nil {
-		root.RunE = func(cmd *cobra.Command, _ []string) error { return serve(cmd, sources, run) }
+	// Not cobra's own --version: its template would have the linker keep every method of every type.
+	version := root.Flags().BoolP("version", "v", false, "version for pulsemq")
+	root.Args = func(cmd *cobra.Command, args []string) error {
+		if *version {
+			return nil
+		}
+		return cobra.NoArgs(cmd, args)
+	}
+	root.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *version {
+			return printVersion(cmd)
+		}
+		return serve(cmd, sources, run)
 	}
 	configCommand := &cobra.Command{
 		Use:   "config",

@@ -23,8 +23,7 @@ func newVersion() *cobra.Command {
 			case "json":
 				return json.NewEncoder(cmd.OutOrStdout()).Encode(thisBuild())
 			case "text":
-				_, err := fmt.Fprintln(cmd.OutOrStdout(), versionText())
-				return err
+				return printVersion(cmd)
 			}
 			return fmt.Errorf("--output %q: allowed are text and json", output)
 		},
@@ -43,7 +42,8 @@ func thisBuild() report.Build {
 	return b
 }
 
-func versionText() string {
-	return fmt.Sprintf("pulsemq %s %s %s/%s", core.Version, runtime.Version(), runtime.GOOS,
-		runtime.GOARCH)
+func printVersion(cmd *cobra.Command) error {
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "pulsemq %s %s %s/%s\n", core.Version,
+		runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return err
 }

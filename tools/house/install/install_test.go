@@ -45,6 +45,12 @@ func TestInstalledFromOutside(t *testing.T) {
 		}
 	}
 
+	// It calls methods by name, so the linker would keep all of every type: megabytes of memory.
+	if symbols := o.run(t, o.home, "go", "tool", "nm", "bin/pulsemq"); strings.Contains(symbols,
+		"text/template.(*state).evalField") {
+		t.Error("the broker executes a text/template; go build -ldflags=-dumpdep shows where")
+	}
+
 	program := filepath.Join(o.home, "shop")
 	if err := os.CopyFS(program, os.DirFS("testdata/shop")); err != nil {
 		t.Fatal(err)
