@@ -51,6 +51,9 @@ type Options struct {
 // API is the handler.
 type API struct {
 	options Options
+
+	// Routes and their schemas take megabytes, so the first request makes them.
+	made    sync.Once
 	handler http.Handler
 	routes  huma.API
 
@@ -70,7 +73,10 @@ func New(o Options) *API {
 		tails: make(limit, readsMax)}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.callers.connect = o.Connect
+	return a
+}
 
+func (a *API) makeRoutes() {
 	config := huma.DefaultConfig("PulseMQ admin API", "1")
 	config.Info.Description = "Whatever destroys or moves something is a dry run without execute."
 	// Its page of docs would load scripts from the internet.
@@ -94,11 +100,13 @@ func New(o Options) *API {
 	a.deadLetterRoutes()
 	a.sessionRoutes()
 	a.accessRoutes()
-	return a
 }
 
 // OpenAPI describes the routes.
-func (a *API) OpenAPI() *huma.OpenAPI { return a.routes.OpenAPI() }
+func (a *API) OpenAPI() *huma.OpenAPI {
+	a.made.Do(a.makeRoutes)
+	return a.routes.OpenAPI()
+}
 
 // exchange is the HTTP side of a request, for handlers that need more of it than their input.
 type exchange struct {
@@ -119,6 +127,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), exchange{}, exchange{w, r}))
 	defer cancel()
 	defer context.AfterFunc(a.ctx, cancel)()
+	a.made.Do(a.makeRoutes)
 	a.handler.ServeHTTP(w, r.WithContext(ctx))
 }
 
@@ -208,7 +217,7 @@ func route[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
 func alsoAnswers[T any](a *API, op huma.Operation, status int, mediaType string) huma.Operation {
 	describe := func(text, mediaType string, t reflect.Type) *huma.Response {
 		return &huma.Response{Description: text, Content: map[string]*huma.MediaType{
-			mediaType: {Schema: a.OpenAPI().Components.Schemas.Schema(t, true, "")}}}
+			mediaType: {Schema: a.routes.OpenAPI().Components.Schemas.Schema(t, true, "")}}}
 	}
 	op.Responses = map[string]*huma.Response{
 		strconv.Itoa(status): describe(http.StatusText(status), mediaType, reflect.TypeFor[T]()),
