@@ -11,8 +11,6 @@ const (
 	blockBytes = 2 << 20
 	// slabsPerBlockMax is the number of the smallest slabs in a block.
 	slabsPerBlockMax = blockBytes / core.SlabBytesMin
-	// classFree marks a block that belongs to no class.
-	classFree = -1
 	// blockNone ends a list of blocks.
 	blockNone = -1
 )
@@ -49,7 +47,8 @@ func classOf(n int) int {
 // Invariants: a bit of free is set for each slab of the block's class at home;
 // used is the number of the others; the block is in its class's list of partial
 // blocks exactly when 0 < used < slabs per block, and in a list of free blocks
-// exactly when its class is classFree.
+// exactly when used is 0. The zero value is free: the table of a large arena has megabytes, which
+// become resident only with their blocks.
 type block struct {
 	class      int8
 	touched    bool // its memory may be resident

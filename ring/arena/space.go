@@ -77,7 +77,6 @@ func newSpace(budgetBytes int64, home home) (*space, error) {
 		s.partial[class] = blockNone
 	}
 	for i := count - 1; i >= 0; i-- { // low addresses are used first
-		s.blocks[i].class = classFree
 		s.freeUntouched = append(s.freeUntouched, int32(i))
 	}
 	return s, nil
@@ -136,7 +135,7 @@ func (s *space) put(page uint32) {
 		return
 	}
 	b := &s.blocks[number]
-	core.Assert(b.class != classFree, "a slab comes home to a carved block")
+	core.Assert(b.used > 0, "a slab comes home to a carved block")
 	wasFull := b.full()
 	b.give(int(page%slabsPerBlockMax) * core.SlabBytesMin / classBytes[b.class])
 	s.inUse.Add(-int64(classBytes[b.class]))
@@ -145,7 +144,6 @@ func (s *space) put(page uint32) {
 		if !wasFull {
 			s.unlink(number)
 		}
-		b.class = classFree
 		s.freeTouched = append(s.freeTouched, number)
 	case wasFull:
 		s.link(number)
