@@ -2,16 +2,40 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
-// burstFreeShare is the part of the disk's free space that a burst may be ahead by.
-const burstFreeShare = 8
+const (
+	// burstFreeShare is the part of the disk's free space that a burst may be ahead by.
+	burstFreeShare = 8
+
+	// burstCreditMax is how much a burst that is being slowed takes at once.
+	burstCreditMax = writerBytesMax
+)
 
 // burst is what none topics have in memory, beside the cache's budget, because it came faster than
 // the disk writes. A clean stop has to write it, so the disk's speed and room bound it, and not
 // only memory.
 type burst struct {
-	bytes   int64
-	since   int64  // monotonic; the disk's speed is measured from here
+	bytes    int64
+	credit   int64 // bytes that it may still take; below 0 producers wait
+	earnedAt int64 // monotonic
+
+	// The disk does at least what either has seen. The first is blind to an idle time before the
+	// burst, the second remembers when a pause of the disk is what began it.
+	own, recent segmentMeter
+}
+
+// segmentMeter measures writes to segments from a point on.
+type segmentMeter struct {
+	since   int64  // monotonic
 	written uint64 // Stats.SegmentBytes then
+}
+
+// speed is in bytes a nanosecond, over one to two times Options.BurstNanos.
+func (m *segmentMeter) speed(s *environment) float64 {
+	bytes, nanos := s.stats.SegmentBytes-m.written, s.mono-m.since
+	if nanos > 2*s.options.BurstNanos { // the older half no longer counts
+		m.since, m.written = m.since+nanos/2, m.written+bytes/2
+	}
+	return float64(bytes) / float64(max(nanos, 1))
 }
 
 // behind says that a log does not wait for the disk, and is ahead of it.
@@ -22,31 +46,48 @@ func (s *environment) behind(l *Log) bool {
 
 // takes says whether a log's next chunk is part of the burst.
 func (b *burst) takes(s *environment, l *Log) bool {
-	room := s.room - int64(s.stats.SegmentBytes)
-	if !s.behind(l) || b.bytes >= min(s.options.BurstBytes, room/burstFreeShare) {
+	most := min(s.options.BurstBytes, (s.room-int64(s.stats.SegmentBytes))/burstFreeShare)
+	if !s.behind(l) || b.bytes >= most {
 		return false
 	}
 	if b.bytes == 0 {
-		b.since, b.written = s.mono, s.stats.SegmentBytes
+		b.own = segmentMeter{since: s.mono, written: s.stats.SegmentBytes}
 	}
-	elapsed, written := s.mono-b.since, s.stats.SegmentBytes-b.written
-	if elapsed > 2*s.options.BurstNanos { // the older half no longer counts
-		b.since, b.written = b.since+elapsed/2, b.written+written/2
+	b.earn(s, most)
+	return b.credit >= 0
+}
+
+// earn lets the first half of a burst's bound fill freely, and then slows producers more and more.
+// At three quarters they get half of the disk's speed here and half in remove, and the last quarter
+// carries them over its pauses.
+func (b *burst) earn(s *environment, most int64) {
+	nanos := s.mono - b.earnedAt
+	b.earnedAt = s.mono
+	speed := max(b.own.speed(s), b.recent.speed(s))
+	held, bound := float64(b.bytes), min(float64(most), speed*float64(s.options.BurstNanos))
+	if held <= bound/2 || b.own.since == s.mono { // in its first turn nothing is known of the disk
+		b.credit = 0
+		return
 	}
-	return float64(b.bytes)*float64(elapsed) <= float64(written)*float64(s.options.BurstNanos)
+	paced := speed / 2 * float64(nanos) * max(bound-held, 0) / (held - bound/2)
+	b.credit = int64(min(float64(b.credit)+paced, burstCreditMax))
 }
 
 // add counts a chunk that was closed.
 func (b *burst) add(c *chunk) {
 	c.burst = true
 	b.bytes += c.charged
+	b.credit -= c.charged
 }
 
-// remove takes back a chunk that is written or given up.
+// remove takes back a chunk that is written or given up. Half of it may come anew whatever the
+// bound is: a disk that slows down pulls that below what is held, and producers would stand still
+// for seconds.
 func (b *burst) remove(c *chunk) {
 	if c.burst {
 		c.burst = false
 		b.bytes -= c.charged
+		b.credit += c.charged / 2
 	}
 }
 

@@ -69,6 +69,67 @@ func TestBurstIsBounded(t *testing.T) {
 	}
 }
 
+// burstRun is a producer that would send a batch each millisecond, to a disk with a pace.
+type burstRun struct {
+	*rigOwner
+	steps int
+}
+
+// run lets milliseconds pass, with a turn of the disk in every so many of them or none. It returns
+// the longest time for which no batch was taken.
+func (b *burstRun) run(millis, turnEvery int) (longest int) {
+	r, waited := b.rig, 0
+	for range millis {
+		r.clock.advance(1e6)
+		r.store.mono = r.clock.mono
+		if waited++; b.tryAppend(1, core.DirectWriteBytesMin, core.DurabilityNone) == nil {
+			waited = 0
+		}
+		longest = max(longest, waited)
+		if b.steps++; turnEvery > 0 && b.steps%turnEvery == 0 {
+			r.turn()
+		}
+	}
+	return longest
+}
+
+// The bound of a burst follows the disk's speed. When it falls, producers go slower and do not stop.
+func TestBurstSlowsProducersEvenly(t *testing.T) {
+	const burstMillis, fast, slow = 500, 12, 60
+	begin := func(t *testing.T) *burstRun {
+		r := newRig(t, func(o *rigOptions) {
+			o.log.Durability, o.log.SegmentBytes = core.DurabilityNone, 1<<30
+			o.store.CacheBytes, o.store.BurstBytes = 4<<20, 1<<30
+			o.store.BurstNanos = burstMillis * 1e6
+		})
+		b := &burstRun{rigOwner: r.serve(1)[0]}
+		b.append(1, 100)
+		r.tick(1)
+		r.store.room = 1 << 40
+		return b
+	}
+	t.Run("a disk that slows down", func(t *testing.T) {
+		b := begin(t)
+		b.run(4*burstMillis, fast)
+		before := b.rig.store.tails.cache.burst.bytes
+		if longest := b.run(10*burstMillis, slow); longest > 3*slow {
+			t.Errorf("no batch was taken for %d ms; the disk wrote every %d ms", longest, slow)
+		}
+		if held := b.rig.store.tails.cache.burst.bytes; held > before/2 {
+			t.Errorf("the burst holds %d bytes, and %d at five times the speed", held, before)
+		}
+	})
+	for name, every := range map[string]int{"is behind": fast, "keeps up": 1} {
+		t.Run("a pause of a disk that "+name, func(t *testing.T) {
+			b := begin(t)
+			b.run(2*burstMillis, every)
+			if longest := b.run(burstMillis/5, 0); longest > burstMillis/15 {
+				t.Errorf("no batch was taken for %d ms of a pause of %d", longest, burstMillis/5)
+			}
+		})
+	}
+}
+
 func TestOnlyNoneTopicsLinger(t *testing.T) {
 	for level, want := range map[core.Durability]uint64{
 		core.DurabilityNone: 1, core.DurabilityBatch: 10, core.DurabilitySync: 10,
