@@ -6,7 +6,8 @@ import "errors"
 type DiskOpKind uint8
 
 const (
-	// DiskOpen opens an existing file for reading and writing: Path -> File.
+	// DiskOpen opens an existing file for reading and writing: Path -> File. Length says how much
+	// of it is going to be written over.
 	DiskOpen DiskOpKind = iota + 1
 	// DiskCreate makes a new file; it fails when Path exists: Path -> File.
 	DiskCreate

@@ -210,7 +210,7 @@ type journalOpen struct {
 
 func (j *journal) openFile(f *journalFile, free bool) {
 	o := &journalOpen{journal: j, file: f, free: free}
-	o.op = core.DiskOp{Kind: core.DiskOpen, Path: f.path, Owner: o}
+	o.op = core.DiskOp{Kind: core.DiskOpen, Path: f.path, Length: f.bytes, Owner: o}
 	j.opening++
 	j.retry = append(j.retry, &o.op)
 	j.resubmit()

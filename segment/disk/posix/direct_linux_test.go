@@ -3,9 +3,13 @@ package posix
 import (
 	"io"
 	"os"
+	"path/filepath"
 	"testing"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // Where the file system refuses O_DIRECT a file works through the page cache.
@@ -22,5 +26,49 @@ func TestDirectRefused(t *testing.T) {
 	}
 	if text, err := io.ReadAll(file); err != nil || len(text) == 0 {
 		t.Errorf("%d bytes, %v", len(text), err)
+	}
+}
+
+// The journal leaves the page cache when it is opened. Segments stay, for the next start.
+func TestOnlyWhatIsWrittenOverLeavesTheCache(t *testing.T) {
+	folder, err := OpenFolder(t.TempDir(), FolderOptions{Direct: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer folder.Close()
+	page := os.Getpagesize()
+	file := sized(t, filepath.Join(folder.dir, "a"), 0)
+	if _, err := file.Write(make([]byte, page)); err != nil || file.Sync() != nil {
+		t.Fatal("write and sync:", err)
+	}
+	mapped, err := unix.Mmap(int(file.Fd()), 0, page, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Munmap(mapped)
+	cached := func() bool {
+		var resident byte
+		if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])),
+			uintptr(page), uintptr(unsafe.Pointer(&resident))); errno != 0 {
+			t.Skip("mincore:", errno)
+		}
+		return resident&1 != 0
+	}
+	if _ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED); cached() {
+		t.Skip("this file system lives in the page cache")
+	}
+	for _, length := range []int64{0, int64(page)} {
+		if _, err := file.ReadAt(make([]byte, page), 0); err != nil {
+			t.Fatal(err)
+		}
+		op := &core.DiskOp{Kind: core.DiskOpen, Path: "a", File: 1, Length: length}
+		opened := folder.Execute(op, nil)
+		if op.Err != nil {
+			t.Fatal(op.Err)
+		}
+		if got := cached(); got != (length == 0) {
+			t.Errorf("opened to write over %d bytes: cached is %v", length, got)
+		}
+		_ = opened.close()
 	}
 }

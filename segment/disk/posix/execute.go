@@ -26,6 +26,9 @@ func (f *Folder) Execute(op *core.DiskOp, file *File) *File {
 		} else {
 			file, err = f.open(op.Path, flag, f.direct)
 		}
+		if err == nil && f.direct && op.Length > 0 {
+			uncache(file, op.Length) // io_uring hands a write over cached pages to a worker thread
+		}
 	case core.DiskClose:
 		err = file.close()
 	case core.DiskRead:

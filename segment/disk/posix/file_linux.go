@@ -16,10 +16,11 @@ func setDirect(file *File) {
 	fd := uintptr(file.fd)
 	if flags, err := unix.FcntlInt(fd, unix.F_GETFL, 0); err == nil {
 		_, _ = unix.FcntlInt(fd, unix.F_SETFL, flags|unix.O_DIRECT)
-		// Recovery has read it. io_uring hands a write over cached pages to a worker thread.
-		file.Uncache(0, 0)
 	}
 }
+
+// uncache drops the beginning of a file from the page cache.
+func uncache(file *File, length int64) { file.Uncache(0, length) }
 
 // directProblem says why files beside the given one cannot bypass the page cache, as far
 // as the kernel tells before it is tried.

@@ -13,6 +13,9 @@ const openFolder = unix.O_DIRECTORY
 // setDirect does nothing: there is no O_DIRECT here.
 func setDirect(*File) {}
 
+// uncache does nothing: without O_DIRECT the cache is in nobody's way.
+func uncache(*File, int64) {}
+
 // directProblem finds none.
 func directProblem(*os.File) error { return nil }
 
