@@ -53,7 +53,7 @@ func (s *Store) OpenLogs(list []LogRequest) {
 	for i := range list {
 		s.openBegin(&list[i])
 	}
-	s.options.Together(len(list), func(i int) { list[i].recovery.look() })
+	s.options.Together.Do(len(list), func(i int) { list[i].recovery.look() })
 	for i := range list {
 		s.openRead(&list[i])
 	}
@@ -203,7 +203,7 @@ func (s *Store) syncFiles(list []LogRequest) map[string]error {
 		}
 	}
 	errs := make([]error, len(names))
-	s.options.Together(len(names), func(i int) { errs[i] = s.syncFile(names[i]) })
+	s.options.Together.Do(len(names), func(i int) { errs[i] = s.syncFile(names[i]) })
 	byName := make(map[string]error, len(names))
 	for i, name := range names {
 		byName[name] = errs[i]

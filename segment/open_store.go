@@ -24,7 +24,9 @@ func OpenStore(folder *datafolder.Folder, shard core.ShardID, ports Ports, optio
 	s.clock.start()
 	s.salts = folder.Salt()
 	folder.OwnJournal(shard)
-	found, err := replay.Read(folder.Journal(shard), s.options.CacheBytes, s.log)
+	place := folder.Journal(shard)
+	place.Together = s.options.Together
+	found, err := replay.Read(place, s.options.CacheBytes, s.log)
 	if err != nil {
 		return nil, err
 	}

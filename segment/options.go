@@ -64,11 +64,8 @@ type Options struct {
 	// ClockJumpNanos is by how much wall clock and monotonic clock may part before ages
 	// mean nothing.
 	ClockJumpNanos int64
-	// Together calls do with 0 to n-1, each once, and returns when all have returned. A start
-	// has its logs looked at and its files synced by it: threads are the business of who runs
-	// the store.
-	// nil is one after the other.
-	Together func(n int, do func(i int))
+	// Together lets a start read and sync many files at a time.
+	Together core.Together
 	// StateBytes is how many bytes of frames may lie behind the last .state before a new one is
 	// written.
 	StateBytes int64
@@ -134,13 +131,6 @@ func (o Options) withDefaults() Options {
 	}
 	if o.ClockJumpNanos <= 0 {
 		o.ClockJumpNanos = clockJumpDefault
-	}
-	if o.Together == nil {
-		o.Together = func(n int, do func(i int)) {
-			for i := range n {
-				do(i)
-			}
-		}
 	}
 	if o.StateBytes <= 0 {
 		o.StateBytes = stateBytesDefault

@@ -39,6 +39,7 @@ func (r *recovery) merge() error {
 // for and what a later generation has discarded.
 func (r *recovery) orderFrames() {
 	base := r.log.index
+	r.frames = slices.Grow(r.frames, len(r.found.Frames))
 	for _, f := range r.found.Frames {
 		r.frames = append(r.frames, located{Frame: f})
 	}
@@ -65,6 +66,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 		next = l.segments[0].header.BaseOffset
 	}
 	last := core.Index(0)
+	r.accepted = slices.Grow(r.accepted, len(r.frames))
 	for i := range r.frames {
 		f := &r.frames[i]
 		if f.Index == last {

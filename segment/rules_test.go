@@ -652,7 +652,7 @@ func TestQuarantine(t *testing.T) {
 	if r.store.stats.Quarantined != 1 {
 		t.Fatal("nobody was told")
 	}
-	moved, err := r.folder.QuarantineFolders(func(topic core.TopicID, number core.PartitionNumber,
+	moved, err := r.folder.QuarantineFolders(backwards, func(_ core.TopicID, _ core.PartitionNumber,
 		id core.PartitionID) bool {
 		return id == 16
 	})

@@ -23,13 +23,41 @@ func QuarantinePath(id core.PartitionID, sequence uint64) string {
 // QuarantineFolders moves the folders of unknown partitions below topics/ into
 // quarantine, by name. It is called once per data folder, after the metadata has
 // been replayed.
-func (d *Folder) QuarantineFolders(known func(topic core.TopicID, number core.PartitionNumber,
-	id core.PartitionID) bool) (moved []string, err error) {
-	topics, err := d.fs.List(format.TopicsDir)
+func (d *Folder) QuarantineFolders(together core.Together, known func(topic core.TopicID,
+	number core.PartitionNumber, id core.PartitionID) bool) (moved []string, err error) {
+	folders, err := d.partitionFolders()
 	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, nil
+		return nil, err
+	}
+	ids := make([]core.PartitionID, len(folders))
+	together.Do(len(folders), func(i int) { ids[i] = d.partitionOf(folders[i].dir) })
+	for i, f := range folders {
+		n, err := strconv.ParseUint(path.Base(f.dir), 10, 32)
+		// One that is not written as PartitionDir writes it is never opened.
+		if err == nil && f.dir == format.PartitionDir(f.topic, core.PartitionNumber(n)) &&
+			known(f.topic, core.PartitionNumber(n), ids[i]) {
+			continue
 		}
+		to := path.Join(QuarantineDir, f.topic.String(), path.Base(f.dir))
+		if err := d.moveAside(f.dir, to); err != nil {
+			return moved, err
+		}
+		d.log.Error("the folder of a partition that the metadata does not know was put into quarantine",
+			"folder", f.dir, "to", to)
+		moved = append(moved, to)
+	}
+	return moved, nil
+}
+
+// partitionFolder is something that lies in the folder of a topic.
+type partitionFolder struct {
+	topic core.TopicID
+	dir   string
+}
+
+func (d *Folder) partitionFolders() (folders []partitionFolder, err error) {
+	topics, err := d.fs.List(format.TopicsDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	for _, t := range topics {
@@ -41,34 +69,30 @@ func (d *Folder) QuarantineFolders(known func(topic core.TopicID, number core.Pa
 		}
 		parts, err := d.fs.List(path.Join(format.TopicsDir, t.Name))
 		if err != nil {
-			return moved, err
+			return nil, err
 		}
 		for _, p := range parts {
-			n, err := strconv.ParseUint(p.Name, 10, 32)
-			dir := path.Join(format.TopicsDir, t.Name, p.Name)
-			// One that is not written as PartitionDir writes it is never opened.
-			if err == nil && dir == format.PartitionDir(topic, core.PartitionNumber(n)) &&
-				known(topic, core.PartitionNumber(n), d.partitionOf(dir)) {
-				continue
-			}
-			to := path.Join(QuarantineDir, t.Name, p.Name)
-			if err := d.fs.MakeDir(path.Dir(to)); err != nil {
-				return moved, err
-			}
-			if err := d.fs.Rename(dir, to); err != nil {
-				return moved, err
-			}
-			for _, folder := range []string{path.Dir(to), QuarantineDir, ".", path.Dir(dir)} {
-				if err := d.fs.SyncDir(folder); err != nil {
-					return moved, err
-				}
-			}
-			d.log.Error("the folder of a partition that the metadata does not know was put into quarantine",
-				"folder", dir, "to", to)
-			moved = append(moved, to)
+			folders = append(folders,
+				partitionFolder{topic, path.Join(format.TopicsDir, t.Name, p.Name)})
 		}
 	}
-	return moved, nil
+	return folders, nil
+}
+
+// moveAside moves a folder into quarantine, durably.
+func (d *Folder) moveAside(dir, to string) error {
+	if err := d.fs.MakeDir(path.Dir(to)); err != nil {
+		return err
+	}
+	if err := d.fs.Rename(dir, to); err != nil {
+		return err
+	}
+	for _, folder := range []string{path.Dir(to), QuarantineDir, ".", path.Dir(dir)} {
+		if err := d.fs.SyncDir(folder); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // partitionOf reads the partition's id from a segment's header; 0 unknown.

@@ -80,6 +80,7 @@ type Place struct {
 	Layout      uint32
 	Shard       core.ShardID
 	Listed      []format.JournalFile
+	Together    core.Together // reads the files
 }
 
 // File is a journal file as found.
@@ -121,13 +122,14 @@ func (g *Group) End() int64 {
 func Read(d *Place, keepBytes int64, log *slog.Logger) (*Journal, error) {
 	r := &Journal{Partitions: make(map[core.PartitionID]*Partition), floor: 1,
 		keepBytes: keepBytes}
+	r.Files = make([]*File, len(d.Listed))
+	errs := make([]error, len(d.Listed))
+	d.Together.Do(len(d.Listed), func(i int) { r.Files[i], errs[i] = ReadFile(d, d.Listed[i]) })
 	var all []Group
-	for _, listed := range d.Listed {
-		f, err := ReadFile(d, listed)
-		if err != nil {
-			return nil, err
+	for i, f := range r.Files {
+		if errs[i] != nil {
+			return nil, errs[i]
 		}
-		r.Files = append(r.Files, f)
 		all = append(all, f.Groups...)
 	}
 	sort.SliceStable(all, func(i, j int) bool {

@@ -43,8 +43,8 @@ type Node struct {
 	connected bool // with other nodes
 
 	topicIDs func() core.TopicID
-	// together is how a shard syncs many files while it starts; nil is one after the other.
-	together func(n int, do func(i int))
+	// together is nil where a start has one thread.
+	together core.Together
 
 	threads  sync.WaitGroup
 	mu       sync.Mutex

@@ -274,8 +274,8 @@ func (n *Node) reportUnavailable() {
 // ones into quarantine.
 func (n *Node) sortOut(metadata *cluster.Metadata) error {
 	var deleted []string
-	_, err := n.folder.QuarantineFolders(func(topic core.TopicID, number core.PartitionNumber,
-		id core.PartitionID) bool {
+	_, err := n.folder.QuarantineFolders(n.together, func(topic core.TopicID,
+		number core.PartitionNumber, id core.PartitionID) bool {
 		if id == core.MetadataPartition || topic == (core.TopicID{}) {
 			return topic == core.TopicID{} && (id == 0 || id == core.MetadataPartition)
 		}
