@@ -59,6 +59,7 @@ func (r *reclaimer) wants(file *File) bool {
 	if file.stat(&stat) != nil || stat.Nlink > 0 {
 		return false // a copy of the folder made of hard links has it too: its bytes stay
 	}
+	_, free, _ := file.folder.FS().Space()
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	if r.closed || r.queue.Len() >= reclaimFilesMax {
@@ -66,12 +67,22 @@ func (r *reclaimer) wants(file *File) bool {
 	}
 	r.queue.Push(file)
 	r.bytes += stat.Size
-	r.rate = max(r.rate, reclaimRateMin, r.bytes/int64(reclaimTime/time.Second))
+	r.rate = max(r.rate, reclaimRateMin,
+		int64(float64(r.bytes)/reclaimTimeFor(r.bytes, free).Seconds()))
 	if !r.running {
 		r.running = true
 		go r.run()
 	}
 	return true
+}
+
+// reclaimTimeFor is less than reclaimTime when more waits than is free. Under retention that time's
+// worth of writes waits for good, and would fill a small disk.
+func reclaimTimeFor(bytes, free int64) time.Duration {
+	if free >= bytes {
+		return reclaimTime
+	}
+	return max(time.Duration(float64(reclaimTime)*float64(free)/float64(bytes)), time.Second)
 }
 
 func (r *reclaimer) run() {

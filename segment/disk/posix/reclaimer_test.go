@@ -198,3 +198,15 @@ func TestSlowStepsKeepTheRate(t *testing.T) {
 		}
 	}
 }
+
+// Under retention as much is removed as is written. What waits must leave room for that.
+func TestWaitingFilesDoNotFillASmallDisk(t *testing.T) {
+	const room, each = 12 << 30, 1 << 30 // beside the logs; removed in a second
+	waiting := int64(0)
+	for second := range 300 {
+		if waiting += each; waiting >= room {
+			t.Fatalf("after %d s removed files hold all of %d bytes", second, room)
+		}
+		waiting -= int64(float64(waiting) / reclaimTimeFor(waiting, room-waiting).Seconds())
+	}
+}
