@@ -46,12 +46,19 @@ type NewFiles struct {
 	FileBytes int64 // of each; when all are full the measurement ends
 }
 
+// Retained says how logs are written that keep a size: one set of new files after the other.
+type Retained struct {
+	NewFiles
+	Kept int // full sets that stay beside the one that is written
+}
+
 // Measure is what was found.
 type Measure struct {
 	Operations int64
 	Bytes      int64
 	Took       time.Duration
 	Latency    *hdrhistogram.Histogram // of each operation, in microseconds
+	BySecond   []int64                 // operations begun in each whole second, of Retained
 }
 
 // MegabytesPerSecond counts a million bytes each.

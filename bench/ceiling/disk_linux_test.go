@@ -3,7 +3,9 @@ package ceiling
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -67,5 +69,32 @@ func TestNewFilesAreWrittenOnce(t *testing.T) {
 	}
 	if _, err := files.Measure(t.Context(), Access{Read, 4096, 1}, time.Second); err == nil {
 		t.Error("files that hold nothing were read")
+	}
+}
+
+// The disk holds what a broker under retention would, however long it is written to.
+func TestRetainedFilesAreBounded(t *testing.T) {
+	r := Retained{NewFiles{Folder: t.TempDir(), Files: 2, FileBytes: 64 << 10}, 2}
+	s := fileSets{Retained: r}
+	defer s.close()
+	for set := range int64(6) {
+		if err := s.add(); errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EOPNOTSUPP) {
+			t.Skip(err)
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		s.emptying.Wait()
+		held := int64(0)
+		for _, f := range slices.Concat(s.sets...) {
+			size, _ := unix.Seek(f.fd, 0, io.SeekEnd)
+			held += size
+		}
+		if want := min(set+1, 3) * 2 * r.FileBytes; held != want {
+			t.Errorf("%d sets hold %d bytes, want %d", set+1, held, want)
+		}
+	}
+	m, err := r.Measure(t.Context(), Access{Write, 64 << 10, 8}, 0)
+	if err != nil || m.Operations != 8 {
+		t.Errorf("eight writes, which fill four sets: %+v, %v", m, err)
 	}
 }

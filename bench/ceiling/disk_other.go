@@ -26,6 +26,11 @@ func (n NewFiles) Measure(context.Context, Access, time.Duration) (*Measure, err
 }
 
 // Measure fails.
+func (r Retained) Measure(context.Context, Access, time.Duration) (*Measure, error) {
+	return nil, errNoDirect
+}
+
+// Measure fails.
 func (f *File) Measure(context.Context, Access, time.Duration) (*Measure, error) {
 	return nil, errNoDirect
 }

@@ -5,10 +5,8 @@ import (
 	"io"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"github.com/pulsemq/pulsemq/bench/ceiling"
-	"github.com/pulsemq/pulsemq/bench/load"
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/bench/workload"
 	"github.com/pulsemq/pulsemq/proto"
@@ -20,13 +18,11 @@ const (
 	recordOverhead = 8 // about what a record of a batch takes beside its value
 	journalBytes   = 64 << 20
 	segmentBytes   = 1 << 30
-
-	// diskTimeMax is enough to outlast the cache of most drives.
-	diskTimeMax = 20 * time.Second
 )
 
 // disk makes one direct write for each request: single messages over a file that exists, as a
-// journal is written, and batches into new files, as segments are.
+// journal is written, and batches into new files, as segments are, of which as many stay as
+// retention leaves to a broker.
 type disk struct {
 	selfChecked
 	operation ceiling.Operation
@@ -39,8 +35,9 @@ func (d *disk) Start(_ context.Context, folder string) error {
 }
 
 func (d *disk) Publish(ctx context.Context, w Workload) (o Outcome, _ error) {
-	measure := ceiling.NewFiles{Folder: d.folder, Files: w.Partitions,
-		FileBytes: segmentBytes}.Measure
+	measure := ceiling.Retained{Kept: int(w.RetentionBytes / segmentBytes),
+		NewFiles: ceiling.NewFiles{Folder: d.folder, Files: w.Partitions,
+			FileBytes: segmentBytes}}.Measure
 	if w.BatchRecords == 1 {
 		file, err := ceiling.Disk{Folder: d.folder, FileBytes: journalBytes}.Open(ctx)
 		if err != nil {
@@ -51,17 +48,15 @@ func (d *disk) Publish(ctx context.Context, w Workload) (o Outcome, _ error) {
 	}
 	access := ceiling.Access{Operation: d.operation, InFlight: w.Connections,
 		Bytes: ceiling.Align(w.BatchRecords * (w.RecordBytes + recordOverhead))}
-	latency := load.NewLatency()
-	for duration := min(w.Duration, diskTimeMax); o.Took < duration; { // new files get full
-		m, err := measure(ctx, access, duration-o.Took)
-		if err != nil {
-			return Outcome{}, err
-		}
-		o.Acked += m.Operations * int64(w.BatchRecords)
-		o.Took += m.Took
-		latency.Merge(m.Latency)
+	m, err := measure(ctx, access, w.Duration)
+	if err != nil {
+		return Outcome{}, err
 	}
-	o.setLatency(report.LatencyOf(latency))
+	o.Acked, o.Took = m.Operations*int64(w.BatchRecords), m.Took
+	for _, operations := range m.BySecond {
+		o.BySecond = append(o.BySecond, float64(operations)*float64(w.BatchRecords))
+	}
+	o.setLatency(report.LatencyOf(m.Latency))
 	return o, nil
 }
 
