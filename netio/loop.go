@@ -19,6 +19,8 @@ type loop struct {
 	events  gnet.EventLoop
 	timer   *time.Timer // kicks when the reactor wants a turn later
 	round   int         // events of sockets since the last turn
+	lastFD  int         // of the last of them
+	lone    bool        // that was small, and of the same socket as the one before
 	cpu     int         // to run on, -1 for any
 
 	// for the choice of the loop of a new connection
@@ -39,12 +41,29 @@ const (
 	// spinRoundMax is above how many events in a round the processor is of more use to others than
 	// for a spin.
 	spinRoundMax = 2
+
+	// spinAnswered is what a client nearby takes from an answer to its next request. For a lone one
+	// that sends little, spinSynced also covers a fast disk's sync.
+	spinAnswered = 100 * time.Microsecond
+	spinSynced   = 250 * time.Microsecond
 )
+
+// spin is for how long the loop may look for the next event before it sleeps.
+func (l *loop) spin() time.Duration {
+	switch {
+	case l.cpu < 0 || l.round > spinRoundMax:
+		return 0
+	case l.lone:
+		return spinSynced
+	}
+	return spinAnswered
+}
 
 // received ends the event of a socket. Each round of events ends with a turn, and shards are kicked
 // for the first event and in that turn, not for every small one between.
-func (l *loop) received(bytes int) {
+func (l *loop) received(fd, bytes int) {
 	l.round++
+	l.lastFD, l.lone = fd, fd == l.lastFD && bytes <= smallEventBytes
 	l.reactor.kickLater = l.round > 1 && bytes <= smallEventBytes
 	l.later(l.reactor.Flush())
 	l.reactor.kickLater = false

@@ -104,7 +104,7 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 		at.wake.Taken(c)
 		at.turn()
 		at.busySince(at.turned.Load())
-		at.wake.Wait(at.events, at.cpu >= 0 && at.round <= spinRoundMax)
+		at.wake.Wait(at.events, at.spin())
 		at.round = 0
 	case *socket:
 		began := at.loop.reactor.clock.Monotonic()
@@ -113,7 +113,7 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 			at.watchReads(false)
 		}
 		at.stream.received(b)
-		at.loop.received(len(b))
+		at.loop.received(c.Fd(), len(b))
 		at.loop.busySince(began)
 		if at.closed {
 			return gnet.Close

@@ -182,7 +182,7 @@ func (l *Loop) wait() {
 	if l.recent++; l.recent <= idleEventsMax && l.tasks.Load() == 0 && l.stopping.Err() == nil {
 		l.wake.Sleep(l.events)
 	} else {
-		l.wake.Wait(l.events, false)
+		l.wake.Wait(l.events, 0)
 	}
 }
 

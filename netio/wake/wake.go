@@ -2,6 +2,7 @@
 package wake
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -17,9 +18,6 @@ import (
 // waitMax bounds Wait. Tasks that gnet has found beside the wake-up, such as a new connection, run
 // only behind it.
 const waitMax = 5 * time.Millisecond
-
-// spinMax is what a client nearby takes from an answer to its next request.
-const spinMax = 100 * time.Microsecond
 
 // Wake is one end of a socket pair whose other end is a connection of the loop: gnet's own ways of
 // waking a loop (Execute, Wake, AsyncWrite) allocate each time.
@@ -52,7 +50,7 @@ func New() (*Wake, error) {
 		file.Close()
 		return nil, fmt.Errorf("prepare a socket pair to wake a loop: %w", err)
 	}
-	return &Wake{file: file, peer: peer, spin: ring.Spinner{Limit: spinMax}}, nil
+	return &Wake{file: file, peer: peer}, nil
 }
 
 // Enroll gives the other end to the client's next loop, as a connection with a context.
@@ -83,14 +81,15 @@ func (w *Wake) Taken(c gnet.Conn) {
 
 // Wait ends that event, in a busy loop not before there is another. gnet calls runtime.Gosched
 // whenever it finds none, which wakes a second thread, and has a pinned one wait for that.
-// A loop that has its processor to itself may spin first.
-func (w *Wake) Wait(loop gnet.EventLoop, spin bool) {
+// A loop that has its processor to itself may spin first, for up to some time.
+func (w *Wake) Wait(loop gnet.EventLoop, spin time.Duration) {
 	before := w.waited
 	if w.waited = time.Now(); w.waited.Sub(before) > waitMax || w.Pending() {
 		return
 	}
 	w.yield.Idle(w.waited.UnixNano())
-	for spin && time.Since(w.waited) < w.spin.Time() {
+	w.spin.Limit = cmp.Or(spin, w.spin.Limit)
+	for time.Since(w.waited) < min(spin, w.spin.Time()) {
 		if w.Pending() || w.poll(loop, 0) {
 			w.spin.Paid()
 			return

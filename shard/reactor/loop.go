@@ -265,7 +265,9 @@ func (l *Loop) rest() error {
 	l.lend(now + timeout)
 	l.yield.Idle(now)
 	err := l.driver.Park(timeout)
-	l.reclaim()
+	if l.reclaim(); err == nil {
+		err = l.driver.Flush() // what a turn of another thread has left does not wait for the next
+	}
 	if err != nil {
 		return fmt.Errorf("shard %d: park: %w", l.id, err)
 	}
