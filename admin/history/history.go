@@ -17,11 +17,12 @@ type Resolution struct {
 	Points int
 }
 
-// How long series are kept, the finest resolution first.
+// How long series are kept, the finest resolution first. All begin with the same step, so that
+// the present rates of topics add up to the node's.
 var (
 	Day     = []Resolution{{2 * time.Second, 300}, {10 * time.Second, 360}, {time.Minute, 1440}}
-	Hour    = []Resolution{{10 * time.Second, 360}}
-	Minutes = []Resolution{{10 * time.Second, 31}} // enough for alarms on topics and groups
+	Hour    = []Resolution{{2 * time.Second, 6}, {10 * time.Second, 360}}
+	Minutes = []Resolution{{2 * time.Second, 6}, {10 * time.Second, 31}} // enough for alarms
 )
 
 const (

@@ -51,10 +51,31 @@ func TestMemoryIsBoundedWhileSeriesComeAndGo(t *testing.T) {
 		s.Add(time.Duration(round)*time.Minute, values)
 		points := 0
 		for _, one := range s.series {
-			points += len(one.rings[0].values)
+			for _, r := range one.rings {
+				points += len(r.values)
+			}
 		}
-		if want := longSeriesMax*360 + (seriesMax-longSeriesMax)*31; points != want {
+		if want := seriesMax*6 + longSeriesMax*360 + (seriesMax-longSeriesMax)*31; points != want {
 			t.Fatalf("round %d keeps %d points, want %d", round, points, want)
+		}
+	}
+}
+
+// A topic's present rate is of the same seconds as its node's, however long each is kept.
+func TestPresentRatesAgree(t *testing.T) {
+	kept := map[string][]Resolution{"day": Day, "hour": Hour, "minutes": Minutes}
+	s := New(func(key Key) []Resolution { return kept[key.Subject] })
+	for second := 1; second < 60; second++ {
+		values := map[Key]float64{}
+		for name := range kept {
+			values[Key{"in_total", name}] = float64(min(second, 23) * 100) // then the load ends
+		}
+		s.Add(time.Duration(second)*time.Second, values)
+		want := PerSecond(s.Increase(Key{"in_total", "day"}, 10*time.Second))
+		for key := range values {
+			if got := PerSecond(s.Increase(key, 10*time.Second)); got != want {
+				t.Fatalf("after %d s, kept for %s: %v/s, want %v", second, key.Subject, got, want)
+			}
 		}
 	}
 }
