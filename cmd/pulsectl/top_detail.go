@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -11,6 +13,9 @@ import (
 	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
+
+// keepsUpSeconds is below how far behind a group is not said to be, as in the console.
+const keepsUpSeconds = 15
 
 // topSubject is what a row of top stands for; at most one member is set.
 type topSubject struct{ topic, group, connection string }
@@ -96,6 +101,25 @@ func connectionDetail(ctx context.Context, a *pulsemq.Admin, id string) ([]topTa
 	return []topTable{{connectionColumns, connectionRows([]report.Connection{c})}, more}, err
 }
 
+// outlookTable says what follows from a group's last minute, if each member goes on at its pace.
+func outlookTable(g report.GroupActivity) topTable {
+	works, outlook := max(0, g.Arrivals-g.Growth), "stands still"
+	switch {
+	case g.Backlog == 0 || g.LagSeconds < keepsUpSeconds:
+		outlook = "keeps up"
+	case g.Growth < 0:
+		outlook = "caught up in " + words.Seconds(float64(g.Backlog)/-g.Growth)
+	case g.Limited:
+		outlook = "works at its limit"
+	case g.Growth > 0 && works > g.Arrivals/100:
+		outlook = fmt.Sprintf("would keep up with about %.0f members",
+			math.Ceil(float64(g.Members)*g.Arrivals/works))
+	}
+	table := topTable{header: []string{"ARRIVING/S", "WORKS OFF/S", "OUTLOOK"}}
+	table.add(words.Count(g.Arrivals), words.Count(works), outlook)
+	return table
+}
+
 // details begin with the rows of the lists that are about the subject.
 func (m *topModel) details(room int) (lines []string) {
 	p, of := &m.picture, m.subject
@@ -107,6 +131,11 @@ func (m *topModel) details(room int) (lines []string) {
 			_, reads := g.Topics[of.topic]
 			return !reads && g.Name != of.group
 		}))}
+	for _, g := range p.Groups {
+		if g.Name == of.group && g.Members > 0 && !g.Paused && !g.BreakerOpen {
+			tables = append(tables, outlookTable(g))
+		}
+	}
 	if p.detail.of == of {
 		if p.detail.err != nil {
 			return []string{m.paint(red, "■ "+p.detail.err.Error())}

@@ -12,7 +12,8 @@ import (
 )
 
 func TestTopFollowsKeysAndFitsItsTerminal(t *testing.T) {
-	p := topPicture{pulse: report.History{Series: []report.Series{{Values: []float32{0, 9}}, {}}}}
+	p := topPicture{pulse: report.History{Series: []report.Series{
+		{StepSeconds: 2, Values: []float32{0, 9}}, {}}}}
 	p.Brokers = []report.Broker{{Node: 1}}
 	p.Groups = []report.GroupActivity{{Name: "billing\x1b[2J"}}
 	for i := range 50 {
@@ -27,7 +28,7 @@ func TestTopFollowsKeysAndFitsItsTerminal(t *testing.T) {
 	m.Update(tea.WindowSizeMsg{Width: 80, Height: 24})
 	m.Update(p)
 	for _, step := range []struct{ keys, shows, hides string }{
-		{"", "▁█", "\x1b"},
+		{"", "▁█ last 4 s", "\x1b"},
 		{"t", "topic-00", "billing"},
 		{"j j j k enter", "about topic-01", "topic-00"},
 		{"esc", "topic-00", "about"},
@@ -51,5 +52,19 @@ func TestTopFollowsKeysAndFitsItsTerminal(t *testing.T) {
 	if screen := strings.Join(m.lines(), "\n"); strings.Contains(screen, "All is well") ||
 		!strings.Contains(screen, "not live: gone") {
 		t.Errorf("without a broker:\n%s", screen)
+	}
+}
+
+func TestTopSaysHowManyMembersWouldDo(t *testing.T) {
+	for growth, want := range map[float64]string{
+		750: "would keep up with about 8 members", 1000: "stands still", 0: "stands still",
+		-100: "caught up in 60 s",
+	} {
+		m := &topModel{height: 24, subject: topSubject{group: "billing"}}
+		m.picture.Groups = []report.GroupActivity{{Name: "billing", Members: 2, Backlog: 6000,
+			LagSeconds: 90, Arrivals: 1000, Growth: growth}}
+		if screen := strings.Join(m.lines(), "\n"); !strings.Contains(screen, want) {
+			t.Errorf("growth %v: no %q in\n%s", growth, want, screen)
+		}
 	}
 }

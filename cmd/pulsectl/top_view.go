@@ -104,7 +104,9 @@ func (m *topModel) vitalSigns() []string {
 			words.Bytes(float64(free)), words.Bytes(float64(risk)), p.Time.Format(time.TimeOnly))}
 	way := func(colour, name string, messages, bytes float64, past report.Series) {
 		head := fmt.Sprintf("%-3s %7s/s %9s/s  ", name, words.Count(messages), words.Bytes(bytes))
-		lines = append(lines, head+m.paint(colour, blocks(past.Values, m.width-len(head))))
+		shown := min(len(past.Values), max(m.width-len(head)-len(" last 9.9 min"), 0))
+		lines = append(lines, head+m.paint(colour, blocks(past.Values[len(past.Values)-shown:]))+
+			m.paint(faint, " last "+words.Seconds(float64(shown*past.StepSeconds))))
 	}
 	way(green, "in", p.MessagesIn, p.BytesIn, p.pulse.Series[0])
 	way(blue, "out", p.MessagesOut, p.BytesOut, p.pulse.Series[1])
@@ -123,9 +125,8 @@ func (m *topModel) vitalSigns() []string {
 	return append(lines, text)
 }
 
-// blocks draws the newest values, one a column.
-func blocks(values []float32, width int) string {
-	values = values[len(values)-min(len(values), max(width, 0)):]
+// blocks draws values, one a column.
+func blocks(values []float32) string {
 	heights, drawn := []rune("▁▂▃▄▅▆▇█"), make([]rune, len(values))
 	most := slices.Max(append([]float32{1}, values...))
 	for i, v := range values {
