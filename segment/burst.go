@@ -29,13 +29,19 @@ type segmentMeter struct {
 	written uint64 // Stats.SegmentBytes then
 }
 
-// speed is in bytes a nanosecond, over one to two times Options.BurstNanos.
-func (m *segmentMeter) speed(s *environment) float64 {
-	bytes, nanos := s.stats.SegmentBytes-m.written, s.mono-m.since
-	if nanos > 2*s.options.BurstNanos { // the older half no longer counts
-		m.since, m.written = m.since+nanos/2, m.written+bytes/2
+// forget drops the older half of what is more than twice Options.BurstNanos. It has to be called
+// between bursts too, or the next would go by the mean of hours.
+func (m *segmentMeter) forget(s *environment) {
+	if nanos := s.mono - m.since; nanos > 2*s.options.BurstNanos {
+		m.since += nanos / 2
+		m.written += (s.stats.SegmentBytes - m.written) / 2
 	}
-	return float64(bytes) / float64(max(nanos, 1))
+}
+
+// speed is in bytes a nanosecond.
+func (m *segmentMeter) speed(s *environment) float64 {
+	m.forget(s)
+	return float64(s.stats.SegmentBytes-m.written) / float64(max(s.mono-m.since, 1))
 }
 
 // behind says that a log does not wait for the disk, and is ahead of it.

@@ -104,14 +104,20 @@ func TestBurstSlowsProducersEvenly(t *testing.T) {
 		})
 		b := &burstRun{rigOwner: r.serve(1)[0]}
 		b.append(1, 100)
-		r.tick(1)
-		r.store.room = 1 << 40
+		r.store.stats.SegmentBytes += 1 << 40 // a disk that once was much faster says nothing of now
+		for range 60 {
+			r.tick(burstMillis * 1e6)
+		}
+		r.store.room = 1 << 50
 		return b
 	}
 	t.Run("a disk that slows down", func(t *testing.T) {
 		b := begin(t)
 		b.run(4*burstMillis, fast)
 		before := b.rig.store.tails.cache.burst.bytes
+		if most := int64(burstMillis / fast * writerChunksMax * (128 << 10)); before > most {
+			t.Errorf("the burst holds %d bytes, the disk writes %d in its time", before, most)
+		}
 		if longest := b.run(10*burstMillis, slow); longest > 3*slow {
 			t.Errorf("no batch was taken for %d ms; the disk wrote every %d ms", longest, slow)
 		}
@@ -127,6 +133,16 @@ func TestBurstSlowsProducersEvenly(t *testing.T) {
 				t.Errorf("no batch was taken for %d ms of a pause of %d", longest, burstMillis/5)
 			}
 		})
+	}
+}
+
+// Producers that have paused do not come back with all that they could have sent meanwhile.
+func TestBurstSavesLittleCredit(t *testing.T) {
+	s := &environment{mono: 1e9, options: Options{BurstNanos: 5e9}}
+	s.stats.SegmentBytes = 1 << 30
+	b := burst{bytes: 3 << 30}
+	if b.earn(s, 1<<40); b.credit != burstCreditMax {
+		t.Errorf("a second has earned %d bytes, want %d", b.credit, burstCreditMax)
 	}
 }
 

@@ -23,6 +23,7 @@ func (s *Store) Tick(now int64) {
 	}
 	s.mono = now
 	s.clock.watch(s.ports.Clock.Now(), now)
+	s.tails.cache.burst.recent.forget(s.environment)
 	s.jobs.submitWaiting()
 	removals := s.removals.again
 	s.removals.again = nil
