@@ -1,6 +1,7 @@
 package posix
 
 import (
+	"math"
 	"sync"
 	"time"
 
@@ -59,7 +60,10 @@ func (r *reclaimer) wants(file *File) bool {
 	if file.stat(&stat) != nil || stat.Nlink > 0 {
 		return false // a copy of the folder made of hard links has it too: its bytes stay
 	}
-	_, free, _ := file.folder.FS().Space()
+	_, free, err := file.folder.FS().Space()
+	if err != nil {
+		free = math.MaxInt64
+	}
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	if r.closed || r.queue.Len() >= reclaimFilesMax {

@@ -162,8 +162,9 @@ func TestReclaimerHurries(t *testing.T) {
 				t.Fatalf("%d bytes wait: a step may take %v, and %v at most", waiting, rest, most)
 			}
 		}
-		if all > reclaimTime+time.Second {
-			t.Errorf("%d bytes take %v, allowed are %v", waiting, all, reclaimTime)
+		_, free, _ := folder.FS().Space()
+		if allowed := reclaimTimeFor(waiting, 2*free); all > allowed+time.Second {
+			t.Errorf("%d bytes take %v, allowed are %v", waiting, all, allowed)
 		}
 		_ = folder.Close()
 		_ = r.next().close()
