@@ -33,6 +33,7 @@ type Monitor struct {
 	began time.Time
 
 	mu          sync.Mutex
+	page        *page
 	history     *history.Store
 	sampled     time.Time
 	readers     map[group.Reader]int64
@@ -52,7 +53,8 @@ type MonitorSources struct {
 
 // NewMonitor returns one whose answers wait for Run.
 func NewMonitor() *Monitor {
-	return &Monitor{ready: make(chan struct{}), history: history.New(keep), began: time.Now()}
+	return &Monitor{ready: make(chan struct{}), page: newPage(), history: history.New(keep),
+		began: time.Now()}
 }
 
 // Run takes samples until the context ends.
@@ -78,10 +80,8 @@ func (m *Monitor) sample() {
 	if time.Since(m.sampled) < sampleAgeMax {
 		return
 	}
-	p := newPage()
-	defer p.release()
-	p.values, p.readers = map[history.Key]float64{}, map[group.Reader]int64{}
-	p.members = map[string]int{}
+	p := m.page
+	p.beginSample()
 	m.Metrics.fill(p, time.Now())
 	m.noteMembers(p.members)
 	m.sampled, m.readers = time.Now(), p.readers

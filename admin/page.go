@@ -37,6 +37,25 @@ type page struct {
 	values  map[history.Key]float64
 	readers map[group.Reader]int64
 	members map[string]int
+	texts   texts
+}
+
+// texts keeps the names of series from one sample to the next: a broker under load puts little else
+// on its heap.
+type texts struct {
+	known   map[string]string
+	scratch []byte
+}
+
+// of is a string of the bytes, which came from scratch.
+func (t *texts) of(b []byte) string {
+	t.scratch = b[:0]
+	text, ok := t.known[string(b)]
+	if !ok {
+		text = string(b)
+		t.known[text] = text
+	}
+	return text
 }
 
 type family struct {
@@ -44,16 +63,29 @@ type family struct {
 	kind   kind
 	help   string
 	lines  *bytebufferpool.ByteBuffer
-	values map[history.Key]float64 // the page's
+	page   *page
 }
 
 func newPage() *page { return &page{families: make(map[string]*family)} }
+
+// beginSample readies a page for the history, which may have had the sample before.
+func (p *page) beginSample() {
+	// Names of topics and groups that are gone are forgotten when they are the greater part.
+	if p.texts.known == nil || len(p.texts.known) > 4*len(p.values) {
+		p.texts.known = map[string]string{}
+	}
+	p.values = make(map[history.Key]float64, len(p.values)) // the history keeps the last one
+	p.readers, p.members = map[group.Reader]int64{}, map[string]int{}
+}
 
 // family finds or makes a family.
 func (p *page) family(name string, k kind, help string) *family {
 	f := p.families[name]
 	if f == nil {
-		f = &family{name: name, kind: k, help: help, lines: bytebufferpool.Get(), values: p.values}
+		f = &family{name: name, kind: k, help: help, page: p}
+		if p.values == nil {
+			f.lines = bytebufferpool.Get()
+		}
 		p.families[name] = f
 	}
 	return f
@@ -64,7 +96,7 @@ type label struct{ name, value string }
 
 // add writes one series of a family; suffix is empty but for parts of a summary.
 func (f *family) add(suffix string, value float64, labels ...label) {
-	if f.values != nil {
+	if f.page.values != nil {
 		f.collect(suffix, value, labels)
 		return
 	}
@@ -92,18 +124,20 @@ func (f *family) add(suffix string, value float64, labels ...label) {
 
 // collect keeps a series as a number. Shards are combined, but for how busy each is.
 func (f *family) collect(suffix string, value float64, labels []label) {
-	key := history.Key{Metric: f.name + suffix}
+	t, values := &f.page.texts, f.page.values
+	key := history.Key{Metric: t.of(append(append(t.scratch, f.name...), suffix...))}
+	subject := t.scratch
 	for _, l := range labels {
 		switch {
 		case l.name == "shard" && f.name != "pulsemq_shard_busy_seconds_total":
-		case key.Subject == "":
-			key.Subject = l.value
+		case len(subject) == 0:
+			subject = append(subject, l.value...)
 		default:
-			key.Subject += "/" + l.value
+			subject = append(append(subject, '/'), l.value...)
 		}
 	}
-	if !math.IsNaN(value) {
-		f.values[key] = report.Combine(key.Metric, f.values[key], value)
+	if key.Subject = t.of(subject); !math.IsNaN(value) {
+		values[key] = report.Combine(key.Metric, values[key], value)
 	}
 }
 
