@@ -59,11 +59,11 @@ func (t *texts) of(b []byte) string {
 }
 
 type family struct {
-	name   string
-	kind   kind
-	help   string
-	lines  *bytebufferpool.ByteBuffer
-	page   *page
+	name  string
+	kind  kind
+	help  string
+	lines *bytebufferpool.ByteBuffer
+	page  *page
 }
 
 func newPage() *page { return &page{families: make(map[string]*family)} }
