@@ -6,8 +6,8 @@ const (
 	// burstFreeShare is the part of the disk's free space that a burst may be ahead by.
 	burstFreeShare = 8
 
-	// burstCreditMax is how much a burst that is being slowed takes at once.
-	burstCreditMax = writerBytesMax
+	// burstCreditMax is how much a burst that is being slowed takes at once: a chain of writes.
+	burstCreditMax = 8 << 20
 )
 
 // burst is what none topics have in memory, beside the cache's budget, because it came faster than

@@ -93,7 +93,8 @@ func (b *burstRun) run(millis, turnEvery int) (longest int) {
 	return longest
 }
 
-// The bound of a burst follows the disk's speed. When it falls, producers go slower and do not stop.
+// The bound of a burst follows the disk's speed. When it falls, producers go slower and do not
+// stop.
 func TestBurstSlowsProducersEvenly(t *testing.T) {
 	const burstMillis, fast, slow = 500, 12, 60
 	begin := func(t *testing.T) *burstRun {
@@ -104,7 +105,8 @@ func TestBurstSlowsProducersEvenly(t *testing.T) {
 		})
 		b := &burstRun{rigOwner: r.serve(1)[0]}
 		b.append(1, 100)
-		r.store.stats.SegmentBytes += 1 << 40 // a disk that once was much faster says nothing of now
+		// a disk that once was much faster says nothing of now
+		r.store.stats.SegmentBytes += 1 << 40
 		for range 60 {
 			r.tick(burstMillis * 1e6)
 		}

@@ -101,7 +101,8 @@ shows as 134.`,
 		}
 	}
 
-	// Not cobra's own --version: its template would have the linker keep every method of every type.
+	// Not cobra's own --version: its template would have the linker keep every method of every
+	// type.
 	version := root.Flags().BoolP("version", "v", false, "version for pulsemq")
 	root.Args = func(cmd *cobra.Command, args []string) error {
 		if *version {
