@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
 	"github.com/pulsemq/pulsemq/core"
@@ -38,6 +39,10 @@ func (f failure) Error() string {
 
 // execute runs the command line and returns the exit code.
 func execute(root *cobra.Command, args []string) int {
+	if len(args) > 1 && (args[0] == "--version" || args[0] == "-v") &&
+		!strings.HasPrefix(args[1], "-") {
+		args = args[:1] // or cobra would hand the flag to a command of that name
+	}
 	root.SetArgs(args)
 	err := root.Execute()
 	if err == nil {
