@@ -224,34 +224,54 @@ func TestDeliveryTimeout(t *testing.T) {
 }
 
 // TestGoesOnAfterTimeout checks that a batch that was given up leaves nothing behind that keeps
-// others from being stored once and in order.
+// others from being stored once and in order, whatever becomes of a try that is still on its way.
 func TestGoesOnAfterTimeout(t *testing.T) {
-	c := fake(t, 1)
-	c.Create("t", 1)
-	p := producer(t, connect(t, c), ProducerDeliveryTimeout(time.Second), ProducerBatchRecords(1))
-	if _, err := p.Send(within(t), &Message{Topic: "t", Value: []byte("first")}); err != nil {
-		t.Fatal(err)
-	}
-	refuse := atomic.Bool{}
-	refuse.Store(true)
-	c.SetFault(func(m proto.Message) fakebroker.Fault {
-		if _, ok := m.(*proto.ProduceRequest); ok && refuse.Load() {
-			return fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeOverloaded}}
-		}
-		return fakebroker.Fault{}
-	})
-	if _, err := p.Send(within(t), &Message{Topic: "t", Value: []byte("lost")}); !errors.Is(err,
-		ErrDeliveryTimeout) {
-		t.Fatal(err)
-	}
-	refuse.Store(false)
-	for _, v := range []string{"second", "third"} {
-		if _, err := p.Send(within(t), &Message{Topic: "t", Value: []byte(v)}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got := fmt.Sprint(values(c, "t", 0)); got != "[first second third]" {
-		t.Error(got)
+	refused := fakebroker.Fault{Refuse: &proto.Error{Code: proto.CodeOverloaded}}
+	for name, test := range map[string]struct {
+		held  bool // until the producer has given up
+		fault fakebroker.Fault
+		want  string
+	}{
+		"always refused": {false, refused, "[first second third]"},
+		"refused late":   {true, refused, "[first second third]"},
+		"stored late":    {true, fakebroker.Fault{}, "[first given up second third]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := fake(t, 1)
+			c.Create("t", 1)
+			p := producer(t, connect(t, c), ProducerDeliveryTimeout(2*time.Second),
+				ProducerBatchRecords(1), ProducerCompression(CompressionNone))
+			send := func(value string) error {
+				_, err := p.Send(within(t), &Message{Topic: "t", Value: []byte(value)})
+				return err
+			}
+			if err := send("first"); err != nil {
+				t.Fatal(err)
+			}
+			givenUp := make(chan struct{})
+			c.SetFault(func(m proto.Message) fakebroker.Fault {
+				r, ok := m.(*proto.ProduceRequest)
+				if !ok || !bytes.Contains(r.Batch, []byte("given up")) {
+					return fakebroker.Fault{}
+				}
+				if test.held {
+					<-givenUp
+				}
+				return test.fault
+			})
+			err := send("given up")
+			close(givenUp)
+			if !errors.Is(err, ErrDeliveryTimeout) {
+				t.Fatal(err)
+			}
+			if err := errors.Join(send("second"), send("third")); err != nil {
+				t.Fatal(err)
+			}
+			if got := fmt.Sprint(values(c, "t", 0)); got != test.want {
+				t.Errorf("stored are %s, not %s", got, test.want)
+			}
+		})
 	}
 }
 
