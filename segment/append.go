@@ -115,7 +115,7 @@ func (s *Store) hasRoom(l *Log) error {
 func (s *Store) needsBurst(l *Log) bool {
 	k := &s.tails.cache
 	return l.dirtyBytes >= logDirtyBytesMax ||
-		k.burst.bytes > 0 && s.behind(l) && k.budgeted() > s.options.CacheBytes/4*5
+		k.burst.held() > 0 && s.behind(l) && k.budgeted() > s.options.CacheBytes/4*5
 }
 
 // scarce says that an entry has to wait for the log's writes, since the memory in which it would

@@ -14,7 +14,8 @@ const (
 // the disk writes. A clean stop has to write it, so the disk's speed and room bound it, and not
 // only memory.
 type burst struct {
-	bytes    int64
+	bytes    int64 // not handed to the disk yet
+	issued   int64 // handed to the disk, and not synced yet
 	credit   int64 // bytes that it may still take; below 0 producers wait
 	earnedAt int64 // monotonic
 
@@ -22,6 +23,15 @@ type burst struct {
 	// burst, the second remembers when a pause of the disk is what began it.
 	own, recent segmentMeter
 }
+
+// burstPart says as what a chunk counts in the burst.
+type burstPart uint8
+
+const (
+	burstNone burstPart = iota
+	burstWaiting
+	burstIssued
+)
 
 // segmentMeter measures writes to segments from a point on.
 type segmentMeter struct {
@@ -50,10 +60,14 @@ func (s *environment) behind(l *Log) bool {
 		l.dirtyBytes > s.options.FlushBytes && s.options.BurstNanos > 0
 }
 
+// held is the memory that the burst has. What is issued belongs to it: the cache cannot give that
+// up before its sync, and a few chains of writes would fill a small one.
+func (b *burst) held() int64 { return b.bytes + b.issued }
+
 // takes says whether a log's next chunk is part of the burst.
 func (b *burst) takes(s *environment, l *Log) bool {
 	most := min(s.options.BurstBytes, (s.room-int64(s.stats.SegmentBytes))/burstFreeShare)
-	if !s.behind(l) || b.bytes >= most {
+	if !s.behind(l) || b.held() >= most {
 		return false
 	}
 	if b.bytes == 0 {
@@ -64,7 +78,7 @@ func (b *burst) takes(s *environment, l *Log) bool {
 }
 
 // earn lets the first half of a burst's bound fill freely, and then slows producers more and more.
-// At three quarters they get half of the disk's speed here and half in remove, and the last quarter
+// At three quarters they get half of the disk's speed here and half in issue, and the last quarter
 // carries them over its pauses.
 func (b *burst) earn(s *environment, most int64) {
 	nanos := s.mono - b.earnedAt
@@ -81,19 +95,28 @@ func (b *burst) earn(s *environment, most int64) {
 
 // add counts a chunk that was closed.
 func (b *burst) add(c *chunk) {
-	c.burst = true
+	c.burst = burstWaiting
 	b.bytes += c.charged
 	b.credit -= c.charged
 }
 
-// remove takes back a chunk that is written or given up. Half of it may come anew whatever the
+// issue counts a chunk that goes to the disk. Half of it may come anew whatever the
 // bound is: a disk that slows down pulls that below what is held, and producers would stand still
 // for seconds.
-func (b *burst) remove(c *chunk) {
-	if c.burst {
-		c.burst = false
+func (b *burst) issue(c *chunk) {
+	if c.burst == burstWaiting {
+		c.burst = burstIssued
 		b.bytes -= c.charged
+		b.issued += c.charged
 		b.credit += c.charged / 2
+	}
+}
+
+// remove takes back a chunk that is synced or given up.
+func (b *burst) remove(c *chunk) {
+	if b.issue(c); c.burst == burstIssued {
+		c.burst = burstNone
+		b.issued -= c.charged
 	}
 }
 

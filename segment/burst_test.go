@@ -58,7 +58,7 @@ func TestBurstIsBounded(t *testing.T) {
 			end := o.log.EndOffset()
 			store := r.store
 			r.stop()
-			if left := store.tails.cache.burst.bytes; left != 0 {
+			if left := store.tails.cache.burst.held(); left != 0 {
 				t.Errorf("%d bytes count as a burst when all is written", left)
 			}
 			r.start()
@@ -209,5 +209,39 @@ func TestBurstIsNotSyncedChainByChain(t *testing.T) {
 	if syncs := r.store.stats.SegmentSyncs - before; syncs > 8 ||
 		o.log.sealed.Index != o.log.index {
 		t.Errorf("%d syncs have sealed %d of %d frames", syncs, o.log.sealed.Index, o.log.index)
+	}
+}
+
+// What a burst has handed to a slow disk must not fill a small cache, which would hold up all other
+// logs. A few turns after a sync are needed to give up what that has sealed.
+func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
+	const turns, diskEvery = 400, 30
+	r := newRig(t, func(o *rigOptions) {
+		o.log.Durability, o.log.SegmentBytes = core.DurabilityNone, 1<<30
+		o.store.CacheBytes, o.store.BurstBytes, o.store.BurstNanos = 8<<20, 64<<20, 5e9
+	})
+	owners := r.serve(1, 2, 3, 4, 5, 6, 7, 8, 9)
+	for _, o := range owners {
+		o.append(1, 100)
+	}
+	r.settle()
+	r.store.room = 1 << 50
+	refused := 0
+	for turn := range turns {
+		r.clock.advance(1e6)
+		r.store.Flush(r.clock.mono)
+		for _, o := range owners[1:] {
+			_ = o.tryAppend(1, 250<<10, core.DurabilityNone) // they are meant to be slowed
+		}
+		if owners[0].tryAppend(1, 100, core.DurabilitySync) != nil {
+			refused++
+		}
+		if turn%diskEvery == 0 {
+			r.turn()
+		}
+	}
+	if held := r.store.tails.cache.burst.held(); refused > turns/20 || held < 16<<20 {
+		t.Errorf("the other log waited in %d of %d turns, beside a burst of %d bytes", refused,
+			turns, held)
 	}
 }

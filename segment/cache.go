@@ -81,7 +81,7 @@ func (k *cache) remove(c *chunk) {
 }
 
 // budgeted is what counts against the budget.
-func (k *cache) budgeted() int64 { return k.bytes - k.burst.bytes }
+func (k *cache) budgeted() int64 { return k.bytes - k.burst.held() }
 
 // overfull says that chunks which cannot be given up yet, or open tails, hold twice the
 // budget. A few open tails are always allowed: what is appended needs one.

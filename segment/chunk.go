@@ -53,7 +53,7 @@ type chunk struct {
 	base, next            core.Offset
 	maxTimestamp          int64 // of its records; TimestampNone without
 	direct                bool  // the slab came with its batch
-	burst                 bool  // it counts to the burst
+	burst                 burstPart
 	level                 core.Durability
 	bypass                bool // some frame does not go through the journal
 

@@ -10,7 +10,7 @@ func (s *tails) bound() {
 	k := &s.cache
 	if over := k.budgeted() - s.options.CacheBytes; over > 0 {
 		s.evict(over)
-		if k.burst.bytes > 0 { // the oldest chunks may be a burst's, for seconds
+		if k.burst.held() > 0 { // the oldest chunks may be a burst's, for seconds
 			s.shed(k.budgeted() - s.options.CacheBytes)
 		}
 		return

@@ -316,7 +316,7 @@ func (s *writers) writeChunks(w *writer) {
 		g.position += int64(c.bytes())
 		g.lastIndex, g.next = c.lastIndex, c.next
 		l.dirtyBytes -= int64(c.bytes())
-		s.tails.cache.burst.remove(c)
+		s.tails.cache.burst.issue(c)
 		l.issued++
 		l.takeAlong(c)
 		w.sync = w.sync || c.level == core.DurabilitySync && c.bypass
@@ -427,6 +427,7 @@ func (s *writers) chainWritten(w *writer) {
 				break
 			}
 			c.state = chunkSealed
+			s.tails.cache.burst.remove(c)
 			l.pending.mark(c.firstIndex, c.lastIndex, frameWritten|frameDurable)
 		}
 		l.sealed = g.end()
