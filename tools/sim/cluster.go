@@ -36,6 +36,7 @@ type cluster struct {
 	kinds     []clusterFault // that this run has
 	factorMin int            // of topics, so that they bear them
 	hadSingle bool
+	orderLost bool // an order about a node got no answer
 	// losses counts the times that a disk may have lost what was written and not synced.
 	losses int
 	calm   bool // clients begin nothing new

@@ -14,6 +14,8 @@ const (
 	clusterHealTime = 40e9
 	// failoverTime is how long a majority may take to serve without the rest.
 	failoverTime = 10e9
+	// readerStride is how many records show that a consumer is served: several answers.
+	readerStride = 40
 )
 
 // finale heals the cluster and holds it to every promise. Each step does nothing after a failure.
@@ -92,7 +94,7 @@ func (c *cluster) lastingFault() {
 		n.kill()
 	}
 	c.awaitWrites(failoverTime, 3)
-	c.await(failoverTime, func() string { return c.followed(3) })
+	c.awaitReaders(failoverTime, 3)
 	n.held = n.leaves
 	c.heal()
 	c.await(clusterHealTime, c.allServe)
@@ -110,17 +112,40 @@ func (c *cluster) written() string {
 	return ""
 }
 
+// awaitReaders wants the consumers at the end. One that takes small bites from any node may need
+// longer than a failover for what it is behind, so one that is being served gets the time twice.
+func (c *cluster) awaitReaders(limit int64, factor int) {
+	from := map[*reader]int64{}
+	for _, r := range c.readers {
+		from[r] = r.next
+	}
+	c.await(limit, func() (missing string) {
+		for _, r := range c.readers {
+			if r.next < from[r]+readerStride {
+				missing = cmp.Or(missing, r.behind(factor))
+			}
+		}
+		return missing
+	})
+	c.await(limit, func() string { return c.followed(factor) })
+}
+
 // followed wants the consumers of partitions with so many replicas at the end.
 func (c *cluster) followed(factor int) (missing string) {
 	for _, r := range c.readers {
-		if h := r.history; !h.topic.deleted && h.topic.factor >= factor && h.strict() &&
-			r.next < h.end {
-			missing = fmt.Sprintf("a consumer of %v is at %d of %d; last error: %v", h, r.next,
-				h.end,
-				h.lastError)
-		}
+		missing = cmp.Or(missing, r.behind(factor))
 	}
 	return missing
+}
+
+// behind says where a consumer of a partition with so many replicas is, unless at the end.
+func (r *reader) behind(factor int) string {
+	h := r.history
+	if h.topic.deleted || h.topic.factor < factor || !h.strict() || r.next >= h.end {
+		return ""
+	}
+	return fmt.Sprintf("a consumer of %v is at %d of %d; last error: %v", h, r.next, h.end,
+		h.lastError)
 }
 
 func (c *cluster) consumed() string {

@@ -59,6 +59,8 @@ func TestKeptSeedsOfClusters(t *testing.T) {
 		"a stop while a heartbeat waits for its topic":    {3, 122827},
 		"a heartbeat at a deposed coordinator":            {5, 5421},
 		"durability is lowered under a follower's reader": {3, 7096},
+		"a lost drain is carried out behind its undrain":  {3, 124682},
+		"a consumer that is far behind and slow":          {5, 123968},
 	} {
 		if o := simulate(run.seed, options{nodes: run.nodes}); o.failed != nil {
 			t.Errorf("%s: %v", name, o.failed)
