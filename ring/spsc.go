@@ -40,8 +40,16 @@ type SPSC[T any] struct {
 // rounded up to a power of two.
 func NewSPSC[T any](capacity int) *SPSC[T] {
 	core.Assert(capacity > 0 && capacity <= 1<<31, "a ring holds between 1 and 2^31 values")
-	size := uint64(1) << bits.Len64(uint64(capacity-1))
-	return &SPSC[T]{slots: make([]T, size), mask: size - 1}
+	return NewSPSCIn(make([]T, Slots(capacity)))
+}
+
+// Slots is how many slots a ring needs to hold capacity values.
+func Slots(capacity int) int { return 1 << bits.Len(uint(capacity-1)) }
+
+// NewSPSCIn returns an empty ring in the caller's memory, which has a power of two of slots.
+func NewSPSCIn[T any](slots []T) *SPSC[T] {
+	core.Assert(bits.OnesCount(uint(len(slots))) == 1, "a ring has a power of two of slots")
+	return &SPSC[T]{slots: slots, mask: uint64(len(slots) - 1)}
 }
 
 // Cap is the number of values the ring can hold.

@@ -1,7 +1,11 @@
 package arena
 
 import (
+	"errors"
+	"fmt"
 	"math"
+	"runtime"
+	"unsafe"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring"
@@ -35,8 +39,27 @@ func New(budgetBytes int64) (*Arena, error) {
 		return nil, err
 	}
 	a.space = s
-	a.home = ring.NewSPSC[uint32](len(s.blocks) * slabsPerBlockMax)
+	if a.home, err = newWayHome(len(s.blocks)); err != nil {
+		return nil, errors.Join(err, s.close())
+	}
 	return a, nil
+}
+
+// newWayHome makes a ring for every slab of so many blocks. That of a large arena lies outside the
+// heap, where its megabytes would make the collector let as much garbage gather.
+func newWayHome(blocks int) (*ring.SPSC[uint32], error) {
+	slots := ring.Slots(blocks * slabsPerBlockMax)
+	if blocks < roomyBlocks {
+		return ring.NewSPSC[uint32](slots), nil
+	}
+	mapping, err := reserve(slots * 4)
+	if err != nil {
+		return nil, fmt.Errorf("reserve %d bytes of address space for an arena: %w", slots*4, err)
+	}
+	home := ring.NewSPSCIn(unsafe.Slice((*uint32)(unsafe.Pointer(&mapping[0])), slots))
+	// Not in Close: the slabs of an abandoned arena may still come home.
+	runtime.AddCleanup(home, func(mapping []byte) { _ = unreserve(mapping) }, mapping)
+	return home, nil
 }
 
 // Get returns a slab of at least n bytes with one reference, or nil when the

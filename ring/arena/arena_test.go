@@ -317,3 +317,23 @@ func BenchmarkArenaGetRelease(b *testing.B) {
 		a.Get(4096).Release()
 	}
 }
+
+// The collector lets as much garbage gather as the heap holds, so what is sized by the budget has
+// to be small there.
+func TestUnusedArenaTakesLittleOfTheHeap(t *testing.T) {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	a, err := New(8 << 30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	runtime.ReadMemStats(&after)
+	if taken := after.TotalAlloc - before.TotalAlloc; taken > 1<<20 {
+		t.Errorf("an arena of 8 GiB takes %d bytes of the heap", taken)
+	}
+	runtime.GC() // must not take the way home
+	a.Get(1).Release()
+	if err := a.Close(); err != nil {
+		t.Error(err)
+	}
+}

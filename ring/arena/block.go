@@ -47,8 +47,7 @@ func classOf(n int) int {
 // Invariants: a bit of free is set for each slab of the block's class at home;
 // used is the number of the others; the block is in its class's list of partial
 // blocks exactly when 0 < used < slabs per block, and in a list of free blocks
-// exactly when used is 0. The zero value is free: the table of a large arena has megabytes, which
-// become resident only with their blocks.
+// exactly when used is 0. The zero value is free.
 type block struct {
 	class      int8
 	touched    bool // its memory may be resident
@@ -56,21 +55,25 @@ type block struct {
 	next, prev int32
 	free       [slabsPerBlockMax / 64]uint64
 
-	// slabs holds the headers of each class this block has been carved for. They
+	slabs []core.Slab // the headers of its class
+	// carved holds the headers of each class this block has been carved for. They
 	// are kept for the next time, so that steady work allocates nothing.
-	slabs [classCount][]core.Slab
+	carved *[classCount][]core.Slab
 }
 
 // carve makes a free block a block of a class with all slabs at home.
 func (b *block) carve(class int, bytes []byte, home core.SlabHome) {
-	if b.slabs[class] == nil {
-		b.slabs[class] = core.NewSlabs(bytes[:classSlabs[class]*classBytes[class]],
+	if b.carved == nil {
+		b.carved = new([classCount][]core.Slab)
+	}
+	if b.carved[class] == nil {
+		b.carved[class] = core.NewSlabs(bytes[:classSlabs[class]*classBytes[class]],
 			classBytes[class], home)
 	}
-	b.class = int8(class)
+	b.class, b.slabs = int8(class), b.carved[class]
 	b.touched = true
 	b.used = 0
-	count := len(b.slabs[class])
+	count := len(b.slabs)
 	for i := range b.free {
 		switch {
 		case count >= 64:
@@ -90,7 +93,7 @@ func (b *block) take() *core.Slab {
 			bit := bits.TrailingZeros64(word)
 			b.free[i] &^= 1 << bit
 			b.used++
-			return &b.slabs[b.class][i*64+bit]
+			return &b.slabs[i*64+bit]
 		}
 	}
 	panic("assertion failed: a block in the partial list has a free slab")
@@ -104,4 +107,4 @@ func (b *block) give(index int) {
 	b.used--
 }
 
-func (b *block) full() bool { return int(b.used) == len(b.slabs[b.class]) }
+func (b *block) full() bool { return int(b.used) == len(b.slabs) }
