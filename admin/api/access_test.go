@@ -44,7 +44,7 @@ func everyRequest() map[string]string {
 
 // showRecords are the routes that show what records hold.
 var showRecords = []string{"searchMessages", "getValue", "tail", "countReasons", "listScheduled",
-	"getSchedule"}
+	"getSchedule", "countKeys"}
 
 func TestAPortForViewingShowsNoRecordsAndChangesNothing(t *testing.T) {
 	t.Parallel()
@@ -160,7 +160,8 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 			"createTopic", "alterTopic", "verifyTopic", "balance", "drainNode", "undrainNode",
 			"decommissionNode", "replaceNode", "setReplicas", "movePartition", "transferLeader",
 			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal",
-			"listScheduled", "getSchedule", "cancelScheduled", "setSchedule", "alterQueue":
+			"listScheduled", "getSchedule", "cancelScheduled", "setSchedule", "alterQueue",
+			"countKeys":
 			viewer.expect(request, "403")
 		default:
 			nobody.expect(request, `(40[349]|200 {"items":\[\]})`)

@@ -52,6 +52,8 @@ type Stored struct {
 func (a *API) messageRoutes() {
 	route(a, all, operation("GET /topics/{topic}/messages", "searchMessages",
 		"Look through records, for about 2 s or 32 MiB in each answer"), a.search)
+	route(a, all, operation("GET /topics/{topic}/keys", "countKeys",
+		"The most frequent keys of up to about 20,000 of the newest messages"), a.countKeys)
 	route(a, all, operation("POST /topics/{topic}/messages", "produce",
 		"Send messages; an error lists those that were not acknowledged"), produce)
 	register(a, all, alsoAnswers[string](a,
@@ -80,6 +82,18 @@ func (a *API) search(ctx context.Context, c *caller, in *struct {
 	s := operate.Search{Topic: in.Topic, Partition: in.Partition, From: from,
 		Backward: from == operate.End, Cursor: in.After, Filter: filter, Limit: in.Limit}
 	return s.Run(ctx, c.Client)
+}
+
+func (a *API) countKeys(ctx context.Context, c *caller, in *struct {
+	TopicPath
+	Partition int64 `query:"partition" default:"-1" minimum:"-1" doc:"One in place of all."`
+	Limit     int   `query:"limit" default:"10" minimum:"1" maximum:"1000"`
+}) (operate.Keys, error) {
+	if err := a.reads.enter(); err != nil {
+		return operate.Keys{}, err
+	}
+	defer a.reads.leave()
+	return operate.NewKeySample(in.Topic, in.Partition, in.Limit).Run(ctx, c.Client)
 }
 
 func produce(ctx context.Context, c *caller, in *struct {

@@ -142,10 +142,14 @@ func (m *topModel) details(room int) (lines []string) {
 		}
 		tables = append(tables, p.detail.tables...)
 	}
+	var hint []string
+	if of.topic != "" && room > 1 {
+		hint, room = []string{m.paint(faint, "which keys: pulsectl topic keys "+of.topic)}, room-1
+	}
 	tables = slices.DeleteFunc(tables, func(t topTable) bool { return len(t.rows) == 0 })
 	for i, t := range tables {
 		drawn, _ := m.table((room-len(lines))/(len(tables)-i), t)
 		lines = append(lines, drawn...)
 	}
-	return lines[:min(len(lines), max(room, 0))]
+	return append(lines[:min(len(lines), max(room, 0))], hint...)
 }

@@ -22,7 +22,7 @@ order; partitions spread the load.`,
 		},
 	}
 	cmd.AddCommand(newTopicCreate(s), newTopicList(s), newTopicDescribe(s), newTopicDelete(s),
-		newTopicAlter(s), newTopicOffsets(s), newTopicTrim(s), newTopicDamage(s))
+		newTopicAlter(s), newTopicOffsets(s), newTopicKeys(s), newTopicTrim(s), newTopicDamage(s))
 	return cmd
 }
 

@@ -915,6 +915,79 @@ components:
         - time
         - value_bytes
       type: object
+    KeyShare:
+      additionalProperties: false
+      properties:
+        cut:
+          description: Only its first KiB is shown.
+          type: boolean
+        key:
+          description: When it is UTF-8. Without this and key_base64 it is null.
+          type: string
+        key_base64:
+          contentEncoding: base64
+          type: string
+        messages:
+          description: That were read and have it.
+          format: int64
+          type: integer
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        partition_share:
+          description: Of those of its own partition.
+          format: double
+          type: number
+        share:
+          description: Of the messages of all chosen partitions, 0 to 1.
+          format: double
+          type: number
+      required:
+        - partition
+        - messages
+        - share
+        - partition_share
+      type: object
+    Keys:
+      additionalProperties: false
+      properties:
+        ahead:
+          description: "Messages have times in the future: their partitions may count for too much."
+          type: boolean
+        items:
+          description: The largest share first.
+          items:
+            $ref: "#/components/schemas/KeyShare"
+          type: array
+        looked:
+          description: Messages that were read.
+          format: int64
+          type: integer
+        newest:
+          format: date-time
+          type: string
+        of:
+          description: The newest messages that shares are of. Above looked, shares are estimates.
+          format: int64
+          type: integer
+        oldest:
+          description: The earliest time of those that were read.
+          format: date-time
+          type: string
+        topic:
+          type: string
+        unread_partitions:
+          description: The quietest, for which no time or bytes were left. Their keys are missing.
+          format: int64
+          type: integer
+      required:
+        - topic
+        - items
+        - looked
+        - of
+        - unread_partitions
+      type: object
     Lease:
       additionalProperties: false
       properties:
@@ -3546,6 +3619,50 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Who reads a topic
+      tags:
+        - topics
+  /api/v1/topics/{topic}/keys:
+    get:
+      operationId: countKeys
+      parameters:
+        - in: path
+          name: topic
+          required: true
+          schema:
+            type: string
+        - description: One in place of all.
+          explode: false
+          in: query
+          name: partition
+          schema:
+            default: -1
+            description: One in place of all.
+            format: int64
+            minimum: -1
+            type: integer
+        - explode: false
+          in: query
+          name: limit
+          schema:
+            default: 10
+            format: int64
+            maximum: 1000
+            minimum: 1
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Keys"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: The most frequent keys of up to about 20,000 of the newest messages
       tags:
         - topics
   /api/v1/topics/{topic}/messages:

@@ -288,6 +288,27 @@ export interface Job {
   value_bytes: number;
 }
 
+export interface KeyShare {
+  cut?: boolean;
+  key?: string;
+  key_base64?: string;
+  messages: number;
+  partition: number;
+  partition_share: number;
+  share: number;
+}
+
+export interface Keys {
+  ahead?: boolean;
+  items: KeyShare[];
+  looked: number;
+  newest?: string;
+  of: number;
+  oldest?: string;
+  topic: string;
+  unread_partitions: number;
+}
+
 export interface Lease {
   lease_seconds?: number;
   max?: number;
@@ -905,6 +926,10 @@ export interface Operations {
     input: { topic: string };
     output: ListGroupActivity;
   };
+  countKeys: {
+    input: { limit?: number; partition?: number; topic: string };
+    output: Keys;
+  };
   searchMessages: {
     input: { after?: string; filter?: string; from?: string; limit?: number; partition?: number; topic: string };
     output: Found;
@@ -1021,6 +1046,7 @@ export const routes = {
   alterTopic: ["PATCH", "/api/v1/topics/{topic}"],
   deleteTopic: ["DELETE", "/api/v1/topics/{topic}"],
   listReaders: ["GET", "/api/v1/topics/{topic}/groups"],
+  countKeys: ["GET", "/api/v1/topics/{topic}/keys"],
   searchMessages: ["GET", "/api/v1/topics/{topic}/messages"],
   produce: ["POST", "/api/v1/topics/{topic}/messages"],
   getValue: ["GET", "/api/v1/topics/{topic}/messages/{partition}/{offset}"],

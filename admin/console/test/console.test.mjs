@@ -82,6 +82,30 @@ test("every page says how things are, and is accessible in light and dark", asyn
   }
 });
 
+test("hot keys are looked for on a click, and shown as text", async (t) => {
+  const broker = await startBroker();
+  broker.ctl("topic create visits --partitions 2");
+  const hot = { key: "<b id=injected>\u202e\n", partition: 1 };
+  const messages = [hot, hot, hot, { key_base64: "/w==", partition: 0 }];
+  await fetch(`${broker.url}api/v1/topics/visits/messages`, {
+    method: "POST",
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify({ messages }),
+  });
+  const { page, go, see, press, accessible } = await open(t, broker.url);
+  let asked = 0;
+  page.on("request", (r) => r.url().includes("/keys") && asked++);
+  await go("topics/visits");
+  await press("Find hot keys");
+  await see("Looked at 4 messages");
+  await page.getByRole("row", { name: "<b id=injected>\\u{202e}\\u{a} 1 75 %" }).waitFor();
+  await page.getByRole("row", { name: "Base64 /w== 0 25 %" }).waitFor();
+  await accessible();
+  for (const _ of [1, 2]) await page.waitForResponse(/api\/v1\/topics\/visits\?/);
+  await see("Looked at 4 messages");
+  assert.equal(asked, 1);
+});
+
 test("the keyboard alone gets around", async (t) => {
   const { page, see } = await open(t, shop.url);
   await page.keyboard.type("gt");

@@ -22,6 +22,7 @@ import { groupTable } from "./groups";
 import { messagesView } from "./messages";
 import { replicasView } from "./replicas";
 import { scheduledView } from "./scheduled";
+import { keysView } from "./topic-keys";
 import { settingsView } from "./topic-settings";
 
 function sentence(t: Topic, activity?: TopicActivity): string {
@@ -77,7 +78,7 @@ function damages(t: Topic): unknown {
   );
 }
 
-async function nowView(t: Topic, activity?: TopicActivity): Promise<View> {
+async function nowView(t: Topic, keys: View, activity?: TopicActivity): Promise<View> {
   const series = ["produced", "consumed"].map((way) => `topic_messages_${way}_total:${t.name}`);
   const [pulse, readers, writers] = await Promise.all([
     past(series, state.span),
@@ -110,7 +111,7 @@ async function nowView(t: Topic, activity?: TopicActivity): Promise<View> {
       ["damage", damaged ? counted(damaged, "range") : "none", "known"],
     ])}
     ${activity && section("Pulse", spanChoice(3600), pulseChart(pulse))}
-    ${cells(t)} ${damages(t)} ${people}`;
+    ${cells(t)} ${keys()} ${damages(t)} ${people}`;
 }
 
 function choice(route: Route): TemplateResult {
@@ -140,11 +141,13 @@ const views = new Map<string, (t: Topic, route: Route) => View | Promise<View>>(
 
 export function topicPage(route: Route): Page {
   let messages: View | undefined;
+  const keys = keysView(route.name);
   return async () => {
     const t = await call("getTopic", { topic: route.name });
     const activity = state.overview?.topics.find((one) => one.name === t.name);
     if (route.tab === "messages") messages ??= messagesView(t, route);
-    const view = messages ?? (await (views.get(route.tab)?.(t, route) ?? nowView(t, activity)));
+    const view =
+      messages ?? (await (views.get(route.tab)?.(t, route) ?? nowView(t, keys, activity)));
     return () => html`${headline(sentence(t, activity), shape(t))} ${choice(route)} ${view()}`;
   };
 }

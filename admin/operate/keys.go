@@ -1,0 +1,294 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// What a sample of keys costs, unless it is given less.
+const (
+	KeyMessagesMax = 20_000
+	KeysShownMax   = 1000
+
+	keyTime = 5 * time.Second
+	// keyReadersMax bounds the partitions that are read at a time.
+	keyReadersMax    = 8
+	keyShownBytesMax = 1 << 10
+)
+
+// KeySample counts the keys of a topic's newest messages.
+//
+// The newest hundred of each partition would make a key of a quiet partition look as hot as one of
+// a busy partition. So all partitions are read from the same moment on, and one that is not read
+// to its end counts for as many messages as it has had since.
+type KeySample struct {
+	Topic     string
+	Partition int64 // or AllPartitions
+	Limit     int   // keys in the answer
+
+	// Every partition that is read gives one message at least, which may pass these.
+	Messages int64
+	Bytes    int
+	Time     time.Duration // after which no further partition is begun
+}
+
+// NewKeySample has the usual bounds.
+func NewKeySample(topic string, partition int64, limit int) KeySample {
+	return KeySample{Topic: topic, Partition: partition, Limit: limit, Messages: KeyMessagesMax,
+		Bytes: searchBytes, Time: keyTime}
+}
+
+// KeyShare is how frequent a key is in one partition.
+type KeyShare struct {
+	Key       *string `json:"key,omitempty" doc:"When it is UTF-8. Without this and key_base64 it is null."`
+	KeyBase64 []byte  `json:"key_base64,omitempty"`
+	Cut       bool    `json:"cut,omitempty" doc:"Only its first KiB is shown."`
+
+	Partition      uint32  `json:"partition"`
+	Messages       int64   `json:"messages" doc:"That were read and have it."`
+	Share          float64 `json:"share" doc:"Of the messages of all chosen partitions, 0 to 1."`
+	PartitionShare float64 `json:"partition_share" doc:"Of those of its own partition."`
+}
+
+// Keys are the most frequent keys of a topic's newest messages.
+type Keys struct {
+	Topic  string     `json:"topic"`
+	Items  []KeyShare `json:"items" doc:"The largest share first."`
+	Looked int64      `json:"looked" doc:"Messages that were read."`
+	Of     int64      `json:"of" doc:"The newest messages that shares are of. Above looked, shares are estimates."`
+	Oldest *time.Time `json:"oldest,omitempty" doc:"The earliest time of those that were read."`
+	Newest *time.Time `json:"newest,omitempty"`
+	Unread int        `json:"unread_partitions" doc:"The quietest, for which no time or bytes were left. Their keys are missing."`
+	Ahead  bool       `json:"ahead,omitempty" doc:"Messages have times in the future: their partitions may count for too much."`
+}
+
+// stretch is the end of a partition, [base, next), and what was read of it.
+type stretch struct {
+	partition  uint32
+	base, next int64
+
+	keys           map[string]int64 // nil: it was not read
+	keyless        int64
+	looked         int64
+	messages       float64 // that the whole stretch has, as far as is known
+	oldest, newest time.Time
+}
+
+func offsetsIn(stretches []stretch) (offsets int64) {
+	for _, p := range stretches {
+		offsets += p.next - p.base
+	}
+	return offsets
+}
+
+// Run takes the sample.
+func (s KeySample) Run(ctx context.Context, c *pulsemq.Client) (Keys, error) {
+	begun := time.Now()
+	partitions, err := partitionsOf(ctx, c.Admin(), s.Topic, s.Partition)
+	if err != nil {
+		return Keys{}, err
+	}
+	var stretches []stretch
+	var stored uint64
+	for _, p := range partitions {
+		if p.HighWatermark > p.LogStartOffset {
+			stretches = append(stretches,
+				stretch{partition: p.Number, base: p.LogStartOffset, next: p.HighWatermark})
+			stored += p.SizeBytes
+		}
+	}
+	if stored > uint64(s.Bytes) { // of large messages fewer, so that it is the newest that are read
+		fit := float64(offsetsIn(stretches)) * float64(s.Bytes) / float64(stored)
+		s.Messages = min(s.Messages, int64(fit)+1)
+	}
+	switch {
+	case offsetsIn(stretches) <= s.Messages:
+	case len(stretches) == 1:
+		stretches[0].base = stretches[0].next - s.Messages
+	default:
+		if stretches, err = s.newest(ctx, c.Admin(), stretches, begun.Add(s.Time/2)); err != nil {
+			return Keys{}, err
+		}
+	}
+	if err := s.read(ctx, c, stretches, begun.Add(s.Time)); err != nil {
+		return Keys{}, err
+	}
+	return s.rank(stretches), nil
+}
+
+// newest cuts the partitions at one moment, since which they have between half and all of the
+// messages wanted. They have more when too many share a millisecond, and fewer past the deadline.
+func (s KeySample) newest(ctx context.Context, a *pulsemq.Admin, whole []stretch,
+	deadline time.Time) ([]stretch, error) {
+	last, err := s.lookUp(ctx, a, whole, pulsemq.OffsetMaxTimestamp())
+	if err != nil {
+		return nil, err
+	}
+	// Since early there are too many, since late too few. Steps back grow, then halve what is left.
+	early, late, step := int64(-1), int64(0), time.Second.Milliseconds()
+	for _, o := range last {
+		late = max(late, jsonTime(o.Timestamp).UnixMilli()+1)
+	}
+	for many := whole; ; {
+		if late-early <= 1 {
+			return many, nil
+		}
+		at := max(late-step, (early+late)/2)
+		found, err := s.lookUp(ctx, a, whole, pulsemq.OffsetAtTime(time.UnixMilli(at)))
+		if err != nil {
+			return nil, err
+		}
+		var since []stretch
+		for _, p := range whole {
+			if o, has := found[p.partition]; has && o.Offset < p.next {
+				p.base = max(p.base, o.Offset)
+				since = append(since, p)
+			}
+		}
+		switch n := offsetsIn(since); {
+		case n > 0 && time.Now().After(deadline), n > s.Messages/2 && n <= s.Messages:
+			return since, nil
+		case n > s.Messages:
+			early, many = at, since
+		default:
+			late, step = at, min(4*step, at)
+		}
+	}
+}
+
+// lookUp leaves out the partitions that have no such record.
+func (s KeySample) lookUp(ctx context.Context, a *pulsemq.Admin, stretches []stretch,
+	spec pulsemq.OffsetSpec) (map[uint32]pulsemq.PartitionOffset, error) {
+	var numbers []uint32
+	for _, p := range stretches {
+		numbers = append(numbers, p.partition)
+	}
+	offsets, err := a.ListOffsets(ctx, s.Topic, spec, numbers...)
+	found := map[uint32]pulsemq.PartitionOffset{}
+	for _, o := range offsets {
+		if o.Err != nil {
+			return nil, fmt.Errorf("partition %d: %w", o.Partition, o.Err)
+		}
+		if o.Found() {
+			found[o.Partition] = o
+		}
+	}
+	return found, err
+}
+
+// read gives each partition its part of the bounds. The busiest come first: a hot key is there.
+func (s KeySample) read(ctx context.Context, c *pulsemq.Client, stretches []stretch,
+	deadline time.Time) error {
+	slices.SortStableFunc(stretches, func(a, b stretch) int {
+		return cmp.Compare(b.next-b.base, a.next-a.base)
+	})
+	all, spent := float64(offsetsIn(stretches)), 0
+	for some := range slices.Chunk(stretches, keyReadersMax) {
+		var reading sync.WaitGroup
+		var errs [keyReadersMax]error
+		var sizes [keyReadersMax]int
+		for i := range some {
+			part := float64(some[i].next-some[i].base) / all
+			reading.Go(func() { sizes[i], errs[i] = s.count(ctx, c, &some[i], part) })
+		}
+		reading.Wait()
+		for _, size := range sizes {
+			spent += size
+		}
+		if err := cmp.Or(errs[:]...); err != nil || spent >= s.Bytes || time.Now().After(deadline) {
+			return err
+		}
+	}
+	return nil
+}
+
+// count reads one partition and says how many bytes that were.
+func (s KeySample) count(ctx context.Context, c *pulsemq.Client, p *stretch,
+	part float64) (read int, err error) {
+	base, next := max(p.base, p.next-int64(math.Ceil(part*float64(s.Messages)))), p.next
+	p.keys = map[string]int64{}
+	err = readRange(ctx, c, s.Topic, p.partition, base, next, func(r *pulsemq.Record) bool {
+		at := jsonTime(r.Timestamp)
+		if p.looked++; p.looked == 1 || at.Before(p.oldest) {
+			p.oldest = at
+		}
+		if at.After(p.newest) {
+			p.newest = at
+		}
+		if r.Key == nil {
+			p.keyless++
+		} else {
+			p.keys[string(r.Key)]++
+		}
+		if read += recordBytes(r); float64(read) > part*float64(s.Bytes) {
+			next = r.Offset + 1
+			return false
+		}
+		return true
+	})
+	// Not every offset has a message: some are compacted away, or have expired.
+	p.messages = float64(p.looked) * float64(p.next-p.base) / float64(next-base)
+	return read, err
+}
+
+func (s KeySample) rank(stretches []stretch) Keys {
+	type counted struct {
+		key      *string
+		in       *stretch
+		messages int64
+	}
+	answer := Keys{Topic: s.Topic, Items: []KeyShare{}}
+	var list []counted
+	var all float64
+	for i := range stretches {
+		p := &stretches[i]
+		if p.keys == nil {
+			answer.Unread++
+			p.messages = float64(p.next - p.base)
+		}
+		if all += p.messages; p.looked == 0 {
+			continue
+		}
+		answer.Looked += p.looked
+		if answer.Oldest == nil || p.oldest.Before(*answer.Oldest) {
+			answer.Oldest = &p.oldest
+		}
+		if answer.Newest == nil || p.newest.After(*answer.Newest) {
+			answer.Newest = &p.newest
+		}
+		if p.keyless > 0 {
+			list = append(list, counted{nil, p, p.keyless})
+		}
+		for key, messages := range p.keys {
+			list = append(list, counted{&key, p, messages})
+		}
+	}
+	answer.Of = int64(math.Round(all))
+	answer.Ahead = answer.Newest != nil && time.Until(*answer.Newest) > time.Second
+	share := func(k counted) float64 {
+		return float64(k.messages) * (k.in.messages / float64(k.in.looked)) / all
+	}
+	text := func(k counted) string { return *cmp.Or(k.key, new("")) }
+	slices.SortStableFunc(list, func(a, b counted) int {
+		return cmp.Or(cmp.Compare(share(b), share(a)), cmp.Compare(a.in.partition, b.in.partition),
+			strings.Compare(text(a), text(b)))
+	})
+	for _, k := range list[:min(len(list), s.Limit)] {
+		var m Message
+		if k.key != nil {
+			m = NewMessage(&pulsemq.Record{Key: append([]byte{}, *k.key...)}, keyShownBytesMax)
+		}
+		answer.Items = append(answer.Items, KeyShare{Key: m.Key, KeyBase64: m.KeyBase64,
+			Cut: m.Cut, Partition: k.in.partition, Messages: k.messages, Share: share(k),
+			PartitionShare: float64(k.messages) / float64(k.in.looked)})
+	}
+	return answer
+}
