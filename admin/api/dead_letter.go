@@ -16,6 +16,12 @@ const (
 	replaysKeptMax    = 100
 )
 
+// DeadLetterTopic is a topic that others name as theirs, and how much of it was replayed.
+type DeadLetterTopic struct {
+	operate.DeadLetterTopic
+	operate.ReplayCount
+}
+
 // NewReplay says which dead letters to send again.
 type NewReplay struct {
 	To      string            `json:"to,omitempty" doc:"A topic in place of the one that each died in."`
@@ -61,9 +67,19 @@ func (a *API) deadLetterRoutes() {
 }
 
 func listDeadLetterTopics(ctx context.Context, c *caller,
-	_ *struct{}) (List[*operate.DeadLetterTopic], error) {
+	_ *struct{}) (List[DeadLetterTopic], error) {
 	topics, err := operate.DeadLetterTopics(ctx, c.Admin())
-	return listOf(topics), err
+	if err != nil {
+		return List[DeadLetterTopic]{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, operate.ReplayCountTime)
+	defer cancel()
+	counts, _ := operate.CountReplayed(ctx, c.Admin(), topics) // the list is good without them
+	var all []DeadLetterTopic
+	for i, d := range topics {
+		all = append(all, DeadLetterTopic{*d, counts[i]})
+	}
+	return listOf(all), nil
 }
 
 func (a *API) countReasons(ctx context.Context, c *caller, in *TopicPath) (operate.Reasons, error) {

@@ -89,6 +89,27 @@ func TestWorkersShareJobs(t *testing.T) {
 	u.expect("GET /groups/g", `200 [^[]*"lag":0,`)
 }
 
+func TestReplayedLettersAreCounted(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"dead"}`, "201")
+	u.expect(`POST /topics {"name":"t","settings":{"dead.letter.topic":"dead"}}`, "201")
+	u.produce("t", "no address", "too large", "no address")
+	for _, job := range u.lease("g", "t", 3) {
+		u.expect(settling("g", job, "reject"), "204")
+	}
+	u.await("GET /dead-letters", `200 .*"records":3,"waiting":3,"replayed":0,"maybe_replayed":0`)
+	u.expect(`POST /dead-letters/dead/replay {"execute":true,
+		"filters":{"topic":"t","group":"g","reason":"rejected","text":"no address"}}`, "202")
+	u.await("GET /dead-letters", `200 .*"waiting":3,"replayed":0,"maybe_replayed":3`)
+	u.await("GET /dead-letters/dead",
+		`200 .*"letters":2,[^}]*"replayed":2}.*"letters":1,[^}]*"replayed":0}`)
+	u.expect(`POST /dead-letters/dead/replay {"execute":true}`, "202")
+	u.await("GET /dead-letters", `200 .*"waiting":0,"replayed":3,"maybe_replayed":0`)
+	u.await("GET /dead-letters/dead", `200 .*"letters":1,[^}]*"replayed":1}`)
+	u.expect(`POST /topics/dead/trim {"before":"1","execute":true}`, "200")
+	u.await("GET /dead-letters", `200 .*"records":2,"waiting":0,"replayed":2,`)
+}
+
 func TestDeadLettersAreReplayedByReasonAndOnce(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"dead"}`, "201")

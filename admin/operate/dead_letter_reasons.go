@@ -24,6 +24,8 @@ type Reason struct {
 	Letters int64     `json:"letters"`
 	First   time.Time `json:"first"`
 	Newest  time.Time `json:"newest"`
+
+	Replayed *int64 `json:"replayed,omitempty" doc:"Of the letters, those sent by a replay without filters, or with exactly this topic, group, reason and text. Absent when groups may not or cannot be asked."`
 }
 
 // Reasons are the letters of a topic by why they died.
@@ -41,6 +43,7 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons
 	if err != nil {
 		return all, err
 	}
+	replays, _ := replaysOf(ctx, c.Admin(), topic) // who may not see them still learns the reasons
 	places, read := map[Reason]int{}, 0
 	count := func(r *pulsemq.Record) bool {
 		all.Looked++
@@ -51,8 +54,14 @@ func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons
 			if _, known := places[key]; !known {
 				places[key] = len(all.Items)
 				all.Items = append(all.Items, key)
+				if replays != nil {
+					all.Items[places[key]].Replayed = new(int64)
+				}
 			}
-			all.Items[places[key]].add(at)
+			reason := &all.Items[places[key]]
+			if reason.add(at); replays != nil && replays.sent(&l) {
+				*reason.Replayed++
+			}
 		}
 		return read < searchBytes
 	}

@@ -35,6 +35,7 @@ type deadLetterTopic struct {
 	*operate.DeadLetterTopic
 	// when the first of them was buried; null when there is none
 	Oldest *time.Time `json:"oldest"`
+	operate.ReplayCount
 }
 
 func newDLQList(s *session) *cobra.Command {
@@ -43,7 +44,12 @@ func newDLQList(s *session) *cobra.Command {
 		Short: "List the dead-letter topics, with who names them and what they hold",
 		Long: `Lists every topic that another names as its dead-letter topic: who names it, how many
 records it holds, and when the oldest of them was buried. A table shows the first names
-only, -o json all.`,
+only, -o json all.
+
+REPLAYED are the records that a replay without --filter has behind it, WAITING all others.
+A replay with --filter keeps how far it came, not which letters it chose: the waiting ones
+that it has gone through are MAYBE REPLAYED. This is read from the groups of the replays;
+it is ? for who may not see them, and letters wait again once their group is gone.`,
 		Example: "  pulsectl dlq list\n  pulsectl dlq list -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -59,6 +65,14 @@ only, -o json all.`,
 				if err := s.oldestLetters(ctx, all); err != nil {
 					return err
 				}
+				counts, err := operate.CountReplayed(ctx, a, topics)
+				if err != nil { // the list is good without them
+					fmt.Fprintf(s.err, "pulsectl: what was replayed is not known: %s\n",
+						s.tell(err))
+				}
+				for i, d := range all {
+					d.ReplayCount = counts[i]
+				}
 				return s.printDeadLetterTopics(all)
 			})
 		},
@@ -69,6 +83,12 @@ only, -o json all.`,
 const sourcesShown = 3
 
 func (s *session) printDeadLetterTopics(all []*deadLetterTopic) error {
+	known := func(count *int64) string {
+		if count == nil {
+			return "?"
+		}
+		return strconv.FormatInt(*count, 10)
+	}
 	var rows [][]string
 	for _, d := range all {
 		oldest := "-"
@@ -79,12 +99,14 @@ func (s *session) printDeadLetterTopics(all []*deadLetterTopic) error {
 		if more := len(d.Sources) - sourcesShown; more > 0 {
 			sources += fmt.Sprintf(" and %d more", more)
 		}
-		rows = append(rows, []string{d.Topic, sources, strconv.FormatInt(d.Records, 10), oldest})
+		rows = append(rows, []string{d.Topic, sources, strconv.FormatInt(d.Records, 10), oldest,
+			known(d.Waiting), known(d.Replayed), known(d.MaybeReplayed)})
 	}
 	if s.output == outputJSON {
 		return printJSON(s, all...)
 	}
-	return s.table([]string{"TOPIC", "NAMED BY", "RECORDS", "OLDEST"}, rows)
+	return s.table([]string{"TOPIC", "NAMED BY", "RECORDS", "OLDEST", "WAITING", "REPLAYED",
+		"MAYBE REPLAYED"}, rows)
 }
 
 // oldestLetters reads the first record of each partition that has one.

@@ -533,7 +533,15 @@ components:
     DeadLetterTopic:
       additionalProperties: false
       properties:
+        maybe_replayed:
+          description: "Of those waiting, the ones that a replay with filters has gone through: it has sent those that it chose."
+          format: int64
+          type: integer
         records:
+          format: int64
+          type: integer
+        replayed:
+          description: Records that one has sent. With waiting they are all.
           format: int64
           type: integer
         sources:
@@ -542,6 +550,10 @@ components:
           type: array
         topic:
           type: string
+        waiting:
+          description: Records that no replay without filters has sent. Absent when its group may not or cannot be asked.
+          format: int64
+          type: integer
       required:
         - topic
         - sources
@@ -1852,6 +1864,10 @@ components:
           type: string
         reason:
           type: string
+        replayed:
+          description: Of the letters, those sent by a replay without filters, or with exactly this topic, group, reason and text. Absent when groups may not or cannot be asked.
+          format: int64
+          type: integer
         text:
           description: What the member said.
           type: string

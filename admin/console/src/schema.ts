@@ -162,9 +162,12 @@ export interface Damage {
 }
 
 export interface DeadLetterTopic {
+  maybe_replayed?: number;
   records: number;
+  replayed?: number;
   sources: string[];
   topic: string;
+  waiting?: number;
 }
 
 export interface Deleted {
@@ -588,6 +591,7 @@ export interface Reason {
   letters: number;
   newest: string;
   reason: string;
+  replayed?: number;
   text: string;
   topic: string;
 }

@@ -127,11 +127,17 @@ test("replay and seek show their dry run first, also through pulsectl console", 
   assert.equal((await fetch(new URL("/api/v1/topics", url))).status, 404); // without the key
   const { page, go, see, press, fill } = await open(t, url);
   await go("dead-letters");
+  await see(/\d waiting, 0 replayed/);
   await press("Replay these");
   await see("Back to");
   assert.doesNotMatch(shop.ctl("group list"), /dlq-replay/);
   await press("Replay");
   await see(/[1-9]\d* letters? sent again/);
+  await see(/up to \d+ waiting, 0 to [1-9]\d* replayed/);
+  await page
+    .locator("td:nth-child(5)", { hasText: /^[1-9]\d*$/ })
+    .first()
+    .waitFor();
 
   await go("groups/fraud-check");
   await press("Move the group");

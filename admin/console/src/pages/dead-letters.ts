@@ -3,7 +3,7 @@ import { call, ifAllowed } from "../api";
 import { bar } from "../chart";
 import { preview } from "../dialog";
 import { action, headline, link, section, table, tabs } from "../parts";
-import type { Message, Reason, Reasons, Replay } from "../schema";
+import type { DeadLetterTopic, Message, Reason, Reasons, Replay } from "../schema";
 import { cached, href, type Page, type Route } from "../state";
 import { clock, counted, descending, exact } from "../words";
 import { brief, place } from "./message";
@@ -33,6 +33,13 @@ function progress(r: Replay): TemplateResult {
   return html`<p class="notice ${r.error ? "act" : "in"}" role="status">${text}</p>`;
 }
 
+/** A replay of chosen letters keeps how far it came, not which it chose: hence the bounds. */
+function standing(t?: DeadLetterTopic): string {
+  if (!t?.records || t.waiting === undefined || t.replayed === undefined) return "";
+  if (!t.maybe_replayed) return ` · ${exact(t.waiting)} waiting, ${exact(t.replayed)} replayed`;
+  return ` · up to ${exact(t.waiting)} waiting, ${exact(t.replayed)} to ${exact(t.replayed + t.maybe_replayed)} replayed`;
+}
+
 function reasonTable(
   all: Reasons,
   replay: (filters: Record<string, string>) => void,
@@ -52,6 +59,7 @@ function reasonTable(
     ["Given up by", (r) => link("groups", r.group, `in ${r.topic}`)],
     ["Letters", (r) => exact(r.letters), "number"],
     ["(Share)", (r) => bar(r.letters / all.looked, "out")],
+    ["Replayed", (r) => (r.replayed === undefined ? "?" : exact(r.replayed)), "number"],
     ["First", (r) => clock(r.first), "number"],
     ["Newest", (r) => clock(r.newest), "number"],
     ["(Replay)", (r) => action("Replay these", () => replay(filters(r))), "number"],
@@ -87,7 +95,7 @@ export function deadLettersPage(route: Route): Page {
       newest: await ifAllowed(call("searchMessages", { topic, limit: 20 })),
     };
   };
-  const load = cached(15, read);
+  let load = cached(15, read);
   const replay = (filters: Record<string, string>): Promise<void> =>
     preview(
       "Replay dead letters",
@@ -106,8 +114,11 @@ export function deadLettersPage(route: Route): Page {
       (effect) => html`<p>${counted(effect.records, "letter")} would be gone for good.</p>`,
     );
   return async () => {
+    if (running?.state === "running") {
+      running = await call("getReplay", { id: running.id });
+      if (running.state !== "running") load = cached(15, read); // it has changed the counts
+    }
     const { topics, reasons, newest } = await load();
-    if (running?.state === "running") running = await call("getReplay", { id: running.id });
     if (!topic) {
       const how = "Set dead.letter.topic on a topic to keep what its queue groups give up.";
       return () => headline("No topic keeps dead letters.", how);
@@ -130,7 +141,7 @@ export function deadLettersPage(route: Route): Page {
     const title = partly ? `Why ${exact(reasons.looked)} of the newest died` : "Why they died";
     const search = html`<a href=${href(["topics", topic, "messages"])}>search them</a>`;
     return () => html`
-      ${headline(`${counted(records, "dead letter")}${why}.`, `in ${topic}, from ${listed?.sources.join(", ") ?? "no topic"}`)}
+      ${headline(`${counted(records, "dead letter")}${why}.`, `in ${topic}, from ${listed?.sources.join(", ") ?? "no topic"}${standing(listed)}`)}
       ${topics.length > 1 ? choice : nothing} ${running && progress(running)}
       ${reasons ? section(title, actions, reasonTable(reasons, replay)) : "You may not read them."}
       ${newest && section("The newest", search, letterTable(topic, newest.items))}`;
