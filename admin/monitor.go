@@ -135,16 +135,12 @@ func keep(key history.Key) []history.Resolution {
 	return history.Day
 }
 
-// Operate answers DESCRIBE_BROKER and CLOSE_CONNECTION.
-func (m *Monitor) Operate(request proto.Message) (proto.Message, error) {
+// DescribeBroker serves DESCRIBE_BROKER.
+func (m *Monitor) DescribeBroker(r *proto.DescribeBrokerRequest) (proto.Message, error) {
 	<-m.ready
 	ctx, cancel := context.WithTimeout(context.Background(), reactorWait)
 	defer cancel()
-	if r, ok := request.(*proto.CloseConnectionRequest); ok {
-		closed, err := m.closeConnection(ctx, r.Connection)
-		return &proto.CloseConnectionResponse{Closed: closed}, err
-	}
-	document, err := m.describe(ctx, request.(*proto.DescribeBrokerRequest))
+	document, err := m.describe(ctx, r)
 	if err != nil {
 		return nil, err
 	}

@@ -97,12 +97,16 @@ func (m *Monitor) listCommands(ctx context.Context) ([]report.CommandUse, error)
 	return list, err
 }
 
-func (m *Monitor) closeConnection(ctx context.Context, text string) (bool, error) {
+// CloseConnection serves CLOSE_CONNECTION.
+func (m *Monitor) CloseConnection(text string) (*netio.ConnInfo, error) {
+	<-m.ready
+	ctx, cancel := context.WithTimeout(context.Background(), reactorWait)
+	defer cancel()
 	var node core.NodeID
 	var id netio.ConnID
 	_, err := fmt.Sscanf(text, connectionID+"\n", &node, &id.Reactor, &id.Slot, &id.Serial)
 	if err != nil || node != m.Config.Broker.NodeID {
-		return false, proto.CodeInvalidRequest.Errorf(
+		return nil, proto.CodeInvalidRequest.Errorf(
 			"connection %.40q: ids of this broker look like %d.0.7.1", text, m.Config.Broker.NodeID)
 	}
 	return m.Server.CloseConnection(ctx, id)

@@ -90,20 +90,24 @@ func (s *Server) Connections(ctx context.Context) ([]ConnInfo, error) {
 	return all, nil
 }
 
-// CloseConnection ends a connection and says whether it was open. It must not be called by a
-// reactor.
-func (s *Server) CloseConnection(ctx context.Context, id ConnID) (bool, error) {
+// CloseConnection ends a connection and says whose it was; nil when it was not open. It must not be
+// called by a reactor.
+func (s *Server) CloseConnection(ctx context.Context, id ConnID) (*ConnInfo, error) {
 	if id.Reactor < 0 || id.Reactor >= len(s.loops) {
-		return false, nil
+		return nil, nil
 	}
-	r, found := s.loops[id.Reactor].reactor, false
+	var closed *ConnInfo
+	r := s.loops[id.Reactor].reactor
 	err := r.call(ctx, func() {
 		if c := r.conn(id.ConnRef); c != nil && c.Open() {
-			found = true
+			closed = new(c.info())
 			c.socket.Close()
 		}
 	})
-	return err == nil && found, err
+	if err != nil {
+		return nil, err
+	}
+	return closed, nil
 }
 
 // call runs a function on the reactor's thread and waits for it. After an error it may still run.

@@ -219,7 +219,8 @@ func TestAClientIsFoundAndCutOff(t *testing.T) {
 	u.expect("DELETE /connections/"+writer.ID, `200 .*"name":"shop".*"executed":false`)
 	u.expect("DELETE /connections/"+writer.ID+"?execute=true", `200 .*"executed":true`)
 	u.expect("DELETE /connections/"+writer.ID, "404")
-	u.expect("GET /events", `200 .*a connection was closed`)
+	u.expect("GET /events", `200 .*a connection was closed","fields":{[^}]*`+
+		`"closed_client":"shop","closed_remote":"`+writer.Address+`","closed_user":"anonymous"`)
 }
 
 func TestAGroupThatLosesItsLastMemberIsAnEvent(t *testing.T) {

@@ -2,6 +2,7 @@ package native
 
 import (
 	"bytes"
+	"fmt"
 	"time"
 
 	"github.com/pulsemq/pulsemq/netio"
@@ -11,7 +12,9 @@ import (
 // Operator serves the commands that are about the broker as a whole. It may wait for other
 // threads, so it is called beside the reactors.
 type Operator interface {
-	Operate(request proto.Message) (proto.Message, error)
+	DescribeBroker(*proto.DescribeBrokerRequest) (proto.Message, error)
+	// CloseConnection says whose the connection was; nil when it was not open.
+	CloseConnection(id string) (*netio.ConnInfo, error)
 }
 
 // operationsMax bounds the requests of one reactor that an Operator has.
@@ -46,19 +49,36 @@ func (s *session) operate(id uint64, m proto.Message, p []byte) {
 	}
 	r.operations++
 	go func() {
-		answer, err := r.operator.Operate(m)
-		for !r.Post(func() { s.operated(id, m, answer, err) }) {
+		answer, done, err := ask(r.operator, m)
+		for !r.Post(func() { s.operated(id, answer, done, err) }) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()
 }
 
+// ask returns the Operator's answer, and what it has changed, if anything.
+func ask(o Operator, m proto.Message) (proto.Message, *change, error) {
+	r, closing := m.(*proto.CloseConnectionRequest)
+	if !closing {
+		answer, err := o.DescribeBroker(m.(*proto.DescribeBrokerRequest))
+		return answer, nil, err
+	}
+	closed, err := o.CloseConnection(r.Connection)
+	if closed == nil {
+		return &proto.CloseConnectionResponse{}, nil, err
+	}
+	// A client chooses its name: a long one must leave the event room for who closed it.
+	return &proto.CloseConnectionResponse{Closed: true}, &change{"a connection was closed",
+		[]any{"connection", r.Connection, "closed_remote", closed.Remote,
+			"closed_user", closed.Principal, "closed_client",
+			fmt.Sprintf("%.64s", closed.Name)}}, nil
+}
+
 // operated sends the Operator's answer.
-func (s *session) operated(id uint64, request, answer proto.Message, err error) {
+func (s *session) operated(id uint64, answer proto.Message, done *change, err error) {
 	s.reactor.operations--
-	if a, ok := answer.(*proto.CloseConnectionResponse); ok && a.Closed {
-		s.logDone(&change{"a connection was closed",
-			[]any{"connection", request.(*proto.CloseConnectionRequest).Connection}})
+	if done != nil {
+		s.logDone(done)
 	}
 	switch {
 	case s.state != stateOpen || !s.endPending(id):
