@@ -148,7 +148,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 				p.readers[reader] += lag
 			}
 			for _, g := range s.Members {
-				p.members[g.Group] = g.Members
+				p.desertions[g.Group] = g.Desertions
 			}
 		}
 	}

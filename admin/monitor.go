@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -37,7 +36,7 @@ type Monitor struct {
 	history     *history.Store
 	sampled     time.Time
 	readers     map[group.Reader]int64
-	members     map[string]int
+	desertions  desertions
 	connections connectionList
 }
 
@@ -83,29 +82,9 @@ func (m *Monitor) sample() {
 	p := m.page
 	p.beginSample()
 	m.Metrics.fill(p, time.Now())
-	m.noteMembers(p.members)
+	m.desertions.note(m.Log, time.Now(), p.desertions)
 	m.sampled, m.readers = time.Now(), p.readers
 	m.history.Add(m.sampled.Sub(m.began), p.values)
-}
-
-// desertedNamesMax is how many groups one line of the log names.
-const desertedNamesMax = 10
-
-// noteMembers logs the groups whose last member has gone since the sample before. That is one line
-// a sample at most, however often clients come and go. A group that has moved to another
-// coordinator is not among those of now.
-func (m *Monitor) noteMembers(now map[string]int) {
-	var deserted []string
-	for name, members := range now {
-		if members == 0 && m.members[name] > 0 {
-			deserted = append(deserted, name)
-		}
-	}
-	if m.members = now; deserted != nil {
-		slices.Sort(deserted)
-		m.Log.Info("groups have lost their last member", "count", len(deserted),
-			"groups", deserted[:min(len(deserted), desertedNamesMax)])
-	}
 }
 
 // keep says for how long a series is kept.

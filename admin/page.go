@@ -32,12 +32,12 @@ const (
 type page struct {
 	families map[string]*family
 
-	// A page for the history has numbers in place of text, who reads which topic, and the sizes of
-	// the groups that this node coordinates; nil else.
-	values  map[history.Key]float64
-	readers map[group.Reader]int64
-	members map[string]int
-	texts   texts
+	// A page for the history has numbers in place of text, who reads which topic, and how often
+	// the groups that this node coordinates have lost their last member; nil else.
+	values     map[history.Key]float64
+	readers    map[group.Reader]int64
+	desertions map[string]uint64
+	texts      texts
 }
 
 // texts keeps the names of series from one sample to the next: a broker under load puts little else
@@ -75,7 +75,7 @@ func (p *page) beginSample() {
 		p.texts.known = map[string]string{}
 	}
 	p.values = make(map[history.Key]float64, len(p.values)) // the history keeps the last one
-	p.readers, p.members = map[group.Reader]int64{}, map[string]int{}
+	p.readers, p.desertions = map[group.Reader]int64{}, map[string]uint64{}
 }
 
 // family finds or makes a family.

@@ -234,3 +234,17 @@ func TestAGroupThatLosesItsLastMemberIsAnEvent(t *testing.T) {
 	u.await("GET /overview", `200 .*"members":0`)
 	u.expect("GET /events", `200 .*lost their last member","fields":{"count":"1","groups":"\[g\]"`)
 }
+
+func TestAMemberThatNoSampleHasSeenIsAnEventToo(t *testing.T) {
+	t.Parallel()
+	u := userOf(t, startBroker(t, "admin.sample-interval=1h"))
+	u.expect(`POST /topics {"name":"t"}`, "201")
+	client := must(pulsemq.Connect(t.Context(), u.brokers))
+	defer client.Close()
+	member := must(client.NewQueueConsumer("g", pulsemq.QueueTopics("t")))
+	u.await("GET /groups/g", `200 .*"members":\[{`) // which takes no sample
+	must(0, member.Close(t.Context()))
+	u.await("GET /groups/g", `200 .*"members":\[\]`)
+	u.await("GET /overview", `200 .*"name":"g"`)
+	u.expect("GET /events", `200 .*lost their last member","fields":{"count":"1","groups":"\[g\]"`)
+}

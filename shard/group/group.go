@@ -42,6 +42,9 @@ type Group struct {
 	// Dirty: the record has changed since the coordinator stored it.
 	Dirty bool
 
+	// desertions counts the times that its last member went. It is not stored.
+	desertions uint64
+
 	// WeightMax is what Weight may grow to: the coordinator says what is left.
 	WeightMax int
 	// SharesMax bounds the places that members of a queue group have in partitions, as long as
@@ -209,6 +212,7 @@ func (g *Group) remove(m *Member, wallMillis int64) {
 	}
 	if len(g.Members) == 0 {
 		g.EmptySince = max(1, wallMillis)
+		g.desertions++
 		g.Topics, g.catalogEpoch, g.unlooked = nil, 0, false
 	}
 }

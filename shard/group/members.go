@@ -4,6 +4,8 @@ package group
 type Members struct {
 	Group   string
 	Members int `group:"pulsemq_group_size Members of a group."`
+	// Desertions is how often it has lost its last member since the coordinator read or made it.
+	Desertions uint64
 }
 
 // GroupMembers are the groups of all coordinators, the first by name.
@@ -25,7 +27,7 @@ func GroupMembers(coordinators []*Coordinator) []Members {
 		c := coordinators[first]
 		e := c.ByName[c.sorted[next[first]]]
 		next[first]++
-		list = append(list, Members{e.Name, len(e.Members)})
+		list = append(list, Members{e.Name, len(e.Members), e.desertions})
 	}
 	return list
 }
