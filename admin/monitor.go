@@ -103,6 +103,8 @@ func keep(key history.Key) []history.Resolution {
 	case "topic_bytes_produced_total", "topic_bytes_consumed_total", "shard_busy_seconds_total",
 		"reactor_busy_seconds_total":
 		return history.Minutes
+	case "topic_dead_letters_total":
+		return history.TenMinutes
 	}
 	switch {
 	case !alarm.NeedsHistory(key):

@@ -100,6 +100,9 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	p.producers.note(b.id, base)
 	p.producers.append(b, base, m.Stamp)
 	records -= int64(len(dropped))
+	if !schedule.IsProducer(b.id) {
+		p.Stats.DeadLetters += records
+	}
 	p.Stats.MessagesIn += records
 	p.Stats.BytesIn += bytes
 	m.Stats.MessagesIn += records

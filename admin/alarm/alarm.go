@@ -47,7 +47,7 @@ type Alarm struct {
 	Scope    Scope
 	Summary  string // %s is the node, topic or group
 	Meaning  string // when it fires, in words
-	Next     string // what to do
+	Next     string // what to do; %s as in Summary
 	Page     string // below docs/
 
 	when   []condition            // all must hold; the first one never holds for 0
@@ -121,7 +121,7 @@ func (a *Alarm) judge(brokers []report.Status) (findings []Finding) {
 
 func (a *Alarm) finding(subject, detail string) Finding {
 	return Finding{Alarm: a.Name, Severity: a.Severity, Scope: a.Scope, Subject: subject,
-		Summary: a.SummaryOf(subject), Detail: detail, Next: a.Next,
+		Summary: a.SummaryOf(subject), Detail: detail, Next: a.NextOf(subject),
 		Page: "docs/" + a.Page}
 }
 
@@ -129,6 +129,9 @@ func (a *Alarm) finding(subject, detail string) Finding {
 func (a *Alarm) SummaryOf(subject string) string {
 	return strings.Replace(a.Summary, "%s", subject, 1)
 }
+
+// NextOf is the Next about a subject.
+func (a *Alarm) NextOf(subject string) string { return strings.Replace(a.Next, "%s", subject, 1) }
 
 // Label is the label of Prometheus that names the alarm's subject.
 func (a *Alarm) Label() string {

@@ -111,11 +111,11 @@ var Table = []*Alarm{down, {
 	Next:    "Shorten the retention of the largest topics, or add space.",
 	when:    []condition{{forecast, "pulsemq_disk_free_bytes", 30, "<", 0}},
 }, {
-	Name: "DeadLetters", Severity: Watch, Scope: Cluster, Page: "operations/queues.md",
-	Summary: "Dead letters arrive",
+	Name: "DeadLetters", Severity: Watch, Scope: Topic, Page: "operations/queues.md",
+	Summary: "%s gets dead letters",
 	Meaning: "a queue group gave records up in the last 10 minutes",
-	Next:    "Read why, mend it, replay them.",
-	when:    []condition{{increase, "pulsemq_dead_letters_total", 10, ">", 0}},
+	Next:    "Read why with pulsectl dlq peek %s --from @-15m, mend it, replay them.",
+	when:    []condition{{increase, "pulsemq_topic_dead_letters_total", 10, ">", 0}},
 	detail:  counted("%s in the last 10 min"),
 }, {
 	Name: "DeadRecords", Severity: Watch, Scope: Group, Page: "operations/queues.md",

@@ -248,3 +248,13 @@ func TestAMemberThatNoSampleHasSeenIsAnEventToo(t *testing.T) {
 	u.await("GET /overview", `200 .*"name":"g"`)
 	u.expect("GET /events", `200 .*lost their last member","fields":{"count":"1","groups":"\[g\]"`)
 }
+
+func TestDeadLettersAreFoundByTheirTopic(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t.dead"}`, "201")
+	u.expect(`POST /topics {"name":"t","settings":{"dead.letter.topic":"t.dead"}}`, "201")
+	u.produce("t", "a")
+	u.expect(settling("g", u.lease("g", "t", 1)[0], "reject"), "204")
+	u.await("GET /health", `200 .*"alarm":"DeadLetters","severity":"watch","scope":"topic",`+
+		`"subject":"t.dead",.*"detail":"1 in the .*pulsectl dlq peek t.dead `)
+}

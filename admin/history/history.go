@@ -25,11 +25,14 @@ var (
 	Minutes = []Resolution{{2 * time.Second, 6}, {10 * time.Second, 31}} // enough for alarms
 )
 
+// TenMinutes is for a counter of which no present rate is shown.
+var TenMinutes = []Resolution{{time.Minute, 11}}
+
 const (
 	// longSeriesMax bounds the series that are kept for an Hour, seriesMax all: with 150 series
 	// for a Day the values take 5 MB at most.
 	longSeriesMax = 1_600
-	seriesMax     = 10_000
+	seriesMax     = 11_000
 )
 
 // Store is the history. It is not safe for use by several goroutines.

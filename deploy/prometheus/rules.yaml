@@ -125,12 +125,12 @@ groups:
           description: "At the pace of the last 30 minutes. Shorten the retention of the largest topics, or add space."
       - alert: PulseMQDeadLetters
         expr: |
-          sum by (job) (increase(pulsemq_dead_letters_total[10m])) > 0
+          sum by (job, topic) (increase(pulsemq_topic_dead_letters_total[10m])) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Dead letters arrive"
-          description: "A queue group gave records up in the last 10 minutes. Read why, mend it, replay them."
+          summary: "{{ $labels.topic }} gets dead letters"
+          description: "A queue group gave records up in the last 10 minutes. Read why with pulsectl dlq peek {{ $labels.topic }} --from @-15m, mend it, replay them."
       - alert: PulseMQDeadRecords
         expr: |
           sum by (job, group) (pulsemq_group_queue_dead_records{group!~"dlq-replay\\..*"}) > 0

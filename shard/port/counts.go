@@ -48,4 +48,5 @@ type PartitionStats struct {
 
 	Deduplicated int64 `topic:"pulsemq_topic_messages_deduplicated_total Records dropped because their ids were known."`
 	Expired      int64 `topic:"pulsemq_topic_messages_expired_total Expired records left out of what stream readers got, each time."`
+	DeadLetters  int64 `topic:"pulsemq_topic_dead_letters_total Dead letters stored, by the dead-letter topic that took them."`
 }

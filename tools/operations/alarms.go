@@ -14,6 +14,7 @@ func rules() []byte {
 	b := fmt.Appendf(nil, "# %s\n# One job of Prometheus is one cluster.\n"+
 		"groups:\n  - name: pulsemq\n    rules:\n", notice)
 	for _, a := range alarm.Table {
+		subject := "{{ $labels." + a.Label() + " }}"
 		b = fmt.Appendf(b, `      - alert: PulseMQ%s
         expr: |
           %s
@@ -23,8 +24,8 @@ func rules() []byte {
           summary: %q
           description: %q
 `, a.Name, strings.ReplaceAll(a.PromQL(), "\n", "\n          "), severities[a.Severity],
-			a.SummaryOf("{{ $labels."+a.Label()+" }}"),
-			strings.ToUpper(a.Meaning[:1])+a.Meaning[1:]+". "+a.Next)
+			a.SummaryOf(subject),
+			strings.ToUpper(a.Meaning[:1])+a.Meaning[1:]+". "+a.NextOf(subject))
 	}
 	return b
 }
@@ -48,7 +49,8 @@ count as one, (others). A broker's own windows begin anew with its start.
 	for _, a := range alarm.Table {
 		b = fmt.Appendf(b, "| [%s](../%s) | %s | %s: %s | %s |\n", a.Name, a.Page, a.Severity,
 			a.SummaryOf(map[alarm.Scope]string{alarm.Node: "N", alarm.Topic: "A topic",
-				alarm.Group: "A group"}[a.Scope]), a.Meaning, a.Next)
+				alarm.Group: "A group"}[a.Scope]), a.Meaning,
+			a.NextOf(strings.ToUpper(string(a.Scope))))
 	}
 	return b
 }

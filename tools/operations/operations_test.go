@@ -75,8 +75,8 @@ var scenarios = map[string][]series{
 	"InternalError":        {{1, "request_failures_total", "code=INTERNAL", 0, 1, samples}},
 	"Overloaded":           {{1, "request_failures_total", "code=OVERLOADED", 0, 1, samples}},
 	"DiskFillsUp":          {{1, "disk_free_bytes", "", 1500, -1, samples}},
-	"DeadLetters": {{1, "dead_letters_total", "", 0, 1, samples - 30},
-		{2, "dead_letters_total", "", 0, 1, samples}},
+	"DeadLetters": {{1, "topic_dead_letters_total", "topic=t", 0, 1, samples - 30},
+		{2, "topic_dead_letters_total", "topic=t", 0, 1, samples}},
 	"DeadRecords":        {steady("group_queue_dead_records", "group=g", 1)},
 	"CertificateExpires": {steady("certificate_expires_seconds", "", 3600)},
 	"Unprotected": {steady("unprotected", "", 1),
@@ -100,8 +100,9 @@ var scenarios = map[string][]series{
 	"ages are not added up":     group("g", 2, 40, 5),
 	"a replay has no members":   group(alarm.ReplayGroupPrefix+"t.1", 0, 300, 5),
 	"the disk lasts five hours": {{1, "disk_free_bytes", "", 2220, -1, samples}},
-	"dead letters came earlier": {{1, "dead_letters_total", "", 0, 1, samples - 70}},
-	"other errors are normal":   {{1, "request_failures_total", "code=NOT_LEADER", 0, 1, samples}},
+	"dead letters came earlier": {{1, "topic_dead_letters_total", "topic=t", 0, 1,
+		samples - 70}},
+	"other errors are normal": {{1, "request_failures_total", "code=NOT_LEADER", 0, 1, samples}},
 }
 
 func TestEachAlarmFiresForItsOwnTroubleOnly(t *testing.T) {
