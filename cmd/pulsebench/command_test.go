@@ -287,3 +287,10 @@ func TestFilesAreWritten(t *testing.T) {
 		t.Errorf("%v, %s", err, text)
 	}
 }
+
+func TestVersionIsACommandToo(t *testing.T) {
+	_, want, _ := call(t, "--version")
+	if code, got, stderr := call(t, "version"); code != exitOK || got != want {
+		t.Errorf("exit code %d, %q, want %q; %s", code, got, want, stderr)
+	}
+}

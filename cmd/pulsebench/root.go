@@ -85,6 +85,6 @@ Exit codes: 0 all went well, 1 something failed or did not verify, 2 the call wa
 	}
 	root.AddCommand(withLogin(newProduce(call)), withLogin(newConsume(call)),
 		withLogin(newEndToEnd(call)), withLogin(newSweep(call)),
-		newCeiling(call), newCompare(call), newTable(call), newEcho(call))
+		newCeiling(call), newCompare(call), newTable(call), newEcho(call), newVersion())
 	return root
 }

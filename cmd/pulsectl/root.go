@@ -133,7 +133,7 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 	root.AddCommand(newScheduled(call), newCron(call))
 	root.SetFlagErrorFunc(flagFault)
 	root.AddCommand(newHealth(call), newConnections(call), newEvents(call), newTop(call),
-		newWebConsole(call), newBackup(call), newRestore(call), newUpgrade(call))
+		newWebConsole(call), newBackup(call), newRestore(call), newUpgrade(call), newVersion())
 	root.SetGlobalNormalizationFunc(withKafkaFlags)
 	call.watch(root)
 	return root
