@@ -46,6 +46,8 @@ type Result struct {
 	Errors         int64            `json:"errors"` // requests refused
 	ErrorsByCode   map[string]int64 `json:"errors_by_code,omitempty"`
 	Verified       ledger.Verdict   `json:"verified"`
+	// why the run ended early: the figures are of the time before, and nothing is verified
+	Failure string `json:"failure,omitempty"`
 	// where the first of what is damaged or missing lies
 	Damages  []string `json:"damages,omitempty"`
 	Records  int64    `json:"records"`

@@ -46,7 +46,9 @@ func (r *Result) WriteTable(w io.Writer) error {
 			grouped(r.ReadBack.Records), r.ReadBack.Seconds,
 			grouped(int64(r.ReadBack.RecordsPerSecond)), r.ReadBack.MegabytesPerSecond)
 	}
-	if load.CountOnly {
+	if r.Failure != "" {
+		row("not verified", "%s", r.Failure)
+	} else if load.CountOnly {
 		row("counted", "%d too few, %d too many by the offsets; nothing was read back",
 			r.Verified.Lost, r.Verified.Duplicated)
 	} else {

@@ -13,36 +13,17 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Produce sends, reads back and judges.
+// Produce sends, reads back and judges. A run that fails after records have gone through returns
+// what it has measured together with the error.
 func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histogram, error) {
 	w := r.Workload
 	sent, took, err := r.send(ctx)
-	if err != nil {
+	if err != nil && (sent == nil || sent.Records.Load() == 0) {
 		return nil, nil, err
 	}
 	result := r.result("produce")
 	r.sent(result, sent)
 	result.Usage = r.usage
-	if w.CountOnly {
-		to, err := r.awaitEnds(ctx, sent.Records.Load())
-		if err != nil {
-			return nil, nil, err
-		}
-		excess := between(r.from, to) - sent.Records.Load()
-		result.Verified.Lost = uint64(max(-excess, 0))
-		result.Verified.Duplicated = uint64(max(excess, 0))
-		result.Workload.CountOnly = true
-	} else if !w.Blind {
-		read, readTook, err := r.readBack(ctx)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%d records were acknowledged; reading them back: %w",
-				sent.Records.Load(), err)
-		}
-		batches(result, read)
-		result.ReadBack = report.NewReadBack(read.Records.Load(),
-			read.Records.Load()*int64(w.RecordBytes), readTook)
-		result.Verified, result.Damages = r.ledger.Verdict(), r.ledger.Damages()
-	}
 	result.SetRates(sent.Records.Load(), sent.Records.Load()*int64(w.RecordBytes), took)
 	result.Latency = report.LatencyOf(sent.Latency)
 	result.Workload.LatencyOf = "from the time a batch was due to its acknowledgement"
@@ -52,22 +33,56 @@ func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histog
 	if w.Acks == proto.AcksNone {
 		result.Latency = nil
 	}
-	return result, sent.Latency, nil
+	if err != nil {
+		err = fmt.Errorf("sending ended after %d records: %w", result.Records, err)
+	} else {
+		err = r.verify(ctx, result)
+	}
+	if err != nil {
+		result.Failure = err.Error()
+	}
+	return result, sent.Latency, err
 }
 
-// send produces until the time or the records end.
+// verify fills in whether the log holds what was sent.
+func (r *Run) verify(ctx context.Context, result *report.Result) error {
+	if r.CountOnly {
+		to, err := r.awaitEnds(ctx, result.Records)
+		if err != nil {
+			return err
+		}
+		excess := between(r.from, to) - result.Records
+		result.Verified.Lost = uint64(max(-excess, 0))
+		result.Verified.Duplicated = uint64(max(excess, 0))
+		result.Workload.CountOnly = true
+	} else if !r.Blind {
+		read, readTook, err := r.readBack(ctx)
+		if err != nil {
+			return fmt.Errorf("%d records were acknowledged; reading them back: %w",
+				result.Records, err)
+		}
+		batches(result, read)
+		result.ReadBack = report.NewReadBack(read.Records.Load(),
+			read.Records.Load()*int64(r.RecordBytes), readTook)
+		result.Verified, result.Damages = r.ledger.Verdict(), r.ledger.Damages()
+	}
+	return nil
+}
+
+// send produces until the time or the records end. Once it has begun there is a tally, also with an
+// error.
 func (r *Run) send(ctx context.Context) (*load.Tally, time.Duration, error) {
 	sending, err := r.openSending(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer sending.Close()
-	if err := r.watch(ctx, "producing", sending.Tallies(),
-		func() error { return sending.Run(ctx) }); err != nil {
-		return nil, 0, err
-	}
+	err = r.watch(ctx, "producing", sending.Tallies(), func() error { return sending.Run(ctx) })
 	sum := load.Merge(sending.Tallies())
-	return sum, took(sum, sending.Start()), nil
+	if err != nil && r.Acks == proto.AcksNone { // its only answer would have come at the end
+		sum.Last = r.Clock()
+	}
+	return sum, took(sum, sending.Start()), err
 }
 
 // readBack reads what the run has written.

@@ -35,6 +35,7 @@ type outcome struct {
 	} `json:"latency_ms"`
 	Errors   int64
 	Records  int64
+	Failure  string
 	Verified struct{ Lost, Duplicated, Reordered, Damaged int64 }
 	Workload struct {
 		BatchRecords float64 `json:"batch_records"`
@@ -205,6 +206,21 @@ func TestRefusedBatchesAreReplaced(t *testing.T) {
 	code, stdout, stderr := call(t, small(b, "produce", "--json", "-")...)
 	if o := resultOf(t, stdout); code != exitOK || o.Records != 600 || o.Errors != 4 {
 		t.Errorf("exit code %d, %+v, %s", code, o, stderr)
+	}
+}
+
+func TestBrokerThatStopsLeavesAReport(t *testing.T) {
+	b := startFake(t)
+	b.stopAfter = 7
+	code, stdout, stderr := call(t, small(b, "produce", "--connections", "1", "--in-flight", "1",
+		"--json", "-")...)
+	if o := resultOf(t, stdout); code != exitFailure || o.Records != 70 || o.Latency == nil ||
+		!strings.Contains(o.Failure, "unanswered") {
+		t.Errorf("exit code %d, %+v", code, o)
+	}
+	if !strings.Contains(stderr, "\nnot verified ") || strings.Contains(stderr, "\nverified ") ||
+		!strings.Contains(stderr, "pulsebench: sending ended after 70 records: ") {
+		t.Errorf("it says %s", stderr)
 	}
 }
 

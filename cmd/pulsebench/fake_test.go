@@ -30,6 +30,7 @@ type fakeBroker struct {
 	// written
 	late      int
 	broken    bool // refuse every PRODUCE for good
+	stopAfter int  // hang up at the PRODUCE that follows so many batches
 	produced  int
 	producers int64
 }
@@ -85,7 +86,9 @@ func (b *fakeBroker) serve(conn net.Conn) {
 			return
 		}
 		answer, err := b.answer(&h, payload)
-		if err != nil {
+		if err == io.EOF {
+			return
+		} else if err != nil {
 			answer = proto.AsError(err)
 		}
 		if answer == nil {
@@ -237,6 +240,9 @@ func (b *fakeBroker) produce(payload []byte) (proto.Message, error) {
 	topic, err := b.byID(request.TopicID)
 	if err != nil {
 		return nil, err
+	}
+	if b.stopAfter > 0 && b.produced == b.stopAfter {
+		return nil, io.EOF
 	}
 	if b.broken {
 		return nil, proto.CodeCorruptBatch.Errorf("no")

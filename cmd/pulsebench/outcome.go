@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -45,8 +46,8 @@ func (w *runFlags) run(ctx context.Context, s *session,
 		return err
 	}
 	result, latency, err := measure(r, ctx)
-	if err != nil {
+	if result == nil {
 		return err
 	}
-	return w.finish(s, result, latency)
+	return errors.Join(err, w.finish(s, result, latency))
 }
