@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/alarm"
 	"github.com/pulsemq/pulsemq/admin/history"
 	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/admin/words"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -63,10 +65,7 @@ func (m *Monitor) broker() report.Broker {
 		Stages:           []report.Stage{},
 		Threads:          []report.Thread{},
 	}
-	change, in := m.history.Delta(seriesKey("disk_free_bytes", ""), forecastWindow)
-	if change < 0 && in >= forecastWindowMin {
-		b.DiskSecondsLeft = float64(b.DiskFreeBytes) / history.PerSecond(-change, in)
-	}
+	b.DiskSecondsLeft, b.DiskNoForecast = diskForecast(m.history)
 	for _, name := range stages {
 		at := func(quantile string) float64 { return m.last("latency_seconds", name+"/"+quantile) }
 		if at("0.5") > 0 {
@@ -82,6 +81,22 @@ func (m *Monitor) broker() report.Broker {
 		}
 	}
 	return b
+}
+
+// diskForecast is for how many seconds the free space lasts, or else why that cannot be said.
+func diskForecast(h *history.Store) (seconds float64, whyNot string) {
+	free := seriesKey("disk_free_bytes", "")
+	switch change, in := h.Delta(free, forecastWindow); {
+	case h.Last(free) == 0:
+		return 0, "no space is free, or the file system does not say"
+	case in < forecastWindowMin: // files grow by extents: a few of those are no pace
+		return 0, fmt.Sprintf("it takes %s of history, and has %s so far",
+			words.Seconds(forecastWindowMin.Seconds()), words.Seconds(math.Floor(in.Seconds())))
+	case change >= 0:
+		return 0, "free space has not fallen in the last " + words.Seconds(in.Seconds())
+	default:
+		return h.Last(free) / history.PerSecond(-change, in), ""
+	}
 }
 
 func (m *Monitor) groups() (list []report.GroupActivity) {

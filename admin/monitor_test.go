@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -17,6 +18,31 @@ func TestADeadLetterIsAFindingForTenMinutes(t *testing.T) {
 		found := alarm.Judge([]report.Status{{Signals: alarm.Measure(h)}})
 		if now <= 10*time.Minute && len(found) != 1 || now > 11*time.Minute && len(found) != 0 {
 			t.Fatalf("after %v: %+v", now, found)
+		}
+	}
+}
+
+func TestDiskForecastComesOrSaysWhyNot(t *testing.T) {
+	for _, c := range []struct {
+		seconds     int
+		first, step float64 // free bytes, and their change a second
+		want        string
+	}{
+		{10, 1e10, -1e6, "0 it takes 5 min of history, and has 0 s so far"},
+		{60, 1e10, -1e6, "0 it takes 5 min of history, and has 50 s so far"},
+		{310, 1e10, -1e6, "9690 "},
+		{7200, 1e10, -1e6, "2800 "},
+		{610, 1e10, 0, "0 free space has not fallen in the last 10 min"},
+		{610, 0, 0, "0 no space is free, or the file system does not say"},
+	} {
+		h := history.New(keep)
+		for s := 10; s <= c.seconds; s += 10 {
+			h.Add(time.Duration(s)*time.Second, map[history.Key]float64{
+				seriesKey("disk_free_bytes", ""): c.first + c.step*float64(s)})
+		}
+		seconds, whyNot := diskForecast(h)
+		if got := fmt.Sprintf("%.0f %s", seconds, whyNot); got != c.want {
+			t.Errorf("%+v: %q", c, got)
 		}
 	}
 }

@@ -66,6 +66,7 @@ type Broker struct {
 	DiskTotalBytes   int64   `json:"disk_total_bytes"`
 	DiskFreeBytes    int64   `json:"disk_free_bytes"`
 	DiskSecondsLeft  float64 `json:"disk_seconds_left,omitempty" doc:"At the pace of the last 30 minutes."`
+	DiskNoForecast   string  `json:"disk_no_forecast,omitempty" doc:"Why there is no disk_seconds_left."`
 	AtRiskBytes      int64   `json:"at_risk_bytes" doc:"Accepted and not synced."`
 	Uring            bool    `json:"io_uring"`
 

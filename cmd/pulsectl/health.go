@@ -12,6 +12,8 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/alarm"
 	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/admin/report"
+	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -32,7 +34,7 @@ func newHealth(s *session) *cobra.Command {
 		Short: "Say what needs an operator, and what to do about it",
 		Long: `Asks every broker and lists the alarms that fire: "act" needs somebody now, "watch" soon.
 It exits with 3 when there is something to act on, with 0 when there is not, and with 1 when
-no broker can be asked.`,
+no broker can be asked. Below the alarms it says until when each disk lasts.`,
 		Example: "  pulsectl health\n  pulsectl health --strict -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -89,10 +91,31 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 				printable(f.Detail), f.Next, f.Page)
 		}
 	}
+	if err == nil && s.output != outputJSON {
+		_, err = fmt.Fprint(s.out, diskLines(o.Brokers))
+	}
 	if err == nil && !healthy {
 		return errFindings
 	}
 	return err
+}
+
+// diskLines say until when each disk lasts, or why nobody can tell.
+func diskLines(brokers []report.Broker) (lines string) {
+	for _, b := range brokers {
+		if b.Error != "" {
+			continue
+		}
+		lines += fmt.Sprintf("Disk of node %d: %s free", b.Node,
+			words.Bytes(float64(b.DiskFreeBytes)))
+		if b.DiskSecondsLeft > 0 {
+			lines += ", full in " + words.Seconds(b.DiskSecondsLeft) + " at this pace"
+		} else if b.DiskNoForecast != "" {
+			lines += "; no forecast: " + printable(b.DiskNoForecast)
+		}
+		lines += ".\n"
+	}
+	return lines
 }
 
 // printable keeps what clients have named from steering a terminal.

@@ -85,6 +85,9 @@ components:
         disk_free_bytes:
           format: int64
           type: integer
+        disk_no_forecast:
+          description: Why there is no disk_seconds_left.
+          type: string
         disk_seconds_left:
           description: At the pace of the last 30 minutes.
           format: double
