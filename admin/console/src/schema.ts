@@ -29,6 +29,7 @@ export interface Broker {
   bytes_out: number;
   connections: number;
   disk_free_bytes: number;
+  disk_no_forecast?: string;
   disk_seconds_left?: number;
   disk_total_bytes: number;
   error?: string;
