@@ -30,13 +30,13 @@ func (s Seek) Run(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := a.GroupOffsets(ctx, s.Group)
+	offsets, err := a.GroupOffsetsIn(ctx, s.Group, s.Topic)
 	if err != nil {
 		return nil, err
 	}
 	committed, targets := map[uint32]int64{}, map[uint32]int64{}
 	for _, o := range offsets {
-		if o.Topic == s.Topic && o.Committed >= 0 {
+		if o.Committed >= 0 {
 			committed[o.Partition] = o.Committed
 		}
 	}

@@ -161,7 +161,7 @@ func (r *Replay) assign(ctx context.Context) error {
 		return pulsemq.ErrUnknownTopic.Errorf("there is no topic %q to send them to", r.options.To)
 	}
 	before := map[uint32]int64{}
-	offsets, err := admin.GroupOffsets(ctx, r.done.Group)
+	offsets, err := admin.GroupOffsetsIn(ctx, r.done.Group, r.options.Topic)
 	if err != nil {
 		return err
 	}

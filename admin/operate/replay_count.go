@@ -136,12 +136,9 @@ func isReplayOf(group, topic string) bool {
 }
 
 func placesOf(ctx context.Context, a *pulsemq.Admin, group, topic string) (replayPlaces, error) {
-	offsets, err := a.GroupOffsets(ctx, group)
+	offsets, err := a.GroupOffsetsIn(ctx, group, topic)
 	places := replayPlaces{}
 	for _, o := range offsets {
-		if o.Topic != topic {
-			continue
-		}
 		if o.Err != nil {
 			return nil, fmt.Errorf("partition %d: %w", o.Partition, o.Err)
 		}

@@ -222,13 +222,16 @@ func (a *Admin) DeleteGroup(ctx context.Context, group string) error {
 	return err
 }
 
-// leaders are the brokers that lead partitions, and the names of all topics.
-func (a *Admin) leaders(ctx context.Context) (names map[TopicID]string, leaders map[uint32]bool,
-	err error) {
+// leaders are the names of all topics, or of only one, and the brokers that lead their partitions.
+func (a *Admin) leaders(ctx context.Context, only string) (names map[TopicID]string,
+	leaders map[uint32]bool, err error) {
 	names, leaders = map[TopicID]string{}, map[uint32]bool{}
 	for topic, err := range a.Topics(ctx) {
 		if err != nil {
 			return nil, nil, err
+		}
+		if only != "" && topic.Name != only {
+			continue
 		}
 		names[topic.ID] = topic.Name
 		for _, p := range topic.Partitions {
@@ -243,12 +246,20 @@ func (a *Admin) leaders(ctx context.Context) (names map[TopicID]string, leaders 
 // to, by topic.
 func (a *Admin) GroupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {
 	return retried(ctx, a.client, func() ([]GroupOffset, error) {
-		return a.groupOffsets(ctx, group)
+		return a.groupOffsets(ctx, group, "")
 	})
 }
 
-func (a *Admin) groupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {
-	names, leaders, err := a.leaders(ctx)
+// GroupOffsetsIn is GroupOffsets for one topic. It needs only the brokers that lead its partitions.
+func (a *Admin) GroupOffsetsIn(ctx context.Context, group, topic string) ([]GroupOffset, error) {
+	all, err := retried(ctx, a.client, func() ([]GroupOffset, error) {
+		return a.groupOffsets(ctx, group, topic)
+	})
+	return slices.DeleteFunc(all, func(o GroupOffset) bool { return o.Topic != topic }), err
+}
+
+func (a *Admin) groupOffsets(ctx context.Context, group, only string) ([]GroupOffset, error) {
+	names, leaders, err := a.leaders(ctx, only)
 	if err != nil {
 		return nil, err
 	}

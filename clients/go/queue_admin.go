@@ -88,7 +88,7 @@ func (a *Admin) DescribeQueue(ctx context.Context, group string) ([]QueuePartiti
 }
 
 func (a *Admin) describeQueue(ctx context.Context, group string) ([]QueuePartition, error) {
-	names, leaders, err := a.leaders(ctx)
+	names, leaders, err := a.leaders(ctx, "")
 	if err != nil {
 		return nil, err
 	}
