@@ -26,6 +26,28 @@ func TestKeysAreCountedAndTheirOddOnesToldApart(t *testing.T) {
 	u.expect("GET /topics/nothing/keys", "404")
 }
 
+// What is stored says nothing of how much there is to read.
+func TestKeysOfCompressedMessagesAreThoseOfTheNewest(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t","partitions":1}`, "201")
+	client := must(pulsemq.Connect(t.Context(), u.brokers))
+	defer client.Close()
+	producer := must(client.NewProducer(pulsemq.ProducerCompression(pulsemq.CompressionZstd)))
+	for i := range 1000 {
+		must(0, producer.SendAsync(t.Context(), &pulsemq.Message{Topic: "t",
+			Key: []byte([]string{"old", "new"}[i/500]), Value: make([]byte, 10_000)},
+			func(_ pulsemq.Result, err error) { must(0, err) }))
+	}
+	must(0, producer.Close(t.Context()))
+	sample := operate.NewKeySample("t", operate.AllPartitions, 10)
+	sample.Bytes = 2_000_000
+	keys := must(sample.Run(t.Context(), client))
+	if len(keys.Items) != 1 || *keys.Items[0].Key != "new" || keys.Looked < 190 ||
+		keys.Looked > 201 {
+		t.Errorf("%+v", keys)
+	}
+}
+
 // The sample is called directly, since only so its bounds can be made small, and its time long.
 func TestSharesOfKeysAreOfTheSameTimeInEveryPartition(t *testing.T) {
 	u := newUser(t)

@@ -22,6 +22,8 @@ const (
 	// keyReadersMax bounds the partitions that are read at a time.
 	keyReadersMax    = 8
 	keyShownBytesMax = 1 << 10
+	// keyStepMin is how many offsets are read first, to learn how large their messages are.
+	keyStepMin = 64
 )
 
 // KeySample counts the keys of a topic's newest messages.
@@ -210,33 +212,44 @@ func (s KeySample) read(ctx context.Context, c *pulsemq.Client, stretches []stre
 	return nil
 }
 
-// count reads one partition and says how many bytes that were.
+// count reads one partition and says how many bytes that were. It steps back from the end, so that
+// it is the oldest messages for which no bytes are left: compressed ones are larger than they seem.
 func (s KeySample) count(ctx context.Context, c *pulsemq.Client, p *stretch,
 	part float64) (read int, err error) {
-	base, next := max(p.base, p.next-int64(math.Ceil(part*float64(s.Messages)))), p.next
+	first := max(p.base, p.next-int64(math.Ceil(part*float64(s.Messages))))
+	allowed := int(part * float64(s.Bytes))
 	p.keys = map[string]int64{}
-	err = readRange(ctx, c, s.Topic, p.partition, base, next, func(r *pulsemq.Record) bool {
-		at := jsonTime(r.Timestamp)
-		if p.looked++; p.looked == 1 || at.Before(p.oldest) {
-			p.oldest = at
-		}
-		if at.After(p.newest) {
-			p.newest = at
-		}
-		if r.Key == nil {
-			p.keyless++
-		} else {
-			p.keys[string(r.Key)]++
-		}
-		if read += recordBytes(r); float64(read) > part*float64(s.Bytes) {
-			next = r.Offset + 1
-			return false
-		}
-		return true
-	})
+	var offsets int64 // that were gone through
+	for base := p.next; base > first && read <= allowed && err == nil; {
+		next := base
+		base = max(first, base-max(keyStepMin, 1+offsets*int64(allowed-read)/int64(max(read, 1))))
+		err = readRange(ctx, c, s.Topic, p.partition, base, next, func(r *pulsemq.Record) bool {
+			p.add(r)
+			if read += recordBytes(r); read > allowed {
+				next = r.Offset + 1
+			}
+			return read <= allowed
+		})
+		offsets += next - base
+	}
 	// Not every offset has a message: some are compacted away, or have expired.
-	p.messages = float64(p.looked) * float64(p.next-p.base) / float64(next-base)
+	p.messages = float64(p.looked) * float64(p.next-p.base) / float64(offsets)
 	return read, err
+}
+
+func (p *stretch) add(r *pulsemq.Record) {
+	at := jsonTime(r.Timestamp)
+	if p.looked++; p.looked == 1 || at.Before(p.oldest) {
+		p.oldest = at
+	}
+	if at.After(p.newest) {
+		p.newest = at
+	}
+	if r.Key == nil {
+		p.keyless++
+	} else {
+		p.keys[string(r.Key)]++
+	}
 }
 
 func (s KeySample) rank(stretches []stretch) Keys {
