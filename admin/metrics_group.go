@@ -3,6 +3,7 @@ package admin
 import (
 	"slices"
 
+	"github.com/pulsemq/pulsemq/admin/alarm"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
 )
@@ -11,7 +12,7 @@ const (
 	// groupSeriesMax bounds the groups with series of their own: the first ones by name, so
 	// that series stay. The others are added up under groupOthers.
 	groupSeriesMax = 1_000
-	groupOthers    = "(others)"
+	groupOthers    = alarm.Others
 )
 
 // groupSums adds up over shards what is known of each group. There is one sum for a group, and

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +20,17 @@ func TestADeadLetterIsAFindingForTenMinutes(t *testing.T) {
 		if now <= 10*time.Minute && len(found) != 1 || now > 11*time.Minute && len(found) != 0 {
 			t.Fatalf("after %v: %+v", now, found)
 		}
+	}
+}
+
+func TestDeadLettersOfTopicsWithoutSeriesLeadToTheList(t *testing.T) {
+	h := history.New(keep)
+	h.Add(time.Second, map[history.Key]float64{
+		seriesKey("topic_dead_letters_total", topicOthers): 1})
+	found := alarm.Judge([]report.Status{{Signals: alarm.Measure(h)}})
+	if len(found) != 1 || !strings.Contains(found[0].Next, "pulsectl dlq list") ||
+		strings.Contains(found[0].Next, topicOthers) {
+		t.Errorf("%+v", found)
 	}
 }
 

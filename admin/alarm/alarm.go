@@ -40,6 +40,9 @@ const (
 // come. They never have members, and raise no alarm.
 const ReplayGroupPrefix = "dlq-replay."
 
+// Others is the name under which topics or groups without series of their own are added up.
+const Others = "(others)"
+
 // Alarm is one kind of trouble.
 type Alarm struct {
 	Name     string
@@ -52,6 +55,7 @@ type Alarm struct {
 
 	when   []condition            // all must hold; the first one never holds for 0
 	detail func([]float64) string // of the conditions' values; nil: the Meaning
+	others string                 // the Next about Others, where that has a command with %s
 }
 
 // Finding is an alarm that fires.
@@ -131,7 +135,12 @@ func (a *Alarm) SummaryOf(subject string) string {
 }
 
 // NextOf is the Next about a subject.
-func (a *Alarm) NextOf(subject string) string { return strings.Replace(a.Next, "%s", subject, 1) }
+func (a *Alarm) NextOf(subject string) string {
+	if subject == Others && a.others != "" {
+		return a.others
+	}
+	return strings.Replace(a.Next, "%s", subject, 1)
+}
 
 // Label is the label of Prometheus that names the alarm's subject.
 func (a *Alarm) Label() string {

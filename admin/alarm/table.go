@@ -117,6 +117,7 @@ var Table = []*Alarm{down, {
 	Next:    "Read why with pulsectl dlq peek %s --from @-15m, mend it, replay them.",
 	when:    []condition{{increase, "pulsemq_topic_dead_letters_total", 10, ">", 0}},
 	detail:  counted("%s in the last 10 min"),
+	others:  "See which topic with pulsectl dlq list, read why, mend it, replay them.",
 }, {
 	Name: "DeadRecords", Severity: Watch, Scope: Group, Page: "operations/queues.md",
 	Summary: "%s has given up records",
