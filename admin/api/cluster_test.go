@@ -35,7 +35,15 @@ func TestAClusterIsAddedUpChangedAndLosesANode(t *testing.T) {
 	u.await(`POST /topics/one/partitions/0/move {"to":[2,1],"execute":true}`, "200")
 	u.await("GET /cluster/partitions?topic=one", `200 .*"replicas":\[1,2\]`)
 
+	u.expect(`POST /topics {"name":"lone","partitions":1,"replicas":1}`, "201")
+	u.await(`POST /topics/lone/partitions/0/move {"to":[3],"execute":true}`, "200")
+	u.await("GET /cluster/partitions?topic=lone", `200 .*"replicas":\[3\]`)
+	u.await(`POST /topics/t/messages {"messages":[{"value":"job"}]}`, "20[01]")
+	u.await(`POST /groups/g/lease {"topic":"t","wait_seconds":5}`, `200 .*"job"`)
+
 	c.Nodes[2].Destroy()
+	u.await("GET /groups/g", `200 .*"topic":"t".*"queue":.*"missing":"[^"]*node 3 does not answer`)
+	u.await("DELETE /topics/lone?execute=true", "(200|404)")
 	u.await("GET /cluster/partitions?unhealthy=true", `200 (.*"in_sync":\[1,2\]){6}`)
 	u.await("POST /brokers/3/replace {}", "200")
 	u.await("GET /health", `503 .*"Node 3 does not answer"`)

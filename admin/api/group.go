@@ -32,6 +32,7 @@ type Group struct {
 	Members    []Member         `json:"members"`
 	Partitions []GroupPartition `json:"partitions"`
 	Queue      *Queue           `json:"queue,omitempty"`
+	Missing    string           `json:"missing,omitempty" doc:"Nodes that do not answer: lag, partitions and queue lack what they lead."`
 }
 
 // Member is one of a Group.
@@ -115,17 +116,24 @@ func listGroups(ctx context.Context, c *caller, in *Paging) (List[ListedGroup], 
 }
 
 func getGroup(ctx context.Context, c *caller, in *GroupPath) (Group, error) {
-	d, err := c.Admin().DescribeGroup(ctx, in.Group)
+	a := c.Admin().Partial()
+	g, err := describeGroup(ctx, a, in.Group)
+	g.Missing = textOf(a.Missing())
+	return g, err
+}
+
+func describeGroup(ctx context.Context, a *pulsemq.Admin, name string) (Group, error) {
+	d, err := a.DescribeGroup(ctx, name)
 	if err != nil {
 		return Group{}, err
 	}
-	g := Group{Name: in.Group, Kind: d.Kind.String(), State: d.State.String(), Members: []Member{},
+	g := Group{Name: name, Kind: d.Kind.String(), State: d.State.String(), Members: []Member{},
 		Partitions: []GroupPartition{}}
 	for _, m := range d.Members {
 		g.Members = append(g.Members,
 			Member{m.ID, m.ClientName, m.Host, len(m.Partitions), m.Heard.Seconds()})
 	}
-	offsets, err := c.Admin().GroupOffsets(ctx, in.Group)
+	offsets, err := a.GroupOffsets(ctx, name)
 	for _, o := range offsets {
 		g.Lag += o.Lag()
 		g.Partitions = append(g.Partitions, GroupPartition{o.Topic, o.Partition, o.Committed,
@@ -135,14 +143,14 @@ func getGroup(ctx context.Context, c *caller, in *GroupPath) (Group, error) {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	if err == nil && d.Kind == pulsemq.GroupQueue {
-		g.Queue, err = getQueue(ctx, c, in.Group)
+		g.Queue, err = getQueue(ctx, a, name)
 	}
 	return g, err
 }
 
-func getQueue(ctx context.Context, c *caller, group string) (*Queue, error) {
+func getQueue(ctx context.Context, a *pulsemq.Admin, group string) (*Queue, error) {
 	q := &Queue{Blockers: []Blocker{}}
-	partitions, err := c.Admin().DescribeQueue(ctx, group)
+	partitions, err := a.DescribeQueue(ctx, group)
 	for _, p := range partitions {
 		q.Available += p.Available
 		q.Leased += p.Leased
@@ -165,7 +173,7 @@ func deleteGroup(ctx context.Context, c *caller, in *struct {
 	GroupPath
 	Execute bool `query:"execute"`
 }) (Effect, error) {
-	g, err := getGroup(ctx, c, &in.GroupPath)
+	g, err := describeGroup(ctx, c.Admin(), in.Group)
 	switch {
 	case err != nil:
 	case len(g.Members) > 0:

@@ -18,7 +18,10 @@ import (
 // allows. In a cluster those that need a partition's leader wait for one, as long as the request
 // timeout at most. They do not repeat a change of a topic that may have been carried out: Retriable
 // tells whether trying again makes sense.
-type Admin struct{ client *Client }
+type Admin struct {
+	client *Client
+	absent *absences // nil unless it is partial
+}
 
 // TopicCreated is what CreateTopic made.
 type TopicCreated struct {

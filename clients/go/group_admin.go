@@ -265,10 +265,13 @@ func (a *Admin) groupOffsets(ctx context.Context, group, only string) ([]GroupOf
 	}
 	var all []GroupOffset
 	for node := range leaders {
-		answer, err := askNode[proto.FetchOffsetsResponse](ctx, a, node,
+		answer, err := askLeader[proto.FetchOffsetsResponse](ctx, a, node,
 			&proto.FetchOffsetsRequest{Group: group, All: true})
 		if err != nil {
 			return nil, err
+		}
+		if answer == nil {
+			continue
 		}
 		for i := range answer.Items {
 			o := groupOffset(&answer.Items[i])

@@ -94,10 +94,13 @@ func (a *Admin) describeQueue(ctx context.Context, group string) ([]QueuePartiti
 	}
 	var all []QueuePartition
 	for node := range leaders {
-		answer, err := askNode[proto.DescribeQueueResponse](ctx, a, node,
+		answer, err := askLeader[proto.DescribeQueueResponse](ctx, a, node,
 			&proto.DescribeQueueRequest{Group: group, All: true})
 		if err != nil {
 			return nil, err
+		}
+		if answer == nil {
+			continue
 		}
 		for i := range answer.Items {
 			all = append(all, queuePartition(&answer.Items[i], names))

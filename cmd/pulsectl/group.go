@@ -171,7 +171,7 @@ func newGroupDescribe(s *session) *cobra.Command {
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+			return s.look(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				d, err := a.DescribeGroup(ctx, args[0])
 				if err != nil {
 					return err

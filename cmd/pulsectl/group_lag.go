@@ -38,7 +38,8 @@ func newGroupLag(s *session) *cobra.Command {
 for none), the end of the log, the records between them, and how old the oldest of them is
 by its timestamp. Without GROUP it shows all groups. --watch shows it again every two
 seconds, or as --every says, until it is interrupted; a broker that cannot be asked in
-between is told, and asked again.`,
+between is told, and asked again. What a lost node of a cluster leads is left out; that is
+told too, and the exit code is 1.`,
 		Example: "  pulsectl group lag billing\n  pulsectl group lag -o json",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
@@ -53,7 +54,7 @@ between is told, and asked again.`,
 				return usagef("--every %v: it is more than 0", every)
 			}
 			for shown := false; ; {
-				err := s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				err := s.look(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 					return s.printLag(ctx, a, args)
 				})
 				switch {
@@ -61,6 +62,9 @@ between is told, and asked again.`,
 					return nil
 				case err == nil:
 					shown = true
+				case watch && errors.Is(err, pulsemq.ErrPartial):
+					shown = true
+					fmt.Fprintf(s.err, "pulsectl: %s\n", s.tell(err))
 				case shown && (pulsemq.Retriable(err) || errors.Is(err, context.DeadlineExceeded)):
 					fmt.Fprintf(s.err, "pulsectl: %s\n", s.tell(err))
 				default:
@@ -81,6 +85,15 @@ between is told, and asked again.`,
 	cmd.Flags().DurationVar(&every, "every", 2*time.Second,
 		"with --watch, how long to wait between")
 	return cmd
+}
+
+// look is admin for a command that only shows groups. It shows what the living nodes know, and then
+// fails if that was not all: a script must not take the sum for the whole.
+func (s *session) look(ctx context.Context, do func(context.Context, *pulsemq.Admin) error) error {
+	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+		a = a.Partial()
+		return cmp.Or(do(ctx, a), a.Missing())
+	})
 }
 
 func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string) error {

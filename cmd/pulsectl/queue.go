@@ -129,7 +129,7 @@ committed, unless they are dead. -o json has the places of all that are dead.`,
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+			return s.look(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				if err := wantQueueGroup(ctx, a, args[0]); err != nil {
 					return err
 				}

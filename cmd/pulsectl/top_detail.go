@@ -22,9 +22,10 @@ type topSubject struct{ topic, group, connection string }
 
 // topDetail is what brokers are asked only while a subject is shown.
 type topDetail struct {
-	of     topSubject
-	tables []topTable
-	err    error
+	of      topSubject
+	tables  []topTable
+	err     error
+	missing error // what the tables lack
 }
 
 func takeDetail(ctx context.Context, a *pulsemq.Admin, of topSubject) topDetail {
@@ -33,7 +34,9 @@ func takeDetail(ctx context.Context, a *pulsemq.Admin, of topSubject) topDetail 
 	case of.topic != "":
 		d.tables, d.err = topicDetail(ctx, a, of.topic)
 	case of.group != "":
+		a = a.Partial()
 		d.tables, d.err = groupDetail(ctx, a, of.group)
+		d.missing = a.Missing()
 	case of.connection != "":
 		d.tables, d.err = connectionDetail(ctx, a, of.connection)
 	}
@@ -139,6 +142,10 @@ func (m *topModel) details(room int) (lines []string) {
 	if p.detail.of == of {
 		if p.detail.err != nil {
 			return []string{m.paint(red, "■ "+p.detail.err.Error())}
+		}
+		if p.detail.missing != nil {
+			text := strings.TrimPrefix(p.detail.missing.Error(), "pulsemq: ")
+			lines = append(lines, m.paint(red, "■ "+text))
 		}
 		tables = append(tables, p.detail.tables...)
 	}

@@ -738,6 +738,9 @@ components:
           items:
             $ref: "#/components/schemas/Member"
           type: array
+        missing:
+          description: "Nodes that do not answer: lag, partitions and queue lack what they lead."
+          type: string
         name:
           type: string
         partitions:

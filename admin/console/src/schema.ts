@@ -231,6 +231,7 @@ export interface Group {
   kind: string;
   lag: number;
   members: Member[];
+  missing?: string;
   name: string;
   partitions: GroupPartition[];
   queue?: Queue;

@@ -186,6 +186,7 @@ export function groupPage({ name }: Route): Page {
         section("Unread messages", spanChoice(3600), lineChart("Unread", unread, count)),
       );
     return () => html`${headline(sentence(g, a), `${g.kind} group · ${g.state}`)}
+      ${g.missing ? html`<p>${flagged("act", g.missing)}</p>` : ""}
       ${findings(findingsOf("group", name))}
       ${figures([["unread", count(g.lag)], ...(a ? outlook(g, a) : []), ...states])}
       ${a && charts()}

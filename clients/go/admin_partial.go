@@ -1,0 +1,70 @@
+package pulsemq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// partialWait is how long a partial Admin waits for one broker of a cluster.
+const partialWait = 3 * time.Second
+
+// ErrPartial says that answers lack the partitions of brokers that could not be asked.
+var ErrPartial = errors.New("pulsemq: the answer is not whole")
+
+// absences are the brokers that a partial Admin has left out.
+type absences struct {
+	mu    sync.Mutex
+	nodes []uint32
+}
+
+// Partial returns an Admin for one look at a cluster that may have lost a broker. Its GroupOffsets,
+// GroupOffsetsIn and DescribeQueue leave out the partitions of a broker that does not answer, and
+// do not ask it again. Any other Admin waits for their next leader, which a partition with one
+// replica never gets. Missing tells afterwards whether something was left out.
+func (a *Admin) Partial() *Admin {
+	return &Admin{client: a.client, absent: &absences{}}
+}
+
+// Missing is an ErrPartial that names the brokers which a partial Admin has left out, or nil.
+func (a *Admin) Missing() error {
+	if a.absent == nil {
+		return nil
+	}
+	a.absent.mu.Lock()
+	defer a.absent.mu.Unlock()
+	if len(a.absent.nodes) == 0 {
+		return nil
+	}
+	err := ErrPartial
+	for _, node := range slices.Sorted(slices.Values(a.absent.nodes)) {
+		err = fmt.Errorf("%w: node %d does not answer, and what it leads is left out", err, node)
+	}
+	return err
+}
+
+// askLeader is askNode, but the answer is nil when a partial Admin leaves the node out.
+func askLeader[R any, P answerMessage[R]](ctx context.Context, a *Admin, node uint32,
+	request proto.Message) (*R, error) {
+	if a.absent == nil || !a.client.cluster.Several() {
+		return askNode[R, P](ctx, a, node, request)
+	}
+	a.absent.mu.Lock()
+	defer a.absent.mu.Unlock()
+	if slices.Contains(a.absent.nodes, node) {
+		return nil, nil
+	}
+	short, cancel := context.WithTimeout(ctx, partialWait)
+	defer cancel()
+	answer, err := askNode[R, P](short, a, node, request)
+	if err != nil && ctx.Err() == nil && (errors.Is(err, ErrUnreachable) || short.Err() != nil) {
+		a.absent.nodes = append(a.absent.nodes, node)
+		return nil, nil
+	}
+	return answer, err
+}
