@@ -87,7 +87,9 @@ func declare(f reflect.StructField, text string) *declaration {
 // add adds what a struct has counted.
 func (s *samples) add(from any, tag string) {
 	v := reflect.Indirect(reflect.ValueOf(from))
-	for i, d := range declarationsOf(v.Type(), tag) {
+	declarations := declarationsOf(v.Type(), tag)
+	*s = slices.Grow(*s, max(0, len(declarations)-len(*s)))
+	for i, d := range declarations {
 		s.count(d, i, d.of(v))
 	}
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -44,7 +45,8 @@ func (l *latencies) write(p *page, stage string, now time.Time,
 			total.Merge(h)
 		}
 	}
-	recent := l.recent(stage, now, total)
+	picture := total.Export()
+	recent := l.recent(stage, now, total, picture)
 	f := p.family("pulsemq_latency_seconds", summary,
 		"Time that requests spend in a stage; quantiles are of the last one to two minutes, count and sum since the start.")
 	at := label{"stage", stage}
@@ -55,35 +57,51 @@ func (l *latencies) write(p *page, stage string, now time.Time,
 		}
 		f.add("", seconds, at, label{"quantile", q.label})
 	}
-	f.add("_sum", total.Mean()*float64(total.TotalCount())/1e9, at)
+	sum := total.Mean() * float64(total.TotalCount()) / 1e9
+	f.add("_sum", sum, at)
 	f.add("_count", float64(total.TotalCount()), at)
-	writeBuckets(p, at, total)
+	writeBuckets(p, at, picture.Counts, sum)
 }
 
 // bucketBounds are in seconds.
 var bucketBounds = []float64{0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1,
 	0.2, 0.5, 1, 2, 5, 10, 30, math.Inf(1)}
 
-// writeBuckets adds a stage's histogram, which unlike quantiles can be added up over brokers.
-func writeBuckets(p *page, at label, total *hdrhistogram.Histogram) {
-	f := p.family("pulsemq_stage_seconds", histogram, "Time that requests spend in a stage.")
-	bars, count := total.Distribution(), int64(0)
+// bucketEnds says for each bound how many of a histogram's counts begin at or below it. To ask the
+// histogram for its bars each time would be most of a page's garbage.
+var bucketEnds = sync.OnceValue(func() (ends []int) {
 	for _, bound := range bucketBounds {
-		for ; len(bars) > 0 && float64(bars[0].From) <= bound*1e9; bars = bars[1:] {
-			count += bars[0].Count
+		h := netio.NewLatency()
+		beyond := math.IsInf(bound, 1) || h.RecordValue(int64(bound*1e9)) != nil
+		counts := h.Export().Counts
+		if beyond {
+			ends = append(ends, len(counts))
+		} else {
+			ends = append(ends, slices.Index(counts, 1)+1)
+		}
+	}
+	return ends
+})
+
+// writeBuckets adds a stage's histogram, which unlike quantiles can be added up over brokers.
+func writeBuckets(p *page, at label, counts []int64, sum float64) {
+	f := p.family("pulsemq_stage_seconds", histogram, "Time that requests spend in a stage.")
+	next, count := 0, int64(0)
+	for i, bound := range bucketBounds {
+		for end := bucketEnds()[i]; next < end; next++ {
+			count += counts[next]
 		}
 		f.add("_bucket", float64(count), at, label{"le", strconv.FormatFloat(bound, 'f', -1, 64)})
 	}
-	f.add("_sum", total.Mean()*float64(count)/1e9, at)
+	f.add("_sum", sum, at)
 	f.add("_count", float64(count), at)
 }
 
 // recent is what total counts beyond the older picture.
-func (l *latencies) recent(stage string, now time.Time,
-	total *hdrhistogram.Histogram) *hdrhistogram.Histogram {
+func (l *latencies) recent(stage string, now time.Time, total *hdrhistogram.Histogram,
+	picture *hdrhistogram.Snapshot) *hdrhistogram.Histogram {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	picture := total.Export()
 	if l.stages == nil {
 		l.stages = make(map[string]*latencyStage)
 	}
