@@ -60,7 +60,7 @@ test("a topic from its creation to its deletion, and a broker that goes", async 
 test("every page says how things are, and is accessible in light and dark", async (t) => {
   const { go, see, accessible } = await open(t, shop.url);
   const pages = {
-    "": ["Dead letters arrive", "until on disk"],
+    "": ["gets dead letters", "until on disk"],
     topics: [/5 topics hold .*; clicks is the largest/],
     "topics/orders": [/orders takes .* messages a second/, "warehouse", "shop-orders"],
     "topics/orders/messages": [/50 looked through, back to/],
