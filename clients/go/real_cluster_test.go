@@ -75,6 +75,26 @@ func startAll(t *testing.T, nodes ...*node) {
 	if t.Failed() {
 		t.FailNow()
 	}
+	if len(nodes) >= 3 {
+		awaitVoters(t, nodes[0])
+	}
+}
+
+// awaitVoters returns when a new cluster can lose a node: at first its founder alone votes.
+func awaitVoters(t *testing.T, n *node) {
+	t.Helper()
+	client := connect(t, n.broker)
+	defer client.Close()
+	eventually(t, func() bool {
+		d, _ := client.Admin().DescribeCluster(within(t))
+		voters := 0
+		for _, one := range d.Nodes {
+			if one.Voter {
+				voters++
+			}
+		}
+		return voters >= 3
+	})
 }
 
 // sendTo sends messages to each of the partitions and wants all of them acknowledged.
