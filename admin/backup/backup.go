@@ -159,7 +159,7 @@ func (j *Job) groupsByTopic(ctx context.Context) (map[pulsemq.TopicID][]Group, e
 func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescription) (Summary,
 	error) {
 	if t.ID != d.ID.String() {
-		return Summary{}, errors.New("the folder has another topic of this name: use a new folder")
+		return Summary{}, errors.New("the directory holds a backup of a different topic with this name; use a new directory")
 	}
 	t.Settings = map[string]string{}
 	for _, c := range d.Config {
@@ -199,7 +199,7 @@ func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
 	case p.Err != nil, w.Next == p.HighWatermark:
 		return 0, p.Err
 	case w.Next > p.HighWatermark:
-		return 0, fmt.Errorf("it ends at %d and the backup at %d: use a new folder",
+		return 0, fmt.Errorf("the log ends at offset %d, but the backup already reaches offset %d; use a new directory",
 			p.HighWatermark,
 			w.Next)
 	}

@@ -54,7 +54,7 @@ func newWriter(name string, p *Partition) (*writer, error) {
 	}
 	size, err := f.Seek(0, io.SeekEnd)
 	if err == nil && size < p.Bytes {
-		err = fmt.Errorf("%s has %d of its %d bytes: back up into a new folder", name, size,
+		err = fmt.Errorf("%s is truncated (%d of %d bytes); back up to a new directory", name, size,
 			p.Bytes)
 	}
 	if err == nil {
@@ -131,7 +131,7 @@ func readBatches(name string, p *Partition, each func(proto.Batch) error) error 
 			err = batch.ValidateCRC()
 		}
 		if err != nil {
-			return fmt.Errorf("%s is damaged at byte %d: %w", name, at, err)
+			return fmt.Errorf("%s is corrupt at byte %d: %w", name, at, err)
 		}
 		at, sum = at+size, crc32.Update(sum, crc32.IEEETable, batch)
 		if err := each(batch); err != nil {
@@ -139,7 +139,7 @@ func readBatches(name string, p *Partition, each func(proto.Batch) error) error 
 		}
 	}
 	if sum != p.CRC {
-		return fmt.Errorf("%s is damaged: its checksum is not the manifest's", name)
+		return fmt.Errorf("%s is corrupt: its checksum does not match the manifest", name)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func lock(folder string) (*os.File, error) {
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
-		return nil, fmt.Errorf("another backup writes to %s: %w", folder, err)
+		return nil, fmt.Errorf("another backup is writing to %s: %w", folder, err)
 	}
 	return f, nil
 }

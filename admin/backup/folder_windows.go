@@ -15,7 +15,7 @@ func lock(folder string) (*os.File, error) {
 	_ = os.Remove(name)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		err = fmt.Errorf("another backup writes to %s", folder)
+		err = fmt.Errorf("another backup is writing to %s", folder)
 	}
 	return f, err
 }

@@ -112,14 +112,14 @@ func readManifest(folder string) (*Manifest, error) {
 	var m Manifest
 	switch err := json.Unmarshal(text, &m); {
 	case m.Format > Format:
-		return nil, fmt.Errorf("%s has format %d and this release reads up to %d: use a newer one",
+		return nil, fmt.Errorf("%s uses backup format %d, but this release supports up to %d; use a newer pulsectl",
 			name, m.Format, Format)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", name, err)
 	case m.Format < 1, slices.ContainsFunc(m.Topics, func(t *Topic) bool {
 		return t == nil || !topicID.MatchString(t.ID) // it becomes a path
 	}):
-		return nil, fmt.Errorf("%s is no manifest of a backup", name)
+		return nil, fmt.Errorf("%s is not a valid backup manifest", name)
 	}
 	return &m, nil
 }

@@ -40,7 +40,7 @@ func (j *Job) verified(ctx context.Context) (*Manifest, error) {
 	}
 	for _, name := range j.Topics {
 		if m.topic(name) == nil {
-			return nil, fmt.Errorf("%s has no topic %q", j.Folder, name)
+			return nil, fmt.Errorf("the backup in %s does not contain topic %q", j.Folder, name)
 		}
 	}
 	m.Topics = slices.DeleteFunc(m.Topics, func(t *Topic) bool {
@@ -82,7 +82,7 @@ func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
 	}
 	for _, t := range topics {
 		if err := j.restoreTopic(ctx, t); err != nil {
-			return done, fmt.Errorf("topic %s is not complete, delete it before you try again: %w",
+			return done, fmt.Errorf("topic %s was only partly restored (delete it before you retry): %w",
 				t.Name, err)
 		}
 		s := t.summary()
@@ -104,18 +104,18 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) error {
 	}
 	for _, t := range topics {
 		if there[t.Name] {
-			return fmt.Errorf("topic %s exists: delete it, or name the others", t.Name)
+			return fmt.Errorf("topic %s already exists; delete it, or list only the other topics", t.Name)
 		}
 		there[t.Name] = true
 		if dead := t.Settings[deadLetterKey]; dead != "" && !there[dead] {
-			return fmt.Errorf("topic %s needs its dead-letter topic %s: restore or create that too",
+			return fmt.Errorf("topic %s needs its dead-letter topic %s; restore or create that topic too",
 				t.Name, dead)
 		}
 		for _, g := range t.Groups {
 			if slices.ContainsFunc(groups, func(l pulsemq.GroupListing) bool {
 				return l.Group == g.Name && l.Members > 0
 			}) {
-				return fmt.Errorf("group %q has members: stop them first", g.Name)
+				return fmt.Errorf("group %q has active consumers; stop them first", g.Name)
 			}
 		}
 	}
@@ -198,7 +198,7 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 				}
 			})
 			if err == nil && base != next {
-				err = fmt.Errorf("partition %d has records that the restore did not expect: stop producers",
+				err = fmt.Errorf("partition %d received other messages during the restore; stop its producers",
 					number)
 			}
 			next += count

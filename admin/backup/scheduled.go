@@ -119,7 +119,7 @@ func awaitDelivery(ctx context.Context, upTo time.Time,
 	for wait := time.Millisecond; ; wait = min(2*wait, pollTime) {
 		now, err := describe()
 		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return fmt.Errorf("some that are due have not reached the topic, and would be missing: %w",
+			return fmt.Errorf("some messages are due but have not reached the topic yet, so the backup would miss them: %w",
 				err)
 		}
 		if behind(now.TransitFrom) && behind(now.Next) {

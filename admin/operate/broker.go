@@ -65,7 +65,7 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 	}
 	for i := range answers {
 		if errors.Is(answers[i].err, context.Canceled) {
-			answers[i].err = fmt.Errorf("no answer within %v of the others", stragglerWait)
+			answers[i].err = fmt.Errorf("no response within %v after the other nodes responded", stragglerWait)
 		}
 	}
 	return answers, nil
@@ -136,7 +136,7 @@ func ListConnections(ctx context.Context, a *pulsemq.Admin,
 }
 
 // ErrNoConnection says that a connection is not open.
-var ErrNoConnection = errors.New("there is no such connection")
+var ErrNoConnection = errors.New("no such connection")
 
 // CloseConnection finds a connection, and closes it when execute is set.
 func CloseConnection(ctx context.Context, a *pulsemq.Admin, id string,

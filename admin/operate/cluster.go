@@ -126,7 +126,7 @@ func (c *ClusterState) Health() ClusterHealth {
 		h.Problems = append(h.Problems, fmt.Sprintf(format, args...))
 	}
 	if c.Controller == 0 {
-		problem("there is no controller: until most voters are up and reach each other, no leader is replaced and no topic changed")
+		problem("there is no controller: leader failover and topic changes are blocked until a majority of the voters are up and connected")
 	}
 	voters, staying := 0, 0
 	for _, n := range c.Nodes {
@@ -138,18 +138,18 @@ func (c *ClusterState) Health() ClusterHealth {
 		}
 		switch {
 		case n.State == pulsemq.NodeVacant:
-			problem("node %d waits to be started with an empty data folder", n.ID)
+			problem("node %d is waiting to be started with an empty data directory", n.ID)
 		case n.Address == "" && n.State == pulsemq.NodeActive:
 			problem("node %d has not joined yet", n.ID)
 		case n.Err != nil:
 			problem("node %d does not answer at %s", n.ID, n.Address)
 		case !n.Up:
-			problem("node %d answers here, and the controller does not hear it: look at the network between them",
+			problem("node %d is reachable from here but not from the controller; check the network between them",
 				n.ID)
 		}
 	}
 	if staying >= 3 && voters < 3 {
-		problem("the metadata have %s of 3 so far", words.Counted(voters, "voter"))
+		problem("the metadata quorum has only %s so far; it should have 3", words.Counted(voters, "voter"))
 	}
 	if h.Unavailable > 0 {
 		problem("no leader: %s (pulsectl cluster partitions --unhealthy)",

@@ -63,7 +63,7 @@ func TransferLeader(ctx context.Context, a *pulsemq.Admin, topic string,
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
-			return fmt.Errorf("node %d still leads; pulsectl cluster partitions shows whether node %d is in sync: %w",
+			return fmt.Errorf("node %d is still the leader; run pulsectl cluster partitions to check that node %d is in sync: %w",
 				moves[0].Leader, to, ctx.Err())
 		}
 	}

@@ -28,7 +28,7 @@ var (
 //	value.a.0.b>300    a member of a JSON value compares so: = != < <= > >=
 func ParseFilter(text string) (Filter, error) {
 	if strings.Count(text, `"`)%2 != 0 {
-		return nil, Inputf("filter %q: a double quote is not closed", text)
+		return nil, Inputf("filter %q: missing closing double quote", text)
 	}
 	var filter Filter
 	for _, quoted := range filterTerm.FindAllString(text, -1) {
@@ -43,7 +43,7 @@ func ParseFilter(text string) (Filter, error) {
 		case !strings.HasPrefix(quoted, "value."):
 			filter = append(filter, contains([]byte(term)))
 		case parts == nil:
-			return nil, Inputf("filter %q: compare with = != < <= > or >=, without spaces", quoted)
+			return nil, Inputf("filter %q: expected a comparison (=, !=, <, <=, > or >=) without spaces", quoted)
 		default:
 			filter = append(filter, compares(strings.Split(parts[1], "."), parts[2], parts[3]))
 		}

@@ -26,7 +26,7 @@ func partitionsOf(ctx context.Context, a *pulsemq.Admin, topic string,
 	case err != nil:
 		return nil, err
 	case partition >= int64(len(d.Partitions)):
-		return nil, Inputf("partition %d: topic %s has 0 to %d", partition, topic,
+		return nil, Inputf("partition %d does not exist: topic %s has partitions 0 to %d", partition, topic,
 			len(d.Partitions)-1)
 	case partition >= 0:
 		d.Partitions = d.Partitions[partition : partition+1]

@@ -49,7 +49,7 @@ var letterFields = []string{"topic", "partition", "group", "reason", "attempts",
 func NewLetterFilter(name, value string) (LetterFilter, error) {
 	if header, is := strings.CutPrefix(name, "header."); (!is || header == "") &&
 		!slices.Contains(letterFields, name) {
-		return LetterFilter{}, Inputf("allowed are %s and header.NAME",
+		return LetterFilter{}, Inputf("the filter name must be one of %s or header.NAME",
 			strings.Join(letterFields, ", "))
 	}
 	return LetterFilter{name, value}, nil

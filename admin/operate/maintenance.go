@@ -61,10 +61,10 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 	}
 	for _, b := range m.Brokers {
 		if b.GroupsMoving > 0 {
-			v.note("Groups of node %d are being rebalanced: %d.", b.Node, b.GroupsMoving)
+			v.note("Node %d has groups that are rebalancing: %d.", b.Node, b.GroupsMoving)
 		}
 		if b.Error == "" && (node == 0 || node == b.Node) {
-			v.note("The last start of node %d took %s.", b.Node, words.Seconds(b.StartSeconds))
+			v.note("Node %d last started up in %s.", b.Node, words.Seconds(b.StartSeconds))
 		}
 	}
 	waiting := 0
@@ -74,9 +74,9 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 		}
 	}
 	if len(m.Brokers) == 1 {
-		v.note("It is the only node: clients wait and retry until it is back.")
+		v.note("This is the only node, so clients will wait and retry until it is back.")
 	} else if waiting > 0 {
-		v.note("Partitions with fewer than three replicas wait until their node is back: %d.",
+		v.note("Partitions with fewer than three replicas will be unavailable while their node restarts: %d.",
 			waiting)
 	}
 	return v
@@ -103,8 +103,8 @@ func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdi
 	m, err := PrepareMaintenance(ctx, a)
 	if errors.Is(err, pulsemq.ErrUnknownCommand) {
 		v := yes()
-		v.note("The broker is release 0.1, whose data and settings every later one takes.")
-		v.note("It cannot report its health: look at /metrics and its log.")
+		v.note("The broker runs release 0.1. Every later release accepts its data and settings.")
+		v.note("Release 0.1 cannot report its health. Check /metrics and the broker's log.")
 		return v, nil
 	}
 	if err != nil {
@@ -115,15 +115,15 @@ func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdi
 	for _, b := range m.Brokers {
 		for _, s := range settings[b.Node] {
 			if s.Value != s.Default && !slices.Contains(to.Settings, s.Key) {
-				v.object("Node %d has %s=%s, and %s has no such setting.", b.Node, s.Key, s.Value,
+				v.object("Node %d sets %s=%s, but %s has no such setting.", b.Node, s.Key, s.Value,
 					to.Version)
 			}
 		}
 	}
 	if to.LevelMax < level {
-		v.object("The data is at level %d, and %s reads up to %d.", level, to.Version, to.LevelMax)
+		v.object("The data is at feature level %d, but %s supports only up to level %d.", level, to.Version, to.LevelMax)
 	} else if to.LevelMax > level {
-		v.note("%s brings level %d: you can go back until you finalize it.", to.Version,
+		v.note("%s adds feature level %d. You can roll back until you finalize it.", to.Version,
 			to.LevelMax)
 	}
 	return v, cmp.Or(err, v.checkClients(ctx, a, to))
@@ -139,7 +139,7 @@ func (v *Verdict) checkClients(ctx context.Context, a *pulsemq.Admin, to report.
 		}
 	}
 	if dropped != nil {
-		v.note("%s does not serve %s: clients that connect later and use that will fail.",
+		v.note("%s does not support %s. Clients that connect later and use these commands will fail.",
 			to.Version, strings.Join(dropped, ", "))
 	}
 	answers, err := askAll[[]report.CommandUse](ctx, a, report.OfCommands, nil)
@@ -153,7 +153,7 @@ func (v *Verdict) checkClients(ctx context.Context, a *pulsemq.Admin, to report.
 		}
 		for _, use := range one.document {
 			if !to.Serves(use.Command, use.Version) {
-				v.object("%s does not serve %s v%d, in use by %s of node %d: %s.", to.Version,
+				v.object("%s does not support %s v%d, in use by %s on node %d: %s.", to.Version,
 					use.Command, use.Version, words.Counted(use.Connections, "connection"),
 					one.NodeID, strings.Join(use.Clients, ", "))
 			}

@@ -140,7 +140,7 @@ func GetRecord(ctx context.Context, c *pulsemq.Client, topic string, partition u
 		return false
 	})
 	if err == nil && found == nil {
-		err = pulsemq.ErrOffsetOutOfRange.Errorf("partition %d has no record at offset %d",
+		err = pulsemq.ErrOffsetOutOfRange.Errorf("partition %d has no message at offset %d",
 			partition, offset)
 	}
 	return found, err

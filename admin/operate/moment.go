@@ -76,10 +76,10 @@ func ParseMoment(flag, text string, now time.Time) (time.Time, error) {
 	}
 	for _, layout := range zonelessLayouts {
 		if _, err := time.Parse(layout, moment); err == nil {
-			return time.Time{}, Inputf("%s %q: its time zone is missing; for UTC give %sZ", flag,
+			return time.Time{}, Inputf("%s %q: the time zone is missing; for UTC, use %sZ", flag,
 				text, moment)
 		}
 	}
-	return time.Time{}, Inputf("%s %q: give RFC 3339 (2026-01-31T12:00:00Z), a date (2026-01-31), a time back from now (-1h, -30m, -7d) or a Unix time",
+	return time.Time{}, Inputf("%s %q: must be an RFC 3339 time (2026-01-31T12:00:00Z), a date (2026-01-31), a relative time (-1h, -30m, -7d) or a Unix time",
 		flag, text)
 }

@@ -76,7 +76,7 @@ func Trim(ctx context.Context, a *pulsemq.Admin, topic string, partition int64, 
 	for _, p := range partitions {
 		// A Unix time without its @ must not delete everything.
 		if offset, is := before.Offset(); is && offset > p.HighWatermark {
-			return nil, Inputf("offset %d: partition %d ends at %d", offset, p.Number,
+			return nil, Inputf("offset %d is past the end of partition %d, which ends at offset %d", offset, p.Number,
 				p.HighWatermark)
 		}
 	}
@@ -89,7 +89,7 @@ func Trim(ctx context.Context, a *pulsemq.Admin, topic string, partition int64, 
 		move := Move{p.Number, p.LogStartOffset, targets[p.Number]}
 		if execute && move.To > move.From {
 			if _, err := a.DeleteRecords(ctx, topic, p.Number, move.To); err != nil {
-				return moves, fmt.Errorf("partition %d: %w; %d records of others were deleted",
+				return moves, fmt.Errorf("partition %d: %w; %d messages were already deleted from other partitions",
 					p.Number, err, Distance(moves))
 			}
 		}

@@ -40,7 +40,7 @@ func ParsePlace(flag, text string, now time.Time) (Place, error) {
 	}
 	moment, err := ParseMoment(flag, text, now)
 	if err != nil && !strings.HasPrefix(text, "@") && !strings.Contains(text, ":") {
-		err = Inputf("%s %q: allowed are start, end, an offset of 0 or more, and @TIME, such as @-1h",
+		err = Inputf("%s %q: must be start, end, an offset of 0 or more, or @TIME, such as @-1h",
 			flag, text)
 	}
 	return Place{kind: placeMoment, moment: moment}, err

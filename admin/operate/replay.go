@@ -98,7 +98,7 @@ type Replay struct {
 // NewReplay finds out where the same replay has ended. It has to be closed.
 func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*Replay, error) {
 	if o.To == o.Topic {
-		return nil, Inputf("%s is the topic of the letters itself", o.To)
+		return nil, Inputf("cannot replay dead-letter topic %s into itself", o.To)
 	}
 	consumer, err := client.NewConsumer(pulsemq.ConsumerStopAtEnd(),
 		pulsemq.ConsumerSkipCorrupt(true), pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest),
@@ -158,7 +158,7 @@ func (r *Replay) assign(ctx context.Context) error {
 		return err
 	}
 	if _, known := r.topics[r.options.To]; !known && r.options.To != "" {
-		return pulsemq.ErrUnknownTopic.Errorf("there is no topic %q to send them to", r.options.To)
+		return pulsemq.ErrUnknownTopic.Errorf("the target topic %q does not exist", r.options.To)
 	}
 	before := map[uint32]int64{}
 	offsets, err := admin.GroupOffsetsIn(ctx, r.done.Group, r.options.Topic)
@@ -239,7 +239,7 @@ func (r *Replay) send(ctx context.Context, l *Letter) error {
 		Headers: l.own(), Timestamp: time.UnixMilli(l.Provenance.Timestamp)}
 	partitions, known := r.topics[m.Topic]
 	if !known && r.options.Execute {
-		return fmt.Errorf("the letter at offset %d of partition %d came from topic %q, which does not exist: create it, send the letters elsewhere, or choose others by a filter",
+		return fmt.Errorf("the message at offset %d of partition %d came from topic %q, which does not exist; create that topic, replay to another topic, or exclude the message with a filter",
 			l.Offset, l.Partition, m.Topic)
 	}
 	if r.options.To == "" && int64(l.Provenance.Partition) < int64(partitions) {
@@ -300,7 +300,7 @@ func (r *Replay) commit(ctx context.Context) error {
 	if len(r.positions) > 0 {
 		if err := r.client.Admin().SeekGroup(ctx, r.done.Group, r.options.Topic, r.positions,
 			false); err != nil {
-			return fmt.Errorf("keep how far the replay has come: %w", err)
+			return fmt.Errorf("save the replay's progress: %w", err)
 		}
 	}
 	r.done.Records += int64(r.round)

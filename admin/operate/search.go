@@ -108,7 +108,7 @@ func (s *Search) begin(ctx context.Context, a *pulsemq.Admin) (scans []*scan, er
 		return nil, err
 	}
 	if len(partitions) > searchPartitionsMax {
-		return nil, Inputf("topic %s has %d partitions and a search takes %d: choose one", s.Topic,
+		return nil, Inputf("topic %s has %d partitions, but a search can cover at most %d; choose one partition", s.Topic,
 			len(partitions), searchPartitionsMax)
 	}
 	places, err := s.From.resolve(ctx, a, s.Topic, partitions)
@@ -120,7 +120,7 @@ func (s *Search) begin(ctx context.Context, a *pulsemq.Admin) (scans []*scan, er
 		at, end := places[p.Number], p.HighWatermark
 		if s.Cursor != "" && i < len(cursor) { // the others were added since
 			if at, err = strconv.ParseInt(cursor[i], 36, 64); err != nil {
-				return nil, Inputf("%.40q is not the next of an earlier answer", s.Cursor)
+				return nil, Inputf("%.40q is not a valid cursor; use the value of next from the previous response", s.Cursor)
 			}
 			at = min(max(at, p.LogStartOffset), p.HighWatermark)
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 func newAccess(s *session) *cobra.Command {
-	return parentCommand("access", "Show who may do what, and keep it in a file",
+	return parentCommand("access", "Inspect, export and apply permissions",
 		newAccessExplain(s), newAccessWho(s), newAccessWhoAmI(s),
 		newPrincipalList(s, "access", "", "List all principals with their roles and grants"),
 		newAccessExport(s), newAccessApply(s, "diff"), newAccessApply(s, "apply"))
@@ -46,7 +46,7 @@ func allowances(p *access.Policy, id *access.Identity, wanted *access.Grant) (li
 }
 
 func (s *session) printAllowances(list []allowance) error {
-	return printList(s, list, []string{"PRINCIPAL", "MAY", "THROUGH", "GRANTED"},
+	return printList(s, list, []string{"PRINCIPAL", "PERMISSION", "VIA", "GRANTED"},
 		func(a allowance) []string {
 			granted := "built in"
 			if a.By != "" {
@@ -60,8 +60,8 @@ func newAccessExplain(s *session) *cobra.Command {
 	words := grantWords{exact: true}
 	var groups []string
 	cmd := &cobra.Command{
-		Use:     "explain PRINCIPAL RIGHT [NAME]",
-		Short:   "Show the grants that allow something; fail with the command that would, if none does",
+		Use:     "explain PRINCIPAL PERMISSION [NAME]",
+		Short:   "Show which grants give a principal a permission, or how to grant it",
 		Example: "  pulsectl access explain shop produce orders.eu",
 		Args:    cobra.RangeArgs(2, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -87,7 +87,7 @@ func newAccessExplain(s *session) *cobra.Command {
 	}
 	words.flags(cmd)
 	cmd.Flags().StringArrayVar(&groups, "member-of", nil,
-		"as if its token had this `group`; may be repeated")
+		"assume that the principal's token includes this `group` (repeatable)")
 	return cmd
 }
 
@@ -95,9 +95,9 @@ func (s *session) explainAccess(p *access.Policy, id *access.Identity, wanted *a
 	list := allowances(p, id, wanted)
 	switch e := p.Entry(id.Name); {
 	case e == nil && access.Kind(id.Name) == access.User:
-		return fmt.Errorf("no: there is no %s", id.Name)
+		return fmt.Errorf("denied: %s does not exist", id.Name)
 	case e != nil && e.Disabled:
-		return fmt.Errorf("no: %s is disabled. This would end that:\n  pulsectl user enable %s",
+		return fmt.Errorf("denied: %s is disabled. To enable it, run:\n  pulsectl user enable %s",
 			id.Name, shellWord(id.Name))
 	case len(list) > 0:
 		return s.printAllowances(list)
@@ -109,7 +109,7 @@ func (s *session) explainAccess(p *access.Policy, id *access.Identity, wanted *a
 	if strings.HasSuffix(wanted.Name, "*") {
 		what += " --exact"
 	}
-	return fmt.Errorf("no: %s lacks %s. This would allow it:\n  pulsectl grant %s --on %v --to %s",
+	return fmt.Errorf("denied: %s does not have the permission %s. To grant it, run:\n  pulsectl grant %s --on %v --to %s",
 		id.Name, access.GrantText(wanted), what, wanted.Resource, shellWord(id.Name))
 }
 
@@ -118,8 +118,8 @@ func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", 
 func newAccessWho(s *session) *cobra.Command {
 	words := grantWords{exact: true}
 	cmd := &cobra.Command{
-		Use:     "who RIGHT [NAME]",
-		Short:   "List who has a right, and by which grant",
+		Use:     "who PERMISSION [NAME]",
+		Short:   "List the principals that have a permission",
 		Example: "  pulsectl access who consume payments.eu\n  pulsectl access who secure",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -147,7 +147,7 @@ func newAccessWho(s *session) *cobra.Command {
 func newAccessWhoAmI(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "whoami",
-		Short:   "Show who the broker takes this call for, with its groups and roles",
+		Short:   "Show the principal you are authenticated as, with its groups and roles",
 		Example: "  pulsectl access whoami",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -58,7 +58,7 @@ func (d declaration) entry(name string) (e *access.Entry, err error) {
 func newAccessExport(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "export",
-		Short:   "Print all principals as the YAML that apply reads, without secrets",
+		Short:   "Export all principals as YAML, without passwords",
 		Example: "  pulsectl access export > access.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -88,7 +88,7 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 	var prune bool
 	cmd := &cobra.Command{
 		Use:     verb,
-		Short:   "Make the principals of a YAML file what it says; new users need a user rotate",
+		Short:   "Apply a YAML file of principals (set new users' passwords with user rotate)",
 		Example: "  pulsectl access " + verb + " -f access.yaml",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -111,11 +111,11 @@ func newAccessApply(s *session, verb string) *cobra.Command {
 		},
 	}
 	if verb == "diff" {
-		cmd.Short = "Show what apply would change, and fail if that is anything"
+		cmd.Short = "Show what apply would change, and exit with 1 if there are differences"
 	}
-	cmd.Flags().StringVarP(&file, "file", "f", "", "the YAML `file`, as export prints it")
+	cmd.Flags().StringVarP(&file, "file", "f", "", "YAML `file` in the format that export prints")
 	_ = cmd.MarkFlagRequired("file")
-	cmd.Flags().BoolVar(&prune, "prune", false, "delete the principals that the file does not name")
+	cmd.Flags().BoolVar(&prune, "prune", false, "delete principals that are not in the file")
 	return cmd
 }
 
@@ -132,7 +132,7 @@ func readDeclarations(path string) (map[string]*access.Entry, error) {
 		return nil, err
 	}
 	if len(all) == 0 || in.Decode(new(any)) != io.EOF { // --prune would delete who is not read
-		return nil, errors.New("it has to be one document that names at least one principal")
+		return nil, errors.New("the file must contain a single YAML document with at least one principal")
 	}
 	entries := map[string]*access.Entry{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {

@@ -13,13 +13,14 @@ import (
 func newBackup(s *session) *cobra.Command {
 	var job backup.Job
 	cmd := &cobra.Command{
-		Use:   "backup FOLDER [TOPIC...]",
-		Short: "Copy topics into a folder while the brokers serve",
-		Long: `Copies the records of topics, all by default, up to where they end now, with the topics' own
-settings, scheduled messages and schedules, how far their groups have come, and the settings
-of queue groups. Into the same folder again it adds what is new.
-MISSED are offsets that were deleted between two backups, or damaged. Users and grants are
-not copied.`,
+		Use:   "backup DIR [TOPIC...]",
+		Short: "Back up topics to a directory while the cluster is running",
+		Long: `Backs up topics (all of them by default) up to their current end. The backup includes
+messages, topic settings, scheduled messages, cron schedules, committed offsets and queue
+group settings. It does not include users or grants.
+
+A later backup to the same directory copies only what is new. The MISSED column counts
+offsets that were corrupt, or were deleted between two backups.`,
 		Example: "  pulsectl backup /backups/monday\n  pulsectl backup /backups/orders orders orders.dead",
 		Args:    folderArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -28,18 +29,20 @@ not copied.`,
 		},
 	}
 	cmd.Flags().BoolVar(&job.SkipDamaged, "skip-damaged", false,
-		"go on behind records that the broker's disk has lost")
+		"skip corrupt messages instead of failing")
 	return cmd
 }
 
 func newRestore(s *session) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "restore FOLDER [TOPIC...]",
-		Short: "Make topics anew from a backup",
-		Long: `Verifies a backup, then creates its topics, all by default, with their records and their
-groups' places. Records keep partition, order, time, key and headers; offsets begin at 0.
-It changes no topic that exists. Producers and consumers of the topics have to be stopped.`,
+		Use:   "restore DIR [TOPIC...]",
+		Short: "Restore topics from a backup",
+		Long: `Verifies a backup, then creates its topics (all of them by default) with their messages
+and committed offsets. Messages keep their partition, order, timestamp, key and headers.
+Offsets are renumbered from 0.
+
+A restore never changes an existing topic. Stop the topics' producers and consumers first.`,
 		Example: "  pulsectl restore /backups/monday --dry-run\n  pulsectl restore /backups/monday orders",
 		Args:    folderArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -50,12 +53,12 @@ It changes no topic that exists. Producers and consumers of the topics have to b
 			return s.copyTopics(cmd.Context(), &job, job.Restore)
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only verify the backup; no broker is needed")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "verify the backup's checksums without restoring it (needs no broker)")
 	return cmd
 }
 
 func folderArgument(cmd *cobra.Command, args []string) error {
-	return oneArgument("FOLDER")(cmd, args[:min(len(args), 1)])
+	return oneArgument("DIR")(cmd, args[:min(len(args), 1)])
 }
 
 func (s *session) copyTopics(ctx context.Context, job *backup.Job,
@@ -83,11 +86,11 @@ func (s *session) printCopied(done []backup.Summary, err error) error {
 			fmt.Sprint(t.Copied),
 			fmt.Sprint(t.Missed), fmt.Sprint(t.Groups)})
 	}
-	err = errors.Join(err, s.table([]string{"TOPIC", "RECORDS", "COPIED", "MISSED", "GROUPS"},
+	err = errors.Join(err, s.table([]string{"TOPIC", "MESSAGES", "COPIED", "MISSED", "GROUPS"},
 		rows))
 	for _, t := range done {
 		if t.Scheduled > 0 || t.Schedules > 0 {
-			fmt.Fprintf(s.out, "%s: also %s, %s\n", printable(t.Topic),
+			fmt.Fprintf(s.out, "%s: also includes %s and %s\n", printable(t.Topic),
 				counted(t.Scheduled, "scheduled message"), counted(t.Schedules, "schedule"))
 		}
 	}

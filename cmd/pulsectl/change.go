@@ -20,21 +20,21 @@ type change struct {
 var errDeclined = errors.New("nothing was changed")
 
 // changeHelp is for the help of commands that act at once.
-const changeHelp = `On a terminal it asks first; --execute does it without asking, and --dry-run only shows what
-would be done.`
+const changeHelp = `This command asks for confirmation when you type it in a terminal, but not in a script.
+Use --execute to skip the prompt, or --dry-run to preview the change.`
 
 func (c *change) flags(cmd *cobra.Command) {
-	execute, dryRun := "do it; without, it is only shown",
-		"only show what would be done, as without --execute"
+	execute, dryRun := "apply the change (the default is a dry run)",
+		"preview the change without applying it (the default)"
 	if c.atOnce {
-		execute, dryRun = "do it without asking", "only show what would be done"
+		execute, dryRun = "apply the change without asking for confirmation", "preview the change without applying it"
 	}
 	cmd.Flags().BoolVar(&c.execute, "execute", false, execute)
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, dryRun)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if c.execute && c.dryRun {
-			return usagef("--execute and --dry-run exclude each other")
+			return usagef("--execute and --dry-run cannot be used together")
 		}
 		if !c.execute && (!c.atOnce || cmd.Flags().Changed("execute")) { // also --execute=false
 			c.dryRun = true

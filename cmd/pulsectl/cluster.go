@@ -16,9 +16,10 @@ import (
 func newCluster(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Look at the nodes of a cluster, move partitions, take nodes out",
-		Long: `Brokers that share topics are the nodes of a cluster; a broker that is alone is its only
-node. Commands that look work while any node answers; those that change need a majority.`,
+		Short: "Inspect the cluster, move partitions and remove nodes",
+		Long: `A cluster is a set of brokers, called nodes, that share topics. A standalone broker counts
+as a cluster of one node. Read-only commands work as long as any node is reachable.
+Changes require a majority of the voters.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -55,7 +56,7 @@ func (s *session) showCluster(show func(*operate.ClusterState) error) func(*cobr
 func newClusterInfo(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "info",
-		Short:   "Show the cluster's id, size and controller",
+		Short:   "Show the cluster's ID, size and controller",
 		Example: "  pulsectl cluster info\n  pulsectl cluster info -o json",
 		Args:    noArgument,
 		RunE: s.showCluster(func(c *operate.ClusterState) error {
@@ -76,9 +77,10 @@ func newClusterInfo(s *session) *cobra.Command {
 func newClusterNodes(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "nodes",
-		Short: "List the nodes, whether they are up, and what they lead and keep",
-		Long: `A node is up when it answers here and the controller hears it. ROLE is its part in the
-metadata: a majority of the voters, the controller among them, has to be up for any change.`,
+		Short: "List the nodes with their state and partition counts",
+		Long: `A node is up when both pulsectl and the controller can reach it. ROLE is the node's role
+in the metadata quorum. Any change to the cluster requires a majority of the voters, and
+the controller counts as a voter.`,
 		Example: "  pulsectl cluster nodes\n  pulsectl cluster nodes -o json",
 		Args:    noArgument,
 		RunE: s.showCluster(func(c *operate.ClusterState) error {
@@ -92,7 +94,7 @@ metadata: a majority of the voters, the controller among them, has to be up for 
 			if s.output == outputJSON {
 				return printJSON(s, nodes...)
 			}
-			return s.table([]string{"NODE", "ADDRESS", "STATE", "LEADS", "REPLICAS", "ROLE",
+			return s.table([]string{"NODE", "ADDRESS", "STATE", "LEADERS", "REPLICAS", "ROLE",
 				"RACK"},
 				rows)
 		}),

@@ -13,16 +13,19 @@ import (
 func newClusterAbandon(s *session) *cobra.Command {
 	return s.ordering(&cobra.Command{
 		Use:   "abandon NODE...",
-		Short: "Go on without nodes that are lost for good, at the price of messages",
-		Long: `The last resort when replace is refused. Each partition that has no majority without these
-nodes goes on with the newest log among the others, or empty when there is none. Acknowledged
-messages and offsets that only the lost nodes had are gone, and their data folders are refused from
-then on. It needs a controller: without one, see the broker's setting cluster.force-controller.`,
+		Short: "Recover from permanently lost nodes (can lose messages)",
+		Long: `Use this as a last resort, when cluster replace is refused. Each partition that has no
+majority without the lost nodes continues from the newest surviving replica, or starts
+empty if there is none. Acknowledged messages and committed offsets that only the lost
+nodes had are gone. The lost nodes' data directories can never rejoin the cluster.
+
+This command requires a controller. If there is none, see the broker setting
+cluster.force-controller.`,
 		Example: "  pulsectl cluster abandon 2 3\n  pulsectl cluster abandon 2 3 --execute",
 		Args:    cobra.ArbitraryArgs,
 	}, func(args []string) (*clusterOrder, error) {
 		if len(args) == 0 {
-			return nil, usagef("NODE is missing: name all nodes that are lost")
+			return nil, usagef("missing argument NODE: list all the nodes that are lost")
 		}
 		var nodes []uint32
 		for _, arg := range args {
@@ -39,7 +42,7 @@ then on. It needs a controller: without one, see the broker's setting cluster.fo
 				}) {
 					return "", nil
 				}
-				return fmt.Sprintf("the cluster does without %s: start each with an empty data folder, or decommission it",
+				return fmt.Sprintf("abandoned nodes: %s; restart each with an empty data directory, or decommission it",
 					nodeList(nodes...)), nil
 			}}, nil
 	})
@@ -55,6 +58,6 @@ func abandonWarning(moves []operate.PlannedMove) string {
 			emptied++
 		}
 	}
-	return fmt.Sprintf("%s may lose the newest messages, and %s all of them",
+	return fmt.Sprintf("%s may lose the newest messages, and %s will lose all messages",
 		counted(len(moves)-emptied, "partition"), counted(emptied, "partition"))
 }

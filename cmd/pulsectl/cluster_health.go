@@ -21,9 +21,10 @@ func newClusterHealth(s *session) *cobra.Command {
 	var watch, untilHealthy bool
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Say whether every node is there and every partition has its replicas",
-		Long: `Exits with 0 when every node is up and every partition has a leader and all of its replicas
-in sync; else with 3, also when no node answers. Wait for it between the steps of a rolling restart.`,
+		Short: "Check that all nodes are up and all replicas are in sync",
+		Long: `Exits with 0 if every node is up and every partition has a leader and all its replicas in
+sync. Otherwise it exits with 3, including when no node is reachable. During a rolling
+restart, use --exit-when-healthy to wait before you restart the next node.`,
 		Example: `  pulsectl cluster health
   pulsectl cluster health --watch -o json
   pulsectl cluster health --exit-when-healthy`,
@@ -34,8 +35,8 @@ in sync; else with 3, also when no node answers. Wait for it between the steps o
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&watch, "watch", false, "go on until interrupted, and print each change")
-	cmd.Flags().BoolVar(&untilHealthy, "exit-when-healthy", false, "watch until it is healthy")
+	cmd.Flags().BoolVar(&watch, "watch", false, "keep running and print each change")
+	cmd.Flags().BoolVar(&untilHealthy, "exit-when-healthy", false, "wait until the cluster is healthy, then exit")
 	return cmd
 }
 
@@ -64,7 +65,7 @@ func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) boo
 		case err == nil:
 			h = c.Health()
 		case passing(err):
-			h = operate.ClusterHealth{Problems: []string{"no node answers at " + s.brokers}}
+			h = operate.ClusterHealth{Problems: []string{"no node is reachable at " + s.brokers}}
 		default:
 			return err
 		}

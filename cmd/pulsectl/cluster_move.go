@@ -20,11 +20,11 @@ type partitionName struct {
 // partitionArguments reads TOPIC PARTITION.
 func partitionArguments(args []string) (partitionName, error) {
 	if len(args) != 2 {
-		return partitionName{}, usagef("name a TOPIC and a PARTITION; given are %q", args)
+		return partitionName{}, usagef("expected the arguments TOPIC and PARTITION, got %q", args)
 	}
 	number, err := strconv.ParseUint(args[1], 10, 32)
 	if err != nil {
-		return partitionName{}, usagef("PARTITION %q: wants a whole number, 0 or more", args[1])
+		return partitionName{}, usagef("PARTITION %q: must be a whole number, 0 or more", args[1])
 	}
 	return partitionName{args[0], uint32(number)}, nil
 }
@@ -33,12 +33,13 @@ func newClusterMove(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "move TOPIC PARTITION --to NODE,...",
 		Short: "Move a partition's replicas to other nodes",
-		Long: `Copies a partition to the new nodes while it is written and read, then drops it from the
-others. Naming the nodes that have it calls a move off. It stays there until the next balance.`,
+		Long: `Copies a partition to the new nodes, then removes it from the old ones. The partition
+stays available during the move, and remains on the new nodes until the cluster is next
+balanced. To cancel a move, run this command with the partition's current nodes.`,
 		Example:           "  pulsectl cluster move orders 3 --to 1,2,4 --execute",
 		ValidArgsFunction: s.topicNames,
 	}
-	to := cmd.Flags().StringSlice("to", nil, "all nodes that are to have it, one for each replica")
+	to := cmd.Flags().StringSlice("to", nil, "IDs of all the nodes that should have a replica")
 	_ = cmd.MarkFlagRequired("to")
 	return s.ordering(cmd, func(args []string) (*clusterOrder, error) {
 		p, err := partitionArguments(args)
@@ -58,7 +59,7 @@ others. Naming the nodes that have it calls a move off. It stays there until the
 				case now.Topic != "" && now.Leader == 0:
 					return "", nil
 				case !slices.Equal(now.Replicas, nodes):
-					return "", fmt.Errorf("the move was called off, or a node went down: %s", text)
+					return "", fmt.Errorf("the move was canceled or a node went down: %s", text)
 				}
 				return text, nil
 			},
@@ -69,9 +70,10 @@ others. Naming the nodes that have it calls a move off. It stays there until the
 func newClusterBalance(s *session) *cobra.Command {
 	return s.ordering(&cobra.Command{
 		Use:   "balance",
-		Short: "Spread replicas and leaders evenly over the nodes",
-		Long: `Evens out how many replicas and leaders each node has, of each topic and of all, and puts
-the replicas of a partition into different racks. The cluster does so by itself when a node joins.`,
+		Short: "Balance replicas and leaders across the nodes",
+		Long: `Evens out the number of replicas and leaders on each node, both per topic and overall, and
+places a partition's replicas in different racks. The cluster does this automatically when
+a node joins.`,
 		Example: "  pulsectl cluster balance\n  pulsectl cluster balance --execute",
 		Args:    noArgument,
 	}, func([]string) (*clusterOrder, error) { return balanceOrder(pulsemq.Balance()), nil })
@@ -82,7 +84,7 @@ func balanceOrder(change pulsemq.ClusterChange) *clusterOrder {
 		if c.Balancing {
 			return "", nil
 		}
-		return "replicas and leaders are spread evenly", nil
+		return "replicas and leaders are balanced", nil
 	}}
 }
 
@@ -106,7 +108,7 @@ func replicasOrder(topic string, replicas uint16) *clusterOrder {
 func (s *session) warnOfTwoReplicas(replicas uint16) {
 	if replicas == 2 {
 		fmt.Fprintln(s.err,
-			"pulsectl: 2 replicas have no failover: a partition stands still while either node is down; 3 go on")
+			"pulsectl: with 2 replicas there is no failover: a partition is unavailable while either node is down. Use 3 replicas to survive a node failure.")
 	}
 }
 
@@ -114,9 +116,10 @@ func newClusterTransferLeader(s *session) *cobra.Command {
 	var to uint32
 	cmd := &cobra.Command{
 		Use:   "transfer-leader TOPIC PARTITION --to NODE",
-		Short: "Let another replica lead a partition",
-		Long: `The leader waits until the other replica has everything, and hands over. No data moves,
-and clients follow by themselves. Leaders are spread anew when a node joins or comes back.`,
+		Short: "Transfer a partition's leadership to another replica",
+		Long: `The current leader waits for the target replica to catch up, then hands over. No data is
+moved, and clients switch automatically. This command takes effect immediately. Leaders
+are balanced again when a node joins or restarts.`,
 		Example:           "  pulsectl cluster transfer-leader orders 3 --to 2",
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -138,7 +141,7 @@ and clients follow by themselves. Leaders are spread anew when a node joins or c
 			})
 		},
 	}
-	cmd.Flags().Uint32Var(&to, "to", 0, "the node that is to lead; it has a replica")
+	cmd.Flags().Uint32Var(&to, "to", 0, "ID of the new leader, which must already have a replica")
 	_ = cmd.MarkFlagRequired("to")
 	return cmd
 }

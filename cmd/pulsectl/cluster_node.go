@@ -15,7 +15,7 @@ import (
 func nodeArgument(text string) (uint32, error) {
 	id, err := strconv.ParseUint(text, 10, 31)
 	if err != nil || id == 0 {
-		return 0, usagef("NODE %q: wants a node's id, 1 or more; pulsectl cluster nodes lists them",
+		return 0, usagef("NODE %q: must be a node ID, 1 or more (see pulsectl cluster nodes)",
 			text)
 	}
 	return uint32(id), nil
@@ -32,14 +32,17 @@ func leaving(node uint32) func(pulsemq.Move) bool {
 func newClusterDrain(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Move leaders and replicas away from a node, which stays a member",
-		Long: `A drained node leads nothing, and keeps only replicas that no other node can take: with
-three nodes and three replicas no data moves. It stays drained, also after a restart, until --undo.
-A mere restart needs no drain: a node that is stopped hands its leaders over.`,
+		Short: "Move leaders and replicas off a node, but keep it in the cluster",
+		Long: `A drained node leads no partitions and keeps only the replicas that no other node can
+take. With three nodes and three replicas, no data is moved. The node stays drained across
+restarts, until you run drain --undo.
+
+You don't need to drain a node to restart it. A node transfers leadership when it shuts
+down.`,
 		Example: "  pulsectl cluster drain 2 --execute\n  pulsectl cluster drain 2 --undo --execute",
 		Args:    oneArgument("NODE"),
 	}
-	undo := cmd.Flags().Bool("undo", false, "end a drain or a decommission, and balance")
+	undo := cmd.Flags().Bool("undo", false, "cancel a drain or decommission, and balance the cluster")
 	return s.ordering(cmd, func(args []string) (*clusterOrder, error) {
 		node, err := nodeArgument(args[0])
 		if *undo {
@@ -52,10 +55,10 @@ A mere restart needs no drain: a node that is stopped hands its leaders over.`,
 				case n.Leaders > 0 && len(c.Moves) > 0:
 					return "", nil
 				case n.Leaders > 0:
-					return "", fmt.Errorf("node %d still leads %s that no other node can take now: see pulsectl cluster nodes",
+					return "", fmt.Errorf("node %d still leads %s that no other node can take over right now (see pulsectl cluster nodes)",
 						node, counted(n.Leaders, "partition"))
 				}
-				return fmt.Sprintf("node %d is drained: it leads nothing and keeps %s", node,
+				return fmt.Sprintf("node %d is drained: it leads no partitions and keeps %s", node,
 					counted(n.Replicas, "replica")), nil
 			}}, err
 	})
@@ -64,10 +67,12 @@ A mere restart needs no drain: a node that is stopped hands its leaders over.`,
 func newClusterDecommission(s *session) *cobra.Command {
 	return s.ordering(&cobra.Command{
 		Use:   "decommission NODE",
-		Short: "Move everything away from a node, and remove it for good",
-		Long: `Works for a node that is down, too, while its partitions have a majority. It is refused
-when a topic has more replicas than there would be nodes. Until the node is gone, drain --undo calls
-it off. Then its process ends, and its data folder cannot join again.`,
+		Short: "Move all data off a node and remove it permanently",
+		Long: `The node may be down, as long as its partitions still have a majority. The command is
+refused if a topic has more replicas than there would be nodes left.
+
+You can cancel with drain --undo until the node has been removed. After that, its process
+exits and its data directory can never rejoin the cluster.`,
 		Example: "  pulsectl cluster decommission 4\n  pulsectl cluster decommission 4 --execute",
 		Args:    oneArgument("NODE"),
 	}, func(args []string) (*clusterOrder, error) {
@@ -76,10 +81,10 @@ it off. Then its process ends, and its data folder cannot join again.`,
 			outcome: func(c *operate.ClusterState) (string, error) {
 				switch n := c.Node(node); {
 				case n.ID == 0:
-					return fmt.Sprintf("node %d has left the cluster; its data folder can be deleted",
+					return fmt.Sprintf("node %d has left the cluster; you can delete its data directory",
 						node), nil
 				case n.State != pulsemq.NodeDecommissioning:
-					return "", fmt.Errorf("the decommission of node %d was called off", node)
+					return "", fmt.Errorf("decommissioning of node %d was canceled", node)
 				}
 				return "", nil
 			}}, err
@@ -89,10 +94,13 @@ it off. Then its process ends, and its data folder cannot join again.`,
 func newClusterReplace(s *session) *cobra.Command {
 	return s.ordering(&cobra.Command{
 		Use:   "replace NODE",
-		Short: "Let an empty data folder take the place of a node whose disk is lost",
-		Long: `A node that has forgotten what it acknowledged must not count, so an empty folder is refused
-under a known id. This takes the node, which is down, out of all majorities and gives its former
-folder up for good. Then start it with an empty one: it is filled from the others.`,
+		Short: "Let a node that lost its disk rejoin with an empty data directory",
+		Long: `The cluster normally refuses a known node that starts with an empty data directory,
+because the node has lost writes that it acknowledged. This command removes the node from
+all quorums and permanently invalidates its old data directory.
+
+The node must be down. Afterward, start it with an empty data directory, and it copies its
+data from the other nodes.`,
 		Example: "  pulsectl cluster replace 2 --execute",
 		Args:    oneArgument("NODE"),
 	}, func(args []string) (*clusterOrder, error) {
@@ -105,7 +113,7 @@ folder up for good. Then start it with an empty one: it is filled from the other
 				if c.Node(node).State == pulsemq.NodeReplacing {
 					return "", nil
 				}
-				return fmt.Sprintf("start node %d with an empty data folder; pulsectl cluster health --exit-when-healthy waits until it is filled",
+				return fmt.Sprintf("start node %d with an empty data directory, then run pulsectl cluster health --exit-when-healthy to wait for it to catch up",
 					node), nil
 			}}, err
 	})

@@ -14,8 +14,9 @@ import (
 )
 
 // orderHelp is for the help of commands that move data.
-const orderHelp = `Without --execute it only shows what would move. With it, it waits until that is done and
-shows the bytes and time left. The cluster goes on by itself when the command is interrupted.`
+const orderHelp = `By default, this command only shows what would move. With --execute, it starts the change
+and shows progress until it is done. If you interrupt the command, the change continues in
+the background.`
 
 // progressLineEvery is how often progress is told where no line can be written anew.
 const progressLineEvery = 5 * time.Second
@@ -37,7 +38,7 @@ type clusterOrder struct {
 func (s *session) ordering(cmd *cobra.Command,
 	order func(args []string) (*clusterOrder, error)) *cobra.Command {
 	var doing change
-	noWait := cmd.Flags().Bool("no-wait", false, "return as soon as the cluster has the order")
+	noWait := cmd.Flags().Bool("no-wait", false, "return as soon as the cluster accepts the change")
 	cmd.Long += "\n\n" + orderHelp
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o, err := order(args)
@@ -54,7 +55,7 @@ func (s *session) ordering(cmd *cobra.Command,
 				return printJSON(s, result)
 			}
 			if o.dryRun {
-				result.Result += "; --execute does it"
+				result.Result += "; add --execute to apply"
 			}
 			_, err = fmt.Fprintln(s.out, result.Result)
 			return err
@@ -103,7 +104,7 @@ func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (
 	case o.dryRun:
 		r.Result = "nothing was changed"
 	case o.noWait:
-		r.Result = "the cluster has the order; pulsectl cluster partitions --moving shows what is left"
+		r.Result = "the change has started; follow it with pulsectl cluster partitions --moving"
 	default:
 		r.Result, err = s.await(ctx, a, o)
 		r.Done = true
@@ -137,7 +138,7 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) 
 	began, told, most := time.Now(), time.Now(), uint64(0)
 	for pause(ctx, lookEvery) {
 		c, err := s.lookAtCluster(ctx, a)
-		text := "waiting for the cluster to have a controller"
+		text := "waiting for the cluster to elect a controller"
 		switch {
 		case err != nil && !passing(err) && ctx.Err() == nil:
 			return "", err
@@ -161,7 +162,7 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) 
 			fmt.Fprintln(s.err, text)
 		}
 	}
-	return "", fmt.Errorf("%w; the cluster goes on by itself", ctx.Err())
+	return "", fmt.Errorf("%w; the change continues in the background", ctx.Err())
 }
 
 // movesLeft tells progress. The time is what the rest takes at the rate so far.

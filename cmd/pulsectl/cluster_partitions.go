@@ -13,8 +13,9 @@ func newClusterPartitions(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "partitions [TOPIC...]",
 		Short: "List partitions with their leaders, replicas and lag",
-		Long: `Lists the partitions of the given topics or of all, as their leaders see them. LAG is how
-many records the slowest follower lacks; -o json has each follower's in records, bytes and seconds.`,
+		Long: `Lists the partitions of the given topics (all topics by default), as reported by their
+leaders. LAG is the number of messages that the slowest follower is behind. With -o json,
+each follower's lag is shown in messages, bytes and seconds.`,
 		Example: `  pulsectl cluster partitions orders
   pulsectl cluster partitions --unhealthy
   pulsectl cluster partitions --node 1 -o json`,
@@ -32,10 +33,10 @@ many records the slowest follower lacks; -o json has each follower's in records,
 		}),
 	}
 	flags := cmd.Flags()
-	flags.Uint32Var(&filter.Node, "node", 0, "only those with a replica on this node")
+	flags.Uint32Var(&filter.Node, "node", 0, "show only partitions with a replica on this node")
 	flags.BoolVar(&filter.Unhealthy, "unhealthy", false,
-		"only those that lack a leader or a replica")
-	flags.BoolVar(&filter.Moving, "moving", false, "only those whose replicas move, or wait to")
+		"show only partitions that have no leader or are under-replicated")
+	flags.BoolVar(&filter.Moving, "moving", false, "show only partitions that are moving or waiting to move")
 	return cmd
 }
 

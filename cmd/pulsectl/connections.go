@@ -17,15 +17,17 @@ func newConnections(s *session) *cobra.Command {
 	var q report.ConnectionQuery
 	cmd := &cobra.Command{
 		Use:   "connections",
-		Short: "List who is connected, the busiest first",
-		Long: `Lists the connections of all brokers: what each client calls itself, its bytes a second since
-somebody last looked or since it connected, for how long it has not read what waits for it, and
-the errors that it was sent. A client has several connections.`,
+		Short: "List client connections, busiest first",
+		Long: `Lists the client connections of all brokers. One client usually has several connections.
+
+IN/S and OUT/S are bytes per second since the list was last requested, or since the client
+connected. BLOCKED is how long the client has left pending data unread. ERRORS counts the
+errors returned to the client.`,
 		Example: "  pulsectl connections\n  pulsectl connections --match billing -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if q.Limit < 1 || q.Limit > report.ConnectionsMax {
-				return usagef("-n %d: allowed is 1 to %d", q.Limit, report.ConnectionsMax)
+				return usagef("-n %d: must be between 1 and %d", q.Limit, report.ConnectionsMax)
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				list, err := operate.ListConnections(ctx, a, q)
@@ -33,7 +35,7 @@ the errors that it was sent. A client has several connections.`,
 					return err
 				}
 				if more := list.Total - len(list.Items); more > 0 {
-					defer fmt.Fprintf(s.err, "pulsectl: %d more; -n and --match choose others\n",
+					defer fmt.Fprintf(s.err, "pulsectl: %d more not shown; raise -n or filter with --match\n",
 						more)
 				}
 				if s.output == outputJSON {
@@ -43,9 +45,9 @@ the errors that it was sent. A client has several connections.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&q.Text, "match", "", "only those with this in name, user, address or id")
-	cmd.Flags().StringVar(&q.Topic, "topic", "", "only those that have produced to this topic")
-	cmd.Flags().IntVarP(&q.Limit, "count", "n", 100, "how many to show")
+	cmd.Flags().StringVar(&q.Text, "match", "", "show only connections whose client name, user, address or ID contains this text")
+	cmd.Flags().StringVar(&q.Topic, "topic", "", "show only connections that have produced to this topic")
+	cmd.Flags().IntVarP(&q.Limit, "count", "n", 100, "maximum number of connections to show")
 	s.completeFlag(cmd, "topic", allTopics)
 	cmd.AddCommand(newConnectionsClose(s))
 	return cmd
@@ -69,8 +71,8 @@ func newConnectionsClose(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "close ID",
 		Short: "Close a client's connection",
-		Long: `Shows whose connection it is, and closes it with --execute. Its leases are given back. Most
-clients connect again at once: to keep one out, take its login away.`,
+		Long: `Shows which client owns the connection. Add --execute to close it and release its leases.
+Most clients reconnect immediately, so to keep one out, disable its user.`,
 		Args: oneArgument("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
@@ -84,7 +86,7 @@ clients connect again at once: to keep one out, take its login away.`,
 						Executed bool `json:"executed"`
 					}{found, c.execute})
 				}
-				outcome := "nothing was changed: --execute closes it"
+				outcome := "nothing was changed; add --execute to close the connection"
 				if c.execute {
 					outcome = "closed"
 				}

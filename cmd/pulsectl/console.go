@@ -21,16 +21,18 @@ func newWebConsole(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "console",
 		Short: "Serve the web console on this machine",
-		Long: `Serves console and admin API on 127.0.0.1 until it is interrupted, for brokers whose admin port
-you cannot reach. It acts with this command's login, so the address that it prints has a key:
-other users of the machine do not get in.`,
+		Long: `Serves the web console and admin API on 127.0.0.1 until interrupted. Use this when you
+cannot reach a broker's admin port.
+
+The console uses the credentials that you give this command. The printed URL contains a
+random key, so other users of this machine cannot open it.`,
 		Example: "  pulsectl console --brokers mq.example.org:9090",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.serveConsole(cmd.Context(), port)
 		},
 	}
-	cmd.Flags().Uint16Var(&port, "port", 0, "the port to listen on (default: any free one)")
+	cmd.Flags().Uint16Var(&port, "port", 0, "port to listen on (default: any free port)")
 	return cmd
 }
 
@@ -46,7 +48,7 @@ func (s *session) serveConsole(ctx context.Context, port uint16) error {
 	routes := api.New(api.Options{Anonymous: core.AnonymousAll,
 		Connect: func(ctx context.Context, login api.Login) (*pulsemq.Client, error) {
 			if login != (api.Login{}) {
-				return nil, operate.Inputf("pulsectl console takes the login of its command line")
+				return nil, operate.Inputf("pulsectl console uses the credentials from its command line, so you cannot sign in here")
 			}
 			return s.connect(ctx)
 		}})

@@ -33,33 +33,33 @@ func newConsume(s *session) *cobra.Command {
 	var f consumeFlags
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC",
-		Short: "Print the messages of a topic",
-		Long: `Prints messages from a place on. Without -n or --follow it stops at what was the end of
-the log when it got there; with -n it waits until so many have come; with --follow it goes
-on until it is interrupted.
+		Short: "Read messages from a topic and print them",
+		Long: `Prints a topic's messages. By default, it starts at the oldest message and stops at the
+end of the log. With -n, it waits until it has printed that many messages. With --follow,
+it runs until interrupted.
 
-With -g it is a member of a consumer group: it shares the partitions with the group's other
-members, goes on where the group has committed, and commits what it has printed, each second
-and when it ends (--ack none commits nothing). It waits for more until it is interrupted or
--n have come. --from is for partitions that the group has never committed to.
+With -g, it joins a consumer group and shares the partitions with the group's other
+consumers. It resumes from the group's committed offsets, so --from applies only to
+partitions without one. It commits printed messages every second and on exit, unless you
+pass --ack none. It runs until it is interrupted or reaches -n.
 
-With --queue the group is a queue group: its members share all partitions, and each message
-goes to one of them. It is acknowledged once it is printed, or with --ack none before that;
-one that was not acknowledged when its member died comes again.
+With -g and --queue, it joins a queue group as a worker. Each message goes to one worker
+and is acked after it is printed (or before, with --ack none). If the worker crashes, its
+unacked messages are redelivered.
 
-Records that the disk has lost end it with an error that names their offsets;
---skip-damaged says so on standard error and goes on behind them.
+A corrupt message stops the command with an error that gives the affected offsets. With
+--skip-damaged, it prints a warning and continues.
 
---from is start, end, an offset, or @TIME, the first message at or after it.
+--from is start, end, an offset, or @TIME (the first message at or after that time).
 ` + momentHelp + `
 
---format prints each message by a pattern:
-  %t topic        %p partition   %o offset         %e leader epoch
-  %k key          %v value       %h headers        %s bytes of the value
-  %T time in Unix milliseconds   %D time as RFC 3339
-  %% a percent sign, \n newline, \t tab, \r return, \0 zero byte, \\ backslash
-A null key or value is printed as nothing. With -o json each message is one object in
-which null and empty differ and bytes that are not UTF-8 stand in key_base64 and
+--format is a template for each message:
+  %t topic   %p partition   %o offset    %e leader epoch
+  %k key     %v value       %h headers   %s value size in bytes
+  %T timestamp in Unix milliseconds      %D timestamp in RFC 3339
+  %% percent sign, \n newline, \t tab, \r carriage return, \0 zero byte, \\ backslash
+A null key or value prints nothing. With -o json, each message is a JSON object that
+distinguishes null from empty. Data that is not UTF-8 appears in key_base64 and
 value_base64.`,
 		Example: `  pulsectl consume orders
   pulsectl consume orders -p 0 --from 1000 -n 10 --format '%o %k %v\n'
@@ -75,31 +75,31 @@ value_base64.`,
 				cmd.Flags().Changed("count")
 			switch {
 			case f.group == "" && cmd.Flags().Changed("ack"):
-				return usagef("--ack is for members of a group: give -g GROUP")
+				return usagef("--ack requires a group: add -g GROUP")
 			case f.group == "" && f.queue:
-				return usagef("--queue is for members of a group: give -g GROUP")
+				return usagef("--queue requires a group: add -g GROUP")
 			case f.ack != "auto" && f.ack != "none":
-				return usagef("--ack %q: allowed are auto and none", f.ack)
+				return usagef("--ack %q: must be auto or none", f.ack)
 			case f.group != "" && f.partitionGiven:
-				return usagef("-g and -p exclude each other: the group says who reads which partition")
+				return usagef("-g and -p cannot be used together, because the group assigns the partitions")
 			}
 			if cmd.Flags().Changed("format") && s.output == outputJSON {
-				return usagef("--format and -o json exclude each other")
+				return usagef("--format and -o json cannot be used together")
 			}
 			return s.consume(cmd.Context(), &f)
 		},
 	}
 	flags := cmd.Flags()
-	flags.Uint32VarP(&f.partition, "partition", "p", 0, "read one partition (default: all)")
-	flags.StringVar(&f.from, "from", "start", "where to begin: start, end, OFFSET or @TIME")
-	flags.Int64VarP(&f.count, "count", "n", 0, "stop after so many messages")
-	flags.BoolVar(&f.follow, "follow", false, "wait for more at the end of the log")
-	flags.BoolVar(&f.skip, "skip-damaged", false, "go on behind records that the disk has lost")
-	flags.StringVar(&f.format, "format", `%v\n`, "how each message is printed")
-	flags.StringVarP(&f.group, "group", "g", "", "read as a member of this consumer group")
+	flags.Uint32VarP(&f.partition, "partition", "p", 0, "read only this partition (default: all)")
+	flags.StringVar(&f.from, "from", "start", "where to start: start, end, OFFSET or @TIME")
+	flags.Int64VarP(&f.count, "count", "n", 0, "stop after this many messages")
+	flags.BoolVar(&f.follow, "follow", false, "keep waiting for new messages at the end of the log")
+	flags.BoolVar(&f.skip, "skip-damaged", false, "skip corrupt messages instead of failing")
+	flags.StringVar(&f.format, "format", `%v\n`, "output template for each message")
+	flags.StringVarP(&f.group, "group", "g", "", "join this consumer group")
 	flags.StringVar(&f.ack, "ack", "auto",
-		"with -g: auto commits what was printed, none commits nothing, or with --queue acknowledges before")
-	flags.BoolVar(&f.queue, "queue", false, "with -g: the group is a queue group")
+		"with -g: auto commits or acks after printing; none commits nothing (with --queue, it acks before printing)")
+	flags.BoolVar(&f.queue, "queue", false, "with -g: join as a worker of a queue group")
 	s.completeFlag(cmd, "group", allGroups)
 	_ = cmd.RegisterFlagCompletionFunc("from",
 		cobra.FixedCompletions([]string{"start", "end"}, cobra.ShellCompDirectiveNoFileComp))
@@ -118,7 +118,7 @@ func (s *session) consume(ctx context.Context, f *consumeFlags) error {
 		return err
 	}
 	if f.countGiven && f.count < 1 {
-		return usagef("-n %d: at least 1", f.count)
+		return usagef("-n %d: must be at least 1", f.count)
 	}
 	var printer recordPrinter = newRecordLines(s.out)
 	if s.output == outputTable {
@@ -186,7 +186,7 @@ func (s *session) printRecords(ctx context.Context, consumer *pulsemq.Consumer,
 			if err := printer.flush(); err != nil { // so that both streams tell the same order
 				return fmt.Errorf("write: %w", err)
 			}
-			fmt.Fprintf(s.err, "pulsectl: %s; skipped, reading goes on at offset %d\n", s.tell(err),
+			fmt.Fprintf(s.err, "pulsectl: %s; skipped, continuing at offset %d\n", s.tell(err),
 				lost.Next)
 			continue
 		}

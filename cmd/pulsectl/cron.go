@@ -13,7 +13,7 @@ import (
 func newCron(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cron",
-		Short: "Have a message delivered again and again, by a cron expression",
+		Short: "Manage cron schedules",
 		Args:  noArgument,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -58,16 +58,17 @@ func newCronSet(s *session) *cobra.Command {
 	m := &schedule.Message
 	cmd := &cobra.Command{
 		Use:   "set TOPIC NAME EXPRESSION",
-		Short: "Add or replace a recurring schedule",
-		Long: `An expression has five fields (minute hour day month weekday), or six with seconds first, or is
-@hourly, @daily, @weekly, @monthly or @yearly. Each of its times has one message in the cluster.`,
+		Short: "Create or replace a cron schedule",
+		Long: `EXPRESSION has five fields (minute, hour, day, month, weekday), or six with seconds first.
+It can also be @hourly, @daily, @weekly, @monthly or @yearly. Each occurrence produces one
+message, regardless of the number of nodes.`,
 		Example:           "  pulsectl cron set jobs report '0 9 * * MON-FRI' --zone Europe/Berlin --value daily",
 		Args:              cobra.ExactArgs(3),
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var known bool
 			if schedule.CatchUp, known = catchUps[catchUp]; !known {
-				return usagef("--catch-up %q: allowed are latest, all and none", catchUp)
+				return usagef("--catch-up %q: must be latest, all or none", catchUp)
 			}
 			m.Topic, schedule.Name, schedule.Cron, m.Value = args[0], args[1], args[2],
 				[]byte(value)
@@ -93,10 +94,10 @@ func newCronSet(s *session) *cobra.Command {
 	flags.StringVar(&schedule.TimeZone, "zone", "",
 		"time zone, such as Europe/Berlin (default UTC)")
 	flags.StringVar(&catchUp, "catch-up", "latest",
-		"which of the times missed in a downtime are delivered: latest, all or none")
-	flags.StringVarP(&key, "key", "k", "", "key of the messages")
-	flags.StringVar(&value, "value", "", "value of the messages")
-	flags.StringArrayVarP(&headers, "header", "H", nil, "a header, `NAME=VALUE`; may be repeated")
+		"which occurrences to deliver if some were missed during downtime: latest, all or none")
+	flags.StringVarP(&key, "key", "k", "", "message key")
+	flags.StringVar(&value, "value", "", "message value")
+	flags.StringArrayVarP(&headers, "header", "H", nil, "message header as `NAME=VALUE` (repeatable)")
 	flags.Uint8Var(&m.Priority, "priority", 0, "priority in queue groups, 0 to 3")
 	return cmd
 }
@@ -104,7 +105,7 @@ func newCronSet(s *session) *cobra.Command {
 func newCronList(s *session) *cobra.Command {
 	return s.onTopic(&cobra.Command{
 		Use:     "list TOPIC",
-		Short:   "List the recurring schedules of a topic",
+		Short:   "List a topic's cron schedules",
 		Example: "  pulsectl cron list jobs",
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
 		d, err := a.DescribeScheduled(ctx, topic, 1, nil) // with 0 their messages are left out
@@ -118,7 +119,7 @@ func newCronList(s *session) *cobra.Command {
 func newCronDelete(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:               "delete TOPIC NAME",
-		Short:             "Delete a recurring schedule",
+		Short:             "Delete a cron schedule",
 		Example:           "  pulsectl cron delete jobs report",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: s.topicNames,
@@ -129,7 +130,7 @@ func newCronDelete(s *session) *cobra.Command {
 				case err != nil:
 					return err
 				case !existed:
-					return fmt.Errorf("topic %q has no schedule %q; cron list shows those it has",
+					return fmt.Errorf("topic %q has no schedule %q (see pulsectl cron list)",
 						args[0], args[1])
 				case s.output == outputJSON:
 					return printJSON(s, map[string]string{"topic": args[0], "deleted": args[1]})

@@ -73,7 +73,7 @@ func newCSVSource(f *produceFlags, in io.Reader) (*csvSource, error) {
 	s.rows.Comma, s.rows.ReuseRecord = delimiter, true
 	names, err := s.row()
 	if errors.Is(err, io.EOF) {
-		return nil, errors.New("the input is empty: the first row has to name the columns")
+		return nil, errors.New("the input is empty; the first row must contain the column names")
 	}
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func csvDelimiter(head string) (rune, error) {
 	case 1:
 		return rune(found[0]), nil
 	}
-	return 0, fmt.Errorf("the names of the columns hold each of %q: say with --delimiter which one separates them",
+	return 0, fmt.Errorf("the header row contains several possible delimiters (%q); choose one with --delimiter",
 		found)
 }
 
@@ -110,7 +110,7 @@ func (s *csvSource) row() ([]string, error) {
 	}
 	if fault := (*csv.ParseError)(nil); errors.As(err, &fault) {
 		if errors.Is(err, csv.ErrFieldCount) {
-			return nil, fmt.Errorf("line %d: the row has %d columns, the first one has %d",
+			return nil, fmt.Errorf("line %d: wrong number of columns: got %d, but the header row has %d",
 				fault.StartLine+s.begun, len(row), s.rows.FieldsPerRecord)
 		}
 		return nil, fmt.Errorf("line %d: %w", fault.Line+s.begun, fault.Err)
@@ -150,17 +150,17 @@ func (s *csvSource) name(names []string) error {
 			column.role = csvTimestamp
 		}
 		if column.role != csvHeader && column.role != csvNameless && count[column.role] > 0 {
-			return fmt.Errorf("two columns are called %q", column.header)
+			return fmt.Errorf("two columns are named %q", column.header)
 		}
 		count[column.role]++
 		s.columns = append(s.columns, column)
 	}
 	if count[csvValue] == 0 {
-		return fmt.Errorf("no column is called %q; --value-column says which one has the values: there are %q",
+		return fmt.Errorf("no column is named %q; use --value-column to choose one of %q",
 			value, names)
 	}
 	if count[csvKey] == 0 && s.flags.keyColumn != "" {
-		return fmt.Errorf("no column is called %q, as --key-column says: there are %q", key, names)
+		return fmt.Errorf("--key-column %q: no such column; the columns are %q", key, names)
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (s *csvSource) next(m *pulsemq.Message) error {
 		case column.role == csvHeader:
 			s.headers = append(s.headers, pulsemq.Header{Key: column.header, Value: []byte(cell)})
 		case column.role == csvNameless:
-			return inputError(s.first, fmt.Errorf("%q stands in column %d, which has no name", cell,
+			return inputError(s.first, fmt.Errorf("found %q in column %d, which has no name", cell,
 				i+1))
 		}
 	}

@@ -16,12 +16,12 @@ import (
 func newDebug(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "debug",
-		Short: "Read a data folder offline",
-		Long: `Reads the files of a data folder on this machine, without a broker. Nothing is changed.
-Payloads are never printed.`,
+		Short: "Inspect a data directory offline",
+		Long: `Reads the files of a local data directory without a broker. These commands never change a
+file or print message payloads.`,
 		Args: noArgument,
 		RunE: func(*cobra.Command, []string) error {
-			return usagef("debug: name a command, such as debug verify")
+			return usagef("missing subcommand, such as debug verify")
 		},
 	}
 	cmd.AddCommand(newDebugDump(s), newDebugVerify(s))
@@ -31,13 +31,13 @@ Payloads are never printed.`,
 func newDebugDump(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "dump-segment FILE",
-		Short: "Print every frame of a file",
-		Long: `Prints every frame of a segment (.log) with its offsets, index, term, generation and
-batches, or what stands in an index (.index), a state (.state) or a journal file (.jnl),
-and every damage. It may look at a file that a broker is writing; what is half written
-then looks torn.
+		Short: "Print the contents of a storage file",
+		Long: `Prints each frame of a segment (.log) with its offsets, index, term, generation and
+batches. It also reads index (.index), state (.state) and journal (.jnl) files. It reports
+any corruption and exits with 1 if there is some.
 
-It exits with 1 when the file is damaged.`,
+You can dump a file while a broker is writing to it, but a write in progress shows up as
+torn.`,
 		Example: `  pulsectl debug dump-segment data/topics/*/0/00000000000000000000-0000000001.log
   pulsectl debug dump-segment data/layout-1/shard-00/journal-0001.jnl -o json`,
 		Args: oneArgument("FILE"),
@@ -53,7 +53,7 @@ It exits with 1 when the file is damaged.`,
 				return err
 			}
 			if report.Damages > 0 {
-				return fmt.Errorf("%s is damaged in %s", args[0], counted(report.Damages, "place"))
+				return fmt.Errorf("%s is corrupt in %s", args[0], counted(report.Damages, "place"))
 			}
 			return nil
 		},
@@ -64,21 +64,21 @@ func newDebugVerify(s *session) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "verify DIR",
-		Short: "Check a whole data folder",
-		Long: `Reads every byte of a data folder and reports every damage: which file, where, what,
-and which offsets are gone. Journals, segments, indexes and states are checked by
-themselves and against each other. A torn end, as a crash leaves it, is reported and is
-no damage.
+		Short: "Check a data directory for corruption",
+		Long: `Reads the whole data directory and reports each corruption with its file, position and
+lost offsets. Journals, segments, indexes and state files are checked individually and
+against each other. A torn write left by a crash is reported, but does not count as
+corruption. The command exits with 1 if it finds corruption.
 
-It refuses a folder in which a broker runs, since what is half written would look
-damaged; --force reads it all the same. It exits with 1 when there is damage.`,
+It refuses a directory that a broker is using, because writes in progress would look
+corrupt. Use --force to read it anyway.`,
 		Example: `  pulsectl debug verify ./data
   pulsectl debug verify ./data -o json`,
 		Args: oneArgument("DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			folder, err := posix.OpenFolder(args[0], posix.FolderOptions{Lock: !force})
 			if errors.Is(err, posix.ErrLocked) {
-				return fmt.Errorf("%w, or read it all the same with --force", err)
+				return fmt.Errorf("%w; use --force to verify it anyway", err)
 			}
 			if err != nil {
 				return err
@@ -93,11 +93,11 @@ damaged; --force reads it all the same. It exits with 1 when there is damage.`,
 				return err
 			}
 			if !summary.Sound() {
-				return fmt.Errorf("%s is damaged: see the report", args[0])
+				return fmt.Errorf("%s is corrupt; see the report for details", args[0])
 			}
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "also read a folder in which a broker runs")
+	cmd.Flags().BoolVar(&force, "force", false, "verify the directory even if a broker is using it")
 	return cmd
 }

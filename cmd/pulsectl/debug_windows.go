@@ -9,9 +9,9 @@ import (
 func newDebug(*session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "debug",
-		Short: "Read a data folder offline (not on Windows)",
+		Short: "Inspect a data directory offline (not available on Windows)",
 		RunE: func(*cobra.Command, []string) error {
-			return errors.New("data folders are read where brokers run: on Linux and macOS")
+			return errors.New("debug is available only on Linux and macOS, where brokers run")
 		},
 	}
 }

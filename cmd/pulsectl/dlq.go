@@ -17,13 +17,15 @@ import (
 func newDLQ(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dlq",
-		Short: "Look at dead letters, send them back, delete them",
-		Long: `A dead-letter topic takes the records that a queue group could not process. Topics name
-theirs: pulsectl topic alter orders --config dead.letter.topic=orders.dead. A dead letter
-is the record with headers that say where it was and why it died.`,
+		Short: "Inspect, replay and purge dead-lettered messages",
+		Long: `A dead-letter topic stores the messages that a queue group failed to process. Each one has
+extra headers that say where it came from and why it failed. To give a topic a dead-letter
+topic, run:
+
+  pulsectl topic alter orders --config dead.letter.topic=orders.dead`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usagef("dlq: name a command, such as dlq list")
+			return usagef("missing subcommand, such as dlq list")
 		},
 	}
 	cmd.AddCommand(newDLQList(s), newDLQPeek(s), newDLQReplay(s), newDLQPurge(s))
@@ -41,15 +43,18 @@ type deadLetterTopic struct {
 func newDLQList(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List the dead-letter topics, with who names them and what they hold",
-		Long: `Lists every topic that another names as its dead-letter topic: who names it, how many
-records it holds, and when the oldest of them was buried. A table shows the first names
-only, -o json all.
+		Short: "List dead-letter topics with their message counts",
+		Long: `Lists each dead-letter topic with its source topics, its message count and the time when
+its oldest message failed. The table shows the first three source topics, and -o json
+shows all.
 
-REPLAYED are the records that a replay without --filter has behind it, WAITING all others.
-A replay with --filter keeps how far it came, not which letters it chose: the waiting ones
-that it has gone through are MAYBE REPLAYED. This is read from the groups of the replays;
-it is ? for who may not see them, and letters wait again once their group is gone.`,
+REPLAYED counts the messages covered by a replay without --filter, and WAITING counts the
+rest. A filtered replay saves its position but not which messages it matched, so the
+waiting messages that it has passed also count as MAYBE REPLAYED.
+
+These counts come from the groups in which replays save their progress. They show as ? if
+you don't have permission to see those groups. If such a group is deleted, its messages
+count as waiting again.`,
 		Example: "  pulsectl dlq list\n  pulsectl dlq list -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -67,7 +72,7 @@ it is ? for who may not see them, and letters wait again once their group is gon
 				}
 				counts, err := operate.CountReplayed(ctx, a, topics)
 				if err != nil { // the list is good without them
-					fmt.Fprintf(s.err, "pulsectl: what was replayed is not known: %s\n",
+					fmt.Fprintf(s.err, "pulsectl: replay counts are unavailable: %s\n",
 						s.tell(err))
 				}
 				for i, d := range all {
@@ -105,7 +110,7 @@ func (s *session) printDeadLetterTopics(all []*deadLetterTopic) error {
 	if s.output == outputJSON {
 		return printJSON(s, all...)
 	}
-	return s.table([]string{"TOPIC", "NAMED BY", "RECORDS", "OLDEST", "WAITING", "REPLAYED",
+	return s.table([]string{"TOPIC", "SOURCES", "MESSAGES", "OLDEST", "WAITING", "REPLAYED",
 		"MAYBE REPLAYED"}, rows)
 }
 

@@ -2,10 +2,14 @@ package main
 
 import "github.com/pulsemq/pulsemq/admin/operate"
 
-const filterHelp = `--filter NAME=VALUE keeps only the letters that have it, exactly; repeated, all must hold.
-NAME is topic, partition, group, reason or attempts of the provenance (reason is the word
-before the colon, such as rejected, and text what follows it), key, or header.NAME for a header
-of the record.`
+const filterHelp = `--filter NAME=VALUE selects the messages that match exactly. If you repeat it, all filters
+must match. NAME is one of:
+  topic, partition, group   where the message failed
+  attempts                  the number of delivery attempts
+  reason                    the kind of failure, such as rejected
+  text                      the error text that follows the reason
+  key                       the message key
+  header.NAME               a message header`
 
 func parseFilters(texts []string) ([]operate.LetterFilter, error) {
 	var filters []operate.LetterFilter

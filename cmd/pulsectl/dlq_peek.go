@@ -47,15 +47,15 @@ func newDLQPeek(s *session) *cobra.Command {
 	var f peekFlags
 	cmd := &cobra.Command{
 		Use:   "peek TOPIC",
-		Short: "Show dead letters, and consume none",
-		Long: `Shows the oldest letters of a dead-letter topic: where each record was, which group gave it
-up after how many attempts and why, and the record. Nothing is committed or changed.
+		Short: "Show dead-lettered messages without consuming them",
+		Long: `Shows the oldest messages in a dead-letter topic, with their origin, group, number of
+attempts and failure reason. Nothing is committed or changed.
 
-A table shows the beginnings of keys, values and reasons; -o json shows each record whole,
-as consume does, with its provenance in dead_letter, which is null for a record that no
-queue group wrote.
+The table truncates long keys, values and reasons. With -o json, each message is printed
+in full, with the failure details in dead_letter. That field is null for a message that
+was not written by a queue group.
 
---from is start, end, an offset, or @TIME of the burial.
+--from is start, end, an offset, or @TIME (when the message was dead-lettered).
 ` + momentHelp + `
 
 ` + filterHelp,
@@ -70,17 +70,17 @@ queue group wrote.
 		},
 	}
 	flags := cmd.Flags()
-	flags.Uint32VarP(&f.partition, "partition", "p", 0, "look at one partition (default: all)")
+	flags.Uint32VarP(&f.partition, "partition", "p", 0, "read only this partition (default: all)")
 	flags.StringVar(&f.from, "from", "start",
-		"where to begin: start, end, OFFSET or @TIME of the burial")
-	flags.IntVarP(&f.count, "count", "n", 10, "how many letters to show")
-	flags.StringArrayVar(&f.filters, "filter", nil, "only letters that have NAME=VALUE; repeatable")
+		"where to start: start, end, OFFSET or @TIME of the failure")
+	flags.IntVarP(&f.count, "count", "n", 10, "maximum number of messages to show")
+	flags.StringArrayVar(&f.filters, "filter", nil, "select only messages that match NAME=VALUE (repeatable)")
 	return cmd
 }
 
 func (s *session) peek(ctx context.Context, f *peekFlags) error {
 	if f.count < 1 || f.count > peekMax {
-		return usagef("-n %d: allowed is 1 to %d; consume shows any number", f.count, peekMax)
+		return usagef("-n %d: must be between 1 and %d; use pulsectl consume to read more", f.count, peekMax)
 	}
 	filters, err := parseFilters(f.filters)
 	if err != nil {
@@ -154,7 +154,7 @@ func (p *peekPrinter) print(l *operate.Letter) error {
 			&peekedLetter{o.Topic, o.Partition, o.Offset, o.Timestamp, o.Group, o.Attempts,
 				o.Reason, o.Text})
 	}
-	origin, group, attempts, reason := "-", "-", "-", "no dead letter: "
+	origin, group, attempts, reason := "-", "-", "-", "not dead-lettered: "
 	if l.Foreign != nil {
 		reason += l.Foreign.Error()
 	} else {
@@ -176,7 +176,7 @@ func (p *peekPrinter) finish() error {
 	if p.session.output == outputJSON {
 		return p.lines.flush()
 	}
-	return p.session.table([]string{"LETTER", "BURIED", "WAS", "GROUP", "ATTEMPTS", "REASON", "KEY",
+	return p.session.table([]string{"MESSAGE", "FAILED AT", "ORIGIN", "GROUP", "ATTEMPTS", "REASON", "KEY",
 		"VALUE"}, p.rows)
 }
 

@@ -22,10 +22,10 @@ func newDLQPurge(s *session) *cobra.Command {
 	var c change
 	cmd := &cobra.Command{
 		Use:   "purge TOPIC",
-		Short: "Delete the dead letters of a topic",
-		Long: `Shows how many letters a dead-letter topic holds, and deletes them with --execute: there is
-no way back. Letters that arrive meanwhile stay. A topic that no other names as its
-dead-letter topic is refused.`,
+		Short: "Delete all messages in a dead-letter topic",
+		Long: `Shows how many messages a dead-letter topic contains. Add --execute to delete them
+permanently. Messages that arrive during the purge are kept. The command refuses a topic
+that is not another topic's dead-letter topic.`,
 		Example: `  pulsectl dlq purge orders.dead
   pulsectl dlq purge orders.dead --execute`,
 		Args:              oneArgument("TOPIC"),
@@ -43,7 +43,7 @@ dead-letter topic is refused.`,
 func (s *session) purge(ctx context.Context, a *pulsemq.Admin, topic string, execute bool) error {
 	records, err := operate.Purge(ctx, a, topic, execute)
 	if errors.Is(err, operate.ErrNoDeadLetters) {
-		return fmt.Errorf("%w; pulsectl dlq list shows which are, and pulsectl topic trim deletes records of any topic",
+		return fmt.Errorf("%w; see pulsectl dlq list, or use pulsectl topic trim to delete messages from any topic",
 			err)
 	}
 	if err != nil {
@@ -54,7 +54,7 @@ func (s *session) purge(ctx context.Context, a *pulsemq.Admin, topic string, exe
 		return printJSON(s, done)
 	}
 	if !execute {
-		_, err = fmt.Fprintf(s.out, "topic %s holds %s; nothing was deleted: --execute does it\n",
+		_, err = fmt.Fprintf(s.out, "topic %s contains %s; nothing was deleted (add --execute to purge it)\n",
 			topic, counted(done.Records, "letter"))
 		return err
 	}

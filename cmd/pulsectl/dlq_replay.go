@@ -24,20 +24,24 @@ func newDLQReplay(s *session) *cobra.Command {
 	var f replayFlags
 	cmd := &cobra.Command{
 		Use:   "replay TOPIC",
-		Short: "Send dead letters back to where they came from",
-		Long: `Shows how many letters of a dead-letter topic would go where, and sends them with --execute:
-each record as it was, without the headers of its death and with its own time, to the topic
-and partition that it died in, or to the topic of --to, where its key says which partition.
-It ends at what was the end of the dead-letter topic when it began. The letters stay where
-they are: dlq purge deletes them.
+		Short: "Send dead-lettered messages back to their original topic",
+		Long: `Shows how many messages would be replayed to each topic. Add --execute to replay them.
+Each message returns to its original topic and partition, with its original timestamp and
+without the dead-letter headers. With --to, it goes to that topic instead, partitioned by
+key. Every group that reads the target topic receives it, not only the group in which it
+failed.
 
-How far a replay has come is committed to a group whose name is shown, in each partition:
-the same command goes on behind that, after an interrupt, a crash, or when new letters have
-come, and sends nothing twice but what was under way when it was killed, at most ` + strconv.Itoa(operate.ReplayRoundMax) + `
-records. Another --to or --filter is another replay and begins at the first letter.
-pulsectl group delete NAME lets a replay begin anew; so does a broker that has forgotten the
-group, offsets.retention after the last replay. Of two replays that run at the same
-time each sends everything.
+A replay covers the messages that were there when it started. It does not remove them from
+the dead-letter topic: use dlq purge for that.
+
+Progress is saved in a consumer group. Run the same command again to resume after an
+interruption or to replay newer messages. If the command was killed, the number of
+messages that are sent twice is at most ` + strconv.Itoa(operate.ReplayRoundMax) + `.
+
+A different --to or --filter makes a separate replay, which starts from the first message.
+A replay also starts over if you delete its group, or if the group expires
+(offsets.retention after the last run). Two replays that run at the same time each send
+every message.
 
 ` + filterHelp,
 		Example: `  pulsectl dlq replay orders.dead
@@ -49,18 +53,18 @@ time each sends everything.
 			f.topic = args[0]
 			switch {
 			case f.rate < 1 && cmd.Flags().Changed("rate"):
-				return usagef("--rate %d: at least 1 record a second", f.rate)
+				return usagef("--rate %d: must be at least 1 message per second", f.rate)
 			case f.to == f.topic:
-				return usagef("--to %s: that is the topic of the letters itself", f.to)
+				return usagef("--to %s: cannot replay a dead-letter topic into itself", f.to)
 			}
 			return s.replay(cmd.Context(), &f)
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.to, "to", "",
-		"send all to this topic (default: each to the topic that it died in)")
-	flags.StringArrayVar(&f.filters, "filter", nil, "only letters that have NAME=VALUE; repeatable")
-	flags.IntVar(&f.rate, "rate", 0, "records a second at most (default: as fast as it goes)")
+		"replay to this topic (default: each message's original topic)")
+	flags.StringArrayVar(&f.filters, "filter", nil, "select only messages that match NAME=VALUE (repeatable)")
+	flags.IntVar(&f.rate, "rate", 0, "maximum messages per second (default: unlimited)")
 	f.change.flags(cmd)
 	s.completeFlag(cmd, "to", allTopics)
 	return cmd
@@ -79,7 +83,7 @@ func (s *session) replay(ctx context.Context, f *replayFlags) (err error) {
 	r, err := operate.NewReplay(ctx, client, operate.ReplayOptions{Topic: f.topic, To: f.to,
 		Filters: filters, Rate: f.rate, Execute: f.execute, Timeout: s.timeout,
 		PassedOver: func(err error) {
-			fmt.Fprintf(s.err, "pulsectl: %s; passed over\n",
+			fmt.Fprintf(s.err, "pulsectl: %s; skipped\n",
 				s.tell(err))
 		}})
 	if err != nil {
@@ -93,7 +97,7 @@ func (s *session) replay(ctx context.Context, f *replayFlags) (err error) {
 	done, err := r.Run(ctx)
 	stop()
 	if err = cmp.Or(err, s.printReplayed(done)); err != nil && f.execute {
-		err = fmt.Errorf("%w; %s sent, the same command goes on from there", err,
+		err = fmt.Errorf("%w; %s replayed so far, run the same command to resume", err,
 			counted(done.Records, "record"))
 	}
 	return err
@@ -111,7 +115,7 @@ func (s *session) printReplayed(done *operate.Replayed) error {
 		}
 		rows = append(rows, []string{name, strconv.FormatInt(t.Records, 10)})
 	}
-	if err := s.table([]string{"TO", "RECORDS"}, rows); err != nil {
+	if err := s.table([]string{"TO", "MESSAGES"}, rows); err != nil {
 		return err
 	}
 	fmt.Fprintf(s.out, "group %s: %d before; %d left out by filters, %d no dead letters\n",

@@ -17,9 +17,9 @@ func newEvents(s *session) *cobra.Command {
 	var count uint
 	cmd := &cobra.Command{
 		Use:   "events",
-		Short: "Show what was changed and what went wrong lately",
-		Long: `Shows the newest lines of all brokers' logs, in the order of time. Each broker keeps 1,000 of
-them in memory, since its start.`,
+		Short: "Show recent changes and errors from the brokers' logs",
+		Long: `Shows the most recent log events of all brokers, oldest first. Each broker keeps its last
+1,000 events in memory and loses them when it restarts.`,
 		Example: "  pulsectl events\n  pulsectl events -n 500 -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -46,6 +46,6 @@ them in memory, since its start.`,
 			})
 		},
 	}
-	cmd.Flags().UintVarP(&count, "count", "n", 50, "how many to show")
+	cmd.Flags().UintVarP(&count, "count", "n", 50, "maximum number of events to show")
 	return cmd
 }

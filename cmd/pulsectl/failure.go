@@ -26,7 +26,7 @@ func (s *session) tell(err error) string {
 	if errors.As(err, &p) {
 		err = fmt.Errorf("topic %q partition %d: %w", p.Topic, p.Partition, p.Err)
 		if p.Stopped && errors.Is(err, pulsemq.ErrCorruptRecord) {
-			err = fmt.Errorf("%w; --from %d or --skip-damaged goes on behind them", err, p.Next)
+			err = fmt.Errorf("%w; use --from %d or --skip-damaged to skip the corrupt messages", err, p.Next)
 		}
 	}
 	text := strings.ReplaceAll(err.Error(), "pulsemq: ", "")
@@ -54,7 +54,7 @@ func flagFault(_ *cobra.Command, err error) error {
 	if errors.Is(number, strconv.ErrRange) {
 		wants = "a smaller number"
 	}
-	return usagef("%s: wants %s", strings.TrimSuffix(err.Error(), ": "+number.Error()), wants)
+	return usagef("%s: must be %s", strings.TrimSuffix(err.Error(), ": "+number.Error()), wants)
 }
 
 // oneArgument wants exactly the argument that is called name in the usage.
@@ -62,9 +62,9 @@ func oneArgument(name string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) == 0:
-			return usagef("%s wants %s", cmd.CommandPath(), name)
+			return usagef("%s requires the argument %s", cmd.CommandPath(), name)
 		case len(args) > 1:
-			return usagef("%s wants one %s, %d are given: %q", cmd.CommandPath(), name, len(args),
+			return usagef("%s takes one %s, but got %d arguments: %q", cmd.CommandPath(), name, len(args),
 				args)
 		}
 		return nil
@@ -77,7 +77,7 @@ func noArgument(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if !cmd.HasSubCommands() {
-		return usagef("%s wants no arguments: %q", cmd.CommandPath(), args)
+		return usagef("%s takes no arguments, but got %q", cmd.CommandPath(), args)
 	}
 	cmd.SuggestionsMinimumDistance = 2 // letters that may differ
 	text := fmt.Sprintf("%s has no command %q", cmd.CommandPath(), args[0])

@@ -35,7 +35,7 @@ func parseFormat(pattern string) ([]formatPart, error) {
 			continue
 		}
 		if i++; i == len(pattern) {
-			return nil, usagef("--format %q ends with a single %q", pattern, c)
+			return nil, usagef("--format %q ends with an incomplete %q sequence", pattern, c)
 		}
 		switch next := pattern[i]; {
 		case c == '%' && next == '%':
@@ -46,7 +46,7 @@ func parseFormat(pattern string) ([]formatPart, error) {
 		case c == '\\' && strings.IndexByte(`ntr0\`, next) >= 0:
 			text.WriteByte(map[byte]byte{'n': '\n', 't': '\t', 'r': '\r', '0': 0, '\\': '\\'}[next])
 		default:
-			return nil, usagef(`--format: %q is not known; allowed are %%%% and %% with one of %s, and \n \t \r \0 \\`,
+			return nil, usagef(`--format: unknown sequence %q; use %%%%, %% followed by one of %s, or one of \n \t \r \0 \\`,
 				string([]byte{c, next}), formatVerbs)
 		}
 	}

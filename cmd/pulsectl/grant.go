@@ -9,15 +9,17 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-const rightsHelp = `Rights on a topic:    see, produce, consume, manage
-       on a group:    see, join, manage
-       on the cluster: operate, manage, secure
-A NAME that ends with * stands for all that begin with the rest. Principals are user:NAME (or
-NAME alone), cert:NAME, token:NAME, group:NAME (of a token) and role:NAME.`
+const rightsHelp = `Permissions:
+  on a topic       see, produce, consume, manage
+  on a group       see, join, manage
+  on the cluster   operate, manage, secure
+
+A NAME that ends with * matches every name with that prefix. A principal is user:NAME (or
+just NAME), cert:NAME, token:NAME, group:NAME (a group claimed by a token) or role:NAME.`
 
 func newGrant(s *session) *cobra.Command {
 	cmd := newGrantChange(s, "to", proto.AccessOpGrant, proto.AccessOpAssign,
-		"Give rights or a role")
+		"Grant permissions or a role to a principal")
 	cmd.Example = `  pulsectl grant produce 'orders.*' --to shop
   pulsectl grant consume 'orders.*' --as 'billing-*' --to billing
   pulsectl grant manage 'billing-*' --on group --to cert:deploy
@@ -27,7 +29,7 @@ func newGrant(s *session) *cobra.Command {
 
 func newRevoke(s *session) *cobra.Command {
 	cmd := newGrantChange(s, "from", proto.AccessOpRevoke, proto.AccessOpUnassign,
-		"Take back what grant has given, in the same words")
+		"Revoke permissions or a role from a principal")
 	cmd.Example = "  pulsectl revoke produce 'orders.*' --from shop"
 	return cmd
 }
@@ -37,7 +39,7 @@ func newGrantChange(s *session, whom string, ofGrant, ofRole proto.AccessOp,
 	var principal, group string
 	var words grantWords
 	cmd := &cobra.Command{
-		Use:   ofGrant.String() + " RIGHT[,RIGHT] [NAME] | role:NAME",
+		Use:   ofGrant.String() + " PERMISSION[,PERMISSION] [NAME] | role:NAME",
 		Short: short,
 		Long:  short + ".\n\n" + rightsHelp,
 		Args:  cobra.RangeArgs(1, 2),
@@ -45,7 +47,7 @@ func newGrantChange(s *session, whom string, ofGrant, ofRole proto.AccessOp,
 			principal := principalOf(access.User, principal)
 			if access.Kind(args[0]) == access.Role {
 				if len(args) > 1 || group != "" || words != (grantWords{}) {
-					return usagef("a role is given as a whole, not on a name")
+					return usagef("a role cannot be combined with NAME, --as, --on or --exact")
 				}
 				return s.alterAccess(cmd.Context(),
 					proto.AccessChange{Op: ofRole, Principal: principal, Role: args[0]})
@@ -62,10 +64,10 @@ func newGrantChange(s *session, whom string, ofGrant, ofRole proto.AccessOp,
 			return s.alterAccess(cmd.Context(), changes...)
 		},
 	}
-	cmd.Flags().StringVar(&principal, whom, "", "the `principal`")
+	cmd.Flags().StringVar(&principal, whom, "", "the `principal` whose permissions change")
 	_ = cmd.MarkFlagRequired(whom)
-	cmd.Flags().StringVar(&group, "as", "", "also the right join on this `group`")
-	cmd.Flags().BoolVar(&words.exact, "exact", false, "a * at the end is a part of the name")
+	cmd.Flags().StringVar(&group, "as", "", "also include the join permission on this `group`")
+	cmd.Flags().BoolVar(&words.exact, "exact", false, "treat a trailing * as part of the name, not as a wildcard")
 	words.flags(cmd)
 	return cmd
 }
@@ -78,7 +80,7 @@ type grantWords struct {
 
 func (w *grantWords) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&w.on, "on", "",
-		"topic, group or cluster; by default a topic, unless topics have no such right")
+		"resource type: topic, group or cluster (default: topic, if the permission applies to topics)")
 }
 
 func (w grantWords) readAll(rights string, name []string, group string) ([]*access.Grant, error) {

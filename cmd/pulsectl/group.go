@@ -17,9 +17,10 @@ import (
 func newGroup(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
-		Short: "Look at consumer groups, set how far they have come, delete them",
-		Long: `A consumer group shares the partitions of topics between its members and remembers how far
-they were read. consume TOPIC -g GROUP joins one, of the queue kind with --queue: see also queue.`,
+		Short: "Inspect consumer groups, reset their offsets and delete them",
+		Long: `A consumer group divides the partitions of its topics among its consumers and stores their
+committed offsets. To join one, run pulsectl consume TOPIC -g GROUP. These commands also
+work on queue groups. See pulsectl queue for more.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -57,7 +58,7 @@ func stateName(s pulsemq.GroupState) string {
 func newGroupList(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List the groups",
+		Short:   "List consumer groups and queue groups",
 		Example: "  pulsectl group list\n  pulsectl group list -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -81,7 +82,7 @@ func newGroupList(s *session) *cobra.Command {
 					rows = append(rows, []string{g.Group, g.Kind, g.State,
 						strconv.FormatInt(g.Epoch, 10), strconv.Itoa(g.Members)})
 				}
-				return s.table([]string{"GROUP", "KIND", "STATE", "EPOCH", "MEMBERS"}, rows)
+				return s.table([]string{"GROUP", "KIND", "STATE", "EPOCH", "CONSUMERS"}, rows)
 			})
 		},
 	}
@@ -160,13 +161,13 @@ func (s *session) memberTable(members []groupMember) error {
 		rows = append(rows, []string{m.MemberID, m.Instance, m.ClientName, m.Host,
 			(time.Duration(m.HeardMs) * time.Millisecond).String(), partitionsText(m.Partitions)})
 	}
-	return s.table([]string{"MEMBER", "INSTANCE", "CLIENT", "HOST", "HEARD", "PARTITIONS"}, rows)
+	return s.table([]string{"CONSUMER", "INSTANCE", "CLIENT", "HOST", "LAST SEEN", "PARTITIONS"}, rows)
 }
 
 func newGroupDescribe(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:               "describe GROUP",
-		Short:             "Show a group's state and members",
+		Short:             "Show a group's state and consumers",
 		Example:           "  pulsectl group describe billing\n  pulsectl group describe billing -o json",
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
@@ -207,7 +208,7 @@ func newGroupDescribe(s *session) *cobra.Command {
 func newGroupMembers(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:               "members GROUP",
-		Short:             "List a group's members and what each reads",
+		Short:             "List a group's consumers and their partitions",
 		Example:           "  pulsectl group members billing -o json",
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,

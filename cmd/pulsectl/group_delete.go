@@ -13,9 +13,10 @@ func newGroupDelete(s *session) *cobra.Command {
 	c := change{atOnce: true}
 	cmd := &cobra.Command{
 		Use:   "delete GROUP",
-		Short: "Delete a group that has no members, with all that it has committed",
-		Long: `Deletes a group that has no members, and forgets how far it has come: who joins it again
-begins anew.
+		Short: "Delete a group and its committed offsets",
+		Long: `Deletes a group and its committed offsets. The group must have no active consumers. A
+consumer that joins it later starts from scratch, so it may process every retained message
+again.
 
 ` + changeHelp,
 		Example:           "  pulsectl group delete billing --dry-run\n  pulsectl group delete billing",
@@ -30,7 +31,7 @@ begins anew.
 				if c.dryRun {
 					return s.printGroupHeld(held)
 				}
-				question := fmt.Sprintf("delete group %s, which has committed to %s", held.Group,
+				question := fmt.Sprintf("Delete group %s and its committed offsets for %s", held.Group,
 					counted(held.Partitions, "partition"))
 				if held.Members > 0 {
 					// The broker refuses it, and says why.
@@ -94,7 +95,7 @@ func (s *session) printGroupHeld(held heldGroup) error {
 	if s.output == outputJSON {
 		return printJSON(s, held)
 	}
-	_, err := fmt.Fprintf(s.out, "group %s has %s and has committed to %s; nothing was deleted\n",
+	_, err := fmt.Fprintf(s.out, "group %s has %s and committed offsets for %s; nothing was deleted\n",
 		held.Group, counted(held.Members, "member"), counted(held.Partitions, "partition"))
 	return err
 }

@@ -33,17 +33,21 @@ func newGroupLag(s *session) *cobra.Command {
 	var every time.Duration
 	cmd := &cobra.Command{
 		Use:   "lag [GROUP]",
-		Short: "Show how far groups are behind, by partition",
-		Long: `Shows for each partition that the group has committed to or owns: the committed offset (-1
-for none), the end of the log, the records between them, and how old the oldest of them is
-by its timestamp. Without GROUP it shows all groups. --watch shows it again every two
-seconds, or as --every says, until it is interrupted; a broker that cannot be asked in
-between is told, and asked again. What a lost node of a cluster leads is left out; that is
-told too, and the exit code is 1.`,
+		Short: "Show consumer lag by partition",
+		Long: `Shows the lag of one group, or of all groups. There is a row for each partition that the
+group owns or has committed an offset for. COMMITTED is -1 if there is no committed
+offset. LAG is the number of messages from there to the end of the log, and LAG SECONDS is
+the age of the oldest one, by its timestamp.
+
+With --watch, the output refreshes until interrupted. If a broker becomes unreachable, the
+command prints a warning and keeps trying.
+
+Partitions led by a node that is down are left out. The command then says so and exits
+with 1.`,
 		Example: "  pulsectl group lag billing\n  pulsectl group lag -o json",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return usagef("%s wants at most one GROUP, %d are given: %q", cmd.CommandPath(),
+				return usagef("%s takes at most one GROUP, but got %d arguments: %q", cmd.CommandPath(),
 					len(args), args)
 			}
 			return nil
@@ -51,7 +55,7 @@ told too, and the exit code is 1.`,
 		ValidArgsFunction: s.groupNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if every <= 0 {
-				return usagef("--every %v: it is more than 0", every)
+				return usagef("--every %v: must be greater than 0", every)
 			}
 			for shown := false; ; {
 				err := s.look(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
@@ -81,9 +85,9 @@ told too, and the exit code is 1.`,
 			}
 		},
 	}
-	cmd.Flags().BoolVar(&watch, "watch", false, "show it again and again")
+	cmd.Flags().BoolVar(&watch, "watch", false, "keep refreshing until interrupted")
 	cmd.Flags().DurationVar(&every, "every", 2*time.Second,
-		"with --watch, how long to wait between")
+		"refresh interval for --watch")
 	return cmd
 }
 
@@ -133,7 +137,7 @@ func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string
 			strconv.FormatInt(l.End, 10), strconv.FormatInt(l.Lag, 10), age, l.Member})
 	}
 	return s.table([]string{"GROUP", "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "LAG SECONDS",
-		"MEMBER"}, rows)
+		"CONSUMER"}, rows)
 }
 
 // lagOf gathers a group's offsets and who reads each partition.

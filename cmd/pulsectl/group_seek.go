@@ -38,19 +38,18 @@ type soughtPartition struct {
 func newGroupSeek(s *session) *cobra.Command {
 	var f groupSeekFlags
 	cmd := &cobra.Command{
-		Use:   "seek GROUP --topic TOPIC (--to PLACE | --shift N)",
-		Short: "Set how far a group has come, also back",
-		Long: `Shows what would be committed, and commits it with --execute. --to is start, end, an offset,
-or @TIME, the first record at or after it. --shift moves each committed offset by N, which may
-be negative. Offsets outside of what a partition holds become the nearest that it does.
+		Use:   "seek GROUP --topic TOPIC (--to POSITION | --shift N)",
+		Short: "Reset a group's offsets",
+		Long: `Shows the offsets that would be committed. Add --execute to commit them.
 
+--to is start, end, an offset, or @TIME (the first message at or after that time). --shift
+moves each committed offset by N, which can be negative. An offset outside a partition's
+range is clamped to that range.
 ` + momentHelp + `
 
-A group that does not exist is refused; --create lets it begin at the new place, as a stream
-group that has no members yet.
-
-The group must have no members; --force removes them first. They may join again, and go on
-at the new place.`,
+The group must exist, unless you pass --create to create it as a consumer group. It must
+have no active consumers, unless you pass --force to remove them. Consumers that rejoin
+continue from the new offsets.`,
 		Example: `  pulsectl group seek billing --topic orders --to start
   pulsectl group seek billing --topic orders --to @-1h --execute
   pulsectl group seek billing --topic orders --shift -100 --execute`,
@@ -62,9 +61,9 @@ at the new place.`,
 				cmd.Flags().Changed("shift"), cmd.Flags().Changed("partition")
 			switch {
 			case f.topic == "":
-				return usagef("--topic is missing: say which topic")
+				return usagef("--topic is required")
 			case f.toGiven == f.shiftGiven:
-				return usagef("exactly one of --to and --shift is given")
+				return usagef("specify exactly one of --to and --shift")
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				return s.seekGroup(ctx, a, &f)
@@ -72,12 +71,12 @@ at the new place.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.topic, "topic", "", "the topic")
-	flags.Uint32VarP(&f.partition, "partition", "p", 0, "one partition (default: all)")
-	flags.StringVar(&f.to, "to", "", "where to: start, end, OFFSET or @TIME")
-	flags.Int64Var(&f.shift, "shift", 0, "move by so many offsets")
-	flags.BoolVar(&f.create, "create", false, "a group that does not exist is made")
-	flags.BoolVar(&f.force, "force", false, "remove the members that the group has")
+	flags.StringVar(&f.topic, "topic", "", "topic whose offsets to reset (required)")
+	flags.Uint32VarP(&f.partition, "partition", "p", 0, "reset only this partition (default: all)")
+	flags.StringVar(&f.to, "to", "", "new position: start, end, OFFSET or @TIME")
+	flags.Int64Var(&f.shift, "shift", 0, "move the committed offsets by this amount (negative to rewind)")
+	flags.BoolVar(&f.create, "create", false, "create the group if it does not exist")
+	flags.BoolVar(&f.force, "force", false, "remove the group's active consumers first")
 	f.change.flags(cmd)
 	s.completeFlag(cmd, "topic", allTopics)
 	return cmd
@@ -101,7 +100,7 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 	if _, err := a.DescribeGroup(ctx, f.group); err != nil &&
 		!(f.create && errors.Is(err, pulsemq.ErrUnknownGroup)) {
 		if errors.Is(err, pulsemq.ErrUnknownGroup) {
-			err = fmt.Errorf("%w; --create makes it", err)
+			err = fmt.Errorf("%w; add --create to create it", err)
 		}
 		return err
 	}
@@ -112,7 +111,7 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 	if offset >= operate.UnixSecondsMin &&
 		!slices.ContainsFunc(moves, func(m operate.Move) bool { return m.To >= offset }) {
 		fmt.Fprintf(s.err,
-			"pulsectl: --to %d is an offset, and no partition has come that far; a time is written --to @%[1]d\n",
+			"pulsectl: --to %d was read as an offset, and it is past the end of every partition; for a Unix time, use --to @%[1]d\n",
 			offset)
 	}
 	return s.printSought(f, moves)
@@ -132,7 +131,7 @@ func (s *session) printSought(f *groupSeekFlags, moves []operate.Move) error {
 		return err
 	}
 	if !f.execute {
-		fmt.Fprintln(s.out, "nothing was changed: --execute does it")
+		fmt.Fprintln(s.out, "nothing was changed; add --execute to apply")
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // errFindings ends a command whose answer is no. It has said why.
-var errFindings = errors.New("something needs an operator")
+var errFindings = errors.New("the check failed")
 
 // healthReport is the JSON output of health.
 type healthReport struct {
@@ -31,15 +31,18 @@ func newHealth(s *session) *cobra.Command {
 	var every time.Duration
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Say what needs an operator, and what to do about it",
-		Long: `Asks every broker and lists the alarms that fire: "act" needs somebody now, "watch" soon.
-It exits with 3 when there is something to act on, with 0 when there is not, and with 1 when
-no broker can be asked. Below the alarms it says until when each disk lasts.`,
+		Short: "Show active alerts and what to do about them",
+		Long: `Lists the active alerts of all brokers, followed by each node's free disk space. A
+critical alert needs attention now, and a warning needs attention soon. In JSON output,
+these severities are "act" and "watch".
+
+Exits with 3 if there is a critical alert, with 1 if no broker is reachable, and with 0
+otherwise.`,
 		Example: "  pulsectl health\n  pulsectl health --strict -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every <= 0 {
-				return usagef("--every %v: it is more than 0", every)
+				return usagef("--every %v: must be greater than 0", every)
 			}
 			for ctx := cmd.Context(); ; {
 				err := s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
@@ -66,10 +69,10 @@ no broker can be asked. Below the alarms it says until when each disk lasts.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&strict, "strict", false, "what is to be watched counts as unhealthy too")
-	flags.BoolVar(&watch, "watch", false, "say it again and again")
-	flags.BoolVar(&untilHealthy, "exit-when-healthy", false, "watch until it is healthy")
-	flags.DurationVar(&every, "every", 2*time.Second, "while watching, how long to wait between")
+	flags.BoolVar(&strict, "strict", false, "also exit with 3 if there are warnings")
+	flags.BoolVar(&watch, "watch", false, "keep refreshing until interrupted")
+	flags.BoolVar(&untilHealthy, "exit-when-healthy", false, "wait until the cluster is healthy, then exit")
+	flags.DurationVar(&every, "every", 2*time.Second, "refresh interval for --watch and --exit-when-healthy")
 	return cmd
 }
 
@@ -87,7 +90,7 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 			counted(len(o.Topics), "topic"), counted(len(o.Groups), "group"))
 	default:
 		for _, f := range o.Findings {
-			fmt.Fprintf(s.out, "%-5s  %s: %s\n       %s (%s)\n", f.Severity, printable(f.Summary),
+			fmt.Fprintf(s.out, "%-8s  %s: %s\n          %s (%s)\n", f.Severity, printable(f.Summary),
 				printable(f.Detail), f.Next, f.Page)
 		}
 	}
@@ -109,7 +112,7 @@ func diskLines(brokers []report.Broker) (lines string) {
 		lines += fmt.Sprintf("Disk of node %d: %s free", b.Node,
 			words.Bytes(float64(b.DiskFreeBytes)))
 		if b.DiskSecondsLeft > 0 {
-			lines += ", full in " + words.Seconds(b.DiskSecondsLeft) + " at this pace"
+			lines += ", full in " + words.Seconds(b.DiskSecondsLeft) + " at the current rate"
 		} else if b.DiskNoForecast != "" {
 			lines += "; no forecast: " + printable(b.DiskNoForecast)
 		}

@@ -82,7 +82,7 @@ func (s *jsonSource) value() (json.RawMessage, error) {
 			return nil, io.EOF
 		}
 		if err == nil && mark != json.Delim('[') && mark != json.Delim(']') {
-			err = errors.New("something else stands behind the array")
+			err = errors.New("unexpected data after the JSON array")
 		}
 		if err != nil {
 			return nil, s.fault(err)
@@ -111,7 +111,7 @@ func (s *jsonSource) fault(err error) error {
 	if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
 		at = max(at, syntax.Offset-1)
 	} else if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-		err = errors.New("the JSON that begins here has no end")
+		err = errors.New("the JSON value that starts here is incomplete")
 	}
 	return inputError(s.counter.line(at), err)
 }
@@ -136,11 +136,11 @@ func (s *jsonSource) fill(m *pulsemq.Message, raw json.RawMessage) error {
 	decoder := json.NewDecoder(bytes.NewReader(raw))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&message); err != nil {
-		return fmt.Errorf("it is no message as consume -o json writes them (%s); --input documents sends each value whole",
+		return fmt.Errorf("not a message in the format of consume -o json (%s); use --input documents to send arbitrary JSON",
 			strings.TrimPrefix(err.Error(), "json: "))
 	}
 	if message.Value == nil && message.ValueBase64 == nil {
-		return errors.New("it has no value; null is one; --input documents sends each value whole")
+		return errors.New("\"value\" is missing (use null for no value); use --input documents to send arbitrary JSON")
 	}
 	if !s.flags.keyGiven {
 		m.Key = jsonBytes(message.Key, message.KeyBase64)

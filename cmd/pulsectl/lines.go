@@ -111,7 +111,7 @@ func (s *lineSource) next(m *pulsemq.Message) error {
 	line, err := s.read()
 	if errors.Is(err, io.EOF) {
 		if s.hint != nil && s.blankLast {
-			s.hint("the last line is blank and became a message without a value")
+			s.hint("the last line is blank and was sent as an empty message")
 		}
 		return io.EOF
 	}
@@ -139,13 +139,13 @@ func (s *lineSource) look(line []byte) {
 	marked, returns := bytes.HasPrefix(line, []byte(markUTF8)), bytes.HasSuffix(line, []byte{'\r'})
 	switch {
 	case first && wide:
-		s.hint("the input looks like UTF-16, and its bytes became the messages as they are")
+		s.hint("the input looks like UTF-16 and was sent without conversion")
 	case first && marked && returns:
-		s.hint("the input begins with a byte order mark and its lines end with a carriage return; both became parts of the messages")
+		s.hint("the input has a byte order mark and Windows line endings, which were included in the messages")
 	case first && marked:
-		s.hint("the input begins with a byte order mark, which became a part of the first message")
+		s.hint("the input starts with a byte order mark, which was included in the first message")
 	case returns:
-		s.hint(fmt.Sprintf("line %d ends with a carriage return, as Windows writes it, which became a part of the message",
+		s.hint(fmt.Sprintf("line %d ends with a carriage return (a Windows line ending), which was included in the message",
 			s.line()))
 	}
 	s.blankLast = len(line) == 0 && !first

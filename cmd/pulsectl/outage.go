@@ -48,7 +48,7 @@ func (o *outage) note(address string, err error) {
 	}
 	if err == nil {
 		if o.gone[address] {
-			fmt.Fprintf(o.session.err, "pulsectl: %s can be reached again\n", address)
+			fmt.Fprintf(o.session.err, "pulsectl: %s is reachable again\n", address)
 		}
 		o.reached = true
 		clear(o.gone)
@@ -65,7 +65,7 @@ func (o *outage) note(address string, err error) {
 	if operation := (*net.OpError)(nil); errors.As(err, &operation) {
 		err = operation.Err
 	}
-	fmt.Fprintf(o.session.err, "pulsectl: %s cannot be reached (%s); trying on\n", address,
+	fmt.Fprintf(o.session.err, "pulsectl: cannot connect to %s (%s); retrying\n", address,
 		strings.TrimPrefix(err.Error(), "connect: "))
 }
 
@@ -75,7 +75,7 @@ func (o *outage) silent() {
 	defer o.mu.Unlock()
 	if len(o.gone) == 0 {
 		fmt.Fprintf(o.session.err,
-			"pulsectl: %s has not answered yet; waiting for up to %v (--timeout)\n",
+			"pulsectl: %s has not responded yet; waiting up to %v (--timeout)\n",
 			o.session.brokers, o.session.timeout)
 	}
 }

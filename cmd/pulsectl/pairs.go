@@ -8,7 +8,7 @@ import (
 func splitPair(flag, text string) (key, value string, err error) {
 	key, value, found := strings.Cut(text, "=")
 	if !found || key == "" {
-		return "", "", usagef("%s %q: give it as KEY=VALUE", flag, text)
+		return "", "", usagef("%s %q: must have the form KEY=VALUE", flag, text)
 	}
 	return key, value, nil
 }
@@ -22,7 +22,7 @@ func settings(pairs []string) (map[string]string, error) {
 			return nil, err
 		}
 		if _, twice := set[key]; twice {
-			return nil, usagef("--config %s is given twice", key)
+			return nil, usagef("--config %s is specified twice", key)
 		}
 		set[key] = value
 	}

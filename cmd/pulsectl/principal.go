@@ -72,7 +72,7 @@ func (s *session) wholePolicy(ctx context.Context) (*access.Policy, error) {
 }
 
 func lacksSecure(told *pulsemq.Access) error {
-	return fmt.Errorf("%s lacks the right secure on the cluster: log in as an administrator, or use --brokers unix:DATA/admin.sock",
+	return fmt.Errorf("%s does not have the secure permission on the cluster; authenticate as an administrator, or use --brokers unix:DATA/admin.sock",
 		told.Caller)
 }
 
@@ -112,7 +112,7 @@ func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string
 		RunE: func(cmd *cobra.Command, args []string) error {
 			changes := []proto.AccessChange{{Op: op, Principal: principalOf(kind, args[0])}}
 			if c.dryRun {
-				fmt.Fprintln(s.err, "Nothing is changed; without --dry-run:")
+				fmt.Fprintln(s.err, "Dry run. Without --dry-run, this change would be applied:")
 				return s.printChanges(changes)
 			}
 			if s.asks(&c) {
@@ -164,11 +164,11 @@ func (l *principalLine) state() string {
 	case access.Kind(l.Name) != access.User:
 		return "-"
 	case l.SecretSince.IsZero():
-		return "no secret"
+		return "no password"
 	case !l.OldSecretUntil.IsZero():
-		return "two secrets until " + l.OldSecretUntil.Format(time.RFC3339)
+		return "two passwords until " + l.OldSecretUntil.Format(time.RFC3339)
 	}
-	return "secret of " + l.SecretSince.Format(time.DateOnly)
+	return "password set " + l.SecretSince.Format(time.DateOnly)
 }
 
 // newPrincipalList lists those of a kind; all when that is empty.

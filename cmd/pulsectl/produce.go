@@ -48,27 +48,28 @@ func newProduce(s *session) *cobra.Command {
 	var delimiter string
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC",
-		Short: "Send each line of standard input or a file as a message",
-		Long: `Sends each line of standard input, or of --file, as one message and waits until all are stored.
-A line is any bytes up to a newline, which is not part of the message; an empty line is a
-message with an empty value.
+		Short: "Send messages from standard input or a file",
+		Long: `Sends each line of standard input (or --file) as one message, and waits until all are
+stored. The newline is not part of the message. An empty line becomes a message with an
+empty value.
 
---input says what the messages are, if not exactly the bytes of the lines:
-  text       lines as an editor shows them: without a byte order mark, carriage returns before
-             newlines and blank lines at the end; UTF-16 becomes UTF-8
-  json       messages as consume -o json writes them, one behind the other or in an array: their
-             keys, values, headers and times. A value that is no text is sent as JSON
-  documents  JSON of any kind: each document, or each element of an array, is the value of a message
-  csv        rows under a row with the columns' names. The columns key, value and timestamp are the
-             message's, each other one is a header; an empty cell is no key and no header
+--input selects the input format:
+  lines      the exact bytes of each line (the default)
+  text       lines of text; drops a byte order mark, Windows line endings and trailing
+             blank lines, and converts UTF-16 to UTF-8
+  json       messages in the format of consume -o json, as a sequence or an array; keeps
+             keys, values, headers and timestamps, and sends non-string values as JSON
+  documents  arbitrary JSON; each document or array element becomes a message value
+  csv        CSV with a header row; the columns key, value and timestamp fill those fields,
+             and the others become headers; an empty cell means no key or no header
 
-Without a key messages are spread over the partitions; messages with the same key go to
-the same partition. -k, -p and --timestamp hold for every message, whatever the input says.
-With -o json one object is printed per message, in the order of the input, with the
-durability that was reached.
+Messages with the same key go to the same partition. Messages without a key are spread
+across the partitions. -k, -p and --timestamp apply to every message and override the
+input.
 
-When a message cannot be stored, no more are read, and the error names the lines that were not
-stored.
+With -o json, one result is printed per message, in input order, including the durability
+level that it reached. If a message cannot be stored, the command stops reading and
+reports which lines were not stored.
 
 ` + momentHelp,
 		Example: `  echo hello | pulsectl produce orders
@@ -89,12 +90,12 @@ stored.
 				changed("null-value")
 			f.partitionGiven, f.timestampGiven = changed("partition"), changed("timestamp")
 			if changed("id") && f.attributes.id == "" { // as from a variable that is not set
-				fmt.Fprintln(s.err, "pulsectl: --id is empty: messages are not deduplicated")
+				fmt.Fprintln(s.err, "pulsectl: --id is empty, so messages are not deduplicated")
 			}
 			if changed("delimiter") {
 				letters := []rune(strings.ReplaceAll(delimiter, `\t`, "\t"))
 				if len(letters) != 1 || strings.ContainsRune("\"\r\n\x00", letters[0]) {
-					return usagef(`--delimiter %q: give one character, \t for a tab`, delimiter)
+					return usagef(`--delimiter %q: must be a single character (\t for a tab)`, delimiter)
 				}
 				f.delimiter = letters[0]
 			}
@@ -102,27 +103,27 @@ stored.
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.file, "file", "", "read this `FILE`; - is standard input, the default")
+	flags.StringVar(&f.file, "file", "", "read messages from this `FILE` (default: standard input, also written as -)")
 	flags.StringVar(&f.input, "input", inputLines,
-		"what the messages are: "+strings.Join(inputForms, ", "))
-	flags.StringVarP(&f.key, "key", "k", "", "key of every message")
+		"input format: "+strings.Join(inputForms, ", "))
+	flags.StringVarP(&f.key, "key", "k", "", "key for every message")
 	flags.StringVar(&f.keySeparator, "key-separator", "",
-		"what separates key and value in each line")
+		"text that separates the key from the value in each line")
 	flags.StringVar(&f.keyColumn, "key-column", "",
-		"`NAME` of the CSV column that has the keys (default: key, if there is one)")
+		"`NAME` of the CSV column that contains the keys (default: key, if present)")
 	flags.StringVar(&f.valueColumn, "value-column", "",
-		"`NAME` of the CSV column that has the values (default: value)")
+		"`NAME` of the CSV column that contains the values (default: value)")
 	flags.StringVar(&delimiter, "delimiter", "",
-		`what separates the columns of CSV, \t for a tab (default: the one of , ; \t | in the first row)`)
+		`CSV delimiter, \t for a tab (default: detected from the header row, one of , ; \t |)`)
 	flags.StringVar(&f.nullValue, "null-value", "",
-		"a value that is exactly this text is sent as null, which deletes the key in a compacted topic")
+		"send values equal to this text as null, which deletes the key in a compacted topic")
 	flags.Uint32VarP(&f.partition, "partition", "p", 0,
-		"partition of every message (default: by key, else spread)")
+		"partition for every message (default: chosen by key, or spread evenly)")
 	flags.StringArrayVarP(&f.headers, "header", "H", nil,
-		"header of every message, NAME=VALUE; repeatable, also with one name")
+		"header for every message, as NAME=VALUE (repeatable, even with the same name)")
 	flags.StringVar(&f.timestamp, "timestamp", "",
-		"`TIME` of every message, such as Unix milliseconds (default: now)")
-	flags.StringVar(&f.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
+		"timestamp for every message, as a `TIME` (default: now)")
+	flags.StringVar(&f.compression, "compression", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.attributes.declare(flags)
 	_ = cmd.RegisterFlagCompletionFunc("compression",
 		cobra.FixedCompletions([]string{"none", "gzip", "snappy", "lz4", "zstd"},
@@ -139,17 +140,17 @@ func (f *produceFlags) template() (pulsemq.Message, error) {
 		m.Key = []byte(f.key)
 	}
 	if f.keyGiven && f.separatorGiven {
-		return m, usagef("--key and --key-separator exclude each other: one gives all messages a key, the other takes it from each line")
+		return m, usagef("--key and --key-separator cannot be used together")
 	}
 	if f.separatorGiven && f.keySeparator == "" {
-		return m, usagef("--key-separator is empty: give the text between key and value")
+		return m, usagef("--key-separator must not be empty")
 	}
 	if f.separatorGiven && f.input != inputLines && f.input != inputText {
-		return m, usagef("--key-separator is for lines: --input %s has the keys where they belong",
+		return m, usagef("--key-separator works only with --input lines or text, not with --input %s",
 			f.input)
 	}
 	if f.input != inputCSV && (f.keyColumn != "" || f.valueColumn != "" || f.delimiter != 0) {
-		return m, usagef("--key-column, --value-column and --delimiter are for --input csv")
+		return m, usagef("--key-column, --value-column and --delimiter require --input csv")
 	}
 	if f.partitionGiven {
 		m.Partition = pulsemq.PartitionNumber(f.partition)
@@ -167,7 +168,7 @@ func (f *produceFlags) template() (pulsemq.Message, error) {
 			return m, err
 		}
 		if proto.IsAttribute(name) {
-			return m, usagef("--header %s: use --id, --at, --delay, --ttl or --priority", name)
+			return m, usagef("--header %s: this header is reserved; use --id, --at, --delay, --ttl or --priority", name)
 		}
 		f.fixed = append(f.fixed, pulsemq.Header{Key: name, Value: []byte(value)})
 	}
@@ -181,7 +182,7 @@ func (f *produceFlags) fill(m *pulsemq.Message, line []byte) error {
 	if f.separatorGiven {
 		key, value, found := bytes.Cut(line, []byte(f.keySeparator))
 		if !found {
-			return fmt.Errorf("it has no %q between key and value", f.keySeparator)
+			return fmt.Errorf("the key separator %q is missing", f.keySeparator)
 		}
 		m.Key, line = key, value
 		if key == nil { // an empty key is not a null one
@@ -216,7 +217,7 @@ func (s *session) open(f *produceFlags) (in io.ReadCloser, size int64, err error
 	if file, is := stream.(*os.File); is {
 		info, err := file.Stat()
 		if err == nil && info.IsDir() {
-			return nil, 0, fmt.Errorf("%s is a folder", file.Name())
+			return nil, 0, fmt.Errorf("%s is a directory", file.Name())
 		}
 		if err == nil && info.Mode().IsRegular() {
 			size = info.Size()
@@ -239,7 +240,7 @@ func (s *session) source(f *produceFlags, in io.Reader) (source, error) {
 	return newLineSource(f, in, func(seen string) {
 		if !told {
 			told = true
-			fmt.Fprintf(s.err, "pulsectl: %s; --input text reads it as text\n", seen)
+			fmt.Fprintf(s.err, "pulsectl: %s; use --input text to read the input as text\n", seen)
 		}
 	}), nil
 }
@@ -250,11 +251,11 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 		return err
 	}
 	if !slices.Contains(inputForms, f.input) {
-		return usagef("--input %q: allowed are %s", f.input, strings.Join(inputForms, ", "))
+		return usagef("--input %q: must be one of %s", f.input, strings.Join(inputForms, ", "))
 	}
 	codec, err := pulsemq.ParseCompression(f.compression)
 	if err != nil {
-		return usagef("--compression %q: allowed are none, gzip, snappy, lz4 and zstd",
+		return usagef("--compression %q: must be none, gzip, snappy, lz4 or zstd",
 			f.compression)
 	}
 	file, size, err := s.open(f)
@@ -273,7 +274,7 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 	}
 	typed := f.file == "" && isTerminal(s.in)
 	if typed {
-		fmt.Fprintln(s.err, "pulsectl: each line that you type becomes a message; Ctrl-D ends")
+		fmt.Fprintln(s.err, "pulsectl: type one message per line, and press Ctrl-D to finish")
 	}
 	results := newReceipts(s)
 	in := &countedReader{in: newInterruptible(ctx, file)}

@@ -45,7 +45,7 @@ func readProfiles() (*profiles, error) {
 	}
 	// Another's home, as under sudo, is none.
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
-		return nil, fmt.Errorf("the profiles in %s: %w", p.path, err)
+		return nil, fmt.Errorf("read profiles from %s: %w", p.path, err)
 	}
 	if p.Profiles == nil {
 		p.Profiles = map[string]profile{}
@@ -55,7 +55,7 @@ func readProfiles() (*profiles, error) {
 
 func (p *profiles) write() error {
 	if p.path == "" {
-		return fmt.Errorf("there is no home folder for the profiles: name a file in %s",
+		return fmt.Errorf("cannot find a configuration directory for profiles; set %s to a file path",
 			profilesEnv)
 	}
 	text, err := yaml.Marshal(p)
@@ -71,7 +71,7 @@ func (p *profiles) write() error {
 func (p *profiles) find(name string) (profile, error) {
 	found, ok := p.Profiles[name]
 	if !ok {
-		return found, fmt.Errorf("there is no profile %q; pulsectl profile list shows them", name)
+		return found, fmt.Errorf("profile %q does not exist (see pulsectl profile list)", name)
 	}
 	return found, nil
 }
@@ -114,15 +114,15 @@ func newProfile(s *session) *cobra.Command {
 				return all.write()
 			}}
 	}
-	cmd := parentCommand("profile", "Remember brokers and how to log in there",
-		edit("save", "Keep the flags of this call under a name, and use them from now on",
+	cmd := parentCommand("profile", "Manage saved connection profiles",
+		edit("save", "Save the connection flags as a profile and make it the current one",
 			s.saveProfile),
-		edit("use", "Use another profile from now on", func(all *profiles, name string) error {
+		edit("use", "Switch to another profile", func(all *profiles, name string) error {
 			_, err := all.find(name)
 			all.Current = name
 			return err
 		}),
-		edit("delete", "Forget a profile", func(all *profiles, name string) error {
+		edit("delete", "Delete a profile", func(all *profiles, name string) error {
 			_, err := all.find(name)
 			if delete(all.Profiles, name); all.Current == name {
 				all.Current = ""
@@ -132,10 +132,13 @@ func newProfile(s *session) *cobra.Command {
 		&cobra.Command{Use: "list", Short: "List the profiles", Args: noArgument,
 			Example: "  pulsectl profile list",
 			RunE:    func(*cobra.Command, []string) error { return s.listProfiles() }})
-	cmd.Long = `A profile keeps --brokers, --ca and the flags of a login. It names files and holds no secret.
-The current one is used unless --brokers or ` + brokersEnv + ` is given; --profile and
-` + profileEnv + ` choose another. They lie in pulsectl/profiles.yaml of the user's folder
-for settings, or in the file that ` + profilesEnv + ` names.`
+	cmd.Long = `A profile stores --brokers, --ca and the authentication flags. It contains only the paths
+of credential files, never a password or token.
+
+The current profile is used unless you set --brokers or ` + brokersEnv + `.
+To select another profile for one command, use --profile or ` + profileEnv + `.
+Profiles are stored in pulsectl/profiles.yaml in your user configuration directory.
+To use a different file, set ` + profilesEnv + `.`
 	return cmd
 }
 
@@ -167,7 +170,7 @@ func (s *session) listProfiles() error {
 	for _, name := range slices.Sorted(maps.Keys(all.Profiles)) {
 		list = append(list, listed{name, name == all.Current, all.Profiles[name]})
 	}
-	return printList(s, list, []string{"NAME", "CURRENT", "BROKERS", "LOGIN"},
+	return printList(s, list, []string{"NAME", "CURRENT", "BROKERS", "CREDENTIALS"},
 		func(p listed) []string {
 			return []string{p.Name, fmt.Sprint(p.Current), p.Brokers,
 				cmp.Or(p.User, p.TokenFile, p.Cert, "-")}

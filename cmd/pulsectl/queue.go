@@ -17,10 +17,11 @@ import (
 func newQueue(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "queue",
-		Short: "Look at queue groups, limit and pause them, and take dead records out",
-		Long: `The members of a queue group share partitions, and each message is settled on its own.
-consume TOPIC -g GROUP --queue joins one; group list, lag, seek and delete are for queue
-groups too.`,
+		Short: "Inspect, configure and pause queue groups",
+		Long: `A queue group turns a topic into a work queue. Each message goes to one worker, which acks
+or nacks it. To join one, run pulsectl consume TOPIC -g GROUP --queue.
+
+The commands group list, group lag, group seek and group delete also work on queue groups.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -111,7 +112,7 @@ func wantQueueGroup(ctx context.Context, a *pulsemq.Admin, group string) error {
 		return err
 	}
 	if d.Kind != pulsemq.GroupQueue {
-		return pulsemq.ErrGroupKindMismatch.Errorf("group %q is a %s group, and this is for queue groups: group describe and group lag show it",
+		return pulsemq.ErrGroupKindMismatch.Errorf("group %q is a %s group, not a queue group; use pulsectl group describe or pulsectl group lag",
 			group, kindName(d.Kind))
 	}
 	return nil
@@ -120,11 +121,18 @@ func wantQueueGroup(ctx context.Context, a *pulsemq.Admin, group string) error {
 func newQueueDescribe(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe GROUP",
-		Short: "Show what a queue group has not settled, by partition",
-		Long: `Shows for each partition how many records can be leased, are leased, wait for a delay, are on
-their way to the dead-letter topic and are dead, how much of the window is used, and the
-oldest records that are not settled: they keep the offset back that the group counts as
-committed, unless they are dead. -o json has the places of all that are dead.`,
+		Short: "Show a queue group's ready, in-flight and failed messages",
+		Long: `Shows the state of a queue group's messages in each partition:
+  READY            waiting for a worker
+  IN FLIGHT        leased to a worker
+  DELAYED          waiting for a delay to end, such as a retry backoff
+  DEAD-LETTERING   being moved to the dead-letter topic
+  DEAD             failed permanently and not moved to a dead-letter topic
+  WINDOW           how much of queue.window.max is in use
+
+It also lists the oldest unacked messages. Unless they are dead, these hold back the
+group's committed offset. With -o json, the output includes the offsets of all dead
+messages.`,
 		Example:           "  pulsectl queue describe mails\n  pulsectl queue describe mails -o json",
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
@@ -166,25 +174,25 @@ func (s *session) queueTables(list []queuePartition) error {
 				cmp.Or(b.Member, "-"), cmp.Or(strings.ToValidUTF8(b.Reason, "?"), "-")})
 		}
 	}
-	if err := s.table([]string{"TOPIC", "PARTITION", "LOW", "HIGH", "END", "AVAILABLE", "LEASED",
-		"DELAYED", "DYING", "DEAD", "WINDOW"}, rows); err != nil {
+	if err := s.table([]string{"TOPIC", "PARTITION", "LOW", "HIGH", "END", "READY", "IN FLIGHT",
+		"DELAYED", "DEAD-LETTERING", "DEAD", "WINDOW"}, rows); err != nil {
 		return err
 	}
 	s.queueHolds(list)
 	if len(blockers) == 0 {
 		return nil
 	}
-	fmt.Fprintln(s.out, "\nThe oldest that are not settled:")
-	return s.table([]string{"TOPIC", "PARTITION", "OFFSET", "STATE", "ATTEMPT", "UNTIL", "MEMBER",
+	fmt.Fprintln(s.out, "\nOldest unacked messages:")
+	return s.table([]string{"TOPIC", "PARTITION", "OFFSET", "STATE", "ATTEMPT", "UNTIL", "WORKER",
 		"REASON"}, blockers)
 }
 
 var holdSentences = map[string]string{
-	"paused":      "The group is paused: pulsectl queue resume lets it go on.",
-	"breaker":     "The circuit breaker is open: too many deliveries have failed. It closes when a trial delivery succeeds.",
-	"concurrency": "The group has as many records leased as max.in.flight allows.",
-	"rate":        "The group gets as many deliveries as max.rate allows.",
-	"coordinator": "The group waits for its coordinator, which counts for its limits.",
+	"paused":      "The group is paused. Run pulsectl queue resume to continue.",
+	"breaker":     "The circuit breaker is open because too many deliveries failed. It closes when a trial delivery succeeds.",
+	"concurrency": "The group has reached its limit of in-flight messages (max.in.flight).",
+	"rate":        "The group has reached its rate limit (max.rate).",
+	"coordinator": "The group is waiting for its coordinator, which enforces its limits.",
 }
 
 // queueHolds says why records that are there are not delivered.
@@ -197,12 +205,12 @@ func (s *session) queueHolds(list []queuePartition) {
 		}
 	}
 	if waiting > 0 {
-		fmt.Fprintf(s.out, "\nRecords that wait for their key: %d.\n", waiting)
+		fmt.Fprintf(s.out, "\nMessages blocked by per-key ordering or limits: %d.\n", waiting)
 	}
 	if slices.ContainsFunc(list, func(p queuePartition) bool {
 		return p.Window >= p.WindowMax && p.Available <= p.KeyWaiting && p.High < p.HighWatermark
 	}) {
 		fmt.Fprintln(s.out,
-			"\nA window is full: newer records of its partition wait until old ones are settled, or queue.window.max is raised.")
+			"\nA window is full. Newer messages in that partition wait until older ones are finished, or until you raise queue.window.max.")
 	}
 }

@@ -17,9 +17,10 @@ func newQueueAlter(s *session) *cobra.Command {
 	var config []string
 	cmd := &cobra.Command{
 		Use:   "alter GROUP",
-		Short: "Set a queue group's order, limits and circuit breaker",
-		Long: `Changes settings of a queue group while it runs, or before its first member; those that are
-not named stay. They belong to the name, and stay when the group is deleted.
+		Short: "Change a queue group's ordering, limits and circuit breaker",
+		Long: `Changes the given settings and leaves the others as they are. You can do this while the
+group is running, or before its first worker joins. Settings are stored under the group's
+name and are kept when the group is deleted.
 
 ` + queueSettingsHelp(),
 		Example: `  pulsectl queue alter senders --config order=key
@@ -32,7 +33,7 @@ not named stay. They belong to the name, and stay when the group is deleted.
 				return err
 			}
 			if len(change.Set)+len(change.Unset) == 0 {
-				return usagef("queue alter: say what to change with --config or --unset")
+				return usagef("nothing to change: specify --config or --unset")
 			}
 			result := "altered"
 			if change.ValidateOnly {
@@ -45,10 +46,10 @@ not named stay. They belong to the name, and stay when the group is deleted.
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&config, "config", nil, "setting to change, KEY=VALUE; repeatable")
+	flags.StringArrayVar(&config, "config", nil, "setting to change, as KEY=VALUE (repeatable)")
 	flags.StringArrayVar(&change.Unset, "unset", nil,
-		"setting to put back to its default; repeatable")
-	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "check everything and change nothing")
+		"setting to reset to its default (repeatable)")
+	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "validate the change without applying it")
 	keys := cobra.FixedCompletions(core.QueueGroupKeyNames(),
 		cobra.ShellCompDirectiveNoFileComp|cobra.ShellCompDirectiveNoSpace)
 	_ = cmd.RegisterFlagCompletionFunc("config", keys)
@@ -58,7 +59,7 @@ not named stay. They belong to the name, and stay when the group is deleted.
 
 func queueSettingsHelp() string {
 	var b strings.Builder
-	b.WriteString("Settings, with their defaults:")
+	b.WriteString("Settings and their defaults:")
 	for _, key := range core.QueueGroupKeys() {
 		fmt.Fprintf(&b, "\n  %s=%s\n    %s", key.Name, key.Value(core.QueueGroupDefaults()),
 			strings.ReplaceAll(key.Doc, "`", ""))
@@ -69,7 +70,7 @@ func queueSettingsHelp() string {
 func newQueuePause(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:               "pause GROUP",
-		Short:             "Stop the deliveries to a queue group; members finish what they have",
+		Short:             "Pause deliveries to a queue group (in-flight messages can finish)",
 		Example:           "  pulsectl queue pause senders",
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
@@ -82,7 +83,7 @@ func newQueuePause(s *session) *cobra.Command {
 func newQueueResume(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:               "resume GROUP",
-		Short:             "Go on with the deliveries to a queue group that was paused",
+		Short:             "Resume deliveries to a paused queue group",
 		Example:           "  pulsectl queue resume senders",
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
@@ -116,7 +117,7 @@ func (s *session) changeQueue(ctx context.Context, group, result string,
 			return printJSON(s, changedQueue{group, result, exists})
 		}
 		if !exists {
-			result += "; there is no such group yet, this holds from its first member on"
+			result += "; the group does not exist yet, so this applies when its first worker joins"
 		}
 		_, err = fmt.Fprintf(s.out, "group %s %s\n", group, result)
 		return err
@@ -134,7 +135,7 @@ type queueSetting struct {
 func newQueueConfig(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:               "config [GROUP...]",
-		Short:             "Show the settings of a queue group, or all that were changed of any",
+		Short:             "Show a queue group's settings, or the changed settings of all groups",
 		Example:           "  pulsectl queue config senders\n  pulsectl queue config",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: s.groupNames,

@@ -33,13 +33,15 @@ func newQueueDiscard(s *session) *cobra.Command {
 	var f queueDiscardFlags
 	cmd := &cobra.Command{
 		Use:   "discard GROUP --topic TOPIC",
-		Short: "Take dead records out of a queue group",
-		Long: `Records whose deliveries are used up, or that were rejected, stay dead in their partition when
-its topic has no dead-letter topic. They hold nothing up. Shows how many there are, and takes
-them out with --execute: the group forgets them. The records themselves stay in the topic.
+		Short: "Discard a queue group's dead messages",
+		Long: `A message is dead when it has exhausted its retries or was rejected, and its topic has no
+dead-letter topic. Dead messages do not block the queue.
 
---offset fails when that record is not dead. Of one that queue describe does not list, this
-may be known with --execute only.`,
+This command shows how many there are. Add --execute to make the group stop tracking them.
+The messages themselves stay in the topic.
+
+With --offset, the command fails if that message is not dead. For a message that queue
+describe does not list, a dry run may not detect this.`,
 		Example: `  pulsectl queue discard mails --topic orders
   pulsectl queue discard mails --topic orders -p 0 --offset 17 --execute`,
 		Args:              oneArgument("GROUP"),
@@ -50,11 +52,11 @@ may be known with --execute only.`,
 				cmd.Flags().Changed("offset")
 			switch {
 			case f.topic == "":
-				return usagef("--topic is missing: say which topic")
+				return usagef("--topic is required")
 			case f.offsetGiven && !f.partitionGiven:
-				return usagef("--offset wants -p: say which partition")
+				return usagef("--offset requires a partition: add -p PARTITION")
 			case f.offsetGiven && f.offset < 0:
-				return usagef("--offset %d: an offset is 0 or more", f.offset)
+				return usagef("--offset %d: must be 0 or more", f.offset)
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				return s.discardDead(ctx, a, &f)
@@ -62,9 +64,9 @@ may be known with --execute only.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.topic, "topic", "", "the topic")
-	flags.Uint32VarP(&f.partition, "partition", "p", 0, "one partition (default: all)")
-	flags.Int64Var(&f.offset, "offset", 0, "one record (default: all that are dead)")
+	flags.StringVar(&f.topic, "topic", "", "topic that contains the dead messages (required)")
+	flags.Uint32VarP(&f.partition, "partition", "p", 0, "discard only from this partition (default: all)")
+	flags.Int64Var(&f.offset, "offset", 0, "discard only the message at this offset (default: all dead messages)")
 	f.change.flags(cmd)
 	s.completeFlag(cmd, "topic", allTopics)
 	return cmd
@@ -116,19 +118,19 @@ func (s *session) discardDead(ctx context.Context, a *pulsemq.Admin, f *queueDis
 		all = append(all, discardedPartition{f.group, f.topic, p.Partition, dead, f.execute})
 	}
 	if f.offsetGiven && len(all) == 0 {
-		return fmt.Errorf("topic %q partition %d: the record at offset %d is not dead in group %q: nothing was changed",
+		return fmt.Errorf("topic %q partition %d: the message at offset %d is not dead in group %q; nothing was changed",
 			f.topic, f.partition, f.offset, f.group)
 	}
 	if s.output == outputJSON {
 		return printJSON(s, all...)
 	}
 	for _, p := range all {
-		fmt.Fprintf(s.out, "partition %d: %s\n", p.Partition, counted(int(p.Dead), "dead record"))
+		fmt.Fprintf(s.out, "partition %d: %s\n", p.Partition, counted(int(p.Dead), "dead message"))
 	}
 	if f.execute {
 		fmt.Fprintf(s.out, "discarded %s\n", counted(int(total), "record"))
 	} else {
-		fmt.Fprintln(s.out, "nothing was changed: --execute takes them out")
+		fmt.Fprintln(s.out, "nothing was changed; add --execute to discard them")
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func parseQuota[T uint32 | uint64, N ~int64](to *T, name, text string,
 	case text == noQuota:
 		*to = 0
 	case err != nil || n <= 0:
-		return fmt.Errorf("%s %q: wants an amount above 0, or %s", name, text, noQuota)
+		return fmt.Errorf("%s %q: must be an amount greater than 0, or %s", name, text, noQuota)
 	default:
 		*to = T(n)
 	}
@@ -58,7 +58,7 @@ func parseQuota[T uint32 | uint64, N ~int64](to *T, name, text string,
 }
 
 func newQuota(s *session) *cobra.Command {
-	return parentCommand("quota", "Bound what a principal uses of each broker", newQuotaSet(s),
+	return parentCommand("quota", "Manage quotas", newQuotaSet(s),
 		newQuotaList(s))
 }
 
@@ -66,7 +66,7 @@ func newQuotaSet(s *session) *cobra.Command {
 	var text quotaText
 	cmd := &cobra.Command{
 		Use:     "set PRINCIPAL",
-		Short:   "Set bounds; " + noQuota + " takes one away, and those not named stay",
+		Short:   "Set a principal's per-broker quotas (use " + noQuota + " to remove one)",
 		Example: "  pulsectl quota set billing --produce 10MB --fetch 50MB --connections 20",
 		Args:    oneArgument("PRINCIPAL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -83,9 +83,9 @@ func newQuotaSet(s *session) *cobra.Command {
 				proto.AccessChange{Op: proto.AccessOpSetQuota, Principal: name, Quota: &quota})
 		},
 	}
-	cmd.Flags().StringVar(&text.Produce, "produce", "", "`bytes` sent in a second")
-	cmd.Flags().StringVar(&text.Fetch, "fetch", "", "`bytes` read in a second")
-	cmd.Flags().StringVar(&text.Connections, "connections", "", "`number` of connections")
+	cmd.Flags().StringVar(&text.Produce, "produce", "", "maximum `bytes` produced per second")
+	cmd.Flags().StringVar(&text.Fetch, "fetch", "", "maximum `bytes` fetched per second")
+	cmd.Flags().StringVar(&text.Connections, "connections", "", "maximum `number` of connections")
 	cmd.MarkFlagsOneRequired("produce", "fetch", "connections")
 	return cmd
 }
@@ -97,7 +97,7 @@ func newQuotaList(s *session) *cobra.Command {
 	}
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List the principals that have bounds",
+		Short:   "List the principals that have quotas",
 		Example: "  pulsectl quota list",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {

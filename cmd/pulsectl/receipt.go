@@ -179,10 +179,10 @@ func refusal(err error) (error, bool) {
 func (p *receipts) missing() string {
 	unstored, rest := p.unstored, ""
 	if last := len(unstored) - 1; !p.ended && last >= 0 && unstored[last].last == p.first {
-		rest = fmt.Sprintf("all from line %d on", unstored[last].first)
+		rest = fmt.Sprintf("everything from line %d on", unstored[last].first)
 		unstored = unstored[:last]
 	} else if !p.ended {
-		rest = fmt.Sprintf("all behind line %d", p.last)
+		rest = fmt.Sprintf("everything after line %d", p.last)
 	}
 	var names []string
 	for _, r := range unstored {
@@ -218,7 +218,7 @@ func (s *session) tellStalls(producer *pulsemq.Producer, results *receipts) (sto
 			_, waiting := producer.Buffered()
 			stored := results.stored.Load()
 			if waiting > 0 && stored == before {
-				fmt.Fprintf(s.err, "pulsectl: %s could not be stored for over %v; trying on\n",
+				fmt.Fprintf(s.err, "pulsectl: still waiting to store %s after %v; retrying\n",
 					counted(waiting, "message"), stallMax)
 				return
 			}

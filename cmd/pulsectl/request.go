@@ -14,15 +14,15 @@ func newRequest(s *session) *cobra.Command {
 	var replyTopic, key, value string
 	cmd := &cobra.Command{
 		Use:   "request TOPIC",
-		Short: "Send one message and print the reply to it",
-		Long: `Sends a request, waits for its reply in the topic --reply-to, and prints the reply's value.
-After --timeout the request expires, and nobody gets it any more.`,
+		Short: "Send a request and print the reply",
+		Long: `Sends a request, waits for the reply on the --reply-to topic, and prints the reply's
+value. The request expires after --timeout and is not delivered after that.`,
 		Example:           `  pulsectl request prices --reply-to prices.replies --value sku-7 --timeout 2s`,
 		Args:              oneArgument("TOPIC"),
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if replyTopic == "" {
-				return usagef("--reply-to is missing: name the topic that takes the replies")
+				return usagef("--reply-to is required: specify the topic that receives the reply")
 			}
 			m := &pulsemq.Message{Topic: args[0], Value: []byte(value)}
 			if cmd.Flags().Changed("key") {
@@ -31,7 +31,7 @@ After --timeout the request expires, and nobody gets it any more.`,
 			return s.printReply(cmd.Context(), m, replyTopic)
 		},
 	}
-	cmd.Flags().StringVar(&replyTopic, "reply-to", "", "the `TOPIC` that takes the reply")
+	cmd.Flags().StringVar(&replyTopic, "reply-to", "", "`TOPIC` that receives the reply (required)")
 	cmd.Flags().StringVarP(&key, "key", "k", "", "key of the request")
 	cmd.Flags().StringVar(&value, "value", "", "value of the request")
 	return cmd
@@ -52,7 +52,7 @@ func (s *session) printReply(ctx context.Context, m *pulsemq.Message, replyTopic
 	defer requester.Close()
 	reply, err := requester.Request(ctx, m)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("no reply in %v: does a responder read topic %s?", s.timeout, m.Topic)
+		return fmt.Errorf("no reply within %v; check that a responder is consuming topic %s", s.timeout, m.Topic)
 	} else if err != nil {
 		return err
 	}

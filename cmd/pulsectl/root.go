@@ -74,7 +74,7 @@ func execute(ctx context.Context, s streams, args []string) int {
 	fmt.Fprintf(s.err, "pulsectl: %s%s\n", call.tell(err), call.suggest(ctx, cmd, err))
 	if usage := (usageError{}); errors.As(err, &usage) || errors.As(err, &operate.InputError{}) ||
 		!call.started {
-		fmt.Fprintf(s.err, "%s --help shows how it is used.\n", cmd.CommandPath())
+		fmt.Fprintf(s.err, "Run '%s --help' for usage.\n", cmd.CommandPath())
 		return exitUsage
 	}
 	return exitFailure
@@ -83,13 +83,13 @@ func execute(ctx context.Context, s streams, args []string) int {
 func newRoot(call *session) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "pulsectl",
-		Short: "Command line of the PulseMQ message broker",
-		Long: `Pulsectl manages topics, sends and reads messages, and reads data folders offline.
+		Short: "Command-line tool for the PulseMQ message broker",
+		Long: `pulsectl sends and reads messages, and manages PulseMQ topics, queues and clusters.
 
-It speaks to the brokers named by --brokers, or by the environment variable
-` + brokersEnv + `, or to ` + brokersDefault + `.
+It connects to the brokers given by --brokers, ` + brokersEnv + ` or the current profile.
+The default is ` + brokersDefault + `.
 
-Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check says no.`,
+Exit codes: 0 success, 1 failure, 2 invalid usage, 3 a health or upgrade check failed.`,
 		Example: `  pulsectl topic create orders --partitions 4
   echo hello | pulsectl produce orders
   pulsectl consume orders
@@ -101,11 +101,11 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			if call.output != outputTable && call.output != outputJSON {
-				return usagef("--output %q: allowed are %s and %s", call.output, outputTable,
+				return usagef("--output %q: must be %s or %s", call.output, outputTable,
 					outputJSON)
 			}
 			if call.timeout <= 0 {
-				return usagef("--timeout %v: it is more than 0", call.timeout)
+				return usagef("--timeout %v: must be greater than 0", call.timeout)
 			}
 			return call.useProfile(cmd)
 		},
@@ -116,13 +116,13 @@ Exit codes: 0 all went well, 1 something failed, 2 the call was wrong, 3 a check
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&call.brokers, "brokers", brokers,
-		"brokers to ask first: HOST:PORT,HOST:PORT or mq://HOST:PORT,...; mqs:// for TLS; unix:DATA/admin.sock")
+		"bootstrap brokers: HOST:PORT,..., mq://HOST:PORT,..., mqs://HOST:PORT,... (TLS) or unix:DATA/admin.sock")
 	call.login.Register(flags)
 	flags.StringVar(&call.profile, "profile", os.Getenv(profileEnv),
-		"take brokers and login from the profile of this `name`")
+		"use the brokers and credentials of the profile with this `name`")
 	flags.StringVarP(&call.output, "output", "o", outputTable,
-		"how results are printed: table, or json for JSON lines")
-	flags.DurationVar(&call.timeout, "timeout", 15*time.Second, "how long one request may take")
+		"output format: table, or json for one JSON object per line")
+	flags.DurationVar(&call.timeout, "timeout", 15*time.Second, "timeout for each request")
 	_ = root.RegisterFlagCompletionFunc("output",
 		cobra.FixedCompletions([]string{outputTable, outputJSON},
 			cobra.ShellCompDirectiveNoFileComp))
@@ -172,7 +172,7 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 func (s *session) warnOfSocket(ctx context.Context, client *pulsemq.Client) {
 	if brokers, _ := client.Admin().Brokers(ctx); len(brokers) > 1 {
 		fmt.Fprintf(s.err,
-			"pulsectl: the socket reaches 1 of %d nodes, and the others will seem down; for more than users and grants give --brokers HOST:PORT\n",
+			"pulsectl: the admin socket reaches only 1 of %d nodes, so the others will appear down; use --brokers HOST:PORT for anything but users and grants\n",
 			len(brokers))
 	}
 }
@@ -185,7 +185,7 @@ func (s *session) connectTo(ctx context.Context, brokers string,
 	}
 	client, err := pulsemq.Connect(ctx, brokers, append(options, s.login.Options(s.brokers)...)...)
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		err = fmt.Errorf("%w (--ca names the authority)", err)
+		err = fmt.Errorf("%w (use --ca to trust the broker's CA)", err)
 	} else if errors.Is(err, pulsemq.ErrUnauthenticated) {
 		err = fmt.Errorf("%w (--user with --secret-file, --token-file, --cert)", err)
 	}

@@ -18,8 +18,8 @@ import (
 func newScheduled(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scheduled",
-		Short: "Look at messages that wait for their times, and cancel them",
-		Long:  "produce --at and --delay schedule messages; cron has those that recur.",
+		Short: "Inspect and cancel scheduled messages",
+		Long:  "Schedule a message with produce --at or --delay. For recurring messages, see pulsectl cron.",
 		Args:  noArgument,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -52,8 +52,8 @@ type scheduledJSON struct {
 func newScheduledDescribe(s *session) *cobra.Command {
 	return s.onTopic(&cobra.Command{
 		Use:     "describe TOPIC",
-		Short:   "Show how many messages wait, and when the next is due",
-		Long:    "While cancels are pending, the count may include the messages that they cancel.",
+		Short:   "Show the number of scheduled messages and when the next is due",
+		Long:    "While cancellations are pending, the count may include messages that have been canceled.",
 		Example: "  pulsectl scheduled describe mails",
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
 		d, err := a.DescribeScheduled(ctx, topic, 0, nil)
@@ -61,7 +61,7 @@ func newScheduledDescribe(s *session) *cobra.Command {
 			return err
 		}
 		if !d.TransitFrom.IsZero() {
-			fmt.Fprintf(s.err, "pulsectl: more are on their way to the topic, due since %s\n",
+			fmt.Fprintf(s.err, "pulsectl: more messages are being delivered to the topic (due since %s)\n",
 				dueText(d.TransitFrom))
 		}
 		if s.output == outputJSON {
@@ -98,12 +98,12 @@ func newScheduledList(s *session) *cobra.Command {
 	var count uint32
 	cmd := s.onTopic(&cobra.Command{
 		Use:     "list TOPIC",
-		Short:   "List the messages that wait, the next one first",
+		Short:   "List scheduled messages in order of delivery",
 		Example: "  pulsectl scheduled list mails\n  pulsectl scheduled list mails -n 5000 -o json",
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
 		return s.listWaiting(ctx, a, topic, int(count), func(*pulsemq.Message) bool { return true })
 	})
-	cmd.Flags().Uint32VarP(&count, "count", "n", 20, "list at most this many")
+	cmd.Flags().Uint32VarP(&count, "count", "n", 20, "maximum number of messages to show")
 	return cmd
 }
 
@@ -133,7 +133,7 @@ func (s *session) listWaiting(ctx context.Context, a *pulsemq.Admin, topic strin
 		}
 	}
 	if len(page.Cursor) > 0 {
-		defer fmt.Fprintln(s.err, "pulsectl: more messages wait; -n lists more")
+		defer fmt.Fprintln(s.err, "pulsectl: more messages are scheduled; raise -n to see them")
 	}
 	if s.output == outputJSON {
 		return nil
@@ -146,15 +146,17 @@ func newScheduledCancel(s *session) *cobra.Command {
 	var dryRun bool
 	cmd := s.onTopic(&cobra.Command{
 		Use:   "cancel TOPIC",
-		Short: "Cancel the messages that wait with a key or an id",
-		Long: `Cancels those that are stored by now and not due yet. The broker does not tell whether there
-were any. What is scheduled with the same key or id later is delivered.
+		Short: "Cancel scheduled messages by key or ID",
+		Long: `Cancels the matching messages that are already scheduled and not yet due. Messages that
+you schedule later with the same key or ID are not affected.
 
---dry-run lists them instead. It reads all messages that wait, within --timeout.`,
+The broker does not report whether anything matched. Use --dry-run to list the matches
+without canceling them. A dry run reads all scheduled messages and must finish within
+--timeout.`,
 		Example: "  pulsectl scheduled cancel mails --key cart-7 --id reminder-9",
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
 		if slices.Contains(keys, "") || slices.Contains(ids, "") { // before a part is cancelled
-			return pulsemq.ErrInvalidRequest.Errorf("an empty --key or --id names no message")
+			return pulsemq.ErrInvalidRequest.Errorf("--key and --id must not be empty")
 		}
 		if dryRun {
 			return s.listWaiting(ctx, a, topic, math.MaxInt, func(m *pulsemq.Message) bool {
@@ -174,13 +176,13 @@ were any. What is scheduled with the same key or id later is delivered.
 		if s.output == outputJSON {
 			return printJSON(s, map[string]any{"topic": topic, "keys": len(keys), "ids": len(ids)})
 		}
-		_, err := fmt.Fprintf(s.out, "cancelled what waited with %s and %s\n",
+		_, err := fmt.Fprintf(s.out, "Cancel recorded for %s and %s. The broker does not report matches; use --dry-run beforehand to see them.\n",
 			counted(len(keys), "key"), counted(len(ids), "id"))
 		return err
 	})
-	cmd.Flags().StringArrayVarP(&keys, "key", "k", nil, "a key; may be repeated")
-	cmd.Flags().StringArrayVar(&ids, "id", nil, "an id; may be repeated")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the messages and cancel nothing")
+	cmd.Flags().StringArrayVarP(&keys, "key", "k", nil, "cancel messages with this key (repeatable)")
+	cmd.Flags().StringArrayVar(&ids, "id", nil, "cancel messages with this ID (repeatable)")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the matching messages without canceling them")
 	cmd.MarkFlagsOneRequired("key", "id")
 	return cmd
 }

@@ -16,14 +16,14 @@ import (
 func newScrub(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scrub",
-		Short: "Have stored records read again and verified",
-		Long: `The broker reads everything it has stored again, from the disk, once in
-storage.scrub-interval and at most storage.scrub-rate bytes per second, so that damage is
-found before the records are needed. These commands show how far it is, and have topics
-read now. topic damage lists what was found.`,
+		Short: "Check stored messages for corruption",
+		Long: `The broker scrubs its data in the background to find corruption before a consumer does. It
+rereads all stored data once per storage.scrub-interval, at up to storage.scrub-rate bytes
+per second. These commands show its progress or start a scrub now. To list the corruption
+that was found, run pulsectl topic damage.`,
 		Args: noArgument,
 		RunE: func(*cobra.Command, []string) error {
-			return usagef("scrub: name a command, such as scrub status")
+			return usagef("missing subcommand, such as scrub status")
 		},
 	}
 	cmd.AddCommand(newScrubStatus(s), newScrubStart(s))
@@ -44,10 +44,10 @@ type verifiedPartition struct {
 func newScrubStatus(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status [TOPIC...]",
-		Short: "Show since when stored records are known to be whole",
-		Long: `Shows, for each partition of the topics, or of all topics, how much is stored in sealed
-form, since when it is verified, whether a scrub start is still under way, and how many
-ranges are damaged. Everything that was sealed at the time shown has been read again since.`,
+		Short: "Show when each partition was last verified",
+		Long: `Shows the scrub status of each partition of the given topics (all topics by default): the
+size of its sealed segments, whether a scrub is in progress, and the number of corrupt
+ranges. All data that was sealed at the VERIFIED SINCE time has been verified since then.`,
 		Example: `  pulsectl scrub status
   pulsectl scrub status orders -o json`,
 		ValidArgsFunction: s.moreTopicNames,
@@ -72,7 +72,7 @@ ranges are damaged. Everything that was sealed at the time shown has been read a
 					state = "never"
 				}
 				if p.Verifying {
-					state += ", under way"
+					state += ", in progress"
 				}
 				row := []string{p.Topic, strconv.FormatUint(uint64(p.Partition), 10),
 					strconv.FormatUint(p.SealedBytes, 10), state,
@@ -83,7 +83,7 @@ ranges are damaged. Everything that was sealed at the time shown has been read a
 				rows = append(rows, row)
 			}
 			return s.table([]string{"TOPIC", "PARTITION", "SEALED BYTES", "VERIFIED SINCE",
-				"DAMAGES"}, rows)
+				"CORRUPT RANGES"}, rows)
 		},
 	}
 }
@@ -94,7 +94,7 @@ func verified(topic string, p *pulsemq.PartitionDescription) verifiedPartition {
 	case p.Err != nil:
 		v.Error = p.Err.Error()
 	case p.Storage == nil:
-		v.Error = "this broker does not tell: it is older than this command"
+		v.Error = "the broker is too old to report scrub status"
 	default:
 		v.SealedBytes, v.Verifying, v.Damages = p.Storage.SealedBytes, p.Storage.Verifying,
 			p.Storage.DamagesTotal
@@ -112,11 +112,12 @@ func newScrubStart(s *session) *cobra.Command {
 	var wait bool
 	cmd := &cobra.Command{
 		Use:   "start [TOPIC...]",
-		Short: "Read everything stored of topics again now",
-		Long: `Has everything stored of the topics, or of all topics, read again, ahead of the broker's
-own rounds and within the same budget, storage.scrub-rate. It returns at once; --wait
-waits until all has been read, for as long as that takes, and then exits with 1 when
-records are damaged.`,
+		Short: "Start a scrub now",
+		Long: `Scrubs the given topics (all topics by default) ahead of the regular schedule. The rate
+limit storage.scrub-rate still applies.
+
+The command returns immediately. With --wait, it waits for the scrub to finish, however
+long that takes, and exits with 1 if any messages are corrupt.`,
 		Example: `  pulsectl scrub start orders --wait
   pulsectl scrub start`,
 		ValidArgsFunction: s.moreTopicNames,
@@ -133,7 +134,7 @@ records are damaged.`,
 						bytes += v.SealedBytes
 						if v.Err != nil {
 							failed = errors.Join(failed,
-								fmt.Errorf("topic %s partition %d is not read: %w", name,
+								fmt.Errorf("cannot scrub topic %s partition %d: %w", name,
 									v.Partition, v.Err))
 						}
 					}
@@ -149,7 +150,7 @@ records are damaged.`,
 				}{len(topics), bytes})
 			} else if !wait {
 				_, err = fmt.Fprintf(s.out,
-					"%s of %s are being read again; pulsectl scrub status shows how far it is\n",
+					"scrubbing %s in %s; run pulsectl scrub status to see the progress\n",
 					counted(bytes, "byte"), counted(len(topics), "topic"))
 			}
 			if err != nil || !wait {
@@ -159,7 +160,7 @@ records are damaged.`,
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false,
-		"wait for the end; exit with 1 when records are damaged")
+		"wait for the scrub to finish, and exit with 1 if any messages are corrupt")
 	return cmd
 }
 
@@ -168,7 +169,7 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 	var found []damage
 	var done, left atomic.Int64
 	stop := s.progress(func() string {
-		return fmt.Sprintf("%d of %s read again, %s of the next under way", done.Load(),
+		return fmt.Sprintf("%d of %s scrubbed, %s in progress", done.Load(),
 			counted(len(topics), "topic"), counted(left.Load(), "partition"))
 	})
 	defer stop()
@@ -205,10 +206,10 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 		if s.output == outputJSON {
 			return nil
 		}
-		_, err := fmt.Fprintf(s.out, "%s verified: no record is damaged\n",
+		_, err := fmt.Fprintf(s.out, "%s verified: no corruption found\n",
 			counted(len(topics), "topic"))
 		return err
 	}
 	return errors.Join(s.printDamages(found),
-		fmt.Errorf("%s damaged", counted(len(found), "range")))
+		fmt.Errorf("found corruption in %s", counted(len(found), "range")))
 }

@@ -42,7 +42,7 @@ type source interface {
 const lineBytesMax = 64 << 20
 
 // errNotUTF8 is what a text of another encoding ends with.
-var errNotUTF8 = errors.New("it is not UTF-8; convert the file first, such as with iconv -f WINDOWS-1252 -t UTF-8")
+var errNotUTF8 = errors.New("the input is not valid UTF-8; convert it first, for example with iconv -f WINDOWS-1252 -t UTF-8")
 
 func inputError(line int, err error) error {
 	if errors.Is(err, encoding.ErrInvalidUTF8) {
@@ -149,7 +149,7 @@ func newLineCounter(r io.Reader) *lineCounter { return &lineCounter{in: r, until
 
 func (c *lineCounter) Read(p []byte) (int, error) {
 	if c.read > c.until {
-		return 0, fmt.Errorf("the message that begins here is longer than %d bytes: is a quote or a bracket not closed?",
+		return 0, fmt.Errorf("the message that starts here is longer than %d bytes; check for an unclosed quote or bracket",
 			lineBytesMax)
 	}
 	n, err := c.in.Read(p)

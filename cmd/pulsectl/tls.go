@@ -11,7 +11,7 @@ import (
 )
 
 func newTLS(s *session) *cobra.Command {
-	return parentCommand("tls", "Make certificates where there is no authority yet", newTLSIssue(s))
+	return parentCommand("tls", "Generate a CA and certificates", newTLSIssue(s))
 }
 
 func newTLSIssue(s *session) *cobra.Command {
@@ -19,10 +19,12 @@ func newTLSIssue(s *session) *cobra.Command {
 	var client, node bool
 	cmd := &cobra.Command{
 		Use:   "issue NAME...",
-		Short: "Write NAME.pem and NAME.key, signed by the authority of a folder",
-		Long: `Write NAME.pem and NAME.key, signed by the authority of a folder: ca.pem and ca.key, which
-are made when they are missing. A broker's names are the host names and addresses under which
-clients reach it. To issue a name again renews it. No broker is asked, and none needs ca.key.`,
+		Short: "Issue a certificate for a broker, node or client",
+		Long: `Writes NAME.pem and NAME.key, signed by the CA in --dir (ca.pem and ca.key). The CA is
+created if it does not exist. For a broker, list every host name and IP address that
+clients use to reach it. To renew a certificate, issue it again.
+
+This command runs locally and does not contact a broker. Brokers do not need ca.key.`,
 		Example: `  pulsectl tls issue broker1.example.com 10.0.0.1
   pulsectl tls issue billing --client
   pulsectl tls issue node-1 --node --dir nodes`,
@@ -31,13 +33,13 @@ clients reach it. To issue a name again renews it. No broker is asked, and none 
 			life, err := core.ParseDuration(valid)
 			switch {
 			case err != nil || life <= 0:
-				return usagef("--valid %q: wants a time such as 90d", valid)
+				return usagef("--valid %q: must be a positive duration, such as 90d", valid)
 			case names[0] == "" || strings.EqualFold(names[0], "ca") ||
 				strings.Contains(names[0], "/"):
-				return usagef("%q cannot be the first name, after which the files are called",
+				return usagef("%q cannot be the first NAME: it is used as a file name, so it must not be empty, be \"ca\" or contain a slash",
 					names[0])
 			case (client || node) && len(names) > 1:
-				return usagef("a client or a node has one name")
+				return usagef("--client and --node take exactly one NAME")
 			}
 			var uses []x509.ExtKeyUsage
 			if !client {
@@ -62,10 +64,10 @@ clients reach it. To issue a name again renews it. No broker is asked, and none 
 				[][]string{{files.Cert, files.Key, authority.Cert}})
 		},
 	}
-	cmd.Flags().StringVar(&folder, "dir", "tls", "`folder` of the authority and the new files")
+	cmd.Flags().StringVar(&folder, "dir", "tls", "`directory` for the CA and the new files")
 	cmd.Flags().StringVar(&valid, "valid", "365d", "how long the certificate is valid")
-	cmd.Flags().BoolVar(&client, "client", false, "for a client, which logs in as cert:NAME")
-	cmd.Flags().BoolVar(&node, "node", false, "for the links between nodes; NAME is node-ID")
+	cmd.Flags().BoolVar(&client, "client", false, "issue a client certificate, which authenticates as cert:NAME")
+	cmd.Flags().BoolVar(&node, "node", false, "issue a certificate for connections between nodes (NAME must be node-ID)")
 	cmd.MarkFlagsMutuallyExclusive("client", "node")
 	return cmd
 }

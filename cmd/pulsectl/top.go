@@ -24,18 +24,28 @@ func newTop(s *session) *cobra.Command {
 	var subject topSubject
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Watch traffic, findings, topics, groups and clients",
-		Long: `Shows the cluster live. Keys: t topics, g groups, c clients, s another order, / filter,
-j and k choose a row, Enter shows its details, Esc goes back, p pause, q quit. Without a
-terminal, or with -n, it prints one picture after the other; with -o json each is a line.`,
+		Short: "Show live traffic, alerts, topics, groups and clients",
+		Long: `Shows a live view of the cluster.
+
+Keys:
+  t, g, c   show topics, groups or clients
+  j, k      select a row
+  Enter     show details (Esc goes back)
+  s         change the sort order
+  /         filter
+  p         pause
+  q         quit
+
+With -n, or when not run in a terminal, it prints a snapshot at each refresh. With -o
+json, each snapshot is one line.`,
 		Example: "  pulsectl top\n  pulsectl top --topic orders\n  pulsectl top -n 1 -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every <= 0 {
-				return usagef("--every %v: it is more than 0", every)
+				return usagef("--every %v: must be greater than 0", every)
 			}
 			if subject != (topSubject{}) && s.output == outputJSON {
-				return usagef("details have no JSON here: use topic describe or group lag")
+				return usagef("--topic and --group do not support -o json; use pulsectl topic describe or pulsectl group lag")
 			}
 			ctx := cmd.Context()
 			client, err := s.connect(ctx)
@@ -61,11 +71,11 @@ terminal, or with -n, it prints one picture after the other; with -o json each i
 			return err
 		},
 	}
-	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "how long to wait between pictures")
-	cmd.Flags().UintVarP(&count, "count", "n", 0, "print so many pictures and end")
+	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "refresh interval")
+	cmd.Flags().UintVarP(&count, "count", "n", 0, "print this many snapshots, then exit")
 	cmd.Flags().StringVar(&subject.topic, "topic", "",
-		"show this topic's readers, writers and partitions")
-	cmd.Flags().StringVar(&subject.group, "group", "", "show this group's members and partitions")
+		"show this topic's groups, producers and partitions")
+	cmd.Flags().StringVar(&subject.group, "group", "", "show this group's consumers and partitions")
 	cmd.MarkFlagsMutuallyExclusive("topic", "group")
 	s.completeFlag(cmd, "topic", allTopics)
 	return cmd
@@ -204,7 +214,7 @@ func (m *topModel) moveCursor(by int) {
 }
 
 func (m *topModel) View() tea.View {
-	keys := "t topics  g groups  c clients  j k Enter  s by " + topOrders[m.order] +
+	keys := "t topics  g groups  c clients  j/k select  Enter details  s sort: " + topOrders[m.order] +
 		"  p pause  q quit  / " + m.filter
 	if m.subject != (topSubject{}) {
 		keys = "Esc back  p pause  q quit"

@@ -52,7 +52,7 @@ func topicDetail(ctx context.Context, a *pulsemq.Admin, topic string) ([]topTabl
 	slices.SortStableFunc(d.Partitions, func(a, b pulsemq.PartitionDescription) int {
 		return cmp.Compare(b.SizeBytes, a.SizeBytes)
 	})
-	partitions := topTable{header: []string{"PARTITION", "LEADER", "RECORDS", "STORED"}}
+	partitions := topTable{header: []string{"PARTITION", "LEADER", "MESSAGES", "SIZE"}}
 	for _, p := range d.Partitions {
 		if p.Err != nil {
 			partitions.add(p.Number, nodeList(p.Leader), "?", "?")
@@ -63,7 +63,7 @@ func topicDetail(ctx context.Context, a *pulsemq.Admin, topic string) ([]topTabl
 	}
 	list, err := operate.ListConnections(ctx, a,
 		report.ConnectionQuery{Topic: topic, Limit: report.ConnectionsMax})
-	writers := topTable{header: []string{"WRITER", "USER", "ADDRESS", "IN/S, ALL TOPICS"}}
+	writers := topTable{header: []string{"PRODUCER", "USER", "ADDRESS", "IN/S, ALL TOPICS"}}
 	for _, c := range list.Items {
 		writers.add(cmp.Or(c.Name, c.ID), c.User, c.Address, words.Bytes(c.BytesIn))
 	}
@@ -75,7 +75,7 @@ func groupDetail(ctx context.Context, a *pulsemq.Admin, group string) ([]topTabl
 	if err != nil {
 		return nil, err
 	}
-	members := topTable{header: []string{"MEMBER", "ADDRESS", "PARTITIONS", "HEARD"}}
+	members := topTable{header: []string{"CONSUMER", "ADDRESS", "PARTITIONS", "LAST SEEN"}}
 	for _, m := range d.Members {
 		members.add(cmp.Or(m.ClientName, m.ID), m.Host, len(m.Partitions),
 			words.Seconds(m.Heard.Seconds())+" ago")
@@ -84,7 +84,7 @@ func groupDetail(ctx context.Context, a *pulsemq.Admin, group string) ([]topTabl
 	slices.SortStableFunc(offsets, func(a, b pulsemq.GroupOffset) int {
 		return cmp.Compare(b.Lag(), a.Lag())
 	})
-	partitions := topTable{header: []string{"TOPIC", "PARTITION", "COMMITTED", "END", "UNREAD"}}
+	partitions := topTable{header: []string{"TOPIC", "PARTITION", "COMMITTED", "END", "LAG"}}
 	for _, o := range offsets {
 		if o.Err != nil {
 			partitions.add(o.Topic, o.Partition, "?", "?", "?")
@@ -97,7 +97,7 @@ func groupDetail(ctx context.Context, a *pulsemq.Admin, group string) ([]topTabl
 
 func connectionDetail(ctx context.Context, a *pulsemq.Admin, id string) ([]topTable, error) {
 	c, err := operate.CloseConnection(ctx, a, id, false) // the dry run only finds it
-	more := topTable{header: []string{"VERSION", "IDLE", "RECEIVED", "SENT", "WAITING", "WRITES"}}
+	more := topTable{header: []string{"VERSION", "IDLE", "RECEIVED", "SENT", "WAITING", "PRODUCES TO"}}
 	more.add(c.Version, words.Seconds(c.IdleSeconds), words.Bytes(float64(c.BytesReceived)),
 		words.Bytes(float64(c.BytesSent)), words.Bytes(float64(c.BytesWaiting)),
 		strings.Join(c.Writes, ","))
@@ -106,19 +106,19 @@ func connectionDetail(ctx context.Context, a *pulsemq.Admin, id string) ([]topTa
 
 // outlookTable says what follows from a group's last minute, if each member goes on at its pace.
 func outlookTable(g report.GroupActivity) topTable {
-	works, outlook := max(0, g.Arrivals-g.Growth), "stands still"
+	works, outlook := max(0, g.Arrivals-g.Growth), "not catching up"
 	switch {
 	case g.Backlog == 0 || g.LagSeconds < keepsUpSeconds:
-		outlook = "keeps up"
+		outlook = "keeping up"
 	case g.Growth < 0:
-		outlook = "caught up in " + words.Seconds(float64(g.Backlog)/-g.Growth)
+		outlook = "will catch up in " + words.Seconds(float64(g.Backlog)/-g.Growth)
 	case g.Limited:
-		outlook = "works at its limit"
+		outlook = "at its configured limit"
 	case g.Growth > 0 && works > g.Arrivals/100:
-		outlook = fmt.Sprintf("would keep up with about %.0f members",
+		outlook = fmt.Sprintf("needs about %.0f consumers to keep up",
 			math.Ceil(float64(g.Members)*g.Arrivals/works))
 	}
-	table := topTable{header: []string{"ARRIVING/S", "WORKS OFF/S", "OUTLOOK"}}
+	table := topTable{header: []string{"ARRIVING/S", "PROCESSED/S", "OUTLOOK"}}
 	table.add(words.Count(g.Arrivals), words.Count(works), outlook)
 	return table
 }
@@ -151,7 +151,7 @@ func (m *topModel) details(room int) (lines []string) {
 	}
 	var hint []string
 	if of.topic != "" && room > 1 {
-		hint, room = []string{m.paint(faint, "which keys: pulsectl topic keys "+of.topic)}, room-1
+		hint, room = []string{m.paint(faint, "To find hot keys: pulsectl topic keys "+of.topic)}, room-1
 	}
 	tables = slices.DeleteFunc(tables, func(t topTable) bool { return len(t.rows) == 0 })
 	for i, t := range tables {

@@ -42,7 +42,7 @@ func (m *topModel) lines() []string {
 	for i, f := range m.picture.Findings {
 		colour, shape := yellow, "▲"
 		if i == topFindingsMax {
-			lines = append(lines, "pulsectl health lists more")
+			lines = append(lines, "Run pulsectl health to see all alerts.")
 			break
 		} else if f.Severity == alarm.Act {
 			colour, shape = red, "■"
@@ -50,7 +50,7 @@ func (m *topModel) lines() []string {
 		lines = append(lines, m.paint(colour, shape+" "+f.Summary+": "+f.Detail))
 	}
 	if err := m.picture.err; err != nil {
-		lines = append(lines, m.paint(red, "■ not live: "+err.Error()))
+		lines = append(lines, m.paint(red, "■ not updating: "+err.Error()))
 	} else if len(m.picture.Findings) == 0 && len(m.picture.Brokers) > 0 {
 		lines = append(lines, "All is well.")
 	}
@@ -91,7 +91,7 @@ func (m *topModel) vitalSigns() []string {
 		}
 		for _, t := range b.Threads {
 			if t.Busy >= busiest.Busy {
-				busiest = report.Thread{Name: fmt.Sprint(t.Name, " of node ", b.Node), Busy: t.Busy}
+				busiest = report.Thread{Name: fmt.Sprint(t.Name, " on node ", b.Node), Busy: t.Busy}
 			}
 		}
 		if b.DiskSecondsLeft > 0 {
@@ -111,16 +111,16 @@ func (m *topModel) vitalSigns() []string {
 	way(green, "in", p.MessagesIn, p.BytesIn, p.pulse.Series[0])
 	way(blue, "out", p.MessagesOut, p.BytesOut, p.pulse.Series[1])
 	if slowest.Name != "" {
-		text := fmt.Sprintf("acknowledged: half within %s, 99 %% within %s",
+		text := fmt.Sprintf("ack latency: p50 %s, p99 %s",
 			words.Seconds(slowest.P50), words.Seconds(slowest.P99))
 		if synced > 0 {
-			text += "; on disk: 99 % within " + words.Seconds(synced)
+			text += "; fsync: p99 " + words.Seconds(synced)
 		}
 		lines = append(lines, text)
 	}
-	text := fmt.Sprintf("busiest thread: %s, %.0f %%", busiest.Name, 100*busiest.Busy)
+	text := fmt.Sprintf("busiest thread: %s, %.0f%%", busiest.Name, 100*busiest.Busy)
 	if lasts > 0 {
-		text += "; at this pace a disk is full in " + words.Seconds(lasts)
+		text += "; at the current rate, a disk will be full in " + words.Seconds(lasts)
 	}
 	return append(lines, text)
 }
@@ -178,7 +178,7 @@ func (t *topTable) add(cells ...any) {
 }
 
 func topicTable(list []report.TopicActivity) topTable {
-	table := topTable{header: []string{"TOPIC", "PARTITIONS", "IN/S", "OUT/S", "STORED"}}
+	table := topTable{header: []string{"TOPIC", "PARTITIONS", "IN/S", "OUT/S", "SIZE"}}
 	for _, t := range list {
 		table.add(t.Name, t.Partitions, words.Count(t.MessagesIn), words.Count(t.MessagesOut),
 			words.Bytes(float64(t.SizeBytes)))
@@ -187,7 +187,7 @@ func topicTable(list []report.TopicActivity) topTable {
 }
 
 func groupTable(list []report.GroupActivity) topTable {
-	table := topTable{header: []string{"GROUP", "MEMBERS", "BEHIND", "UNREAD", "GROWTH/S", "READS"}}
+	table := topTable{header: []string{"GROUP", "CONSUMERS", "TIME LAG", "LAG", "GROWTH/S", "TOPICS"}}
 	for _, g := range list {
 		table.add(g.Name, g.Members, words.Seconds(g.LagSeconds), words.Count(float64(g.Lag)),
 			fmt.Sprintf("%+d", int64(math.Round(g.Growth))),

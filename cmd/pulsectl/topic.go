@@ -13,12 +13,12 @@ import (
 func newTopic(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "topic",
-		Short: "Create, list, describe, alter and delete topics",
-		Long: `A topic is a named log, split into partitions. Records of one partition keep their
-order; partitions spread the load.`,
+		Short: "Create, inspect, change and delete topics",
+		Long: `A topic is a named log of messages. It is split into partitions to spread the load.
+Messages are ordered within each partition.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usagef("topic: name a command, such as topic list")
+			return usagef("missing subcommand, such as topic list")
 		},
 	}
 	cmd.AddCommand(newTopicCreate(s), newTopicList(s), newTopicDescribe(s), newTopicDelete(s),
@@ -32,10 +32,9 @@ func newTopicCreate(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a topic",
-		Long: `Creates a topic. What is not given is the broker's default: see the keys
-partitions.default-count and replication.factor of its configuration.
-
-Names have 1 to 249 of the characters A-Z a-z 0-9 . _ -
+		Long: `Creates a topic. The numbers of partitions and replicas default to the broker settings
+partitions.default-count and replication.factor. A topic name has 1 to 249 characters from
+A-Z, a-z, 0-9, period, underscore and hyphen.
 
 ` + topicSettingsHelp(),
 		Example: `  pulsectl topic create orders --partitions 8
@@ -48,10 +47,10 @@ Names have 1 to 249 of the characters A-Z a-z 0-9 . _ -
 				return err
 			}
 			if cmd.Flags().Changed("partitions") && spec.Partitions == 0 {
-				return usagef("--partitions 0: a topic has at least one")
+				return usagef("--partitions 0: must be at least 1")
 			}
 			if cmd.Flags().Changed("replicas") && spec.Replicas == 0 {
-				return usagef("--replicas 0: a topic has at least one")
+				return usagef("--replicas 0: must be at least 1")
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				created, err := a.CreateTopic(ctx, spec)
@@ -76,11 +75,11 @@ Names have 1 to 249 of the characters A-Z a-z 0-9 . _ -
 	}
 	flags := cmd.Flags()
 	flags.Uint32Var(&spec.Partitions, "partitions", 0,
-		"number of partitions (default: the broker's)")
+		"number of partitions (default: set by the broker)")
 	flags.Uint16Var(&spec.Replicas, "replicas", 0,
-		"copies of each partition, on as many brokers (default: the broker's)")
-	flags.StringArrayVar(&config, "config", nil, "setting of the topic, KEY=VALUE; repeatable")
-	flags.BoolVar(&spec.ValidateOnly, "dry-run", false, "check everything and create nothing")
+		"replication factor: the number of copies of each partition (default: set by the broker)")
+	flags.StringArrayVar(&config, "config", nil, "topic setting, as KEY=VALUE (repeatable)")
+	flags.BoolVar(&spec.ValidateOnly, "dry-run", false, "validate the request without creating the topic")
 	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
 	return cmd
 }
@@ -104,7 +103,7 @@ func topicIDText(id pulsemq.TopicID) string {
 func newTopicList(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "List the topics by name",
+		Short:   "List topics",
 		Example: `  pulsectl topic list -o json`,
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {

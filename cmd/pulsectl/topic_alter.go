@@ -17,9 +17,11 @@ func newTopicAlter(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
 		Short: "Change a topic's settings or replicas, or add partitions",
-		Long: `Changes settings of a topic; those that are not named stay. --unset puts one back to
-the broker's default. Partitions can be added, never taken away; keys of old records
-stay where they are. --replicas adds or drops copies while the topic is in use.
+		Long: `Changes the given settings and leaves the others as they are. --unset resets a setting to
+the broker's default.
+
+You can add partitions but not remove them. Existing messages stay in their partitions.
+You can change the number of replicas while the topic is in use.
 
 ` + topicSettingsHelp(),
 		Example: `  pulsectl topic alter orders --config retention.ms=7d --config retention.bytes=10GB
@@ -33,13 +35,13 @@ stay where they are. --replicas adds or drops copies while the topic is in use.
 				return err
 			}
 			if cmd.Flags().Changed("partitions") && change.Partitions == 0 {
-				return usagef("--partitions 0: a topic has at least one")
+				return usagef("--partitions 0: must be at least 1")
 			}
 			if cmd.Flags().Changed("replicas") && replicas == 0 {
-				return usagef("--replicas 0: a topic has at least one")
+				return usagef("--replicas 0: must be at least 1")
 			}
 			if len(change.Set)+len(change.Unset) == 0 && change.Partitions == 0 && replicas == 0 {
-				return usagef("topic alter: say what to change with --config, --unset or --partitions, or --replicas")
+				return usagef("nothing to change: specify --config, --unset, --partitions or --replicas")
 			}
 			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
 				result := alteredTopic{Topic: args[0], Replicas: replicas}
@@ -63,14 +65,14 @@ stay where they are. --replicas adds or drops copies while the topic is in use.
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&config, "config", nil, "setting to change, KEY=VALUE; repeatable")
+	flags.StringArrayVar(&config, "config", nil, "setting to change, as KEY=VALUE (repeatable)")
 	flags.StringArrayVar(&change.Unset, "unset", nil,
-		"setting to put back to the broker's default; repeatable")
-	flags.Uint32Var(&change.Partitions, "partitions", 0, "new number of partitions, more than now")
+		"setting to reset to the broker's default (repeatable)")
+	flags.Uint32Var(&change.Partitions, "partitions", 0, "new number of partitions (can only increase)")
 	flags.Uint16Var(&replicas, "replicas", 0,
-		"new number of copies of each partition, more or fewer")
-	flags.BoolVar(&wait, "wait", false, "wait until the copies are made, and show the progress")
-	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "check everything and change nothing")
+		"new replication factor")
+	flags.BoolVar(&wait, "wait", false, "wait until the replicas are in place, and show progress")
+	flags.BoolVar(&change.ValidateOnly, "dry-run", false, "validate the change without applying it")
 	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
 	_ = cmd.RegisterFlagCompletionFunc("unset", completeSettingKey)
 	return cmd

@@ -29,11 +29,11 @@ type damage struct {
 func newTopicDamage(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "damage [NAME...]",
-		Short: "List the records that the disk has lost",
-		Long: `Lists the damaged ranges of the topics, or of all topics, that the broker knows of: at its
-start, by a consumer's read, or by reading everything again in the background. Reads of
-such a range answer CORRUPT_RECORD; what lies before and after it is served. scrub start
-has topics read again now.`,
+		Short: "List corrupt offset ranges",
+		Long: `Lists the known corrupt ranges of the given topics (all topics by default). The broker
+finds corruption at startup, when a consumer reads, and during background scrubs. Reading
+a corrupt range returns CORRUPT_RECORD, but the rest of the partition stays readable. To
+check now, run pulsectl scrub start.`,
 		Example: `  pulsectl topic damage
   pulsectl topic damage orders -o json`,
 		ValidArgsFunction: s.moreTopicNames,
@@ -74,7 +74,7 @@ func (s *session) printDamages(found []damage) error {
 		return printJSON(s, found...)
 	}
 	if len(found) == 0 {
-		_, err := fmt.Fprintln(s.out, "no damage is known")
+		_, err := fmt.Fprintln(s.out, "no known corruption")
 		return err
 	}
 	rows := make([][]string, 0, len(found))

@@ -13,8 +13,9 @@ func newTopicDelete(s *session) *cobra.Command {
 	c := change{atOnce: true}
 	cmd := &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a topic and all its records",
-		Long: `Deletes a topic. Its records are gone when the command returns; there is no way back.
+		Short: "Delete a topic and all its messages",
+		Long: `Permanently deletes a topic and all its messages, including scheduled messages and cron
+schedules.
 
 ` + changeHelp,
 		Example: `  pulsectl topic delete orders --dry-run
@@ -31,7 +32,7 @@ func newTopicDelete(s *session) *cobra.Command {
 					return s.printHeld(held)
 				}
 				if err := s.confirm(cmd.Context(),
-					fmt.Sprintf("delete topic %s with %s", held.Topic,
+					fmt.Sprintf("Delete topic %s and its %s", held.Topic,
 						counted(held.Records, "record"))); err != nil {
 					return err
 				}
@@ -83,7 +84,7 @@ func (s *session) printHeld(held heldTopic) error {
 	if s.output == outputJSON {
 		return printJSON(s, held)
 	}
-	_, err := fmt.Fprintf(s.out, "topic %s holds %s; nothing was deleted\n", held.Topic,
+	_, err := fmt.Fprintf(s.out, "topic %s contains %s; nothing was deleted\n", held.Topic,
 		counted(held.Records, "record"))
 	return err
 }

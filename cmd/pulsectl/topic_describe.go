@@ -45,9 +45,8 @@ func newTopicDescribe(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe NAME",
 		Short: "Show a topic's partitions and settings",
-		Long: `Shows where each partition is led, which offsets it holds, and every setting with its
-value and where it comes from: the topic itself or the broker's default, and which offsets
-the disk has lost, if any. --explain adds what each setting means.`,
+		Long: `Shows each partition's leader and offsets, any corrupt ranges, and the topic's settings.
+SOURCE says whether a value is set on the topic or is the broker's default.`,
 		Example: `  pulsectl topic describe orders --explain
   pulsectl topic describe orders -o json`,
 		Args:              oneArgument("NAME"),
@@ -65,7 +64,7 @@ the disk has lost, if any. --explain adds what each setting means.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&explain, "explain", false, "also say what each setting means")
+	cmd.Flags().BoolVar(&explain, "explain", false, "include a description of each setting")
 	return cmd
 }
 
@@ -129,7 +128,7 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, explain bool) er
 	fmt.Fprintln(s.out)
 	if found := damagesOf(d); len(found) > 0 {
 		fmt.Fprintln(s.out,
-			"DAMAGED: reads of these offsets answer CORRUPT_RECORD, all others are served")
+			"CORRUPT: reading these offsets returns CORRUPT_RECORD. All other offsets are readable.")
 		if err := s.printDamages(found); err != nil {
 			return err
 		}
@@ -144,9 +143,9 @@ func (s *session) printDescription(d *pulsemq.TopicDescription, explain bool) er
 		}
 		rows = append(rows, row)
 	}
-	header = []string{"SETTING", "VALUE", "FROM"}
+	header = []string{"SETTING", "VALUE", "SOURCE"}
 	if explain {
-		header = append(header, "MEANING")
+		header = append(header, "DESCRIPTION")
 	}
 	return s.table(header, rows)
 }

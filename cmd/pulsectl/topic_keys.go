@@ -17,21 +17,23 @@ func newTopicKeys(s *session) *cobra.Command {
 	var count int
 	cmd := &cobra.Command{
 		Use:   "keys NAME",
-		Short: "Show the most frequent keys of the newest messages",
-		Long: `Finds the key that makes a partition hot. It reads up to about 20,000 of the newest messages,
-32 MiB or 5 seconds, and says how far it looked. It needs the right consume, and moves no group.
+		Short: "Show the most frequent keys in recent messages",
+		Long: `Finds the keys that make a partition hot. It samples up to about 20,000 recent messages,
+and stops early after 32 MiB or 5 seconds. It requires the consume permission and does not
+affect any group's offsets.
 
-All partitions are read from the same moment on, by the messages' own times, so that a busy
-one counts for more than a quiet one. Where producers set times that are far off, look at
-one partition with -p. SHARE is of all those messages, OF PARTITION of those in the key's
-partition. The key - stands for messages without one.`,
+All partitions are sampled from the same timestamp, so a busy partition weighs more than a
+quiet one. If producers set inaccurate timestamps, sample a single partition with -p.
+
+SHARE is the key's share of the whole sample, and OF PARTITION is its share within its
+partition. Messages without a key are shown as "-".`,
 		Example: `  pulsectl topic keys orders
   pulsectl topic keys orders -p 2 -n 50 -o json`,
 		Args:              oneArgument("NAME"),
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if count < 1 || count > operate.KeysShownMax {
-				return usagef("--count %d: allowed are 1 to %d", count, operate.KeysShownMax)
+				return usagef("--count %d: must be between 1 and %d", count, operate.KeysShownMax)
 			}
 			sample := operate.NewKeySample(args[0], operate.AllPartitions, count)
 			if cmd.Flags().Changed("partition") {
@@ -51,8 +53,8 @@ partition. The key - stands for messages without one.`,
 			return s.printKeys(keys)
 		},
 	}
-	cmd.Flags().Uint32VarP(&partition, "partition", "p", 0, "look at one partition (default: all)")
-	cmd.Flags().IntVarP(&count, "count", "n", 10, "show so many keys")
+	cmd.Flags().Uint32VarP(&partition, "partition", "p", 0, "sample only this partition (default: all)")
+	cmd.Flags().IntVarP(&count, "count", "n", 10, "maximum number of keys to show")
 	return cmd
 }
 
@@ -71,12 +73,12 @@ func (s *session) printKeys(keys operate.Keys) error {
 	if err := s.table(header, rows); err != nil {
 		return err
 	}
-	text := "looked at " + counted(keys.Looked, "message")
+	text := "sampled " + counted(keys.Looked, "message")
 	if keys.Of > keys.Looked {
 		text += fmt.Sprintf(" of the newest %d", keys.Of)
 	}
 	if keys.Looked > 0 {
-		text += fmt.Sprintf(": the %s up to %s",
+		text += fmt.Sprintf(", covering the %s up to %s",
 			words.Seconds(keys.Newest.Sub(*keys.Oldest).Seconds()),
 			keys.Newest.Format(time.RFC3339))
 	}
@@ -84,11 +86,11 @@ func (s *session) printKeys(keys operate.Keys) error {
 		text += "; shares are estimates"
 	}
 	if keys.Unread > 0 {
-		text += fmt.Sprintf("\nnot read: %s with the fewest messages",
+		text += fmt.Sprintf("\nnot sampled: the %s with the fewest messages",
 			counted(keys.Unread, "partition"))
 	}
 	if keys.Ahead {
-		text += "\nsome have times in the future: their partitions may count for too much"
+		text += "\nsome timestamps are in the future, so their partitions may be overrepresented"
 	}
 	_, err := fmt.Fprintln(s.out, text)
 	return err

@@ -32,12 +32,11 @@ func newTopicOffsets(s *session) *cobra.Command {
 	var at string
 	cmd := &cobra.Command{
 		Use:   "offsets NAME",
-		Short: "Show the offsets that each partition holds",
-		Long: `Shows the first offset kept, the high watermark (consumers see what is below it), the
-end of the log, and the size of each partition.
+		Short: "Show each partition's offset range and size",
+		Long: `Shows each partition's first retained offset, high watermark, log end offset and size.
+Consumers can read the messages below the high watermark.
 
-With --at it also shows the offset of the first record whose time is at or after TIME,
-exact to the record.
+With --at, it also shows the offset of the first message at or after TIME.
 ` + momentHelp,
 		Example: `  pulsectl topic offsets orders
   pulsectl topic offsets orders --at -1h
@@ -58,7 +57,7 @@ exact to the record.
 			})
 		},
 	}
-	cmd.Flags().StringVar(&at, "at", "", "also look up the first record at or after TIME")
+	cmd.Flags().StringVar(&at, "at", "", "also show the offset of the first message at or after TIME")
 	return cmd
 }
 

@@ -12,7 +12,7 @@ import (
 // of another version may have others; topic describe shows those that it has.
 func topicSettingsHelp() string {
 	var b strings.Builder
-	b.WriteString("Settings, each with what is allowed:\n")
+	b.WriteString("Settings and their allowed values:\n")
 	for _, key := range core.TopicKeys() {
 		b.WriteString("  " + key.Name + "  (" + key.Allowed() + ")\n")
 		for _, line := range wrapped(strings.ReplaceAll(key.Doc, "`", ""), settingsHelpWidth) {

@@ -17,13 +17,14 @@ func newTopicTrim(s *session) *cobra.Command {
 	var keep string
 	c := change{atOnce: true}
 	cmd := &cobra.Command{
-		Use:   "trim NAME -p PARTITION --before PLACE",
-		Short: "Delete the records of a partition before an offset",
-		Long: `Moves the start of a partition's log forward to PLACE: records before it are gone when
-the command returns, also after a crash. Their space follows, on a full disk within
-seconds.
+		Use:   "trim NAME -p PARTITION --before POSITION",
+		Short: "Delete a partition's messages before an offset or time",
+		Long: `Permanently deletes the messages before POSITION in one partition. The deletion is durable
+when the command returns. Disk space is freed afterward, within seconds if the disk is
+full.
 
-PLACE is an offset, @TIME, the first message at or after it, or end, which leaves none.
+POSITION is an offset, @TIME (the first message at or after that time), or end (delete
+all).
 ` + momentHelp + `
 
 ` + changeHelp,
@@ -50,7 +51,7 @@ PLACE is an offset, @TIME, the first message at or after it, or end, which leave
 					return s.printTrimmed(gone)
 				}
 				if err := s.confirm(cmd.Context(),
-					fmt.Sprintf("delete %s of topic %s partition %d",
+					fmt.Sprintf("Delete %s from topic %s partition %d",
 						counted(gone.Records, "record"), gone.Topic, partition)); err != nil {
 					return err
 				}
@@ -73,8 +74,8 @@ PLACE is an offset, @TIME, the first message at or after it, or end, which leave
 			})
 		},
 	}
-	cmd.Flags().Uint32VarP(&partition, "partition", "p", 0, "the partition")
-	cmd.Flags().StringVar(&keep, "before", "", "the first message to keep: OFFSET, @TIME or end")
+	cmd.Flags().Uint32VarP(&partition, "partition", "p", 0, "partition to trim (required)")
+	cmd.Flags().StringVar(&keep, "before", "", "first message to keep: OFFSET, @TIME or end (required)")
 	c.flags(cmd)
 	_ = cmd.MarkFlagRequired("partition")
 	_ = cmd.MarkFlagRequired("before")
@@ -140,7 +141,7 @@ func (s *session) trimmed(ctx context.Context, topic string, partition uint32,
 			return fmt.Errorf("partition %d: %w", partition, p.Err)
 		}
 		if before > p.HighWatermark {
-			return fmt.Errorf("--before %d: topic %q partition %d holds %d up to but not including %d",
+			return fmt.Errorf("--before %d is past the end of topic %q partition %d (log start %d, high watermark %d)",
 				before, topic, partition, p.LogStartOffset, p.HighWatermark)
 		}
 		start := max(before, p.LogStartOffset)
@@ -156,7 +157,7 @@ func (s *session) printTrimmed(gone trimmedPartition) error {
 		return printJSON(s, gone)
 	}
 	_, err := fmt.Fprintf(s.out,
-		"topic %s partition %d would start at offset %d, without %s; nothing was deleted\n",
+		"topic %s partition %d would start at offset %d and lose %s; nothing was deleted\n",
 		gone.Topic, gone.Partition, gone.LogStartOffset, counted(gone.Records, "record"))
 	return err
 }

@@ -15,9 +15,10 @@ import (
 func newUpgrade(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
-		Short: "See how far an upgrade is, and make it final",
-		Long: `A feature level stands for all that a release may write and older ones cannot read. A new
-release writes only what the finalized level allows: you can go back until you finalize.`,
+		Short: "Check, track and finalize an upgrade",
+		Long: `A feature level identifies the data formats that brokers may write. After an upgrade,
+brokers keep writing the formats of the finalized level, so you can roll back until you
+finalize the new one.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -59,7 +60,7 @@ func (u *upgradeStatus) obstacle() error {
 		switch {
 		case u.Newest == u.Finalized:
 		case n.LevelMax < u.Newest:
-			return fmt.Errorf("level %d cannot be finalized: node %d reads levels up to %d; upgrade it first",
+			return fmt.Errorf("level %d cannot be finalized: node %d supports only up to level %d; upgrade it first",
 				u.Newest, n.Node, n.LevelMax)
 		case !n.Up:
 			return fmt.Errorf("level %d cannot be finalized: node %d is down; start it first",
@@ -72,7 +73,7 @@ func (u *upgradeStatus) obstacle() error {
 func newUpgradeStatus(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "status",
-		Short:   "Show the finalized feature level, and each node's version",
+		Short:   "Show the finalized feature level and each node's version",
 		Example: "  pulsectl upgrade status\n  pulsectl upgrade status -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -88,7 +89,7 @@ func newUpgradeStatus(s *session) *cobra.Command {
 				if err := u.obstacle(); err != nil {
 					fmt.Fprintln(s.out, err)
 				} else if u.Ready > u.Finalized {
-					fmt.Fprintf(s.out, "ready: %v; pulsectl upgrade finalize turns it on\n",
+					fmt.Fprintf(s.out, "ready: %v; run pulsectl upgrade finalize to enable it\n",
 						core.Level(u.Ready))
 				}
 				var rows [][]string
@@ -96,7 +97,7 @@ func newUpgradeStatus(s *session) *cobra.Command {
 					rows = append(rows, []string{nodeList(n.Node), cmp.Or(n.Version, "down"),
 						strconv.Itoa(int(n.LevelMax))})
 				}
-				return s.table([]string{"NODE", "VERSION", "READS LEVEL"}, rows)
+				return s.table([]string{"NODE", "VERSION", "MAX LEVEL"}, rows)
 			})
 		},
 	}
@@ -106,9 +107,10 @@ func newUpgradeFinalize(s *session) *cobra.Command {
 	var doing change
 	cmd := &cobra.Command{
 		Use:   "finalize",
-		Short: "Turn on what the new release brings; there is no way back",
-		Long: `Finalizes the newest feature level, when every node is up and reads it. Older releases
-refuse the data from then on. Without --execute it only checks.`,
+		Short: "Enable the new release's features (cannot be undone)",
+		Long: `Finalizes the newest feature level. Every node must be up and must support that level.
+Afterward, older releases can no longer open the data. Without --execute, the command only
+checks whether this is possible.`,
 		Example: "  pulsectl upgrade finalize\n  pulsectl upgrade finalize --execute",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -119,10 +121,10 @@ refuse the data from then on. Without --execute it only checks.`,
 				}
 				call, text := a.AlterCluster, "finalized: %v\n"
 				if u.Newest == u.Finalized {
-					text = "finalized already: %v\n"
+					text = "already finalized: %v\n"
 				} else if doing.dryRun {
 					call = a.PlanCluster
-					text = "ready: %v\nnothing was changed; --execute does it, and older releases refuse the data from then on\n"
+					text = "ready: %v\nnothing was changed; add --execute to finalize (you cannot roll back to an older release afterward)\n"
 				}
 				if _, err := call(ctx, pulsemq.FinalizeLevel(u.Newest)); err != nil {
 					return err

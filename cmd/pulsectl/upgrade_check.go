@@ -18,11 +18,14 @@ func newUpgradeCheck(s *session) *cobra.Command {
 	var program string
 	cmd := &cobra.Command{
 		Use:   "check [--with PROGRAM]",
-		Short: "Say whether the brokers can be restarted now, or upgraded",
-		Long: `Says yes, or no with the reasons and exit code 3: a node is down, replicas lack, a disk is
-full or damaged. --with names the new pulsemq, which is run as "PROGRAM version -o json":
-then it also checks that this reads the data's feature level, knows every setting in use, and
-serves the commands that connected clients have sent.`,
+		Short: "Check whether it is safe to restart or upgrade the brokers",
+		Long: `Prints yes if it is safe to restart the brokers one at a time. Otherwise it prints no with
+the reasons and exits with 3, for example when a node is down, replicas are out of sync,
+or a disk is full or corrupt.
+
+With --with, it also runs "PROGRAM version -o json" on the new pulsemq binary. It checks
+that the new release supports the data's feature level, every setting in use, and the
+commands that connected clients have sent.`,
 		Example: "  pulsectl upgrade check\n  pulsectl upgrade check --with ./pulsemq-new",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -50,7 +53,7 @@ serves the commands that connected clients have sent.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&program, "with", "", "the pulsemq program to change to")
+	cmd.Flags().StringVar(&program, "with", "", "path of the new pulsemq binary")
 	return cmd
 }
 
@@ -65,7 +68,7 @@ func checkUpgrade(ctx context.Context, a *pulsemq.Admin, program string) (operat
 	var build report.Build
 	out, err := exec.CommandContext(ctx, program, "version", "-o", "json").Output()
 	if err = cmp.Or(err, json.Unmarshal(out, &build)); err != nil {
-		return operate.Verdict{}, fmt.Errorf("--with %s is no pulsemq of release 0.2 or later: %w",
+		return operate.Verdict{}, fmt.Errorf("--with %s: not a pulsemq binary of release 0.2 or later: %w",
 			program, err)
 	}
 	return operate.CheckUpgrade(ctx, a, build)

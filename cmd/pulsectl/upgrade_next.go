@@ -26,15 +26,18 @@ func newUpgradeNext(s *session) *cobra.Command {
 	var wait bool
 	cmd := &cobra.Command{
 		Use:   "next --to VERSION",
-		Short: "Name the node to upgrade next",
-		Long: `Prints the id of a node that does not run VERSION yet, the controller last, and nothing when
-all do. While a node is down or a replica is behind it names none and exits with 3, or with
---wait waits. It changes nothing: a node that is stopped hands its leaders over by itself.`,
+		Short: "Print the ID of the next node to upgrade",
+		Long: `Prints the ID of a node that does not run VERSION yet, leaving the controller for last. It
+prints nothing when all nodes are upgraded. If a node is down or a replica is behind, it
+exits with 3, or waits if you pass --wait.
+
+This command changes nothing. A node transfers leadership automatically when it shuts
+down.`,
 		Example: "  pulsectl upgrade next --to 0.3.0 --wait",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version == "" {
-				return usagef("--to is missing: the second word that the new pulsemq version prints")
+				return usagef("--to is required: use the version number that the new binary prints for pulsemq version")
 			}
 			s.outage.mute()
 			step, err := s.awaitUpgradeStep(cmd.Context(), version, wait)
@@ -54,8 +57,8 @@ all do. While a node is down or a replica is behind it names none and exits with
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&version, "to", "", "the new `version`, as pulsemq version prints it")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until a node may be restarted")
+	cmd.Flags().StringVar(&version, "to", "", "target `version`, as printed by pulsemq version (required)")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it is safe to restart a node")
 	return cmd
 }
 
@@ -70,9 +73,9 @@ func (s *session) awaitUpgradeStep(ctx context.Context, version string,
 		if step.OK || err != nil && (!wait || !passing(err)) {
 			return step, err
 		}
-		if text := cmp.Or(strings.Join(step.Objections, " "), "No node answers."); text != told {
+		if text := cmp.Or(strings.Join(step.Objections, " "), "No node is reachable."); text != told {
 			told = text
-			fmt.Fprintln(s.err, "Not now.", printable(text))
+			fmt.Fprintln(s.err, "Not safe to restart yet.", printable(text))
 		}
 		if !wait || !pause(ctx, time.Second) {
 			return step, ctx.Err()

@@ -16,25 +16,25 @@ import (
 )
 
 func newUser(s *session) *cobra.Command {
-	return parentCommand("user", "Create users and change their secrets",
+	return parentCommand("user", "Manage users and their passwords",
 		newUserCreate(s), newUserRotate(s),
 		newPrincipalList(s, "user", access.User, "List the users"),
 		newPrincipalChange(s, access.User, proto.AccessOpDropOldSecret,
-			"End the secret that rotate --keep-old has kept"),
+			"Revoke the old password kept by rotate --keep-old"),
 		newPrincipalChange(s, access.User, proto.AccessOpDisable,
-			"End and refuse the logins of a user, a cert:NAME or a token:NAME"),
-		newPrincipalChange(s, access.User, proto.AccessOpEnable, "Undo disable"),
+			"Disable a user, cert:NAME or token:NAME, and close its connections"),
+		newPrincipalChange(s, access.User, proto.AccessOpEnable, "Enable a disabled principal"),
 		newPrincipalChange(s, access.User, proto.AccessOpDelete,
-			"Delete a user with its grants, and close its connections"))
+			"Delete a user and its grants, and close its connections"))
 }
 
 func newRole(s *session) *cobra.Command {
-	return parentCommand("role", "Name sets of grants",
+	return parentCommand("role", "Manage roles (named sets of permissions)",
 		newPrincipalChange(s, access.Role, proto.AccessOpCreate,
-			"Create a role; grant --to role:NAME fills it, grant role:NAME hands it out"),
+			"Create a role (then use grant to add permissions and assign it)"),
 		newPrincipalList(s, "role", access.Role, "List the roles"),
 		newPrincipalChange(s, access.Role, proto.AccessOpDelete,
-			"Delete a role and take it from all who have it"))
+			"Delete a role and remove it from all principals"))
 }
 
 func newUserCreate(s *session) *cobra.Command {
@@ -43,17 +43,19 @@ func newUserCreate(s *session) *cobra.Command {
 	var administrator bool
 	cmd := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Create a user and print its secret, once",
-		Long: `Create a user and print its secret, once: the broker gets only a verifier of it.
+		Short: "Create a user and print its password",
+		Long: `Creates a user and prints the generated password. You cannot retrieve the password later,
+because the broker stores only a hash.
 
-The first user has to be an administrator, and is created through the socket in the data folder.
-From then on brokers require logins, unless they have security.login=none.`,
+The first user must be an administrator and must be created through the admin socket in
+the data directory. After that, brokers require authentication unless security.login is
+none.`,
 		Example: `  pulsectl --brokers unix:data/admin.sock user create ops --admin --save ops.secret
   pulsectl user create billing`,
 		Args: oneArgument("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := os.Lstat(secret.save); err == nil {
-				return usagef("--save %s: it exists, and may hold another secret; name a new file",
+				return usagef("--save %s: the file already exists and may contain another password; choose a new file",
 					secret.save)
 			}
 			if administrator {
@@ -67,14 +69,14 @@ From then on brokers require logins, unless they have security.login=none.`,
 					first, err := a.CreateUser(ctx, user, secret, roles...)
 					if first {
 						fmt.Fprintln(s.err,
-							"This is the first user: logins are required from now on, unless security.login is none.")
+							"This is the first user. Authentication is now required, unless security.login is none.")
 					}
 					return err
 				})
 		},
 	}
-	cmd.Flags().BoolVar(&administrator, "admin", false, "with the role admin, which may everything")
-	cmd.Flags().StringSliceVar(&roles, "role", nil, "with this role; may be repeated")
+	cmd.Flags().BoolVar(&administrator, "admin", false, "assign the admin role, which has all permissions")
+	cmd.Flags().StringSliceVar(&roles, "role", nil, "assign this role (repeatable)")
 	secret.flags(cmd)
 	return cmd
 }
@@ -84,7 +86,7 @@ func newUserRotate(s *session) *cobra.Command {
 	var keepOld string
 	cmd := &cobra.Command{
 		Use:     "rotate NAME",
-		Short:   "Give a user a new secret",
+		Short:   "Change a user's password",
 		Example: "  pulsectl user rotate billing --keep-old 24h",
 		Args:    oneArgument("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -99,7 +101,7 @@ func newUserRotate(s *session) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&keepOld, "keep-old", "0s",
-		"how long the secret before stays valid; then its connections are closed")
+		"how long the old password stays valid before its connections are closed")
 	secret.flags(cmd)
 	return cmd
 }
@@ -109,9 +111,9 @@ type newSecret struct{ from, save string }
 
 func (n *newSecret) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&n.from, "new-secret-file", "",
-		"take the secret from this `file`, at least 20 characters; without, one is made up")
+		"read the password (at least 20 characters) from this `file` instead of generating one")
 	cmd.Flags().StringVar(&n.save, "save", "",
-		"write the secret to this `file`, which only its owner can read, and do not print it")
+		"write the password to this `file`, readable only by you, instead of printing it")
 	cmd.MarkFlagsMutuallyExclusive("new-secret-file", "save")
 }
 
@@ -147,7 +149,7 @@ func (n *newSecret) give(ctx context.Context, s *session, user string,
 
 func writeSecret(beside, secret string) (name string, err error) {
 	if info, err := os.Lstat(beside); err == nil && !info.Mode().IsRegular() {
-		return "", usagef("--save %s: that is no ordinary file", beside)
+		return "", usagef("--save %s: not a regular file", beside)
 	}
 	file, err := os.CreateTemp(filepath.Dir(beside), filepath.Base(beside)+".*")
 	if err != nil {

@@ -24,12 +24,12 @@ type Flags struct {
 
 // Register adds the flags to a command.
 func (f *Flags) Register(flags *pflag.FlagSet) {
-	flags.StringVar(&f.CA, "ca", "", "speak TLS, and trust the authorities of this PEM `file`")
-	flags.StringVar(&f.Cert, "cert", "", "log in with the certificate of this PEM `file`")
-	flags.StringVar(&f.CertKey, "cert-key", "", "PEM `file` with the key of --cert")
-	flags.StringVar(&f.User, "user", "", "log in as the user of this `name`")
-	flags.StringVar(&f.SecretFile, "secret-file", "", "`file` with the secret of --user")
-	flags.StringVar(&f.TokenFile, "token-file", "", "log in with the bearer token in this `file`")
+	flags.StringVar(&f.CA, "ca", "", "use TLS and trust the CA certificates in this PEM `file`")
+	flags.StringVar(&f.Cert, "cert", "", "authenticate with the client certificate in this PEM `file`")
+	flags.StringVar(&f.CertKey, "cert-key", "", "PEM `file` that contains the private key for --cert")
+	flags.StringVar(&f.User, "user", "", "authenticate as the user with this `name`")
+	flags.StringVar(&f.SecretFile, "secret-file", "", "`file` that contains the password for --user")
+	flags.StringVar(&f.TokenFile, "token-file", "", "authenticate with the bearer token in this `file`")
 }
 
 // Files are the flags that name files.
@@ -41,16 +41,16 @@ func (f *Flags) Files() []*string {
 func (f *Flags) Check() error {
 	switch {
 	case (f.Cert == "") != (f.CertKey == ""):
-		return errors.New("--cert and --cert-key need each other")
+		return errors.New("--cert and --cert-key must be used together")
 	case (f.User == "") != (f.SecretFile == ""):
-		return errors.New("--user and --secret-file need each other")
+		return errors.New("--user and --secret-file must be used together")
 	case f.User != "" && f.TokenFile != "":
-		return errors.New("--user and --token-file exclude each other")
+		return errors.New("--user and --token-file cannot be used together")
 	}
 	// Without the name, which may be the secret itself.
 	if file := f.SecretFile + f.TokenFile; file != "" {
 		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
-			return errors.New("--secret-file and --token-file want a file, which is read at each login")
+			return errors.New("--secret-file and --token-file must be the path of an existing regular file, not the password or token itself")
 		}
 	}
 	return nil
