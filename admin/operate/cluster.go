@@ -142,7 +142,8 @@ func (c *ClusterState) Health() ClusterHealth {
 		case n.Address == "" && n.State == pulsemq.NodeActive:
 			problem("node %d has not joined yet", n.ID)
 		case n.Err != nil:
-			problem("node %d does not answer at %s", n.ID, n.Address)
+			problem("node %d is down (%s)", n.ID,
+				cmp.Or(DialFailure(n.Err), "no response from "+n.Address))
 		case !n.Up:
 			problem("node %d is reachable from here but not from the controller; check the network between them",
 				n.ID)

@@ -17,23 +17,23 @@ const (
 
 // Reason is why some letters died.
 type Reason struct {
-	Topic   string    `json:"topic" doc:"Where they died."`
+	Topic   string    `json:"topic" doc:"The topic in which the messages failed."`
 	Group   string    `json:"group"`
 	Reason  string    `json:"reason"`
-	Text    string    `json:"text" doc:"What the member said."`
+	Text    string    `json:"text" doc:"The error text that the worker reported."`
 	Letters int64     `json:"letters"`
 	First   time.Time `json:"first"`
 	Newest  time.Time `json:"newest"`
 
-	Replayed *int64 `json:"replayed,omitempty" doc:"Of the letters, those sent by a replay without filters, or with exactly this topic, group, reason and text. Absent when groups may not or cannot be asked."`
+	Replayed *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed, either without filters or with filters for exactly this topic, group, reason and text. Absent if the replay groups cannot be read."`
 }
 
 // Reasons are the letters of a topic by why they died.
 type Reasons struct {
-	Items   []Reason `json:"items" doc:"The 50 most frequent."`
-	Reasons int      `json:"reasons" doc:"How many different ones were found."`
-	Records int64    `json:"records" doc:"That the topic holds."`
-	Looked  int64    `json:"looked" doc:"That were read for this answer, from among the newest 20,000."`
+	Items   []Reason `json:"items" doc:"The 50 most frequent reasons."`
+	Reasons int      `json:"reasons" doc:"The number of distinct reasons found."`
+	Records int64    `json:"records" doc:"The number of messages in the topic."`
+	Looked  int64    `json:"looked" doc:"The number of messages sampled, from the newest 20,000."`
 }
 
 // CountReasons reads the newest letters of a dead-letter topic.

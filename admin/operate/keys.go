@@ -50,26 +50,26 @@ func NewKeySample(topic string, partition int64, limit int) KeySample {
 
 // KeyShare is how frequent a key is in one partition.
 type KeyShare struct {
-	Key       *string `json:"key,omitempty" doc:"When it is UTF-8. Without this and key_base64 it is null."`
+	Key       *string `json:"key,omitempty" doc:"The key, if it is valid UTF-8. If both key and key_base64 are absent, the key is null."`
 	KeyBase64 []byte  `json:"key_base64,omitempty"`
-	Cut       bool    `json:"cut,omitempty" doc:"Only its first KiB is shown."`
+	Cut       bool    `json:"cut,omitempty" doc:"True if the key was truncated to 1 KiB for display."`
 
 	Partition      uint32  `json:"partition"`
-	Messages       int64   `json:"messages" doc:"That were read and have it."`
-	Share          float64 `json:"share" doc:"Of the messages of all chosen partitions, 0 to 1."`
-	PartitionShare float64 `json:"partition_share" doc:"Of those of its own partition."`
+	Messages       int64   `json:"messages" doc:"The number of sampled messages with this key."`
+	Share          float64 `json:"share" doc:"The key's share of the messages in all selected partitions, from 0 to 1."`
+	PartitionShare float64 `json:"partition_share" doc:"The key's share of the messages in its partition, from 0 to 1."`
 }
 
 // Keys are the most frequent keys of a topic's newest messages.
 type Keys struct {
 	Topic  string     `json:"topic"`
-	Items  []KeyShare `json:"items" doc:"The largest share first."`
-	Looked int64      `json:"looked" doc:"Messages that were read."`
-	Of     int64      `json:"of" doc:"The newest messages that shares are of. Above looked, shares are estimates."`
-	Oldest *time.Time `json:"oldest,omitempty" doc:"The earliest time of those that were read."`
+	Items  []KeyShare `json:"items" doc:"The keys, largest share first."`
+	Looked int64      `json:"looked" doc:"The number of messages sampled."`
+	Of     int64      `json:"of" doc:"The number of recent messages that the shares refer to. If it exceeds looked, the shares are estimates."`
+	Oldest *time.Time `json:"oldest,omitempty" doc:"The earliest timestamp in the sample."`
 	Newest *time.Time `json:"newest,omitempty"`
-	Unread int        `json:"unread_partitions" doc:"The quietest, for which no time or bytes were left. Their keys are missing."`
-	Ahead  bool       `json:"ahead,omitempty" doc:"Messages have times in the future: their partitions may count for too much."`
+	Unread int        `json:"unread_partitions" doc:"The number of low-traffic partitions skipped because the sample reached its time or size limit."`
+	Ahead  bool       `json:"ahead,omitempty" doc:"True if some timestamps are in the future, so their partitions may be overrepresented."`
 }
 
 // stretch is the end of a partition, [base, next), and what was read of it.

@@ -16,7 +16,7 @@ const ShownBytesMax = 64 << 10
 
 // Value is bytes in JSON: text when they are UTF-8, else Base64, and neither when they are null.
 type Value struct {
-	Text   *string `json:"value,omitempty" doc:"When it is UTF-8. Without this and value_base64 it is null."`
+	Text   *string `json:"value,omitempty" doc:"The value, if it is valid UTF-8. If both value and value_base64 are absent, the value is null."`
 	Base64 []byte  `json:"value_base64,omitempty"`
 }
 
@@ -36,7 +36,7 @@ type Header struct {
 
 // Content is what a producer gives a record.
 type Content struct {
-	Key       *string `json:"key,omitempty" doc:"When it is UTF-8. Without this and key_base64 it is null."`
+	Key       *string `json:"key,omitempty" doc:"The key, if it is valid UTF-8. If both key and key_base64 are absent, the key is null."`
 	KeyBase64 []byte  `json:"key_base64,omitempty"`
 	Value
 	Headers []Header `json:"headers,omitempty"`
@@ -48,8 +48,8 @@ type Message struct {
 	Offset    int64     `json:"offset"`
 	Time      time.Time `json:"time"`
 	Content
-	ValueBytes int  `json:"value_bytes" doc:"Size of the whole value."`
-	Cut        bool `json:"cut,omitempty" doc:"Only the first 64 KiB are shown; all of it is stored."`
+	ValueBytes int  `json:"value_bytes" doc:"The full size of the value in bytes."`
+	Cut        bool `json:"cut,omitempty" doc:"True if the message was truncated to 64 KiB for display. The stored message is complete."`
 }
 
 // timeMax is the last that JSON's times can say.

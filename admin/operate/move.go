@@ -10,7 +10,7 @@ import (
 // Move is how an offset of one partition changes.
 type Move struct {
 	Partition uint32 `json:"partition"`
-	From      int64  `json:"from" doc:"-1 where a group has committed nothing."`
+	From      int64  `json:"from" doc:"The previous offset, or -1 if the group had not committed one."`
 	To        int64  `json:"to"`
 }
 

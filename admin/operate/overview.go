@@ -3,6 +3,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -20,10 +21,10 @@ import (
 type Overview struct {
 	report.Traffic
 	Time     time.Time              `json:"time"`
-	Findings []alarm.Finding        `json:"findings" doc:"The urgent ones first."`
+	Findings []alarm.Finding        `json:"findings" doc:"The active alerts, critical ones first."`
 	Brokers  []report.Broker        `json:"brokers"`
-	Topics   []report.TopicActivity `json:"topics" doc:"The first 1,000 by name; the rest is (others)."`
-	Groups   []report.GroupActivity `json:"groups" doc:"The first 1,000 by name; the rest is (others)."`
+	Topics   []report.TopicActivity `json:"topics" doc:"The first 1,000 by name. The rest are combined under the name (others)."`
+	Groups   []report.GroupActivity `json:"groups" doc:"The first 1,000 by name. The rest are combined under the name (others)."`
 }
 
 // GetOverview asks every broker, adds their figures up and judges them.
@@ -38,7 +39,8 @@ func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
 		if one.err != nil {
 			*b = report.Broker{Node: one.NodeID, Stages: []report.Stage{},
 				Threads: []report.Thread{},
-				Error:   strings.ReplaceAll(one.err.Error(), "pulsemq: ", "")}
+				Error: cmp.Or(DialFailure(one.err),
+					strings.ReplaceAll(one.err.Error(), "pulsemq: ", ""))}
 		}
 		b.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 		all = append(all, one.document)

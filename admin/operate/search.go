@@ -35,10 +35,10 @@ type Search struct {
 // Found is one answer of a search.
 type Found struct {
 	Items   []Message  `json:"items"`
-	Looked  int64      `json:"looked" doc:"Records that this answer has looked through."`
-	Reached *time.Time `json:"reached,omitempty" doc:"The time of the last of them."`
-	Left    int64      `json:"left" doc:"Offsets that are still to look through."`
-	Next    string     `json:"next,omitempty" doc:"Give it as after to go on; absent at the end."`
+	Looked  int64      `json:"looked" doc:"The number of messages scanned for this response."`
+	Reached *time.Time `json:"reached,omitempty" doc:"The timestamp of the last message scanned."`
+	Left    int64      `json:"left" doc:"The number of offsets left to scan."`
+	Next    string     `json:"next,omitempty" doc:"Pass this cursor as the after parameter to continue. Absent on the last page."`
 }
 
 // scan is one partition of a search. Places lie between records: place n is before offset n.

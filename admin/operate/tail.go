@@ -18,7 +18,7 @@ const (
 type Arrivals struct {
 	Items   []Message `json:"items"`
 	Looked  int64     `json:"looked"`
-	Sampled bool      `json:"sampled" doc:"More arrived than a tail takes, and it has jumped to the end."`
+	Sampled bool      `json:"sampled" doc:"True if messages arrived too fast to show them all, so the tail skipped to the end."`
 }
 
 // Tail follows the end of a topic.

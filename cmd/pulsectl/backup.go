@@ -48,13 +48,21 @@ A restore never changes an existing topic. Stop the topics' producers and consum
 		RunE: func(cmd *cobra.Command, args []string) error {
 			job := backup.Job{Folder: args[0], Topics: args[1:]}
 			if dryRun {
-				return s.printCopied(job.Verify(cmd.Context()))
+				return s.verifyBackup(cmd.Context(), &job)
 			}
 			return s.copyTopics(cmd.Context(), &job, job.Restore)
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "verify the backup's checksums without restoring it (needs no broker)")
 	return cmd
+}
+
+func (s *session) verifyBackup(ctx context.Context, job *backup.Job) error {
+	if err := s.printCopied(job.Verify(ctx)); err != nil || s.output == outputJSON {
+		return err
+	}
+	_, err := fmt.Fprintln(s.out, "All checksums are valid. Nothing was restored (dry run).")
+	return err
 }
 
 func folderArgument(cmd *cobra.Command, args []string) error {
@@ -69,7 +77,7 @@ func (s *session) copyTopics(ctx context.Context, job *backup.Job,
 	}
 	defer client.Close()
 	job.Client, job.Timeout = client, s.timeout
-	stop := s.progress(func() string { return counted(job.Copied.Load(), "record") })
+	stop := s.progress(func() string { return counted(job.Copied.Load(), "message") })
 	done, err := run(ctx)
 	stop()
 	return s.printCopied(done, err)
@@ -82,7 +90,7 @@ func (s *session) printCopied(done []backup.Summary, err error) error {
 	}
 	var rows [][]string
 	for _, t := range done {
-		rows = append(rows, []string{printable(t.Topic), fmt.Sprint(t.Records),
+		rows = append(rows, []string{t.Topic, fmt.Sprint(t.Records),
 			fmt.Sprint(t.Copied),
 			fmt.Sprint(t.Missed), fmt.Sprint(t.Groups)})
 	}
@@ -91,7 +99,7 @@ func (s *session) printCopied(done []backup.Summary, err error) error {
 	for _, t := range done {
 		if t.Scheduled > 0 || t.Schedules > 0 {
 			fmt.Fprintf(s.out, "%s: also includes %s and %s\n", printable(t.Topic),
-				counted(t.Scheduled, "scheduled message"), counted(t.Schedules, "schedule"))
+				counted(t.Scheduled, "scheduled message"), counted(t.Schedules, "cron schedule"))
 		}
 	}
 	return err

@@ -66,7 +66,7 @@ value_base64.`,
   pulsectl consume orders --from @-1h -o json
   pulsectl consume orders --from end --follow
   pulsectl consume orders -g billing -n 100
-  pulsectl consume orders -g mails --queue`,
+  pulsectl consume orders -g mailer --queue`,
 		Args:              oneArgument("TOPIC"),
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -129,10 +129,10 @@ func (s *session) consume(ctx context.Context, f *consumeFlags) error {
 		printer = &formatPrinter{format: format, out: bufio.NewWriterSize(s.out, outputBufferBytes)}
 	}
 	if f.group != "" && f.queue {
-		return s.consumeQueue(ctx, f, from.Start(), printer)
+		return s.explainGroupKind(ctx, f, s.consumeQueue(ctx, f, from.Start(), printer))
 	}
 	if f.group != "" {
-		return s.consumeGroup(ctx, f, from.Start(), printer)
+		return s.explainGroupKind(ctx, f, s.consumeGroup(ctx, f, from.Start(), printer))
 	}
 	client, err := s.connect(ctx)
 	if err != nil {

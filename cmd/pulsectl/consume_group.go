@@ -87,3 +87,23 @@ func (s *session) sayAbsent(ctx context.Context, client *pulsemq.Client, topic s
 		fmt.Fprintf(s.err, "pulsectl: topic %q does not exist%s; waiting for it\n", topic, near)
 	}
 }
+
+// explainGroupKind rewords a GROUP_KIND_MISMATCH that adding or removing --queue would fix. It
+// returns any other error unchanged.
+func (s *session) explainGroupKind(ctx context.Context, f *consumeFlags, failed error) error {
+	if !errors.Is(failed, pulsemq.ErrGroupKindMismatch) {
+		return failed
+	}
+	var group pulsemq.GroupDescription
+	err := s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) (err error) {
+		group, err = a.DescribeGroup(ctx, f.group)
+		return err
+	})
+	switch {
+	case err != nil, f.queue == (group.Kind == pulsemq.GroupQueue):
+		return failed
+	case f.queue:
+		return pulsemq.ErrGroupKindMismatch.Errorf("%q is a consumer group: remove --queue", f.group)
+	}
+	return pulsemq.ErrGroupKindMismatch.Errorf("%q is a queue group: add --queue", f.group)
+}

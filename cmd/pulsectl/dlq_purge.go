@@ -53,11 +53,15 @@ func (s *session) purge(ctx context.Context, a *pulsemq.Admin, topic string, exe
 	if s.output == outputJSON {
 		return printJSON(s, done)
 	}
-	if !execute {
-		_, err = fmt.Fprintf(s.out, "topic %s contains %s; nothing was deleted (add --execute to purge it)\n",
-			topic, counted(done.Records, "letter"))
+	if records == 0 {
+		_, err = fmt.Fprintf(s.out, "topic %s is empty; there is nothing to purge\n", topic)
 		return err
 	}
-	_, err = fmt.Fprintf(s.out, "topic %s: %s deleted\n", topic, counted(done.Records, "letter"))
+	if !execute {
+		_, err = fmt.Fprintf(s.out, "topic %s contains %s; nothing was deleted (add --execute to purge it)\n",
+			topic, counted(done.Records, "message"))
+		return err
+	}
+	_, err = fmt.Fprintf(s.out, "topic %s: %s deleted\n", topic, counted(done.Records, "message"))
 	return err
 }

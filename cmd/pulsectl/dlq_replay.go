@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -92,13 +93,13 @@ func (s *session) replay(ctx context.Context, f *replayFlags) (err error) {
 	defer r.Close()
 	stop := s.progress(func() string {
 		passed, letters := r.Progress()
-		return fmt.Sprintf("%d of %s", passed, counted(letters, "letter"))
+		return fmt.Sprintf("%d of %s", passed, counted(letters, "message"))
 	})
 	done, err := r.Run(ctx)
 	stop()
 	if err = cmp.Or(err, s.printReplayed(done)); err != nil && f.execute {
 		err = fmt.Errorf("%w; %s replayed so far, run the same command to resume", err,
-			counted(done.Records, "record"))
+			counted(done.Records, "message"))
 	}
 	return err
 }
@@ -115,13 +116,39 @@ func (s *session) printReplayed(done *operate.Replayed) error {
 		}
 		rows = append(rows, []string{name, strconv.FormatInt(t.Records, 10)})
 	}
-	if err := s.table([]string{"TO", "MESSAGES"}, rows); err != nil {
-		return err
+	if len(rows) > 0 {
+		if err := s.table([]string{"TO", "MESSAGES"}, rows); err != nil {
+			return err
+		}
 	}
-	fmt.Fprintf(s.out, "group %s: %d before; %d left out by filters, %d no dead letters\n",
-		done.Group, done.Before, done.Filtered, done.Foreign)
-	if !done.Executed {
-		fmt.Fprintln(s.out, "nothing was sent: --execute does it")
+	_, err := fmt.Fprint(s.out, replaySummary(done))
+	return err
+}
+
+// replaySummary says what was replayed, and what was skipped if anything was.
+func replaySummary(done *operate.Replayed) string {
+	var b strings.Builder
+	switch {
+	case done.Records == 0:
+		b.WriteString("No messages were replayed.\n")
+	case done.Executed:
+		fmt.Fprintf(&b, "Replayed %s.\n", counted(done.Records, "message"))
+	default:
+		fmt.Fprintf(&b, "Would replay %s. Nothing was sent; add --execute to replay.\n",
+			counted(done.Records, "message"))
 	}
-	return nil
+	if done.Filtered > 0 {
+		fmt.Fprintf(&b, "Skipped %s that did not match the filters.\n",
+			counted(done.Filtered, "message"))
+	}
+	if done.Foreign > 0 {
+		fmt.Fprintf(&b, "Skipped %s without valid dead-letter headers.\n",
+			counted(done.Foreign, "message"))
+	}
+	if done.Before > 0 {
+		fmt.Fprintf(&b,
+			"Skipped %s covered by an earlier run. To start over, run: pulsectl group delete %s\n",
+			counted(done.Before, "message"), done.Group)
+	}
+	return b.String()
 }

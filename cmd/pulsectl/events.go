@@ -40,7 +40,7 @@ func newEvents(s *session) *cobra.Command {
 						text += " " + key + "=" + e.Fields[key]
 					}
 					rows = append(rows, []string{e.Time.Format(time.RFC3339), fmt.Sprint(e.Node),
-						e.Level, printable(text)})
+						e.Level, text})
 				}
 				return s.table([]string{"TIME", "NODE", "LEVEL", "EVENT"}, rows)
 			})

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -36,13 +38,58 @@ func (s *session) tell(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
 		late := context.DeadlineExceeded.Error()
 		text = strings.TrimSuffix(strings.TrimPrefix(text, late+": "), ": "+late)
-		return fmt.Sprintf("gave up after %v (--timeout): %s", s.timeout, text)
+		if text == late {
+			text = "no response"
+		}
+		return fmt.Sprintf("%s; gave up after %v (--timeout)", text, s.timeout)
 	}
 	return text
 }
 
+// rewordedError replaces an error's text and keeps its chain for errors.Is and errors.As.
+type rewordedError struct {
+	text  string
+	cause error
+}
+
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.cause }
+
+// explainConnect reduces a failure to connect to its innermost cause. The client library reports
+// one failure per bootstrap broker, and does not know which flags would fix it.
+func (s *session) explainConnect(err error) error {
+	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
+	text := operate.DialFailure(err)
+	switch {
+	case errors.Is(err, pulsemq.ErrUnauthenticated):
+		text = s.authenticationFailure()
+	case untrusted:
+		text = "The broker's certificate is signed by an unknown CA. Use --ca to trust that CA."
+	case text == "" || !errors.Is(err, context.DeadlineExceeded):
+		// Only a timeout means that no broker gave a better reason than the failed dial.
+		return err
+	}
+	return rewordedError{text, err}
+}
+
+func (s *session) authenticationFailure() string {
+	switch {
+	case s.login.User != "":
+		return "Wrong user name or password."
+	case s.login.TokenFile != "":
+		return "The broker rejected the token. Its audit log has the reason."
+	case s.login.Cert != "":
+		return "The broker did not accept the client certificate."
+	}
+	return "Authentication is required. Use --user with --secret-file, or --token-file, or --cert."
+}
+
 // flagFault says what a flag wants in place of what the number parser says of it.
-func flagFault(_ *cobra.Command, err error) error {
+func flagFault(cmd *cobra.Command, err error) error {
+	// The flags of a misspelled subcommand are unknown too, but the subcommand is the cause.
+	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
+		return unknownCommand(cmd, args[0])
+	}
 	var number *strconv.NumError
 	if !errors.As(err, &number) {
 		return usageError{err}
@@ -79,10 +126,5 @@ func noArgument(cmd *cobra.Command, args []string) error {
 	if !cmd.HasSubCommands() {
 		return usagef("%s takes no arguments, but got %q", cmd.CommandPath(), args)
 	}
-	cmd.SuggestionsMinimumDistance = 2 // letters that may differ
-	text := fmt.Sprintf("%s has no command %q", cmd.CommandPath(), args[0])
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		text += "; did you mean " + strings.Join(near, " or ") + "?"
-	}
-	return usagef("%s", text)
+	return unknownCommand(cmd, args[0])
 }

@@ -57,8 +57,10 @@ func stateName(s pulsemq.GroupState) string {
 
 func newGroupList(s *session) *cobra.Command {
 	return &cobra.Command{
-		Use:     "list",
-		Short:   "List consumer groups and queue groups",
+		Use:   "list",
+		Short: "List consumer groups and queue groups",
+		Long: `Lists all groups. KIND is stream for a consumer group and queue for a queue group. STATE is
+settled (stable), moving (rebalancing) or empty (no active consumers).`,
 		Example: "  pulsectl group list\n  pulsectl group list -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -189,7 +191,7 @@ func newGroupDescribe(s *session) *cobra.Command {
 						kindName(d.Kind), d.Epoch, members, queue})
 				}
 				fmt.Fprintf(s.out, "group %s: %s, %s, epoch %d, %s\n", args[0], kindName(d.Kind),
-					stateName(d.State), d.Epoch, counted(len(members), "member"))
+					stateName(d.State), d.Epoch, counted(len(members), "consumer"))
 				if len(members) > 0 {
 					if err := s.memberTable(members); err != nil {
 						return err

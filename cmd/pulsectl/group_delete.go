@@ -96,6 +96,6 @@ func (s *session) printGroupHeld(held heldGroup) error {
 		return printJSON(s, held)
 	}
 	_, err := fmt.Fprintf(s.out, "group %s has %s and committed offsets for %s; nothing was deleted\n",
-		held.Group, counted(held.Members, "member"), counted(held.Partitions, "partition"))
+		held.Group, counted(held.Members, "consumer"), counted(held.Partitions, "partition"))
 	return err
 }

@@ -163,7 +163,7 @@ func lagOf(ctx context.Context, a *pulsemq.Admin, group string) ([]groupLag, err
 		}
 	}
 	for at, n := range others {
-		readers[at] += fmt.Sprintf(" and %s more", counted(n, "member"))
+		readers[at] += fmt.Sprintf(" and %d more", n)
 	}
 	offsets, err := a.GroupOffsets(ctx, group)
 	if err != nil {

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -90,12 +89,12 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 			counted(len(o.Topics), "topic"), counted(len(o.Groups), "group"))
 	default:
 		for _, f := range o.Findings {
-			fmt.Fprintf(s.out, "%-8s  %s: %s\n          %s (%s)\n", f.Severity, printable(f.Summary),
-				printable(f.Detail), f.Next, f.Page)
+			fmt.Fprintf(s.out, "%-8s  %s: %s\n          %s (%s)\n", severityName(f.Severity),
+				printable(f.Summary), printable(f.Detail), printable(f.Next), f.Page)
 		}
 	}
 	if err == nil && s.output != outputJSON {
-		_, err = fmt.Fprint(s.out, diskLines(o.Brokers))
+		_, err = fmt.Fprint(s.out, diskLines(o.Brokers, o.Findings))
 	}
 	if err == nil && !healthy {
 		return errFindings
@@ -103,30 +102,32 @@ func (s *session) health(ctx context.Context, a *pulsemq.Admin, strict bool) err
 	return err
 }
 
-// diskLines say until when each disk lasts, or why nobody can tell.
-func diskLines(brokers []report.Broker) (lines string) {
+// severityName returns the name that the Prometheus rules and the console use for a severity.
+func severityName(severity alarm.Severity) string {
+	if severity == alarm.Act {
+		return "critical"
+	}
+	return "warning"
+}
+
+// diskLines reports each node's free space, and either when it will run out or why there is no
+// forecast. It omits "no forecast" for a node whose DiskFillsUp alert has just made one.
+func diskLines(brokers []report.Broker, findings []alarm.Finding) (lines string) {
 	for _, b := range brokers {
 		if b.Error != "" {
 			continue
 		}
 		lines += fmt.Sprintf("Disk of node %d: %s free", b.Node,
 			words.Bytes(float64(b.DiskFreeBytes)))
+		alerted := slices.ContainsFunc(findings, func(f alarm.Finding) bool {
+			return f.Alarm == "DiskFillsUp" && f.Subject == fmt.Sprint(b.Node)
+		})
 		if b.DiskSecondsLeft > 0 {
 			lines += ", full in " + words.Seconds(b.DiskSecondsLeft) + " at the current rate"
-		} else if b.DiskNoForecast != "" {
+		} else if b.DiskNoForecast != "" && !alerted {
 			lines += "; no forecast: " + printable(b.DiskNoForecast)
 		}
 		lines += ".\n"
 	}
 	return lines
-}
-
-// printable keeps what clients have named from steering a terminal.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, text)
 }

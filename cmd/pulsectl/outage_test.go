@@ -43,8 +43,8 @@ func TestConsumeTellsThatItsBrokerIsGone(t *testing.T) {
 		b.kill()
 		problems := bufio.NewReader(said)
 		line, err := problems.ReadString('\n')
-		if want := "pulsectl: " + address +
-			" cannot be reached (connection refused); trying on\n"; line != want {
+		if want := "pulsectl: cannot connect to " + address +
+			" (connection refused); retrying\n"; line != want {
 			t.Errorf("%q says %q (%v), want %q", args, line, err, want)
 		}
 		// it tries to leave its group for as long as --timeout says, which is not waited for
@@ -65,11 +65,11 @@ func TestOutage(t *testing.T) {
 	}{
 		{"a:1", refused, ""}, // the other may answer
 		{"a:1", refused, ""},
-		{"b:1", refused, "pulsectl: b:1 cannot be reached (refused); trying on\n"},
+		{"b:1", refused, "pulsectl: cannot connect to b:1 (refused); retrying\n"},
 		{"b:1", refused, ""},
-		{"b:1", nil, "pulsectl: b:1 can be reached again\n"},
-		{"a:1", refused, "pulsectl: a:1 cannot be reached (refused); trying on\n"},
-		{"a:1", nil, "pulsectl: a:1 can be reached again\n"},
+		{"b:1", nil, "pulsectl: b:1 is reachable again\n"},
+		{"a:1", refused, "pulsectl: cannot connect to a:1 (refused); retrying\n"},
+		{"a:1", nil, "pulsectl: a:1 is reachable again\n"},
 		{"a:1", nil, ""},
 	} {
 		said.Reset()
@@ -80,7 +80,7 @@ func TestOutage(t *testing.T) {
 	}
 	said.Reset()
 	o.silent()
-	if !strings.Contains(said.String(), "has not answered yet") {
+	if !strings.Contains(said.String(), "has not responded yet") {
 		t.Errorf("a silent broker: says %q", said.String())
 	}
 }

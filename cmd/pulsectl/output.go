@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"unicode/utf8"
@@ -22,14 +24,34 @@ const (
 // outputBufferBytes gathers lines before they are written.
 const outputBufferBytes = 64 << 10
 
-// table prints rows in aligned columns.
+// table prints rows in aligned columns. It escapes every cell, because clients choose many of the
+// values: names, keys and failure reasons.
 func (s *session) table(header []string, rows [][]string) error {
 	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, strings.Join(header, "\t"))
-	for _, row := range rows {
-		fmt.Fprintln(w, strings.Join(row, "\t"))
+	for _, row := range slices.Concat([][]string{header}, rows) {
+		cells := make([]string, len(row))
+		for i, text := range row {
+			cells[i] = printable(text)
+		}
+		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
 	return w.Flush()
+}
+
+// printable replaces control characters and invalid UTF-8 with Go escape sequences, so that text
+// cannot send commands to a terminal or forge a line of output.
+func printable(text string) string {
+	var b strings.Builder
+	for text != "" {
+		r, size := utf8.DecodeRuneInString(text)
+		char := text[:size]
+		if !strconv.IsGraphic(r) || !utf8.ValidString(char) {
+			char = strings.Trim(strconv.Quote(char), `"`)
+		}
+		b.WriteString(char)
+		text = text[size:]
+	}
+	return b.String()
 }
 
 // jsonLines prints values as one JSON object a line. HTML characters stay as they are.

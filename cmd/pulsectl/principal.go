@@ -17,11 +17,6 @@ import (
 
 // This is what the commands about users, roles, grants and quotas share.
 
-func securityCommands(s *session) []*cobra.Command {
-	return []*cobra.Command{newUser(s), newRole(s), newGrant(s), newRevoke(s), newAccess(s),
-		newQuota(s), newProfile(s), newTLS(s)}
-}
-
 // parentCommand only holds others.
 func parentCommand(use, short string, below ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Example: below[0].Example, Args: noArgument,

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -112,8 +111,8 @@ func wantQueueGroup(ctx context.Context, a *pulsemq.Admin, group string) error {
 		return err
 	}
 	if d.Kind != pulsemq.GroupQueue {
-		return pulsemq.ErrGroupKindMismatch.Errorf("group %q is a %s group, not a queue group; use pulsectl group describe or pulsectl group lag",
-			group, kindName(d.Kind))
+		return pulsemq.ErrGroupKindMismatch.Errorf("group %q is a consumer group, not a queue group; use pulsectl group describe or pulsectl group lag",
+			group)
 	}
 	return nil
 }
@@ -133,7 +132,7 @@ func newQueueDescribe(s *session) *cobra.Command {
 It also lists the oldest unacked messages. Unless they are dead, these hold back the
 group's committed offset. With -o json, the output includes the offsets of all dead
 messages.`,
-		Example:           "  pulsectl queue describe mails\n  pulsectl queue describe mails -o json",
+		Example:           "  pulsectl queue describe mailer\n  pulsectl queue describe mailer -o json",
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -171,7 +170,7 @@ func (s *session) queueTables(list []queuePartition) error {
 			}
 			blockers = append(blockers, []string{p.Topic, number(uint64(p.Partition)),
 				strconv.FormatInt(b.Offset, 10), b.State, strconv.Itoa(b.Attempt), until,
-				cmp.Or(b.Member, "-"), cmp.Or(strings.ToValidUTF8(b.Reason, "?"), "-")})
+				cmp.Or(b.Member, "-"), cmp.Or(b.Reason, "-")})
 		}
 	}
 	if err := s.table([]string{"TOPIC", "PARTITION", "LOW", "HIGH", "END", "READY", "IN FLIGHT",

@@ -42,8 +42,8 @@ The messages themselves stay in the topic.
 
 With --offset, the command fails if that message is not dead. For a message that queue
 describe does not list, a dry run may not detect this.`,
-		Example: `  pulsectl queue discard mails --topic orders
-  pulsectl queue discard mails --topic orders -p 0 --offset 17 --execute`,
+		Example: `  pulsectl queue discard mailer --topic orders
+  pulsectl queue discard mailer --topic orders -p 0 --offset 17 --execute`,
 		Args:              oneArgument("GROUP"),
 		ValidArgsFunction: s.groupNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -127,9 +127,12 @@ func (s *session) discardDead(ctx context.Context, a *pulsemq.Admin, f *queueDis
 	for _, p := range all {
 		fmt.Fprintf(s.out, "partition %d: %s\n", p.Partition, counted(int(p.Dead), "dead message"))
 	}
-	if f.execute {
-		fmt.Fprintf(s.out, "discarded %s\n", counted(int(total), "record"))
-	} else {
+	switch {
+	case total == 0:
+		fmt.Fprintf(s.out, "no dead messages to discard in topic %s\n", f.topic)
+	case f.execute:
+		fmt.Fprintf(s.out, "discarded %s\n", counted(total, "message"))
+	default:
 		fmt.Fprintln(s.out, "nothing was changed; add --execute to discard them")
 	}
 	return nil

@@ -79,7 +79,7 @@ func TestQueueDiscard(t *testing.T) {
 	check([]string{`"dead":1,"executed":true}`}, "queue", "discard", "g", "--topic", "t", "-p", "0",
 		"--offset", "1", "--execute", "-o", "json")
 	check([]string{`"dead":2,"window":0,`}, "queue", "describe", "g", "-o", "json")
-	check([]string{"partition 0: 2 dead records\ndiscarded 2 records\n"}, "queue", "discard", "g",
+	check([]string{"partition 0: 2 dead messages\ndiscarded 2 messages\n"}, "queue", "discard", "g",
 		"--topic", "t", "--execute")
 	restart()
 	check([]string{`"low":4,"high":4,"end":4,`, `"dead":0,"window":0,`}, "queue", "describe", "g",

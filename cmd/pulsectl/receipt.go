@@ -121,8 +121,9 @@ func (p *receipts) print() {
 		duplicate := r.hasID && r.result.Duplicate
 		if duplicate {
 			p.duplicates++
+		} else {
+			p.partitions[r.result.Partition] = struct{}{}
 		}
-		p.partitions[r.result.Partition] = struct{}{}
 		p.scheduled = r.result.Scheduled
 		if p.session.output == outputJSON && p.writeErr == nil {
 			p.writeErr = lines.print(receiptJSON{r.result.Topic, r.result.Partition,
@@ -142,14 +143,8 @@ func (p *receipts) finish(sendErr error) error {
 	close(p.queue)
 	<-p.printed
 	stored := int(p.stored.Load())
-	if p.session.output == outputTable && p.scheduled {
-		fmt.Fprintf(p.session.out, "%s scheduled\n", counted(stored, "message"))
-	} else if p.session.output == outputTable {
-		fmt.Fprintf(p.session.out, "%s stored in %s\n", counted(stored, "message"),
-			counted(len(p.partitions), "partition"))
-		if p.duplicates > 0 {
-			fmt.Fprintf(p.session.out, "%d of them had been stored before\n", p.duplicates)
-		}
+	if p.session.output == outputTable {
+		fmt.Fprintln(p.session.out, p.summary())
 	}
 	err := firstError(p.firstErr, sendErr)
 	if err == nil || stored == 0 {
@@ -160,6 +155,23 @@ func (p *receipts) finish(sendErr error) error {
 		state = "not acknowledged"
 	}
 	return fmt.Errorf("%w; %s: %s", err, state, p.missing())
+}
+
+// summary counts the messages that the broker kept separately from the duplicates that it dropped.
+func (p *receipts) summary() string {
+	text := counted(int(p.stored.Load())-p.duplicates, "message")
+	switch {
+	case p.scheduled:
+		text += " scheduled"
+	case len(p.partitions) == 0 && p.duplicates > 0:
+		text += " stored"
+	default:
+		text += " stored in " + counted(len(p.partitions), "partition")
+	}
+	if p.duplicates > 0 {
+		text += ", " + counted(p.duplicates, "duplicate") + " dropped"
+	}
+	return text
 }
 
 // refusal is the broker's word about a message that was given up, without the client's about how
@@ -233,7 +245,7 @@ func (s *session) tellStalls(producer *pulsemq.Producer, results *receipts) (sto
 
 // progress is how far it is, on one line.
 func (p *receipts) progress(read, size int64) string {
-	text := counted(p.stored.Load(), "message") + " stored"
+	text := counted(p.stored.Load(), "message") + " acknowledged"
 	if size > 0 {
 		text += fmt.Sprintf(", %d%% read", min(100, read*100/size))
 	}

@@ -42,7 +42,7 @@ func TestUnstoredLinesAreNamed(t *testing.T) {
 		fmt.Fprintln(&in, i)
 	}
 	code, _, said := call(in.String(), "produce", "t")
-	named := regexp.MustCompile(`line 500: .*BATCH_TOO_LARGE.*; not stored: (?:line ([0-9, -]+))?(?: and )?(?:all behind line (\d+)|all from line (\d+) on)?\n$`).FindStringSubmatch(said)
+	named := regexp.MustCompile(`line 500: .*BATCH_TOO_LARGE.*; not stored: (?:line ([0-9, -]+))?(?: and )?(?:everything after line (\d+)|everything from line (\d+) on)?\n$`).FindStringSubmatch(said)
 	if code != exitFailure || named == nil {
 		t.Fatalf("exits with %d and says %q", code, said)
 	}
@@ -84,12 +84,12 @@ func TestMissingLines(t *testing.T) {
 	for want, p := range map[string]*receipts{
 		"line 5": {ended: true, unstored: []lineRange{{5, 5}}, first: 9,
 			last: 9},
-		"line 5, 7-8 and all behind line 10": {unstored: []lineRange{{5, 5}, {7, 8}}, first: 9,
+		"line 5, 7-8 and everything after line 10": {unstored: []lineRange{{5, 5}, {7, 8}}, first: 9,
 			last: 10},
-		"line 5 and all from line 7 on": {unstored: []lineRange{{5, 5}, {7, 9}}, first: 9,
+		"line 5 and everything from line 7 on": {unstored: []lineRange{{5, 5}, {7, 9}}, first: 9,
 			last: 10},
-		"all from line 1 on": {unstored: []lineRange{{1, 9}}, first: 9, last: 9},
-		"all behind line 3":  {first: 3, last: 3},
+		"everything from line 1 on": {unstored: []lineRange{{1, 9}}, first: 9, last: 9},
+		"everything after line 3":   {first: 3, last: 3},
 	} {
 		if got := p.missing(); got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -145,7 +145,7 @@ func TestInterruptedProduceSaysHowFarItCame(t *testing.T) {
 	}
 	interrupt()
 	if n := <-code; n != exitFailure ||
-		said.String() != "pulsectl: interrupted; not stored: all behind line 2\n" {
+		said.String() != "pulsectl: interrupted; not stored: everything after line 2\n" {
 		t.Errorf("exits with %d and says %q", n, said.String())
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -126,14 +125,8 @@ Exit codes: 0 success, 1 failure, 2 invalid usage, 3 a health or upgrade check f
 	_ = root.RegisterFlagCompletionFunc("output",
 		cobra.FixedCompletions([]string{outputTable, outputJSON},
 			cobra.ShellCompDirectiveNoFileComp))
-	root.AddCommand(newRequest(call))
-	root.AddCommand(newTopic(call), newProduce(call), newConsume(call), newGroup(call),
-		newQueue(call), newDLQ(call), newScrub(call), newCluster(call), newDebug(call))
-	root.AddCommand(securityCommands(call)...)
-	root.AddCommand(newScheduled(call), newCron(call))
+	addCommands(root, call)
 	root.SetFlagErrorFunc(flagFault)
-	root.AddCommand(newHealth(call), newConnections(call), newEvents(call), newTop(call),
-		newWebConsole(call), newBackup(call), newRestore(call), newUpgrade(call), newVersion())
 	root.SetGlobalNormalizationFunc(withKafkaFlags)
 	call.watch(root)
 	return root
@@ -184,12 +177,7 @@ func (s *session) connectTo(ctx context.Context, brokers string,
 		return nil, usageError{err}
 	}
 	client, err := pulsemq.Connect(ctx, brokers, append(options, s.login.Options(s.brokers)...)...)
-	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		err = fmt.Errorf("%w (use --ca to trust the broker's CA)", err)
-	} else if errors.Is(err, pulsemq.ErrUnauthenticated) {
-		err = fmt.Errorf("%w (--user with --secret-file, --token-file, --cert)", err)
-	}
-	return client, err
+	return client, s.explainConnect(err)
 }
 
 // admin runs one administrative request, within the timeout.

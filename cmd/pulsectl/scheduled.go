@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,7 +55,7 @@ func newScheduledDescribe(s *session) *cobra.Command {
 		Use:     "describe TOPIC",
 		Short:   "Show the number of scheduled messages and when the next is due",
 		Long:    "While cancellations are pending, the count may include messages that have been canceled.",
-		Example: "  pulsectl scheduled describe mails",
+		Example: "  pulsectl scheduled describe emails",
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
 		d, err := a.DescribeScheduled(ctx, topic, 0, nil)
 		if err != nil {
@@ -99,7 +100,7 @@ func newScheduledList(s *session) *cobra.Command {
 	cmd := s.onTopic(&cobra.Command{
 		Use:     "list TOPIC",
 		Short:   "List scheduled messages in order of delivery",
-		Example: "  pulsectl scheduled list mails\n  pulsectl scheduled list mails -n 5000 -o json",
+		Example: "  pulsectl scheduled list emails\n  pulsectl scheduled list emails -n 5000 -o json",
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
 		return s.listWaiting(ctx, a, topic, int(count), func(*pulsemq.Message) bool { return true })
 	})
@@ -153,7 +154,7 @@ you schedule later with the same key or ID are not affected.
 The broker does not report whether anything matched. Use --dry-run to list the matches
 without canceling them. A dry run reads all scheduled messages and must finish within
 --timeout.`,
-		Example: "  pulsectl scheduled cancel mails --key cart-7 --id reminder-9",
+		Example: "  pulsectl scheduled cancel emails --key cart-7 --id reminder-9",
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
 		if slices.Contains(keys, "") || slices.Contains(ids, "") { // before a part is cancelled
 			return pulsemq.ErrInvalidRequest.Errorf("--key and --id must not be empty")
@@ -176,8 +177,16 @@ without canceling them. A dry run reads all scheduled messages and must finish w
 		if s.output == outputJSON {
 			return printJSON(s, map[string]any{"topic": topic, "keys": len(keys), "ids": len(ids)})
 		}
-		_, err := fmt.Fprintf(s.out, "Cancel recorded for %s and %s. The broker does not report matches; use --dry-run beforehand to see them.\n",
-			counted(len(keys), "key"), counted(len(ids), "id"))
+		var targets []string
+		for _, key := range keys {
+			targets = append(targets, "key "+core.Quote(key))
+		}
+		for _, id := range ids {
+			targets = append(targets, "ID "+core.Quote(id))
+		}
+		_, err := fmt.Fprintf(s.out,
+			"Cancel recorded for %s.\nThe broker does not report whether anything matched. To see the matches first, use --dry-run.\n",
+			strings.Join(targets, ", "))
 		return err
 	})
 	cmd.Flags().StringArrayVarP(&keys, "key", "k", nil, "cancel messages with this key (repeatable)")

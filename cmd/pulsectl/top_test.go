@@ -50,15 +50,15 @@ func TestTopFollowsKeysAndFitsItsTerminal(t *testing.T) {
 	}
 	m.Update(topPicture{err: errors.New("gone")})
 	if screen := strings.Join(m.lines(), "\n"); strings.Contains(screen, "All is well") ||
-		!strings.Contains(screen, "not live: gone") {
+		!strings.Contains(screen, "not updating: gone") {
 		t.Errorf("without a broker:\n%s", screen)
 	}
 }
 
 func TestTopSaysHowManyMembersWouldDo(t *testing.T) {
 	for growth, want := range map[float64]string{
-		750: "would keep up with about 8 members", 1000: "stands still", 0: "stands still",
-		-100: "caught up in 60 s",
+		750: "needs about 8 consumers to keep up", 1000: "not catching up", 0: "not catching up",
+		-100: "will catch up in 60 s",
 	} {
 		m := &topModel{height: 24, subject: topSubject{group: "billing"}}
 		m.picture.Groups = []report.GroupActivity{{Name: "billing", Members: 2, Backlog: 6000,
@@ -66,5 +66,16 @@ func TestTopSaysHowManyMembersWouldDo(t *testing.T) {
 		if screen := strings.Join(m.lines(), "\n"); !strings.Contains(screen, want) {
 			t.Errorf("growth %v: no %q in\n%s", growth, want, screen)
 		}
+	}
+}
+
+func TestTopShowsDownNodesAndTheLowestFreeSpace(t *testing.T) {
+	m := &topModel{}
+	m.picture.pulse.Series = make([]report.Series, 2)
+	m.picture.Brokers = []report.Broker{{Node: 1, DiskFreeBytes: 90 << 30},
+		{Node: 2, DiskFreeBytes: 2 << 30}, {Node: 3, Error: "connection refused"}}
+	want := "2 of 3 nodes up, 0 connections, 2 GiB free (lowest, node 2)"
+	if got := m.vitalSigns()[0]; !strings.Contains(got, want) {
+		t.Errorf("got %q, want it to contain %q", got, want)
 	}
 }

@@ -78,10 +78,10 @@ func (m *topModel) vitalSigns() []string {
 	}
 	var slowest report.Stage
 	var busiest report.Thread
-	var risk, free int64
+	var risk int64
 	var synced, lasts float64
 	for _, b := range p.Brokers {
-		risk, free = risk+b.AtRiskBytes, free+b.DiskFreeBytes
+		risk += b.AtRiskBytes
 		for _, stage := range b.Stages {
 			if stage.Name == "produce" && stage.P99 > slowest.P99 {
 				slowest = stage
@@ -99,9 +99,9 @@ func (m *topModel) vitalSigns() []string {
 		}
 	}
 	lines := []string{m.paint(bold, "PulseMQ") +
-		fmt.Sprintf("  %s, %s, %s free, %s not synced  %s UTC",
-			counted(len(p.Brokers), "node"), counted(p.clients.Total, "connection"),
-			words.Bytes(float64(free)), words.Bytes(float64(risk)), p.Time.Format(time.TimeOnly))}
+		fmt.Sprintf("  %s, %s, %s, %s not synced  %s UTC",
+			nodesUp(p.Brokers), counted(p.clients.Total, "connection"),
+			lowestFreeSpace(p.Brokers), words.Bytes(float64(risk)), p.Time.Format(time.TimeOnly))}
 	way := func(colour, name string, messages, bytes float64, past report.Series) {
 		head := fmt.Sprintf("%-3s %7s/s %9s/s  ", name, words.Count(messages), words.Bytes(bytes))
 		shown := min(len(past.Values), max(m.width-len(head)-len(" last 9.9 min"), 0))
@@ -123,6 +123,37 @@ func (m *topModel) vitalSigns() []string {
 		text += "; at the current rate, a disk will be full in " + words.Seconds(lasts)
 	}
 	return append(lines, text)
+}
+
+// nodesUp is "3 nodes" when all are up, and "2 of 3 nodes up" otherwise.
+func nodesUp(brokers []report.Broker) string {
+	all := counted(len(brokers), "node")
+	if up := len(responding(brokers)); up < len(brokers) {
+		return fmt.Sprintf("%d of %s up", up, all)
+	}
+	return all
+}
+
+// lowestFreeSpace describes the disk with the least free space. A sum would hide a full disk.
+func lowestFreeSpace(brokers []report.Broker) string {
+	up := responding(brokers)
+	if len(up) == 0 {
+		return "free space unknown"
+	}
+	lowest := slices.MinFunc(up, func(a, b report.Broker) int {
+		return cmp.Compare(a.DiskFreeBytes, b.DiskFreeBytes)
+	})
+	text := words.Bytes(float64(lowest.DiskFreeBytes)) + " free"
+	if len(brokers) > 1 {
+		text += fmt.Sprintf(" (lowest, node %d)", lowest.Node)
+	}
+	return text
+}
+
+func responding(brokers []report.Broker) []report.Broker {
+	return slices.DeleteFunc(slices.Clone(brokers), func(b report.Broker) bool {
+		return b.Error != ""
+	})
 }
 
 // blocks draws values, one a column.
@@ -172,7 +203,7 @@ type topTable struct {
 func (t *topTable) add(cells ...any) {
 	var row []string
 	for _, c := range cells {
-		row = append(row, printable(fmt.Sprint(c)))
+		row = append(row, fmt.Sprint(c))
 	}
 	t.rows = append(t.rows, row)
 }

@@ -33,7 +33,7 @@ schedules.
 				}
 				if err := s.confirm(cmd.Context(),
 					fmt.Sprintf("Delete topic %s and its %s", held.Topic,
-						counted(held.Records, "record"))); err != nil {
+						counted(held.Records, "message"))); err != nil {
 					return err
 				}
 			}
@@ -85,6 +85,6 @@ func (s *session) printHeld(held heldTopic) error {
 		return printJSON(s, held)
 	}
 	_, err := fmt.Fprintf(s.out, "topic %s contains %s; nothing was deleted\n", held.Topic,
-		counted(held.Records, "record"))
+		counted(held.Records, "message"))
 	return err
 }

@@ -52,7 +52,7 @@ all).
 				}
 				if err := s.confirm(cmd.Context(),
 					fmt.Sprintf("Delete %s from topic %s partition %d",
-						counted(gone.Records, "record"), gone.Topic, partition)); err != nil {
+						counted(gone.Records, "message"), gone.Topic, partition)); err != nil {
 					return err
 				}
 			}
@@ -158,6 +158,6 @@ func (s *session) printTrimmed(gone trimmedPartition) error {
 	}
 	_, err := fmt.Fprintf(s.out,
 		"topic %s partition %d would start at offset %d and lose %s; nothing was deleted\n",
-		gone.Topic, gone.Partition, gone.LogStartOffset, counted(gone.Records, "record"))
+		gone.Topic, gone.Partition, gone.LogStartOffset, counted(gone.Records, "message"))
 	return err
 }
