@@ -64,6 +64,8 @@ func TestQueueDiscard(t *testing.T) {
 		`{"offset":1,"attempt":1,"state":"dead","until_ms":-1,"reason":"no route to b"}`,
 		`{"base":2,"next":3,"attempt":1,"reason":"no route to c"}`}, "queue", "describe", "g", "-o", "json")
 	check([]string{"no route to c", "3  "}, "group", "describe", "g")
+	check([]string{"3 dead messages\nnothing was changed; add --execute"}, "queue", "discard", "g",
+		"--topic", "t")
 	check([]string{`"dead":3,"executed":false}`}, "queue", "discard", "g", "--topic", "t", "-o",
 		"json")
 	for _, args := range [][]string{{"3"}, {"3", "--execute"}, {"4"}} {
