@@ -1,0 +1,13 @@
+name: Toolchains
+description: Installs the toolchains of the SDKs. The runner's image already has Rust and a C compiler.
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-python@v5
+      with: {python-version: "3.11"}
+    - uses: actions/setup-node@v4
+      with: {node-version: 20}
+    - uses: actions/setup-java@v4
+      with: {distribution: temurin, java-version: 17, cache: maven}
+    - uses: actions/setup-dotnet@v4
+      with: {dotnet-version: 10.0.x}

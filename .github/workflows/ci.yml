@@ -1,0 +1,39 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  step:
+    name: ${{ matrix.step }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        step:
+          - test
+          - test-long
+          - test-race
+          - test-process
+          - test-system
+          - lint
+          - kafka-check
+          - sdks
+          - console-check
+          - deploy-check
+          - upgrade-check
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0} # the upgrade check builds earlier releases
+      - uses: actions/setup-go@v5
+        with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
+      - uses: ./.github/actions/toolchains
+      # .ci/run installs system packages and calls the make target. System tests need root.
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.step }}

@@ -1,0 +1,29 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  target:
+    name: ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [soak, vulncheck, cross, kafka, kafka-suites, sdk-installs, deploy-check]
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - uses: actions/setup-go@v5
+        with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
+      - uses: ./.github/actions/toolchains
+      - if: matrix.target == 'deploy-check'
+        uses: mamba-org/setup-micromamba@v2
+      - run: sudo --preserve-env env "PATH=$PATH" .ci/run packages
+      - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}
