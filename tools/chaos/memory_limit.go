@@ -74,11 +74,14 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 	flood := floodOf(b.Address, d.ID, pick(s, 40, 200))
 	all.Go(func() { flood.run(play) })
 	until := time.Now().Add(pick(s, 2*time.Second, 60*time.Second))
-	wantsMore := func() bool { // a busy machine takes longer to fill the broker
-		_, refused := flood.outcome()
-		return len(refused) == 0 && time.Since(until) < 30*time.Second
-	}
-	for time.Now().Before(until) || wantsMore() {
+	// The load continues until the broker pushes back, which takes longer on a busy machine.
+	for pushedBack := false; time.Now().Before(until) || !pushedBack; {
+		if pushedBack, err = flood.pushedBack(b); err != nil {
+			return err
+		}
+		if !pushedBack && time.Since(until) > 30*time.Second {
+			return errors.New("no backpressure: no request was rejected or waited for memory")
+		}
 		if err := b.Alive(); err != nil {
 			return fmt.Errorf("under load: %w", err)
 		}
@@ -94,12 +97,6 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 	stop()
 	all.Wait()
 	served, refused := flood.outcome()
-	// Readers wait for memory as long as they can, so a full broker need not refuse any.
-	if refused[proto.CodeOverloaded]+refused[proto.CodeTooManyConnections] == 0 &&
-		peak < memoryBytes/2 {
-		return fmt.Errorf("nobody was refused: the load was not heavy (%d served, refused %v)",
-			served, refused)
-	}
 	for code, n := range refused {
 		// The flood reads from offset 0, which retention takes on a fast machine.
 		if !code.Retriable() && code != proto.CodeOffsetOutOfRange {
@@ -152,6 +149,14 @@ func (f *flood) outcome() (served int, refused map[proto.Code]int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.served, maps.Clone(f.refused)
+}
+
+// pushedBack reports whether the broker has rejected a request or made one wait for memory.
+func (f *flood) pushedBack(b *broker) (bool, error) {
+	waits, err := b.metric("pulsemq_starved_answers_total")
+	_, refused := f.outcome()
+	return waits > 0 ||
+		refused[proto.CodeOverloaded]+refused[proto.CodeTooManyConnections] > 0, err
 }
 
 func (f *flood) run(ctx context.Context) {

@@ -47,8 +47,26 @@ func TestSmoke(t *testing.T) {
 	}
 }
 
-// smoke produces, consumes in a group, rebalances, has the broker killed, and seeks. Every value
-// has to come exactly as often as expected, unless the library repeats some.
+// These values are sent while the group changes. A library that repeats records may deliver each
+// of them one extra time.
+var (
+	duringRebalance = []string{"a", "b", "c", "d"}
+	duringRestart   = []string{"e", "f", "g", "h"}
+)
+
+// without returns values with one occurrence removed for each element of others.
+func without(values, others []string) []string {
+	rest := slices.Clone(values)
+	for _, value := range others {
+		if i := slices.Index(rest, value); i >= 0 {
+			rest = slices.Delete(rest, i, i+1)
+		}
+	}
+	return rest
+}
+
+// smoke produces, consumes in a group, rebalances, kills the broker, and seeks. Every value must
+// arrive exactly as often as expected.
 func (c smokeClient) smoke(t *testing.T, b *broker) {
 	admin := newClient(t, b)
 	createTopic(t, admin, "smoke", 4)
@@ -72,28 +90,25 @@ func (c smokeClient) smoke(t *testing.T, b *broker) {
 			for _, m := range members {
 				got = append(got, m.printed()...)
 			}
-			missing := slices.Clone(want)
-			for _, value := range got {
-				if i := slices.Index(missing, value); i >= 0 {
-					missing = slices.Delete(missing, i, i+1)
-				}
-			}
-			return len(missing) == 0
+			return len(without(want, got)) == 0
 		})
-		slices.Sort(got)
-		if len(got) != len(want) && !c.repeats {
-			t.Fatalf("%s: got %d values, want %d:\n%s", what, len(got), len(want), got)
+		allowed := want
+		if c.repeats {
+			allowed = slices.Concat(want, duringRebalance, duringRestart)
+		}
+		if extra := without(got, allowed); len(extra) > 0 {
+			t.Fatalf("%s: %d values arrived too often: %s", what, len(extra), extra)
 		}
 	}
 	expect("what was produced")
 	awaitCommitted(t, admin, "smoke", "smoke", len(want))
 	members = append(members, launch(t, command("consume")...))
 	awaitMembers(t, admin, "smoke", 2)
-	expect("after the rebalance", spread(t, b, "smoke", "a", "b", "c", "d")...)
+	expect("after the rebalance", spread(t, b, "smoke", duringRebalance...)...)
 	eventually(t, "the second member's part", func() bool { return len(members[1].printed()) == 2 })
 	awaitCommitted(t, admin, "smoke", "smoke", len(want))
 	b.restart()
-	expect("after the restart", spread(t, b, "smoke", "e", "f", "g", "h")...)
+	expect("after the restart", spread(t, b, "smoke", duringRestart...)...)
 	awaitCommitted(t, admin, "smoke", "smoke", len(want))
 	awaitMembers(t, admin, "smoke", 2)
 	spread(t, b, "smoke", "rewind")
