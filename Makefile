@@ -1,33 +1,25 @@
-# Run `make` alone to see what there is.
+# Run `make` without arguments to list the targets.
 
 SHELL   := /bin/sh
 ROOT    := $(abspath $(dir $(lastword $(MAKEFILE_LIST))))
-# Without a tag the programs name themselves, by core.Release and the revision.
+# Without a tag, the programs report core.Release and the revision as their version.
 VERSION := $(shell git -C "$(ROOT)" describe --tags --dirty 2>/dev/null)
 LDFLAGS := -X github.com/pulsemq/pulsemq/core.Version=$(VERSION)
 
-# Every Go module of the repository but the one that only pins the linters.
-MODULES := $(shell cd "$(ROOT)" && find . -name go.mod -not -path '*/testdata/*' -not -path '*/node_modules/*' \
-	-not -path './tools/lint/*' -exec dirname {} \; | sort)
-
-# The race detector needs a C compiler; without one the tests run without it.
-RACE := $(shell cc="$$(go env CC)"; command -v $${cc%% *} >/dev/null 2>&1 && [ "$$(go env CGO_ENABLED)" = 1 ] && echo -race)
-
-# The detector has each process sleep a second before it exits, and the tests of pulsectl start hundreds.
-export GORACE ?= atexit_sleep_ms=0
-
-# Packages in which nothing runs beside anything else, neither in the code nor in the tests, as tools/house checks: the
-# race detector has nothing to find there, and takes many times as long. What runs their code in several threads, as
-# shard/reactor and netio do, is tested with it.
-ALONE := $(addprefix github.com/pulsemq/pulsemq/,core cluster cluster/replica cluster/link segment segment/format segment/inspect shard shard/port shard/group shard/group/cursor shard/queue shard/queue/window shard/queue/deadletter)
+# Every Go module in the repository, except the one that only pins the linters.
+export MODULES := $(shell cd "$(ROOT)" && find . -name go.mod -not -path '*/testdata/*' -not -path '*/node_modules/*' \
+	-not -path './bin/*' -not -path './tools/lint/*' -exec dirname {} \; | sort)
 
 # How long `make fuzz` gives each target.
 FOR ?= 30s
 
 STATICCHECK := go tool -modfile="$(ROOT)/tools/lint/go.mod" staticcheck
 
+# Checks use the flags of the build, so that they share its compiled packages.
+AS_BUILT := CGO_ENABLED=0 GOFLAGS="$$GOFLAGS -trimpath"
+
 # $(call each,COMMAND) runs COMMAND in every module and fails at the end if it failed in one.
-each = @failed=; for module in $(MODULES); do echo "== $$module: $(strip $(1))"; \
+each = @failed=; for module in $(MODULES); do echo "== $@ $$module"; \
 	(cd "$(ROOT)/$$module" && $(1)) || failed="$$failed $$module"; done; \
 	if [ -n "$$failed" ]; then echo "failed in:$$failed" >&2; exit 1; fi
 
@@ -35,7 +27,7 @@ each = @failed=; for module in $(MODULES); do echo "== $$module: $(strip $(1))";
 
 .PHONY: help
 help: ## List the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## Build the programs into bin/
@@ -45,7 +37,7 @@ build: ## Build the programs into bin/
 		CGO_ENABLED=0 go build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o "bin/$$name" "./cmd/$$name" || exit 1; done
 
 .PHONY: run
-run: ## Build and start a broker on 127.0.0.1:9090 that keeps its data in ./data
+run: ## Build and start a broker on 127.0.0.1:9090, with its data in ./data
 	@mkdir -p "$(ROOT)/bin"
 	@cd "$(ROOT)" && for name in pulsemq pulsectl; do \
 		echo "building bin/$$name (the first time this takes a minute or more)"; \
@@ -53,33 +45,55 @@ run: ## Build and start a broker on 127.0.0.1:9090 that keeps its data in ./data
 	done && exec bin/pulsemq
 
 .PHONY: demo
-demo: build ## Start a broker on free ports, move a million verified messages, say how fast, clean up
+demo: build ## Send a million messages through a temporary broker, verify them and print the rate
 	@cd "$(ROOT)" && go run ./tools/demo
 
 .PHONY: cluster
-cluster: build ## Start three brokers on 127.0.0.1:9090, 9190 and 9290 that keep their data in ./data-cluster
+cluster: build ## Start three brokers on 127.0.0.1:9090, 9190 and 9290, with their data in ./data-cluster
 	@cd "$(ROOT)" && go build -o bin/demo ./tools/demo && exec bin/demo -cluster data-cluster
 
 .PHONY: demo-cluster
-demo-cluster: build ## Kill a leader of three brokers under a producer, verify, say for how long nobody could write
+demo-cluster: build ## Kill a leader in a temporary cluster, verify the messages and print the failover time
 	@cd "$(ROOT)" && go run ./tools/demo -failover
 
 .PHONY: test
-test: check ## Check the source and run every test of every module
-	@failed=; for module in $(MODULES); do cd "$(ROOT)/$$module" || exit 1; \
-		alone=$$(go list ./... | grep -xF $(addprefix -e ,$(ALONE))); others=$$(go list ./... | grep -vxF $(addprefix -e ,$(ALONE))); \
-		echo "== $$module: go test $(RACE)"; plain=; \
-		if [ -n "$$alone" ]; then go test -p 1 -timeout 40m $$alone & plain=$$!; fi; \
-		if [ -n "$$others" ]; then go test $(RACE) -timeout 40m $$others || failed="$$failed $$module"; fi; \
-		if [ -n "$$plain" ]; then wait $$plain || failed="$$failed $$module"; fi; \
-	done; if [ -n "$$failed" ]; then echo "failed in:$$failed" >&2; exit 1; fi
+test: vet ## Run the quick tests, and an end-to-end check of a broker and a cluster; needs only Go
+	@"$(ROOT)/tools/test/run" short
+
+.PHONY: test-long
+test-long: ## Run the unit, property and simulator tests at full length
+	@"$(ROOT)/tools/test/run" long
+
+.PHONY: test-race
+test-race: ## Run the quick tests with the race detector; needs a C compiler
+	@"$(ROOT)/tools/test/run" race
+
+.PHONY: test-process
+test-process: ## Run the tests that start real brokers; needs a C compiler
+	@"$(ROOT)/tools/test/run" process
+
+.PHONY: test-system
+test-system: ## Run the chaos, abuse and install tests, and those with time or memory bounds; needs root
+	@"$(ROOT)/tools/test/run" system
+	@"$(ROOT)/tools/chaos/forgetful/test.sh"
+
+.PHONY: soak
+soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzing and mutants; takes hours
+	@echo "make soak SEED=$(SEED) repeats this run"
+	RAPID_SEED=$(SEED) RAPID_CHECKS=1000 $(MAKE) test-long
+	$(MAKE) sim SEED=$(SEED) RUNS=1000
+	$(MAKE) sim SEED=$(SEED) RUNS=500 NODES=3
+	$(MAKE) sim SEED=$(SEED) RUNS=100 NODES=5
+	$(MAKE) chaos SEED=$(SEED)
+	PULSEMQ_NETWORK_SEED=$(SEED) go test -C "$(ROOT)" -count=1 -run TestRealBrokerBadNetwork ./clients/go
+	$(MAKE) fuzz mutants
 
 .PHONY: sdks
-sdks: ## Check and test the SDKs in other languages than Go: make sdks ONLY=python
+sdks: ## Lint and test the SDKs other than Go: make sdks ONLY=python
 	@"$(ROOT)/clients/check" $(ONLY)
 
 .PHONY: sdk-installs
-sdk-installs: ## Install each SDK into an empty project as its README says, and run that README
+sdk-installs: ## Install each SDK into an empty project and run its README's examples
 	@"$(ROOT)/clients/check-installs" $(ONLY)
 
 # Where Kafka and its clients are kept between runs.
@@ -88,11 +102,11 @@ KAFKA_CLIENTS ?= $(ROOT)/bin/kafka
 .PHONY: kafka
 kafka: ## Run Kafka's clients, tools, Streams and Connect against a broker: make kafka ONLY=Smoke/sarama
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)"
-	@cd "$(ROOT)/tools/kafka" && KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -timeout 30m -run '$(ONLY)' .
+	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -timeout 30m -run '$(ONLY)' .
 
 .PHONY: kafka-check
-kafka-check: ## Lint the programs of make kafka, and run a few of franz-go's own tests
-	@"$(ROOT)/tools/kafka/check" "$(KAFKA_CLIENTS)"
+kafka-check: ## Run a part of franz-go's own tests against a broker
+	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -run SuiteOfFranzGo .
 
 .PHONY: kafka-suites
 kafka-suites: build ## Run franz-go's and librdkafka's own tests against a broker: make kafka-suites ONLY=Librdkafka/0030
@@ -100,15 +114,27 @@ kafka-suites: build ## Run franz-go's and librdkafka's own tests against a broke
 	@cd "$(ROOT)/tools/kafka" && go mod download && KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" PULSEMQ_BIN="$(ROOT)/bin/pulsemq" \
 		go test -exec ./isolated -count 1 -timeout 3h -parallel 6 -run 'SuiteOf$(ONLY)' . -suites
 
-.PHONY: check
-check: ## Check formatting, go vet and staticcheck
-	@cd "$(ROOT)" && unformatted=$$(gofmt -l .) && if [ -n "$$unformatted" ]; then \
+.PHONY: vet
+vet: ## Check the formatting of the Go code and run go vet
+	@cd "$(ROOT)" && unformatted=$$(gofmt -l $$(ls -d */ | grep -vx bin/)) && if [ -n "$$unformatted" ]; then \
 		echo "not formatted, run gofmt -w on:" >&2; echo "$$unformatted" >&2; exit 1; fi
-	$(call each,go vet ./...)
-	$(call each,$(STATICCHECK) ./...)
+	$(call each,env $(AS_BUILT) go vet ./...)
+
+.PHONY: check
+check: vet ## Run gofmt, go vet and staticcheck
+	$(call each,env $(AS_BUILT) $(STATICCHECK) -tags smoke ./...)
+	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) go vet -tags smoke ./smoke/go
+
+.PHONY: lint
+lint: check ## Also lint the shell scripts, workflows, and benchmark and smoke programs in other languages
+	@$(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" "$(ROOT)/tools/lint/run" $(ONLY)
+
+.PHONY: vulncheck
+vulncheck: ## Look for known vulnerabilities in the Go dependencies; needs the internet
+	$(call each,go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./...)
 
 .PHONY: generate
-generate: ## Write every generated file anew: codecs, protocol docs, docs/CONFIG.md
+generate: ## Regenerate all generated files: codecs, protocol docs, docs/CONFIG.md
 	$(call each,go generate ./...)
 
 .PHONY: cross
@@ -131,29 +157,30 @@ fuzz: ## Run every fuzz target for a while: make fuzz FOR=10m
 ROUNDS   ?= 100
 FAULTS   ?=
 SCENARIO ?=
-SEED     ?= $(shell od -An -N4 -tu4 /dev/urandom)
+NEW_SEED := $(strip $(shell od -An -N4 -tu4 /dev/urandom))
+SEED     ?= $(NEW_SEED)
 
 .PHONY: chaos
-chaos: build ## Hurt a real broker in every way this machine allows: make chaos SCENARIO=full-disk, or ROUNDS=300 FAULTS=power,kill
+chaos: build ## Inject faults into a real broker: make chaos SCENARIO=full-disk, or ROUNDS=300 FAULTS=power,kill
 	@cd "$(ROOT)/tools/chaos/forgetful" && go build -o "$(ROOT)/bin/forgetful" .
 	@cd "$(ROOT)" && go build -o bin/chaos ./tools/chaos && \
 		bin/chaos -bin bin/pulsemq -forgetful bin/forgetful -rounds "$(ROUNDS)" -faults "$(FAULTS)" -scenario "$(SCENARIO)" -seed $(SEED)
 
 .PHONY: mutants
-mutants: ## Take rules of recovery and acknowledgement out in turn; their tests must fail: make mutants ONLY=journal
+mutants: ## Remove recovery and acknowledgement rules one at a time and expect their tests to fail: make mutants ONLY=journal
 	@cd "$(ROOT)" && go run ./tools/mutants -run '$(ONLY)'
 
-# Where measurements keep their data while they run, and where the pages go.
+# Benchmarks keep their data in DIR while they run, and write their reports to OUT.
 DIR  ?= .
 OUT  ?= bench/results
 
-# How often each is taken, and how many seeds are simulated.
+# RUNS is the number of benchmark repetitions, or of simulated seeds.
 bench bench-peers bench-kafka: RUNS ?= 5
 sim: RUNS ?= 200
 sim: NODES ?= 1
 
 .PHONY: bench
-bench: build ## Measure the speed table: make bench RUNS=3 ROWS=batch-sync,single-sync DIR=/mnt/nvme OUT=results, or ROWS=sdks
+bench: build ## Run the benchmarks: make bench RUNS=3 ROWS=batch-sync,single-sync DIR=/mnt/nvme OUT=results, or ROWS=sdks
 ifeq ($(ROWS),sdks)
 	@cd "$(ROOT)" && go run ./bench/languages -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)" $(ONLY)
 else
@@ -161,23 +188,23 @@ else
 endif
 
 .PHONY: bench-peers
-bench-peers: build ## Measure PulseMQ beside other brokers: make bench-peers RUNS=3 DIR=/mnt/nvme OUT=results
+bench-peers: build ## Compare PulseMQ with other brokers: make bench-peers RUNS=3 DIR=/mnt/nvme OUT=results
 	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
 	@cd "$(ROOT)" && bin/peers -programs bin -dir "$(DIR)" -runs $(RUNS) -out "$(OUT)" $(if $(CONTESTS),-contests $(CONTESTS)) \
 		$(if $(PEERS),-peers $(PEERS)) $(if $(IGGY),-iggy "$(IGGY)") $(if $(KAFKA),-kafka "$(KAFKA)")
 
 .PHONY: bench-kafka
-bench-kafka: build ## Measure PulseMQ beside Kafka, with Kafka's own load programs: make bench-kafka RUNS=3 DIR=/mnt/nvme
+bench-kafka: build ## Compare PulseMQ with Kafka, using Kafka's own load generators: make bench-kafka RUNS=3 DIR=/mnt/nvme
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)" java librdkafka
 	@cd "$(ROOT)/bench/peers" && go build -o "$(ROOT)/bin/peers" .
 	@cd "$(ROOT)" && bin/peers kafka -clients "$(KAFKA_CLIENTS)" -dir "$(DIR)" -runs $(RUNS)
 
 .PHONY: sim
-sim: ## Simulate brokers, clients, faults from seeds: make sim NODES=3 SEED=7 RUNS=1
+sim: ## Run the deterministic simulator: make sim NODES=3 SEED=7 RUNS=1
 	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS)
 
 .PHONY: console
-console: ## Build the web console's files anew; needs Node
+console: ## Rebuild the web console; needs Node
 	@cd "$(ROOT)/admin/console" && npm ci --silent && npm run --silent format && npm run --silent build
 
 .PHONY: console-check
@@ -185,11 +212,11 @@ console-check: ## Lint the web console and test it in Chromium
 	@cd "$(ROOT)/admin/console" && npm ci --silent && npm run --silent check && npm test
 
 .PHONY: upgrade-check
-upgrade-check: ## Take a data folder from each earlier release to this one and back
-	@cd "$(ROOT)" && go test ./tools/upgrade -releases releases.txt
+upgrade-check: ## Upgrade a data directory from each earlier release, and roll it back
+	@cd "$(ROOT)" && $(AS_BUILT) go test -count=1 -timeout 20m ./tools/upgrade -releases releases.txt
 
 .PHONY: deploy-check
-deploy-check: ## Try image, packages, unit, chart and rules: make deploy-check ONLY=chart
+deploy-check: ## Test the image, packages, systemd unit, chart and alert rules: make deploy-check ONLY=chart
 	@"$(ROOT)/deploy/check" $(ONLY)
 
 ENGINE         ?= docker
@@ -207,5 +234,5 @@ release: ## Build archives, deb, rpm, SBOMs and checksums into bin/release; need
 		$$(git describe --tags --exact-match >/dev/null 2>&1 || echo --snapshot)
 
 .PHONY: clean
-clean: ## Remove what was built; data folders stay
+clean: ## Remove build output, but not data directories
 	rm -rf "$(ROOT)/bin"

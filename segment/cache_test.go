@@ -36,6 +36,9 @@ func TestCacheSeesPastQuietPartitions(t *testing.T) {
 
 // While nobody reads, little of the budget is used; with the first read all of it is.
 func TestCacheGrowsForReaders(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	const budget, batch = 4 * unreadBytes, 250 << 10
 	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes = budget })
 	o := r.serve(1)[0]

@@ -590,6 +590,9 @@ func drawHurt(random *rand.Rand, h *hurtFolder) *hurt {
 
 // TestRecoveryOfEachSegment takes each segment away, or a part of it.
 func TestRecoveryOfEachSegment(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	outcomes := map[string]int{}
 	for _, ending := range []string{"killed", "reopened"} {
 		h := newHurtFolder(t, ending)
@@ -618,6 +621,9 @@ func TestRecoveryOfEachSegment(t *testing.T) {
 // TestRecoveryOfSealedNonsense gives good checksums to contents that no broker writes. A
 // partition may refuse, a start may not panic.
 func TestRecoveryOfSealedNonsense(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	outcomes := map[string]int{}
 	ones := bytes.Repeat([]byte{0xff}, 8)
 	h := newHurtFolder(t, "killed")
@@ -666,6 +672,9 @@ func TestRecoveryOfAnyBytes(t *testing.T) {
 		h := newHurtFolder(t, ending)
 		random := rand.New(rand.NewPCG(uint64(i), 9))
 		rounds := 40
+		if testing.Short() {
+			rounds = 8
+		}
 		if s := os.Getenv("HURT_ROUNDS"); s != "" { // the long form
 			if rounds, _ = strconv.Atoi(s); rounds < 1 {
 				t.Fatalf("HURT_ROUNDS is %q: a number is expected", s)

@@ -11,6 +11,9 @@ import (
 // come back to their size: otherwise the next change finds more that is live, and makes them larger
 // again.
 func TestJournalComesBackToItsSize(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	r := newRig(t, nil)
 	r.serve(16)
 	size := r.store.folder.JournalFiles

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,18 +23,10 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The tests speak HTTP to an API in this process, which is a client of a real broker.
-
-var programs string
-
-func TestMain(m *testing.M) {
-	programs = must(os.MkdirTemp("", "api-test-"))
-	defer os.RemoveAll(programs)
-	must(0, process.Build(programs, "pulsemq"))
-	m.Run()
-}
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -45,15 +36,7 @@ func must[T any](v T, err error) T {
 }
 
 func startBroker(t *testing.T, settings ...string) *process.Process {
-	folder := t.TempDir()
-	arguments := append([]string{"--data-dir", folder + "/data", "--listen", "127.0.0.1:0",
-		"--admin", "127.0.0.1:0"}, process.Small...)
-	for _, setting := range append(settings, "kafka.port=off") {
-		arguments = append(arguments, "--set", setting)
-	}
-	p := must(process.Start(programs+"/pulsemq", folder+"/log", arguments...))
-	t.Cleanup(p.Destroy)
-	return p
+	return processtest.Start(t, settings...)
 }
 
 // user is somebody with curl.

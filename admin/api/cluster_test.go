@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestAClusterIsAddedUpChangedAndLosesANode(t *testing.T) {
 	t.Parallel()
-	c := must(process.NewCluster(programs+"/pulsemq", t.TempDir(), 3, process.Small...))
+	c := must(process.NewCluster(processtest.Broker(t), t.TempDir(), 3, process.Small...))
 	defer c.Destroy()
 	must(0, c.Start())
 	u := userOf(t, c.Nodes[0].Process)

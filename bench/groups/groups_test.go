@@ -6,17 +6,13 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The measurements run in a short form, with bounds that say that it works at all.
 func TestMeasurements(t *testing.T) {
-	err := build(func(program string) error {
-		measureAll(t, program)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	measureAll(t, processtest.Broker(t))
 }
 
 func measureAll(t *testing.T, program string) {

@@ -22,24 +22,12 @@ import (
 
 func main() {
 	process.Main("groups", func(ctx context.Context) error {
-		return build(func(program string) error {
-			return run(ctx, os.Stdout, program, os.Args[1:])
-		})
+		program, err := process.Broker()
+		if err != nil {
+			return err
+		}
+		return run(ctx, os.Stdout, program, os.Args[1:])
 	})
-}
-
-// build builds the broker for as long as something uses it.
-func build(use func(program string) error) error {
-	folder, err := os.MkdirTemp("", "groups-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(folder)
-	program, err := process.BuildBroker(folder)
-	if err != nil {
-		return err
-	}
-	return use(program)
 }
 
 // measurement is one of the commands.

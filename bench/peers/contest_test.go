@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // A peer starts this program again as its server; in tests this program is the test.
@@ -179,13 +179,7 @@ func TestMessagesThatAreMissingAreFound(t *testing.T) {
 
 // The whole of it, with programs built here, as make bench-peers has it.
 func TestOursTakesPart(t *testing.T) {
-	programs, out := t.TempDir(), t.TempDir()
-	for _, name := range []string{"pulsemq", "pulsebench"} {
-		if text, err := exec.Command("go", "build", "-C", "../..", "-o",
-			filepath.Join(programs, name), "./cmd/"+name).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, text)
-		}
-	}
+	programs, out := processtest.Programs(t), t.TempDir()
 	const chosen = "batches,one-2:sync,burst:none,clients:batch,singles:echo"
 	var table, log bytes.Buffer
 	err := run(t.Context(), []string{"-programs", programs, "-dir", t.TempDir(), "-runs", "1",

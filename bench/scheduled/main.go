@@ -41,7 +41,7 @@ func run(ctx context.Context, out io.Writer, args []string) (err error) {
 	}
 	defer os.RemoveAll(b.folder)
 	if b.arguments = flags.Args(); b.program == "" {
-		if b.program, err = process.BuildBroker(b.folder); err != nil {
+		if b.program, err = process.Broker(); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func check(t *testing.T, err error) {
@@ -20,9 +20,7 @@ func check(t *testing.T, err error) {
 }
 
 func TestScheduledMessagesOnRealBrokers(t *testing.T) {
-	folder := t.TempDir()
-	check(t, process.Build(folder, "pulsemq"))
-	program := filepath.Join(folder, "pulsemq")
+	program := processtest.Broker(t)
 	for args, want := range map[string]string{"waiting -messages 60000": "all wait",
 		"accuracy -rate 1000 -duration 200ms -lead 200ms": "200 messages due"} {
 		var out strings.Builder

@@ -27,13 +27,9 @@ func newKit() (*kit, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &kit{folder: folder, program: os.Getenv("PULSEMQ_BIN")}
+	k := &kit{folder: folder}
 	k.secure = sync.OnceValues(k.startSecure)
-	if k.program == "" {
-		k.program = filepath.Join(folder, "pulsemq")
-		err = process.Build(folder, "pulsemq")
-	}
-	if err == nil {
+	if k.program, err = process.Broker(); err == nil {
 		k.shared, err = k.startBroker("memory.limit=2GiB")
 	}
 	if err != nil {

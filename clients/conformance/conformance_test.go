@@ -10,6 +10,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/clients/conformance/goadapter"
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func TestGoClientConforms(t *testing.T) {
@@ -63,6 +64,7 @@ k waits for=60000
 `
 
 func TestWrongScenariosFail(t *testing.T) {
+	processtest.Broker(t)
 	k, err := newKit()
 	if err != nil {
 		t.Fatal(err)

@@ -159,11 +159,13 @@ func TestRetriesStoreOnceInOrder(t *testing.T) {
 }
 
 // TestDeliveryTimeout is case 47 of the faults: whatever is wrong, the result comes in time.
-func TestDeliveryTimeout(t *testing.T) {
-	const (
-		timeout = 200 * time.Millisecond
-		slack   = 4 * time.Second // a loaded machine may add it; every other time-out is longer
-	)
+func TestDeliveryTimeout(t *testing.T) { testDeliveryTimeout(t, testTime) }
+
+// Every other timeout is longer than the slack, so it is the delivery timeout that ends the send.
+func TestSystemDeliveryTimeoutIsPunctual(t *testing.T) { testDeliveryTimeout(t, 4*time.Second) }
+
+func testDeliveryTimeout(t *testing.T, slack time.Duration) {
+	const timeout = 200 * time.Millisecond
 	for name, breakIt := range map[string]func(*fakebroker.Cluster){
 		"broker down":    func(c *fakebroker.Cluster) { c.Node(1).Stop() },
 		"broker stalled": func(c *fakebroker.Cluster) { c.Node(1).Stall() },

@@ -2,7 +2,6 @@ package pulsemq_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -26,10 +25,7 @@ func BenchmarkQueueHandle(b *testing.B) {
 }
 
 func benchmarkQueueHandle(b *testing.B, batch int, codec pulsemq.Compression) {
-	broker, err := startBroker(b.TempDir(), "127.0.0.1:0")
-	if errors.Is(err, errNoBroker) {
-		b.Skip(err)
-	}
+	broker, err := startBroker(dataDir(b), "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
 	}

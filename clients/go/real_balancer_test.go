@@ -41,9 +41,6 @@ func startBalancer(t *testing.T, nodes []*node) (address string) {
 
 // A client that reaches nothing but the balancer goes on through the end of a node.
 func TestClusterBehindALoadBalancer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts three brokers")
-	}
 	nodes := newNodes(t, 3)
 	startAll(t, nodes...)
 	balancer := startBalancer(t, nodes)

@@ -2,7 +2,6 @@ package pulsemq_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -40,7 +39,7 @@ func newNodes(t *testing.T, count int) []*node {
 		seeds[i] = freeAddress(t)
 	}
 	for i := range nodes {
-		nodes[i] = &node{data: t.TempDir(), clients: freeAddress(t), flags: append([]string{
+		nodes[i] = &node{data: dataDir(t), clients: freeAddress(t), flags: append([]string{
 			"--set", fmt.Sprintf("broker.node-id=%d", i+1), "--set", "cluster.listen=" + seeds[i],
 			"--set", "cluster.seeds=" + strings.Join(seeds, ","), "--set",
 			"replication.factor=3"}, smallBroker...)}
@@ -50,9 +49,6 @@ func newNodes(t *testing.T, count int) []*node {
 
 func (n *node) start(t *testing.T) {
 	b, err := startBroker(n.data, n.clients, n.flags...)
-	if errors.Is(err, errNoBroker) {
-		t.Skip(err)
-	}
 	if err != nil {
 		t.Error(err)
 		return
@@ -64,9 +60,6 @@ func (n *node) start(t *testing.T) {
 // startAll starts nodes at the same time: the first ones wait for the others.
 func startAll(t *testing.T, nodes ...*node) {
 	t.Helper()
-	if _, err := brokerProgram(); errors.Is(err, errNoBroker) {
-		t.Skip(err)
-	}
 	var all sync.WaitGroup
 	for _, n := range nodes {
 		all.Go(func() { n.start(t) })
@@ -76,25 +69,10 @@ func startAll(t *testing.T, nodes ...*node) {
 		t.FailNow()
 	}
 	if len(nodes) >= 3 {
-		awaitVoters(t, nodes[0])
-	}
-}
-
-// awaitVoters returns when a new cluster can lose a node: at first its founder alone votes.
-func awaitVoters(t *testing.T, n *node) {
-	t.Helper()
-	client := connect(t, n.broker)
-	defer client.Close()
-	eventually(t, func() bool {
-		d, _ := client.Admin().DescribeCluster(within(t))
-		voters := 0
-		for _, one := range d.Nodes {
-			if one.Voter {
-				voters++
-			}
+		if err := process.AwaitVoters(nodes[0].address); err != nil {
+			t.Fatal(err)
 		}
-		return voters >= 3
-	})
+	}
 }
 
 // sendTo sends messages to each of the partitions and wants all of them acknowledged.
@@ -166,9 +144,6 @@ func createTopic(t *testing.T, client *pulsemq.Client, name string, partitions u
 // other one at once; groups work whatever node keeps them. The node that leads the metadata is
 // killed: the others go on with all partitions, and topics can be made.
 func TestClusterOfThree(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts four brokers")
-	}
 	nodes := newNodes(t, 3)
 	startAll(t, nodes...)
 	var clients []*pulsemq.Client
@@ -291,9 +266,6 @@ func workQueue(t *testing.T, client *pulsemq.Client, group, topic string, want i
 // A single broker becomes the first node of a cluster with what it has. Another one joins; it is
 // not taken again with an empty folder, and the first one cannot go back.
 func TestClusterGrowsFromOneBroker(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts five brokers")
-	}
 	nodes := newNodes(t, 2)
 	first, second := nodes[0], nodes[1]
 	withSeeds := first.flags

@@ -13,9 +13,6 @@ import (
 // A node that was away while its next records were deleted gets a copy. Then the logs of both other
 // nodes are damaged, so that all they can be repaired from is that copy.
 func TestReplicaIsFilledAndRepairedByCopy(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts four brokers")
-	}
 	nodes := newNodes(t, 3)
 	for _, n := range nodes {
 		n.flags = append(n.flags, "--set", "storage.scrub-interval=1s", "--set",

@@ -15,9 +15,6 @@ import (
 // go on by themselves: every record lies where it was acknowledged, the group gets each once and in
 // order, and no job comes again after its acknowledgement.
 func TestClusterFailover(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts seven brokers")
-	}
 	nodes := newNodes(t, 3)
 	startAll(t, nodes...)
 	f := beginFailover(t, connect(t, nodes[0].broker))
@@ -161,9 +158,6 @@ func (f *failover) work(ctx context.Context) {
 
 // Jobs that are in hand while their leader stops are acknowledged at the next one.
 func TestClusterJobsOutliveTheirLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts three brokers")
-	}
 	nodes := newNodes(t, 3)
 	startAll(t, nodes...)
 	client := connect(t, nodes[0].broker)

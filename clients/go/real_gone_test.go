@@ -40,21 +40,15 @@ func upTo(t *testing.T, d time.Duration) context.Context {
 // has stopped.
 func (b *broker) pause(t *testing.T) {
 	t.Helper()
-	pid := b.process.Process.Pid
-	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+	if err := b.process.Halt(); err != nil {
 		t.Fatal(err)
-	}
-	var status syscall.WaitStatus
-	if _, err := syscall.Wait4(pid, &status, syscall.WUNTRACED, nil); err != nil ||
-		!status.Stopped() {
-		t.Fatalf("the broker is not stopped: %v", err)
 	}
 }
 
-// TestRealBrokerGone is an application that waits two seconds and no longer: a topic that does not
+// TestSystemBrokerGone is an application that waits two seconds and no longer: a topic that does not
 // exist, a broker that hangs, one that is down. Each call comes back in time with an error, the
 // buffer stays bounded, and Close reports every send once.
-func TestRealBrokerGone(t *testing.T) {
+func TestSystemBrokerGone(t *testing.T) {
 	for name, c := range map[string]struct {
 		breakIt func(*broker)
 		topic   string
@@ -70,7 +64,7 @@ func TestRealBrokerGone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := realBroker(t)
-			t.Cleanup(func() { b.process.Process.Signal(syscall.SIGCONT) })
+			t.Cleanup(func() { b.process.Signal(syscall.SIGCONT) })
 			client := connect(t, b)
 			if _, err := client.Admin().CreateTopic(within(t),
 				pulsemq.TopicSpec{Name: "t"}); err != nil {
@@ -168,7 +162,7 @@ func TestRealBrokerGone(t *testing.T) {
 // TestRealBrokerMoves restarts the broker on other ports, while clients know it by a name that
 // follows.
 func TestRealBrokerMoves(t *testing.T) {
-	data := t.TempDir()
+	data := dataDir(t)
 	var mu sync.Mutex
 	var b *broker
 	move := func() {
@@ -179,9 +173,7 @@ func TestRealBrokerMoves(t *testing.T) {
 		}
 		var err error
 		if b, err = startBroker(data, "127.0.0.1:0", "--set", "network.advertised-host=broker.test",
-			"--set", "network.advertised-port=9090"); errors.Is(err, errNoBroker) {
-			t.Skip(err)
-		} else if err != nil {
+			"--set", "network.advertised-port=9090"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -240,10 +232,8 @@ func TestRealBrokerAddresses(t *testing.T) {
 				t.Skip("this machine has no such address: ", err)
 			}
 			probe.Close()
-			b, err := startBroker(t.TempDir(), net.JoinHostPort(listen, "0"))
-			if errors.Is(err, errNoBroker) {
-				t.Skip(err)
-			} else if err != nil {
+			b, err := startBroker(dataDir(t), net.JoinHostPort(listen, "0"))
+			if err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { b.stop() })

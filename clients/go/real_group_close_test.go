@@ -310,7 +310,7 @@ func TestRealBrokerGroupCloseWhileBrokerRestarts(t *testing.T) {
 	}
 	*b = *again
 	if err := <-closed; err != nil {
-		t.Skip("the broker has taken too long: ", err)
+		t.Fatal(err)
 	}
 	leftAt(t, client, "g", 5)
 }

@@ -34,13 +34,10 @@ const (
 	manyScrape = time.Second
 )
 
-// TestRealBrokerMany has a broker of little memory hold five thousand topics and a topic of ten
+// TestSystemManyTopics has a broker of little memory hold five thousand topics and a topic of ten
 // thousand partitions, and create and delete topics again and again: neither it nor the client
 // grows, nothing stays open, and its metrics come in time.
-func TestRealBrokerMany(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it makes fifteen thousand partitions")
-	}
+func TestSystemManyTopics(t *testing.T) {
 	b := realBroker(t, "--set", "memory.limit="+strconv.Itoa(manyMemory), "--set",
 		"storage.min-free=1MiB")
 	client := connect(t, b)
@@ -213,7 +210,7 @@ func (b *broker) scrape(t *testing.T) (took time.Duration, bytes int64) {
 // resident is the broker's memory, 0 where the system does not tell.
 func (b *broker) resident(t *testing.T) int64 {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.process.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.process.PID()))
 	if err != nil {
 		return 0
 	}
@@ -232,7 +229,7 @@ func (b *broker) resident(t *testing.T) int64 {
 // descriptors is how many files and sockets the broker has open, 0 where the system does not tell.
 func (b *broker) descriptors(t *testing.T) int {
 	t.Helper()
-	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", b.process.Process.Pid))
+	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", b.process.PID()))
 	if err != nil {
 		return 0
 	}

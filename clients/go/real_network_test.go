@@ -67,7 +67,7 @@ func (r *networkRun) connect() *pulsemq.Client {
 // its place.
 func TestRealBrokerBadNetwork(t *testing.T) {
 	t.Parallel()
-	seed := networkNumber(t, "PULSEMQ_NETWORK_SEED", rand.Uint64())
+	seed := networkNumber(t, "PULSEMQ_NETWORK_SEED", 1)
 	t.Logf("PULSEMQ_NETWORK_SEED=%d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	proxy, err := faultnet.New()

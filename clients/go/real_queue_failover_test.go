@@ -13,9 +13,6 @@ import (
 
 // The partition's leader is killed twice: with records at work, and while the group is paused.
 func TestClusterKeepsOrderLimitAndPause(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts four brokers")
-	}
 	const messages, inFlight = 120, 3
 	nodes := newNodes(t, 3)
 	startAll(t, nodes...)

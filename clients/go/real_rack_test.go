@@ -24,9 +24,6 @@ func (c countedConn) Read(b []byte) (int, error) {
 
 // Consumers get all partitions from the node in their rack, and from the leaders when it is gone.
 func TestClusterReadsInTheRack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts three brokers")
-	}
 	const partitions, recordBytes = 3, 32 << 10
 	nodes := newNodes(t, 3)
 	for i, n := range nodes {

@@ -13,9 +13,6 @@ import (
 // The leader of the requests is killed, and then that of the replies, each while requests are being
 // worked on. Every request gets its own reply.
 func TestClusterRequestsOutliveTheirLeaders(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts four brokers")
-	}
 	nodes := newNodes(t, 3)
 	startAll(t, nodes...)
 	s := &attributeSite{T: t, client: connect(t, nodes[0].broker)}

@@ -122,9 +122,6 @@ func TestRealBrokerExactly(t *testing.T) {
 // message is stored once, in the order of sending, where its result says; consumers that read all
 // the while see the same.
 func TestRealBrokerKilled(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts a broker five times")
-	}
 	b := realBroker(t)
 	client := connect(t, b)
 	const partitions, perPartition = 4, 5000

@@ -385,6 +385,9 @@ func (w *world) checkLives() {
 }
 
 func TestLinkModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	for seed := range uint64(15) {
 		w := &world{t: t, random: rand.New(rand.NewPCG(seed, 1)), now: 1e9,
 			cut: make(map[[2]core.NodeID]int64)}

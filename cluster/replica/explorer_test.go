@@ -171,6 +171,9 @@ func TestEveryState(t *testing.T) {
 			leaders: []core.NodeID{1, 2}}},
 	} {
 		t.Run(b.name, func(t *testing.T) {
+			if testing.Short() && b.name != "crashes" {
+				t.Skip("make test-long runs it")
+			}
 			x := &explorer{bounds: &b.bounds, seed: maphash.MakeSeed(), seen: map[uint64]struct{}{},
 				limit: 150_000}
 			w, err := x.begin()

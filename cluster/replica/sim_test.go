@@ -453,6 +453,9 @@ func (s *sim) run(faults int) (err error) {
 // REPLICA_SEED runs one history alone and prints it, REPLICA_SEEDS many.
 func TestHistories(t *testing.T) {
 	first, count := uint64(1), uint64(60)
+	if testing.Short() {
+		count = 10
+	}
 	if seed, err := strconv.ParseUint(os.Getenv("REPLICA_SEED"), 10, 64); err == nil {
 		first, count = seed, 1
 	} else if seeds, err := strconv.ParseUint(os.Getenv("REPLICA_SEEDS"), 10, 64); err == nil {

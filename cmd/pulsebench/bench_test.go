@@ -14,7 +14,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/bench/report"
 	"github.com/pulsemq/pulsemq/bench/table"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // asProgram has a process that this test starts, which is this test again, be pulsebench.
@@ -168,11 +168,7 @@ func TestEveryRowMeasures(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("processes and disks are measured on Linux only")
 	}
-	programs := t.TempDir()
-	if err := process.Build(programs, "pulsemq"); err != nil {
-		t.Fatal(err)
-	}
-	program := filepath.Join(programs, "pulsemq")
+	program := processtest.Broker(t)
 	dir, out := t.TempDir(), t.TempDir()
 	rows := slices.DeleteFunc(table.RowNames(), func(name string) bool {
 		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync",

@@ -1,22 +1,17 @@
 package main
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/bench/host"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // startBroker builds and starts a broker: no fake keeps groups.
 func startBroker(t *testing.T, flags ...string) *host.Server {
 	t.Helper()
-	folder := t.TempDir()
-	if err := process.Build(folder, "pulsemq"); err != nil {
-		t.Fatal(err)
-	}
-	broker, err := host.StartBroker(filepath.Join(folder, "pulsemq"), folder,
+	broker, err := host.StartBroker(processtest.Broker(t), t.TempDir(),
 		append([]string{"--set",
 			"storage.journal-size=64MiB", "--set", "storage.journal-file-size=16MiB"}, flags...)...)
 	if err != nil {

@@ -7,11 +7,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // A member of a group whose topic does not exist says so once, and waits.
 func TestConsumeGroupSaysThatItsTopicIsAbsent(t *testing.T) {
-	b := &lagBroker{t, scriptBroker{program: buildBroker(t),
+	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
 		data: filepath.Join(t.TempDir(), "data")}}
 	t.Cleanup(b.kill)
 	if err := b.start(nil); err != nil {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 const (
@@ -35,7 +36,7 @@ const damageRoundsEnv = "DAMAGE_ROUNDS"
 // behind them; reading again in the background finds what a reader finds. Indexes
 // and states cost no record.
 func TestBitsFlipOnDisk(t *testing.T) {
-	d := &damageBroker{t: t, scriptBroker: scriptBroker{program: buildBroker(t),
+	d := &damageBroker{t: t, scriptBroker: scriptBroker{program: processtest.Broker(t),
 		data: filepath.Join(t.TempDir(), "whole")}}
 	t.Cleanup(d.kill)
 	d.begin()

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The commands that README.md and docs show are run, each document's in their
@@ -54,8 +56,8 @@ func shownCommands(text string) []string {
 }
 
 func TestShownCommandsWork(t *testing.T) {
-	programs := map[string]string{"pulsemq": buildBroker(t),
-		"pulsebench": buildProgram(t, "pulsebench")}
+	programs := map[string]string{"pulsemq": processtest.Broker(t),
+		"pulsebench": filepath.Join(processtest.Programs(t), "pulsebench")}
 	documents := []string{"README.md"}
 	err := filepath.WalkDir(filepath.Join(repository, "docs"),
 		func(path string, entry fs.DirEntry, err error) error {

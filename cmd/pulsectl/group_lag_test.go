@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // lagBroker is a broker whose groups are looked at in two ways.
@@ -104,7 +106,7 @@ func (b *lagBroker) agree(records int64, least float64) {
 // The page follows what `pulsectl group lag` says: when records come, when some are committed,
 // through a kill -9, and when all are.
 func TestLagMetricFollowsTheGroup(t *testing.T) {
-	b := &lagBroker{t, scriptBroker{program: buildBroker(t),
+	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
 		data: filepath.Join(t.TempDir(), "data")}}
 	t.Cleanup(b.kill)
 	start := func() {
@@ -146,7 +148,7 @@ func TestLagMetricFollowsTheGroup(t *testing.T) {
 
 // --watch shows the lag again until it is interrupted, also when the broker is away meanwhile.
 func TestLagIsWatched(t *testing.T) {
-	b := &lagBroker{t, scriptBroker{program: buildBroker(t),
+	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
 		data: filepath.Join(t.TempDir(), "data")}}
 	t.Cleanup(b.kill)
 	if err := b.start(nil); err != nil {

@@ -10,12 +10,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // Whoever waits for messages hears at once that the broker has gone.
 func TestConsumeTellsThatItsBrokerIsGone(t *testing.T) {
 	for _, args := range [][]string{{"--follow"}, {"-g", "stream"}, {"-g", "queue", "--queue"}} {
-		b := &lagBroker{t, scriptBroker{program: buildBroker(t),
+		b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
 			data: filepath.Join(t.TempDir(), "data")}}
 		t.Cleanup(b.kill)
 		if err := b.start(nil); err != nil {

@@ -10,12 +10,13 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // Dead records are told with their reason, and taken out one by one or all; a broker that is killed
 // forgets neither.
 func TestQueueDiscard(t *testing.T) {
-	b := &lagBroker{t, scriptBroker{program: buildBroker(t),
+	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
 		data: filepath.Join(t.TempDir(), "data")}}
 	t.Cleanup(b.kill)
 	restart := func() {

@@ -13,12 +13,13 @@ import (
 	"testing"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // When a line is refused, what was stored and what the error names make the whole input.
 func TestUnstoredLinesAreNamed(t *testing.T) {
 	const lines, refused = 30_000, 500
-	b := &lagBroker{t, scriptBroker{program: buildBroker(t),
+	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
 		data: filepath.Join(t.TempDir(), "data")}}
 	t.Cleanup(b.kill)
 	if err := b.start(nil); err != nil {
@@ -120,7 +121,7 @@ func TestRefusal(t *testing.T) {
 
 // An interrupt ends produce while it waits for more input, and what was read is stored.
 func TestInterruptedProduceSaysHowFarItCame(t *testing.T) {
-	b := &lagBroker{t, scriptBroker{program: buildBroker(t),
+	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
 		data: filepath.Join(t.TempDir(), "data")}}
 	t.Cleanup(b.kill)
 	if err := b.start(nil); err != nil {

@@ -15,13 +15,13 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The scripts in testdata run pulsectl against a real broker: a process of its
@@ -44,13 +44,18 @@ import (
 //	page STATUS PATH        get a page of the operators' port, which has to have the status
 
 func TestMain(m *testing.M) {
-	testscript.Main(builtPrograms{m}, map[string]func(){"pulsectl": main})
+	testscript.Main(m, map[string]func(){"pulsectl": main})
 }
 
-func TestScripts(t *testing.T) {
-	program := buildBroker(t)
+func TestScripts(t *testing.T) { runScripts(t, "testdata") }
+
+// These scripts put bounds on wall time.
+func TestSystemScripts(t *testing.T) { runScripts(t, filepath.Join("testdata", "system")) }
+
+func runScripts(t *testing.T, dir string) {
+	program := processtest.Broker(t)
 	testscript.Run(t, testscript.Params{
-		Dir: "testdata",
+		Dir: dir,
 		Setup: func(env *testscript.Env) error {
 			b := &scriptBroker{program: program, data: filepath.Join(env.WorkDir, "data")}
 			env.Values[brokerKey{}] = b
@@ -83,39 +88,6 @@ func TestScripts(t *testing.T) {
 			"letters": cmdLetters,
 		},
 	})
-}
-
-// programs is a folder with pulsemq and pulsebench, built when the first test asks.
-var programs struct {
-	folder string
-	build  func() error
-}
-
-// builtPrograms is a run of tests with a place for the programs that they need.
-type builtPrograms struct{ *testing.M }
-
-func (b builtPrograms) Run() int {
-	folder, err := os.MkdirTemp("", "pulsectl-test-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(folder)
-	programs.folder, programs.build = folder, sync.OnceValue(func() error {
-		return process.Build(folder, "pulsemq", "pulsebench")
-	})
-	return b.M.Run()
-}
-
-// buildBroker builds pulsemq once for all tests.
-func buildBroker(t *testing.T) string { return buildProgram(t, "pulsemq") }
-
-func buildProgram(t *testing.T, name string) string {
-	t.Helper()
-	if err := programs.build(); err != nil {
-		t.Fatal(err)
-	}
-	return filepath.Join(programs.folder, name)
 }
 
 type brokerKey struct{}

@@ -23,7 +23,7 @@ func residentBytes(t *testing.T) int64 {
 }
 
 // Reserving costs no memory, use does, and Trim gives it back.
-func TestTrimFreesResidentMemory(t *testing.T) {
+func TestSystemTrimFreesResidentMemory(t *testing.T) {
 	const blocks = 32
 	l := newLocal(t, (roomyBlocks-1)*blockBytes) // without a thread that touches more meanwhile
 	atRest := residentBytes(t)

@@ -47,6 +47,9 @@ func same(t *testing.T, what string, got, want []string) {
 
 // With a tiny memtable, power cuts fall into flushes, merges and deliveries.
 func TestAgainstASortedSlice(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runModel(t, seed) })
 	}

@@ -19,6 +19,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 const (
@@ -62,18 +63,12 @@ type broker struct {
 	rssMost atomic.Int64
 }
 
-// startBroker builds and starts one, with short deadlines and little memory.
+// startBroker starts one, with short deadlines and little memory.
 func startBroker(t *testing.T) *broker {
-	if testing.Short() {
-		t.Skip("it starts a broker")
-	}
+	program := processtest.Broker(t)
 	b := &broker{log: filepath.Join(t.TempDir(), "log"),
 		data: filepath.Join(t.TempDir(), "in", "data")}
 	raiseDescriptors(uint64(pick(0, 24_000))) // the broker takes over what is allowed here
-	programs := t.TempDir()
-	if err := process.Build(programs, "pulsemq"); err != nil {
-		t.Fatal(err)
-	}
 	arguments := []string{"--data-dir", b.data, "--listen", "0.0.0.0:0", "--admin", "127.0.0.1:0"}
 	for key, value := range map[string]string{
 		"network.advertised-host":     "127.0.0.1",
@@ -93,7 +88,7 @@ func startBroker(t *testing.T) *broker {
 		arguments = append(arguments, "--set", key+"="+value)
 	}
 	var err error
-	if b.process, err = process.Start(filepath.Join(programs, "pulsemq"), b.log,
+	if b.process, err = process.Start(program, b.log,
 		arguments...); err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"time"
+
+	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // roundsDefault is short, so that it can run with every other test; PULSEMQ_CHAOS_ROUNDS is for
@@ -18,51 +20,30 @@ const roundsDefault = 2
 
 func TestMain(m *testing.M) {
 	launched(os.Args) // a scenario starts brokers through the program that it is part of
-	folder, err := os.MkdirTemp("", "pulsemq-chaos-test-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	programs = folder
-	code := m.Run()
-	os.RemoveAll(folder)
-	os.Exit(code)
+	os.Exit(m.Run())
 }
 
-// programs is where programs are built, each once.
-var (
-	programs   string
-	brokerOnce = sync.OnceValues(func() (string, error) {
-		return buildProgram("broker", "../..", "./cmd/pulsemq")
-	})
-	forgetOnce = sync.OnceValues(func() (string, error) {
-		return buildProgram("forgetful", "forgetful", ".")
-	})
-)
-
-func buildProgram(name, folder, target string) (string, error) {
-	program := filepath.Join(programs, name)
-	command := exec.Command("go", "build", "-o", program, target)
-	command.Dir = folder
-	if out, err := command.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build %s: %w\n%s", target, err, out)
+// buildForgetful builds the file system that loses unsynced writes, next to the other programs.
+var buildForgetful = sync.OnceValues(func() (string, error) {
+	dir, err := process.Programs()
+	if err != nil {
+		return "", err
+	}
+	program := filepath.Join(dir, "forgetful")
+	if out, err := exec.Command("go", "build", "-C", "forgetful", "-o", program,
+		".").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("go build tools/chaos/forgetful: %w\n%s", err, out)
 	}
 	return program, nil
-}
+})
 
-// testStage is a stage for the short form.
+// testStage is a stage for the short form. Its seed is fixed; make chaos draws new ones.
 func testStage(t *testing.T) *stage {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("it starts brokers")
-	}
-	program, err := brokerOnce()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &stage{program: program, folder: t.TempDir(), seed: uint64(time.Now().UnixNano()),
+	s := &stage{program: processtest.Broker(t), folder: t.TempDir(), seed: 1,
 		rounds: roundsDefault, say: t.Logf}
-	if s.forgetful, err = forgetOnce(); err != nil {
+	var err error
+	if s.forgetful, err = buildForgetful(); err != nil {
 		t.Logf("there is no disk that forgets: %v", err)
 	}
 	if text := os.Getenv("PULSEMQ_CHAOS_ROUNDS"); text != "" {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // The programs of a test are shell scripts that play the parts of pulsemq and pulsebench.
@@ -121,13 +122,7 @@ func TestInterruptCleansUp(t *testing.T) {
 
 // The demo as a newcomer runs it, with fewer messages.
 func TestRealPrograms(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it builds the programs")
-	}
-	bin := t.TempDir()
-	if err := process.Build(bin, "pulsemq", "pulsebench"); err != nil {
-		t.Fatal(err)
-	}
+	bin := processtest.Programs(t)
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
 	var out bytes.Buffer

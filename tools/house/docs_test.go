@@ -64,7 +64,7 @@ func TestMakeListsEveryTarget(t *testing.T) {
 	targets := regexp.MustCompile(`(?m)^\.PHONY: (.*)$`).FindAllStringSubmatch(makefile, -1)
 	for _, target := range targets {
 		if !regexp.MustCompile(`(?m)^` + target[1] + `:.* ## \S`).MatchString(makefile) {
-			t.Errorf("make %s has no description behind ##", target[1])
+			t.Errorf("make %s has no description after ##", target[1])
 		}
 	}
 	if len(targets) == 0 {

@@ -1,45 +1,16 @@
 package kafka
 
 import (
-	"bufio"
-	"encoding/json"
-	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// programs is the folder of pulsemq and pulsectl, built once unless PULSEMQ_BIN names the former.
-var programs = sync.OnceValues(func() (string, error) {
-	if program := os.Getenv("PULSEMQ_BIN"); program != "" {
-		return filepath.Dir(program), nil
-	}
-	folder, err := os.MkdirTemp("", "pulsemq-kafka-")
-	if err != nil {
-		return "", err
-	}
-	command := exec.Command("go", "build", "-o", folder+string(os.PathSeparator), "./cmd/pulsemq",
-		"./cmd/pulsectl")
-	command.Dir = filepath.Join("..", "..")
-	if out, err := command.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w\n%s", err, out)
-	}
-	return folder, nil
-})
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	if folder, err := programs(); err == nil && os.Getenv("PULSEMQ_BIN") == "" {
-		os.RemoveAll(folder)
-	}
-	os.Exit(code)
-}
 
 // broker is a process that serves clients of Kafka.
 type broker struct {
@@ -48,20 +19,14 @@ type broker struct {
 	data    string
 	native  string // address
 	kafka   string
-	command *exec.Cmd
+	process *process.Process
 
 	settings []string
 	options  []kgo.Opt // of its clients
 }
 
 func startBroker(t *testing.T, settings ...string) *broker {
-	if testing.Short() {
-		t.Skip("it starts a broker")
-	}
-	folder, err := programs()
-	if err != nil {
-		t.Fatal(err)
-	}
+	folder := processtest.Programs(t)
 	b := &broker{t: t, folder: folder, data: filepath.Join(t.TempDir(), "data"), settings: settings}
 	b.start("0")
 	t.Cleanup(b.kill)
@@ -78,40 +43,15 @@ func (b *broker) start(port string) {
 		"storage.journal-file-size=8MiB", "log.format=json"}, b.settings...) {
 		arguments = append(arguments, "--set", setting)
 	}
-	b.command = exec.Command(filepath.Join(b.folder, "pulsemq"), arguments...)
-	b.command.Env = []string{} // it would take PULSEMQ_BIN for a setting
-	output, err := b.command.StderrPipe()
+	p, err := process.Start(processtest.Broker(b.t), b.data+".log", arguments...)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	if err := b.command.Start(); err != nil {
-		b.t.Fatal(err)
-	}
-	var said []string
-	lines := bufio.NewScanner(output)
-	for lines.Scan() {
-		var line struct{ Msg, Address, Kafka string }
-		said = append(said, lines.Text())
-		if json.Unmarshal(lines.Bytes(), &line) == nil && line.Msg == "ready" {
-			b.native, b.kafka = line.Address, line.Kafka
-			go func() {
-				for lines.Scan() { // or the broker would wait for somebody to read its log
-				}
-			}()
-			return
-		}
-	}
-	b.t.Fatalf("the broker did not start:\n%s", strings.Join(said, "\n"))
+	b.process, b.native, b.kafka = p, p.Address, p.Kafka
 }
 
 // kill ends the process as a crash does.
-func (b *broker) kill() {
-	if b.command != nil {
-		_ = b.command.Process.Kill()
-		_ = b.command.Wait()
-		b.command = nil
-	}
-}
+func (b *broker) kill() { b.process.Destroy() }
 
 // restart kills the broker, and starts it at the same address for Kafka's clients.
 func (b *broker) restart() {

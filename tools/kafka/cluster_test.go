@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -27,6 +28,9 @@ func startCluster(t *testing.T, last ...string) []*broker {
 	}
 	for _, b := range nodes {
 		awaitBrokers(t, b, 3)
+	}
+	if err := process.AwaitVoters(nodes[0].native); err != nil {
+		t.Fatal(err)
 	}
 	return nodes
 }

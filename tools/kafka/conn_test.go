@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -60,9 +61,8 @@ func (c conn) offered() []kmsg.ApiVersionsResponseApiKey {
 
 // freePort is for what has to be told its port beforehand.
 func freePort(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := process.FreeAddress()
 	must(t, err)
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
+	_, port, _ := net.SplitHostPort(address)
 	return port
 }

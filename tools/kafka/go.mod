@@ -2,8 +2,11 @@ module github.com/pulsemq/pulsemq/tools/kafka
 
 go 1.26.0
 
+replace github.com/pulsemq/pulsemq => ../..
+
 require (
 	github.com/IBM/sarama v1.62.0
+	github.com/pulsemq/pulsemq v0.0.0
 	github.com/segmentio/kafka-go v0.4.51
 	github.com/twmb/franz-go v1.22.4
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3

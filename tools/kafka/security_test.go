@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,8 +30,7 @@ type secured struct {
 }
 
 func startSecured(t *testing.T, settings ...string) *secured {
-	programs, err := programs()
-	must(t, err)
+	programs := processtest.Programs(t)
 	folder := t.TempDir()
 	(&broker{t: t, folder: programs, native: "unix:" + folder}).pulsectl("", "tls", "issue",
 		"localhost",

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
 // Small are the arguments of a broker that shares its machine with many others.
@@ -34,6 +36,8 @@ type Node struct {
 // Cluster is brokers that are each other's seeds.
 type Cluster struct {
 	Nodes []*Node // by id, from 1 on
+	// Client holds the TLS settings and credentials that Start needs to connect, if any.
+	Client []pulsemq.ClientOption
 
 	program, folder string
 	arguments       []string
@@ -65,12 +69,14 @@ func (c *Cluster) Add() (*Node, error) {
 	return n, errors.Join(clients, peers)
 }
 
-// Start starts nodes, all when none is named, and returns when they serve. They start together,
-// since each may wait for the others.
+// Start starts the given nodes, or all nodes, and returns when they serve. They start together
+// because each may wait for the others. If the call bootstraps a cluster of three or more nodes, it
+// also waits until the cluster can survive the loss of one.
 func (c *Cluster) Start(nodes ...*Node) error {
 	if len(nodes) == 0 {
 		nodes = c.Nodes
 	}
+	bootstraps := !slices.ContainsFunc(c.Nodes, func(n *Node) bool { return n.Process != nil })
 	for _, n := range nodes {
 		if err := c.Launch(n); err != nil {
 			return err
@@ -84,6 +90,9 @@ func (c *Cluster) Start(nodes ...*Node) error {
 		if err := <-outcomes; err != nil {
 			return err
 		}
+	}
+	if bootstraps && len(nodes) >= votersMin {
+		return AwaitVoters(nodes[0].Clients, c.Client...)
 	}
 	return nil
 }

@@ -150,18 +150,6 @@ func (p *Process) Alive() error {
 	}
 }
 
-// Build builds programs of this repository, such as "pulsemq", into a folder.
-func Build(folder string, names ...string) error {
-	arguments := []string{"build", "-o", folder + string(os.PathSeparator)}
-	for _, name := range names {
-		arguments = append(arguments, "github.com/pulsemq/pulsemq/cmd/"+name)
-	}
-	if out, err := exec.Command("go", arguments...).CombinedOutput(); err != nil {
-		return fmt.Errorf("go %v: %w\n%s", arguments, err, out)
-	}
-	return nil
-}
-
 // Kill ends the process as a crash does.
 func (p *Process) Kill() error {
 	if err := p.Alive(); err != nil {
@@ -226,6 +214,9 @@ func (p *Process) Halt() error {
 	}
 	return nil
 }
+
+// Signal sends the process a signal. A process that has ended ignores it.
+func (p *Process) Signal(s syscall.Signal) { p.command.Process.Signal(s) }
 
 // Resume lets a halted process go on.
 func (p *Process) Resume() error { return p.command.Process.Signal(syscall.SIGCONT) }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"syscall"
 )
 
@@ -18,9 +17,4 @@ func Main(name string, run func(context.Context) error) {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
 		os.Exit(1)
 	}
-}
-
-// BuildBroker builds the broker into a folder, and returns the program's path.
-func BuildBroker(folder string) (string, error) {
-	return filepath.Join(folder, "pulsemq"), Build(folder, "pulsemq")
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 const (
@@ -30,15 +31,6 @@ const (
 	testTime = 2 * time.Minute
 	year     = 365 * core.Day
 )
-
-var programs string // their folder
-
-func TestMain(m *testing.M) {
-	programs = must(os.MkdirTemp("", "security-"))
-	defer os.RemoveAll(programs)
-	check(process.Build(programs, "pulsemq", "pulsectl", "pulsebench"))
-	m.Run()
-}
 
 // check and must are for what prepares a test, and is not its subject.
 func check(err error) {
@@ -66,6 +58,7 @@ type site struct {
 
 // prepare writes the files and starts no broker.
 func prepare(t *testing.T) *site {
+	processtest.Broker(t) // the build does not count against testTime
 	ctx, cancel := context.WithTimeout(t.Context(), testTime)
 	t.Cleanup(cancel)
 	s := &site{T: t, ctx: ctx, folder: t.TempDir(), issuer: logintest.NewIssuer()}
@@ -93,7 +86,7 @@ func (s *site) start(settings ...string) *site {
 }
 
 func (s *site) launch(settings ...string) (*process.Process, error) {
-	p, err := process.Start(filepath.Join(programs, "pulsemq"), s.path("log"),
+	p, err := process.Start(processtest.Broker(s), s.path("log"),
 		slices.Concat([]string{"--data-dir", s.path("data"), "--listen", "127.0.0.1:0",
 			"--admin", "127.0.0.1:0"}, s.arguments, set(settings...))...)
 	if err == nil {

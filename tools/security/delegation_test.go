@@ -14,6 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // apiAs returns a caller that keeps its connection, and says status and body of each answer.
@@ -86,7 +87,7 @@ func TestCertificateAtTheAPIReachesEveryNode(t *testing.T) {
 	}
 	revoked := issue(nodes, 2)
 	writeCRL(s.path("crl"), nodes, must(tls.LoadX509KeyPair(revoked.Cert, revoked.Key)))
-	c := must(process.NewCluster(programs+"/pulsemq", s.path("cluster"), 2, s.arguments...))
+	c := must(process.NewCluster(processtest.Broker(t), s.path("cluster"), 2, s.arguments...))
 	t.Cleanup(c.Destroy)
 	for _, n := range c.Nodes {
 		files := issue(nodes, n.ID)

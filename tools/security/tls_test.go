@@ -25,6 +25,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/proto/sasl"
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // figure is the number behind a text on a page of the operators' port.
@@ -206,13 +207,15 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	_, err = s.launch(settings(nodes, 2)...)
 	s.says(err, "needs the common name node-1")
 
-	c := must(process.NewCluster(programs+"/pulsemq", s.path("cluster"), 3, s.arguments...))
+	c := must(process.NewCluster(processtest.Broker(t), s.path("cluster"), 3, s.arguments...))
 	t.Cleanup(c.Destroy)
 	writeCRL(s.path("crl"), nodes)
 	for _, n := range c.Nodes {
 		n.Arguments = append(n.Arguments, set(settings(nodes, n.ID)...)...)
 		n.Arguments = append(n.Arguments, set("cluster.crl-file="+s.path("crl"))...)
 	}
+	c.Client = []pulsemq.ClientOption{pulsemq.ClientCA(s.authority.Cert),
+		pulsemq.ClientUser("ops", secret)}
 	check(c.Start())
 	s.Process = c.Nodes[0].Process
 	s.ops = s.client(pulsemq.ClientUser("ops", secret))

@@ -9,14 +9,14 @@ import (
 // checkClusters does a few runs with some kinds of faults, or all. Any change of the broker makes
 // other runs of the same seeds, so tools/mutants has it do enough to meet a missing rule anyway.
 func checkClusters(t *testing.T, nodes int, faults ...string) {
-	runs, flags := uint64(2), ""
+	seeds, flags := uint64(runs(1, 2)), ""
 	if os.Getenv("PULSEMQ_MUTANTS") != "" {
-		runs = 100
+		seeds = 100
 	}
 	if faults != nil {
 		flags = " -faults " + strings.Join(faults, ",")
 	}
-	for seed := range runs {
+	for seed := range seeds {
 		if o := simulate(*firstSeed+seed, options{nodes: nodes, only: faults}); o.failed != nil {
 			t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -nodes %d%s -seed %d -v", o.trace,
 				o.failed, nodes, flags, o.seed)
@@ -47,6 +47,9 @@ func TestSameSeedSameCluster(t *testing.T) {
 
 // Seeds that have found what one run in a thousand meets.
 func TestKeptSeedsOfClusters(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	for name, run := range map[string]struct {
 		nodes int
 		seed  uint64

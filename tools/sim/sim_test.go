@@ -3,7 +3,6 @@ package main
 import (
 	"flag"
 	"testing"
-	"time"
 )
 
 var (
@@ -11,17 +10,16 @@ var (
 	mostRuns  = flag.Int("sim.runs", 40, "how many runs")
 )
 
-// testTime is after how long TestRuns begins no more runs, on a machine that is busy with other
-// things.
-const testTime = 15 * time.Second
+// runs returns how many seeds a test simulates: all of them, or fewer under -short.
+func runs(short, all int) int {
+	if testing.Short() {
+		return min(short, all)
+	}
+	return all
+}
 
 func TestRuns(t *testing.T) {
-	began := time.Now()
-	for i := range *mostRuns {
-		if *mostRuns == 40 && time.Since(began) > testTime {
-			t.Logf("%d runs in %v", i, time.Since(began))
-			break
-		}
+	for i := range runs(4, *mostRuns) {
 		check(t, *firstSeed+uint64(i))
 	}
 }
@@ -36,8 +34,8 @@ func check(t *testing.T, seed uint64) {
 
 // Whatever becomes of the messages between shards, everything holds that runs are held to.
 func TestRunsWithFaultyMessages(t *testing.T) {
-	began, lost := time.Now(), 0
-	for seed := *firstSeed; seed < *firstSeed+12 && time.Since(began) < testTime; seed++ {
+	lost := 0
+	for seed := *firstSeed; seed < *firstSeed+uint64(runs(2, 12)); seed++ {
 		o := simulate(seed, options{grouped: true, queued: true, faulty: true})
 		if lost += o.faults.lost; o.failed != nil {
 			t.Fatalf("%s\nseed %d: %v\nrepeat it: go run ./tools/sim -groups -queues -messages -seed %d -v",
@@ -51,7 +49,7 @@ func TestRunsWithFaultyMessages(t *testing.T) {
 
 // The same seed gives the same run, to the last event.
 func TestSameSeedSameTrace(t *testing.T) {
-	for seed := uint64(1); seed <= 6; seed++ {
+	for seed := uint64(1); seed <= uint64(runs(1, 6)); seed++ {
 		once, again := simulate(seed, options{}), simulate(seed, options{})
 		if once.digest != again.digest || once.counts != again.counts {
 			t.Errorf("seed %d: the traces are %x and %x, after %+v and %+v", seed, once.digest,
@@ -94,7 +92,7 @@ var kept = []struct {
 }
 
 func TestKeptSeeds(t *testing.T) {
-	for _, k := range kept {
+	for _, k := range kept[:runs(1, len(kept))] {
 		if o := simulate(k.seed, options{queued: k.queued}); o.failed != nil {
 			t.Errorf("seed %d, which found that %s: %v", k.seed, k.found, o.failed)
 		}

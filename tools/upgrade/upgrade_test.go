@@ -17,6 +17,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 var releases = flag.String("releases", "", "the file that lists the releases to build")
@@ -32,8 +33,7 @@ func TestFromEachReleaseAndBack(t *testing.T) {
 	if *releases == "" {
 		t.Skip("it needs the repository's history: make upgrade-check")
 	}
-	current := t.TempDir()
-	must(0, process.Build(current, "pulsemq", "pulsectl"))
+	current := processtest.Programs(t)
 	for line := range strings.Lines(string(must(os.ReadFile(*releases)))) {
 		if fields := strings.Fields(line); fields[0] != "#" {
 			t.Run(fields[0], func(t *testing.T) {

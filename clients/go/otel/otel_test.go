@@ -15,7 +15,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 func must[T any](v T, err error) T {
@@ -26,12 +26,7 @@ func must[T any](v T, err error) T {
 }
 
 func TestATraceGoesThroughARealBroker(t *testing.T) {
-	folder := t.TempDir()
-	must(0, process.Build(folder, "pulsemq"))
-	broker := must(process.Start(folder+"/pulsemq", folder+"/log", append([]string{"--data-dir",
-		folder + "/data", "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--set",
-		"kafka.port=off"}, process.Small...)...))
-	defer broker.Destroy()
+	broker := processtest.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	recorder, reader := tracetest.NewSpanRecorder(), sdkmetric.NewManualReader()

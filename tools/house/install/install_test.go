@@ -36,6 +36,9 @@ var revision = regexp.MustCompile(` ` + regexp.QuoteMeta(core.Release) + `-dev\+
 // The programs install and know their version, and a program written against the client builds,
 // sends and reads.
 func TestInstalledFromOutside(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it installs the programs; make test-system runs it")
+	}
 	o := newOutside(t)
 	for _, name := range []string{"pulsemq", "pulsectl", "pulsebench"} {
 		o.run(t, o.home, "go", "install", module+"/cmd/"+name+"@main")

@@ -10,16 +10,15 @@ import (
 	"testing"
 )
 
-// In the packages that make test runs without the race detector nothing runs beside anything else:
-// no goroutine is started, neither by the code nor by the tests. Benchmarks, which make test does
-// not run, may.
-func TestNothingRunsBesideInAlone(t *testing.T) {
-	match := regexp.MustCompile(`(?m)^ALONE := \$\(addprefix ` + regexp.QuoteMeta(module) +
-		`/,([^)]+)\)$`).FindStringSubmatch(read(t, "Makefile"))
+// The packages that make test-race leaves out start no goroutines, in their code or their tests.
+// Benchmarks may.
+func TestSequentialPackagesStartNoGoroutines(t *testing.T) {
+	match := regexp.MustCompile(`(?m)^sequential='(.+)'$`).FindStringSubmatch(read(t,
+		"tools/test/run"))
 	if match == nil {
-		t.Fatal("the Makefile does not say which packages are ALONE")
+		t.Fatal("tools/test/run does not list the sequential packages")
 	}
-	for _, folder := range strings.Fields(match[1]) {
+	for folder := range strings.SplitSeq(match[1], "|") {
 		names, err := filepath.Glob(filepath.Join(root, folder, "*.go"))
 		if err != nil || len(names) == 0 {
 			t.Errorf("%s: no source: %v", folder, err)
@@ -29,7 +28,7 @@ func TestNothingRunsBesideInAlone(t *testing.T) {
 				continue
 			}
 			if at := startsGoroutine(t, name); at != "" {
-				t.Errorf("%s starts a goroutine: take %s out of ALONE in the Makefile, or do without",
+				t.Errorf("%s starts a goroutine: remove %s from sequential in tools/test/run",
 					at, folder)
 			}
 		}
