@@ -79,8 +79,8 @@ func TestBudget(t *testing.T) {
 		t.Errorf("%d were taken of a budget of two", taken)
 	}
 	b.Return()
-	if again := b.Take(); !again {
-		t.Error("what was returned cannot be taken")
+	if again := b.Take(); !again || b.Take() {
+		t.Error("Return did not give back exactly one")
 	}
 	var none *Budget
 	none.Return()

@@ -232,7 +232,12 @@ func TestWindowIsKept(t *testing.T) {
 	}
 }
 
-func TestKeepalive(t *testing.T) {
+func TestKeepalive(t *testing.T) { testKeepalive(t, testTime) }
+
+// With the default keepalive it would take longer to notice a silent broker.
+func TestSystemKeepaliveIsPunctual(t *testing.T) { testKeepalive(t, 5*time.Second) }
+
+func testKeepalive(t *testing.T, limit time.Duration) {
 	c := fake(t, 1)
 	client := connect(t, c, ClientKeepalive(20*time.Millisecond))
 	until(t, "a PING came", func() bool { return c.Requests(proto.CommandPing) > 2 })
@@ -247,7 +252,7 @@ func TestKeepalive(t *testing.T) {
 	c.Node(1).Stall()
 	select {
 	case <-live.Closed():
-	case <-within(t).Done():
+	case <-time.After(limit):
 		t.Fatal("a silent broker keeps its connection")
 	}
 	if !errors.Is(live.Err(), ErrDisconnected) ||

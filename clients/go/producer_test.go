@@ -474,7 +474,11 @@ func TestBufferIsBounded(t *testing.T) {
 }
 
 // TestCloseUnderStalledBroker wants every send reported, and Close back in time.
-func TestCloseUnderStalledBroker(t *testing.T) {
+func TestCloseUnderStalledBroker(t *testing.T) { testCloseUnderStalledBroker(t, testTime) }
+
+func TestSystemCloseIsPunctual(t *testing.T) { testCloseUnderStalledBroker(t, 2*time.Second) }
+
+func testCloseUnderStalledBroker(t *testing.T, limit time.Duration) {
 	for _, idle := range []bool{false, true} {
 		t.Run(fmt.Sprint("idle ", idle), func(t *testing.T) {
 			c := fake(t, 1)
@@ -504,7 +508,7 @@ func TestCloseUnderStalledBroker(t *testing.T) {
 			begun := time.Now()
 			err := p.Close(ctx)
 			cancel()
-			if took := time.Since(begun); took > testTime {
+			if took := time.Since(begun); took > limit {
 				t.Errorf("Close took %v", took)
 			}
 			if !errors.Is(err, context.DeadlineExceeded) ||

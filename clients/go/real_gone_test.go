@@ -17,7 +17,7 @@ const (
 	// goneTimeout is how long an application here is ready to wait.
 	goneTimeout = 2 * time.Second
 	// goneSlack is what a loaded machine may add.
-	goneSlack = 15 * time.Second
+	goneSlack = 5 * time.Second
 )
 
 // inTime wants a call to return no sooner than least and about when its time is up.

@@ -187,13 +187,16 @@ func (f *fullness) probe(ctx context.Context, l *ledger, size int) (int64, error
 
 // work does on a full disk all that has to work there.
 func (f *fullness) work(ctx context.Context) error {
-	// Retention may have given back space for what was written last.
-	if err := eventually(ctx, fullDiskNotice,
-		func() error { return errors.Join(f.disk.fill(), f.refused(ctx)) }); err != nil {
+	// Retention may free some space at any time, so the disk is filled again before each check.
+	refill := func() error { return errors.Join(f.disk.fill(), f.refused(ctx)) }
+	if err := eventually(ctx, fullDiskNotice, refill); err != nil {
 		return err
 	}
 	if _, err := f.cast.verify(ctx); err != nil {
 		return fmt.Errorf("read: %w", err)
+	}
+	if err := eventually(ctx, fullDiskNotice, refill); err != nil {
+		return err
 	}
 	admin := f.cast.client.Admin()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)

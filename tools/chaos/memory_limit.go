@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -69,7 +70,14 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 	defer stop()
 	random := rand.New(rand.NewPCG(s.random.Uint64(), 1))
 	all.Go(func() { c.play(play, random) })
-	time.Sleep(300 * time.Millisecond) // there is something to read
+	if err := eventually(ctx, time.Minute, func() error {
+		if _, acked := c.counts(); acked == 0 {
+			return errors.New("there is nothing to read: no message was acknowledged")
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
 
 	flood := floodOf(b.Address, d.ID, pick(s, 40, 200))
 	all.Go(func() { flood.run(play) })
@@ -98,7 +106,7 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 	all.Wait()
 	served, refused := flood.outcome()
 	for code, n := range refused {
-		// The flood reads from offset 0, which retention takes on a fast machine.
+		// Retention overtakes the flood, which then continues at the new start of the log.
 		if !code.Retriable() && code != proto.CodeOffsetOutOfRange {
 			return fmt.Errorf("%d were refused for good with %v", n, code)
 		}
@@ -135,6 +143,7 @@ type flood struct {
 	address string
 	topic   pulsemq.TopicID
 	count   int
+	starts  [4]atomic.Int64 // the earliest offset of each partition, as far as known
 
 	mu      sync.Mutex
 	served  int
@@ -188,7 +197,7 @@ func (f *flood) visit(ctx context.Context, i int) {
 	f.mu.Unlock()
 	for id := range uint64(20) {
 		ask := &proto.FetchRequest{TopicID: f.topic, Partition: uint32(id % 4), LeaderEpoch: -1,
-			LastEpoch: -1, MaxBytes: 16 << 20, MaxRecords: 1000}
+			LastEpoch: -1, Offset: f.starts[id%4].Load(), MaxBytes: 16 << 20, MaxRecords: 1000}
 		if l.send(id+10, ask) != nil {
 			return
 		}
@@ -202,9 +211,10 @@ func (f *flood) visit(ctx context.Context, i int) {
 		if err != nil || ctx.Err() != nil {
 			return
 		}
-		if h.Command == proto.CommandError {
-			if code, ok := proto.CodeOf(refusalOf(h, payload)); ok {
-				f.note(code)
+		if refusal, ok := errors.AsType[*proto.Error](refusalOf(h, payload)); ok {
+			f.note(refusal.Code)
+			if refusal.Offsets != nil {
+				f.starts[(h.RequestID-10)%4].Store(refusal.Offsets.Earliest)
 			}
 		}
 	}

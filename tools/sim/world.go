@@ -231,16 +231,15 @@ const workerReadBytes = 256 << 10
 // when its shard took no more. A read that was under way keeps what it may have found,
 // and dead letters and leases that a worker was making what was read for them.
 func (w *world) stoppedClean(n *node) {
-	if w.cluster != nil && !w.cluster.calm {
-		return // a leader without a majority stops with what it could not commit
-	}
+	// A leader without a majority stops with the batches that it could not commit.
+	mayHoldBatches := w.cluster != nil && !w.cluster.calm
 	for i, s := range n.step.Snapshots() {
 		under := n.answersUnderWay(i)
 		making := (w.queues != nil || w.attributes || w.orderRun || w.requestRun ||
 			w.cluster != nil) &&
 			((s.MemoryAnswers-under)%workerReadBytes == 0 || n.step.JobsOut(i) > 0)
-		if s.MemoryPending != 0 || s.MemoryAnswers != under && s.Store.ReadsUnderWay == 0 &&
-			!making {
+		if s.MemoryPending != 0 && !mayHoldBatches ||
+			s.MemoryAnswers != under && s.Store.ReadsUnderWay == 0 && !making {
 			w.fail("shard %d of %v holds %d bytes of batches and %d of answers after its stop, %d of them are in a ring",
 				i, n, s.MemoryPending, s.MemoryAnswers, under)
 		}

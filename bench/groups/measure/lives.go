@@ -22,10 +22,12 @@ type Lives struct {
 
 // Settings are those that the broker has to have, as key=value.
 func (l *Lives) Settings() []string {
-	if l.Expire == 0 {
-		return nil
+	// The monitor's history would count as memory that the groups left behind.
+	settings := []string{"admin.sample-interval=1h"}
+	if l.Expire != 0 {
+		settings = append(settings, "offsets.retention="+l.Expire.String())
 	}
-	return []string{"offsets.retention=" + l.Expire.String()}
+	return settings
 }
 
 // Memories is what the broker held before, while and after groups lived.
