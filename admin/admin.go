@@ -106,7 +106,7 @@ func New(o Options) *Port {
 func (a *Port) Start() error {
 	l, err := net.Listen("tcp", a.address)
 	if err != nil {
-		return fmt.Errorf("listen for operators on %s (admin.host, admin.port): %w; --admin HOST:PORT chooses another",
+		return fmt.Errorf("cannot open the admin port on %s: %w; choose another address with --admin HOST:PORT (admin.host, admin.port)",
 			a.address, err)
 	}
 	if a.tls != nil {
@@ -135,7 +135,7 @@ func (a *Port) Shutdown(ctx context.Context) error {
 func serveIndex(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	_, _ = fmt.Fprintf(w,
-		"PulseMQ %s\n\n/console/  for people, with admin.console\n/api/v1/   for programs: /api/v1/openapi.json\n/metrics   for Prometheus\n/healthz   does it live\n/readyz    does it serve, and how far is its start\n/version   the build\n/config    the settings in effect\n/debug/pprof/   profiles, with admin.pprof\n",
+		"PulseMQ %s\n\n/console/  web console (if admin.console is on)\n/api/v1/   HTTP API, described by /api/v1/openapi.json\n/metrics   Prometheus metrics\n/healthz   liveness check\n/readyz    readiness check and startup progress\n/version   build information\n/config    effective settings\n/debug/pprof/   Go profiles (if admin.pprof is on)\n",
 		core.Version)
 }
 

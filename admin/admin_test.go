@@ -354,7 +354,7 @@ func TestAdminListenError(t *testing.T) {
 		Metrics: NewMetrics(MetricsOptions{}), Health: NewHealth(),
 		Log: slog.New(slog.DiscardHandler)})
 	if err := a.Start(); err == nil || !strings.Contains(err.Error(), "admin.port") ||
-		!strings.Contains(err.Error(), "--admin HOST:PORT chooses another") {
+		!strings.Contains(err.Error(), "choose another address with --admin HOST:PORT") {
 		t.Fatalf("got %v, want an error that names admin.port", err)
 	}
 }

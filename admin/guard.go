@@ -43,9 +43,9 @@ type Guard struct {
 }
 
 var (
-	errNoCredentials = errors.New("log in by Basic, Bearer or a client certificate")
-	errChecksFull    = errors.New("too many logins from this address are being checked")
-	errLoginFailed   = errors.New("the login has failed; the broker's audit log says why")
+	errNoCredentials = errors.New("authentication required: use HTTP Basic, a Bearer token or a client certificate")
+	errChecksFull    = errors.New("too many authentication attempts from this address are in progress; try again shortly")
+	errLoginFailed   = errors.New("wrong user name or password, or invalid token; the broker's audit log has the reason")
 )
 
 // Required says whether callers have to log in. During a start that is so unless it is ruled out.
@@ -64,7 +64,7 @@ func (g *Guard) Require(right proto.Right, next http.Handler) http.Handler {
 func (g *Guard) admit(w http.ResponseWriter, r *http.Request, right proto.Right) bool {
 	policy := g.Policy()
 	if policy == nil {
-		http.Error(w, "the broker starts, and does not know its users yet",
+		http.Error(w, "the broker is starting and cannot authenticate users yet",
 			http.StatusServiceUnavailable)
 		return false
 	}
@@ -77,7 +77,7 @@ func (g *Guard) admit(w http.ResponseWriter, r *http.Request, right proto.Right)
 		http.Error(w, err.Error(), http.StatusUnauthorized)
 	case !policy.Permissions(id).On(proto.ResourceCluster, "").Has(right):
 		g.record(r, id, core.AuditAccess, core.AuditDenied, right.String())
-		http.Error(w, id.Name+" lacks the right "+right.String()+" on the cluster",
+		http.Error(w, id.Name+" does not have the "+right.String()+" permission on the cluster",
 			http.StatusForbidden)
 	default:
 		if right != proto.RightOperate { // scrapes would fill the log

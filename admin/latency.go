@@ -48,7 +48,7 @@ func (l *latencies) write(p *page, stage string, now time.Time,
 	picture := total.Export()
 	recent := l.recent(stage, now, total, picture)
 	f := p.family("pulsemq_latency_seconds", summary,
-		"Time that requests spend in a stage; quantiles are of the last one to two minutes, count and sum since the start.")
+		"Time that requests spend in each stage. Quantiles cover the last one to two minutes; count and sum cover the time since startup.")
 	at := label{"stage", stage}
 	for _, q := range quantiles {
 		seconds := math.NaN() // without a request there is none, and 0 would be a very good one
@@ -85,7 +85,7 @@ var bucketEnds = sync.OnceValue(func() (ends []int) {
 
 // writeBuckets adds a stage's histogram, which unlike quantiles can be added up over brokers.
 func writeBuckets(p *page, at label, counts []int64, sum float64) {
-	f := p.family("pulsemq_stage_seconds", histogram, "Time that requests spend in a stage.")
+	f := p.family("pulsemq_stage_seconds", histogram, "Time that requests spend in each stage.")
 	next, count := 0, int64(0)
 	for i, bound := range bucketBounds {
 		for end := bucketEnds()[i]; next < end; next++ {

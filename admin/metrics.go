@@ -70,9 +70,10 @@ func (m *Metrics) Write(w io.Writer) error {
 }
 
 func (m *Metrics) fill(p *page, now time.Time) {
-	p.gauge("pulsemq_info", "The build that runs.", 1, label{"version", core.Version})
+	p.gauge("pulsemq_info", "Always 1. The version label identifies the running build.", 1,
+		label{"version", core.Version})
 	p.counter("pulsemq_heap_objects_total",
-		"Objects put on the Go heap by the whole process. Requests of producers and consumers put none there.",
+		"Go heap allocations by the whole process. Produce and consume requests make none.",
 		heapObjects())
 	if m.options.Server != nil {
 		m.server(p, now)
@@ -96,7 +97,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 		p.gauge("pulsemq_reactor_connections", "Client connections by reactor.",
 			float64(s.Connections), label{"reactor", strconv.Itoa(i)})
 		p.counter("pulsemq_reactor_busy_seconds_total",
-			"Time in which the reactor's thread worked on what it had read and on answers.",
+			"Time that the reactor thread spent processing requests and responses.",
 			float64(s.BusyNanos)/1e9, label{"reactor", strconv.Itoa(i)})
 		sum.add(s, ofProcess)
 		for code, n := range s.Failures {
@@ -106,10 +107,11 @@ func (m *Metrics) server(p *page, now time.Time) {
 			append(other, s.Other)
 	}
 	p.series(sum)
-	p.counter("pulsemq_connections_refused_total", "Connections above a limit.",
+	p.counter("pulsemq_connections_refused_total",
+		"Connections refused because a connection limit was reached.",
 		float64(m.options.Server.ConnectionsRefused()))
 	p.counter("pulsemq_accept_failures_total",
-		"Times that taking a new connection failed, as without file descriptors.",
+		"Failures to accept a connection, for example because file descriptors ran out.",
 		float64(m.options.Server.AcceptFailures()))
 	for code, n := range failures {
 		// INTERNAL is always there: an alert on it must not miss its first occurrence.
@@ -156,7 +158,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 	m.latencies.write(p, "write", now, write...)
 	m.latencies.write(p, "sync", now, sync...)
 	m.latencies.write(p, "shard", now, total...)
-	p.gauge("pulsemq_partitions", "Partitions of this node.", float64(len(partitions)))
+	p.gauge("pulsemq_partitions", "Partitions on this node.", float64(len(partitions)))
 	if m.options.PerTopic {
 		topics(p, partitions)
 		scheduled(p, waiting)

@@ -32,7 +32,7 @@ type groupSum struct {
 // backlog is a group's lag without the windows of a queue: behind one job that waits for its retry
 // the lag grows, though all others are done.
 type backlog struct {
-	Records int64 `group:"pulsemq_group_backlog_records The lag of a stream group; of a queue group, the records that it has not leased yet."`
+	Records int64 `group:"pulsemq_group_backlog_records Messages waiting for a group: the lag of a consumer group, or the jobs that a queue group has not yet delivered."`
 }
 
 // add takes what a shard knows. What it does not name belongs to groups that come behind
@@ -94,6 +94,7 @@ func (g *groupSums) write(p *page) {
 	if without > 0 {
 		p.series(g.others.samples, label{"group", groupOthers})
 	}
-	p.gauge("pulsemq_groups_without_series", "Groups beyond those that have series of their own.",
+	p.gauge("pulsemq_groups_without_series",
+		"Groups that have no series of their own because the series limit was reached.",
 		float64(without))
 }

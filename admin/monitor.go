@@ -135,7 +135,7 @@ func (m *Monitor) describe(ctx context.Context, r *proto.DescribeBrokerRequest) 
 		report.ConnectionQuery
 	}
 	if err := json.Unmarshal(r.Query, &query); err != nil && len(r.Query) > 0 {
-		return nil, proto.CodeInvalidRequest.Errorf("the query is no JSON object of its kind")
+		return nil, proto.CodeInvalidRequest.Errorf("the query is not a valid JSON object for this report")
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -156,7 +156,7 @@ func (m *Monitor) describe(ctx context.Context, r *proto.DescribeBrokerRequest) 
 		return m.settings(), nil
 	}
 	return nil, proto.CodeInvalidRequest.Errorf(
-		"report %.40q: there are status, history, connections, commands, events and settings",
+		"unknown report %.40q: must be status, history, connections, commands, events or settings",
 		r.Report)
 }
 
@@ -164,7 +164,7 @@ func (m *Monitor) past(q report.HistoryQuery) (h report.History, err error) {
 	const day = 24 * 60 * 60
 	if len(q.Series) > report.SeriesMax || q.Seconds < 1 || q.Seconds > day {
 		return h, proto.CodeInvalidRequest.Errorf(
-			"%d series for %d seconds: allowed are %d series for 1 to %d seconds",
+			"cannot return %d series for %d seconds: the limits are %d series and 1 to %d seconds",
 			len(q.Series), q.Seconds, report.SeriesMax, day)
 	}
 	for _, name := range q.Series {

@@ -107,7 +107,8 @@ func (m *Monitor) CloseConnection(text string) (*netio.ConnInfo, error) {
 	_, err := fmt.Sscanf(text, connectionID+"\n", &node, &id.Reactor, &id.Slot, &id.Serial)
 	if err != nil || node != m.Config.Broker.NodeID {
 		return nil, proto.CodeInvalidRequest.Errorf(
-			"connection %.40q: ids of this broker look like %d.0.7.1", text, m.Config.Broker.NodeID)
+			"invalid connection ID %.40q: IDs on this broker look like %d.0.7.1", text,
+			m.Config.Broker.NodeID)
 	}
 	return m.Server.CloseConnection(ctx, id)
 }

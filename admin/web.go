@@ -31,7 +31,7 @@ func (a *Port) mountWeb(mux *http.ServeMux, admin *core.AdminConfig) {
 			return
 		}
 		api.WriteProblem(w,
-			proto.CodePartitionUnavailable.Errorf("the broker starts; /readyz says how far it is"))
+			proto.CodePartitionUnavailable.Errorf("the broker is starting; /readyz shows its progress"))
 	})
 }
 

@@ -62,16 +62,16 @@ func (m *Metadata) lostNodes(ids []uint32, rules Rules) (lost []core.NodeID, _ *
 	for _, id := range ids {
 		switch node := core.NodeID(id); {
 		case m.Node(node) == nil:
-			return nil, proto.CodeInvalidRequest.Errorf("there is no node with id %d", id)
+			return nil, proto.CodeInvalidRequest.Errorf("there is no node with ID %d", id)
 		case rules.Up(node):
 			return nil, proto.CodeInvalidRequest.Errorf(
-				"node %d is up: only nodes that are lost for good can be abandoned", id)
+				"node %d is up: only permanently lost nodes can be abandoned", id)
 		case !slices.Contains(lost, node):
 			lost = append(lost, node)
 		}
 	}
 	if lost == nil {
-		return nil, proto.CodeInvalidRequest.Errorf("no node is given: name all that are lost")
+		return nil, proto.CodeInvalidRequest.Errorf("no nodes given: list every node that is lost")
 	}
 	return lost, nil
 }
@@ -97,14 +97,15 @@ func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 		return nil
 	case absent != nil:
 		return proto.CodeInvalidRequest.Errorf(
-			"partition %d of topic %s is also on node %d, which is down: start it, or name it too if it is lost",
+			"partition %d of topic %s also has a replica on node %d, which is down: start that node, or list it too if it is lost",
 			move.Number, core.Quote(move.Topic.Name), absent[0])
 	case holds(move.Base): // a move is called off
 		move.To = move.Base
 	case up == nil: // it begins again, empty
 		if move.To = p.ids(choose(p.nodes, nil, 1)); move.To == nil {
 			return proto.CodeInvalidRequest.Errorf(
-				"no node can take partition %d of topic %s: add one, or end a drain", move.Number,
+				"no node can accept partition %d of topic %s: add a node, or undo a drain",
+				move.Number,
 				core.Quote(move.Topic.Name))
 		}
 	default:

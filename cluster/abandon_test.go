@@ -25,10 +25,10 @@ func TestAbandon(t *testing.T) {
 			lost: nodes{2, 3}, want: "[1]"},
 		"its source is lost": {base: nodes{2}, voters: nodes{3}, lost: nodes{2}, want: "[3]"},
 		"another may return": {base: nodes{1, 2, 3}, lost: nodes{2}, absent: nodes{3},
-			want: "also on node 3"},
+			want: "also has a replica on node 3"},
 		"a living node":   {base: nodes{1}, lost: nodes{1}, want: "node 1 is up"},
-		"an unknown node": {base: nodes{1}, lost: nodes{8}, want: "no node with id 8"},
-		"no node":         {base: nodes{1}, want: "no node is given"},
+		"an unknown node": {base: nodes{1}, lost: nodes{8}, want: "no node with ID 8"},
+		"no node":         {base: nodes{1}, want: "no nodes given"},
 	} {
 		for interrupted := range 4 { // after so many commands it is asked for again
 			m, id := newTestCluster(t, 7), core.PartitionIDFirst

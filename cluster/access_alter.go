@@ -48,7 +48,7 @@ func (m *Metadata) PlanAccess(a *access.Alteration) (c *AccessAlter, firstUser b
 	}
 	if n := len(c.changes()); n > accessAlterBytesMax {
 		return nil, false, proto.CodeInvalidRequest.Errorf(
-			"the changes take %d bytes; allowed are %d: make them in several requests", n,
+			"the changes total %d bytes, but the limit is %d: split them into several requests", n,
 			accessAlterBytesMax)
 	}
 	next, err := m.access.Apply(a)

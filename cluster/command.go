@@ -174,7 +174,7 @@ func ParseCommand(b []byte) (Command, error) {
 	r := reader{rest: b[2:]}
 	c.decode(&r)
 	if r.short {
-		return nil, fmt.Errorf("%w: kind %d is cut short", ErrCommandMalformed, b[1])
+		return nil, fmt.Errorf("%w: kind %d is truncated", ErrCommandMalformed, b[1])
 	}
 	if len(r.rest) != 0 {
 		return nil, fmt.Errorf("%w: kind %d has %d bytes too many", ErrCommandMalformed, b[1],

@@ -23,7 +23,7 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 		m.deadLetterOf(name) > 0 {
 		return &core.Fault{Key: "cleanup.policy", Value: after.Cleanup.String(),
 			Problem: fmt.Sprintf(
-				"it is the dead-letter topic of %s, and a compacted topic would drop dead letters with equal keys and refuse those without: leave it at delete, or set their dead.letter.topic to another first",
+				"it is the dead-letter topic of %s, and compaction would drop dead-lettered messages that share a key and reject those without one: keep cleanup.policy=delete, or change dead.letter.topic on those topics first",
 				m.deadLetterSources(name))}
 	}
 	target := after.Queue.DeadLetterTopic
@@ -35,23 +35,23 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 			Problem: fmt.Sprintf(format, args...)}
 	}
 	if target == name {
-		return fault("a topic cannot be its own dead-letter topic: dead records would be delivered again for ever; create another topic and name that")
+		return fault("a topic cannot be its own dead-letter topic, because failed jobs would be redelivered forever; create a separate topic")
 	}
 	topic, ok := m.byName.get(target)
 	switch {
 	case !ok:
 		return fault("there is no such topic; create it first (pulsectl topic create %s)", target)
 	case topic.Config.Cleanup.Compacts():
-		return fault("it is compacted, and would drop dead letters with equal keys and refuse those without; name a topic with cleanup.policy=delete")
+		return fault("that topic is compacted, so it would drop dead-lettered messages that share a key and reject those without one; use a topic with cleanup.policy=delete")
 	}
 	for steps := 1; topic.Config.Queue.DeadLetterTopic != ""; steps++ {
 		next := topic.Config.Queue.DeadLetterTopic
 		if next == name {
-			return fault("its dead letters come back to %s by way of %s, and would be delivered again for ever; unset dead.letter.topic of %s, or name another topic",
+			return fault("this would create a loop: dead-lettered messages would return to %s through %s and be redelivered forever; unset dead.letter.topic on %s, or use another topic",
 				name, m.otherTopic(topic.Name), m.otherTopic(topic.Name))
 		}
 		if steps == deadLetterPathMax {
-			return fault("more than %d dead-letter topics follow one another from there; name a topic further on",
+			return fault("this would create a chain of more than %d dead-letter topics; use a topic later in the chain",
 				deadLetterPathMax)
 		}
 		if topic, ok = m.byName.get(next); !ok {
@@ -78,7 +78,7 @@ func (m *Metadata) deadLetterFree(topic *core.Topic) *proto.Error {
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf(
-		"topic %s is the dead-letter topic of %s: set their dead.letter.topic to another, or unset it (pulsectl topic alter NAME --unset dead.letter.topic), then delete it",
+		"topic %s is the dead-letter topic of %s: change or unset dead.letter.topic there first (pulsectl topic alter NAME --unset dead.letter.topic)",
 		core.Quote(topic.Name), m.deadLetterSources(topic.Name))
 }
 

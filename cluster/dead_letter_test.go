@@ -57,7 +57,7 @@ func TestDeadLetterTopicMustBeThere(t *testing.T) {
 			"no such topic", "pulsectl topic create orders.dead"}},
 		"itself":    {"orders", []string{"its own dead-letter topic"}},
 		"compacted": {"compacted", []string{"compacted", "cleanup.policy=delete"}},
-		"no name":   {"a/b", []string{"allowed are"}},
+		"no name":   {"a/b", []string{"use 1 to"}},
 		"broker's":  {core.GroupsTopic, []string{"reserved"}},
 	} {
 		_, err := m.PlanCreate(&proto.CreateTopicRequest{Name: "orders",
@@ -92,7 +92,7 @@ func TestDeadLettersDoNotGoInCircles(t *testing.T) {
 	create(t, m, "b", topicID(2), 1, deadLetter("c"))
 	create(t, m, "a", topicID(1), 1, deadLetter("b"))
 	refused(t, "circle", alter(m, "c", nil, deadLetter("a")), proto.CodeInvalidConfig,
-		"come back to c", "by way of b")
+		"return to c", "through b")
 	if err := alter(m, "a", nil, proto.TopicConfig{Key: "flush.ms", Value: "7ms"}); err != nil {
 		t.Error(err)
 	}

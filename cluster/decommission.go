@@ -37,12 +37,12 @@ func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 	}
 	left := m.NodesStaying() - 1
 	if left == 0 {
-		return proto.CodeInvalidRequest.Errorf("node %d is the last one of its cluster", c.Node)
+		return proto.CodeInvalidRequest.Errorf("node %d is the last node in the cluster", c.Node)
 	}
 	m.byName.all(func(name string, topic *core.Topic) bool {
 		if wished := m.ReplicasWished(topic); wished > left && name != core.GroupsTopic {
 			err = proto.CodeInvalidReplicationFactor.Errorf(
-				"without node %d there are %d nodes, and topic %s has %d replicas: add a node first, or lower the number (pulsectl topic alter %s --replicas %d)",
+				"removing node %d would leave %d nodes, but topic %s has %d replicas: add a node first, or lower the replication factor (pulsectl topic alter %s --replicas %d)",
 				c.Node, left, core.Quote(name), wished, name, left)
 			err.Limit = uint64(left)
 		}
@@ -74,6 +74,6 @@ func (m *Metadata) Retired(node core.NodeID, incarnation [16]byte) *proto.Error 
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf(
-		"node %d was decommissioned or replaced, and the cluster has no use for its data folder any more: to join again, start it with an empty one",
+		"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start it with an empty one",
 		node)
 }

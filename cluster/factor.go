@@ -63,13 +63,13 @@ func (m *Metadata) factorDefault(rules Rules) uint16 {
 func (m *Metadata) factorAllowed(name string, replicas uint16) *proto.Error {
 	most, why := m.NodesStaying(), "the number of brokers"
 	if most > core.ReplicasMax {
-		most, why = core.ReplicasMax, "the most that a partition can have"
+		most, why = core.ReplicasMax, "the maximum for a partition"
 	}
 	if int(replicas) <= most {
 		return nil
 	}
 	err := proto.CodeInvalidReplicationFactor.Errorf(
-		"topic %s asks for %d replicas of each partition, and each needs a broker of its own: allowed is 1 to %d, %s",
+		"topic %s cannot have %d replicas, because each needs its own broker: the replication factor must be 1 to %d (%s)",
 		core.Quote(name), replicas, most, why)
 	err.Limit = uint64(most)
 	return err

@@ -29,7 +29,7 @@ func (m *Metadata) Allowed(c Command) *proto.Error {
 	finalized := m.FeatureLevel()
 	if level := levelOf(c); level > finalized {
 		return proto.CodeInvalidRequest.Errorf(
-			"this needs feature %v, and the finalized one is %v: finalize it first (pulsectl upgrade finalize), after which older versions cannot be started on this data",
+			"this needs feature %v, but the finalized level is %v: run pulsectl upgrade finalize first; after that, older releases cannot start on this data",
 			level, finalized)
 	}
 	return nil
@@ -38,7 +38,7 @@ func (m *Metadata) Allowed(c Command) *proto.Error {
 // Readable refuses a state whose finalized level this build does not know.
 func (m *Metadata) Readable() error {
 	if m.featureLevel > core.LevelNewest {
-		return fmt.Errorf("this data is at feature %v, and pulsemq %s reads levels up to %d: start a newer version",
+		return fmt.Errorf("this data is at feature %v, but pulsemq %s supports levels up to %d: start a newer version",
 			m.featureLevel, core.Release, core.LevelNewest)
 	}
 	return nil
@@ -49,7 +49,7 @@ func (m *Metadata) featureFinalize(level core.Level) *proto.Error {
 	for _, n := range m.nodes {
 		if n.Level != 0 && n.Level < level {
 			return proto.CodeInvalidRequest.Errorf(
-				"feature %v cannot be finalized: node %d reads levels up to %d; upgrade it first",
+				"feature %v cannot be finalized: node %d supports levels up to %d; upgrade it first",
 				level, n.ID, n.Level)
 		}
 	}

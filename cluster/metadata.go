@@ -215,7 +215,7 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 		return err
 	}
 	if _, taken := m.byID.get(c.Topic); taken {
-		return proto.CodeTopicExists.Errorf("a topic with the id %v exists", c.Topic)
+		return proto.CodeTopicExists.Errorf("a topic with the ID %v already exists", c.Topic)
 	}
 	if target, ok := proto.ScheduledFor(c.Name); ok {
 		if _, exists := m.byName.get(target); !exists {

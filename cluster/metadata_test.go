@@ -176,7 +176,7 @@ func TestPlanRefuses(t *testing.T) {
 		says []string
 	}{
 		{"slash", proto.CreateTopicRequest{Name: "a/b"}, proto.CodeInvalidName,
-			[]string{`"a/b"`, "allowed"}},
+			[]string{`"a/b"`, "use 1 to 249 characters"}},
 		{"empty", proto.CreateTopicRequest{}, proto.CodeInvalidName, []string{"empty"}},
 		{"reserved", proto.CreateTopicRequest{Name: "__pulsemq_x"}, proto.CodeInvalidName,
 			[]string{"reserved"}},
@@ -240,7 +240,7 @@ func TestPartitionsPerNodeAreBounded(t *testing.T) {
 	_, err := m.PlanCreate(&proto.CreateTopicRequest{Name: "more", Partitions: 1}, topicID(200),
 		testRules)
 	if err == nil || err.Code != proto.CodeInvalidPartitionCount ||
-		!strings.Contains(err.Text, "0 are left") {
+		!strings.Contains(err.Text, "leaves room for 0") {
 		t.Fatalf("err %v", err)
 	}
 	// Two that were planned while there was room for one of them.

@@ -123,7 +123,7 @@ func TestOperationsOfACluster(t *testing.T) {
 		down core.NodeID
 		want string // leaders/replicas of each node, or words of the refusal
 	}{
-		{ask: request{Action: proto.ClusterActionDecommission, NodeID: 1}, want: "the last one"},
+		{ask: request{Action: proto.ClusterActionDecommission, NodeID: 1}, want: "the last node"},
 		{join: 2, want: "6/6 6/6"}, // auto is 1
 		{ask: request{Action: proto.ClusterActionReplace, NodeID: 2}, down: 2, want: "no majority"},
 		{join: 3, want: "4/12 4/12 4/12"},
@@ -132,12 +132,12 @@ func TestOperationsOfACluster(t *testing.T) {
 		{ask: request{Action: proto.ClusterActionDecommission, NodeID: 3},
 			want: "add a node first"},
 		{ask: request{Action: proto.ClusterActionReplace, NodeID: 3}, want: "node 3 is up"},
-		{ask: factor(4), want: "allowed is 1 to 3"},
-		{ask: move(1, 2), want: "name as many"},
+		{ask: factor(4), want: "must be 1 to 3"},
+		{ask: move(1, 2), want: "list one node per replica"},
 		{ask: move(1, 2, 2), want: "twice"},
-		{ask: move(1, 2, 4), want: "no node with id 4"},
+		{ask: move(1, 2, 4), want: "no node with ID 4"},
 		{ask: request{Action: 99}, want: "action 99"},
-		{ask: request{Action: proto.ClusterActionFinalizeLevel, Level: 1}, want: "allowed is 2"},
+		{ask: request{Action: proto.ClusterActionFinalizeLevel, Level: 1}, want: "must be from 2"},
 		{ask: factor(1), want: "4/4 4/4 4/4"},
 		{join: 4, want: "3/3 3/3 3/3 3/3"},
 		{ask: factor(3), down: 4, want: "/3"}, // who is down gets nothing

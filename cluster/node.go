@@ -172,7 +172,7 @@ func (m *Metadata) nodeAt(id core.NodeID) (at int, known bool) {
 func (m *Metadata) nodeChange(id core.NodeID) (*Node, *proto.Error) {
 	at, known := m.nodeAt(id)
 	if !known {
-		return nil, proto.CodeInvalidRequest.Errorf("there is no node with id %d", id)
+		return nil, proto.CodeInvalidRequest.Errorf("there is no node with ID %d", id)
 	}
 	m.nodes = slices.Clone(m.nodes)
 	return &m.nodes[at], nil
@@ -211,7 +211,7 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 	}
 	if c.Level < m.featureLevel {
 		return proto.CodeInvalidRequest.Errorf(
-			"node %d reads feature levels up to %d, and %d is finalized: start a newer version",
+			"node %d supports feature levels up to %d, but level %d is finalized: start a newer version",
 			c.Node, c.Level, m.featureLevel)
 	}
 	if m.Node(c.Node) == nil {
@@ -225,7 +225,7 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 	}
 	if c.Start <= n.Start {
 		return proto.CodeInvalidRequest.Errorf(
-			"the data folder of node %d says that this is its start number %d, and number %d was seen: it is an older copy, which lacks what was acknowledged since; start the node with its newest folder",
+			"the data directory of node %d is an older copy (it is at startup %d, and the cluster has seen startup %d), so it is missing acknowledged data: start the node with its latest directory",
 			c.Node, c.Start, n.Start)
 	}
 	if n.Vacant() {
@@ -258,7 +258,7 @@ func (m *Metadata) nodeRemove(c *NodeRemove) *proto.Error {
 	}
 	if n.Replicas > 0 {
 		return proto.CodeInvalidRequest.Errorf(
-			"node %d cannot be removed: %d partitions have a replica there; move them to other nodes first (pulsectl cluster drain %d), and delete the topics that have no other one",
+			"node %d cannot be removed because it still has replicas of %d partitions: move them first (pulsectl cluster drain %d), and delete any topics that have no other replica",
 			n.ID, n.Replicas, n.ID)
 	}
 	m.retire(n.Incarnation)
@@ -273,14 +273,14 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 	}
 	for _, other := range m.nodes {
 		if other.Incarnation == c.Incarnation && !other.Vacant() {
-			return proto.CodeInvalidRequest.Errorf("data folder %x belongs to node %d already",
+			return proto.CodeInvalidRequest.Errorf("data directory %x already belongs to node %d",
 				c.Incarnation, other.ID)
 		}
 	}
 	votes, alone := m.votes(c.Node)
 	if alone > 0 {
 		return proto.CodeInvalidRequest.Errorf(
-			"node %d cannot be replaced: %d partitions have their only replica there and would be lost; delete their topics first",
+			"node %d cannot be replaced: it has the only replica of %d partitions, which would be lost; delete their topics first",
 			c.Node, alone)
 	}
 	switch {
@@ -288,7 +288,7 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 		n.Replacement = c.Incarnation
 	case votes > 0 || n.Replacement != c.Incarnation:
 		return proto.CodeInvalidRequest.Errorf(
-			"data folder %x cannot be bound to node %d yet: %d partitions count on the former one",
+			"data directory %x cannot be assigned to node %d yet: %d partitions still depend on the previous directory",
 			c.Incarnation, c.Node, votes)
 	default:
 		m.retire(n.Incarnation)

@@ -72,7 +72,7 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 	}
 	if !m.Clustered() && r.Action.Valid() {
 		return nil, proto.CodeInvalidRequest.Errorf(
-			"this broker is alone, and %v needs a cluster: see cluster.listen", r.Action)
+			"%v needs a cluster, but this broker is standalone: see cluster.listen", r.Action)
 	}
 	switch r.Action {
 	case proto.ClusterActionBalance:
@@ -88,7 +88,8 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 		}
 		return &NodeReplace{Node: node, Incarnation: NextFolder}, m.dispensable(node, rules)
 	}
-	return nil, proto.CodeInvalidRequest.Errorf("action %d: allowed are 0 to %d", uint8(r.Action),
+	return nil, proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 to %d",
+		uint8(r.Action),
 		uint8(proto.ClusterActionAbandon))
 }
 
@@ -101,7 +102,7 @@ func (m *Metadata) dispensable(node core.NodeID, rules Rules) (err *proto.Error)
 		if down := slices.DeleteFunc(slices.Clone(a.Voters),
 			rules.Up); 2*len(down) >= len(a.Voters) {
 			err = proto.CodeInvalidRequest.Errorf(
-				"node %d cannot be given up: a partition of topic %s is on nodes %v, and with %v down it has no majority that could be copied; start them with their data, or see pulsectl cluster abandon",
+				"node %d cannot be removed or replaced: a partition of topic %s is on nodes %v, and with %v down there is no majority to copy from; start those nodes with their data, or see pulsectl cluster abandon",
 				node, core.Quote(topic.Name), a.Voters, down)
 		}
 		return err == nil
@@ -115,7 +116,7 @@ func (m *Metadata) planFinalize(level core.Level) (Command, *proto.Error) {
 		return nil, nil
 	case level < finalized || level > core.LevelNewest:
 		return nil, proto.CodeInvalidRequest.Errorf(
-			"feature level %d: allowed is %d, which is finalized, to %d, the newest that this broker reads",
+			"invalid feature level %d: must be from %d (the finalized level) to %d (the newest that this broker supports)",
 			level, finalized, core.LevelNewest)
 	}
 	return &FeatureFinalize{Level: level}, nil
@@ -127,7 +128,7 @@ func (m *Metadata) planFactor(r *proto.AlterClusterRequest) (Command, *proto.Err
 	case err != nil:
 		return nil, err
 	case r.Factor == 0:
-		return nil, proto.CodeInvalidReplicationFactor.Errorf("0 replicas: a topic has at least one")
+		return nil, proto.CodeInvalidReplicationFactor.Errorf("a topic must have at least one replica")
 	case int(r.Factor) == topic.Replicas && !m.Clustered():
 		return nil, nil
 	}
@@ -141,7 +142,7 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 	}
 	if wished := m.ReplicasWished(move.Topic); len(r.Replicas) != wished {
 		return nil, proto.CodeInvalidReplicationFactor.Errorf(
-			"%d nodes are given, and topic %s has %d replicas: name as many (pulsectl topic alter --replicas changes the number)",
+			"%d nodes given, but topic %s has %d replicas: list one node per replica, or change the count with pulsectl topic alter --replicas",
 			len(r.Replicas), core.Quote(r.Topic), wished)
 	}
 	var target []core.NodeID
@@ -149,7 +150,7 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 		node := core.NodeID(id)
 		if slices.Contains(target, node) {
 			return nil, proto.CodeInvalidRequest.Errorf(
-				"node %d is given twice: each replica needs a node of its own", node)
+				"node %d is listed twice: each replica needs its own node", node)
 		}
 		if target = append(target, node); slices.Contains(move.Voters, node) {
 			continue
@@ -158,7 +159,7 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 			return nil, err
 		}
 		if n := m.Node(node); !n.takes() {
-			return nil, proto.CodeInvalidRequest.Errorf("node %d has %d replicas and takes no more",
+			return nil, proto.CodeInvalidRequest.Errorf("node %d has reached its limit of %d replicas",
 				node, n.Replicas)
 		}
 	}
@@ -176,7 +177,7 @@ func (m *Metadata) planTransfer(r *proto.AlterClusterRequest, rules Rules) ([]Mo
 		return nil, err
 	case !slices.Contains(move.Voters, move.Successor):
 		return nil, proto.CodeInvalidRequest.Errorf(
-			"node %d has no replica of partition %d of topic %s: one of %v can lead it",
+			"node %d has no replica of partition %d of topic %s: the leader must be one of %v",
 			r.NodeID, r.Partition, core.Quote(r.Topic), move.Voters)
 	}
 	return []Move{move}, m.available(move.Successor, rules)
@@ -190,7 +191,8 @@ func (m *Metadata) partitionNamed(r *proto.AlterClusterRequest) (Move, *proto.Er
 	}
 	if count := uint64(len(topic.Partitions)); uint64(r.Partition) >= count {
 		err := proto.CodeInvalidPartition.Errorf(
-			"partition %d of topic %s: it has the partitions 0 to %d", r.Partition,
+			"partition %d of topic %s does not exist: the topic has partitions 0 to %d",
+			r.Partition,
 			core.Quote(r.Topic), count-1)
 		err.Limit = count
 		return Move{}, err
@@ -203,12 +205,13 @@ func (m *Metadata) partitionNamed(r *proto.AlterClusterRequest) (Move, *proto.Er
 func (m *Metadata) available(node core.NodeID, rules Rules) *proto.Error {
 	switch n := m.Node(node); {
 	case n == nil:
-		return proto.CodeInvalidRequest.Errorf("there is no node with id %d", node)
+		return proto.CodeInvalidRequest.Errorf("there is no node with ID %d", node)
 	case !rules.Up(node):
-		return proto.CodeInvalidRequest.Errorf("node %d is down: start it, or name another", node)
+		return proto.CodeInvalidRequest.Errorf("node %d is down: start it, or choose another node",
+			node)
 	case n.Leaves():
 		return proto.CodeInvalidRequest.Errorf(
-			"node %d is being drained: end that (pulsectl cluster drain %d --undo), or name another",
+			"node %d is being drained: undo the drain (pulsectl cluster drain %d --undo), or choose another node",
 			node, node)
 	}
 	return nil

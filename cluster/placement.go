@@ -63,7 +63,7 @@ func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (P
 		chosen := choose(nodes, nil, replicas)
 		if len(chosen) == 0 {
 			err := proto.CodeInvalidPartitionCount.Errorf(
-				"%d partitions are too many: after %d of them no node takes another replica; allowed are %d replicas on a node, and none on one that is being drained",
+				"cannot place %d partitions: there is room for only %d, because a node holds at most %d replicas and a draining node accepts none",
 				partitions, i, core.PartitionsPerNodeMax)
 			err.Limit = uint64(i)
 			return nil, err
@@ -139,14 +139,14 @@ func (n *Node) replicasMax() int {
 // filled since it was planned.
 func (m *Metadata) placementAllowed(p Placement, partitions int) *proto.Error {
 	if len(p) != partitions {
-		return proto.CodeInvalidRequest.Errorf("%d partitions are placed, and %d are to be made",
+		return proto.CodeInvalidRequest.Errorf("%d partitions were placed, but %d were requested",
 			len(p), partitions)
 	}
 	added := map[core.NodeID]int{}
 	for i := range p {
 		if !m.known(p[i].Voters) || !slices.Contains(p[i].Voters, p[i].Leader) {
 			return proto.CodeInvalidRequest.Errorf(
-				"partition %d was placed on nodes %v, which are not all there any more; try again",
+				"partition %d was placed on nodes %v, some of which have left the cluster; try again",
 				i, p[i].Voters)
 		}
 		for _, node := range p[i].Voters {
@@ -156,7 +156,7 @@ func (m *Metadata) placementAllowed(p Placement, partitions int) *proto.Error {
 	for i := range m.nodes {
 		if n := &m.nodes[i]; added[n.ID] > 0 && n.Replicas+added[n.ID] > n.replicasMax() {
 			return proto.CodeInvalidPartitionCount.Errorf(
-				"node %d has %d replicas and takes at most %d, so %d more have no room; try again",
+				"node %d has %d replicas and a limit of %d, so it has no room for %d more; try again",
 				n.ID, n.Replicas, n.replicasMax(), added[n.ID])
 		}
 	}

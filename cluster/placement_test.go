@@ -135,7 +135,7 @@ func TestPlacementMeetsAnotherState(t *testing.T) {
 	if _, err := m.Apply(first); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.Apply(second); err == nil || !strings.Contains(err.Text, "at most 5") {
+	if _, err := m.Apply(second); err == nil || !strings.Contains(err.Text, "a limit of 5") {
 		t.Errorf("more than a node takes: %v", err)
 	}
 	if _, err := plan("b", 2); err == nil || err.Limit != 2 {

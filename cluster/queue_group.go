@@ -65,7 +65,7 @@ func (m *Metadata) queueAlter(c *QueueAlter) *proto.Error {
 	case len(after.Overrides) == 0:
 		m.queueGroups = m.queueGroups.without(c.Group)
 	case !known && m.queueGroups.size >= core.QueueGroupsConfiguredMax:
-		err := proto.CodeGroupFull.Errorf("%d queue groups have settings, which is as many as are allowed: unset those of groups that are done",
+		err := proto.CodeGroupFull.Errorf("the limit of %d queue groups with their own settings has been reached: unset the settings of unused groups",
 			m.queueGroups.size)
 		err.Limit = core.QueueGroupsConfiguredMax
 		return err

@@ -140,7 +140,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 		}
 	}
 	if r.short || len(r.rest) != 0 {
-		return fmt.Errorf("metadata snapshot of %d bytes: cut short or with bytes behind its end",
+		return fmt.Errorf("metadata snapshot of %d bytes: truncated, or has trailing bytes",
 			len(snapshot))
 	}
 	fresh.recount()
@@ -188,7 +188,7 @@ func (m *Metadata) restoreTopic(r *reader) error {
 		if first < core.PartitionIDFirst || first > m.partitionNext ||
 			uint64(count) > uint64(m.partitionNext-first) ||
 			len(topic.Partitions)+int(count) > core.PartitionsPerTopicMax {
-			return fmt.Errorf("metadata snapshot: topic %s has partition ids that were never given out",
+			return fmt.Errorf("metadata snapshot: topic %s has partition IDs that were never assigned",
 				core.Quote(topic.Name))
 		}
 		m.rangePut(first, partitionRange{topic.ID, core.PartitionNumber(len(topic.Partitions)),

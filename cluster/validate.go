@@ -126,7 +126,7 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 	added := max(0, int(r.Partitions)-len(topic.Partitions))
 	if added > 0 && keepsDedupWindow(topic, set, after) {
 		return nil, nil, proto.CodeInvalidPartitionCount.Errorf(
-			"topic %s deduplicates by id, and more partitions move ids: a message of the last %v that is sent again could be stored twice. To accept that, give dedup.window.ms in the same change",
+			"topic %s uses deduplication, and adding partitions changes which partition an ID goes to: a message from the last %v could be stored twice if it is resent. To accept that risk, set dedup.window.ms in the same change",
 			core.Quote(topic.Name), topic.Config.Message.DedupWindow)
 	}
 	placement, err := m.place(added, topic, rules)
@@ -158,12 +158,12 @@ func (m *Metadata) nodeAllowed(node core.NodeID, incarnation [16]byte) *proto.Er
 	for _, n := range m.nodes {
 		if n.ID == node && n.Incarnation != incarnation && !n.Vacant() {
 			return proto.CodeInvalidRequest.Errorf(
-				"node id %d is registered with data folder %x, this one is %x: start it with its own folder, or add it under a new id",
+				"node ID %d is registered with data directory %x, but this directory is %x: start the node with its original directory, or add it with a new ID",
 				node, n.Incarnation, incarnation)
 		}
 		if n.ID != node && n.Incarnation == incarnation {
 			return proto.CodeInvalidRequest.Errorf(
-				"this data folder (%x) belongs to node id %d and was started as %d: set broker.node-id back to %d",
+				"this data directory (%x) belongs to node id %d but was started as node %d: set broker.node-id back to %d",
 				incarnation, n.ID, node, n.ID)
 		}
 	}
@@ -173,7 +173,7 @@ func (m *Metadata) nodeAllowed(node core.NodeID, incarnation [16]byte) *proto.Er
 // topicFree refuses a name that is taken.
 func (m *Metadata) topicFree(name string) *proto.Error {
 	if topic, taken := m.byName.get(name); taken {
-		return proto.CodeTopicExists.Errorf("a topic named %s exists with %d partitions and id %v; nothing was changed",
+		return proto.CodeTopicExists.Errorf("topic %s already exists (%d partitions, ID %v); nothing was changed",
 			core.Quote(name), len(topic.Partitions), topic.ID)
 	}
 	return nil
@@ -183,7 +183,7 @@ func (m *Metadata) topicFree(name string) *proto.Error {
 func (m *Metadata) topicNamed(name string, id core.TopicID) (*core.Topic, *proto.Error) {
 	byID := id != core.TopicID{}
 	if byID == (name != "") {
-		return nil, proto.CodeInvalidRequest.Errorf("a topic is named by its name or by its id: exactly one of the two must be given")
+		return nil, proto.CodeInvalidRequest.Errorf("specify exactly one of the topic's name and its ID")
 	}
 	topic, ok := m.byName.get(name)
 	if byID {
@@ -193,7 +193,7 @@ func (m *Metadata) topicNamed(name string, id core.TopicID) (*core.Topic, *proto
 		return nil, topicUnknown(name, id)
 	}
 	if core.TopicReserved(topic.Name) {
-		return nil, proto.CodeInvalidName.Errorf("topic %s is the broker's own and cannot be changed",
+		return nil, proto.CodeInvalidName.Errorf("topic %s is internal and cannot be changed",
 			topic.Name)
 	}
 	return topic, nil
@@ -203,7 +203,7 @@ func topicUnknown(name string, id core.TopicID) *proto.Error {
 	if name != "" {
 		return proto.CodeUnknownTopic.Errorf("there is no topic named %s", core.Quote(name))
 	}
-	return proto.CodeUnknownTopic.Errorf("there is no topic with the id %v", id)
+	return proto.CodeUnknownTopic.Errorf("there is no topic with the ID %v", id)
 }
 
 // partitionsAllowed checks a topic's new count against the limits of topic and broker. In a cluster
@@ -211,7 +211,7 @@ func topicUnknown(name string, id core.TopicID) *proto.Error {
 func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	to Placement) *proto.Error {
 	if count < 1 || count > core.PartitionsPerTopicMax {
-		err := proto.CodeInvalidPartitionCount.Errorf("topic %s with %d partitions: allowed is 1 to %d",
+		err := proto.CodeInvalidPartitionCount.Errorf("topic %s cannot have %d partitions: the number must be 1 to %d",
 			core.Quote(name), count, core.PartitionsPerTopicMax)
 		err.Limit = core.PartitionsPerTopicMax
 		return err
@@ -224,7 +224,7 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	}
 	room := core.PartitionsPerNodeMax - m.partitions
 	if added := int(count) - before; added > room {
-		err := proto.CodeInvalidPartitionCount.Errorf("topic %s needs %d more partitions; the broker has %d and holds at most %d, so %d are left",
+		err := proto.CodeInvalidPartitionCount.Errorf("topic %s needs %d more partitions, but the broker has %d and a limit of %d, which leaves room for %d",
 			core.Quote(name), added, m.partitions, core.PartitionsPerNodeMax, room)
 		err.Limit = uint64(before + room)
 		return err
@@ -240,7 +240,7 @@ func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
 }
 
 func partitionsFewer(topic *core.Topic, count uint32) *proto.Error {
-	err := proto.CodeInvalidPartitionCount.Errorf("topic %s has %d partitions and cannot get fewer (%d given): allowed is %d to %d",
+	err := proto.CodeInvalidPartitionCount.Errorf("topic %s has %d partitions and cannot be reduced to %d: the number must be %d to %d",
 		core.Quote(topic.Name), len(topic.Partitions), count, len(topic.Partitions),
 		core.PartitionsPerTopicMax)
 	err.Limit = core.PartitionsPerTopicMax
@@ -264,7 +264,7 @@ func gatherOf(noun string, known []string, set []proto.TopicConfig,
 	for _, s := range set {
 		if _, twice := given[s.Key]; twice {
 			faults = append(faults, core.Fault{Key: s.Key, Value: s.Value,
-				Problem: "the key is given twice; give it once"})
+				Problem: "the setting is given twice"})
 			continue
 		}
 		given[s.Key] = s.Value
@@ -275,13 +275,13 @@ func gatherOf(noun string, known []string, set []proto.TopicConfig,
 		switch {
 		case alsoSet:
 			faults = append(faults, core.Fault{Key: key,
-				Problem: "the key is both set and unset; do one of the two"})
+				Problem: "the setting cannot be both set and unset"})
 		case seen[key]:
 			faults = append(faults, core.Fault{Key: key,
-				Problem: "the key is unset twice; give it once"})
+				Problem: "the setting is unset twice"})
 		case !slices.Contains(known, key):
 			faults = append(faults, core.Fault{Key: key,
-				Problem: "no such " + noun + " key, so it cannot be unset" +
+				Problem: "unknown " + noun + " setting, so it cannot be unset" +
 					didYouMean(key, known)})
 		}
 		seen[key] = true

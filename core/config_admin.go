@@ -31,7 +31,7 @@ func hostListProblem(text string) string {
 func traceURLProblem(text string) string {
 	if !strings.HasPrefix(text, "http://") && !strings.HasPrefix(text, "https://") ||
 		!strings.Contains(text, "{trace}") {
-		return "allowed is an http or https URL with {trace} in it"
+		return "must be an http or https URL that contains {trace}"
 	}
 	return ""
 }

@@ -93,29 +93,29 @@ func (d Domain) parse(text string) (value, error) {
 			v.number = 1
 		case "false":
 		default:
-			err = fmt.Errorf("allowed are %s", d.Allowed())
+			err = fmt.Errorf("must be %s", d.Allowed())
 		}
 	case KindCount:
 		if v.number, err = strconv.ParseInt(text, 10, 64); err != nil {
-			err = fmt.Errorf("not a whole number; allowed is %s", d.Allowed())
+			err = fmt.Errorf("not a whole number; must be %s", d.Allowed())
 		} else if d.off(v) { // the word says so, not the number that stands for it
-			err = fmt.Errorf("allowed is %s", d.Allowed())
+			err = fmt.Errorf("must be %s", d.Allowed())
 		}
 	case KindSize:
 		var size Size
 		if size, err = ParseSize(text); err != nil {
-			err = fmt.Errorf("%w; allowed is %s", err, d.Allowed())
+			err = fmt.Errorf("%w; must be %s", err, d.Allowed())
 		}
 		v.number = int64(size)
 	case KindDuration:
 		var duration time.Duration
 		if duration, err = d.duration(text); err != nil {
-			err = fmt.Errorf("%w; allowed is %s", err, d.Allowed())
+			err = fmt.Errorf("%w; must be %s", err, d.Allowed())
 		}
 		v.number = int64(duration)
 	case KindBackoff:
 		if v.backoff, err = parseBackoff(text, d.duration); err != nil {
-			err = fmt.Errorf("%w; allowed is %s", err, d.Allowed())
+			err = fmt.Errorf("%w; must be %s", err, d.Allowed())
 		}
 	case KindChoice:
 		v.number = -1
@@ -125,7 +125,7 @@ func (d Domain) parse(text string) (value, error) {
 			}
 		}
 		if v.number < 0 {
-			err = fmt.Errorf("allowed are %s", d.Allowed())
+			err = fmt.Errorf("must be %s", d.Allowed())
 		}
 	case KindText:
 		v.text = text
@@ -155,17 +155,17 @@ func (d Domain) problem(v value) string {
 			return ""
 		}
 		if v.number < d.Min || v.number > d.Max {
-			return "allowed is " + d.Allowed()
+			return "must be " + d.Allowed()
 		}
 	case KindBackoff:
 		for _, step := range v.backoff {
 			if int64(step) < d.Min || int64(step) > d.Max {
-				return "allowed is " + d.Allowed()
+				return "must be " + d.Allowed()
 			}
 		}
 	case KindChoice:
 		if v.number < 0 || v.number >= int64(len(d.Choices)) {
-			return "allowed are " + d.Allowed()
+			return "must be " + d.Allowed()
 		}
 	case KindText:
 		if d.Check != nil {
@@ -217,15 +217,15 @@ func (d Domain) Allowed() string {
 	var words []string
 	switch d.Kind {
 	case KindBool:
-		return "true and false"
+		return "true or false"
 	case KindChoice:
-		return strings.Join(d.Choices[:len(d.Choices)-1], ", ") + " and " +
+		return strings.Join(d.Choices[:len(d.Choices)-1], ", ") + " or " +
 			d.Choices[len(d.Choices)-1]
 	case KindText:
 		words = append(words, "a "+d.Noun)
 	case KindBackoff:
 		words = append(words,
-			fmt.Sprintf("1 to %d durations with commas between them, each %s to %s",
+			fmt.Sprintf("1 to %d comma-separated durations, each %s to %s",
 				BackoffStepsMax,
 				FormatDuration(time.Duration(d.Min)), FormatDuration(time.Duration(d.Max))))
 	default:

@@ -25,8 +25,8 @@ func ParseConfig(settings []Setting, machine Machine) (Config, Faults) {
 		if at < 0 {
 			// The value of an unknown key may be a secret; it is not repeated.
 			faults = append(faults, Fault{Key: s.Key, Source: s.Source,
-				Problem: "no such key" + didYouMean(s.Key, KeyNames(),
-					"pulsemq config print lists all")})
+				Problem: "unknown setting" + didYouMean(s.Key, KeyNames(),
+					"pulsemq config print lists all settings")})
 			continue
 		}
 		v, err := keys[at].parse(s.Value)

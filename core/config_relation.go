@@ -16,7 +16,7 @@ type Relation struct {
 
 var relations = append([]Relation{
 	{"memory.limit", []string{"broker.shards", "broker.reactors"},
-		fmt.Sprintf("at least %v for the first shard and reactor, and %v for each further one.",
+		fmt.Sprintf("must be at least %v for the first shard and reactor, plus %v for each additional one.",
 			memoryLimitMin, memoryPerThreadMin),
 		func(c *Config) string {
 			least := memoryNeed(c.Broker.Shards + c.Broker.Reactors)
@@ -27,78 +27,79 @@ var relations = append([]Relation{
 				c.Broker.Shards, c.Broker.Reactors, least)
 		}},
 	{"storage.tail-cache", []string{"memory.limit"},
-		"at most a sixteenth of memory.limit: a quarter of the memory that batches come in through, where large ones stay.",
+		"must be at most 1/16 of memory.limit, because large cached batches occupy the memory that receives new ones.",
 		func(c *Config) string {
 			if c.Storage.TailCache <= c.Memory.Limit/tailCacheShare {
 				return ""
 			}
-			return fmt.Sprintf("allowed is at most a sixteenth of memory.limit (%v): lower it, or raise memory.limit",
+			return fmt.Sprintf("must be at most 1/16 of memory.limit (%v): lower it, or raise memory.limit",
 				c.Memory.Limit)
 		}},
 	{"producer.max-batch-bytes", []string{"memory.limit", "broker.shards", "broker.reactors"},
-		"memory.limit holds one such batch for each pair of a shard and a reactor.",
+		"must be small enough that memory.limit has room for one such batch for each pair of a shard and a reactor.",
 		func(c *Config) string {
 			slab := Size(SlabClassBytes(BatchRoomBytes + int(c.Producer.MaxBatchBytes)))
 			least := slab * Size(c.Broker.Shards*c.Broker.Reactors)
 			if slab <= SlabClassBytesMax || c.Memory.Limit >= least {
 				return ""
 			}
-			return fmt.Sprintf("with %d shards and %d reactors such batches need a memory.limit of at least %v, it is %v: lower the size or the threads, or raise memory.limit",
+			return fmt.Sprintf("with %d shards and %d reactors, batches of this size need a memory.limit of at least %v, but it is %v: lower the batch size or the number of threads, or raise memory.limit",
 				c.Broker.Shards, c.Broker.Reactors, least, c.Memory.Limit)
 		}},
 	{"admin.port", []string{"admin.host", "network.port", "network.host"},
-		"another than network.port where both listeners share an address.",
+		"must differ from network.port if both listen on the same address.",
 		func(c *Config) string {
 			if c.Admin.Port == 0 || c.Admin.Port != c.Network.Port ||
 				!hostsOverlap(c.Network.Host, c.Admin.Host) {
 				return ""
 			}
-			return "the same as network.port on the same address: choose another"
+			return "network.port already uses this port on the same address: choose another port"
 		}},
 	{"kafka.port", []string{"kafka.host", "network.port", "network.host", "admin.port",
 		"admin.host"},
-		"another than network.port and admin.port where the listeners share an address.",
+		"must differ from network.port and admin.port if they listen on the same address.",
 		func(c *Config) string {
 			switch {
 			case c.Kafka.Port == 0 || c.Kafka.Port == KafkaOff:
 			case c.Kafka.Port == c.Network.Port && hostsOverlap(c.Network.Host, c.Kafka.Host):
-				return "the same as network.port on the same address: choose another"
+				return "network.port already uses this port on the same address: choose another port"
 			case c.Kafka.Port == c.Admin.Port && hostsOverlap(c.Admin.Host, c.Kafka.Host):
-				return "the same as admin.port on the same address: choose another"
+				return "admin.port already uses this port on the same address: choose another port"
 			}
 			return ""
 		}},
 	{"network.max-connections-per-ip", []string{"network.max-connections"},
-		"at most network.max-connections, or unlimited.",
+		"must be at most network.max-connections, or unlimited.",
 		func(c *Config) string {
 			if c.Network.MaxConnectionsPerIP <= c.Network.MaxConnections ||
 				c.Network.MaxConnectionsPerIP == CountUnlimited {
 				return ""
 			}
-			return fmt.Sprintf("allowed is at most network.max-connections (%d), or unlimited",
+			return fmt.Sprintf("must be at most network.max-connections (%d), or unlimited",
 				c.Network.MaxConnections)
 		}},
 	{"network.idle-timeout", []string{"network.keepalive"},
-		"at least twice network.keepalive, or live clients would be closed.",
+		"must be at least twice network.keepalive, or healthy clients would be disconnected.",
 		func(c *Config) string {
 			if c.Network.IdleTimeout >= 2*c.Network.Keepalive {
 				return ""
 			}
-			return fmt.Sprintf("must be at least twice network.keepalive (%s), or live clients would be closed",
+			return fmt.Sprintf("must be at least twice network.keepalive (%s), or healthy clients would be disconnected",
 				FormatDuration(c.Network.Keepalive))
 		}},
 	{"storage.segment-size", []string{"producer.max-batch-bytes"},
-		fmt.Sprintf("at least producer.max-batch-bytes and %v of headers.", segmentRoomBytes),
+		fmt.Sprintf("must be at least producer.max-batch-bytes plus %v for headers.",
+			segmentRoomBytes),
 		func(c *Config) string {
 			least := c.Producer.MaxBatchBytes + segmentRoomBytes
 			if c.Storage.SegmentSize >= least {
 				return ""
 			}
-			return fmt.Sprintf("a segment must hold a largest batch and %v of headers: raise it to at least %v, or lower producer.max-batch-bytes",
+			return fmt.Sprintf("a segment must fit the largest batch plus %v of headers: raise it to at least %v, or lower producer.max-batch-bytes",
 				segmentRoomBytes, least)
 		}},
 	{"storage.journal-file-size", nil,
-		fmt.Sprintf("a multiple of %v.", Size(JournalGroupBytesMax)),
+		fmt.Sprintf("must be a multiple of %v.", Size(JournalGroupBytesMax)),
 		func(c *Config) string {
 			if c.Storage.JournalFileSize%JournalGroupBytesMax == 0 {
 				return ""
@@ -106,7 +107,7 @@ var relations = append([]Relation{
 			return fmt.Sprintf("must be a multiple of %v", Size(JournalGroupBytesMax))
 		}},
 	{"storage.journal-size", []string{"storage.journal-file-size"},
-		fmt.Sprintf("at least %d times storage.journal-file-size.", journalFilesMin),
+		fmt.Sprintf("must be at least %d times storage.journal-file-size.", journalFilesMin),
 		func(c *Config) string {
 			least := journalFilesMin * c.Storage.JournalFileSize
 			if c.Storage.JournalSize >= least {

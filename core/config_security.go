@@ -124,14 +124,14 @@ func IssuerURLProblem(text string) string {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.User != nil ||
 		u.Scheme != "https" && (u.Scheme != "http" || !HostIsLoopback(u.Hostname())) {
-		return "wants a URL that begins with https://, or with http:// on loopback"
+		return "must be an https:// URL, or an http:// URL on a loopback address"
 	}
 	return ""
 }
 
 func textProblem(text string) string {
 	if text == "" || strings.ContainsAny(text, "\x00\n") {
-		return "wants one line that is not empty"
+		return "must be a single, non-empty line"
 	}
 	return ""
 }
@@ -146,64 +146,64 @@ func choiceOf(words ...string) Domain { return Domain{Kind: KindChoice, Choices:
 
 var securityKeys = []Key{
 	{"tls.cert-file", "auto", fileDomain,
-		"PEM file with the broker's certificate and its chain. With it the ports for clients speak TLS only. All files of TLS are read anew every 10 s and at SIGHUP. `auto` is none.",
+		"PEM file with the broker's certificate and chain. When this is set, the client ports require TLS. All TLS files are reloaded every 10 seconds and on SIGHUP. `auto` means no TLS.",
 		func(c *Config) any { return &c.TLS.CertFile }},
 	{"tls.key-file", "auto", fileDomain,
-		"PEM file with the private key of tls.cert-file. `auto` is none.",
+		"PEM file with the private key for tls.cert-file. `auto` means not set.",
 		func(c *Config) any { return &c.TLS.KeyFile }},
 	{"tls.ca-file", "auto", fileDomain,
-		"PEM file with the authorities of the other brokers' tls.cert-file, whose client the admin API is. `auto` is those of the system.",
+		"PEM file with the CAs that sign the other brokers' tls.cert-file. The HTTP API uses it when it connects to those brokers. `auto` uses the system's CAs.",
 		func(c *Config) any { return &c.TLS.CAFile }},
 	{"tls.min-version", "1.2", choiceOf("1.2", "1.3"),
-		"Oldest version of TLS that is served.",
+		"Minimum TLS version that the broker accepts.",
 		func(c *Config) any { return &c.TLS.MinVersion }},
 	{"tls.client-ca-file", "auto", fileDomain,
-		"PEM file with the authorities whose client certificates are logins, as cert:NAME. With security.login=none every client needs such a certificate. `auto` is none.",
+		"PEM file with the CAs that sign client certificates. A client with such a certificate authenticates as cert:NAME. With security.login=none, every client must present one. `auto` means no client certificates.",
 		func(c *Config) any { return &c.TLS.ClientCAFile }},
 	{"tls.client-crl-file", "auto", fileDomain,
-		"PEM file with revocation lists, each signed by an authority of tls.client-ca-file. `auto` is none.",
+		"PEM file with certificate revocation lists, each signed by a CA in tls.client-ca-file. `auto` means no revocation checks.",
 		func(c *Config) any { return &c.TLS.ClientCRLFile }},
 	{"tls.client-name", "cn", choiceOf("cn", "dns", "uri"),
-		"What names a client certificate: its common name, or its only alternative name of the kind DNS or URI.",
+		"Which field of a client certificate identifies the client: the common name, or the certificate's only DNS or URI subject alternative name.",
 		func(c *Config) any { return &c.TLS.ClientName }},
 
 	{"security.login", "auto", choiceOf("auto", "required", "none"),
-		"Whether clients have to log in and need rights. `auto` is required from the first user on, and with tls.client-ca-file, oidc.issuer or security.admin-file. `none` says that an open broker is meant.",
+		"Whether clients must authenticate and have permissions. `auto` requires authentication once a user exists, or when tls.client-ca-file, oidc.issuer or security.admin-file is set. `none` declares that an open broker is intentional.",
 		func(c *Config) any { return &c.Security.Login }},
 	{"security.admin-file", "auto", fileDomain,
-		"File with NAME:SECRET of an administrator, who is created at a start that finds none. `auto` is no file.",
+		"File that contains NAME:PASSWORD. If there is no administrator at startup, the broker creates this one. `auto` means not set.",
 		func(c *Config) any { return &c.Security.AdminFile }},
 	{"security.admin-port", "auto", choiceOf("auto", "protected", "open"),
-		"Whether the HTTP listener has the TLS and the logins that clients have. `auto` is protected unless admin.host is loopback.",
+		"Whether the admin port uses the same TLS and authentication as the client port (`protected`) or neither (`open`). `auto` is `protected` unless admin.host is a loopback address.",
 		func(c *Config) any { return &c.Security.AdminPort }},
 
 	{"oidc.issuer", "auto", urlDomain,
-		"The OpenID Connect issuer whose tokens are logins, as their claim iss names it. `auto` is none.",
+		"OpenID Connect issuer whose tokens the broker accepts. It must match the tokens' iss claim. `auto` turns token authentication off.",
 		func(c *Config) any { return &c.OIDC.Issuer }},
 	{"oidc.audience", "auto", Domain{Kind: KindText, Noun: "name", Auto: true, Check: textProblem},
-		"What the claim aud of a token has to hold. `auto` is none.",
+		"Value that a token's aud claim must contain. `auto` means not set.",
 		func(c *Config) any { return &c.OIDC.Audience }},
 	{"oidc.keys-url", "auto", urlDomain,
-		"Where the issuer's keys are. `auto` asks its discovery document, which has to name the issuer's own host.",
+		"URL of the issuer's signing keys (JWKS). `auto` reads it from the issuer's discovery document, which must point to the issuer's own host.",
 		func(c *Config) any { return &c.OIDC.KeysURL }},
 	{"oidc.ca-file", "auto", fileDomain,
-		"PEM file with the authorities of the issuer's certificate. `auto` is those of the system.",
+		"PEM file with the CAs that sign the issuer's TLS certificate. `auto` uses the system's CAs.",
 		func(c *Config) any { return &c.OIDC.CAFile }},
 	{"oidc.name-claim", "sub", claimDomain,
-		"The claim that makes the principal token:NAME.",
+		"Token claim that provides NAME in the principal token:NAME.",
 		func(c *Config) any { return &c.OIDC.NameClaim }},
 	{"oidc.groups-claim", "groups", claimDomain,
-		"The claim whose values make the principals group:NAME. Points lead into objects, as in realm_access.roles.",
+		"Token claim whose values become the principals group:NAME. Use dots for a nested claim, as in realm_access.roles.",
 		func(c *Config) any { return &c.OIDC.GroupsClaim }},
 
 	{"audit.dir", "auto", Domain{Kind: KindText, Noun: "path", Auto: true, Check: pathProblem},
-		"Folder of the audit log. `auto` is audit in storage.data-dir.",
+		"Directory for the audit log. `auto` is the `audit` directory inside storage.data-dir.",
 		func(c *Config) any { return &c.Audit.Dir }},
 	{"audit.file-size", "64MiB", Domain{Kind: KindSize, Min: int64(64 * KiB), Max: int64(4 * GiB)},
-		"Size from which the audit log begins a new file.",
+		"Size at which the audit log starts a new file.",
 		func(c *Config) any { return &c.Audit.FileSize }},
 	{"audit.files", "16", Domain{Kind: KindCount, Min: 2, Max: 10_000},
-		"How many files of the audit log are kept.",
+		"Number of audit log files to keep.",
 		func(c *Config) any { return &c.Audit.Files }},
 }
 
@@ -217,32 +217,32 @@ var securityRelations = []Relation{
 	needs("cluster.ca-file", "cluster.cert-file"),
 	needs("cluster.crl-file", "cluster.ca-file"),
 	{"cluster.listen", []string{"tls.cert-file", "cluster.cert-file", "network.plaintext"},
-		"with tls.cert-file only with cluster.cert-file, on loopback or with network.plaintext.",
+		"requires cluster.cert-file, a loopback address or network.plaintext when tls.cert-file is set.",
 		func(c *Config) string {
 			if !c.TLS.Enabled() || !c.NodesExposed() {
 				return ""
 			}
-			return "whoever reaches this port could act as a node, past TLS and logins: set cluster.cert-file, or network.plaintext=true if the network keeps strangers out"
+			return "anyone who can reach this port could pose as a node and bypass TLS and authentication: set cluster.cert-file, or set network.plaintext=true if the network is trusted"
 		}},
 	needs("oidc.issuer", "oidc.audience"),
 	needs("oidc.audience", "oidc.issuer"),
 	{"oidc.issuer", []string{"tls.cert-file", "network.host", "kafka.host", "network.plaintext"},
-		"only with TLS, on loopback or with network.plaintext: whoever reads a token can use it.",
+		"requires TLS, a loopback address or network.plaintext, because anyone who intercepts a token can use it.",
 		func(c *Config) string {
 			if c.OIDC.Issuer == "" || c.Confidential() {
 				return ""
 			}
-			return "tokens would cross the network readable: set tls.cert-file, or network.plaintext=true if something else encrypts"
+			return "tokens would be sent unencrypted: set tls.cert-file, or set network.plaintext=true if something else encrypts the traffic"
 		}},
 }
 
 // needs is the relation of a text that is of no use without another.
 func needs(name, other string) Relation {
-	return Relation{name, []string{other}, "only together with " + other + ".",
+	return Relation{name, []string{other}, "requires " + other + ".",
 		func(c *Config) string {
 			given := func(key string) bool { return load(keys[keyIndex(key)].field(c)).text != "" }
 			if given(name) && !given(other) {
-				return "set " + other + " too, or leave this out"
+				return "set " + other + " as well, or remove this setting"
 			}
 			return ""
 		}}

@@ -156,15 +156,15 @@ func TestParseConfigReportsEveryFaultAtOnce(t *testing.T) {
 		{"storage.journal-size", "32MB", "a.yaml:11"},
 	}, testMachine)
 	wants := []string{
-		`"network.prot" (a.yaml:1): no such key; did you mean "network.port"?`,
-		`"network.port" = "70000" (a.yaml:2): allowed is 0 to 65535`,
-		`"durability.mode" = "fsync" (a.yaml:3): allowed are none, batch and sync`,
-		`"storage.segment-size" = "0" (a.yaml:4): allowed is 1MiB to 16GiB`,
-		`"retention.bytes" = "0" (a.yaml:5): allowed is 1MiB to 1024TiB, or unlimited`,
+		`"network.prot" (a.yaml:1): unknown setting; did you mean "network.port"?`,
+		`"network.port" = "70000" (a.yaml:2): must be 0 to 65535`,
+		`"durability.mode" = "fsync" (a.yaml:3): must be none, batch or sync`,
+		`"storage.segment-size" = "0" (a.yaml:4): must be 1MiB to 16GiB`,
+		`"retention.bytes" = "0" (a.yaml:5): must be 1MiB to 1024TiB, or unlimited`,
 		`"network.idle-timeout" = "-1s" (a.yaml:6): not a duration`,
-		`"broker.shards" = "0" (a.yaml:7): allowed is 1 to 64, or auto`,
-		`"network.host" = "no such host" (a.yaml:8): allowed are an IPv4 address`,
-		`"topics.auto-create" = "yes" (a.yaml:9): allowed are true and false`,
+		`"broker.shards" = "0" (a.yaml:7): must be 1 to 64, or auto`,
+		`"network.host" = "no such host" (a.yaml:8): must be an IPv4 address`,
+		`"topics.auto-create" = "yes" (a.yaml:9): must be true or false`,
 		`"storage.journal-size" = "32MiB" (a.yaml:11): must hold at least 4 files`,
 	}
 	if len(faults) != len(wants) {

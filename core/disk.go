@@ -40,7 +40,7 @@ var diskOpNames = [...]string{
 	DiskOpen: "open", DiskCreate: "create", DiskClose: "close", DiskRead: "read",
 	DiskWrite: "write",
 	DiskSync:  "sync", DiskAllocate: "allocate", DiskTruncate: "truncate", DiskRemove: "remove",
-	DiskRename: "rename", DiskSyncDir: "sync folder", DiskMakeDir: "make folder",
+	DiskRename: "rename", DiskSyncDir: "sync directory", DiskMakeDir: "create directory",
 }
 
 // String names the kind for errors and logs.
@@ -64,14 +64,14 @@ var (
 	ErrDiskShort = errors.New("short write")
 	// ErrDiskCanceled reports an operation that was not tried because one before it in its chain
 	// failed.
-	ErrDiskCanceled = errors.New("canceled: an earlier operation of the chain failed")
+	ErrDiskCanceled = errors.New("canceled because an earlier disk operation failed")
 	// ErrDiskFull reports that the file system has no space left (ENOSPC, EDQUOT).
 	ErrDiskFull = errors.New("no space left on device")
 	// ErrDiskMoves reports that the file system writes to a new place what a file is written over
 	// with.
-	ErrDiskMoves = errors.New("the file system moves what is written over (copy-on-write)")
+	ErrDiskMoves = errors.New("the file system does not overwrite in place (copy-on-write)")
 	// ErrDiskFiles reports that no file can be opened because there are too many (EMFILE, ENFILE).
-	ErrDiskFiles = errors.New("no file descriptors are left")
+	ErrDiskFiles = errors.New("out of file descriptors")
 )
 
 // DiskOp is one operation. Its owner embeds or reuses it, so that steady work

@@ -35,11 +35,11 @@ func ParseDuration(text string) (time.Duration, error) {
 		letters := len(rest[digits:]) - len(strings.TrimLeft(rest[digits:], "dhmsun"))
 		unit := durationUnit(rest[digits : digits+letters])
 		if digits == 0 || unit == 0 {
-			return 0, fmt.Errorf("not a duration: wants whole numbers with a unit (ns, us, ms, s, m, h, d), such as 5ms, 1h30m or 7d")
+			return 0, fmt.Errorf("not a duration: use whole numbers with a unit (ns, us, ms, s, m, h, d), such as 5ms, 1h30m or 7d")
 		}
 		number, err := strconv.ParseInt(rest[:digits], 10, 64)
 		if err != nil || number > int64(DurationUnlimited-1-sum)/int64(unit) {
-			return 0, fmt.Errorf("not a duration: longer than the 292 years that can be counted")
+			return 0, fmt.Errorf("not a duration: the maximum is 292 years")
 		}
 		sum += time.Duration(number) * unit
 		if rest = rest[digits+letters:]; rest == "" {
@@ -69,4 +69,18 @@ func FormatDuration(d time.Duration) string {
 		}
 	}
 	return "0s"
+}
+
+// FormatMillis is FormatDuration for a number of milliseconds, which may be too large for a
+// time.Duration.
+func FormatMillis(ms int64) string {
+	if limit := DurationUnlimited.Milliseconds(); ms > limit || ms < -limit {
+		return strconv.FormatInt(ms, 10) + "ms"
+	}
+	return FormatDuration(time.Duration(ms) * time.Millisecond)
+}
+
+// FormatTime writes a Unix time in milliseconds as RFC 3339 in UTC, for error messages.
+func FormatTime(unixMillis int64) string {
+	return time.UnixMilli(unixMillis).UTC().Format(time.RFC3339Nano)
 }

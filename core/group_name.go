@@ -17,11 +17,11 @@ const GroupsPartitions = 16
 // GroupNameProblem says why a name cannot be that of a group, or "" when it can. The rule
 // is that of a name which is shown to people on one line.
 func GroupNameProblem(name string) string {
-	allowed := fmt.Sprintf("allowed are 1 to %d bytes of UTF-8 without control characters",
+	allowed := fmt.Sprintf("use 1 to %d bytes of UTF-8 without control characters",
 		GroupNameBytesMax)
 	switch {
 	case name == "":
-		return "the group's name is empty; " + allowed
+		return "the group name is empty; " + allowed
 	case len(name) > GroupNameBytesMax:
 		return fmt.Sprintf("group name %s is too long; %s", Quote(name), allowed)
 	case !utf8.ValidString(name):
@@ -29,7 +29,7 @@ func GroupNameProblem(name string) string {
 	}
 	for _, c := range name {
 		if !unicode.IsPrint(c) {
-			return fmt.Sprintf("group name %s has a character that is not allowed; %s", Quote(name),
+			return fmt.Sprintf("group name %s contains an invalid character; %s", Quote(name),
 				allowed)
 		}
 	}

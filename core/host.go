@@ -10,7 +10,7 @@ import (
 
 // hostProblem says why a text is no host to listen on or to connect to, or "".
 func hostProblem(host string) string {
-	const allowed = "allowed are an IPv4 address, an IPv6 address without brackets, and a host name"
+	const allowed = "must be an IPv4 address, an IPv6 address without brackets, or a host name"
 	if _, err := netip.ParseAddr(host); err == nil {
 		return ""
 	}
@@ -30,7 +30,7 @@ func hostProblem(host string) string {
 
 // addressProblem says why a text is no HOST:PORT, or "".
 func addressProblem(address string) string {
-	const allowed = "wants HOST:PORT, as in 10.0.0.1:9091, [::1]:9091 or node1:9091"
+	const allowed = "must be HOST:PORT, such as 10.0.0.1:9091, [::1]:9091 or node1:9091"
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return allowed
@@ -71,10 +71,10 @@ func hostsOverlap(a, b string) bool {
 func pathProblem(path string) string {
 	switch {
 	case path == "" || strings.ContainsRune(path, 0):
-		return "wants the path of a folder"
+		return "must be a path"
 	case path[0] == '~' || path[0] == '$':
-		return "only a shell replaces ~ and variables, and only where a word begins: give the whole path, or ./" +
-			path + " for a folder of that very name"
+		return "the broker does not expand ~ or variables: give the full path, or ./" +
+			path + " if that is really the name"
 	}
 	return ""
 }

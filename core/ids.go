@@ -16,11 +16,11 @@ func (id TopicID) String() string { return hex.EncodeToString(id[:]) }
 func ParseTopicID(s string) (TopicID, error) {
 	var id TopicID
 	if len(s) != 2*len(id) {
-		return id, fmt.Errorf("topic id %q: has %d characters, wants %d hexadecimal digits", s,
+		return id, fmt.Errorf("topic ID %q has %d characters; it must be %d hexadecimal digits", s,
 			len(s), 2*len(id))
 	}
 	if _, err := hex.Decode(id[:], []byte(s)); err != nil {
-		return id, fmt.Errorf("topic id %q: %w", s, err)
+		return id, fmt.Errorf("topic ID %q: %w", s, err)
 	}
 	return id, nil
 }

@@ -32,9 +32,9 @@ const LevelNewest = levelNext - 1
 
 // levels says, by number, what each brings and since which release.
 var levels = [...]struct{ brings, since string }{
-	LevelFirst:   {"one broker, groups and queue groups", "0.1"},
-	LevelCluster: {"clusters, logins, Kafka groups", "0.2"},
-	LevelQueues:  {"schedules, expiry, ids, order by key", "0.2"},
+	LevelFirst:   {"standalone broker, consumer groups and queue groups", "0.1"},
+	LevelCluster: {"clusters, authentication, Kafka groups", "0.2"},
+	LevelQueues:  {"schedules, TTL, deduplication, ordering by key", "0.2"},
 	LevelWindows: {"compacted queue windows, stored circuit breakers", "0.2"},
 }
 

@@ -74,32 +74,32 @@ var queueLimitDomain = Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax, Unlim
 
 var queueGroupKeys = []QueueGroupKey{
 	{"order", Domain{Kind: KindChoice, Choices: []string{"none", "key"}},
-		"With `key` a record is delivered only when all earlier ones of its key are acknowledged or dead.",
+		"With `key`, a job is delivered only after all earlier jobs with the same key have been acked or have failed permanently.",
 		func(c *QueueGroupConfig) any { return &c.Order }},
 	{"max.in.flight", queueLimitDomain,
-		"How many records all members together may have leased.",
+		"Maximum number of jobs in flight across all workers.",
 		func(c *QueueGroupConfig) any { return &c.InFlightMax }},
 	{"max.rate", queueLimitDomain,
-		"How many deliveries a second all members together get, retries included.",
+		"Maximum deliveries per second across all workers, including retries.",
 		func(c *QueueGroupConfig) any { return &c.RateMax }},
 	{"key.max.in.flight", queueLimitDomain,
-		"How many records of one key may be leased or wait for a retry. With `order=key` it is 1.",
+		"Maximum number of jobs with the same key that are in flight or waiting for a retry. With `order=key`, this is 1.",
 		func(c *QueueGroupConfig) any { return &c.KeyInFlightMax }},
 	{"key.max.rate", queueLimitDomain,
-		"How many deliveries a second one key gets, retries included.",
+		"Maximum deliveries per second for one key, including retries.",
 		func(c *QueueGroupConfig) any { return &c.KeyRateMax }},
 	{"paused", Domain{Kind: KindBool},
-		"Whether deliveries are stopped. What is leased can still be settled.",
+		"Stop delivering jobs. Workers can still ack or nack the jobs that they already have.",
 		func(c *QueueGroupConfig) any { return &c.Paused }},
 	{"breaker.failure.percent", Domain{Kind: KindCount, Min: 1, Max: 100, Off: true},
-		"The share of failed deliveries at which the circuit breaker stops the group.",
+		"Share of failed deliveries at which the circuit breaker opens and stops deliveries.",
 		func(c *QueueGroupConfig) any { return &c.BreakerPercent }},
 	{"breaker.deliveries", Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax},
-		"How many outcomes the circuit breaker judges together, at least.",
+		"Minimum number of finished deliveries that the circuit breaker needs before it can open.",
 		func(c *QueueGroupConfig) any { return &c.BreakerDeliveries }},
 	{"breaker.pause.ms", Domain{Kind: KindDuration, Min: int64(100 * time.Millisecond),
 		Max: int64(Day), Millis: true},
-		"How long an open circuit breaker waits before it tries one delivery.",
+		"How long an open circuit breaker waits before it tries a single delivery.",
 		func(c *QueueGroupConfig) any { return &c.BreakerPause }},
 }
 
@@ -123,8 +123,8 @@ func ParseQueueGroup(name string, given map[string]string) (*QueueGroup, Faults)
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		at := slices.Index(names, name)
 		if at < 0 {
-			faults = append(faults, Fault{Key: name, Problem: "no such queue group key" +
-				didYouMean(name, names, "known are "+strings.Join(names, ", "))})
+			faults = append(faults, Fault{Key: name, Problem: "unknown queue group setting" +
+				didYouMean(name, names, "the settings are "+strings.Join(names, ", "))})
 			continue
 		}
 		key := queueGroupKeys[at]

@@ -9,5 +9,5 @@ func rackProblem(name string) string {
 	if rackName.MatchString(name) {
 		return ""
 	}
-	return "a rack's name has 1 to 63 of the characters A-Z a-z 0-9 . _ : -"
+	return "a rack name must be 1 to 63 characters from A-Z a-z 0-9 . _ : -"
 }

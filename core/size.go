@@ -40,11 +40,11 @@ func ParseSize(text string) (Size, error) {
 	digits := len(text) - len(strings.TrimLeft(text, "0123456789"))
 	unit, known := sizeUnits[strings.ToLower(strings.TrimSpace(text[digits:]))]
 	if digits == 0 || !known {
-		return 0, fmt.Errorf("not a size: wants a whole number with a unit, such as 64KB, 16MB or 1GB")
+		return 0, fmt.Errorf("not a size: use a whole number with a unit, such as 64KB, 16MB or 1GB")
 	}
 	number, err := strconv.ParseInt(text[:digits], 10, 64)
 	if err != nil || number > int64(SizeUnlimited-1)/int64(unit) {
-		return 0, fmt.Errorf("not a size: more bytes than can be counted")
+		return 0, fmt.Errorf("not a size: the number is too large")
 	}
 	return Size(number) * unit, nil
 }

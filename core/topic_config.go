@@ -90,77 +90,77 @@ func (k TopicKey) Number(c *TopicConfig) (int64, bool) {
 // topicKeys declares every topic key, in the order in which they are listed.
 var topicKeys = []TopicKey{
 	{"durability", "durability.mode", Domain{Kind: KindChoice, Choices: durabilityNames[:]},
-		"What an acknowledgement promises: `sync` is on disk, `batch` is written and synced soon after, `none` is accepted in memory. Raising it first syncs the partition.",
+		"When a message is acknowledged: `sync` after fsync, `batch` after the write (fsync follows shortly), `none` once it is in memory. Changing to a stronger level fsyncs the partition first.",
 		func(c *TopicConfig) any { return &c.Durability }},
 	{"flush.ms", "durability.flush-ms", inMillis(flushTimeDomain),
-		"With durability `batch`: the longest that a written record waits for its sync.",
+		"With `batch` durability, the longest time between a write and its fsync.",
 		func(c *TopicConfig) any { return &c.FlushTime }},
 	{"flush.bytes", "durability.flush-bytes", flushBytesDomain,
-		"With durability `batch`: how many bytes may wait for their sync.",
+		"With `batch` durability, the most bytes that may be waiting for fsync.",
 		func(c *TopicConfig) any { return &c.FlushBytes }},
 	{"retention.ms", "retention.ms", inMillis(retentionTimeDomain),
-		"How long records are kept. Those that are older leave within storage.retention-interval.",
+		"How long messages are kept. Older messages are removed within storage.retention-interval.",
 		func(c *TopicConfig) any { return &c.RetentionTime }},
 	{"retention.bytes", "retention.bytes", retentionBytesDomain,
-		"How many bytes of records one partition keeps. The oldest segments beyond it leave; each is at most half as large. What groups commit counts only beyond as many bytes again.",
+		"How many bytes of messages each partition keeps. Above this size, the oldest segments are deleted. Segments are limited to half of this size. Offset commits stored in the partition have a separate allowance of the same size.",
 		func(c *TopicConfig) any { return &c.RetentionBytes }},
 	{"segment.bytes", "storage.segment-size", segmentBytesDomain,
-		"Size from which a new segment file is begun.",
+		"Size at which a partition starts a new segment file.",
 		func(c *TopicConfig) any { return &c.SegmentBytes }},
 	{"segment.ms", "storage.segment-ms", inMillis(segmentTimeDomain),
-		"Age from which a new segment file is begun, so that retention can remove the old one.",
+		"Age at which a partition starts a new segment file, so that retention can delete the old one.",
 		func(c *TopicConfig) any { return &c.SegmentTime }},
 	{"cleanup.policy", "", Domain{Kind: KindChoice, Choices: cleanupPolicies},
-		"How old records leave: `delete` by age and size, `compact` keeps the newest record of each key, `compact,delete` does both.",
+		"How old messages are removed: `delete` removes them by age and size, `compact` keeps the newest message for each key, and `compact,delete` does both.",
 		func(c *TopicConfig) any { return &c.Cleanup }},
 	{"max.message.bytes", "producer.max-batch-bytes", batchBytesDomain,
-		"Largest record batch that is accepted, as it is sent; at most producer.max-batch-bytes.",
+		"Maximum size of a batch as sent, after any compression. It cannot exceed producer.max-batch-bytes.",
 		func(c *TopicConfig) any { return &c.MessageBytesMax }},
 	{"message.timestamp.type", "topics.timestamp-type",
 		Domain{Kind: KindChoice, Choices: timestampTypes},
-		"Whose clock a record's timestamp is: `create` keeps the producer's, `append` puts the broker's.",
+		"Whether messages carry the producer's timestamp (`create`) or the broker's (`append`).",
 		func(c *TopicConfig) any { return &c.Timestamp }},
 	{"message.timestamp.ahead.max.ms", "topics.timestamp-ahead-max", inMillis(timestampAheadDomain),
-		"How far a producer's timestamp may lie ahead of the broker's clock; a batch beyond it is refused.",
+		"How far a producer's timestamp may be ahead of the broker's clock. A batch with a later timestamp is rejected.",
 		func(c *TopicConfig) any { return &c.TimestampAheadMax }},
 	{"compression.validate", "topics.validate-compressed", Domain{Kind: KindBool},
-		"Whether compressed batches are opened and their records checked before they are accepted. Uncompressed batches always are.",
+		"Decompress compressed batches to validate their records before accepting them. Uncompressed batches are always validated.",
 		func(c *TopicConfig) any { return &c.CompressionValidate }},
 	{"producer.overload", "producer.overload", Domain{Kind: KindChoice, Choices: overloads},
-		"What becomes of a batch for which there is no room in memory: `reject` answers OVERLOADED at once, `delay` has it wait until there is room, `throttle` slows producers down before that.",
+		"What happens to a batch when memory is short: `reject` returns OVERLOADED immediately, `delay` holds the batch until there is room, and `throttle` slows producers down before memory runs out.",
 		func(c *TopicConfig) any { return &c.Overload }},
 	{"queue.window.max", "", Domain{Kind: KindCount, Min: 1, Max: QueueWindowMax},
-		"How many records of a partition a queue group may have between the oldest that is not settled and the newest that was leased. When it is full, nothing further is leased until the oldest is settled. With order or limits by key, or priorities, a run of settled records counts as one.",
+		"How many jobs a queue group may run ahead of its oldest unfinished job in a partition. At the limit, the partition delivers no new jobs until that job is finished. With ordering by key, per-key limits or priorities, consecutive finished jobs count as one.",
 		func(c *TopicConfig) any { return &c.Queue.WindowMax }},
 	{"queue.ack.timeout.ms", "", Domain{Kind: KindDuration, Min: int64(QueueAckTimeoutMin),
 		Max: int64(QueueAckTimeoutMax), Millis: true},
-		"How long a member of a queue group has a record before it goes to another, unless the member asks for another time.",
+		"Default lease time (visibility timeout): how long a worker has to finish a job before it is delivered again. A worker can request a different time.",
 		func(c *TopicConfig) any { return &c.Queue.AckTimeout }},
 	{"queue.max.deliveries", "", Domain{Kind: KindCount, Min: 1, Max: QueueDeliveriesMax,
 		Unlimited: true},
-		"How often a record is delivered to a queue group. When the last delivery fails it goes to the dead-letter topic.",
+		"Maximum number of attempts for a job. If the last attempt fails, the job is dead-lettered.",
 		func(c *TopicConfig) any { return &c.Queue.DeliveriesMax }},
 	{"queue.backoff.ms", "", Domain{Kind: KindBackoff, Max: int64(QueueBackoffMax), Millis: true},
-		"How long a queue group waits before it delivers a failed record again: after the first delivery, the second, and so on; the last duration repeats.",
+		"Delays before retrying a failed job: the first applies after the first attempt, the second after the second, and so on. The last delay repeats.",
 		func(c *TopicConfig) any { return &c.Queue.Backoff }},
 	{"queue.attempts", "", Domain{Kind: KindChoice, Choices: queueAttempts},
-		"Whether a queue group's count of deliveries is on disk before each delivery (`durable`), or only with the outcome (`relaxed`): then a crash forgets the deliveries that were under way.",
+		"When a job's attempt count is written to disk: before each delivery (`durable`), or with the delivery's result (`relaxed`). With `relaxed`, attempts that were in flight during a broker crash are not counted.",
 		func(c *TopicConfig) any { return &c.Queue.Attempts }},
 	{"queue.priorities", "", Domain{Kind: KindCount, Min: 1, Max: QueuePrioritiesMax},
-		"How many priority levels queue groups tell apart, from priority 0 up; higher priorities count as the highest level. A level gets four times the deliveries of the one below while both have records. A group that has more levels already keeps them until a seek.",
+		"Number of priority levels for queue groups, starting at priority 0. Higher priorities are treated as the top level. While two adjacent levels both have jobs, the higher one gets four times as many deliveries. If you lower this, an existing group keeps its levels until its offsets are reset.",
 		func(c *TopicConfig) any { return &c.Queue.Priorities }},
 	{"dead.letter.topic", "", deadLetterDomain,
-		"The topic that takes the records that a queue group could not process; it must exist and not be compacted. Empty: such records stay in their partition and are passed over.",
+		"Topic that receives jobs that have failed permanently. It must exist and must not be compacted. If this is empty, failed jobs stay in their partition and the queue group skips them.",
 		func(c *TopicConfig) any { return &c.Queue.DeadLetterTopic }},
 	{"message.ttl.ms", "", Domain{Kind: KindDuration, Min: int64(time.Millisecond),
 		Max: int64(yearsTen), Unlimited: true, Millis: true},
-		"How long after it was stored a message expires: nobody gets it any more, and retention removes it.",
+		"Time to live, counted from when a message is stored. An expired message is no longer delivered, and retention removes it.",
 		func(c *TopicConfig) any { return &c.Message.TTL }},
 	{"queue.expired", "", Domain{Kind: KindChoice, Choices: expiredPolicies},
-		"What a queue group does with a message that has expired: `drop` settles it, `dead-letter` gives it up as after its last delivery. Then expired messages stay on disk for retention.ms.",
+		"What a queue group does with an expired job: `drop` discards it, and `dead-letter` treats it as if its last attempt had failed. With `dead-letter`, expired messages stay on disk for retention.ms.",
 		func(c *TopicConfig) any { return &c.Message.Expired }},
 	{"dedup.window.ms", "", Domain{Kind: KindDuration, Max: int64(30 * Day), Millis: true},
-		"How long after a message with an id was stored others with that id are dropped; 0 stores all.",
+		"Deduplication window: after a message with an ID is stored, messages with the same ID are dropped for this long. 0 turns deduplication off.",
 		func(c *TopicConfig) any { return &c.Message.DedupWindow }},
 }
 
@@ -179,9 +179,7 @@ func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfi
 	for _, name := range names {
 		at := slices.IndexFunc(topicKeys, func(k TopicKey) bool { return k.Name == name })
 		if at < 0 {
-			faults = append(faults, Fault{Key: name,
-				Problem: "no such topic key" + didYouMean(name, topicKeyNames(),
-					"known are "+strings.Join(topicKeyNames(), ", "))})
+			faults = append(faults, Fault{Key: name, Problem: unknownTopicKey(name)})
 			continue
 		}
 		v, err := topicKeys[at].parse(given[name])
@@ -194,13 +192,13 @@ func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfi
 	if config.MessageBytesMax > defaults.MessageBytesMax {
 		faults = append(faults, Fault{Key: "max.message.bytes", Value: given["max.message.bytes"],
 			Problem: fmt.Sprintf(
-				"allowed is at most the broker's producer.max-batch-bytes (%v), which bounds every topic",
+				"must be at most the broker's producer.max-batch-bytes (%v), which applies to every topic",
 				defaults.MessageBytesMax)})
 	}
 	if len(faults) == 0 && config.SegmentBytes < config.MessageBytesMax+segmentRoomBytes {
 		faults = append(faults, Fault{Key: "segment.bytes", Value: config.SegmentBytes.String(),
 			Problem: fmt.Sprintf(
-				"a segment must hold a largest batch and %v of headers: raise it to at least %v, or lower max.message.bytes (%v)",
+				"a segment must fit the largest batch plus %v of headers: raise it to at least %v, or lower max.message.bytes (%v)",
 				segmentRoomBytes, config.MessageBytesMax+segmentRoomBytes, config.MessageBytesMax)})
 	}
 	return config, faults
@@ -252,4 +250,14 @@ func didYouMean(name string, known []string, all string) string {
 		return fmt.Sprintf("; did you mean %q?", near)
 	}
 	return "; " + all
+}
+
+// unknownTopicKey explains that a topic has no such setting, and what the user may have meant.
+func unknownTopicKey(name string) string {
+	if slices.Contains(QueueGroupKeyNames(), name) {
+		return "this is a queue group setting, not a topic setting: use pulsectl queue alter GROUP --config " +
+			name + "=VALUE"
+	}
+	return "unknown topic setting" + didYouMean(name, topicKeyNames(),
+		"the settings are "+strings.Join(topicKeyNames(), ", "))
 }

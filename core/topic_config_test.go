@@ -110,11 +110,11 @@ func TestParseTopicConfigReportsEveryFaultAtOnce(t *testing.T) {
 		"retention.msec": "1", "retention.ms": "0", "segment.bytes": "12",
 		"cleanup.policy": "shrink", "durability": "\n",
 	}, topicDefaults())
-	want := `"cleanup.policy" = "shrink": allowed are delete, compact and compact,delete
-"durability" = "\n": allowed are none, batch and sync
-"retention.ms" = "0": allowed is 1s to 3650d, or unlimited
-"retention.msec": no such topic key; did you mean "retention.ms"?
-"segment.bytes" = "12": allowed is 1MiB to 16GiB`
+	want := `"cleanup.policy" = "shrink": must be delete, compact or compact,delete
+"durability" = "\n": must be none, batch or sync
+"retention.ms" = "0": must be 1s to 3650d, or unlimited
+"retention.msec": unknown topic setting; did you mean "retention.ms"?
+"segment.bytes" = "12": must be 1MiB to 16GiB`
 	if got := faults.Error(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
@@ -182,14 +182,15 @@ func TestQueueSettingsAreBounded(t *testing.T) {
 		"queue.ack.timeout.ms=25h":  "100ms to 1d",
 		"queue.max.deliveries=0":    "1 to 10000, or unlimited",
 		"queue.max.deliveries=-1":   "1 to 10000",
-		"queue.backoff.ms=":         "1 to 16 durations",
-		"queue.backoff.ms=1s,":      "1 to 16 durations",
+		"queue.backoff.ms=":         "1 to 16 comma-separated durations",
+		"queue.backoff.ms=1s,":      "1 to 16 comma-separated durations",
 		"queue.backoff.ms=8d":       "each 0s to 7d",
 		"queue.backoff.ms=1s,8d,1s": "each 0s to 7d",
-		"queue.backoff.ms=" + long:  "1 to 16 durations",
+		"queue.backoff.ms=" + long:  "1 to 16 comma-separated durations",
 		"queue.backoff.ms=1s;2s":    "not a duration",
-		"queue.attempts=loose":      "durable and relaxed", "dead.letter.topic=a/b": "allowed are",
+		"queue.attempts=loose":      "durable or relaxed", "dead.letter.topic=a/b": "use 1 to 249",
 		"dead.letter.topic=__groups": "reserved",
+		"order=key":                  "pulsectl queue alter GROUP --config order=",
 	} {
 		key, value, _ := strings.Cut(given, "=")
 		_, faults := ParseTopicConfig(map[string]string{key: value}, topicDefaults())

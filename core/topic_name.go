@@ -19,7 +19,7 @@ func TopicReserved(name string) bool {
 	return strings.HasPrefix(name, topicNameReserved) || slices.Contains(topicsReserved, name)
 }
 
-var topicNameAllowed = fmt.Sprintf("allowed are 1 to %d characters of A-Z a-z 0-9 . _ -",
+var topicNameAllowed = fmt.Sprintf("use 1 to %d characters from A-Z a-z 0-9 . _ -",
 	TopicNameBytesMax)
 
 // TopicNameProblem says why a name cannot be given to a topic, or "" when it can.
@@ -32,17 +32,17 @@ func TopicNameProblem(name string) string {
 	case len(name) > TopicNameBytesMax:
 		return fmt.Sprintf("topic name %s is too long; %s", Quote(name), topicNameAllowed)
 	case name == "." || name == "..":
-		return fmt.Sprintf("topic name %s is not allowed: it would read as a folder; %s",
+		return fmt.Sprintf("topic name %s is not allowed because it looks like a directory; %s",
 			Quote(name), topicNameAllowed)
 	}
 	for i := 0; i < len(name); i++ {
 		if !topicNameByte(name[i]) {
-			return fmt.Sprintf("topic name %s has a character that is not allowed at byte %d; %s",
+			return fmt.Sprintf("topic name %s has an invalid character at byte %d; %s",
 				Quote(name), i, topicNameAllowed)
 		}
 	}
 	if TopicReserved(name) {
-		return fmt.Sprintf("topic name %s is reserved: names that begin with %q and %s are the broker's own",
+		return fmt.Sprintf("topic name %s is reserved: names that start with %q and %s are for the broker's internal use",
 			Quote(name), topicNameReserved, strings.Join(topicsReserved, ", "))
 	}
 	return ""

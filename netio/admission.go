@@ -18,7 +18,8 @@ func (c *Conn) expectLogin() {
 	most := c.reactor.settings.StrangersMax
 	if g.strangers.Push(c.ref); g.strangers.Len() > most {
 		if oldest := c.reactor.conn(g.strangers.Pop()); oldest != nil && !oldest.LoggedIn() {
-			oldest.dismiss(tooManyConnections(most, "so many wait for their login"))
+			oldest.dismiss(tooManyConnections(most,
+				"too many connections are waiting to authenticate"))
 			oldest.ended -= lingerTime // the next tick frees its place
 		}
 	}
@@ -57,9 +58,10 @@ func (c *Conn) review() {
 		}
 	case !g.required:
 	case c.Principal == Anonymous:
-		c.endLogin("logins are required from now on")
+		c.endLogin("authentication is now required")
 	case time.Duration(r.now-c.opened)+l.proof.took >= g.Timeout:
-		c.dismiss(proto.CodeConnectionIdle.Errorf("no login within %v", g.Timeout))
+		c.dismiss(proto.CodeConnectionIdle.Errorf("the client did not authenticate within %v",
+			g.Timeout))
 	}
 }
 
@@ -71,7 +73,7 @@ func (c *Conn) certificateEnded() string {
 	}
 	if newest := c.reactor.gate.TLS.Current(); newest != p.trust {
 		if p.trust = newest; !newest.Trusts(p.chains) {
-			return "the certificate is trusted no more"
+			return "the certificate is no longer trusted"
 		}
 	}
 	if !c.reactor.Wall().Before(p.identity.Expires) {

@@ -5,5 +5,5 @@ package netio
 import "errors"
 
 func pinThread(int) error {
-	return errors.New("threads cannot be bound to processors on this system")
+	return errors.New("this system does not support pinning threads to CPUs")
 }

@@ -19,7 +19,8 @@ const (
 
 // ErrOverloaded is the refusal when there is no room. It is shared and never changed.
 var ErrOverloaded = &proto.Error{Code: proto.CodeOverloaded,
-	Text: "the broker has no room for the request now", WaitMs: overloadedWaitMs}
+	Text:   "the broker is too busy to accept the request; try again shortly",
+	WaitMs: overloadedWaitMs}
 
 // admits says whether there is room on the way to a shard for a request that can be refused.
 func (r *Reactor) admits(shard core.ShardID) bool {

@@ -120,5 +120,6 @@ func (r *Reactor) call(ctx context.Context, f func()) error {
 		case <-ctx.Done():
 		}
 	}
-	return proto.CodeOverloaded.Errorf("reactor %d has no time for operators; try again", r.index)
+	return proto.CodeOverloaded.Errorf("reactor %d is too busy for admin requests; try again",
+		r.index)
 }

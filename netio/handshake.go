@@ -26,7 +26,7 @@ const (
 	handshakesPerProcessor = 200
 )
 
-var errSpeaksTLS = proto.CodeHandshakeRequired.Errorf("this port speaks TLS: use mqs://")
+var errSpeaksTLS = proto.CodeHandshakeRequired.Errorf("this port requires TLS: use mqs://")
 
 // handshakes runs those of new connections, each in a goroutine.
 type handshakes struct {
@@ -169,7 +169,7 @@ func (h *handshakes) failed(remote string, err error) {
 	}
 	h.mu.Unlock()
 	if due {
-		h.log.Warn("a TLS handshake has failed; those of the next minute are only counted",
+		h.log.Warn("a TLS handshake failed; further failures in the next minute are counted but not logged",
 			"remote", remote, "error", err.Error(), "total", total)
 	}
 }

@@ -227,7 +227,7 @@ func (in *Ingest) headerAllowed(batch []byte) *proto.Error {
 	}
 	if proto.Batch(batch).HasAttributes() && in.conn.reactor.View().Level() < core.LevelQueues {
 		return proto.CodeUnsupportedVersion.Errorf(
-			"attributes of messages need feature %v: run pulsectl upgrade finalize first",
+			"message IDs, TTLs and other message attributes need feature %v: run pulsectl upgrade finalize first",
 			core.LevelQueues)
 	}
 	count, limit := int(proto.Batch(batch).Count()), in.conn.reactor.settings.BatchRecordsMax
@@ -236,7 +236,7 @@ func (in *Ingest) headerAllowed(batch []byte) *proto.Error {
 	}
 	return &proto.Error{
 		Code: proto.CodeBatchTooLarge,
-		Text: fmt.Sprintf("the batch has %d records, the broker allows %d (producer.max-batch-size); send smaller batches",
+		Text: fmt.Sprintf("the batch has %d messages, but the broker allows at most %d (producer.max-batch-size); send smaller batches",
 			count, limit),
 		Limit: uint64(limit),
 	}
@@ -245,7 +245,7 @@ func (in *Ingest) headerAllowed(batch []byte) *proto.Error {
 // sizeAllowed checks the size of a batch for a topic.
 func sizeAllowed(topic *core.Topic, size int) *proto.Error {
 	if size < proto.BatchHeaderBytes {
-		return proto.CodeCorruptBatch.Errorf("%d bytes are no record batch: its header alone has %d",
+		return proto.CodeCorruptBatch.Errorf("%d bytes is too short for a record batch, whose header alone is %d bytes",
 			size, proto.BatchHeaderBytes)
 	}
 	limit := min(int(topic.Config.MessageBytesMax), core.BatchBytesMax)
@@ -254,7 +254,7 @@ func sizeAllowed(topic *core.Topic, size int) *proto.Error {
 	}
 	return &proto.Error{
 		Code: proto.CodeBatchTooLarge,
-		Text: fmt.Sprintf("the batch has %d bytes, the topic allows %d (max.message.bytes); send smaller batches",
+		Text: fmt.Sprintf("the batch is %d bytes, but the topic allows at most %d (max.message.bytes); send smaller batches",
 			size, limit),
 		Limit: uint64(limit),
 	}

@@ -53,7 +53,7 @@ func (c *connectionLimits) enter(key limitKey) *proto.Error {
 		return tooManyConnections(c.max, "network.max-connections")
 	case c.perIP[key] >= c.perIPMax:
 		c.refused++
-		return tooManyConnections(c.perIPMax, "network.max-connections-per-ip, from one address")
+		return tooManyConnections(c.perIPMax, "network.max-connections-per-ip")
 	}
 	c.count++
 	c.perIP[key]++
@@ -88,7 +88,7 @@ func (c *connectionLimits) endRefusal() {
 func tooManyConnections(limit int, why string) *proto.Error {
 	return &proto.Error{
 		Code:  proto.CodeTooManyConnections,
-		Text:  fmt.Sprintf("no connection above %d: %s", limit, why),
+		Text:  fmt.Sprintf("the limit of %d connections has been reached: %s", limit, why),
 		Limit: uint64(limit),
 	}
 }

@@ -72,7 +72,8 @@ func (l *Listener) listenAll(hosts []string, log *slog.Logger) ([]*net.TCPListen
 		address := net.JoinHostPort(host, strconv.Itoa(port))
 		socket, err := net.Listen("tcp", address)
 		if err != nil {
-			err = fmt.Errorf("listen for clients on %s %s: %w; %s chooses another", address,
+			err = fmt.Errorf("cannot listen for clients on %s %s: %w; choose another address with %s",
+				address,
 				l.Settings, err, l.Flag)
 			if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.EAFNOSUPPORT) {
 				absent = append(absent, err)
@@ -111,7 +112,7 @@ func (l *Listener) hosts() ([]string, error) {
 	}
 	hosts, err := net.DefaultResolver.LookupHost(context.Background(), l.Host)
 	if err != nil {
-		return nil, fmt.Errorf("find the addresses of %s %s: %w", core.Quote(l.Host), l.Settings,
+		return nil, fmt.Errorf("cannot resolve %s %s: %w", core.Quote(l.Host), l.Settings,
 			err)
 	}
 	var once []string

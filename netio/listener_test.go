@@ -36,7 +36,7 @@ func TestListenOnWhatThereIs(t *testing.T) {
 	defer other.Close()
 	taken := other.Addr().(*net.TCPAddr).Port
 	if err := listen(taken, absent, "127.0.0.1"); !errors.Is(err, unix.EADDRINUSE) ||
-		!strings.Contains(err.Error(), "--listen HOST:PORT chooses another") {
+		!strings.Contains(err.Error(), "choose another address with --listen HOST:PORT") {
 		t.Errorf("on a port that is taken: %v", err)
 	}
 }

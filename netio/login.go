@@ -25,10 +25,10 @@ const (
 var (
 	// ErrLoginRequired answers a request before a login.
 	ErrLoginRequired = proto.CodeUnauthenticated.Errorf(
-		"this broker requires a login: give the client a user and its secret, a token or a certificate")
+		"authentication required: configure the client with a user name and password, a token or a certificate")
 	// errLoginFailed answers every failed login.
 	errLoginFailed = proto.CodeUnauthenticated.Errorf(
-		"the login has failed; the broker's audit log says why")
+		"wrong user name or password, or invalid token or certificate; the broker's audit log has the reason")
 )
 
 // LoginStep is the answer to one message of a login.
@@ -57,10 +57,10 @@ func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
 	security, policy := r.gate.Security, r.gate.policy
 	switch {
 	case !r.gate.required:
-		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("this broker asks for no login")})
+		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("authentication is not enabled on this broker")})
 		return
 	case l.stepping:
-		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("the step before is not answered yet")})
+		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("the previous authentication step is still in progress")})
 		return
 	case security.steps.Add(1) > loginStepsMax:
 		security.steps.Add(-1)
@@ -89,7 +89,7 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 	l := &c.login
 	l.stepping = false
 	if id != nil && l.identity != l.proof.identity && id.Name != c.Identity().Name {
-		err = errors.New("the connection is logged in as another")
+		err = errors.New("the connection is already authenticated as someone else")
 	}
 	step := LoginStep{Reply: reply}
 	c.review()
@@ -133,7 +133,7 @@ func (c *Conn) become(id *access.Identity) *proto.Error {
 	p, connections := g.enter(id)
 	if most := int(p.quota.Connections); most > 0 && connections > most && p.Name != before.Name {
 		g.leave(p)
-		c.refuseLogin(id, "its quota of connections is used up")
+		c.refuseLogin(id, "the principal has reached its connection quota")
 		return tooManyConnections(most, "the quota of "+id.Name)
 	}
 	g.leave(before)
@@ -148,7 +148,7 @@ func (c *Conn) become(id *access.Identity) *proto.Error {
 
 func (c *Conn) endLogin(why string) {
 	c.Audit(core.AuditLogin, core.AuditEnded, "", why)
-	c.dismiss(proto.CodeLoginEnded.Errorf("%s; connect anew", why))
+	c.dismiss(proto.CodeLoginEnded.Errorf("%s; reconnect to continue", why))
 }
 
 func (c *Conn) dismiss(why *proto.Error) {

@@ -36,7 +36,7 @@ func (r *Reactor) Leads(p *core.TopicPartition) *proto.Error {
 	}
 	return &proto.Error{
 		Code: proto.CodeNotLeader,
-		Text: fmt.Sprintf("node %d leads the partition", p.Leader),
+		Text: fmt.Sprintf("node %d is the partition's leader", p.Leader),
 		Leader: &proto.LeaderHint{NodeID: uint32(p.Leader), LeaderEpoch: int32(p.LeaderEpoch),
 			Address: r.addressOf(p.Leader)},
 	}
@@ -57,7 +57,7 @@ func (r *Reactor) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 	byID := core.TopicID(id) != core.TopicID{}
 	switch {
 	case byID == (name != ""):
-		return nil, proto.CodeInvalidRequest.Errorf("a topic is named by its name or its id: exactly one of the two is given")
+		return nil, proto.CodeInvalidRequest.Errorf("specify exactly one of the topic's name and its ID")
 	case byID:
 		if topic := r.view.TopicByID(core.TopicID(id)); topic != nil {
 			return topic, nil
@@ -72,7 +72,7 @@ func (r *Reactor) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 
 // UnknownTopicID refuses the id of a topic that does not exist.
 func UnknownTopicID(id core.TopicID) *proto.Error {
-	return proto.CodeUnknownTopic.Errorf("no topic has the id %v; refresh the metadata", id)
+	return proto.CodeUnknownTopic.Errorf("no topic has the ID %v; refresh the metadata", id)
 }
 
 // UnknownTopicName refuses the name of a topic that does not exist.
@@ -87,7 +87,8 @@ func UnknownTopicName(name string) *proto.Error {
 func invalidPartition(topic *core.Topic, number uint32) *proto.Error {
 	return &proto.Error{
 		Code: proto.CodeInvalidPartition,
-		Text: fmt.Sprintf("partition %d of topic %s: it has the partitions 0 to %d", number,
+		Text: fmt.Sprintf("partition %d of topic %s does not exist: the topic has partitions 0 to %d",
+			number,
 			core.Quote(topic.Name), len(topic.Partitions)-1),
 		Limit: uint64(len(topic.Partitions)),
 	}

@@ -32,16 +32,16 @@ func (n *network) start(loops []*loop, pin bool) error {
 		gnet.WithLogger(gnetLog{n.log}),
 	)
 	if err != nil {
-		return fmt.Errorf("prepare the reactors: %w", err)
+		return fmt.Errorf("cannot prepare the reactors: %w", err)
 	}
 	if err := client.Start(); err != nil {
-		return fmt.Errorf("start the reactors: %w", err)
+		return fmt.Errorf("cannot start the reactors: %w", err)
 	}
 	n.client = client
 	taken := make(map[gnet.EventLoop]bool)
 	for _, l := range loops {
 		if err := l.wake.Enroll(client, l); err != nil {
-			return fmt.Errorf("start reactor %d: %w", l.reactor.index, err)
+			return fmt.Errorf("cannot start reactor %d: %w", l.reactor.index, err)
 		}
 		core.Assert(!taken[l.events], "each reactor has a loop of its own")
 		taken[l.events] = true
@@ -72,7 +72,7 @@ func (n *network) enroll(conn net.Conn, s *socket) error {
 		return result.Err
 	}
 	if s.events == nil { // the loop could not watch it, which gnet does not report
-		return errors.New("the reactor could not take it")
+		return errors.New("the reactor could not accept the connection")
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ type gnetLog struct{ log *slog.Logger }
 
 func (g gnetLog) write(level slog.Level, format string, args []any) {
 	if g.log.Enabled(context.Background(), level) {
-		g.log.Log(context.Background(), level, "the network library says", "text",
+		g.log.Log(context.Background(), level, "message from the network library", "text",
 			fmt.Sprintf(format, args...))
 	}
 }

@@ -23,7 +23,7 @@ type heldAck struct {
 
 // ErrQuota refuses who is too far ahead of a quota.
 var ErrQuota = &proto.Error{Code: proto.CodeOverloaded, WaitMs: 1000,
-	Text: "the principal's quota of bytes a second is used up"}
+	Text: "the principal has exceeded its byte rate quota"}
 
 // chargeProduce counts a batch, or refuses it.
 func (c *Conn) chargeProduce(bytes int) *proto.Error {

@@ -104,8 +104,8 @@ func (c *Conn) AllowPattern(pattern string, right proto.Right) *proto.Error {
 	if c.Principal == Anonymous || c.Permissions().OnPattern(pattern).Has(right) {
 		return nil
 	}
-	return c.denial("pattern:"+pattern, right, "all that the pattern "+core.Quote(pattern)+
-		` can match; begin it with a prefix that is granted, and write a point as \.`)
+	return c.denial("pattern:"+pattern, right, "every topic that the pattern "+core.Quote(pattern)+
+		` can match; start the pattern with a granted prefix, and escape dots as \.`)
 }
 
 // AllowSettings wants produce on the dead-letter topic that settings of a topic name: else dead
@@ -140,7 +140,7 @@ func (c *Conn) deny(resource proto.Resource, name string, right proto.Right) *pr
 		on = "the cluster"
 	}
 	if c.Principal == Anonymous {
-		on += "; without logins use the socket in the data folder: pulsectl --brokers unix:DATA/" +
+		on += "; without authentication, use the socket in the data directory: pulsectl --brokers unix:DATA/" +
 			SocketName
 	}
 	return c.denial(access.Object(resource, name), right, on)
@@ -149,5 +149,6 @@ func (c *Conn) deny(resource proto.Resource, name string, right proto.Right) *pr
 func (c *Conn) denial(object string, right proto.Right, on string) *proto.Error {
 	c.reactor.Stats.Denials++
 	c.Audit(core.AuditAccess, core.AuditDenied, object, right.String())
-	return proto.CodeNotAllowed.Errorf("%s lacks the right %v on %s", c.Principal.Name, right, on)
+	return proto.CodeNotAllowed.Errorf("%s does not have the %v permission on %s", c.Principal.Name,
+		right, on)
 }

@@ -88,7 +88,7 @@ type standing struct {
 	failures uint8
 }
 
-const rightTaken = "a right to read was taken away"
+const rightTaken = "a read permission was revoked"
 
 // enter counts a connection of an identity, and says how many it has on all reactors.
 func (g *gate) enter(id *access.Identity) (p *Principal, connections int) {

@@ -279,7 +279,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		return l.drained.Load()
 	})
 	if late != nil {
-		late = fmt.Errorf("requests were still under way when the time to shut down was over: %w",
+		late = fmt.Errorf("requests were still in flight when the shutdown timeout expired: %w",
 			late)
 	}
 	// The reactors are at hand, so this is quick also when the time is over.
@@ -381,7 +381,7 @@ func (s *Server) Alive() error {
 	for _, l := range s.loops {
 		if age := time.Duration(l.reactor.clock.Monotonic() -
 			l.turned.Load()); age > standstillMax {
-			return fmt.Errorf("reactor %d has not taken a turn for %v", l.reactor.index,
+			return fmt.Errorf("reactor %d has been unresponsive for %v", l.reactor.index,
 				age.Round(time.Second))
 		}
 	}

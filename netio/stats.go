@@ -11,12 +11,12 @@ import (
 // Stats are the counters of one reactor. Its thread alone changes them; others
 // see copies.
 type Stats struct {
-	Connections       int64  `metric:"pulsemq_connections Client connections."`
+	Connections       int64  `metric:"pulsemq_connections Open client connections."`
 	ConnectionsOpened uint64 `metric:"pulsemq_connections_opened_total Client connections accepted."`
 	ConnectionsClosed uint64
 	Handshakes        uint64
-	Producers         int64 `metric:"pulsemq_producers Connections that have produced."`
-	Consumers         int64 `metric:"pulsemq_consumers Connections that have fetched or subscribed."`
+	Producers         int64 `metric:"pulsemq_producers Open connections that have produced messages."`
+	Consumers         int64 `metric:"pulsemq_consumers Open connections that have fetched or subscribed."`
 	Subscriptions     int64 `metric:"pulsemq_subscriptions Open subscriptions."`
 
 	BytesReceived      uint64 `metric:"pulsemq_network_bytes_received_total Bytes received from clients."`
@@ -28,17 +28,17 @@ type Stats struct {
 	RecordsReceived    uint64
 	BatchBytesSent     uint64
 	Duplicates         uint64
-	SlabsRefused       uint64 `metric:"pulsemq_slabs_refused_total Batches refused because their arena was full."`
-	WritesFailed       uint64 `metric:"pulsemq_writes_failed_total Writes to clients that failed."`
-	WindowBytesGranted int64  `metric:"pulsemq_window_bytes Windows granted to connections."`
+	SlabsRefused       uint64 `metric:"pulsemq_slabs_refused_total Batches rejected because no payload memory was free."`
+	WritesFailed       uint64 `metric:"pulsemq_writes_failed_total Failed writes to client connections."`
+	WindowBytesGranted int64  `metric:"pulsemq_window_bytes Total flow-control window granted to connections."`
 
 	// BusyNanos is the time spent on events of sockets and on turns.
 	BusyNanos int64
 
-	Logins       uint64 `metric:"pulsemq_logins_total Logins of connections that succeeded."`
-	LoginsFailed uint64 `metric:"pulsemq_login_failures_total Logins of connections that were refused."`
-	Denials      uint64 `metric:"pulsemq_denials_total Times that a principal lacked a right."`
-	Throttled    uint64 `metric:"pulsemq_quota_delays_total Times that a quota held back an acknowledgement or a reader, or refused a batch."`
+	Logins       uint64 `metric:"pulsemq_logins_total Successful authentications of client connections."`
+	LoginsFailed uint64 `metric:"pulsemq_login_failures_total Failed authentications of client connections."`
+	Denials      uint64 `metric:"pulsemq_denials_total Requests denied because of a missing permission."`
+	Throttled    uint64 `metric:"pulsemq_quota_delays_total Times that a quota delayed an acknowledgment or a consumer, or rejected a batch."`
 
 	// Failures are the errors sent, by code; those above the table are counted as INTERNAL.
 	Failures [failureCodes]uint64

@@ -148,11 +148,11 @@ func (c *compactor) ended(job *compact.Pass) {
 	if job.Err != nil && !errors.Is(job.Err, compact.ErrStopped) {
 		// a stop of the broker is no failure
 		c.stats.CompactFailures++
-		c.log.Warn("a compaction failed; nothing has changed", "log", l.id.String(), "error",
+		c.log.Warn("compaction failed; no data was changed", "log", l.id.String(), "error",
 			job.Err)
 	}
 	for _, number := range job.Irregular {
-		c.log.Warn("compaction leaves a damaged segment alone, and keeps tombstones", "log",
+		c.log.Warn("compaction skipped a corrupt segment and is keeping tombstones", "log",
 			l.id.String(), "segment", number)
 	}
 	c.swaps = job.Outputs
@@ -222,7 +222,7 @@ func (j *compactSwap) Done() {
 		// A rename whose folder could not be synced may or may not last: recovery
 		// sorts it out by the headers. This process goes on with what it knows.
 		if j.err != nil {
-			s.log.Warn("a compacted segment could not be swapped in", "log", l.id.String(), "error",
+			s.log.Warn("cannot swap in a compacted segment", "log", l.id.String(), "error",
 				j.err)
 		}
 		if j.err == nil && l.state != logDropped {

@@ -110,7 +110,7 @@ func (c *Copy) written(err error) {
 	c.store.stats.CopiedBytes += uint64(len(c.piece.Frames))
 	switch {
 	case err != nil:
-		c.store.log.Warn("the copy of another replica could not be written; it begins again later",
+		c.store.log.Warn("cannot write the copy of another replica; will retry",
 			append(c.log.attributes(), "error", err)...)
 		c.fail(err)
 	case c.cancelled:
@@ -152,7 +152,7 @@ func (c *Copy) discard() {
 		run: func() error { return removeFolder(c.folder.Files, c.folder.Dir) },
 		done: func(err error) {
 			if c.log.replica.copy = nil; err != nil {
-				c.store.log.Warn("an unfinished copy could not be removed", "folder", c.folder.Dir,
+				c.store.log.Warn("cannot remove an unfinished replica copy", "folder", c.folder.Dir,
 					"error", err)
 			}
 		}})

@@ -19,7 +19,7 @@ import (
 //  3. The log's folder is removed, and the copy's gets its name.
 //  4. The log becomes what the copy holds, and an ordinary checkpoint says so.
 
-var errCopyGap = errors.New("the replica that was copied has lost them too")
+var errCopyGap = errors.New("the source replica had also lost them")
 
 // swapping says that the log is between steps 1 and 4.
 func (l *Log) swapping() bool {
@@ -58,7 +58,7 @@ func (c *Copy) swap() {
 	err := l.owner.Restore(c.piece.State.Owner)
 	core.Assert(l.owner.Restore(before) == nil, "an owner reads its own state")
 	if err != nil {
-		s.log.Error("the state of another replica cannot be read",
+		s.log.Error("cannot read the state copied from another replica",
 			append(l.attributes(), "error", err)...)
 		c.fail(err)
 		return
@@ -79,7 +79,7 @@ func (c *Copy) swap() {
 		case l.state == logDropped:
 			c.fail(ErrLogDropped)
 		case err != nil:
-			s.log.Warn("a copy could not be put in place; it is tried again", "log", l.id.String(),
+			s.log.Warn("cannot install a replica copy; will retry", "log", l.id.String(),
 				"error", err)
 			s.jobs.retry(job)
 		default:
@@ -165,7 +165,7 @@ func (s *Store) removeCopies() {
 			continue
 		}
 		if err := removeFolder(s.ports.FS, format.CopyDir(id)); err != nil {
-			s.log.Warn("an unfinished copy could not be removed", "folder", format.CopyDir(id),
+			s.log.Warn("cannot remove an unfinished replica copy", "folder", format.CopyDir(id),
 				"error", err)
 		}
 	}

@@ -110,12 +110,12 @@ func (j *folderRemove) Done() {
 	s, l := j.store, j.log
 	switch {
 	case j.err != nil && l.replica != nil:
-		s.log.Warn("a replica's folder could not be removed; it is tried again", "folder",
+		s.log.Warn("cannot remove a replica's directory; will retry", "folder",
 			l.id.dir(), "error", j.err)
 		s.jobs.retry(j)
 		return
 	case j.err != nil:
-		s.log.Warn("a deleted partition's folder could not be removed; the next start tries again",
+		s.log.Warn("cannot remove a deleted partition's directory; will retry at the next startup",
 			"folder", l.id.dir(), "error", j.err)
 	case l.replica != nil:
 		s.left(l)

@@ -108,7 +108,7 @@ func TestDumpTornTail(t *testing.T) {
 	name = format.JournalPath(1, 0, 2)
 	d.files.Get(t, name)[d.journals[1].Places[1].Position+70] ^= 1
 	text, r = dumpText(t, d.files, name)
-	contains(t, text, "TORN TAIL "+name, "the group of sequence 11 is not whole")
+	contains(t, text, "TORN TAIL "+name, "journal group 11 is incomplete")
 	if r.Torn != 1 || r.Damages != 0 {
 		t.Fatal(text)
 	}

@@ -12,13 +12,13 @@ var (
 	ErrStoreBusy = errors.New("storage: queues are full, try again")
 	// ErrLogFailed reports a partition that lost a write or a sync and has not yet
 	// returned to its durable point. It is retriable.
-	ErrLogFailed = errors.New("storage: a write of this partition failed")
+	ErrLogFailed = errors.New("storage: a write to this partition failed")
 	// ErrLogDropped reports a partition that was deleted.
 	ErrLogDropped = errors.New("storage: the partition was deleted")
 	// ErrFramesGone reports entries that retention, compaction or damage has taken.
-	ErrFramesGone = errors.New("storage: the log has these entries no more")
+	ErrFramesGone = errors.New("storage: these entries are no longer in the log")
 	// ErrCopyCancelled reports a copy that was given up before it took the place of its log.
-	ErrCopyCancelled = errors.New("storage: the copy was given up")
+	ErrCopyCancelled = errors.New("storage: the copy was canceled")
 	// ErrLogFollows reports an append of its own to a replicated log that leads no epoch.
 	ErrLogFollows = errors.New("storage: another replica leads this partition")
 	// ErrStoreStopping reports an append after Stop.
@@ -27,12 +27,12 @@ var (
 	ErrEntryTooLarge = errors.New("storage: batch too large")
 	// ErrStateMissing reports a partition without a usable state whose log does not
 	// reach back to its first frame: it refuses service instead of starting empty.
-	ErrStateMissing = errors.New("storage: no usable .state file, and the log does not begin with its first frame")
+	ErrStateMissing = errors.New("storage: no usable .state file, and the start of the log has been deleted")
 	// ErrFrameNonsense reports frames with good checksums that cannot be of one log.
-	ErrFrameNonsense = errors.New("storage: frames do not fit together")
+	ErrFrameNonsense = errors.New("storage: inconsistent frames")
 	// ErrTermsSpent reports a partition whose files name a term or generation behind which
 	// none is left: they are not what any broker wrote.
-	ErrTermsSpent = errors.New("storage: no term or generation is left")
+	ErrTermsSpent = errors.New("storage: out of term or generation numbers")
 	// ErrJournalFailed reports a journal write or sync that failed: the process must end.
 	ErrJournalFailed = errors.New("journal: write or sync failed")
 )
@@ -46,7 +46,7 @@ type CorruptError struct {
 }
 
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("offsets [%d, %d) are damaged: %v", e.Start, e.Next, e.Cause)
+	return fmt.Sprintf("offsets [%d, %d) are corrupt: %v", e.Start, e.Next, e.Cause)
 }
 
 // Unwrap gives the cause.

@@ -78,7 +78,7 @@ func (e *extentReturn) Run() {
 func (e *extentReturn) Done() {
 	e.busy = false
 	if e.err != nil {
-		e.log.Warn("what was reserved behind the end of a segment could not be given back",
+		e.log.Warn("cannot release the space preallocated after the end of a segment",
 			"error", e.err)
 	}
 	for i, g := range e.segments {

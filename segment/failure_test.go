@@ -248,7 +248,7 @@ func TestStateFailureIsToldOnce(t *testing.T) {
 			r.tick(2e9)
 		}
 		if told := strings.Count(out.String(),
-			"a state file could not be written"); fault.Hits() < 5 || told != round {
+			"cannot write a state file"); fault.Hits() < 5 || told != round {
 			t.Fatalf("round %d: failed %d times, told %d times: %s", round, fault.Hits(), told,
 				out.String())
 		}

@@ -90,7 +90,7 @@ func (s *Store) followable(l *Log, h *format.FrameHeader, payload []byte) error 
 	if h.Partition != l.id.Partition || h.Index != l.index+1 || h.BaseOffset != l.end ||
 		h.Term < max(l.term, 1) || h.Term > core.TermMax || int(h.Bytes) != len(payload) ||
 		!format.FrameIndexed(h.Kind) {
-		return fmt.Errorf("%w: %s of partition %d, index %d, term %d, offset %d behind index %d, term %d, offset %d",
+		return fmt.Errorf("%w: %s of partition %d, index %d, term %d, offset %d after index %d, term %d, offset %d",
 			ErrFrameNonsense, h.Kind, h.Partition, h.Index, h.Term, h.BaseOffset, l.index, l.term,
 			l.end)
 	}

@@ -50,7 +50,7 @@ func (s *Store) listHeld() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look for what an earlier start has set aside: %w", err)
+		return fmt.Errorf("cannot scan for journal data set aside by an earlier startup: %w", err)
 	}
 	for _, e := range entries {
 		id, number, ok := format.ParseHeldName(strings.TrimSuffix(e.Name, format.NewSuffix))
@@ -107,7 +107,7 @@ func (s *Store) takeHeld(identity *LogIdentity, p *replay.Partition) error {
 // readHeld reads one file. Nothing of it counts unless all of it is what was written.
 func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partition) error {
 	damaged := func(text string, args ...any) error {
-		return fmt.Errorf("%s holds records of this partition that an earlier start has set aside, and %w: %s; restore the file from a copy, or move it away to do without them",
+		return fmt.Errorf("%s contains messages of this partition that an earlier startup set aside, and %w: %s; restore the file from a backup, or move it away to continue without those messages",
 			f.path, format.ErrHeld, fmt.Sprintf(text, args...))
 	}
 	file, err := s.ports.FS.OpenRead(f.path)
@@ -192,7 +192,7 @@ func (s *Store) Hold(known func(core.PartitionID) bool) error {
 	core.Assert(!s.started, "frames are set aside before the start")
 	for _, id := range s.refused {
 		if err := s.hold(id); err != nil {
-			return fmt.Errorf("set aside what the journal holds of %s, which cannot be opened: %w",
+			return fmt.Errorf("cannot set aside the journal data of %s, which could not be opened: %w",
 				id, err)
 		}
 	}
@@ -202,7 +202,8 @@ func (s *Store) Hold(known func(core.PartitionID) bool) error {
 				f.read = true
 			}
 			if err := s.releaseHeld(id); err != nil {
-				return fmt.Errorf("remove what was set aside of a deleted partition: %w", err)
+				return fmt.Errorf("cannot remove the set-aside journal data of a deleted partition: %w",
+					err)
 			}
 		}
 	}
@@ -224,7 +225,7 @@ func (s *Store) hold(id *LogIdentity) error {
 	if err := s.writeHeld(id, p, name); err != nil {
 		return err
 	}
-	s.log.Error("what the journal holds of a partition that cannot be opened was set aside; the next start that can open it takes it back",
+	s.log.Error("set aside the journal data of a partition that cannot be opened; it will be restored when a startup can open the partition",
 		"partition", id.String(), "file", name, "frames", len(p.Frames))
 	return s.releaseHeld(id.Partition)
 }
@@ -312,15 +313,15 @@ func (s *Store) settleHeld(l *Log) {
 		return
 	}
 	if l.chunks.len() > 0 {
-		s.log.Warn("what an earlier start has set aside of a log cannot be brought to its segment yet; the next start tries again",
+		s.log.Warn("cannot restore set-aside journal data to its segment yet; will retry at the next startup",
 			"log", l.id.String())
 		return
 	}
-	s.log.Info("what an earlier start has set aside of a log is back in it", "log", l.id.String(),
+	s.log.Info("restored set-aside journal data to its partition", "log", l.id.String(),
 		"files", len(list))
 	if err := s.releaseHeld(l.id.Partition); err != nil {
 		// They would be read once more by the next start, as copies of what the log has.
-		s.log.Warn("files that are not needed any more could not be removed from "+format.HeldDir,
+		s.log.Warn("cannot remove obsolete files from "+format.HeldDir,
 			"log", l.id.String(), "error", err)
 	}
 }

@@ -78,7 +78,7 @@ func TestMovingFileSystemIsTold(t *testing.T) {
 	o.append(1, 10)
 	r.settle()
 	o.check(0)
-	if n := strings.Count(said.String(), "a full disk ends the broker"); n != 1 {
+	if n := strings.Count(said.String(), "will exit if the disk fills up"); n != 1 {
 		t.Fatalf("told %d times: %s", n, said.String())
 	}
 }

@@ -65,7 +65,7 @@ func (j *journal) dropSurplus() error {
 	for len(j.free) > 1 && len(j.live)+len(j.free) > j.folder.JournalFiles {
 		last := len(j.free) - 1
 		if err := j.folder.DropJournal(j.shard, j.free[last].number); err != nil {
-			return fmt.Errorf("one journal file less: %w", err)
+			return fmt.Errorf("cannot remove a journal file: %w", err)
 		}
 		j.free = j.free[:last]
 	}
@@ -81,7 +81,7 @@ func (j *journal) syncLive(r *replay.Journal, f *replay.File, file *journalFile)
 	}
 	defer open.Close()
 	if f.Bad != nil {
-		j.log.Error("the header of a journal file was damaged and is written again", "file", f.Path,
+		j.log.Error("a journal file's header was corrupt; rewriting it", "file", f.Path,
 			"error", f.Bad)
 		j.stats.JournalDamages++
 		if err := j.writeHeader(open, file); err != nil {
@@ -120,7 +120,7 @@ func (j *journal) startFile() error {
 	if len(j.free) == 0 {
 		listed, err := j.folder.AddJournal(j.shard, j.live[len(j.live)-1].bytes)
 		if err != nil {
-			return fmt.Errorf("one more journal file: %w", err)
+			return fmt.Errorf("cannot add a journal file: %w", err)
 		}
 		j.free = append(j.free, &journalFile{
 			number: listed.Number, path: format.JournalPath(j.folder.Layout(), j.shard,

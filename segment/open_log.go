@@ -139,7 +139,7 @@ func (s *Store) openAgain(q *LogRequest, err error) bool {
 		q.Err = fmt.Errorf("%s: %w", q.Identity, err)
 		return false
 	}
-	s.log.Warn("a partition is opened once more: the disk failed", "partition", q.Identity.String(),
+	s.log.Warn("reopening a partition after a disk error", "partition", q.Identity.String(),
 		"error", err)
 	return true
 }

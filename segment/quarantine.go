@@ -51,7 +51,7 @@ func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 			return err
 		}
 		s.stats.Quarantined++
-		s.log.Error("frames of a partition that the metadata does not know were put into quarantine",
+		s.log.Error("quarantined data of a partition that is not in the metadata",
 			"partition", uint64(id), "file", name, "bytes", len(b))
 	}
 	return nil

@@ -86,8 +86,8 @@ func (s *reads) begin(r *Read, limit core.Offset) bool {
 }
 
 var (
-	errNoSegment = errors.New("no segment holds the offset")
-	errNoFrame   = errors.New("the frame that held the offset is not there")
+	errNoSegment = errors.New("no segment contains the offset")
+	errNoFrame   = errors.New("the frame that contained the offset is missing")
 )
 
 // locate finds out where to begin: where another read has ended, or what the index says.

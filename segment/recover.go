@@ -213,10 +213,10 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	if len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
 		format.AllZero(b[format.FileHeaderBytes:format.FileHeaderBytes+2*format.FrameHeaderBytes]) {
 		if !zerosBehind(f, size) {
-			return false, fmt.Errorf("%s: %w, and its first write is damaged too, but there is more behind it; nothing says how it belongs to the log",
+			return false, fmt.Errorf("%s: %w, and its first write is also corrupt, so the data after it cannot be placed in the log",
 				g.path, err)
 		}
-		s.log.Info("a segment whose creation was cut short is removed", "file", g.path)
+		s.log.Info("removing a segment that was only partly created", "file", g.path)
 		if err := s.ports.FS.Remove(g.path); err != nil {
 			return false, err
 		}
@@ -286,7 +286,7 @@ func (r *recovery) findState() error {
 		err = nil // a folder comes with the first segment
 	}
 	for _, c := range bad {
-		s.log.Warn("a state file is damaged; an older one and the log take its place", "log",
+		s.log.Warn("a state file is corrupt; using an older one and the log instead", "log",
 			l.id.String(), "file", c.Name, "error", c.Err)
 	}
 	whole := len(l.segments) == 0 || l.segments[0].header.BaseIndex <= 1

@@ -85,7 +85,7 @@ func (r *recovery) removeBehindEnd() error {
 	l := r.log
 	for n := len(l.segments); n > 0 && l.segments[n-1].header.BaseIndex > l.index+1; n-- {
 		g := l.segments[n-1]
-		r.store.log.Info("a segment behind the end of its log is removed", "file", g.path)
+		r.store.log.Info("removing a segment that is past the end of its log", "file", g.path)
 		if err := r.store.removals.segmentNow(g); err != nil {
 			return err
 		}

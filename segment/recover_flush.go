@@ -57,7 +57,7 @@ func (s *Store) flushNow(l *Log) error {
 // ends at what it held before. What stands behind that may be a part of the chunk, and
 // nobody knows what of it the disk has.
 func (s *Store) endFailedNow(l *Log, g *segment, err error) {
-	s.log.Warn("a segment did not take what only the journal holds; it ends", "log", l.id.String(),
+	s.log.Warn("cannot write journal data to a segment; closing the segment", "log", l.id.String(),
 		"file", g.path, "bytes", g.position, "error", err)
 	s.stats.Failures++
 	if g.empty() {
@@ -69,7 +69,7 @@ func (s *Store) endFailedNow(l *Log, g *segment, err error) {
 	}
 	if err != nil {
 		// Behind the beginning of the next segment nothing in this one counts.
-		s.log.Warn("what a failed write has left could not be removed", "file", g.path, "error",
+		s.log.Warn("cannot remove the remains of a failed write", "file", g.path, "error",
 			err)
 	}
 }
@@ -102,7 +102,7 @@ func (s *Store) createSegmentNow(l *Log, first *chunk) (*segment, error) {
 	}
 	if err := s.headSegmentNow(g); err != nil {
 		if e := format.RemoveIfThere(files, g.path); e != nil {
-			s.log.Warn("a segment that could not be made could not be removed", "file", g.path,
+			s.log.Warn("cannot remove a partly created segment", "file", g.path,
 				"error", e)
 		}
 		return nil, err

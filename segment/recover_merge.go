@@ -121,7 +121,7 @@ func (r *recovery) journaled(i int) bool {
 func (r *recovery) refuseUnread(expected core.Index) error {
 	if n := len(r.frames); r.unread != nil && (expected < r.unreadTo ||
 		n > 0 && r.frames[n-1].Index >= expected && expected > r.durable) {
-		return fmt.Errorf("the end of the log may hold acknowledged records and cannot be read; start again, and if that does not help, copy the data folder to a disk that can be read: %w",
+		return fmt.Errorf("the end of the log may hold acknowledged messages and cannot be read; restart the broker, and if that does not help, copy the data directory to a healthy disk: %w",
 			r.unread)
 	}
 	return nil

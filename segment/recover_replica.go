@@ -43,7 +43,7 @@ func (r *recovery) cutLostEnd(expected core.Index) (core.Index, core.Offset) {
 			return d.IndexFirst > last
 		})
 		r.store.stats.Damages++
-		r.store.log.Error("a log has lost its durable end; it takes it from another replica, if there is one",
+		r.store.log.Error("a log has lost durable data at its end; it will be restored from another replica if there is one",
 			append(l.attributes(), "offset", end, "entries", durable-last)...)
 	}
 	return last + 1, end

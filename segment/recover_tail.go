@@ -40,7 +40,8 @@ func (r *recovery) loadTail() error {
 				return err
 			}
 			if c = s.tails.chunk(l, len(raw)); c == nil {
-				return fmt.Errorf("no memory for %d bytes that only the journal holds", len(raw))
+				return fmt.Errorf("not enough memory to recover %d bytes from the journal",
+					len(raw))
 			}
 		}
 		at := c.used

@@ -94,7 +94,7 @@ func (j *segmentSave) Run() {
 // Done logs what went wrong.
 func (j *segmentSave) Done() {
 	if j.err != nil {
-		j.saves.log.Warn("the files of an ended segment could not be settled", "segment",
+		j.saves.log.Warn("cannot finalize the files of a closed segment", "segment",
 			strings.TrimSuffix(j.path, format.LogExtension), "error", j.err)
 	}
 	j.saves.free(j)

@@ -79,7 +79,7 @@ func (j *scrubPlaceSave) Run() {
 func (j *scrubPlaceSave) Done() {
 	j.scrubber.saveBusy = false
 	if j.err != nil {
-		j.scrubber.log.Debug("the scrubber's place could not be saved; a restart reads more again than it must",
+		j.scrubber.log.Debug("cannot save the scrubber's position; some data will be scrubbed again after a restart",
 			"error", j.err)
 	}
 }

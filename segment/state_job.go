@@ -114,7 +114,7 @@ func (j *stateJob) Done() {
 		}
 		l.states.failing = true
 		s.log.Log(context.Background(), level,
-			"a state file could not be written; it is tried again", "log", l.id.String(), "error",
+			"cannot write a state file; will retry", "log", l.id.String(), "error",
 			j.Err)
 		l.states.bytes = s.options.StateBytes
 		l.states.retryAt = s.mono + writerRetryNanos

@@ -3,69 +3,69 @@ package segment
 // Stats are a store's counters and gauges. Counters only rise.
 type Stats struct {
 	Appends         uint64 // batches
-	AppendBytes     uint64 `metric:"pulsemq_appended_bytes_total Bytes of batches handed to the disk."`
+	AppendBytes     uint64 `metric:"pulsemq_appended_bytes_total Bytes of batches submitted to the disk."`
 	Frames          uint64
-	JournalGroups   uint64 `metric:"pulsemq_journal_groups_total Groups written to the journal."`
+	JournalGroups   uint64 `metric:"pulsemq_journal_groups_total Group commits written to the journal."`
 	JournalBytes    uint64 `metric:"pulsemq_journal_bytes_total Bytes written to the journal."`
-	JournalSyncs    uint64 `metric:"pulsemq_journal_syncs_total Syncs of the journal."`
-	JournalRecycles uint64 `metric:"pulsemq_journal_recycles_total Journal files used again."`
-	JournalCopied   uint64 `metric:"pulsemq_journal_copied_bytes_total Bytes copied forward when a journal file was used again."`
+	JournalSyncs    uint64 `metric:"pulsemq_journal_syncs_total Journal fsyncs."`
+	JournalRecycles uint64 `metric:"pulsemq_journal_recycles_total Journal files recycled."`
+	JournalCopied   uint64 `metric:"pulsemq_journal_copied_bytes_total Bytes copied forward when journal files were recycled."`
 	SegmentBytes    uint64 `metric:"pulsemq_segment_bytes_total Bytes written to segments."`
 	SegmentWrites   uint64
-	SegmentSyncs    uint64 `metric:"pulsemq_segment_syncs_total Syncs of segments."`
-	DirectFrames    uint64 `metric:"pulsemq_direct_frames_total Large batches written past the journal."`
+	SegmentSyncs    uint64 `metric:"pulsemq_segment_syncs_total Segment fsyncs."`
+	DirectFrames    uint64 `metric:"pulsemq_direct_frames_total Large batches written directly to a segment, bypassing the journal."`
 	ReadBytes       uint64 `metric:"pulsemq_disk_read_bytes_total Bytes read from segments."`
-	ReadsCached     uint64 `metric:"pulsemq_reads_cached_total Reads answered from memory."`
-	ReadsDisk       uint64 `metric:"pulsemq_reads_disk_total Reads that went to the disk."`
+	ReadsCached     uint64 `metric:"pulsemq_reads_cached_total Reads served from memory."`
+	ReadsDisk       uint64 `metric:"pulsemq_reads_disk_total Reads served from disk."`
 	Rolls           uint64
-	Failures        uint64 `metric:"pulsemq_storage_failures_total Writes and syncs that failed."`
-	Busy            uint64 `metric:"pulsemq_store_busy_total Batches refused because the disk's queues were full."`
-	Retained        uint64 `metric:"pulsemq_segments_removed_total Segments removed by retention, trim and deletion."`
-	ScrubBytes      uint64 `metric:"pulsemq_scrub_bytes_total Bytes of stored records read again to find damage."`
-	ScrubRecords    uint64 `metric:"pulsemq_scrub_damages_total{kind=records} Damages found by reading again, by what is hurt: records, a file but none of its records, an index, a state."`
-	ScrubFiles      uint64 `metric:"pulsemq_scrub_damages_total{kind=file} Damages found by reading again, by what is hurt: records, a file but none of its records, an index, a state."`
-	ScrubIndexes    uint64 `metric:"pulsemq_scrub_damages_total{kind=index} Damages found by reading again, by what is hurt: records, a file but none of its records, an index, a state."`
-	ScrubStates     uint64 `metric:"pulsemq_scrub_damages_total{kind=state} Damages found by reading again, by what is hurt: records, a file but none of its records, an index, a state."`
-	ScrubPasses     uint64 `metric:"pulsemq_scrub_passes_total Times that all stored records have been read again."`
-	Copies          uint64 `metric:"pulsemq_replica_copies_total Replicas of this node that were filled or repaired by a copy of another one."`
-	CopiedBytes     uint64 `metric:"pulsemq_replica_copied_bytes_total Bytes that were received for such copies."`
+	Failures        uint64 `metric:"pulsemq_storage_failures_total Failed disk writes and fsyncs."`
+	Busy            uint64 `metric:"pulsemq_store_busy_total Batches rejected because the disk queues were full."`
+	Retained        uint64 `metric:"pulsemq_segments_removed_total Segments removed by retention, trimming or deletion."`
+	ScrubBytes      uint64 `metric:"pulsemq_scrub_bytes_total Bytes that the scrubber has read to check for corruption."`
+	ScrubRecords    uint64 `metric:"pulsemq_scrub_damages_total{kind=records} Corruption found by the scrubber, by kind: records, file (no messages affected), index or state."`
+	ScrubFiles      uint64 `metric:"pulsemq_scrub_damages_total{kind=file} Corruption found by the scrubber, by kind: records, file (no messages affected), index or state."`
+	ScrubIndexes    uint64 `metric:"pulsemq_scrub_damages_total{kind=index} Corruption found by the scrubber, by kind: records, file (no messages affected), index or state."`
+	ScrubStates     uint64 `metric:"pulsemq_scrub_damages_total{kind=state} Corruption found by the scrubber, by kind: records, file (no messages affected), index or state."`
+	ScrubPasses     uint64 `metric:"pulsemq_scrub_passes_total Completed scrubber passes over all stored data."`
+	Copies          uint64 `metric:"pulsemq_replica_copies_total Replicas on this node that were filled or repaired by copying another replica."`
+	CopiedBytes     uint64 `metric:"pulsemq_replica_copied_bytes_total Bytes received to fill or repair replicas."`
 
-	Compactions     uint64 `metric:"pulsemq_compactions_total Compaction passes ended."`
+	Compactions     uint64 `metric:"pulsemq_compactions_total Finished compaction passes."`
 	CompactFailures uint64 `metric:"pulsemq_compaction_failures_total Compaction passes that failed and changed nothing."`
 	CompactRead     uint64 `metric:"pulsemq_compaction_read_bytes_total Bytes read by compaction."`
 	CompactWritten  uint64 `metric:"pulsemq_compaction_written_bytes_total Bytes written by compaction."`
-	CompactRemoved  uint64 `metric:"pulsemq_compaction_removed_total Records that compaction left out."`
+	CompactRemoved  uint64 `metric:"pulsemq_compaction_removed_total Messages removed by compaction."`
 	StatesWritten   uint64
-	IndexesRebuilt  uint64 `metric:"pulsemq_indexes_rebuilt_total Indexes made again from their segments."`
+	IndexesRebuilt  uint64 `metric:"pulsemq_indexes_rebuilt_total Indexes rebuilt from their segments."`
 
 	RecoveredFrames uint64 // that were replayed at the start
 	RecoveredBytes  uint64 // of those frames
 	UncleanStarts   uint64
-	TailsCut        uint64 `metric:"pulsemq_tails_cut_total Torn tails cut at the start."`
+	TailsCut        uint64 `metric:"pulsemq_tails_cut_total Incomplete writes truncated from the end of a log at startup."`
 	Damages         uint64 // damaged ranges found
 	JournalDamages  uint64
-	Quarantined     uint64 `metric:"pulsemq_quarantined_total Partitions and files kept aside because nothing is known of them."`
+	Quarantined     uint64 `metric:"pulsemq_quarantined_total Partitions and files quarantined because they are not in the metadata."`
 
-	Written       uint64  `metric:"pulsemq_disk_written_bytes_total Bytes written to journal and segments, with padding."`
-	AllDamages    uint64  `metric:"pulsemq_damages_total Damaged ranges found."`
-	Amplification float64 `metric:"pulsemq_write_amplification Bytes written to disk per byte of batch, since the start."`
+	Written       uint64  `metric:"pulsemq_disk_written_bytes_total Bytes written to the journal and segments, including padding."`
+	AllDamages    uint64  `metric:"pulsemq_damages_total Corrupt ranges found."`
+	Amplification float64 `metric:"pulsemq_write_amplification Bytes written to disk per byte produced, since startup."`
 
 	// Gauges.
 	Logs       int
-	CacheBytes int64 `metric:"pulsemq_cache_bytes Bytes in the tail cache."`
+	CacheBytes int64 `metric:"pulsemq_cache_bytes Bytes in the cache of recent messages (storage.tail-cache)."`
 	OpenFiles  int   `metric:"pulsemq_open_files Open segment and index files."`
 	// ReadsUnderWay are those that wait for the disk, or for an index.
 	ReadsUnderWay int
-	JournalFree   int   `metric:"pulsemq_journal_files_free Journal files that hold nothing needed."`
-	JournalLive   int   `metric:"pulsemq_journal_files_live Journal files that hold something needed."`
-	RiskBytes     int64 `metric:"pulsemq_at_risk_bytes Bytes accepted that a power cut now would lose."`
+	JournalFree   int   `metric:"pulsemq_journal_files_free Journal files that are free for reuse."`
+	JournalLive   int   `metric:"pulsemq_journal_files_live Journal files that contain data that is still needed."`
+	RiskBytes     int64 `metric:"pulsemq_at_risk_bytes Accepted bytes that a power loss would lose right now."`
 	RiskSince     int64 // monotonic, the oldest of them; 0 none
-	Full          bool  `metric:"pulsemq_storage_full 1 while the disk has too little space to produce."`
-	ClockJumped   bool  `metric:"pulsemq_clock_jumped 1 while the wall clock differs from what it was at the start by more than storage.clock-jump-max."`
+	Full          bool  `metric:"pulsemq_storage_full 1 if producers are being rejected because the disk is too full."`
+	ClockJumped   bool  `metric:"pulsemq_clock_jumped 1 if the system clock has jumped by more than storage.clock-jump-max since startup."`
 	// ScrubBegan is the wall clock when the last ended pass began: what was sealed then
 	// has been read again since. 0: no pass has ended yet.
 	ScrubBegan int64
-	ScrubLeft  int64 `metric:"pulsemq_scrub_left_bytes Bytes that the scrub under way has still to read."`
+	ScrubLeft  int64 `metric:"pulsemq_scrub_left_bytes Bytes left to read in the current scrubber pass."`
 }
 
 // WriteAmplification is how many bytes reached the disk per byte of batch.

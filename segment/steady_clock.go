@@ -99,7 +99,7 @@ func (j *clockSave) Run() {
 func (j *clockSave) Done() {
 	j.clock.saving = false
 	if j.err != nil && !errors.Is(j.err, core.ErrDiskFull) {
-		j.clock.log.Warn("what is known of the clock could not be written; it is tried again",
+		j.clock.log.Warn("cannot save the clock state; will retry",
 			"error", j.err)
 	}
 }

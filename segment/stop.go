@@ -75,7 +75,7 @@ func (s *Store) stopStuck() {
 // stopStuckNanos is how long a stop waits for room in the journal.
 const stopStuckNanos = 1e9
 
-var errStopNoRoom = fmt.Errorf("the journal has no room, and the store is stopping: %w",
+var errStopNoRoom = fmt.Errorf("the journal is full and the broker is shutting down: %w",
 	core.ErrDiskFull)
 
 // closeGroup fills the last group: the clean mark, and what is known durable and

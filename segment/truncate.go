@@ -153,7 +153,7 @@ func (j *segmentsCut) remove(files core.FS, dir string) error {
 func (j *segmentsCut) Done() {
 	s, l := j.store, j.log
 	if j.err != nil && l.state != logDropped {
-		s.log.Warn("segments that were cut off could not be removed; it is tried again", "log",
+		s.log.Warn("cannot remove truncated segments; will retry", "log",
 			l.id.String(), "error", j.err)
 		s.jobs.retry(j)
 		return

@@ -111,7 +111,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 		"first segment lost": {func(d *dataFolder) {
 			delete(d.files.Live,
 				d.stem(0)+format.LogExtension)
-		}, false, "nothing says that the log starts after 0", true},
+		}, false, "the recorded log start is 0", true},
 		"middle segment lost": {func(d *dataFolder) {
 			third := formattest.NewSegmentWriter(t, formattest.SegmentHeader(6, 8, 7))
 			third.Write(5, func() { third.Records(formattest.Record(50, "k", "v")) })
@@ -131,7 +131,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 		"journal file lost": {func(d *dataFolder) {
 			delete(d.files.Live,
 				format.JournalPath(1, 0, 1))
-		}, true, "is missing, and meta/layout lists it", false},
+		}, true, "is missing, although meta/layout lists it", false},
 		"list of journals lost": {func(d *dataFolder) { delete(d.files.Live, format.LayoutPath) },
 			true, "meta/layout: is missing", false},
 		"identity lost": {func(d *dataFolder) { delete(d.files.Live, format.IdentityPath) },
@@ -142,7 +142,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 			j.Header.Put(j.Bytes)
 			j.Group(13, 1)
 			d.files.Put(format.JournalPath(1, 0, 3), j.Bytes)
-		}, true, "groups of sequence [12, 14) are missing", false},
+		}, true, "journal groups [12, 14) are missing", false},
 		"segment under another name": {func(d *dataFolder) {
 			d.files.Put(d.dir+"/"+format.SegmentName(77, 9)+format.LogExtension, d.logs[0].Bytes)
 		}, true, "foreign file", false},
@@ -176,20 +176,20 @@ func TestVerifyFindsMistakes(t *testing.T) {
 			s := format.State{Index: 3, Segment: 5, Position: format.FileHeaderBytes, NextOffset: 3}
 			d.files.Put(d.stem(1)+format.StateExtension,
 				format.AppendStateFile(nil, &d.logs[1].Header, &s))
-		}, true, "stands for index 3, next offset 3", false},
+		}, true, "refers to index 3, next offset 3", false},
 		"an index of another segment": {func(d *dataFolder) {
 			x := format.NewIndex(4, 4)
 			x.Add(&format.FrameHeader{Kind: format.FrameData, Index: 4, BaseOffset: 4, Span: 1,
 				Bytes: 90}, format.FileHeaderBytes+128, 5)
 			d.files.Put(d.stem(1)+format.IndexExtension,
 				format.AppendIndexFile(nil, &d.logs[1].Header, x))
-		}, false, "does not fit its segment", true},
+		}, false, "does not match its segment", true},
 		"an unfinished file": {func(d *dataFolder) {
 			d.files.Put(d.stem(0)+".log.new",
 				[]byte("x"))
-		}, false, "never completed", true},
+		}, false, "is incomplete", true},
 		"a stray file": {func(d *dataFolder) { d.files.Put(d.dir+"/notes.txt", []byte("x")) },
-			false, "is no file of a partition", true},
+			false, "is not a partition file", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDataFolder(t)

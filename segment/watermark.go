@@ -30,7 +30,7 @@ func (j *spaceJob) Done() {
 	s := j.space
 	s.busy = false
 	if j.err != nil {
-		s.log.Warn("the free space cannot be told", "error", j.err)
+		s.log.Warn("cannot determine the free disk space", "error", j.err)
 		return
 	}
 	s.free, s.room = j.free, j.free/int64(s.folder.Shards())+int64(s.stats.SegmentBytes)

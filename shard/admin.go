@@ -67,7 +67,7 @@ func (a *admin) append(command []byte, reserve bool) (next core.Offset, refused 
 	batch, err := a.builder.Build()
 	core.Assert(err == nil, "a batch of one record can be built")
 	if len(batch) > core.RequestBytesMax {
-		return 0, proto.CodeInvalidRequest.Errorf("the change takes %d bytes; allowed are %d",
+		return 0, proto.CodeInvalidRequest.Errorf("the change is %d bytes; the limit is %d",
 			len(batch), core.RequestBytesMax)
 	}
 	// Behind the batch there is room for its padding.

@@ -29,7 +29,7 @@ func (m *Machine) OpenMetadata() error {
 		err = metadataDamage(log)
 	}
 	if err != nil {
-		return fmt.Errorf("recover the metadata: %w", err)
+		return fmt.Errorf("cannot recover the metadata: %w", err)
 	}
 	a.replica, m.admin = replica.New(m.Store, log), a
 	if err := a.member.open(); err != nil {
@@ -50,7 +50,7 @@ func (m *Machine) OpenMetadata() error {
 // and with them the records, of others.
 func metadataDamage(log *segment.Log) error {
 	for _, d := range log.Damaged() {
-		return fmt.Errorf("the metadata log is damaged at offsets [%d, %d), so topics cannot be told apart: restore the data folder from a copy: %w",
+		return fmt.Errorf("the metadata log is damaged at offsets [%d, %d), so the broker cannot tell which data belongs to which topic: restore the data directory from a backup: %w",
 			d.Start, d.Next, d.Cause)
 	}
 	return nil
@@ -75,7 +75,7 @@ func (m *Machine) Boot() error {
 		return nil
 	}
 	if refused := a.bootLevel(); refused != nil {
-		return fmt.Errorf("finalize the feature level of a new data folder: %w", refused)
+		return fmt.Errorf("cannot finalize the feature level of a new data directory: %w", refused)
 	}
 	if a.member != nil {
 		a.member.boot()
@@ -83,14 +83,14 @@ func (m *Machine) Boot() error {
 	}
 	command, err := a.metadata.PlanRegister(m.Options.Rules.Node, m.Options.Incarnation)
 	if err != nil {
-		return fmt.Errorf("register this node: %w", err)
+		return fmt.Errorf("cannot register this node: %w", err)
 	}
 	if command == nil {
 		a.publish()
 		return nil
 	}
 	if refused := a.submit(&change{admin: a, command: command}); refused != nil {
-		return fmt.Errorf("register this node: %w", refused)
+		return fmt.Errorf("cannot register this node: %w", refused)
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (a *admin) Advanced(*segment.Log) {}
 // rebuilding: it never held them.
 func (a *admin) RolledBack(_ *segment.Log, next core.Offset, err error) {
 	if a.member != nil { // it has promised what is gone; the next start finds what is left
-		a.machine.fatal = fmt.Errorf("write the metadata: %w", err)
+		a.machine.fatal = fmt.Errorf("cannot write the metadata: %w", err)
 		return
 	}
 	for n := a.queued.Len(); n > 0; n-- {

@@ -17,8 +17,8 @@ func (p *appender) checkAttributes(batch proto.Batch) *proto.Error {
 		}
 		if a.Scheduled() {
 			return proto.CodeInvalidRequest.Errorf(
-				"record %d of the batch is scheduled: send it to topic %s", n,
-				proto.ScheduleTopic(p.Topic.Name))
+				"record %d of the batch has a delivery time, so it must be sent to the topic's schedule topic (see DESCRIBE_SCHEDULED in the protocol reference)",
+				n)
 		}
 	}
 	if err := it.Err(); err != nil {

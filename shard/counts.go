@@ -11,11 +11,11 @@ import (
 type Counts struct {
 	Requests, Produces, Fetches uint64
 
-	Delayed          uint64 `metric:"pulsemq_delayed_batches_total Batches that had to wait for room in memory (producer.overload)."`
-	Duplicates       uint64 `metric:"pulsemq_duplicates_total Retried batches that had been stored before."`
-	RolledBack       uint64 `metric:"pulsemq_rollbacks_total Times that a partition went back to its durable point."`
-	Elections        uint64 `metric:"pulsemq_leader_elections_total Times that this node of a cluster began to lead a partition."`
-	UncleanElections uint64 `metric:"pulsemq_unclean_elections_total Leaders that went on after cluster.suspect-timeout, and may have lost records."`
+	Delayed          uint64 `metric:"pulsemq_delayed_batches_total Batches that had to wait for memory (see producer.overload)."`
+	Duplicates       uint64 `metric:"pulsemq_duplicates_total Retried batches that were dropped as duplicates."`
+	RolledBack       uint64 `metric:"pulsemq_rollbacks_total Times that a partition was rolled back to its last durable write."`
+	Elections        uint64 `metric:"pulsemq_leader_elections_total Times that this node became the leader of a partition."`
+	UncleanElections uint64 `metric:"pulsemq_unclean_elections_total Leader elections that proceeded without all replicas after cluster.suspect-timeout and may have lost messages."`
 
 	Ring  Histogram // from the reactor to the shard
 	Write Histogram // of a batch: until written, in topics of durability batch and none

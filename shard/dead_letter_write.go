@@ -43,7 +43,8 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	m, batch := p.machine, r.Batch
 	b := producedBatchOf(batch)
 	if b.id < core.DeadLetterProducerMin || p.coordinator != nil || p.scheduler != nil {
-		return proto.CodeInvalidRequest.Errorf("producer %d has no dead letters for topic %s", b.id,
+		return proto.CodeInvalidRequest.Errorf("producer %d is not dead-lettering messages to topic %s",
+			b.id,
 			p.Topic.Name)
 	}
 	w := deadLetterWrite{from: r.From, question: r.Question}
@@ -55,7 +56,7 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) &&
 		!schedule.IsProducer(b.id) { // whose messages were checked when they were acknowledged
 		// lowered meanwhile
-		err := proto.CodeBatchTooLarge.Errorf("the batch has %d bytes; topic %s allows %d (max.message.bytes)",
+		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
 			len(batch), p.Topic.Name, limit)
 		err.Limit = uint64(limit)
 		return err

@@ -52,7 +52,7 @@ func (m *Machine) absent(id core.PartitionID) *proto.Error {
 			return r.notLeader()
 		}
 		if leader, known := m.Ports.Members.Load().Leader(id); leader != 0 || !known {
-			return proto.CodeNotLeader.Errorf("partition %d is not on this node, or not yet: refresh the metadata",
+			return proto.CodeNotLeader.Errorf("partition %d is not available on this node: refresh the metadata",
 				id)
 		}
 	}

@@ -82,7 +82,7 @@ const keylessMax = 1000
 type keylessError mail.Keyless
 
 func (e keylessError) Error() string {
-	return fmt.Sprintf("record %d of the batch has no key; a compacted topic keeps the newest record of each key, so every record needs one",
+	return fmt.Sprintf("record %d of the batch has no key, which a compacted topic requires",
 		e[0])
 }
 
@@ -107,7 +107,7 @@ func keysPresent(it *proto.RecordIterator, batch proto.Batch) error {
 func (p *inspector) reject(r *mail.Request, err error) {
 	r.Slab.Release()
 	if keyless, ok := err.(keylessError); ok {
-		p.Shard.RefuseWith(r, proto.CodeInvalidRequest.Errorf("topic %s: %v", p.Topic.Name, err),
+		p.Shard.RefuseWith(r, proto.CodeInvalidRequest.Errorf("topic %s: %v", p.TopicLabel(), err),
 			mail.Keyless(keyless))
 		return
 	}
@@ -120,7 +120,7 @@ func (p *inspector) inspectError(err error) *proto.Error {
 	if e := (*proto.Error)(nil); errors.As(err, &e) && e.Text != "" {
 		text = e.Text // else the code's name would stand in the text again
 	}
-	return code.Errorf("topic %s: %s", p.Topic.Name, text)
+	return code.Errorf("topic %s: %s", p.TopicLabel(), text)
 }
 
 // Run opens the batch on a worker.

@@ -51,7 +51,7 @@ func (f *levelFile) Run() {
 // an older build is stopped by the metadata as well, only later in its start.
 func (f *levelFile) Done() {
 	if f.err != nil {
-		f.ports.Log.Warn("the feature level could not be written to meta/; the next start does it",
+		f.ports.Log.Warn("cannot write the feature level to meta/; will retry at the next startup",
 			"error", f.err)
 	}
 	f.written, f.writing = f.writing, 0

@@ -44,7 +44,8 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 	for i, p := range partitions {
 		if err := cmp.Or(logs[i].Err, p.replayErr); err != nil {
 			p.Unavailable = err
-			failed(fmt.Errorf("open partition %d of topic %s (id %d): %w", p.Number, p.Topic.Name,
+			failed(fmt.Errorf("cannot open partition %d of topic %s (id %d): %w", p.Number,
+				p.Topic.Name,
 				p.ID, err))
 			continue
 		}
@@ -64,7 +65,7 @@ func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 		return err
 	}
 	if err := m.Store.Quarantine(known); err != nil {
-		return fmt.Errorf("put frames of unknown partitions into quarantine: %w", err)
+		return fmt.Errorf("cannot quarantine data of unknown partitions: %w", err)
 	}
 	m.Store.Start()
 	if m.replicas != nil {

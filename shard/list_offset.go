@@ -38,7 +38,7 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 			m.Store.LookupMaxTimestamp(p.Log, l)
 		}
 	default:
-		return proto.CodeInvalidRequest.Errorf("offset kind %d: allowed are 0 (earliest) to 3 (max timestamp)",
+		return proto.CodeInvalidRequest.Errorf("invalid offset kind %d: must be 0 (earliest) to 3 (max timestamp)",
 			r.Lookup)
 	}
 	return nil

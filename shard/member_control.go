@@ -154,7 +154,7 @@ func (m *member) carryOut(orders controller.Orders) {
 		}
 		m.underWay[token] = true
 		if c, ok := command.(*cluster.PartitionsAppoint); ok {
-			machine.Ports.Log.Info("leaders are appointed", "partitions", len(c.Items))
+			machine.Ports.Log.Info("partition leaders were assigned", "partitions", len(c.Items))
 		}
 	}
 	var messages []mail.Message // one for each shard

@@ -53,7 +53,7 @@ func (m *member) force() {
 		}
 		_, _ = state.Apply(command) // a refusal is an outcome too
 	}
-	machine.Ports.Log.Warn("this node is forced to be the only voter of the metadata",
+	machine.Ports.Log.Warn("this node was forced to become the only metadata voter",
 		"metadata_epoch", state.Epoch(), "voters", m.group.Members().Voters)
 	state.SkipAhead()
 	m.beginAlone(state, applied+forcedIndexGap, m.kept.Promise.Term+forcedTermGap)

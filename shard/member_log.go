@@ -42,7 +42,7 @@ func isMemberState(state []byte) bool {
 	return len(state) > 10 && binary.BigEndian.Uint16(state) == memberStateVersion
 }
 
-var errMemberRecord = errors.New("a record of the metadata group is malformed, or of a newer build")
+var errMemberRecord = errors.New("a metadata record is malformed or was written by a newer release")
 
 // replay takes a record that a recovery finds.
 func (m *member) replay(value []byte) error {

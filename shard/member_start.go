@@ -17,7 +17,7 @@ func (m *member) open() error {
 	options := &a.machine.Options
 	if options.Cluster == nil {
 		if m.start > 0 {
-			return errors.New("this data folder belongs to a node of a cluster: set cluster.listen, as it was before")
+			return errors.New("this data directory belongs to a cluster node: set cluster.listen to its previous value")
 		}
 		return nil
 	}
@@ -31,7 +31,7 @@ func (m *member) open() error {
 	case !options.Cluster.Seeds:
 		m.found()
 	case !a.metadata.Unused():
-		return errors.New("this data folder has topics, so it can found a cluster and not join one: start it once with cluster.listen and without cluster.seeds")
+		return errors.New("this data directory already has topics, so it can bootstrap a cluster but cannot join one: start it once with cluster.listen and without cluster.seeds")
 	default:
 		a.metadata = cluster.NewMetadata(m.options())
 		m.show()

@@ -55,11 +55,11 @@ func (m *member) Expire() {
 func (m *member) waitsFor() string {
 	switch {
 	case m.group == nil:
-		return "it belongs to no cluster, and not all of cluster.seeds answer"
+		return "this node has not joined a cluster yet, and some of cluster.seeds are unreachable"
 	case m.group.Status().Leader == 0:
-		return "most of the nodes that decide about the metadata have to be up"
+		return "a majority of the metadata voters must be up"
 	}
-	return "the cluster has not registered it yet"
+	return "the cluster has not registered this node yet"
 }
 
 // register tells the cluster that this node has started, until it knows.
@@ -103,7 +103,7 @@ func (m *member) receive(r *mail.Message) {
 		if errors.Is(err, consensus.ErrTailLost) {
 			machine.fatal = err
 		} else if err != nil {
-			machine.Ports.Log.Warn("a message of another node makes no sense",
+			machine.Ports.Log.Warn("received an invalid message from another node",
 				"node", int(r.From.Node), "error", err)
 		}
 	case mail.MessageNodeStart:
@@ -136,7 +136,7 @@ func (m *member) receive(r *mail.Message) {
 		m.reported(r)
 	case mail.MessageRefused:
 		if !m.registered() {
-			machine.fatal = fmt.Errorf("this node is not taken into the cluster: %s", r.Body)
+			machine.fatal = fmt.Errorf("the cluster refused to admit this node: %s", r.Body)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func (d *messageIDs) admit(batch proto.Batch, base core.Offset) ([]proto.Duplica
 		Room: room})
 	if !ok {
 		err := proto.CodeOverloaded.Errorf(
-			"partition %d of topic %s remembers %d message ids of at most %d, and the topic's share of the memory has room for %d more: send more slowly, shorten dedup.window.ms, or give it more partitions or memory.limit",
+			"deduplication memory is full: partition %d of topic %s tracks %d message IDs (the limit is %d), and the topic's share of memory has room for %d more; send more slowly, shorten dedup.window.ms, add partitions or raise memory.limit",
 			p.Number, p.Topic.Name, d.table.Len(), core.IDsPerPartitionMax, room)
 		err.Limit = uint64(min(max(1, d.table.Len()+room), core.IDsPerPartitionMax))
 		return nil, err
@@ -165,7 +165,7 @@ func (d *messageIDs) appendState(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(d.partition.AttributesEnd))
 	b, missing := d.table.AppendSnapshot(b, idStateEnd-len(b))
 	if p := d.partition; missing > 0 {
-		p.Shard.Ports.Log.Warn("groups leave no room for the oldest message ids in a partition's state; a restart or another leader forgets them early",
+		p.Shard.Ports.Log.Warn("group data leaves no room to save a partition's oldest deduplication IDs; they will be forgotten early after a restart or leader change",
 			"topic", p.Topic.Name, "partition", p.Number, "ids", missing)
 	}
 	return b
@@ -173,7 +173,7 @@ func (d *messageIDs) appendState(b []byte) []byte {
 
 func (d *messageIDs) restore(state []byte) error {
 	if len(state) < 8 {
-		return errors.New("the state of message ids is cut short")
+		return errors.New("the stored deduplication state is truncated")
 	}
 	d.partition.AttributesEnd = core.Offset(binary.BigEndian.Uint64(state))
 	d.budget.inUse.Store(true)

@@ -8,17 +8,17 @@ import (
 // Refusals that need no text of their own are made once: an overloaded shard
 // must not allocate for each request that it refuses. They are never changed.
 var (
-	errOverloadedRead       = port.Overloaded("the shard's memory for answers is full")
-	errOverloadedConnection = port.Overloaded("the connection has too many fetches unanswered on this shard")
-	errOverloadedTrim       = port.Overloaded("too many trims of this partition are waiting")
-	errOverloadedLook       = port.Overloaded("too many look-ups by time are waiting")
+	errOverloadedRead       = port.Overloaded("the broker is out of memory for responses")
+	errOverloadedConnection = port.Overloaded("the connection has too many fetches in flight")
+	errOverloadedTrim       = port.Overloaded("too many trim requests are waiting for this partition")
+	errOverloadedLook       = port.Overloaded("too many offset lookups by time are waiting")
 	errOverloadedAdmin      = port.Overloaded("too many metadata changes are in flight")
-	errOverloadedDelay      = port.Overloaded("too many batches of this partition wait for room")
-	errOverloadedCheck      = port.Overloaded("too many compressed batches of this partition wait to be checked")
+	errOverloadedDelay      = port.Overloaded("too many batches for this partition are waiting for memory")
+	errOverloadedCheck      = port.Overloaded("too many compressed batches for this partition are waiting to be validated")
 
 	errTimedOut = &proto.Error{Code: proto.CodeTimedOut,
-		Text: "the timeout passed before the topic's durability was reached; the batch may still be stored"}
+		Text: "timed out before the batch reached the topic's durability level; it may still be stored"}
 
 	errBrokerProducer = &proto.Error{Code: proto.CodeUnknownProducer,
-		Text: "the producer id is one of the broker's own: ask for one with INIT_PRODUCER"}
+		Text: "this producer ID is reserved for the broker: request one with INIT_PRODUCER"}
 )

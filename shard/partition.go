@@ -258,7 +258,7 @@ func (p *partition) drop() {
 }
 
 func (p *partition) deleted() *proto.Error {
-	return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.Topic.Name)
+	return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.TopicLabel())
 }
 
 // retire serves no more. Whoever waits, or comes late, is told why.

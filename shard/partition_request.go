@@ -40,7 +40,8 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 func (p *partition) receiveOfGroup(r *mail.Request) *proto.Error {
 	switch coordinator := r.Kind == mail.RequestGroup; {
 	case coordinator && p.coordinator == nil:
-		return proto.CodeInvalidRequest.Errorf("partition %d of topic %s keeps no groups", p.Number,
+		return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate groups",
+			p.Number,
 			p.Topic.Name)
 	case !coordinator && p.coordinator != nil:
 		return group.ErrGroupsTopic

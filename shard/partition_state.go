@@ -70,7 +70,7 @@ func (p *partition) Restore(state []byte) error {
 	p.producers.reset()
 	for rest := state[2:]; len(rest) > 0; {
 		if len(rest) < 5 || uint64(binary.BigEndian.Uint32(rest[1:])) > uint64(len(rest)-5) {
-			return fmt.Errorf("partition state of %d bytes: a section is cut short", len(state))
+			return fmt.Errorf("partition state of %d bytes: a section is truncated", len(state))
 		}
 		kind, n := rest[0], int(binary.BigEndian.Uint32(rest[1:]))
 		section := rest[5 : 5+n]
@@ -85,13 +85,14 @@ func (p *partition) Restore(state []byte) error {
 			err = p.cursorsFor().Table.RestoreQueues(section)
 		case partitionStateSchedule:
 			if p.scheduler == nil {
-				return fmt.Errorf("topic %s has the state of a schedule topic", p.Topic.Name)
+				return fmt.Errorf("topic %s unexpectedly contains the state of scheduled messages",
+					p.Topic.Name)
 			}
 			err = p.scheduler.Table.Apply(section)
 		case partitionStateIDs:
 			err = p.ids.restore(section)
 		default:
-			err = fmt.Errorf("partition state of %d bytes: a section of kind %d, which this build does not read",
+			err = fmt.Errorf("partition state of %d bytes: this build cannot read a section of kind %d",
 				len(state), kind)
 		}
 		if err != nil {

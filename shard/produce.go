@@ -107,13 +107,13 @@ func (p *appender) allowed(batch proto.Batch) *proto.Error {
 		return group.ErrGroupsTopic
 	}
 	if limit := config.MessageBytesMax; int64(len(batch)) > int64(limit) {
-		err := proto.CodeBatchTooLarge.Errorf("the batch has %d bytes; topic %s allows %d (max.message.bytes)",
-			len(batch), p.Topic.Name, limit)
+		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
+			len(batch), p.TopicLabel(), limit)
 		err.Limit = uint64(limit)
 		return err
 	}
 	if count := int(batch.Count()); count > m.Options.BatchRecordsMax {
-		return proto.CodeInvalidRequest.Errorf("the batch has %d records; the broker allows %d (producer.max-batch-size)",
+		return proto.CodeInvalidRequest.Errorf("the batch has %d messages, but the broker allows at most %d (producer.max-batch-size)",
 			count, m.Options.BatchRecordsMax)
 	}
 	if config.Timestamp == core.TimestampCreate {
@@ -121,13 +121,14 @@ func (p *appender) allowed(batch proto.Batch) *proto.Error {
 		ahead := int64(config.TimestampAheadMax / time.Millisecond)
 		if now := m.WallMillis(); newest > now && newest-now > ahead {
 			err := proto.CodeInvalidTimestamp.Errorf(
-				"the batch has a record of time %d ms, %d ms ahead of the broker's clock (%d ms); topic %s allows %d ms (message.timestamp.ahead.max.ms)",
-				newest, newest-now, now, p.Topic.Name, ahead)
+				"timestamp %s is too far ahead of the broker's clock (%s): topic %s allows at most %s (message.timestamp.ahead.max.ms)",
+				core.FormatTime(newest), core.FormatTime(now), p.TopicLabel(),
+				core.FormatDuration(config.TimestampAheadMax))
 			err.Limit = uint64(ahead)
 			return err
 		}
 		if newest < 0 || batch.BaseTimestamp() < 0 {
-			return proto.CodeInvalidTimestamp.Errorf("the batch has a negative time (base %d, largest %d)",
+			return proto.CodeInvalidTimestamp.Errorf("the batch has a negative timestamp (base %d, maximum %d)",
 				batch.BaseTimestamp(), newest)
 		}
 	}
@@ -151,7 +152,7 @@ func (p *appender) appendError(err error) *proto.Error {
 		return refusal
 	}
 	if errors.Is(err, segment.ErrEntryTooLarge) {
-		e := proto.CodeBatchTooLarge.Errorf("the batch is larger than any that can be stored: allowed are %d bytes",
+		e := proto.CodeBatchTooLarge.Errorf("the batch is too large to store: the limit is %d bytes",
 			core.BatchBytesMax)
 		e.Limit = core.BatchBytesMax
 		return e

@@ -121,7 +121,7 @@ func TestProduceRefuses(t *testing.T) {
 			"10000"},
 		{"an hour and a bit ahead", id, shardtest.BatchSpec{Records: 1, Timestamp: now + 3_600_001},
 			-1,
-			proto.CodeInvalidTimestamp, "3600000"},
+			proto.CodeInvalidTimestamp, "allows at most 1h"},
 		{"passed epoch", id, shardtest.BatchSpec{Records: 1}, 0, proto.CodeFencedLeaderEpoch,
 			"epoch 0"},
 		{"coming epoch", id, shardtest.BatchSpec{Records: 1}, 99, proto.CodeUnknownLeaderEpoch,

@@ -84,19 +84,21 @@ func (t *producerTable) check(b producedBatch, anySequence bool) (producerVerdic
 	if p == nil {
 		if sequence != 0 && !anySequence {
 			return producerRefuse, 0, proto.CodeUnknownProducer.Errorf(
-				"the partition knows nothing of producer %d and its sequence is %d, not 0: ask for a new producer id",
+				"producer %d is unknown to this partition and sent sequence %d instead of 0: request a new producer ID",
 				id, sequence)
 		}
 		return producerAppend, 0, nil
 	}
 	if epoch < p.epoch {
 		return producerRefuse, 0, proto.CodeInvalidProducerEpoch.Errorf(
-			"producer %d sent epoch %d, and epoch %d has taken over", id, epoch, p.epoch)
+			"producer %d is fenced: it sent epoch %d, but the current epoch is %d", id, epoch,
+			p.epoch)
 	}
 	if epoch > p.epoch {
 		if sequence != 0 {
 			return producerRefuse, 0, proto.CodeOutOfOrderSequence.Errorf(
-				"producer %d begins epoch %d with sequence %d; an epoch begins with 0", id, epoch,
+				"producer %d started epoch %d with sequence %d; a new epoch must start at 0", id,
+				epoch,
 				sequence)
 		}
 		return producerAppend, 0, nil
@@ -113,11 +115,12 @@ func (t *producerTable) check(b producedBatch, anySequence bool) (producerVerdic
 		return producerAppend, 0, nil
 	case ahead >= 1<<30:
 		return producerRefuse, 0, proto.CodeDuplicateSequence.Errorf(
-			"producer %d sent sequence %d again, and only its last %d batches are remembered (next is %d)",
+			"producer %d resent sequence %d, which is older than the last %d batches that the broker tracks (the next sequence is %d)",
 			id, sequence, core.ProducerBatchesRemembered, expected)
 	}
 	return producerRefuse, 0, proto.CodeOutOfOrderSequence.Errorf(
-		"producer %d sent sequence %d where %d is next: a batch before it was lost or refused", id,
+		"producer %d sent sequence %d, but %d was expected: an earlier batch was lost or rejected",
+		id,
 		sequence, expected)
 }
 
@@ -250,7 +253,7 @@ func (t *producerTable) restore(state []byte) error {
 		return nil
 	}
 	if len(state) < 6 || binary.BigEndian.Uint16(state) != producerStateVersion {
-		return fmt.Errorf("producer state of %d bytes: not of version %d, which this build reads",
+		return fmt.Errorf("producer state of %d bytes: not in format version %d, which this build reads",
 			len(state), producerStateVersion)
 	}
 	count := binary.BigEndian.Uint32(state[2:])
@@ -258,7 +261,7 @@ func (t *producerTable) restore(state []byte) error {
 	for range count {
 		if len(rest) < producerStateBytes {
 			t.reset()
-			return fmt.Errorf("producer state of %d bytes is cut short", len(state))
+			return fmt.Errorf("producer state of %d bytes is truncated", len(state))
 		}
 		id := core.ProducerID(binary.BigEndian.Uint64(rest))
 		appended := int64(binary.BigEndian.Uint64(rest[8:]))
@@ -289,7 +292,7 @@ func (t *producerTable) restore(state []byte) error {
 	}
 	if len(rest) != 0 {
 		t.reset()
-		return fmt.Errorf("producer state of %d bytes: %d bytes behind its end", len(state),
+		return fmt.Errorf("producer state of %d bytes: %d unexpected trailing bytes", len(state),
 			len(rest))
 	}
 	return nil

@@ -92,7 +92,7 @@ func (r *localReplica) move() {
 }
 
 var errDeposed = &proto.Error{Code: proto.CodeTimedOut,
-	Text: "the partition's leader changed before the batch was committed; it may be stored: send it again"}
+	Text: "the partition's leader changed before the batch was committed; it may or may not be stored, so send it again"}
 
 // notLeader says why the replica does not serve, and who does as far as it knows.
 func (r *localReplica) notLeader() *proto.Error {
@@ -106,15 +106,16 @@ func (r *localReplica) notLeader() *proto.Error {
 	}
 	for _, b := range m.Ports.Members.Load().Brokers() {
 		if b.ID == leader && leader != m.Options.Rules.Node {
-			err := proto.CodeNotLeader.Errorf("node %d leads partition %d of topic %s", leader,
-				p.Number, p.Topic.Name)
+			err := proto.CodeNotLeader.Errorf("node %d is the leader of partition %d of topic %s",
+				leader,
+				p.Number, p.TopicLabel())
 			err.Leader = &proto.LeaderHint{NodeID: uint32(leader), LeaderEpoch: int32(epoch),
 				Address: b.Address(core.ListenerClients)}
 			return err
 		}
 	}
-	return proto.CodeNotLeader.Errorf("partition %d of topic %s has no leader at the moment: most of its %d replicas have to be up; try again",
-		p.Number, p.Topic.Name, r.appointment.Voters.Count())
+	return proto.CodeNotLeader.Errorf("partition %d of topic %s has no leader: a majority of its %d replicas must be up; try again",
+		p.Number, p.TopicLabel(), r.appointment.Voters.Count())
 }
 
 // Advanced is the log's word that something was written, committed or applied.

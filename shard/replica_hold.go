@@ -25,10 +25,10 @@ const (
 	heldMax = 16_384
 )
 
-var errOverloadedHeld = port.Overloaded("too many requests wait for leaders of partitions")
+var errOverloadedHeld = port.Overloaded("too many requests are waiting for a partition leader")
 
 var errUnconfirmed = &proto.Error{Code: proto.CodeNotLeader,
-	Text: "the node was out of touch, and does not know yet whether it still leads; try again"}
+	Text: "this node lost contact with the cluster and has not yet confirmed that it is still the leader; try again"}
 
 type heldRequest struct {
 	mail.Request

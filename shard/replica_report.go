@@ -121,7 +121,8 @@ func (s *replicas) ordered(message *mail.Message) {
 func (m *Machine) parseNotes(message *mail.Message) []controller.Note {
 	notes, err := controller.ParseNotes(message.Body)
 	if err != nil {
-		m.Ports.Log.Warn("a message of another node makes no sense", "node", int(message.From.Node),
+		m.Ports.Log.Warn("received an invalid message from another node", "node",
+			int(message.From.Node),
 			"error", err)
 	}
 	return notes

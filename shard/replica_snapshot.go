@@ -3,14 +3,14 @@ package shard
 // Replication is how the replicas of a shard stand. Followers are counted by their leaders, so that
 // a sum over all nodes has each once.
 type Replication struct {
-	Replicas        int   `metric:"pulsemq_replicas Replicas of partitions on this node of a cluster."`
-	Leaders         int   `metric:"pulsemq_leaders Partitions that this node of a cluster leads and serves."`
-	Leaderless      int   `metric:"pulsemq_leaderless_partitions Partitions that this node is to lead and cannot serve."`
-	UnderReplicated int   `metric:"pulsemq_under_replicated_partitions Partitions led here with a voter that is not in sync."`
-	Suspects        int   `metric:"pulsemq_suspect_replicas Replicas that may have lost what they acknowledged, and have not caught up."`
-	LagRecords      int64 `metric:"pulsemq_replication_lag_records Committed records that followers of this node lack, together."`
-	LagBytes        int64 `metric:"pulsemq_replication_lag_bytes Committed bytes that followers of this node lack, by the mean size of records."`
-	LagNanos        int64 `metric:"pulsemq_replication_lag_seconds Time by which the last follower of this node is behind."`
+	Replicas        int   `metric:"pulsemq_replicas Partition replicas on this node. Applies to clusters only."`
+	Leaders         int   `metric:"pulsemq_leaders Partitions that this node leads and serves. Applies to clusters only."`
+	Leaderless      int   `metric:"pulsemq_leaderless_partitions Partitions that this node is assigned to lead but cannot serve."`
+	UnderReplicated int   `metric:"pulsemq_under_replicated_partitions Partitions led by this node that have a voting replica out of sync."`
+	Suspects        int   `metric:"pulsemq_suspect_replicas Replicas that may have lost acknowledged data and have not caught up yet."`
+	LagRecords      int64 `metric:"pulsemq_replication_lag_records Committed messages that this node's followers have not yet received, summed over followers."`
+	LagBytes        int64 `metric:"pulsemq_replication_lag_bytes Committed bytes that this node's followers have not yet received, estimated from the average message size."`
+	LagNanos        int64 `metric:"pulsemq_replication_lag_seconds Time by which this node's slowest follower lags."`
 }
 
 // snapshot adds all replicas, whoever leads: each takes space here, and may be damaged.

@@ -62,7 +62,8 @@ func (s *replicas) servesAll(r *mail.Message) bool {
 // Lacks tells that a follower needs entries which this log has no more.
 func (s *replicas) Lacks(slot replica.Slot, node core.NodeID) {
 	p := s.bySlot[slot].applied
-	s.machine.Ports.Log.Info("a replica needs entries that are gone, and gets a copy", "topic",
+	s.machine.Ports.Log.Info("a replica is too far behind to catch up from the log and will get a full copy",
+		"topic",
 		p.Topic.Name, "partition", int(p.Number), "node", int(node))
 }
 
@@ -77,7 +78,7 @@ func (s *replicas) Unclean(slot replica.Slot) {
 // Discarded tells that records which nobody was told of are gone. Their producers send them again.
 func (s *replicas) Discarded(slot replica.Slot) {
 	p := s.bySlot[slot].applied
-	s.machine.Ports.Log.Warn("a damaged tail that was never committed is discarded",
+	s.machine.Ports.Log.Warn("discarded a corrupt log tail that was never committed",
 		"topic", p.Topic.Name, "partition", int(p.Number))
 }
 

@@ -14,17 +14,17 @@ type PartitionSnapshot struct {
 	port.PartitionStats
 	Topic          string
 	Number         core.PartitionNumber
-	LogStartOffset core.Offset `partition:"pulsemq_partition_log_start_offset First offset still kept."`
-	HighWatermark  core.Offset `partition:"pulsemq_partition_high_watermark One more than the last offset that consumers see."`
+	LogStartOffset core.Offset `partition:"pulsemq_partition_log_start_offset Oldest offset that the partition still retains."`
+	HighWatermark  core.Offset `partition:"pulsemq_partition_high_watermark Offset after the last message that consumers can read."`
 	LogEndOffset   core.Offset
-	SizeBytes      int64 `partition:"pulsemq_partition_size_bytes Bytes on disk by partition." topic:"pulsemq_topic_size_bytes Bytes on disk by topic."`
-	RiskBytes      int64 `topic:"pulsemq_topic_at_risk_bytes Bytes accepted and not durable by topic."`
+	SizeBytes      int64 `partition:"pulsemq_partition_size_bytes Size on disk, by partition." topic:"pulsemq_topic_size_bytes Size on disk, by topic."`
+	RiskBytes      int64 `topic:"pulsemq_topic_at_risk_bytes Bytes accepted but not yet durable, by topic."`
 	RiskNanos      int64 // since when
-	Producers      int   `topic:"pulsemq_topic_producers Idempotent producers remembered, summed over partitions."`
-	IDs            int   `topic:"pulsemq_topic_message_ids Ids of messages remembered, summed over partitions."`
-	Damages        int   `topic:"pulsemq_topic_damages Damaged ranges by topic."`
-	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that cannot serve."`
-	Follower       bool  `topic:"pulsemq_topic_followers Partitions of which this node keeps a replica that it does not serve."`
+	Producers      int   `topic:"pulsemq_topic_producers Idempotent producers tracked, summed over partitions."`
+	IDs            int   `topic:"pulsemq_topic_message_ids Message IDs tracked for deduplication, summed over partitions."`
+	Damages        int   `topic:"pulsemq_topic_damages Corrupt offset ranges, by topic."`
+	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that are unavailable, by topic."`
+	Follower       bool  `topic:"pulsemq_topic_followers Partitions for which this node holds a replica but is not the serving leader."`
 }
 
 // Snapshot is a picture of a shard for other threads. It is never changed.
@@ -43,9 +43,9 @@ type Snapshot struct {
 	Partitions []PartitionSnapshot // in the order of ids
 
 	Groups             int             `metric:"pulsemq_groups Consumer groups that the shard coordinates."`
-	GroupMembers       int             `metric:"pulsemq_group_members Members of the consumer groups that the shard coordinates."`
-	GroupsMoving       int             `metric:"pulsemq_groups_moving Consumer groups with partitions on their way from one member to another."`
-	GroupTopicsLeftOut int             `metric:"pulsemq_group_topics_left_out Topics, or new partitions of topics, that groups want and have no room for."`
+	GroupMembers       int             `metric:"pulsemq_group_members Consumers in the groups that the shard coordinates."`
+	GroupsMoving       int             `metric:"pulsemq_groups_moving Consumer groups that are rebalancing."`
+	GroupTopicsLeftOut int             `metric:"pulsemq_group_topics_left_out Topics or new partitions that could not be added to a group because the group reached its size limit."`
 	Members            []group.Members // of the first groups by name
 	// the first by name of those that have committed here
 	Lags        []group.Lag
@@ -54,15 +54,15 @@ type Snapshot struct {
 	QueueOthers group.GroupQueue   // and those among the others, together
 
 	Readers   map[group.Reader]int64 // who reads which topic, and how many records behind
-	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time in which the shard's thread worked, without spinning."`
+	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
 
-	MemoryPending int64 `metric:"pulsemq_shard_pending_bytes Batches that wait for their acknowledgement."`
-	MemoryAnswers int64 `metric:"pulsemq_shard_parcel_bytes Answers that have not left for their sockets."`
-	MemoryLimit   int64 `metric:"pulsemq_shard_memory_limit_bytes What batches and answers of the shard may hold together."`
-	RiskNanos     int64 `metric:"pulsemq_at_risk_seconds Age of the oldest bytes that a power cut now would lose."`
-	ScrubAgeNanos int64 `metric:"pulsemq_scrub_age_seconds All that was stored so long ago has been read again since; 0 before the first pass has ended."`
+	MemoryPending int64 `metric:"pulsemq_shard_pending_bytes Memory held by batches that are waiting to be acknowledged."`
+	MemoryAnswers int64 `metric:"pulsemq_shard_parcel_bytes Memory held by responses that have not been sent yet."`
+	MemoryLimit   int64 `metric:"pulsemq_shard_memory_limit_bytes The shard's memory limit for batches and responses combined."`
+	RiskNanos     int64 `metric:"pulsemq_at_risk_seconds Age of the oldest data that a power loss would lose right now."`
+	ScrubAgeNanos int64 `metric:"pulsemq_scrub_age_seconds All data older than this has been verified by the scrubber. 0 until the first pass finishes."`
 	Connections   int   // with something waiting here
-	Waiters       int   `metric:"pulsemq_waiters Requests that wait for data, durability or their time."`
+	Waiters       int   `metric:"pulsemq_waiters Requests waiting for data, for durability or for a timer."`
 }
 
 // Snapshot copies the counters. It allocates: the loop calls it when somebody

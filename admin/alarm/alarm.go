@@ -50,7 +50,8 @@ type Alarm struct {
 	Scope    Scope
 	Summary  string // %s is the node, topic or group
 	Meaning  string // when it fires, in words
-	Next     string // what to do; %s as in Summary
+	Check    string // how to investigate; shown only in the runbook
+	Next     string // what to do, with commands in backticks; %s as in Summary
 	Page     string // below docs/
 
 	when   []condition            // all must hold; the first one never holds for 0
@@ -139,8 +140,15 @@ func (a *Alarm) NextOf(subject string) string {
 	if subject == Others && a.others != "" {
 		return a.others
 	}
-	return strings.Replace(a.Next, "%s", subject, 1)
+	if subject == Others || a.Scope == Group && !shellWord.MatchString(subject) {
+		subject = strings.ToUpper(string(a.Scope))
+	}
+	return strings.ReplaceAll(a.Next, "%s", subject)
 }
+
+// shellWord matches the names that are safe to paste into a shell. Clients choose group names
+// freely, so advice shows a placeholder for any other name.
+var shellWord = regexp.MustCompile(`^\w[\w.:@/-]*$`)
 
 // Label is the label of Prometheus that names the alarm's subject.
 func (a *Alarm) Label() string {

@@ -3,8 +3,10 @@ package access
 import (
 	"bytes"
 	"crypto/sha256"
+	"math"
 	"slices"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -38,7 +40,7 @@ var invalid = proto.CodeInvalidRequest.Errorf
 // Apply returns the policy after all changes, or says why one of them cannot be made.
 func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 	if n := len(a.Changes); n == 0 || n > ChangesMax {
-		return nil, invalid("%d changes; 1 to %d are allowed", n, ChangesMax)
+		return nil, invalid("the request has %d changes, but must have 1 to %d", n, ChangesMax)
 	}
 	d := draft{Policy: *p, alteration: a, copied: make(map[*Entry]bool)}
 	d.entries = slices.Clone(p.entries)
@@ -59,10 +61,10 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 	}
 	switch {
 	case len(d.entries) > principalsMax+len(builtIn) || d.bytes > policyBytesMax:
-		return nil, invalid("%d principals in %d bytes; allowed are %d in %d: use roles and prefixes",
+		return nil, invalid("there would be %d principals using %d bytes, but the limits are %d principals and %d bytes: use roles and prefix grants",
 			len(d.entries)-len(builtIn), d.bytes, principalsMax, policyBytesMax)
 	case d.hadUser && !p.hadUser && !d.HasAdministrator():
-		return nil, invalid("the first user turns logins on, so it has to be an administrator (pulsectl user create NAME --admin)")
+		return nil, invalid("creating the first user turns authentication on, so that user must be an administrator (pulsectl user create NAME --admin)")
 	}
 	next := d.Policy
 	return &next, nil
@@ -115,17 +117,17 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 	exists, create := d.Entry(name) != nil, c.Op == proto.AccessOpCreate
 	switch {
 	case !c.Op.Valid():
-		return invalid("op %d is not known", uint8(c.Op))
+		return invalid("unknown operation %d", uint8(c.Op))
 	case BuiltIn(name):
 		return invalid("%s is built in and cannot be changed; create another role", name)
 	case create && !MustBeCreated(name):
-		return invalid("%s needs no creating: grant it something", name)
+		return invalid("%s does not need to be created: grant it a permission directly", name)
 	case create && exists:
-		return invalid("%s exists; nothing was changed", name)
+		return invalid("%s already exists; nothing was changed", name)
 	case !create && !exists && (MustBeCreated(name) || c.Op == proto.AccessOpDelete):
-		return invalid("there is no %s", name)
+		return invalid("%s does not exist", name)
 	case !logsIn(Kind(name)) && (c.Op == proto.AccessOpDisable || c.Op == proto.AccessOpSetQuota):
-		return invalid("%v is for users, certificates and tokens, not for %s", c.Op, name)
+		return invalid("%v applies to users, certificates and tokens, not to %s", c.Op, name)
 	}
 	return nil
 }
@@ -172,20 +174,22 @@ func (d *draft) setSecret(e *Entry, c *proto.AccessChange) *proto.Error {
 	s, now := c.Secret, d.alteration.AtMs
 	switch {
 	case Kind(e.Name) != User:
-		return invalid("only users have secrets, not %s", e.Name)
+		return invalid("only users have passwords, and %s is not a user", e.Name)
 	case s == nil || len(s.Salt) != proto.ScramSaltBytes || len(s.StoredKey) != sha256.Size ||
 		len(s.ServerKey) != sha256.Size:
-		return invalid("a secret is a salt of %d bytes and two keys of %d", proto.ScramSaltBytes,
+		return invalid("a password must be sent as a %d-byte salt and two %d-byte keys",
+			proto.ScramSaltBytes,
 			sha256.Size)
 	case c.KeepOldMs > keepOldMsMax:
-		return invalid("the old secret is to be kept for %d ms; allowed is a year", c.KeepOldMs)
+		return invalid("the old password can be kept for at most a year, not %s",
+			core.FormatMillis(int64(min(c.KeepOldMs, math.MaxInt64))))
 	}
 	secrets := []proto.AccessSecret{{Salt: bytes.Clone(s.Salt), CreatedMs: now,
 		StoredKey: bytes.Clone(s.StoredKey), ServerKey: bytes.Clone(s.ServerKey)}}
 	if c.KeepOldMs > 0 && len(e.Secrets) > 0 {
 		old := e.Secrets[0]
 		if !bytes.Equal(old.Salt, s.Salt) {
-			return invalid("two secrets of %s need the same salt, which DESCRIBE_ACCESS tells",
+			return invalid("the old and new passwords of %s must use the same salt, which DESCRIBE_ACCESS returns",
 				e.Name)
 		}
 		old.ExpiresMs = now + c.KeepOldMs
@@ -197,7 +201,7 @@ func (d *draft) setSecret(e *Entry, c *proto.AccessChange) *proto.Error {
 
 func (d *draft) changeGrant(e *Entry, c *proto.AccessChange) *proto.Error {
 	if c.Grant == nil {
-		return invalid("%v needs the field grant", c.Op)
+		return invalid("%v requires the grant field", c.Op)
 	}
 	g := *c.Grant
 	if problem := GrantProblem(&g); problem != "" {
@@ -207,13 +211,13 @@ func (d *draft) changeGrant(e *Entry, c *proto.AccessChange) *proto.Error {
 	switch {
 	case c.Op == proto.AccessOpRevoke && i < 0:
 		// To succeed here would let somebody believe that a right is gone.
-		return invalid("%s has no grant of %s; pulsectl access explain says where a right comes from",
+		return invalid("%s has no direct grant of %s; pulsectl access explain shows where a permission comes from",
 			e.Name, GrantText(&g))
 	case c.Op == proto.AccessOpRevoke:
 		e.Grants = slices.Delete(e.Grants, i, i+1)
 	case i >= 0:
 	case len(e.Grants) == grantsMax:
-		return invalid("%s has %d grants, as many as allowed: use prefixes or roles", e.Name,
+		return invalid("%s has reached the limit of %d grants: use prefix grants or roles", e.Name,
 			grantsMax)
 	default:
 		g.GrantedBy, g.GrantedMs = d.alteration.By, d.alteration.AtMs
@@ -226,18 +230,18 @@ func (d *draft) changeRole(e *Entry, c *proto.AccessChange) *proto.Error {
 	i, has := slices.BinarySearch(e.Roles, c.Role)
 	switch {
 	case Kind(c.Role) != Role || NameProblem(c.Role) != "":
-		return invalid("%v needs the field role, as role:NAME", c.Op)
+		return invalid("%v requires the role field, in the form role:NAME", c.Op)
 	case d.Entry(c.Role) == nil:
-		return invalid("there is no %s", c.Role)
+		return invalid("%s does not exist", c.Role)
 	case Kind(e.Name) == Role:
-		return invalid("a role has grants and no roles")
+		return invalid("a role cannot be assigned to another role")
 	case c.Op == proto.AccessOpUnassign && !has:
 		return invalid("%s does not have %s", e.Name, c.Role)
 	case c.Op == proto.AccessOpUnassign:
 		e.Roles = slices.Delete(e.Roles, i, i+1)
 	case has:
 	case len(e.Roles) == rolesMax:
-		return invalid("%s has %d roles, as many as allowed", e.Name, rolesMax)
+		return invalid("%s has reached the limit of %d roles", e.Name, rolesMax)
 	default:
 		e.Roles = slices.Insert(e.Roles, i, c.Role)
 	}
@@ -246,11 +250,11 @@ func (d *draft) changeRole(e *Entry, c *proto.AccessChange) *proto.Error {
 
 func setQuota(e *Entry, q *proto.AccessQuota) *proto.Error {
 	if q == nil {
-		return invalid("set_quota needs the field quota")
+		return invalid("set_quota requires the quota field")
 	}
 	for _, rate := range []uint64{q.ProduceBytes, q.FetchBytes} {
 		if rate != 0 && (rate < quotaBytesMin || rate > quotaBytesMax) {
-			return invalid("a quota of %d bytes a second; allowed are 1KiB to 1TiB", rate)
+			return invalid("invalid quota of %d bytes per second: must be 1KiB to 1TiB", rate)
 		}
 	}
 	e.Quota = *q

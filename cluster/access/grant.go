@@ -38,10 +38,10 @@ var grantable = [...]Rights{
 func GrantProblem(g *Grant) string {
 	switch {
 	case !g.Resource.Valid() || !grantable[g.Resource].Has(g.Right):
-		return fmt.Sprintf("%v is no right on a %v: a topic has see, produce, consume and manage; a group see, join and manage; the cluster operate, manage and secure",
+		return fmt.Sprintf("%v is not a permission on a %v: topics have see, produce, consume and manage; groups have see, join and manage; the cluster has operate, manage and secure",
 			g.Right, g.Resource)
 	case g.Resource == proto.ResourceCluster && (g.Name != "" || g.Prefix):
-		return "the cluster has no name"
+		return "a grant on the cluster cannot have a name"
 	case g.Resource == proto.ResourceCluster || g.Prefix && g.Name == "":
 		return ""
 	case g.Resource == proto.ResourceGroup:

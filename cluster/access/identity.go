@@ -36,7 +36,7 @@ func (p *Policy) Ended(id *Identity, now time.Time) string {
 		return bytes.Equal(s.StoredKey, id.StoredKey) &&
 			(s.ExpiresMs == 0 || now.UnixMilli() < int64(s.ExpiresMs))
 	}):
-		return "the secret was replaced"
+		return "the password was changed"
 	}
 	return ""
 }

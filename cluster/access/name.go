@@ -31,19 +31,20 @@ func NameProblem(principal string) string {
 	name := principal[len(kind):]
 	switch {
 	case strings.HasPrefix(name, proto.SecretPrefix):
-		return "a name does not begin with " + proto.SecretPrefix + ", as secrets do"
+		return "a name must not start with " + proto.SecretPrefix +
+			", which marks generated passwords"
 	case kind == User || kind == Role:
 		if name == "" || len(name) > nameBytesMax || strings.ContainsFunc(name, notInName) {
-			return fmt.Sprintf("the name of a user or role has 1 to %d characters of A-Z a-z 0-9 . _ - @",
+			return fmt.Sprintf("a user or role name must be 1 to %d characters from A-Z a-z 0-9 . _ - @",
 				nameBytesMax)
 		}
 	case kind == Cert || kind == Token || kind == Group: // others choose these
 		if core.GroupNameProblem(name) != "" {
-			return fmt.Sprintf("the name has 1 to %d bytes of UTF-8 without control characters",
+			return fmt.Sprintf("the name must be 1 to %d bytes of UTF-8 without control characters",
 				core.GroupNameBytesMax)
 		}
 	default:
-		return "a principal is user:NAME, cert:NAME, token:NAME, group:NAME or role:NAME"
+		return "a principal must be user:NAME, cert:NAME, token:NAME, group:NAME or role:NAME"
 	}
 	return ""
 }

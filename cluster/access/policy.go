@@ -46,7 +46,7 @@ func NewPolicy(entries []Entry) (*Policy, error) {
 		at, twice := p.find(e.Name)
 		if twice || len(e.Secrets) > SecretsMax || slices.ContainsFunc(e.Grants,
 			func(g Grant) bool { return GrantProblem(&g) != "" }) {
-			return nil, fmt.Errorf("what is said of %s makes no sense to this build",
+			return nil, fmt.Errorf("this build cannot read the stored entry for %s",
 				core.Quote(e.Name))
 		}
 		p.entries = slices.Insert(p.entries, at, e)
@@ -144,7 +144,7 @@ func ParsePolicy(b []byte) (*Policy, error) {
 		return Empty, nil
 	}
 	if len(b) <= keyBytes {
-		return nil, errors.New("users and grants are cut short")
+		return nil, errors.New("the stored users and grants are truncated")
 	}
 	var stored proto.DescribeAccessResponse
 	if err := stored.Decode(bytes.Clone(b[keyBytes+1:])); err != nil {

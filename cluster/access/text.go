@@ -34,7 +34,7 @@ func GrantText(g *Grant) string {
 func ParseGrant(text string) (*Grant, error) {
 	right, object, ok := strings.Cut(text, " on ")
 	if !ok {
-		return nil, errors.New(`a grant reads like "produce on topic:orders.*" or "operate on cluster"`)
+		return nil, errors.New(`a grant must look like "produce on topic:orders.*" or "operate on cluster"`)
 	}
 	resource, name, _ := strings.Cut(object, ":")
 	name, exact := strings.CutSuffix(name, "* (exact)")
@@ -58,10 +58,11 @@ func NewGrant(right, resource, name string, exact bool) (*Grant, error) {
 	}
 	switch problem := GrantProblem(g); {
 	case !g.Right.Valid():
-		return nil, fmt.Errorf("%q is no right: there are see, produce, consume, manage, join, operate and secure",
+		return nil, fmt.Errorf("unknown permission %q: must be see, produce, consume, manage, join, operate or secure",
 			right)
 	case !g.Resource.Valid():
-		return nil, fmt.Errorf("rights are on a topic, a group or the cluster, not on %q", resource)
+		return nil, fmt.Errorf("permissions apply to a topic, a group or the cluster, not to %q",
+			resource)
 	case problem != "":
 		return nil, errors.New(problem)
 	}

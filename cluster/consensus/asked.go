@@ -26,11 +26,11 @@ const (
 
 var (
 	// ErrNoLeader reports that the group has no leader that this member knows of.
-	ErrNoLeader = errors.New("the metadata group has no leader at the moment: a majority of its voters has to be up and connected; try again")
+	ErrNoLeader = errors.New("the cluster has no controller: a majority of the metadata voters must be up and connected; try again")
 	// ErrBusy reports that too much is under way, or that the leader is about to change.
-	ErrBusy = errors.New("the metadata group has too many changes under way, or changes its leader; try again")
+	ErrBusy = errors.New("the controller is changing, or too many metadata changes are in progress; try again")
 	// ErrMembersChanging reports that the last change of members is under way.
-	ErrMembersChanging = errors.New("the members of the metadata group are being changed; try again")
+	ErrMembersChanging = errors.New("the set of metadata voters is changing; try again")
 )
 
 // asked is what this member has been asked for and not answered.

@@ -10,7 +10,7 @@ import (
 
 // ErrKeptMalformed reports bytes that are no write of a member, or one that does not follow from
 // those before it.
-var ErrKeptMalformed = errors.New("what this node has kept of the metadata group is malformed")
+var ErrKeptMalformed = errors.New("this node's stored metadata log is malformed")
 
 // A write and all that is kept have one layout; integers are big-endian.
 //

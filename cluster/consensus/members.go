@@ -10,7 +10,7 @@ import (
 )
 
 // ErrMembersMalformed reports bytes that are no encoded Members.
-var ErrMembersMalformed = errors.New("members of the metadata group: malformed")
+var ErrMembersMalformed = errors.New("the stored list of metadata voters is malformed")
 
 // Members are the nodes of the group, each list in ascending order.
 //

@@ -48,7 +48,7 @@ const (
 )
 
 // ErrProtocol reports bytes that no node sends.
-var ErrProtocol = errors.New("not what nodes say to each other")
+var ErrProtocol = errors.New("invalid data on a connection between nodes")
 
 // bounds are what a frame of one kind may measure.
 type bounds struct {

@@ -108,19 +108,19 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 	switch {
 	case peer.Node == own.Node && peer.Incarnation == own.Incarnation:
 		return no(ReasonSelf,
-			"the address leads from node %d back to itself, or to a copy of its data folder: give the addresses of other nodes",
+			"node %d connected to itself or to a copy of its data directory: use the addresses of other nodes",
 			own.Node)
 	case peer.Node == own.Node:
 		return no(ReasonNumber,
-			"two nodes have the number %d: give one of them another broker.node-id and an empty data folder",
+			"two nodes have the ID %d: give one of them a different broker.node-id and an empty data directory",
 			own.Node)
 	case peer.Cluster != own.Cluster && peer.Cluster != ClusterID{} && own.Cluster != ClusterID{}:
 		return no(ReasonCluster,
-			"node %d belongs to cluster %v and node %d to cluster %v: a node with data cannot change its cluster; start it with an empty data folder",
+			"node %d belongs to cluster %v, but node %d belongs to cluster %v: to move a node to another cluster, start it with an empty data directory",
 			peer.Node, peer.Cluster, own.Node, own.Cluster)
 	case peer.Levels.Oldest > own.Levels.Newest || own.Levels.Oldest > peer.Levels.Newest:
 		return no(ReasonLevels,
-			"node %d speaks feature levels %d to %d and node %d levels %d to %d: bring the older release up to one between them first",
+			"node %d supports feature levels %d to %d, but node %d supports %d to %d: upgrade the older node to an intermediate release first",
 			peer.Node, peer.Levels.Oldest, peer.Levels.Newest, own.Node, own.Levels.Oldest,
 			own.Levels.Newest)
 	}
@@ -132,11 +132,11 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 		return nil // it was replaced while this node was away, and may be the one to tell it so
 	case peer.Incarnation != known.Incarnation:
 		return no(ReasonIncarnation,
-			"node %d comes with the data folder %v, the cluster knows it with %v: start it with its own folder; if that is lost, run pulsectl cluster replace %d and start it again",
+			"node %d comes with the data folder %v, but the cluster knows it with %v: start it with its original data directory; if that is lost, run pulsectl cluster replace %d and start it again",
 			peer.Node, peer.Incarnation, known.Incarnation, peer.Node)
 	case peer.Start < known.Start:
 		return no(ReasonStart,
-			"the data folder of node %d is an old copy: it counts %d starts, the cluster %d; what it has acknowledged since is not in it: start it with the newest folder, or as a new node with an empty one and another broker.node-id",
+			"the data directory of node %d is an old copy (it is at startup %d, and the cluster has seen startup %d), so it is missing acknowledged data: start the node with its latest directory, or as a new node with an empty directory and a new broker.node-id",
 			peer.Node, peer.Start, known.Start)
 	}
 	return nil

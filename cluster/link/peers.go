@@ -46,7 +46,7 @@ func (p *Peers) Remove(l *Link) {
 	p.links = slices.DeleteFunc(p.links, func(other *Link) bool { return other == l })
 	if l.session != nil {
 		l.session.Close(&Refusal{Reason: ReasonRemoved,
-			Text: fmt.Sprintf("node %d has given this link up", p.Self.Hello.Node)})
+			Text: fmt.Sprintf("node %d closed this link", p.Self.Hello.Node)})
 	}
 }
 
@@ -132,7 +132,7 @@ func (p *Peers) Opened(s *Session) {
 			if older != s && older.Open() && older.peer.Node == s.peer.Node &&
 				older.shard == s.shard {
 				older.Close(&Refusal{Reason: ReasonReplaced,
-					Text: fmt.Sprintf("node %d has connected anew", s.peer.Node)})
+					Text: fmt.Sprintf("node %d has reconnected", s.peer.Node)})
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func (p *Peers) Closed(s *Session, err error) {
 	if !silent {
 		return
 	}
-	text := fmt.Sprintf("node %d and node %d do not hear each other", p.Self.Hello.Node,
+	text := fmt.Sprintf("node %d and node %d cannot reach each other", p.Self.Hello.Node,
 		s.peer.Node)
 	for _, other := range p.accepted {
 		other.closeWith(s.peer.Node, text)

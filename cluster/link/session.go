@@ -336,7 +336,7 @@ func (s *Session) Tick(now int64) {
 	}
 	if s.silence >= pace*SilenceMax {
 		s.Close(&Refusal{Reason: ReasonSilence,
-			Text: fmt.Sprintf("nothing was heard for %v", s.silence)})
+			Text: fmt.Sprintf("nothing was received for %v", s.silence)})
 		return
 	}
 	pace = max(pace, pulsePace)
@@ -367,7 +367,7 @@ func (s *Session) expects(kind Kind) error {
 		ok = ok && s.dialed
 	}
 	if !ok {
-		return fmt.Errorf("%w: a %s where none belongs", ErrProtocol, kinds[kind].name)
+		return fmt.Errorf("%w: unexpected %s", ErrProtocol, kinds[kind].name)
 	}
 	return nil
 }
@@ -406,14 +406,15 @@ func (s *Session) greeted(head []byte) (err error) {
 	}
 	if s.proved != 0 && s.peer.Node != s.proved {
 		return &Refusal{Reason: ReasonNode,
-			Text: fmt.Sprintf("node %d shows the certificate of node %d", s.peer.Node, s.proved)}
+			Text: fmt.Sprintf("node %d presented the certificate of node %d", s.peer.Node,
+				s.proved)}
 	}
 	if refusal := s.self.Check(&s.peer); refusal != nil {
 		return refusal
 	}
 	if s.want != 0 && s.peer.Node != s.want {
 		return &Refusal{Reason: ReasonNode,
-			Text: fmt.Sprintf("node %d answers where node %d is looked for: its address has changed hands",
+			Text: fmt.Sprintf("node %d responded at the address of node %d: the address has been reassigned",
 				s.peer.Node, s.want)}
 	}
 	if !s.dialed {

@@ -170,7 +170,7 @@ func TestRefusals(t *testing.T) {
 				1)
 		}, ReasonIncarnation, "the cluster knows it with 09"},
 		{"older start", func(p *pair) { p.self[1].Registered = registered(Incarnation{1}, 2) },
-			ReasonStart, "counts 1 starts, the cluster 2"},
+			ReasonStart, "at startup 1, and the cluster has seen startup 2"},
 		{"older start of the one that is dialed",
 			func(p *pair) { p.self[0].Registered = registered(Incarnation{2}, 2) }, ReasonStart,
 			"an old copy"},
@@ -190,14 +190,14 @@ func TestRefusals(t *testing.T) {
 			p.self[0].Hello.Levels,
 				p.self[1].Hello.Levels = Levels{1, 2}, Levels{3, 4}
 		}, ReasonLevels, "levels 1 to 2"},
-		{"itself", func(p *pair) { p.self[1] = p.self[0] }, ReasonSelf, "back to itself"},
+		{"itself", func(p *pair) { p.self[1] = p.self[0] }, ReasonSelf, "connected to itself"},
 		{"two of one number", func(p *pair) { p.self[0].Hello.Node = 2 }, ReasonNumber,
-			"two nodes have the number 2"},
+			"two nodes have the ID 2"},
 		{"its own certificate", func(p *pair) { p.proved = 1 }, 0, ""},
 		{"another's certificate", func(p *pair) { p.proved = 3 }, ReasonNode,
-			"node 1 shows the certificate of node 3"},
+			"node 1 presented the certificate of node 3"},
 		{"another node than dialed", func(p *pair) { p.self[1].Hello.Node = 5 }, ReasonNode,
-			"node 5 answers where node 2"},
+			"node 5 responded at the address of node 2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := newPair(c.change)
@@ -384,10 +384,10 @@ func TestBadPeers(t *testing.T) {
 	}{
 		{"no credit", slices.Concat(batch(1, 60<<10), batch(2, 10<<10)), "without credit"},
 		{"unknown kind", []byte("GET / HTTP/1.1\r\n\r\n"), "kind 47.32"},
-		{"second HELLO", AppendHello(nil, &testHello), "HELLO where none belongs"},
+		{"second HELLO", AppendHello(nil, &testHello), "unexpected HELLO"},
 		{"no such shard", append(AppendBatch(nil, 1, 2, []Entry{{Bytes: 1}}, 1), 0),
 			"shard 2 of 2"},
-		{"ack from who ships", AppendAck(nil, 0, nil), "ACK where none belongs"},
+		{"ack from who ships", AppendAck(nil, 0, nil), "unexpected ACK"},
 		{"credit never given", AppendRelease(nil, 0, 1), "gives 1 bytes back, of 0"},
 		{"no such shard to release", AppendRelease(nil, 2, 0), "RELEASE for shard 2 of 2"},
 		{"message of another shard", AppendMessage(nil, &Message{From: Address{Shard: 1}}),
@@ -434,7 +434,7 @@ func TestBadAcks(t *testing.T) {
 		{"credit never given", AppendAck(nil, 1000, nil), "gives 1000 bytes back"},
 		{"half a sequence", finish(append(AppendAck(nil, 0, nil), 1, 2, 3), 0, KindAck, 0),
 			"ends inside an item"},
-		{"release from who answers", AppendRelease(nil, 0, 0), "RELEASE where none belongs"},
+		{"release from who answers", AppendRelease(nil, 0, 0), "unexpected RELEASE"},
 	} {
 		p := newPair(nil)
 		p.session[0].SendBatch(0, testEntries[1:], nil)

@@ -65,7 +65,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	_, missing := os.Stat(filepath.Join(cfg.Storage.DataDir, "meta"))
 	folder, err := disk.Open(cfg.Storage.DataDir, cfg.Storage.Disk)
 	if err != nil {
-		return fmt.Errorf("open the data folder %s: %w", cfg.Storage.DataDir, err)
+		return fmt.Errorf("cannot open the data directory %s: %w", cfg.Storage.DataDir, err)
 	}
 	defer folder.Close()
 	b.folder = folder
@@ -85,7 +85,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		}
 		err = errors.Join(err, b.stop())
 		if stopped && err == nil {
-			log.Info("stopped while starting; the next start begins anew")
+			log.Info("stopped during startup; the next startup will begin again")
 		}
 		return err
 	}
@@ -245,10 +245,10 @@ func (b *broker) stop() error {
 	b.operators.stop()
 	if b.server != nil {
 		if !failed && !b.node.HandOver(min(handOverMax, timeout/3)) {
-			b.log.Warn("not all leaders were handed over to other nodes")
+			b.log.Warn("some partition leaders could not be transferred to other nodes")
 		}
 		if err := b.server.Shutdown(ctx); err != nil && !failed {
-			b.log.Warn("connections were closed with requests under way", "error", err.Error())
+			b.log.Warn("closed connections that still had requests in flight", "error", err.Error())
 		}
 	}
 	var err error
@@ -260,7 +260,7 @@ func (b *broker) stop() error {
 		last, end := context.WithTimeout(context.Background(), time.Second)
 		defer end()
 		if e := b.admin.Shutdown(last); e != nil {
-			b.log.Debug("operators' requests were cut", "error", e.Error())
+			b.log.Debug("admin requests were interrupted", "error", e.Error())
 		}
 	}
 	return err

@@ -52,7 +52,7 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 			Name: tls.ClientName, Mutual: c.Security.Login == core.LoginNone,
 			Check: func(s *secure.Set) error { return apart(s, all.nodes) }})
 		if err != nil {
-			return nil, fmt.Errorf("TLS for clients (tls.cert-file and the keys beside it): %w",
+			return nil, fmt.Errorf("cannot set up TLS for clients (check the tls.* settings): %w",
 				err)
 		}
 		capTLSConnections(c, log)
@@ -63,13 +63,14 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 			MinVersion: core.TLS13, Mutual: true,
 			Check: func(s *secure.Set) error {
 				if id, _ := peer.NodeOf(s.Own.Leaf); id != c.Broker.NodeID {
-					return fmt.Errorf("%s needs the common name node-%d", cluster.CertFile,
+					return fmt.Errorf("the certificate in %s must have the common name node-%d",
+						cluster.CertFile,
 						c.Broker.NodeID)
 				}
 				return apart(s, all.clients)
 			}})
 		if err != nil {
-			return nil, fmt.Errorf("TLS between nodes (cluster.cert-file and the keys beside it): %w",
+			return nil, fmt.Errorf("cannot set up TLS between nodes (check the cluster.*-file settings): %w",
 				err)
 		}
 	}
@@ -79,7 +80,7 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 // apart keeps a client's certificate from being a node's.
 func apart(s *secure.Set, other *secure.Store) error {
 	if other != nil && s.SharesAuthority(other.Current()) {
-		return errors.New("cluster.ca-file and tls.client-ca-file share an authority: nodes need their own")
+		return errors.New("cluster.ca-file and tls.client-ca-file contain the same CA: use a separate CA for nodes")
 	}
 	return nil
 }
@@ -93,7 +94,7 @@ func (c *certificates) open(o secure.Options) (*secure.Store, error) {
 func capTLSConnections(c *core.Config, log *slog.Logger) {
 	most := int(reactor.HeapBytes(c) / tlsHeapShare / tlsConnectionBytes)
 	if most < c.Network.MaxConnections {
-		log.Info("fewer connections are served than network.max-connections allows: TLS needs a higher memory.limit",
+		log.Info("the connection limit is lower than network.max-connections because TLS needs more memory; raise memory.limit",
 			"max_connections", c.Network.MaxConnections, "served", most)
 		c.Network.MaxConnections = most
 	}

@@ -55,7 +55,7 @@ func execute(root *cobra.Command, args []string) int {
 	}
 	fmt.Fprintf(root.ErrOrStderr(), "pulsemq: %v\n", f.err)
 	if f.code == exitUsage {
-		fmt.Fprintln(root.ErrOrStderr(), "pulsemq --help shows what is allowed")
+		fmt.Fprintln(root.ErrOrStderr(), "Run pulsemq --help for usage.")
 	}
 	return f.code
 }
@@ -66,16 +66,21 @@ func newCommand(run runner) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "pulsemq",
 		Short: "A durable message broker",
-		Long: `pulsemq serves partitioned topics over TCP. An acknowledged message is on disk.
+		Long: `pulsemq runs a PulseMQ broker: durable streams and work queues. By default, a
+message is on disk before it is acknowledged.
 
-Settings come from a YAML file, the environment (PULSEMQ_NETWORK_PORT=9090),
---set and the short flags; each wins over those before it. docs/CONFIG.md
-describes every key, and pulsemq config print shows what is in effect.
+The broker listens on port 9090 for PulseMQ clients and on 9092 for Kafka clients.
+The admin port, 9080, serves the web console, the HTTP API, metrics and health checks.
 
-It logs to standard error: text on a terminal, else JSON lines, of which one says
-"ready" once it serves. SIGTERM stops it cleanly. It exits with 0 after that, 1 on
-failure, 2 on wrong usage or configuration. A bug ends it by SIGABRT, which a shell
-shows as 134.`,
+Settings come from a YAML file, environment variables (PULSEMQ_NETWORK_PORT=9090),
+--set, and the other flags. Later sources override earlier ones. docs/CONFIG.md
+describes every setting, and "pulsemq config print" shows the effective values.
+
+Logs go to standard error, as text on a terminal and as JSON lines otherwise. The
+JSON log has a "ready" line once clients can connect. SIGTERM shuts the broker down.
+
+Exit codes: 0 after a clean shutdown, 1 on failure, 2 for invalid usage or
+configuration. An internal bug aborts the process with SIGABRT (134 in a shell).`,
 		Example: `  pulsemq
   pulsemq --data-dir /var/lib/pulsemq --listen 0.0.0.0:9090
   pulsemq --config /etc/pulsemq.yaml --set durability.mode=batch`,
@@ -87,16 +92,18 @@ shows as 134.`,
 		name, usage string
 		target      **string
 	}{
-		{"config", "YAML `file` with settings", &sources.File},
-		{"data-dir", "`folder` of everything that the broker keeps", &sources.DataDir},
-		{"listen", "`host:port` for clients", &sources.Listen},
-		{"admin", "`host:port` for metrics and health over HTTP", &sources.Admin},
+		{"config", "read settings from this YAML `file`", &sources.File},
+		{"data-dir", "`directory` where the broker stores its data", &sources.DataDir},
+		{"listen", "`host:port` to listen on for clients", &sources.Listen},
+		{"admin", "`host:port` of the admin port (console, HTTP API, metrics, health checks)",
+			&sources.Admin},
 	}
 	for _, text := range texts {
 		flags.String(text.name, "", text.usage)
 	}
 	// StringArray, not StringSlice: a value may hold commas.
-	flags.StringArrayVar(&sources.Sets, "set", nil, "one setting as `key=value`; may be repeated")
+	flags.StringArrayVar(&sources.Sets, "set", nil,
+		"override a setting with `key=value` (repeatable)")
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		for _, text := range texts {
 			if flag := cmd.Flags().Lookup(text.name); flag.Changed {
@@ -108,7 +115,7 @@ shows as 134.`,
 
 	// Not cobra's own --version: its template would have the linker keep every method of every
 	// type.
-	version := root.Flags().BoolP("version", "v", false, "version for pulsemq")
+	version := root.Flags().BoolP("version", "v", false, "print the version")
 	root.Args = func(cmd *cobra.Command, args []string) error {
 		if *version {
 			return nil
@@ -126,7 +133,7 @@ shows as 134.`,
 		Short: "Check or print the configuration",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return failure{exitUsage, errors.New("config wants a command: check or print")}
+			return failure{exitUsage, errors.New("config needs a subcommand: check or print")}
 		},
 	}
 	configCommand.AddCommand(newConfigCheck(&sources), newConfigPrint(&sources))

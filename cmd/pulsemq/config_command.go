@@ -14,9 +14,9 @@ import (
 func newConfigCheck(sources *config.Sources) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check",
-		Short: "Say whether the broker would start with this configuration",
-		Long: `Reads the same sources as the broker does and reports every fault at once, one
-per line on standard error, with where it was written. Exits with 2 when there is one.`,
+		Short: "Validate the configuration without starting the broker",
+		Long: `Reads the configuration as the broker would and prints every error to standard
+error, one per line, with its source. Exits with 2 if there are any errors.`,
 		Example: "  pulsemq config check --config /etc/pulsemq.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -32,9 +32,9 @@ per line on standard error, with where it was written. Exits with 2 when there i
 func newConfigPrint(sources *config.Sources) *cobra.Command {
 	return &cobra.Command{
 		Use:   "print",
-		Short: "Show every key with its effective value and where it comes from",
-		Long: `Prints YAML that --config reads back: every key with the value in effect on this
-machine, and as a comment where it was set.`,
+		Short: "Print the effective value and source of every setting",
+		Long: `Prints the effective value of every setting on this machine, with its source in a
+comment. The output is YAML that you can pass to --config.`,
 		Example: "  pulsemq config print --set network.port=9191",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

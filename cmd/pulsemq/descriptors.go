@@ -50,7 +50,7 @@ func shareDescriptors(limit int, c *core.Config) (descriptors, error) {
 	left -= d.operators - operatorsLeast
 	d.connections = left - left/8
 	if d.connections < connectionsLeast {
-		return d, fmt.Errorf("the limit of file descriptors is %d; at least %d are needed: raise it (ulimit -n, LimitNOFILE=)",
+		return d, fmt.Errorf("the limit of file descriptors is %d, but the broker needs at least %d: raise it with ulimit -n or systemd's LimitNOFILE=",
 			limit, limit-d.connections+connectionsLeast+1)
 	}
 	return d, nil
@@ -61,7 +61,7 @@ func shareDescriptors(limit int, c *core.Config) (descriptors, error) {
 func descriptorLimit() (int, error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return 0, fmt.Errorf("ask for the limit of file descriptors: %w", err)
+		return 0, fmt.Errorf("cannot read the file descriptor limit: %w", err)
 	}
 	return int(min(uint64(limit.Cur), math.MaxInt32)), nil
 }

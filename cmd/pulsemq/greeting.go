@@ -65,9 +65,9 @@ func (g greeting) String() string {
 		more += "\n  kafka     " + g.kafka
 	}
 	return fmt.Sprintf(`
-PulseMQ %s serves on %s
+PulseMQ %s is listening on %s
 
-  data      %s, of which %v are the journal
+  data      %s (the journal uses %v)
   metrics   http://%s/metrics%[7]s
 
 Try it in another terminal:
@@ -76,7 +76,7 @@ Try it in another terminal:
   echo "hello, world" | %[6]s produce hello
   %[6]s consume hello --from start -n 1
 
-Ctrl-C stops it.
+Press Ctrl-C to stop.
 
 `, core.Version, g.clients, g.dataDir, g.journalBytes, g.admin, g.pulsectl, more)
 }

@@ -24,7 +24,7 @@ func (b *broker) bindKafka() ([]core.Listener, error) {
 	}, b.log)
 	port, err := listener.Bind(b.log)
 	if b.config.Kafka.Optional && errors.Is(err, syscall.EADDRINUSE) {
-		b.log.Warn("clients of Kafka are not served because their port is taken: set kafka.port to another, or to off",
+		b.log.Warn("the Kafka listener is disabled because its port is in use: set kafka.port to another port, or to off",
 			"port", c.Port)
 		return nil, nil
 	}

@@ -30,8 +30,8 @@ func TestGreeting(t *testing.T) {
 	c := &core.Config{Broker: core.BrokerConfig{Shards: 2},
 		Storage: core.StorageConfig{DataDir: "/d", JournalSize: 512 * core.MiB}}
 	text := newGreeting(c, "[::]:9090", "127.0.0.1:9080", "pulsemq").String()
-	for _, want := range []string{"serves on 127.0.0.1:9090\n",
-		" /d, of which 1GiB are the journal\n", " http://127.0.0.1:9080/metrics\n",
+	for _, want := range []string{"is listening on 127.0.0.1:9090\n",
+		" /d (the journal uses 1GiB)\n", " http://127.0.0.1:9080/metrics\n",
 		"\n  pulsectl topic create hello\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in %s", want, text)

@@ -64,16 +64,16 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	case len(chain) > 0:
 		if c := &b.config.Cluster; c.Enabled() && c.CertFile == "" {
 			return nil, proto.CodeUnauthenticated.Errorf(
-				"in a cluster the API takes certificates only with cluster.cert-file: use a secret, a token or pulsectl console")
+				"in a cluster, the API accepts client certificates only if cluster.cert-file is set: use a password, a token or pulsectl console")
 		}
 	case b.security.TLS.Mutual():
 		return nil, proto.CodeUnauthenticated.Errorf(
-			"this broker wants a client certificate: give one, with security.admin-port=protected, or use pulsectl console")
+			"this broker requires a client certificate: set security.admin-port=protected and present one, or use pulsectl console")
 	case required && !given:
-		return nil, proto.CodeUnauthenticated.Errorf("log in with a user and secret, or a token")
+		return nil, proto.CodeUnauthenticated.Errorf("authentication required: sign in with a user name and password, or a token")
 	case given && !required:
 		// The client would connect without proving it, and the caller be beyond admin.anonymous.
-		return nil, proto.CodeUnauthenticated.Errorf("this broker has no logins")
+		return nil, proto.CodeUnauthenticated.Errorf("authentication is not enabled on this broker")
 	case login.User != "":
 		options = append(options, pulsemq.ClientUser(login.User, login.Secret))
 	case given:

@@ -100,11 +100,11 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 	s.server = server
 	s.views.Store(views)
 	if err := server.ServeLocal(c.Storage.DataDir); err != nil {
-		s.log.Warn("the data folder has no socket, through which the first administrator is made",
+		s.log.Warn("cannot create the admin socket in the data directory, which is used to create the first administrator",
 			"error", err.Error())
 	}
 	for _, gap := range s.gaps() {
-		s.log.Warn("others can reach this broker, and it is not protected", "problem", gap)
+		s.log.Warn("this broker is reachable over the network and is not secured", "problem", gap)
 	}
 	if s.Logins.Required(s.policy()) {
 		s.audit.Record(core.AuditEvent{Event: core.AuditStart, Outcome: core.AuditOK,
@@ -117,7 +117,7 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 		}
 	}
 	if p := s.policy(); s.Logins.Required(p) && !p.HasAdministrator() {
-		s.log.Warn("logins are required, and there is no administrator", "make_one",
+		s.log.Warn("authentication is required, but there is no administrator", "make_one",
 			"pulsectl --brokers "+socket+" user create NAME --admin")
 	}
 	return nil
@@ -147,7 +147,7 @@ func (s *security) createAdministrator(ctx context.Context, socket string) error
 	}
 	name, secret, _ := strings.Cut(strings.TrimSpace(string(text)), ":")
 	if secret == "" {
-		return fmt.Errorf("it has to hold NAME:SECRET")
+		return fmt.Errorf("the file must contain NAME:PASSWORD")
 	}
 	client, err := pulsemq.Connect(ctx, socket, pulsemq.ClientName("security.admin-file"))
 	if err != nil {
@@ -172,15 +172,15 @@ func (s *security) gaps() (gaps []string) {
 	c := s.config
 	if !c.Confidential() {
 		gaps = append(gaps,
-			"no TLS: set tls.cert-file and tls.key-file, or network.plaintext=true if that is meant")
+			"no TLS: set tls.cert-file and tls.key-file, or set network.plaintext=true if this is intentional")
 	}
 	if c.Reachable() && c.Security.Login != core.LoginNone && !s.Logins.Required(s.policy()) {
 		gaps = append(gaps,
-			"no logins: create a user (docs/operations/security.md), or set security.login=none if that is meant")
+			"no authentication: create a user (see docs/operations/security.md), or set security.login=none if this is intentional")
 	}
 	if c.NodesExposed() {
 		gaps = append(gaps,
-			"no TLS between nodes: set cluster.cert-file, or network.plaintext=true if that is meant")
+			"no TLS between nodes: set cluster.cert-file, or set network.plaintext=true if this is intentional")
 	}
 	return gaps
 }

@@ -25,11 +25,11 @@ func newVersion() *cobra.Command {
 			case "text":
 				return printVersion(cmd)
 			}
-			return fmt.Errorf("--output %q: allowed are text and json", output)
+			return fmt.Errorf("--output %q: must be text or json", output)
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "text",
-		"text, or json with the feature level, settings and commands that it knows")
+		"output format: text, or json (adds the supported feature level, settings and commands)")
 	return cmd
 }
 

@@ -10,48 +10,48 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Node {{ $labels.instance }} does not answer"
-          description: "It cannot be asked. Read the end of its log, and start it again."
+          summary: "Node {{ $labels.instance }} is down"
+          description: "The node is not responding. Read the end of the node's log to find the cause, then start it again."
       - alert: PulseMQDiskFull
         expr: |
           sum by (job, instance) (pulsemq_storage_full) > 0
         labels:
           severity: critical
         annotations:
-          summary: "The disk of node {{ $labels.instance }} is full"
-          description: "Producers are refused. Free space, or trim the largest topics."
+          summary: "The disk on node {{ $labels.instance }} is full"
+          description: "Free space is below storage.min-free, so producers are rejected. Add disk space, or trim topics whose old messages you no longer need. Trimming deletes messages permanently."
       - alert: PulseMQDiskFailing
         expr: |
           sum by (job, instance) (increase(pulsemq_storage_failures_total[60m])) > 0
         labels:
           severity: critical
         annotations:
-          summary: "The disk of node {{ $labels.instance }} fails"
-          description: "A write or a sync failed in the last hour. Read the kernel's log, and replace the disk."
+          summary: "The disk on node {{ $labels.instance }} is failing"
+          description: "A write or fsync failed in the last hour. Check the kernel log with `dmesg`. If the disk is faulty, back up or replicate its data before you replace it."
       - alert: PulseMQDamage
         expr: |
           sum by (job, topic) (pulsemq_topic_damages) > 0
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.topic }} is damaged"
-          description: "The disk has lost stored records. See which with pulsectl topic describe, and check the disk."
+          summary: "Topic {{ $labels.topic }} has corrupt data"
+          description: "Some stored messages cannot be read from the disk. List the affected offsets with `pulsectl topic damage {{ $labels.topic }}`, and check the disk."
       - alert: PulseMQPartitionUnavailable
         expr: |
           sum by (job, topic) (pulsemq_topic_partitions_unavailable) > 0
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.topic }} has partitions that cannot serve"
-          description: "A partition could not be opened. Read why in the log, mend it, and restart the node."
+          summary: "Topic {{ $labels.topic }} has unavailable partitions"
+          description: "The broker could not open a partition. Find the cause in the node's log, fix it, and restart the node."
       - alert: PulseMQNoLeader
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_leaderless_partitions[1m])) > 0
         labels:
           severity: critical
         annotations:
-          summary: "Partitions of node {{ $labels.instance }} have no leader"
-          description: "For a minute it has not been able to serve some that it is to lead. Bring a majority of their replicas back."
+          summary: "Partitions on node {{ $labels.instance }} have no leader"
+          description: "Some partitions assigned to this node have been unavailable for a minute. Find the nodes that are down with `pulsectl cluster nodes`, and start them."
       - alert: PulseMQGroupWithoutMembers
         expr: |
           sum by (job, group) (pulsemq_group_lag_records{group!~"dlq-replay\\..*"}) > 0
@@ -60,8 +60,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.group }} has no members"
-          description: "Nobody has read for a minute, and records are older than that. Start its consumers, or delete the group."
+          summary: "Group {{ $labels.group }} has no consumers"
+          description: "The group has had no consumers for a minute, and its oldest pending message is more than a minute old. Start its consumers."
       - alert: PulseMQGroupFallsBehind
         expr: |
           max by (job, group) (pulsemq_group_lag_seconds{group!~"dlq-replay\\..*"}) > 60
@@ -73,96 +73,96 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.group }} falls behind"
-          description: "It has members, is not paused, is more than a minute behind, and its backlog has grown in 5 minutes. Add members, or look at what slows them."
+          summary: "Group {{ $labels.group }} is falling behind"
+          description: "The group has consumers and is not paused, but it lags by more than a minute and its backlog has grown in the last 5 minutes. Add consumers, or find out what is slowing them down. `pulsectl group lag GROUP` shows the lag by partition."
       - alert: PulseMQQueueBlocked
         expr: |
           sum by (job, group) (min_over_time(pulsemq_group_queue_windows_full{group!~"dlq-replay\\..*"}[1m])) > 0
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.group }} is held up by its oldest records"
-          description: "A partition's window has been full for a minute. See which records with pulsectl queue describe."
+          summary: "Queue group {{ $labels.group }} is blocked by its oldest jobs"
+          description: "A partition has been at its queue.window.max limit for a minute, so it delivers no new jobs. Find the stuck jobs with `pulsectl queue describe GROUP`. Fix the worker that holds them, or raise queue.window.max."
       - alert: PulseMQBreakerOpen
         expr: |
           sum by (job, group) (pulsemq_group_queue_breaker_open_partitions{group!~"dlq-replay\\..*"}) > 0
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.group }} is stopped by its circuit breaker"
-          description: "Too many of its deliveries have failed. Mend what its workers need; it goes on when a trial succeeds."
+          summary: "The circuit breaker of queue group {{ $labels.group }} is open"
+          description: "Too many deliveries failed, so the broker stopped delivering jobs. Fix the cause of the failures. Deliveries resume automatically when a trial delivery succeeds."
       - alert: PulseMQScheduledDamage
         expr: |
           sum by (job, instance) (increase(pulsemq_scheduled_damages_total[60m])) > 0
         labels:
           severity: critical
         annotations:
-          summary: "Scheduled messages of node {{ $labels.instance }} are damaged"
-          description: "Some could not be read in the last hour. Read the log for their topic, and check the disk."
+          summary: "Scheduled messages on node {{ $labels.instance }} are corrupt"
+          description: "Some scheduled messages could not be read in the last hour and will not be delivered. Find the affected topic in the node's log, and check the disk."
       - alert: PulseMQInternalError
         expr: |
           sum by (job, instance) (increase(pulsemq_request_failures_total{code="INTERNAL"}[60m])) > 0
         labels:
           severity: critical
         annotations:
-          summary: "Node {{ $labels.instance }} has met a bug"
-          description: "A client was answered INTERNAL in the last hour. Report it, with the log."
+          summary: "Node {{ $labels.instance }} had an internal error"
+          description: "A client got an INTERNAL error in the last hour, which indicates a bug in the broker. Report the bug, and include the node's log."
       - alert: PulseMQUnderReplicated
         expr: |
           sum by (job, instance) (min_over_time(pulsemq_under_replicated_partitions[1m])) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Partitions of node {{ $labels.instance }} lack replicas"
-          description: "A follower has not been in sync for a minute. See which with pulsectl cluster partitions --unhealthy."
+          summary: "Partitions on node {{ $labels.instance }} are under-replicated"
+          description: "A follower has been out of sync for a minute. List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down. Don't restart other nodes until the replicas catch up."
       - alert: PulseMQDiskFillsUp
         expr: |
           sum by (job, instance) (pulsemq_disk_free_bytes + 8 * delta(pulsemq_disk_free_bytes[30m])) < 0
         labels:
           severity: warning
         annotations:
-          summary: "The disk of node {{ $labels.instance }} is full within 4 h"
-          description: "At the pace of the last 30 minutes. Shorten the retention of the largest topics, or add space."
+          summary: "The disk on node {{ $labels.instance }} will be full within 4 hours"
+          description: "Free space will run out if it keeps falling as it did in the last 30 minutes. Add disk space, or shorten the retention of the largest topics. Retention also deletes messages that have not been consumed."
       - alert: PulseMQDeadLetters
         expr: |
           sum by (job, topic) (increase(pulsemq_topic_dead_letters_total[10m])) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.topic }} gets dead letters"
-          description: "A queue group gave records up in the last 10 minutes. Read why with pulsectl dlq peek {{ $labels.topic }} --from @-15m, mend it, replay them."
+          summary: "Dead-letter topic {{ $labels.topic }} has new messages"
+          description: "Jobs were dead-lettered in the last 10 minutes. See why they failed with `pulsectl dlq peek {{ $labels.topic }} --from @-15m`. Fix the cause, then preview a replay with `pulsectl dlq replay {{ $labels.topic }}`."
       - alert: PulseMQDeadRecords
         expr: |
           sum by (job, group) (pulsemq_group_queue_dead_records{group!~"dlq-replay\\..*"}) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.group }} has given up records"
-          description: "They are dead, and their topic has no dead-letter topic. Set dead.letter.topic, or discard them."
+          summary: "Queue group {{ $labels.group }} has permanently failed jobs"
+          description: "Jobs failed permanently and are not in a dead-letter topic. Review them with `pulsectl queue describe GROUP`. Set dead.letter.topic on the topic so that future failures can be replayed."
       - alert: PulseMQQueuePaused
         expr: |
           sum by (job, group) (pulsemq_group_queue_paused_partitions{group!~"dlq-replay\\..*"}) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.group }} is paused"
-          description: "Its members get nothing. When the reason is gone, run pulsectl queue resume."
+          summary: "Queue group {{ $labels.group }} is paused"
+          description: "Its workers receive no jobs, and retention still deletes old ones. When it is safe to continue, run `pulsectl queue resume GROUP`."
       - alert: PulseMQScheduledLate
         expr: |
           max by (job, topic) (pulsemq_scheduled_late_seconds) > 60
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.topic }} gets its scheduled messages late"
-          description: "One has been due for more than a minute. Look for a full disk, or a partition without a leader."
+          summary: "Scheduled messages for topic {{ $labels.topic }} are late"
+          description: "A scheduled message is more than a minute overdue. Check for a full disk or a partition without a leader: `pulsectl health` reports both."
       - alert: PulseMQOverloaded
         expr: |
           sum by (job, instance) (increase(pulsemq_request_failures_total{code="OVERLOADED"}[5m])) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Node {{ $labels.instance }} refuses requests"
-          description: "Clients were answered OVERLOADED in the last 5 minutes. See whether disk, processor or memory is short."
+          summary: "Node {{ $labels.instance }} is overloaded"
+          description: "Clients got OVERLOADED errors in the last 5 minutes. Find out whether disk, CPU or memory is the bottleneck. Then add capacity or reduce the load."
       - alert: PulseMQCertificateExpires
         expr: |
           max by (job, instance) (pulsemq_certificate_expires_seconds) != 0
@@ -170,24 +170,24 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A certificate of node {{ $labels.instance }} runs out"
-          description: "It has less than 7 days left. Replace its files; the broker reads them anew."
+          summary: "A certificate on node {{ $labels.instance }} expires soon"
+          description: "The certificate has less than 7 days left. Replace the certificate and key files. The broker reloads them without a restart."
       - alert: PulseMQUnprotected
         expr: |
           sum by (job, instance) (pulsemq_unprotected) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Node {{ $labels.instance }} is not protected"
-          description: "Others reach it without TLS or without a login. Turn both on, or say in its settings that this is meant."
+          summary: "Node {{ $labels.instance }} is not secured"
+          description: "It is reachable over the network without TLS or without authentication. Enable TLS and authentication. If running without them is intentional, set network.plaintext=true or security.login=none."
       - alert: PulseMQClockJumped
         expr: |
           sum by (job, instance) (pulsemq_clock_jumped) > 0
         labels:
           severity: warning
         annotations:
-          summary: "The clock of node {{ $labels.instance }} has jumped"
-          description: "By more than storage.clock-jump-max. Check its time service."
+          summary: "The clock on node {{ $labels.instance }} has jumped"
+          description: "The system clock changed by more than storage.clock-jump-max. Check the node's time synchronization (NTP)."
       - alert: PulseMQUringRefused
         expr: |
           sum by (job, instance) (pulsemq_disk_io_uring_refused) > 0
@@ -195,20 +195,20 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} cannot use io_uring"
-          description: "Worker threads do the disk's work, which is slower. In a container, use the image's seccomp profile."
+          description: "The broker is using worker threads for disk I/O, which is slower. In a container, use PulseMQ's seccomp profile. Otherwise, check the sysctl kernel.io_uring_disabled."
       - alert: PulseMQScrubLate
         expr: |
           sum by (job, instance) (pulsemq_scrub_late) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Node {{ $labels.instance }} is late in verifying stored records"
-          description: "Some were not read for twice storage.scrub-interval. Raise storage.scrub-rate."
+          summary: "The scrubber on node {{ $labels.instance }} is behind schedule"
+          description: "Some stored data has not been checked for corruption for twice storage.scrub-interval. Raise storage.scrub-rate."
       - alert: PulseMQUpgradeNotFinal
         expr: |
           sum by (job, instance) (pulsemq_feature_levels_ahead) > 0
         labels:
           severity: warning
         annotations:
-          summary: "The upgrade of node {{ $labels.instance }} is not final"
-          description: "Its new features are off, and the release before can still start. When you will not go back, run pulsectl upgrade finalize."
+          summary: "The upgrade of node {{ $labels.instance }} is not finalized"
+          description: "New features are off, and you can still roll back to the previous release. When you are sure that you won't roll back, run `pulsectl upgrade finalize` and follow its instructions. Finalizing cannot be undone."

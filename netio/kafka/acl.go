@@ -53,5 +53,5 @@ func (s *session) operations(asked bool, resource proto.Resource, name string) (
 // error page when the request is not offered.
 func (s *session) describeACLs(*kmsg.DescribeACLsRequest) {
 	s.answer(&kmsg.DescribeACLsResponse{ErrorCode: int16(codeSecurityDisabled),
-		ErrorMessage: new("PulseMQ has grants instead of ACLs: see pulsectl grant")})
+		ErrorMessage: new("PulseMQ uses grants instead of ACLs: see pulsectl grant")})
 }

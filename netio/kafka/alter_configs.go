@@ -65,7 +65,7 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 			s.logChange("a topic was altered", "topic", alter.Name, "set", alter.Set, "unset",
 				alter.Unset)
 		default:
-			s.logChange("settings of a group were altered", "group", alter.Name)
+			s.logChange("a group's settings were changed", "group", alter.Name)
 		}
 	}
 	switch kind {
@@ -87,7 +87,7 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 		}
 	default:
 		done(nil, proto.CodeInvalidRequest.Errorf(
-			"only settings of topics and groups can be altered; a broker reads its own when it starts"))
+			"only topic and group settings can be changed at runtime; broker settings are read at startup"))
 	}
 }
 
@@ -100,11 +100,12 @@ func translateChanges(topic *core.Topic, changes []configChange,
 		case kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete:
 		case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
 			if key != "cleanup.policy" {
-				return proto.CodeInvalidConfig.Errorf("%s is no list", core.Quote(c.Name))
+				return proto.CodeInvalidConfig.Errorf("%s is not a list setting",
+					core.Quote(c.Name))
 			}
 			value = changeList(topic.Config.Cleanup.String(), c)
 		default:
-			return proto.CodeInvalidRequest.Errorf("operation %d: allowed are 0 to 3", c.Op)
+			return proto.CodeInvalidRequest.Errorf("invalid operation %d: must be 0 to 3", c.Op)
 		}
 		alter.Unset = slices.DeleteFunc(alter.Unset, func(unset string) bool {
 			return unset == key

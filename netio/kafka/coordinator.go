@@ -53,7 +53,7 @@ func (s *session) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorRespo
 	case kind == coordinatorOfTransactions:
 		return refused(codeTransactionalID, errTransactions.Text)
 	case kind != coordinatorOfGroups:
-		return refused(codeInvalidRequest, "only groups have coordinators")
+		return refused(codeInvalidRequest, "only group coordinators are supported")
 	case s.allowGroup(key, proto.RightSee) != nil:
 		return refused(codeGroupNotAllowed, errGroupNotAllowed.Text)
 	case topic == nil:
@@ -62,7 +62,7 @@ func (s *session) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorRespo
 	broker, ok := s.broker(topic.Partitions[number].Leader)
 	if !ok {
 		return refused(codeCoordinatorNotAvailable,
-			"the group's node is down, or serves no clients of Kafka (kafka.port)")
+			"the group's coordinator is down or has no Kafka listener (kafka.port)")
 	}
 	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: broker.NodeID,
 		Host: broker.Host, Port: broker.Port}
@@ -78,7 +78,7 @@ func (s *session) groupPartition(group string) (*core.Topic, int32) {
 }
 
 var errNoGroupsYet = &proto.Error{Code: proto.CodeNotLeader,
-	Text: "the topic that keeps groups is not there yet"}
+	Text: "group coordination is not ready yet; try again"}
 
 // group adds a request for a group's coordinator.
 func (p *plan) group(command *mail.KafkaCommand, done outcome) {

@@ -156,9 +156,9 @@ func errorOf(e *proto.Error) (int16, *string) {
 	return int16(codeOf(e)), &e.Text
 }
 
-var errAcks = &proto.Error{Code: proto.CodeInvalidRequest, Text: "acks may be -1 (all), 0 and 1"}
+var errAcks = &proto.Error{Code: proto.CodeInvalidRequest, Text: "acks must be -1 (all), 0 or 1"}
 
 // errTransactions refuses all that needs them. Clients stop at once at its code, and tell the
 // application; others they would take for something that passes.
 var errTransactions = &proto.Error{Code: proto.CodeInvalidRequest,
-	Text: "PulseMQ has no transactions: leave transactional.id out; idempotent producers work without it"}
+	Text: "PulseMQ does not support transactions: remove transactional.id (idempotent producers work without it)"}

@@ -64,19 +64,19 @@ func (s *session) Tick() {
 		s.end("", nil)
 		return
 	case !s.greeted && s.reactor.Awake()-s.opened >= settings.HandshakeTimeout:
-		s.end("nothing was understood of a new connection in time", nil)
+		s.end("no valid request arrived within network.handshake-timeout", nil)
 		return
 	case slow:
-		s.end("it does not read its answers (network.slow-reader-timeout)", nil)
+		s.end("the client is not reading its responses (network.slow-reader-timeout)", nil)
 		return
 	case s.conn.Paused():
 	case s.in.midRequest() && silence >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.
-		s.end("a request has begun and nothing more of it came", nil)
+		s.end("the client stopped sending in the middle of a request", nil)
 		return
 	case s.in.midRequest() && s.reactor.Awake()-s.in.begun >= s.in.time(settings):
 		// One that sends a byte now and then is never silent, and holds as much.
-		s.end("a request came too slowly", nil)
+		s.end("a request arrived too slowly", nil)
 		return
 	case silence >= idleTime && s.exchanges.Len() == 0:
 		s.end("", nil)

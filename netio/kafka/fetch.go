@@ -95,7 +95,7 @@ var _ call = (*fetch)(nil)
 func (f *fetch) begin(x *exchange) {
 	s := f.session
 	if !f.parse(x) {
-		s.end("a request does not follow the protocol", nil)
+		s.end("malformed request", nil)
 		return
 	}
 	if s.holdFor(x, entryBytes*len(f.parts)); s.ended {

@@ -95,4 +95,4 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 }
 
 var errNegativeOffset = &proto.Error{Code: proto.CodeOffsetOutOfRange,
-	Text: "an offset is not negative"}
+	Text: "the offset must not be negative"}

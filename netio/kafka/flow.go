@@ -40,7 +40,7 @@ func (s *session) count(bytes int) {
 // is closed, and hold returns false.
 func (s *session) hold(bytes int) bool {
 	if s.held+bytes > heldBytesFree && s.reactor.held+bytes > heldBytesMax {
-		s.end("the broker keeps too many requests already", nil)
+		s.end("the broker has too many pending requests", nil)
 	}
 	if s.ended {
 		return false

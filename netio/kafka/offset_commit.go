@@ -139,7 +139,7 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 			for _, r := range w.results {
 				*r.code = offsetCodeOf(&w.Offsets[r.place])
 			}
-			s.logChange("offsets of a group were deleted", "group", m.Group)
+			s.logChange("a group's offsets were deleted", "group", m.Group)
 		})
 	p.answer(response)
 }

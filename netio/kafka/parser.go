@@ -136,7 +136,7 @@ func (s *session) parse(b []byte) []byte {
 	case s.ended:
 		return nil
 	case r.bad || r.short && whole:
-		s.end("a request does not follow the protocol", nil)
+		s.end("malformed request", nil)
 		return nil
 	case r.short:
 		if prior == 0 {
@@ -164,7 +164,7 @@ func (s *session) parseHeader(r *reader) {
 	}
 	known := servedOf(h.api)
 	if known == nil {
-		s.refuseAPI(h, "the broker does not serve this kind of request")
+		s.refuseAPI(h, "unsupported request type")
 		return
 	}
 	if !s.admitted(h.api) {
@@ -183,13 +183,13 @@ func (s *session) parseHeader(r *reader) {
 		most = netio.LoginBytesMax
 	}
 	if size < 10 || size > most {
-		s.end("a request has a size that is not allowed", nil)
+		s.end("invalid request size", nil)
 		return
 	}
 	// ApiVersions of any version is answered, so that the client finds one that both know.
 	foreign := h.version < known.min || h.version > known.max
 	if foreign && h.api != apiVersions {
-		s.refuseAPI(h, "the broker does not serve this version of the request")
+		s.refuseAPI(h, "unsupported request version")
 		return
 	}
 	h.flexible = h.version >= known.flexible

@@ -29,7 +29,8 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 			done(nil, topic.err)
 		case int(t.Count) <= len(topic.Partitions):
 			done(nil, proto.CodeInvalidPartitionCount.Errorf(
-				"%d partitions: the topic has %d, and can only get more", t.Count,
+				"cannot change to %d partitions: the topic has %d, and the number can only increase",
+				t.Count,
 				len(topic.Partitions)))
 		case len(t.Assignment) > 0 && len(t.Assignment) != int(t.Count)-len(topic.Partitions),
 			slices.ContainsFunc(t.Assignment,
@@ -52,7 +53,7 @@ func (s *session) everyNode(replicas []int32) bool {
 }
 
 var errReplicaAssignment = &proto.Error{Code: proto.CodeInvalidReplicationFactor,
-	Text: "the broker places replicas itself: give a number of partitions and of replicas"}
+	Text: "manual replica assignment is not supported: specify the number of partitions and the replication factor"}
 
 func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 	p, response := &plan{session: s}, &kmsg.DeleteRecordsResponse{}

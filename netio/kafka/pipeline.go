@@ -13,7 +13,7 @@ import (
 // begin takes a request among those that are answered. It returns nil when there are too many.
 func (s *session) begin(h header) *exchange {
 	if s.exchanges.Len() >= exchangesMax {
-		s.end("it has more requests unanswered than the broker keeps", nil)
+		s.end("the client has too many requests in flight", nil)
 		return nil
 	}
 	x := s.reactor.lendExchange()
@@ -26,7 +26,7 @@ func (s *session) begin(h header) *exchange {
 // more counts one more topic or batch of a request, of which there may be too many.
 func (s *session) more() {
 	if s.parts++; s.parts > partsMax {
-		s.end("it has more batches unanswered than the broker keeps", nil)
+		s.end("the client has too many batches in flight", nil)
 	}
 }
 

@@ -151,7 +151,7 @@ func (s *session) beginPart(number int32, size int) {
 		in.to.Partition, e = s.partition(in.topic.topic, number)
 	}
 	if e == nil && size <= 0 {
-		e = proto.CodeCorruptBatch.Errorf("there are no records for the partition")
+		e = proto.CodeCorruptBatch.Errorf("the request has no records for the partition")
 	}
 	if e != nil {
 		s.refuseBatch(e)
@@ -205,7 +205,7 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 	s.reactor.Stats.Fail(e.Code)
 	s.conn.Client.Failed(e.Code)
 	if x.silent { // Kafka's way to tell it
-		s.end("a batch was refused whose producer waits for no answer", e)
+		s.end("a batch sent with acks=0 was rejected", e)
 		return
 	}
 	p := &x.parts[part]

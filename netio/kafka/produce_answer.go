@@ -46,7 +46,7 @@ func (w *writer) producePart(p *producePart, version int16) {
 		w.length(len(p.keyless))
 		for _, index := range p.keyless {
 			w.i32(index)
-			w.text("a record of a compacted topic needs a key")
+			w.text("a compacted topic requires every record to have a key")
 			w.tags()
 		}
 		if p.text == "" {

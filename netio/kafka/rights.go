@@ -55,9 +55,9 @@ func (s *session) sees(topic string) bool {
 // Kafka has a code for each kind of thing on which a right is lacking.
 var (
 	errGroupNotAllowed = &proto.Error{Code: proto.CodeNotAllowed,
-		Text: "a right on the group is lacking; the broker's audit log says which"}
+		Text: "permission denied on the group; the broker's audit log names the missing permission"}
 	errClusterNotAllowed = &proto.Error{Code: proto.CodeNotAllowed,
-		Text: "a right on the cluster is lacking; the broker's audit log says which"}
+		Text: "permission denied on the cluster; the broker's audit log names the missing permission"}
 )
 
 func (s *session) allowGroup(group string, right proto.Right) *proto.Error {
@@ -114,7 +114,8 @@ func (s *session) allowCommand(command *mail.KafkaCommand) *proto.Error {
 		e = s.conn.Allow(proto.ResourceTopic, topics[i], proto.RightConsume)
 	}
 	if e == nil && len(pattern) > core.KafkaPatternBytesMax {
-		e = proto.CodeInvalidRequest.Errorf("a pattern of %d bytes; allowed are %d", len(pattern),
+		e = proto.CodeInvalidRequest.Errorf("the pattern is %d bytes; the limit is %d",
+			len(pattern),
 			core.KafkaPatternBytesMax)
 	}
 	if e == nil && pattern != "" {

@@ -24,12 +24,14 @@ func (s *session) admitted(a api) bool {
 	if s.conn.LoggedIn() || a == apiVersions || a == apiSASLHandshake || a == apiSASLAuthenticate {
 		return true
 	}
-	s.end("it has not logged in: set security.protocol and sasl.mechanism", nil)
+	s.end("the client did not authenticate: set security.protocol and sasl.mechanism", nil)
 	return false
 }
 
 // EndLogin logs the reason: Kafka's protocol cannot tell it.
-func (s *session) EndLogin(why *proto.Error) { s.end("its login is missing or has ended", why) }
+func (s *session) EndLogin(why *proto.Error) {
+	s.end("the client's authentication is missing or no longer valid", why)
+}
 
 func (s *session) saslHandshake(m *kmsg.SASLHandshakeRequest) {
 	mechanisms := slices.DeleteFunc(slices.Clone(s.conn.Mechanisms()), func(name string) bool {
@@ -52,13 +54,13 @@ func (s *session) saslHandshake(m *kmsg.SASLHandshakeRequest) {
 func (s *session) saslAuthenticate(m *kmsg.SASLAuthenticateRequest) {
 	if !s.sasl.begun {
 		s.answer(&kmsg.SASLAuthenticateResponse{ErrorCode: int16(codeIllegalSASLState),
-			ErrorMessage: new("a login begins with SaslHandshake")})
+			ErrorMessage: new("authentication must start with SaslHandshake")})
 		return
 	}
 	s.call = &s.sasl
 	s.conn.Login(s.sasl.mechanism, m.SASLAuthBytes, func(step netio.LoginStep) {
 		if step.Err != nil && step.Err.Code.Retriable() { // clients would take an answer for final
-			s.end("its login cannot be served now", step.Err)
+			s.end("the broker cannot authenticate the client right now", step.Err)
 			return
 		}
 		s.call, s.sasl = nil, sasl{begun: !step.Done && step.Err == nil}

@@ -17,7 +17,7 @@ func decoded[M kmsg.Request](serve func(*session, M)) func(*session, *exchange) 
 		m.SetVersion(x.version)
 		// The request points into its bytes, and a shard may have it for longer than they are lent.
 		if err := m.ReadFrom(bytes.Clone(x.body)); err != nil {
-			s.end("a request does not follow the protocol", nil)
+			s.end("malformed request", nil)
 			return
 		}
 		serve(s, m.(M))

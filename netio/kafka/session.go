@@ -105,8 +105,8 @@ var (
 	errShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
 		Text: "the broker is shutting down"}
 	errUnknownTopic = &proto.Error{Code: proto.CodeUnknownTopic,
-		Text: "there is no such topic; the setting topics.auto-create has the broker create it"}
-	errUnknownTopicID   = &proto.Error{Code: proto.CodeUnknownTopic, Text: "no topic has this id"}
+		Text: "the topic does not exist: create it, or turn on topics.auto-create"}
+	errUnknownTopicID   = &proto.Error{Code: proto.CodeUnknownTopic, Text: "no topic has this ID"}
 	errUnknownPartition = &proto.Error{Code: proto.CodeInvalidPartition,
 		Text: "the topic has no such partition"}
 )

@@ -112,7 +112,8 @@ func (p *sharePart) outcomes(batches []acknowledgement, request uint64) ([]proto
 			case kind < 0 || int(kind) >= len(settlements):
 				return nil, errAcknowledgements
 			case attempt == 0:
-				return nil, proto.CodeLeaseLost.Errorf("this session does not hold record %d", next)
+				return nil, proto.CodeLeaseLost.Errorf("record %d is not acquired by this session",
+					next)
 			case n >= 0 && ranges[n].NextOffset == next && ranges[n].Attempt == attempt &&
 				ranges[n].Outcome == settlements[kind]:
 				ranges[n].NextOffset++
@@ -126,4 +127,4 @@ func (p *sharePart) outcomes(batches []acknowledgement, request uint64) ([]proto
 }
 
 var errAcknowledgements = &proto.Error{Code: proto.CodeInvalidRequest,
-	Text: "a request acknowledges a partition once, in ascending batches, with one known type for a batch or for each of its records"}
+	Text: "invalid acknowledgment: list each partition once, with batches in ascending order and one valid type per batch or per record"}

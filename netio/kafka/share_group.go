@@ -110,7 +110,7 @@ func shareChanges(changes []configChange) (mail.ShareSettings, *proto.Error) {
 		case c.Name == shareLeaseKey && millis >= least && millis <= most:
 			settings.LeaseMillis = int32(millis)
 		default:
-			return settings, proto.CodeInvalidConfig.Errorf("%s=%s: a group has %s (earliest or latest) and %s (%d to %d)",
+			return settings, proto.CodeInvalidConfig.Errorf("invalid group setting %s=%s: the supported settings are %s (earliest or latest) and %s (%d to %d)",
 				core.Quote(c.Name), core.Quote(value), shareResetKey, shareLeaseKey, least, most)
 		}
 	}
@@ -121,7 +121,7 @@ func (p *plan) alterGroupConfigs(group string, changes []configChange, validateO
 	done outcome) {
 	settings, e := shareChanges(changes)
 	if p.session.reactor.View().Level() < core.LevelCluster {
-		e = proto.CodeInvalidRequest.Errorf("release 0.1 cannot read settings of groups: run pulsectl upgrade finalize first")
+		e = proto.CodeInvalidRequest.Errorf("release 0.1 cannot read group settings: run pulsectl upgrade finalize first")
 	}
 	if e != nil || validateOnly {
 		done(nil, e)

@@ -118,7 +118,7 @@ func (s *session) writeShareOffsets(group string, w *offsetWrites,
 			for _, r := range w.results {
 				*r.code = cmp.Or(*r.code, offsetCodeOf(&w.Offsets[r.place]))
 			}
-			s.logChange("offsets of a group were altered", "group", group)
+			s.logChange("a group's offsets were changed", "group", group)
 		})
 	return p
 }

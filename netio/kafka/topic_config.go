@@ -60,7 +60,7 @@ func topicSetting(key, value string) (ours proto.TopicConfig, ok bool, problem s
 	}
 	if only, fixed := settingsFixed[key]; fixed {
 		if value != only {
-			problem = "only " + only + " is served"
+			problem = "only " + only + " is supported"
 		}
 		return ours, false, problem
 	}

@@ -44,10 +44,12 @@ func (c *topicsCreated) build(part int, q *mail.Request) (core.ShardID, *proto.E
 		asked.ReplicationFactor = int16(len(asked.ReplicaAssignment[0].Replicas))
 	case asked.NumPartitions == 0 || asked.NumPartitions < -1:
 		return 0, proto.CodeInvalidPartitionCount.Errorf(
-			"%d partitions: at least 1, or -1 for the broker's default", asked.NumPartitions)
+			"invalid number of partitions %d: must be at least 1, or -1 for the broker's default",
+			asked.NumPartitions)
 	case asked.ReplicationFactor == 0 || asked.ReplicationFactor < -1:
 		return 0, proto.CodeInvalidReplicationFactor.Errorf(
-			"%d replicas: at least 1, or -1 for the broker's default", asked.ReplicationFactor)
+			"invalid replication factor %d: must be at least 1, or -1 for the broker's default",
+			asked.ReplicationFactor)
 	}
 	m.Partitions, m.Replicas = uint32(max(asked.NumPartitions, 0)),
 		uint16(max(asked.ReplicationFactor, 0))

@@ -99,7 +99,7 @@ func (k *keys) refresh(now time.Time) <-chan struct{} {
 		defer close(done)
 		fetched, err := k.fetch()
 		if err != nil {
-			k.log.Warn("the keys of oidc.issuer cannot be fetched", "error", err.Error())
+			k.log.Warn("cannot fetch the signing keys of oidc.issuer", "error", err.Error())
 			return
 		}
 		k.mu.Lock()
@@ -121,7 +121,7 @@ func (k *keys) fetch() (usable []jose.JSONWebKey, err error) {
 		return nil, err
 	}
 	if set.Keys == nil {
-		return nil, errors.New("the answer is no set of keys")
+		return nil, errors.New("the response is not a JSON Web Key Set")
 	}
 	for _, raw := range set.Keys { // one of an unknown type does not spoil the others
 		var key jose.JSONWebKey
@@ -143,12 +143,13 @@ func (k *keys) discover() (string, error) {
 		return "", err
 	}
 	if document.Issuer != k.oidc.Issuer {
-		return "", fmt.Errorf("the issuer calls itself %s", core.Quote(document.Issuer))
+		return "", fmt.Errorf("the discovery document names a different issuer, %s",
+			core.Quote(document.Issuer))
 	}
 	issuer, _ := url.Parse(k.oidc.Issuer) // the configuration was checked
 	if at, err := url.Parse(document.Keys); err != nil || at.Scheme != issuer.Scheme ||
 		at.Host != issuer.Host {
-		return "", fmt.Errorf("the issuer has its keys on another host, at %s: set oidc.keys-url if that is right",
+		return "", fmt.Errorf("the issuer's keys are on another host, at %s: set oidc.keys-url if you trust that URL",
 			core.Quote(document.Keys))
 	}
 	return document.Keys, nil
@@ -161,10 +162,10 @@ func (k *keys) get(where string, into any) error {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers with status %d", where, answer.StatusCode)
+		return fmt.Errorf("%s returned HTTP status %d", where, answer.StatusCode)
 	}
 	if err := json.NewDecoder(io.LimitReader(answer.Body, fetchBytesMax)).Decode(into); err != nil {
-		return fmt.Errorf("%s answers with no JSON of at most 1 MiB: %w", where, err)
+		return fmt.Errorf("the response from %s is not valid JSON or exceeds 1 MiB: %w", where, err)
 	}
 	return nil
 }

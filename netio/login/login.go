@@ -81,7 +81,7 @@ func (a *Authenticator) Begin(mechanism string) *Exchange {
 	return &Exchange{authenticator: a, mechanism: mechanism}
 }
 
-var errMalformed = errors.New("the message does not follow the mechanism")
+var errMalformed = errors.New("malformed SASL message")
 
 // Step takes a message of the client and returns the answer. With an identity or an error the
 // exchange is over.
@@ -90,9 +90,9 @@ func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access
 	a := x.authenticator
 	switch {
 	case !slices.Contains(a.mechanisms, x.mechanism):
-		err = errors.New("the mechanism is not served")
+		err = errors.New("unsupported SASL mechanism")
 	case len(data) > DataBytesMax:
-		err = errors.New("the message is too long")
+		err = errors.New("the SASL message is too long")
 	case x.mechanism == proto.MechanismSCRAM && x.scram == nil:
 		reply, err = x.scramFirst(p, string(data))
 	case x.mechanism == proto.MechanismSCRAM:

@@ -81,7 +81,7 @@ func (x *Exchange) scramFirst(p *access.Policy, message string) ([]byte, error) 
 	return []byte(reply), nil
 }
 
-var errOnBehalf = errors.New("nobody logs in on behalf of another")
+var errOnBehalf = errors.New("authenticating on behalf of another user is not supported")
 
 func (x *Exchange) scramFinal(message string) (reply []byte, id *access.Identity, err error) {
 	for i, c := range x.scram.conversations {
@@ -112,7 +112,7 @@ func (x *Exchange) plain(p *access.Policy, message string) (id *access.Identity,
 	case a.deriving <- struct{}{}:
 		defer func() { <-a.deriving }()
 	case <-time.After(deriveWaitMax):
-		return nil, errors.New("too many secrets wait to be checked")
+		return nil, errors.New("too many password checks are waiting")
 	}
 	known := x.lookUp(p, name)
 	client, err := a.hash.NewClientUnprepped(name, secret, "")

@@ -33,12 +33,12 @@ type tokens struct {
 func (t *tokens) verify(text string, now time.Time) (*access.Identity, error) {
 	token, err := jwt.ParseSigned(text, algorithms)
 	if err != nil {
-		return nil, errors.New("the token is no JWT that is signed with RS256, PS256, ES256 or EdDSA")
+		return nil, errors.New("the token is not a JWT signed with RS256, PS256, ES256 or EdDSA")
 	}
 	header := token.Headers[0]
 	keys := t.keys.find(header.KeyID, now)
 	if len(keys) == 0 {
-		return nil, errors.New("the token's key is not among those known of the issuer")
+		return nil, errors.New("the token is signed with a key that the issuer is not known to use")
 	}
 	var registered jwt.Claims
 	var claims map[string]any
@@ -47,13 +47,13 @@ func (t *tokens) verify(text string, now time.Time) (*access.Identity, error) {
 		return (key.Algorithm == "" || key.Algorithm == header.Algorithm) &&
 			token.Claims(key.Key, &registered, &claims) == nil
 	}):
-		return nil, errors.New("the token's signature is wrong")
+		return nil, errors.New("the token's signature is invalid")
 	case registered.Issuer != t.oidc.Issuer:
-		return nil, errors.New("the token's iss is not oidc.issuer")
+		return nil, errors.New("the token's iss claim does not match oidc.issuer")
 	case !registered.Audience.Contains(t.oidc.Audience):
-		return nil, errors.New("the token's aud lacks oidc.audience")
+		return nil, errors.New("the token's aud claim does not contain oidc.audience")
 	case !now.Before(registered.Expiry.Time()):
-		return nil, errors.New("the token has expired, or has no exp")
+		return nil, errors.New("the token has expired or has no exp claim")
 	case registered.NotBefore.Time().After(now.Add(earlyMax)):
 		return nil, errors.New("the token is not valid yet")
 	}
@@ -64,7 +64,7 @@ func (t *tokens) identity(claims map[string]any, expires time.Time) (*access.Ide
 	name, _ := claim(claims, t.oidc.NameClaim).(string)
 	id := &access.Identity{Name: access.Token + name, Via: "token", Expires: expires}
 	if problem := access.NameProblem(id.Name); problem != "" {
-		return nil, fmt.Errorf("the token's %s: %s", t.oidc.NameClaim, problem)
+		return nil, fmt.Errorf("the token's %s claim is invalid: %s", t.oidc.NameClaim, problem)
 	}
 	// Some issuers let people enter any address.
 	if verified, said := claims["email_verified"]; t.oidc.NameClaim == "email" && said &&
@@ -77,7 +77,7 @@ func (t *tokens) identity(claims map[string]any, expires time.Time) (*access.Ide
 		groups = []any{value}
 	}
 	if len(groups) > groupsMax {
-		return nil, fmt.Errorf("the token has %d groups; allowed are %d", len(groups), groupsMax)
+		return nil, fmt.Errorf("the token has %d groups; the limit is %d", len(groups), groupsMax)
 	}
 	for _, group := range groups {
 		if name, _ := group.(string); access.NameProblem(access.Group+name) == "" {

@@ -114,7 +114,9 @@ func TestDiscoveryLeadsNowhereElse(t *testing.T) {
 		"another host": func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprintf(w, `{"issuer":"http://%s","jwks_uri":"%s/keys"}`, r.Host, elsewhere.URL)
 		},
-		"calls itself": func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{}`) },
+		"names a different issuer": func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, `{}`)
+		},
 		"1 MiB": func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprint(w, strings.Repeat(" ", fetchBytesMax), "{}")
 		},

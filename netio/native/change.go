@@ -33,7 +33,7 @@ func (s *session) topicChange(m proto.Message) *change {
 		}
 	case *proto.AlterQueueRequest:
 		if !m.ValidateOnly {
-			return &change{"a queue group was altered",
+			return &change{"a queue group's settings were changed",
 				appendSettings([]any{"group", m.Group}, m.Set, m.Unset)}
 		}
 	case *proto.AlterClusterRequest:

@@ -23,7 +23,7 @@ func (s *session) describeQueue(id uint64, p []byte) {
 	if m.All {
 		if len(m.Items) > 0 {
 			s.refuse(id,
-				proto.CodeInvalidRequest.Errorf("all is set and %d items are given: items must be empty then",
+				proto.CodeInvalidRequest.Errorf("items must be empty when all is set, but it has %d entries",
 					len(m.Items)))
 			return
 		}

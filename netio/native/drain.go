@@ -8,7 +8,7 @@ import (
 )
 
 var errShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
-	Text: "the broker is shutting down; connect to another broker or later"}
+	Text: "the broker is shutting down; connect to another broker, or try again later"}
 
 // waits says whether a command is answered when something has happened, and not when its
 // work is done.

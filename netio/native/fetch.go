@@ -86,7 +86,7 @@ func (s *session) expireDelayed() {
 }
 
 func negativeOffset(offset int64) *proto.Error {
-	return proto.CodeInvalidRequest.Errorf("offset %d: an offset is not negative; LIST_OFFSETS finds the earliest and latest",
+	return proto.CodeInvalidRequest.Errorf("offset %d must not be negative; use LIST_OFFSETS to find the earliest and latest offsets",
 		offset)
 }
 

@@ -136,13 +136,13 @@ func (s *session) beginFrame() {
 	switch {
 	case !rule.known:
 		s.fail(h.RequestID,
-			proto.CodeUnknownCommand.Errorf("command %d is not served; HELLO lists those that are",
+			proto.CodeUnknownCommand.Errorf("unsupported command %d; the HELLO response lists the supported commands",
 				uint8(h.Command)))
 		s.in.skip()
 		return
 	case h.RequestID&proto.ServerIDBit != 0:
 		s.fail(h.RequestID,
-			proto.CodeInvalidRequest.Errorf("request id %d has its top bit set, which marks requests of the broker",
+			proto.CodeInvalidRequest.Errorf("request ID %d has its top bit set, which is reserved for requests from the broker",
 				h.RequestID))
 		s.in.skip()
 		return
@@ -151,7 +151,8 @@ func (s *session) beginFrame() {
 	case h.Version < rule.versions.VersionMin || h.Version > rule.versions.VersionMax:
 		s.fail(h.RequestID, &proto.Error{
 			Code: proto.CodeUnsupportedVersion,
-			Text: fmt.Sprintf("version %d of %v is not served: %d to %d are", h.Version, h.Command,
+			Text: fmt.Sprintf("version %d of %v is not supported: use versions %d to %d", h.Version,
+				h.Command,
 				rule.versions.VersionMin, rule.versions.VersionMax),
 			Versions: &rule.versions,
 		})
@@ -186,7 +187,7 @@ func (s *session) beginFrame() {
 
 // requestTooLarge refuses what would be gathered on the heap as a whole.
 func requestTooLarge(h *proto.FrameHeader) *proto.Error {
-	e := proto.CodeFrameTooLarge.Errorf("a payload of %d bytes for %v: only PRODUCE may have more than %d",
+	e := proto.CodeFrameTooLarge.Errorf("a payload of %d bytes is too large for %v: only PRODUCE may exceed %d bytes",
 		h.PayloadBytes(), h.Command, core.RequestBytesMax)
 	e.Limit = core.RequestBytesMax + proto.FrameHeaderBytes - 4
 	return e
@@ -202,14 +203,14 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 	switch {
 	case s.pendings.find(h.RequestID) != nil:
 		s.fail(h.RequestID,
-			proto.CodeInvalidRequest.Errorf("request id %d is that of a request which is still unanswered",
+			proto.CodeInvalidRequest.Errorf("request ID %d is already in use by a request in flight",
 				h.RequestID))
 		s.in.skip()
 		return false
 	case s.pendings.count >= s.reactor.settings.WindowRequests:
 		s.end(h.RequestID, &proto.Error{
 			Code: proto.CodeWindowExceeded,
-			Text: fmt.Sprintf("more than %d requests unanswered; wait for answers, HELLO and CREDIT say how many are allowed",
+			Text: fmt.Sprintf("more than %d requests are in flight; wait for responses (HELLO and CREDIT announce the limit)",
 				s.reactor.settings.WindowRequests),
 			Limit: uint64(s.window.enforced),
 		})
@@ -217,7 +218,7 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 	case s.window.bytes > 0 && s.window.bytes+bytes > s.window.enforced:
 		s.end(h.RequestID, &proto.Error{
 			Code: proto.CodeWindowExceeded,
-			Text: fmt.Sprintf("a request of %d bytes with %d bytes unanswered passes the window of %d; wait for answers, HELLO and CREDIT say how much is allowed",
+			Text: fmt.Sprintf("a request of %d bytes with %d bytes already in flight exceeds the window of %d bytes; wait for responses (HELLO and CREDIT announce the limit)",
 				bytes, s.window.bytes, s.window.enforced),
 			Limit: uint64(s.window.enforced),
 		})
@@ -233,7 +234,7 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 func (s *session) beginAnswer(h *proto.FrameHeader) {
 	if h.Command != proto.CommandPing || h.RequestID&proto.ServerIDBit == 0 {
 		s.fail(h.RequestID,
-			proto.CodeMalformedRequest.Errorf("an answer to %v: the broker has not asked",
+			proto.CodeMalformedRequest.Errorf("unexpected response to %v: the broker sent no such request",
 				h.Command))
 		s.in.skip()
 		return

@@ -90,7 +90,8 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 		return
 	}
 	if m, ok := m.(*proto.FenceGroupRequest); ok {
-		s.remember(id, &change{"a group was fenced, to move its offsets", []any{"group", m.Group}})
+		s.remember(id, &change{"a group was fenced so that its offsets can be reset",
+			[]any{"group", m.Group}})
 	}
 	if m, ok := m.(*proto.DeleteGroupRequest); ok {
 		s.remember(id, &change{"a group was deleted", []any{"group", m.Group}})
@@ -120,7 +121,7 @@ func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) {
 	if n := len(m.Cursor); n > 0 {
 		if n < 2 || topic == nil {
 			s.refuse(id,
-				proto.CodeInvalidRequest.Errorf("the cursor of %d bytes is none of this broker's",
+				proto.CodeInvalidRequest.Errorf("invalid cursor (%d bytes): use one from a previous response of this broker",
 					n))
 			return
 		}

@@ -18,12 +18,12 @@ func (s *session) hello(id uint64, p []byte) {
 	}
 	switch {
 	case m.Magic != proto.Magic:
-		s.endHello(id, proto.CodeMalformedRequest.Errorf("magic %#08x: the protocol's is %#08x",
+		s.endHello(id, proto.CodeMalformedRequest.Errorf("wrong magic number %#08x: expected %#08x",
 			m.Magic, uint32(proto.Magic)))
 		return
 	case len(m.ClientName) > clientTextBytesMax || len(m.ClientVersion) > clientTextBytesMax:
 		s.endHello(id,
-			proto.CodeInvalidRequest.Errorf("the client's name has %d bytes and its version %d; at most %d each are allowed",
+			proto.CodeInvalidRequest.Errorf("the client name is %d bytes and its version is %d bytes; the limit for each is %d",
 				len(m.ClientName), len(m.ClientVersion), clientTextBytesMax))
 		return
 	}

@@ -47,10 +47,10 @@ func (a *leaseAdditions) build(sub *subscription, i int, q *mail.Request) *proto
 	add := &a.request.Add[i]
 	switch {
 	case add.OwnerEpoch < 0:
-		return proto.CodeInvalidRequest.Errorf("owner_epoch %d: an epoch of an assignment",
+		return proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be the epoch of an assignment",
 			add.OwnerEpoch)
 	case add.StartOffset < -1:
-		return proto.CodeInvalidRequest.Errorf("start_offset %d: an offset, or -1 to begin nothing",
+		return proto.CodeInvalidRequest.Errorf("invalid start_offset %d: must be an offset, or -1 to not start the group on this partition",
 			add.StartOffset)
 	}
 	q.Kind, q.Version, q.Wait = mail.RequestLease, 1, a.timeout
@@ -75,11 +75,11 @@ func leaseAllowed(m *proto.LeaseRequest) *proto.Error {
 	case m.AckTimeoutMs != 0 && !leaseTimeoutAllowed(m.AckTimeoutMs):
 		return leaseTimeout("ack_timeout_ms", m.AckTimeoutMs)
 	case m.Subscription != 0 && (m.Group != "" || m.MemberID != ""):
-		return invalid("group and member_id belong to the LEASE that makes a subscription: they are empty when subscription is not 0")
+		return invalid("group and member_id must be empty when subscription is not 0; only the LEASE that creates a subscription sets them")
 	case m.Subscription != 0 || m.Close:
 		return nil
 	case m.MemberID == "" || len(m.MemberID) > core.MemberIDBytesMax:
-		return invalid("member_id has %d bytes; 1 to %d are allowed", len(m.MemberID),
+		return invalid("member_id is %d bytes; it must be 1 to %d", len(m.MemberID),
 			core.MemberIDBytesMax)
 	}
 	if problem := core.GroupNameProblem(m.Group); problem != "" {
@@ -99,8 +99,9 @@ const (
 func leaseTimeoutAllowed(ms uint32) bool { return ms >= leaseMillisMin && ms <= leaseMillisMax }
 
 func leaseTimeout(field string, ms uint32) *proto.Error {
-	e := proto.CodeInvalidTimeout.Errorf("%s is %d ms; allowed are %d to %d ms", field, ms,
-		leaseMillisMin, leaseMillisMax)
+	e := proto.CodeInvalidTimeout.Errorf("%s is %s, but it must be %s to %s", field,
+		core.FormatMillis(int64(ms)), core.FormatMillis(int64(leaseMillisMin)),
+		core.FormatMillis(int64(leaseMillisMax)))
 	e.Limit = uint64(min(max(ms, leaseMillisMin), leaseMillisMax))
 	return e
 }

@@ -120,23 +120,25 @@ func TestLeaseErrors(t *testing.T) {
 	s, c := b.connect()
 	ok := proto.LeaseRequest{Group: "mails", MemberID: "m"}
 	for text, change := range map[string]func(*proto.LeaseRequest){
-		"close names the subscription": func(m *proto.LeaseRequest) { m.Close = true },
+		"close requires the ID of the subscription": func(m *proto.LeaseRequest) { m.Close = true },
 		"both lists must be empty": func(m *proto.LeaseRequest) {
 			m.Close, m.Add = true, []proto.LeasePartition{{}}
 		},
 		"no subscription 3": func(m *proto.LeaseRequest) {
 			*m = proto.LeaseRequest{Subscription: 3}
 		},
-		"they are empty when subscription is": func(m *proto.LeaseRequest) { m.Subscription = 3 },
-		"member_id has 0 bytes; 1 to 64":      func(m *proto.LeaseRequest) { m.MemberID = "" },
-		"member_id has 65 bytes": func(m *proto.LeaseRequest) {
+		"must be empty when subscription is": func(m *proto.LeaseRequest) {
+			m.Subscription = 3
+		},
+		"member_id is 0 bytes; it must be 1 to 64": func(m *proto.LeaseRequest) { m.MemberID = "" },
+		"member_id is 65 bytes": func(m *proto.LeaseRequest) {
 			m.MemberID = strings.Repeat("m", 65)
 		},
 		"1 to 255": func(m *proto.LeaseRequest) { m.Group = "" },
-		"is 99 ms; allowed are 100 to 86400000": func(m *proto.LeaseRequest) {
+		"is 99ms, but it must be 100ms to 1d": func(m *proto.LeaseRequest) {
 			m.AckTimeoutMs = 99
 		},
-		"is 86400001 ms": func(m *proto.LeaseRequest) {
+		"is 86400001ms": func(m *proto.LeaseRequest) {
 			m.AckTimeoutMs = 86_400_001
 		},
 	} {
@@ -408,31 +410,31 @@ func TestSettle(t *testing.T) {
 		return func(m *proto.SettleRequest) { m.Ranges = []proto.SettledRange{r} }
 	}
 	for text, change := range map[string]func(*proto.SettleRequest){
-		"0 ranges; 1 to 1024": func(m *proto.SettleRequest) { m.Ranges = nil },
+		"0 ranges, but must have 1 to 1024": func(m *proto.SettleRequest) { m.Ranges = nil },
 		"1025 ranges": func(m *proto.SettleRequest) {
 			m.Ranges = make([]proto.SettledRange, 1025)
 		},
 		"1 to 255": func(m *proto.SettleRequest) { m.Group = "" },
-		"member_id has 65": func(m *proto.SettleRequest) {
+		"member_id is 65": func(m *proto.SettleRequest) {
 			m.MemberID = strings.Repeat("m", 65)
 		},
-		"only discard does without":   func(m *proto.SettleRequest) { m.MemberID = "" },
-		"range 0 is from 5 to before": one(proto.SettledRange{BaseOffset: 5, NextOffset: 5}),
-		"range 0 is from -1":          one(proto.SettledRange{BaseOffset: -1, NextOffset: 5}),
-		"range 1 is from 1 to before": func(m *proto.SettleRequest) {
+		"only discard works without": func(m *proto.SettleRequest) { m.MemberID = "" },
+		"range 0 (from 5 up to":      one(proto.SettledRange{BaseOffset: 5, NextOffset: 5}),
+		"range 0 (from -1":           one(proto.SettledRange{BaseOffset: -1, NextOffset: 5}),
+		"range 1 (from 1 up to": func(m *proto.SettleRequest) {
 			m.Ranges = []proto.SettledRange{{BaseOffset: 0, NextOffset: 2},
 				{BaseOffset: 1, NextOffset: 3}}
 		},
-		"outcome 6":         one(proto.SettledRange{NextOffset: 1, Outcome: 6}),
-		"ack with a delay":  one(proto.SettledRange{NextOffset: 1, DelayMs: 1}),
-		"ack with a reason": one(proto.SettledRange{NextOffset: 1, Reason: "x"}),
-		"a reason of 1025": one(proto.SettledRange{NextOffset: 1,
+		"outcome 6":                one(proto.SettledRange{NextOffset: 1, Outcome: 6}),
+		"ack cannot have a delay":  one(proto.SettledRange{NextOffset: 1, DelayMs: 1}),
+		"ack cannot have a reason": one(proto.SettledRange{NextOffset: 1, Reason: "x"}),
+		"the reason is 1025": one(proto.SettledRange{NextOffset: 1,
 			Outcome: proto.SettlementReject, Reason: strings.Repeat("x", 1025)}),
 		"delay_ms is 604800001": one(proto.SettledRange{NextOffset: 1,
 			Outcome: proto.SettlementNack, DelayMs: 604_800_001}),
-		"extend is 99 ms; allowed are 100": one(proto.SettledRange{NextOffset: 1,
+		"extend is 99ms, but it must be 100ms": one(proto.SettledRange{NextOffset: 1,
 			Outcome: proto.SettlementExtend, DelayMs: 99}),
-		"it has the partitions 0 to 7": func(m *proto.SettleRequest) { m.Partition = 8 },
+		"the topic has partitions 0 to 7": func(m *proto.SettleRequest) { m.Partition = 8 },
 	} {
 		m := ok
 		change(&m)

@@ -16,7 +16,7 @@ func (s *session) listOffsets(id uint64, p []byte) {
 	count := len(parts.request.Items)
 	if count > scatterPartsMax {
 		s.refuse(id,
-			proto.CodeInvalidRequest.Errorf("%d items: one request may have %d; ask in several",
+			proto.CodeInvalidRequest.Errorf("the request has %d items, but the limit is %d: split it into several requests",
 				count, scatterPartsMax))
 		return
 	}
@@ -36,7 +36,7 @@ type offsetParts struct {
 func (o *offsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	item := &o.request.Items[i]
 	if !item.Kind.Valid() {
-		return 0, proto.CodeInvalidRequest.Errorf("kind %d: 0 (earliest), 1 (latest), 2 (timestamp) and 3 (max timestamp) are allowed",
+		return 0, proto.CodeInvalidRequest.Errorf("invalid kind %d: must be 0 (earliest), 1 (latest), 2 (timestamp) or 3 (max timestamp)",
 			uint8(item.Kind))
 	}
 	_, partition, e := o.reactor.Partition(item.TopicID, item.Partition)

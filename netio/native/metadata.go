@@ -28,7 +28,7 @@ func (s *session) metadata(id uint64, p []byte) {
 	}
 	if !m.Selection.Valid() {
 		s.refuse(id,
-			proto.CodeInvalidRequest.Errorf("selection %d: 0 (all), 1 (names) and 2 (ids) are allowed",
+			proto.CodeInvalidRequest.Errorf("invalid selection %d: must be 0 (all), 1 (names) or 2 (ids)",
 				uint8(m.Selection)))
 		return
 	}
@@ -200,7 +200,7 @@ func (p *metadataPage) full(t *core.Topic) bool {
 func (p *metadataPage) list(m *proto.MetadataRequest, count int, add func(i int)) {
 	first, ok := parseListCursor(m.Cursor)
 	if !ok || first > count {
-		p.refused = proto.CodeInvalidRequest.Errorf("the cursor is not one that this broker gave out for this list")
+		p.refused = proto.CodeInvalidRequest.Errorf("invalid cursor: use one that this broker returned for the same listing")
 		return
 	}
 	for i := first; i < count; i++ {

@@ -35,7 +35,8 @@ func (s *session) cursorScope(as proto.Command, group string, items int) (scope,
 	}
 	if items > scatterPartsMax {
 		return scope{}, proto.CodeInvalidRequest.Errorf(
-			"%d items: one request may have %d; ask in several", items, scatterPartsMax)
+			"the request has %d items, but the limit is %d: split it into several requests", items,
+			scatterPartsMax)
 	}
 	return s.groupScope(as, group)
 }
@@ -50,13 +51,13 @@ func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	item := &c.request.Items[i]
 	switch {
 	case item.OwnerEpoch < 0:
-		return 0, proto.CodeInvalidRequest.Errorf("owner_epoch %d: an epoch of an assignment, or of FENCE_GROUP",
+		return 0, proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be an epoch from an assignment or from FENCE_GROUP",
 			item.OwnerEpoch)
 	case item.Offset < 0:
-		return 0, proto.CodeInvalidRequest.Errorf("offset %d: an offset is not negative",
+		return 0, proto.CodeInvalidRequest.Errorf("offset %d must not be negative",
 			item.Offset)
 	case len(item.Metadata) > core.CursorMetadataBytesMax:
-		return 0, proto.CodeInvalidRequest.Errorf("metadata of %d bytes; allowed are %d",
+		return 0, proto.CodeInvalidRequest.Errorf("the metadata is %d bytes; the limit is %d",
 			len(item.Metadata), core.CursorMetadataBytesMax)
 	}
 	op := mail.CursorCommit
@@ -115,7 +116,7 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 	if m.All {
 		if len(m.Items) > 0 {
 			s.refuse(id,
-				proto.CodeInvalidRequest.Errorf("all is set and %d items are given: items must be empty then",
+				proto.CodeInvalidRequest.Errorf("items must be empty when all is set, but it has %d entries",
 					len(m.Items)))
 			return
 		}
@@ -141,7 +142,7 @@ type fetchOffsetParts struct {
 func (f *fetchOffsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	item := &f.request.Items[i]
 	if item.OwnerEpoch < -1 {
-		return 0, proto.CodeInvalidRequest.Errorf("owner_epoch %d: an epoch of an assignment, or -1 to ask only",
+		return 0, proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be the epoch of an assignment, or -1 to only read offsets",
 			item.OwnerEpoch)
 	}
 	op := mail.CursorOwn

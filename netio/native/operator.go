@@ -39,11 +39,11 @@ func (s *session) operate(id uint64, m proto.Message, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	case r.operator == nil:
-		s.refuse(id, proto.CodeInvalidRequest.Errorf("%v is not served here", m.Command()))
+		s.refuse(id, proto.CodeInvalidRequest.Errorf("%v is not supported here", m.Command()))
 		return
 	case r.operations == operationsMax:
 		s.refuse(id,
-			proto.CodeOverloaded.Errorf("%d requests of operators are under way; try again",
+			proto.CodeOverloaded.Errorf("%d admin requests are already in progress; try again",
 				operationsMax))
 		return
 	}

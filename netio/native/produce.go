@@ -85,7 +85,7 @@ func (s *session) beginBatch(head *proto.ProduceRequest, b []byte) []byte {
 // what has just been written, which processors are slow at.
 func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest) *proto.Error {
 	if !head.Acks.Valid() {
-		return proto.CodeInvalidRequest.Errorf("acks %d: 0 (none) and 1 (durable) are allowed",
+		return proto.CodeInvalidRequest.Errorf("invalid acks %d: must be 0 (none) or 1 (durable)",
 			uint8(head.Acks))
 	}
 	topic, partition, e := s.scope().Partition(head.TopicID, head.Partition)

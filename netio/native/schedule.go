@@ -43,8 +43,9 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 	}
 	target, ok := proto.ScheduledFor(topic.Name)
 	if !ok {
-		s.refuse(id, proto.CodeInvalidRequest.Errorf("%v takes the id of topic %s, not that of %s",
-			m.Command(), proto.ScheduleTopic(target), target))
+		s.refuse(id,
+			proto.CodeInvalidRequest.Errorf("%v needs the ID of topic %s, not the ID of %s",
+				m.Command(), proto.ScheduleTopic(target), target))
 		return
 	}
 	if m, ok := m.(*proto.AlterScheduleRequest); ok {
@@ -71,10 +72,10 @@ func (s *session) noScheduleTopic(target string) *proto.Error {
 		return proto.CodeUnsupportedVersion.Errorf("scheduled messages need feature %v: run pulsectl upgrade finalize",
 			core.LevelQueues)
 	case over > 0:
-		return proto.CodeInvalidName.Errorf("the topic's name has %d characters; with scheduled messages %d are allowed",
+		return proto.CodeInvalidName.Errorf("the topic name has %d characters, but a topic with scheduled messages can have at most %d",
 			len(target), len(target)-over)
 	case !s.conn.May(proto.ResourceTopic, target, proto.RightProduce):
-		return proto.CodeNotAllowed.Errorf("%s lacks the right produce on topic %s",
+		return proto.CodeNotAllowed.Errorf("%s does not have the produce permission on topic %s",
 			s.conn.Principal.Name, core.Quote(target))
 	}
 	return nil

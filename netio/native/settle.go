@@ -45,11 +45,11 @@ func settleAllowed(m *proto.SettleRequest) *proto.Error {
 		return proto.CodeInvalidName.Errorf("%s", problem)
 	}
 	if len(m.MemberID) > core.MemberIDBytesMax {
-		return invalid("member_id has %d bytes; 1 to %d are allowed", len(m.MemberID),
+		return invalid("member_id is %d bytes; it must be 1 to %d", len(m.MemberID),
 			core.MemberIDBytesMax)
 	}
 	if n := len(m.Ranges); n == 0 || n > core.SettleRangesMax {
-		return invalid("%d ranges; 1 to %d are allowed: settle more in several requests", n,
+		return invalid("the request has %d ranges, but must have 1 to %d: split larger requests", n,
 			core.SettleRangesMax)
 	}
 	next := int64(0)
@@ -57,21 +57,23 @@ func settleAllowed(m *proto.SettleRequest) *proto.Error {
 		r := &m.Ranges[i]
 		switch {
 		case r.BaseOffset < next || r.NextOffset <= r.BaseOffset:
-			return invalid("range %d is from %d to before %d: it has to be behind the one before, at %d or later, and hold a record",
+			return invalid("range %d (from %d up to but not including %d) is invalid: ranges must be non-empty and ascending, so this one must start at %d or later",
 				i, r.BaseOffset, r.NextOffset, next)
 		case !r.Outcome.Valid():
-			return invalid("range %d: outcome %d; 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release) and 5 (discard) are allowed",
+			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release) or 5 (discard)",
 				i, uint8(r.Outcome))
 		case m.MemberID == "" && r.Outcome != proto.SettlementDiscard:
-			return invalid("member_id is empty: range %d is %s, and only discard does without", i,
+			return invalid("member_id is empty, but range %d is %s: only discard works without a member ID",
+				i,
 				r.Outcome)
 		case r.DelayMs != 0 && r.Outcome != proto.SettlementNack &&
 			r.Outcome != proto.SettlementExtend:
-			return invalid("range %d: %s with a delay of %d ms; nack and extend have one", i,
-				r.Outcome, r.DelayMs)
+			return invalid("range %d: %s cannot have a delay (%s given); only nack and extend can",
+				i,
+				r.Outcome, core.FormatMillis(int64(r.DelayMs)))
 		case r.Outcome == proto.SettlementNack && r.DelayMs > nackMillisMax:
-			e := proto.CodeInvalidTimeout.Errorf("range %d: delay_ms is %d ms; allowed are 0 to %d ms",
-				i, r.DelayMs, nackMillisMax)
+			e := proto.CodeInvalidTimeout.Errorf("range %d: delay_ms is %s, but the longest retry delay is %s",
+				i, core.FormatMillis(int64(r.DelayMs)), core.FormatMillis(int64(nackMillisMax)))
 			e.Limit = uint64(nackMillisMax)
 			return e
 		case r.Outcome == proto.SettlementExtend && r.DelayMs != 0 &&
@@ -79,9 +81,10 @@ func settleAllowed(m *proto.SettleRequest) *proto.Error {
 			return leaseTimeout("delay_ms of an extend", r.DelayMs)
 		case r.Reason != "" && r.Outcome != proto.SettlementNack &&
 			r.Outcome != proto.SettlementReject:
-			return invalid("range %d: %s with a reason; nack and reject have one", i, r.Outcome)
+			return invalid("range %d: %s cannot have a reason; only nack and reject can", i,
+				r.Outcome)
 		case len(r.Reason) > core.SettleReasonBytesMax:
-			return invalid("range %d: a reason of %d bytes; allowed are %d", i, len(r.Reason),
+			return invalid("range %d: the reason is %d bytes; the limit is %d", i, len(r.Reason),
 				core.SettleReasonBytesMax)
 		}
 		next = r.NextOffset

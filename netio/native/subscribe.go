@@ -62,7 +62,7 @@ func (s *session) credit(id uint64, p []byte) {
 	case sub == nil:
 		s.fail(id, unknownSubscription(m.Subscription))
 	case m.Bytes == 0:
-		s.fail(id, proto.CodeInvalidRequest.Errorf("a credit of 0 bytes: at least 1 is given"))
+		s.fail(id, proto.CodeInvalidRequest.Errorf("the credit must be at least 1 byte"))
 	default:
 		sub.credit.add(m.Bytes)
 	}

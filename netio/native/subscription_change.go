@@ -57,10 +57,10 @@ func (c *subscriptionChange) find(s *session, leases bool,
 	added, removed := c.additions.count(), len(c.remove)
 	switch {
 	case c.close && added+removed > 0:
-		return invalid("close with %d partitions to add and %d to remove: both lists must be empty",
+		return invalid("close cannot be combined with partitions to add (%d) or remove (%d): both lists must be empty",
 			added, removed)
 	case added > subscriptionPartitionsMax || removed > subscriptionPartitionsMax:
-		return tooManySubscriptions("a request may add and remove as many partitions as a subscription may have",
+		return tooManySubscriptions("the request adds or removes more partitions than a subscription can have",
 			subscriptionPartitionsMax)
 	case c.subscription != 0:
 		if c.sub = s.subscription(leases, c.subscription); c.sub == nil {
@@ -68,12 +68,12 @@ func (c *subscriptionChange) find(s *session, leases bool,
 		}
 		return nil
 	case c.close:
-		return invalid("close names the subscription to close")
+		return invalid("close requires the ID of the subscription to close")
 	case c.id == 0 || s.subscription(leases, c.id) != nil:
-		return invalid("request id %d cannot name a new subscription: it is 0 or names one already",
+		return invalid("request ID %d cannot identify a new subscription: it is 0 or already in use",
 			c.id)
 	case len(s.subscriptions) >= subscriptionsMax:
-		return tooManySubscriptions("the connection has as many subscriptions as it may; close one",
+		return tooManySubscriptions("the connection has reached its subscription limit; close a subscription first",
 			subscriptionsMax)
 	}
 	s.lastKey++
@@ -127,10 +127,10 @@ func (c *subscriptionChange) build(i int, q *mail.Request) (core.ShardID, *proto
 	case e != nil:
 		return 0, e
 	case c.sub.partitions[partition.ID] != nil:
-		return 0, proto.CodeInvalidRequest.Errorf("partition %d is subscribed already; remove it in the same request to move it",
+		return 0, proto.CodeInvalidRequest.Errorf("partition %d is already subscribed; to change its offset, remove it in the same request",
 			number)
 	case len(c.sub.partitions) >= subscriptionPartitionsMax:
-		return 0, tooManySubscriptions("the subscription has as many partitions as it may; remove some or make another",
+		return 0, tooManySubscriptions("the subscription has reached its partition limit; remove partitions or open another subscription",
 			subscriptionPartitionsMax)
 	}
 	q.ID, q.Partition = c.sub.key, partition.ID

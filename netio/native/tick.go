@@ -52,12 +52,12 @@ func (s *session) tickOpen() {
 	case s.in.midFrame() && silence >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.
 		s.end(0,
-			proto.CodeConnectionIdle.Errorf("a request has begun and nothing of it came for %v",
+			proto.CodeConnectionIdle.Errorf("the client stopped sending in the middle of a request for %v",
 				time.Duration(silence)))
 	case s.in.midFrame() && r.Awake()-s.in.begun >= s.frameTime():
 		// One that sends a byte now and then is never silent, and holds as much.
 		s.end(0,
-			proto.CodeConnectionIdle.Errorf("a request of %d bytes has not come whole in %v: %d bytes a second are the least",
+			proto.CodeConnectionIdle.Errorf("a request of %d bytes did not arrive completely within %v: send at least %d bytes per second",
 				s.in.frameBytes(), time.Duration(s.frameTime()), frameBytesPerSecondMin))
 	case silence >= settings.IdleTimeout:
 		s.end(0, proto.CodeConnectionIdle.Errorf("nothing was received for %v",
@@ -79,7 +79,7 @@ func (s *session) frameTime() int64 {
 }
 
 func slowConsumer(waiting int, settings *Settings) *proto.Error {
-	e := proto.CodeSlowConsumer.Errorf("%d bytes wait and none was taken for %v; read faster or ask for less",
+	e := proto.CodeSlowConsumer.Errorf("%d bytes are waiting and the client has read nothing for %v; read faster or request less",
 		waiting, time.Duration(settings.SlowReaderTimeout))
 	e.Limit = uint64(settings.SendBufferMax)
 	return e

@@ -69,7 +69,7 @@ func (s *session) deleteRecords(id uint64, p []byte) {
 	}
 	topic, partition, e := s.scope().Partition(m.TopicID, m.Partition)
 	if e == nil && m.BeforeOffset < -1 {
-		e = proto.CodeInvalidRequest.Errorf("before_offset %d: an offset, or -1 for the high watermark",
+		e = proto.CodeInvalidRequest.Errorf("invalid before_offset %d: must be an offset, or -1 for the high watermark",
 			m.BeforeOffset)
 	}
 	if e != nil {

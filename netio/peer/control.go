@@ -67,7 +67,7 @@ func (r *Router) receiveMessage(s *link.Session, m *link.Message) {
 	decoded, err := mail.ParseMessage(mail.MessageKind(m.Kind), mail.Address(m.From),
 		mail.Address(m.To), m.Body)
 	if err != nil {
-		r.log.Warn("a message of another node is left out", "node", int(m.From.Node), "error", err)
+		r.log.Warn("dropped a message from another node", "node", int(m.From.Node), "error", err)
 	}
 	if err != nil || !ofGroup(decoded.Kind) && !r.bound(s.Peer()) ||
 		!r.deliver(&decoded, taken{s, m.From.Shard, m.Cost}) {

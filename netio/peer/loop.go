@@ -63,12 +63,12 @@ func Start(o Options) (*Loop, error) {
 	l.stopping, l.stop = context.WithCancel(context.Background())
 	listener, err := net.Listen("tcp", o.Listen)
 	if err != nil {
-		return nil, fmt.Errorf("listen for other nodes on %s: %w", o.Listen, err)
+		return nil, fmt.Errorf("cannot listen for other nodes on %s: %w", o.Listen, err)
 	}
 	l.listener = listener.(*net.TCPListener)
 	if err := l.begin(); err != nil {
 		l.listener.Close()
-		return nil, fmt.Errorf("start the thread for other nodes: %w", err)
+		return nil, fmt.Errorf("cannot start the cluster network thread: %w", err)
 	}
 	l.helpers.Add(2)
 	go l.accept()
@@ -234,7 +234,7 @@ func (l *Loop) accept() {
 				continue
 			}
 		}
-		l.log.Warn("a connection of another node is not taken", "error", err)
+		l.log.Warn("cannot accept a connection from another node", "error", err)
 		select {
 		case <-l.stopping.Done():
 		case <-time.After(acceptPause):
@@ -252,7 +252,7 @@ func (l *Loop) enroll(socket *net.TCPConn, c *conn) error {
 	defer l.tasks.Add(-1)
 	_, err := l.client.EnrollContext(socket, c)
 	if err == nil && c.socket == nil { // the loop could not watch it, which gnet does not report
-		err = errors.New("the loop could not take it")
+		err = errors.New("the event loop could not accept the connection")
 	}
 	return err
 }

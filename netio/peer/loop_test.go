@@ -217,7 +217,7 @@ func TestStranger(t *testing.T) {
 	n.await("the end", func() bool { return len(n.closed) == 1 })
 	var answer bytes.Buffer
 	if _, err := answer.ReadFrom(socket); err != nil ||
-		!bytes.Contains(answer.Bytes(), []byte("not what nodes say")) {
+		!bytes.Contains(answer.Bytes(), []byte("invalid data on a connection")) {
 		t.Errorf("the stranger reads %q, %v", answer.Bytes(), err)
 	}
 }

@@ -79,7 +79,7 @@ func (r *Router) follow() {
 		// Who looks for a cluster here has heard that this node belongs to none.
 		if joined && !c.Dialed() && c.Peer().Cluster == (link.ClusterID{}) {
 			c.Close(&link.Refusal{Reason: link.ReasonReplaced,
-				Text: "the node belongs to a cluster now; connect anew"})
+				Text: "the node has joined a cluster; reconnect"})
 		} else if why := self.Check(c.Peer()); why != nil {
 			c.Close(why)
 		}
@@ -170,13 +170,13 @@ func (r *Router) bound(node *link.Hello) bool {
 func (r *Router) refuse(peer *link.Hello) *link.Refusal {
 	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.Incarnation) {
 		return &link.Refusal{Reason: link.ReasonIncarnation, Text: fmt.Sprintf(
-			"node %d was decommissioned or replaced, and its data folder given up: to join again, start it with an empty one",
+			"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start it with an empty one",
 			peer.Node)}
 	}
 	if peer.Link == link.Control || r.bound(peer) && r.bound(&r.Peers.Self.Hello) {
 		return nil
 	}
 	return &link.Refusal{Reason: link.ReasonRemoved,
-		Text: fmt.Sprintf("the metadata of node %d do not have it and node %d as members",
+		Text: fmt.Sprintf("the metadata on node %d does not list both it and node %d as cluster members",
 			r.options.Node, peer.Node)}
 }

@@ -106,7 +106,7 @@ func (r *Router) Opened(s *link.Session) {
 	c := &connection{Session: s, id: r.lastID}
 	r.open, r.bySession[s], r.byID[c.id] = append(r.open, c), c, c
 	if s.Shard() == link.Control {
-		r.log.Info("connected with another node", "node", int(s.Peer().Node), "dialed", s.Dialed())
+		r.log.Info("connected to another node", "node", int(s.Peer().Node), "dialed", s.Dialed())
 		return
 	}
 	r.announce(c, mail.PacketOpened)
@@ -144,7 +144,7 @@ func (r *Router) Closed(s *link.Session, err error) {
 			r.tell(&mail.Message{Kind: mail.MessageRefused, Body: []byte(why.Text)})
 			return
 		}
-		r.log.Warn("another node is refused", "reason", why.Text)
+		r.log.Warn("refused a connection with another node", "reason", why.Text)
 	}
 }
 
@@ -172,7 +172,7 @@ func (r *Router) forget(c *connection, err error) {
 			"reason", err.Error())
 		return
 	}
-	r.log.Debug("a link for replication has ended", "node", int(c.Peer().Node),
+	r.log.Debug("a replication link closed", "node", int(c.Peer().Node),
 		"shard", int(c.Shard()), "dialed", c.Dialed(), "reason", err.Error())
 	r.announce(c, mail.PacketClosed)
 }

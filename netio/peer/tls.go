@@ -47,7 +47,7 @@ func NodeOf(c *x509.Certificate) (core.NodeID, error) {
 	number, ok := strings.CutPrefix(c.Subject.CommonName, "node-")
 	id, err := strconv.ParseUint(number, 10, 32)
 	if !ok || err != nil || id == 0 {
-		return 0, fmt.Errorf("the certificate is for %s; a node's common name is node-ID",
+		return 0, fmt.Errorf("the certificate is for %s, but a node's common name must be node-ID",
 			core.Quote(c.Subject.CommonName))
 	}
 	return core.NodeID(id), nil
@@ -84,11 +84,11 @@ func (l *Loop) handshake(ctx context.Context, socket net.Conn, c *conn) (err err
 	}
 	socket.Close()
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
-		err = errors.New("it does not speak TLS: all nodes need cluster.cert-file, or none")
+		err = errors.New("the other node does not use TLS: set cluster.cert-file on all nodes or on none")
 	}
 	if minute := time.Now().Unix() / 60; err != io.EOF && l.stopping.Err() == nil &&
 		l.tls.logged.Swap(minute) != minute {
-		l.log.Warn("a TLS handshake between nodes has failed", "remote", c.remote, "error", err)
+		l.log.Warn("a TLS handshake between nodes failed", "remote", c.remote, "error", err)
 	}
 	return err
 }
@@ -111,7 +111,7 @@ func (c *conn) decrypt(b []byte) {
 	if newest := c.loop.options.TLS.Current(); newest != t.trust {
 		if t.trust = newest; !newest.Trusts(t.chains) {
 			c.session.Close(&link.Refusal{Reason: link.ReasonNode,
-				Text: fmt.Sprintf("the certificate of node %d is trusted no more", t.node)})
+				Text: fmt.Sprintf("the certificate of node %d is no longer trusted", t.node)})
 			return
 		}
 	}

@@ -60,7 +60,7 @@ func OpenAuthority(folder string) (*Authority, error) {
 	}
 	var err error
 	if a.Pair, err = tls.LoadX509KeyPair(a.Cert, a.Key); err != nil {
-		return nil, fmt.Errorf("the authority in %s: %w", folder, err)
+		return nil, fmt.Errorf("cannot load the CA in %s: %w", folder, err)
 	}
 	return a, nil
 }
@@ -122,7 +122,7 @@ func ReadPool(file string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s holds no PEM certificate", file)
+		return nil, fmt.Errorf("%s contains no PEM certificate", file)
 	}
 	return pool, nil
 }

@@ -84,7 +84,7 @@ func (d *Delegation) isBroker(sent []*x509.Certificate) bool {
 
 func (s *Set) verifyClient(sent []*x509.Certificate) (Chains, error) {
 	if s.Server.ClientCAs == nil { // which would stand for the system's
-		return nil, errors.New("no authority of clients is trusted")
+		return nil, errors.New("no client CA is configured (tls.client-ca-file)")
 	}
 	return verifyChain(sent, x509.VerifyOptions{Roots: s.Server.ClientCAs,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})

@@ -41,7 +41,7 @@ func parseAll[T any](text []byte, kind string, parse func([]byte) (T, error)) ([
 		}
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("it holds no PEM block of the type %s", kind)
+		return nil, fmt.Errorf("the file contains no PEM block of type %s", kind)
 	}
 	return all, nil
 }
@@ -59,7 +59,8 @@ func (s *Set) readRevocations(text []byte) error {
 			return list.CheckSignatureFrom(ca) == nil
 		})
 		if i < 0 {
-			return fmt.Errorf("the list of %s is signed by none of the authorities", list.Issuer)
+			return fmt.Errorf("the revocation list from %s is not signed by any of the configured CAs",
+				list.Issuer)
 		}
 		issuer := string(s.authorities[i].RawSubject)
 		for _, entry := range list.RevokedCertificateEntries {
@@ -131,7 +132,7 @@ func (s *Set) Identity(chains Chains) (*access.Identity, error) {
 		return nil, nil
 	}
 	if !s.Trusts(chains) {
-		return nil, errors.New("the certificate is revoked, or its authority is trusted no more")
+		return nil, errors.New("the certificate is revoked, or its CA is no longer trusted")
 	}
 	leaf := chains[0][0]
 	var names []string
@@ -150,12 +151,12 @@ func (s *Set) Identity(chains Chains) (*access.Identity, error) {
 		}
 	}
 	if len(names) != 1 {
-		return nil, fmt.Errorf("the certificate has %d names of the kind of tls.client-name, and needs exactly one",
+		return nil, fmt.Errorf("the certificate has %d names of the type that tls.client-name selects; it must have exactly one",
 			len(names))
 	}
 	id := &access.Identity{Name: access.Cert + names[0], Via: "certificate", Expires: leaf.NotAfter}
 	if problem := access.NameProblem(id.Name); problem != "" {
-		return nil, errors.New("the certificate's name: " + problem)
+		return nil, errors.New("invalid name in the certificate: " + problem)
 	}
 	for _, c := range chains[0] {
 		if c.NotAfter.Before(id.Expires) {

@@ -68,14 +68,15 @@ func (s *Store) Reload() (changed bool, err error) {
 	}
 	if leaf, now := set.Own.Leaf, time.Now(); now.Before(leaf.NotBefore) ||
 		now.After(leaf.NotAfter) {
-		return false, fmt.Errorf("certificate %s is valid from %s to %s, and not now", o.CertFile,
+		return false, fmt.Errorf("certificate %s is expired or not yet valid (it is valid from %s to %s)",
+			o.CertFile,
 			leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
 	}
 	if err := set.readAuthorities(contents[2]); err != nil && o.CAFile != "" {
-		return false, fmt.Errorf("authorities %s: %w", o.CAFile, err)
+		return false, fmt.Errorf("CA file %s: %w", o.CAFile, err)
 	}
 	if err := set.readRevocations(contents[3]); err != nil && o.CRLFile != "" {
-		return false, fmt.Errorf("revocation lists %s: %w", o.CRLFile, err)
+		return false, fmt.Errorf("revocation list file %s: %w", o.CRLFile, err)
 	}
 	set.configure(o)
 	if o.Check != nil {

@@ -40,7 +40,7 @@ type Wake struct {
 func New() (*Wake, error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
-		return nil, fmt.Errorf("make a socket pair to wake a loop: %w", err)
+		return nil, fmt.Errorf("cannot create a socket pair for an event loop: %w", err)
 	}
 	unix.CloseOnExec(fds[0])
 	file, other := os.NewFile(uintptr(fds[0]), "wake"), os.NewFile(uintptr(fds[1]), "wake")
@@ -48,7 +48,7 @@ func New() (*Wake, error) {
 	peer, err := net.FileConn(other)
 	if err != nil {
 		file.Close()
-		return nil, fmt.Errorf("prepare a socket pair to wake a loop: %w", err)
+		return nil, fmt.Errorf("cannot configure a socket pair for an event loop: %w", err)
 	}
 	return &Wake{file: file, peer: peer}, nil
 }

@@ -48,7 +48,7 @@ type home interface {
 func newSpace(budgetBytes int64, home home) (*space, error) {
 	count := budgetBytes / blockBytes
 	if count < 1 || count > 1<<30 {
-		return nil, fmt.Errorf("arena of %d bytes: allowed are %d (one huge page) and more",
+		return nil, fmt.Errorf("arena of %d bytes: must be at least %d (one huge page)",
 			budgetBytes, blockBytes)
 	}
 	// One block more than is used, to find an aligned start in it.

@@ -91,7 +91,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		return m, fmt.Errorf("%w: kind %d, which this build does not know", ErrMessage, kind)
 	}
 	if len(body) > MessageBodyBytesMax {
-		return m, fmt.Errorf("%w: a body of %d bytes; allowed are %d", ErrMessage, len(body),
+		return m, fmt.Errorf("%w: a body of %d bytes; the limit is %d", ErrMessage, len(body),
 			MessageBodyBytesMax)
 	}
 	r := bodyReader{rest: body}
@@ -121,7 +121,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Body = r.rest
 	}
 	if r.short {
-		return m, fmt.Errorf("%w: kind %d with a body of %d bytes, which is cut short", ErrMessage,
+		return m, fmt.Errorf("%w: kind %d with a truncated body of %d bytes", ErrMessage,
 			kind, len(body))
 	}
 	switch kind {

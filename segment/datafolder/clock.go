@@ -44,7 +44,7 @@ func parseClock(b []byte) (p core.ClockPast, err error) {
 	if len(b) < clockHeadBytes || b[0] != clockVersion ||
 		(len(b)-clockHeadBytes)%clockEraBytes != 0 ||
 		len(b)-clockHeadBytes > core.ClockErasMax*clockEraBytes {
-		return p, fmt.Errorf("%s: %d bytes that are not of version %d, which this build reads",
+		return p, fmt.Errorf("%s (%d bytes) is not in format version %d, which this build reads",
 			format.ClockPath, len(b), clockVersion)
 	}
 	p.Synced, p.Skipped = b[1] != 0, int64(binary.BigEndian.Uint64(b[2:]))
@@ -79,7 +79,7 @@ func (d *Folder) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyCl
 			c.past, err = parseClock(body)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			d.log.Warn("what earlier runs knew of the clock is lost: the present time is believed",
+			d.log.Warn("the saved clock state is lost; trusting the current system time",
 				"error", err)
 		}
 		if n := len(c.past.Eras); n > 0 {

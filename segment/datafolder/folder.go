@@ -103,7 +103,7 @@ func Open(files core.FS, o Options) (*Folder, error) {
 			return nil, err
 		}
 		if err := d.create(identity, &o); err != nil {
-			return nil, fmt.Errorf("make the data folder: %w", err)
+			return nil, fmt.Errorf("cannot create the data directory: %w", err)
 		}
 		return d, nil
 	}
@@ -127,7 +127,8 @@ func Open(files core.FS, o Options) (*Folder, error) {
 	}
 	if d.shards != o.Shards {
 		if err := d.changeShards(&o); err != nil {
-			return nil, fmt.Errorf("change from %d shards to %d: %w", d.shards, o.Shards, err)
+			return nil, fmt.Errorf("cannot change from %d shards to %d: %w", d.shards, o.Shards,
+				err)
 		}
 	}
 	if err := files.MakeDir(format.TopicsDir); err != nil {
@@ -138,7 +139,7 @@ func Open(files core.FS, o Options) (*Folder, error) {
 
 func (o *Options) complete() error {
 	if o.Shards < 1 || o.Shards > core.ShardsMax {
-		return fmt.Errorf("%w: %d shards, allowed are 1 to %d", format.ErrLayout, o.Shards,
+		return fmt.Errorf("%w: %d shards, must be 1 to %d", format.ErrLayout, o.Shards,
 			core.ShardsMax)
 	}
 	if o.JournalFileBytes == 0 {
@@ -149,12 +150,12 @@ func (o *Options) complete() error {
 	}
 	if o.JournalFileBytes < JournalFileBytesMin || o.JournalFileBytes%core.DiskAlignment != 0 ||
 		o.JournalFileBytes > 1<<30 {
-		return fmt.Errorf("%w: journal files of %d bytes, allowed are multiples of %d from %d to %d",
+		return fmt.Errorf("%w: journal files of %d bytes, must be a multiple of %d from %d to %d",
 			format.ErrLayout,
 			o.JournalFileBytes, core.DiskAlignment, JournalFileBytesMin, 1<<30)
 	}
 	if n := o.JournalBytes / o.JournalFileBytes; n < journalFilesMin || n > journalFilesMax {
-		return fmt.Errorf("%w: a journal of %d bytes in files of %d makes %d files, allowed are %d to %d",
+		return fmt.Errorf("%w: a journal of %d bytes in files of %d bytes needs %d files, must be %d to %d",
 			format.ErrLayout,
 			o.JournalBytes, o.JournalFileBytes, n, journalFilesMin, journalFilesMax)
 	}
@@ -171,7 +172,7 @@ func (o *Options) complete() error {
 // The layout is written last, and topics/ is made after it.
 func (d *Folder) refuseUsed(identity, layout bool) error {
 	if layout {
-		return fmt.Errorf("%w: %s is missing, %s is there: restore it or start with another folder",
+		return fmt.Errorf("%w: %s is missing, but %s exists: restore the missing file or use another data directory",
 			format.ErrLayout, format.IdentityPath, format.LayoutPath)
 	}
 	entries, err := d.fs.List(format.TopicsDir)
@@ -253,7 +254,7 @@ func (d *Folder) fitJournal(o *Options) error {
 	o.JournalFileBytes = max(most, JournalFileBytesMin)
 	asked := o.JournalBytes
 	o.JournalBytes = files * o.JournalFileBytes
-	d.log.Warn("the disk is small for storage.journal-size: the journal of each shard is made smaller",
+	d.log.Warn("the disk is too small for storage.journal-size; using a smaller journal for each shard",
 		"asked", asked, "bytes", o.JournalBytes, "shards", o.Shards, "free", free)
 	return nil
 }

@@ -51,7 +51,7 @@ func (d *Folder) OwnJournal(shard core.ShardID) {
 		}
 	}
 	if refused != nil {
-		d.log.Warn("writing over the journal takes new space on this file system: keep space free, a full disk ends the broker",
+		d.log.Warn("this file system needs free space to overwrite the journal; the broker will exit if the disk fills up",
 			"shard", int(shard), "error", refused)
 	}
 }

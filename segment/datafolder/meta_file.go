@@ -49,7 +49,7 @@ func (d *Folder) repairMeta() error {
 			return err
 		}
 		if bad != nil {
-			d.log.Error("a file of meta/ was damaged and is written again from its copy", "file",
+			d.log.Error("a file in meta/ was corrupt; restoring it from its copy", "file",
 				name, "error", bad)
 			if err := d.PutFile(name, b); err != nil {
 				return err
@@ -59,14 +59,14 @@ func (d *Folder) repairMeta() error {
 		if err == nil && bytes.Equal(copied, b) {
 			continue
 		}
-		d.log.Info("the copy of a file of meta/ differs or is missing, and is written again",
+		d.log.Info("the copy of a file in meta/ is missing or differs; rewriting it",
 			"file", name+format.CopySuffix)
 		if err := d.PutFile(name+format.CopySuffix, b); err != nil {
 			// A whole one of another time must not stay: it would be taken for the truth.
 			if format.CheckMetaFile(copied) == nil || !errors.Is(err, core.ErrDiskFull) {
 				return err
 			}
-			d.log.Warn("it could not be written, the disk is full; a start with more room writes it",
+			d.log.Warn("cannot write a file in meta/ because the disk is full; will retry at the next startup",
 				"file", name+format.CopySuffix)
 		}
 	}

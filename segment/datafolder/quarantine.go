@@ -42,7 +42,7 @@ func (d *Folder) QuarantineFolders(together core.Together, known func(topic core
 		if err := d.moveAside(f.dir, to); err != nil {
 			return moved, err
 		}
-		d.log.Error("the folder of a partition that the metadata does not know was put into quarantine",
+		d.log.Error("quarantined the directory of a partition that is not in the metadata",
 			"folder", f.dir, "to", to)
 		moved = append(moved, to)
 	}
@@ -63,7 +63,7 @@ func (d *Folder) partitionFolders() (folders []partitionFolder, err error) {
 	for _, t := range topics {
 		topic, err := core.ParseTopicID(t.Name)
 		if err != nil || topic.String() != t.Name {
-			d.log.Error("a folder that is no topic's lies in topics/ and is left alone", "name",
+			d.log.Error("ignoring a directory in topics/ that does not belong to a topic", "name",
 				t.Name)
 			continue
 		}

@@ -33,7 +33,7 @@ func (d *Folder) changeShards(o *Options) error {
 			if f.Unreadable != nil {
 				// What cannot be read now may be readable later. The old journals go once they are
 				// copied, and what was not copied with them.
-				return fmt.Errorf("a journal can only be moved when all of it can be read; start with %d shards as before: %w",
+				return fmt.Errorf("the number of shards cannot change unless the whole journal is readable; start with %d shards as before: %w",
 					d.shards, f.Unreadable)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-var errUringLinux = errors.New("io_uring: only Linux has it")
+var errUringLinux = errors.New("io_uring: available only on Linux")
 
 func probeUring() error { return errUringLinux }
 

@@ -86,7 +86,7 @@ func AppendCheckpoint(b []byte, c *Checkpoint) []byte {
 // ParseCheckpoints calls each for every entry of a checkpoint frame's payload.
 func ParseCheckpoints(payload []byte, each func(*Checkpoint)) error {
 	if len(payload)%CheckpointEntryBytes != 0 {
-		return fmt.Errorf("checkpoint: payload of %d bytes is no multiple of %d", len(payload),
+		return fmt.Errorf("checkpoint: payload of %d bytes is not a multiple of %d", len(payload),
 			CheckpointEntryBytes)
 	}
 	for ; len(payload) > 0; payload = payload[CheckpointEntryBytes:] {

@@ -90,7 +90,7 @@ func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error
 	if want != nil {
 		switch {
 		case h.Incarnation != want.Incarnation:
-			err = fmt.Errorf("%w: incarnation %x, this data folder is %x", ErrFileForeign,
+			err = fmt.Errorf("%w: incarnation %x, but the data directory's is %x", ErrFileForeign,
 				h.Incarnation, want.Incarnation)
 		case h.Layout != want.Layout || h.Shard != want.Shard || h.FileNumber != want.FileNumber:
 			err = fmt.Errorf("%w: layout %d, shard %d, file %d; expected %d, %d, %d",

@@ -25,7 +25,7 @@ const (
 )
 
 // ErrLayout reports a data folder whose meta/ does not fit what is in it.
-var ErrLayout = errors.New("data folder")
+var ErrLayout = errors.New("data directory")
 
 // JournalFile is a journal file as meta/layout lists it. One that is missing is
 // loss, never a fresh start.
@@ -73,9 +73,10 @@ func ReadLayout(files core.FS, incarnation [16]byte) (l Layout, err error) {
 	if err != nil {
 		return l, err
 	}
-	bad := fmt.Errorf("%w: %s: its lists do not add up", ErrLayout, LayoutPath)
+	bad := fmt.Errorf("%w: %s: its lists are inconsistent", ErrLayout, LayoutPath)
 	if h.Incarnation != incarnation {
-		return l, fmt.Errorf("%w: %s: incarnation %x, the folder is %x", ErrFileForeign, LayoutPath,
+		return l, fmt.Errorf("%w: %s: incarnation %x, but the data directory's is %x",
+			ErrFileForeign, LayoutPath,
 			h.Incarnation, incarnation)
 	}
 	if len(b) < 4 {
@@ -125,12 +126,12 @@ func parseMetaFile(b []byte) (FileHeader, []byte, error) {
 		return h, nil, err
 	}
 	if h.Kind != FileMeta || len(b) < FileHeaderBytes+4 {
-		return h, nil, fmt.Errorf("%w: %v of %d bytes where a file of meta/ is expected",
+		return h, nil, fmt.Errorf("%w: found %v of %d bytes instead of a meta/ file",
 			ErrFileHeader, h.Kind, len(b))
 	}
 	body := b[FileHeaderBytes : len(b)-4]
 	if binary.BigEndian.Uint32(b[len(b)-4:]) != proto.CRC(body) {
-		return h, nil, errors.New("file of meta/: checksum mismatch")
+		return h, nil, errors.New("meta/ file: checksum mismatch")
 	}
 	return h, body, nil
 }
@@ -169,7 +170,7 @@ func ReadMetaFile(files core.FS, name string) (b []byte, bad, err error) {
 		err = CheckMetaFile(b)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w; its copy does not help: %w", bad, err)
+		return nil, nil, fmt.Errorf("%w; its copy is also unusable: %w", bad, err)
 	}
 	return b, bad, nil
 }

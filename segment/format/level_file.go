@@ -14,7 +14,7 @@ import (
 const LevelPath = MetaDir + "/level"
 
 // ErrLevel reports a folder that a newer release has written for good.
-var ErrLevel = errors.New("the data is newer than this program")
+var ErrLevel = errors.New("the data was written by a newer release")
 
 // ReadLevel reads the level of a folder, and refuses one that this build does not know. It comes
 // before everything else that is read.
@@ -31,7 +31,7 @@ func ReadLevel(files core.FS) (core.Level, error) {
 	}
 	level := core.Level(binary.BigEndian.Uint16(body))
 	if level > core.LevelNewest {
-		return level, fmt.Errorf("%w: it is at %v, and release %s reads up to level %d; start a newer release, nothing was changed",
+		return level, fmt.Errorf("%w: it is at %v, but release %s supports up to level %d; start a newer release (nothing was changed)",
 			ErrLevel, level, core.Release, core.LevelNewest)
 	}
 	return level, nil

@@ -419,7 +419,7 @@ func FrameIndexed(k FrameKind) bool {
 func CheckOwner(got, want *FileHeader) error {
 	switch {
 	case got.Incarnation != want.Incarnation:
-		return fmt.Errorf("%w: incarnation %x, this data folder is %x", ErrFileForeign,
+		return fmt.Errorf("%w: incarnation %x, but the data directory's is %x", ErrFileForeign,
 			got.Incarnation, want.Incarnation)
 	case got.Topic != want.Topic:
 		return fmt.Errorf("%w: topic %s, expected %s", ErrFileForeign, got.Topic, want.Topic)

@@ -55,7 +55,7 @@ func Dump(files core.FS, name string, r *Report) error {
 		}
 		dumpHeld(b, name, r)
 	default:
-		r.damaged(name, "neither its header nor its name says what it holds")
+		r.damaged(name, "cannot determine the file type from its header or its name")
 	}
 	return r.Flush()
 }
@@ -102,7 +102,7 @@ func dumpSegment(f core.File, size int64, name string, headless bool, r *Report)
 		// A write mark gives back what a lost header said of partition and salt.
 		if !s.Salvage(f, size) {
 			r.damaged(name,
-				"no write mark at position %d, so the partition and the salt are not known",
+				"no write mark at position %d, so the partition and the salt are unknown",
 				format.FileHeaderBytes)
 			return
 		}
@@ -162,7 +162,7 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 			h.BaseOffset > l.next {
 			base, next := l.next, h.BaseOffset
 			r.damage(DamageLine{File: name,
-				What:       "frames are missing, here or written to a segment only",
+				What:       "frames are missing, or were written only to a segment",
 				Partition:  h.Partition,
 				IndexFirst: l.index + 1, IndexNext: h.Index, OffsetFirst: &base, OffsetNext: &next})
 		}
@@ -202,15 +202,15 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 }
 
 func journalHoleText(h format.JournalHole) string {
-	return fmt.Sprintf("groups of sequence [%d, %d) are missing, a later group calls them synced: %v",
+	return fmt.Sprintf("journal groups [%d, %d) are missing, but a later group records them as fsynced: %v",
 		h.First, h.Next, h.Cause)
 }
 
 // journalTail is the line of a journal file's torn end.
 func journalTail(name string, size int64, s *format.JournalScanner) DamageLine {
-	what := fmt.Sprintf("the group of sequence %d is not whole: %v", s.Expected, s.TornCause)
+	what := fmt.Sprintf("journal group %d is incomplete: %v", s.Expected, s.TornCause)
 	if s.Beyond > 0 {
-		what += fmt.Sprintf("; %d whole groups beyond it, none of which was synced", s.Beyond)
+		what += fmt.Sprintf("; %d complete groups follow it, none of them fsynced", s.Beyond)
 	}
 	return DamageLine{File: name, Start: s.End, End: size,
 		Torn: !errors.Is(s.TornCause, format.ErrUnreadable), What: what}
@@ -222,7 +222,7 @@ func dumpWhole(b []byte, kind format.FileKind, name string, r *Report) {
 	case format.FileIndex:
 		_, x, err := format.ParseIndexFile(b)
 		if err != nil {
-			r.damaged(name, "%v; it is rebuilt from its segment at the next start", err)
+			r.damaged(name, "%v; the next startup rebuilds it from its segment", err)
 			return
 		}
 		for i := range x.Entries {
@@ -236,7 +236,7 @@ func dumpWhole(b []byte, kind format.FileKind, name string, r *Report) {
 	case format.FileState:
 		_, s, err := format.ParseStateFile(b)
 		if err != nil {
-			r.damaged(name, "%v; the one before it and the log stand in", err)
+			r.damaged(name, "%v; the broker uses the previous state file and the log instead", err)
 			return
 		}
 		line := &StateLine{Line: "state", File: name, Index: s.Index, Term: s.Term,

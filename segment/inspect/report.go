@@ -224,10 +224,10 @@ func (l *GroupLine) text() string {
 	text := fmt.Sprintf("%10d  group      sequence %d, synced up to %d, %d bytes", l.Position,
 		l.Sequence, l.Synced, l.Bytes)
 	if l.Restart {
-		text += ", first after a start"
+		text += ", first after startup"
 	}
 	if l.Clean {
-		text += ", last of a clean stop"
+		text += ", last before a clean shutdown"
 	}
 	return text
 }

@@ -163,7 +163,7 @@ func (v *verifier) run() error {
 		dir := path.Join(format.TopicsDir, e.Name)
 		topic, err := core.ParseTopicID(e.Name)
 		if err != nil || !e.IsDir {
-			v.report.warn(dir, "is no topic's folder")
+			v.report.warn(dir, "is not a topic directory")
 			continue
 		}
 		if err := v.topic(dir, topic); err != nil {
@@ -184,11 +184,11 @@ func (v *verifier) held() error {
 	for _, e := range entries {
 		name := path.Join(format.HeldDir, e.Name)
 		if format.IsUnfinished(name) {
-			v.report.warn(name, "was never completed")
+			v.report.warn(name, "is incomplete")
 			continue
 		}
 		if _, _, ok := format.ParseHeldName(e.Name); !ok || e.IsDir {
-			v.report.warn(name, "is no file of held frames")
+			v.report.warn(name, "is not a file of set-aside journal data")
 			continue
 		}
 		b, err := format.ReadFile(v.files, name, format.HeldWholeBytesMax)
@@ -203,7 +203,7 @@ func (v *verifier) held() error {
 			if h, err = format.ParseFileHeader(b); err == nil {
 				v.owned(name, &h)
 				v.report.warn(name,
-					"keeps what the journal held of partition id %d, which the last start could not open",
+					"contains journal data for partition id %d, which the last startup could not open",
 					h.Partition)
 				shard := core.ShardID(0) // only the journal's own entries are told apart by it
 				err = format.EachFrame(frames, func(_ int, h *format.FrameHeader, payload []byte,
@@ -244,16 +244,17 @@ func (v *verifier) unwritten() {
 func (v *verifier) meta() error {
 	entries, err := v.files.List(format.MetaDir)
 	if err != nil {
-		return fmt.Errorf("this is no data folder, or its %s/ is lost: %w", format.MetaDir, err)
+		return fmt.Errorf("this is not a data directory, or its %s/ is missing: %w", format.MetaDir,
+			err)
 	}
 	for _, e := range entries {
 		name := path.Join(format.MetaDir, e.Name)
 		if format.IsUnfinished(name) {
-			v.report.warn(name, "was never completed")
+			v.report.warn(name, "is incomplete")
 			continue
 		}
 		if e.IsDir || !isMetaFile(name) {
-			v.report.warn(name, "is not the broker's")
+			v.report.warn(name, "was not created by the broker")
 			continue
 		}
 		b, err := format.ReadFile(v.files, name, format.IndexFileBytesMax)
@@ -277,7 +278,7 @@ func (v *verifier) meta() error {
 	}
 	v.listed()
 	if !v.known {
-		v.report.damaged(format.MetaDir, "no file says which incarnation the folder is")
+		v.report.damaged(format.MetaDir, "no file identifies the data directory's incarnation")
 	}
 	return nil
 }
@@ -306,7 +307,7 @@ func (v *verifier) listed() {
 		for _, l := range list {
 			name := format.JournalPath(layout.Number, core.ShardID(shard), l.Number)
 			if ok, err := format.FileExists(v.files, name); err == nil && !ok {
-				v.report.damaged(name, "is missing, and %s lists it", format.LayoutPath)
+				v.report.damaged(name, "is missing, although %s lists it", format.LayoutPath)
 			}
 		}
 	}
@@ -318,7 +319,8 @@ func (v *verifier) owned(name string, h *format.FileHeader) bool {
 		v.incarnation, v.known = h.Incarnation, true
 	}
 	if h.Incarnation != v.incarnation {
-		v.report.damaged(name, "foreign file: incarnation %x, the folder is %x", h.Incarnation,
+		v.report.damaged(name, "foreign file: incarnation %x, but the data directory's is %x",
+			h.Incarnation,
 			v.incarnation)
 		return false
 	}
@@ -344,7 +346,7 @@ func (v *verifier) layout(dir string, layout uint32) error {
 		var n core.ShardID
 		if _, err := fmt.Sscanf(e.Name, "shard-%d", &n); err != nil ||
 			path.Join(dir, e.Name) != format.ShardDir(layout, n) {
-			v.report.warn(path.Join(dir, e.Name), "is no shard's folder")
+			v.report.warn(path.Join(dir, e.Name), "is not a shard directory")
 			continue
 		}
 		if err := v.shard(layout, n); err != nil {
@@ -378,7 +380,7 @@ func (v *verifier) shard(layout uint32, shard core.ShardID) error {
 		var number uint32
 		if _, err := fmt.Sscanf(e.Name, "journal-%d.jnl", &number); err != nil ||
 			format.JournalPath(layout, shard, number) != name {
-			v.report.warn(name, "is no journal file")
+			v.report.warn(name, "is not a journal file")
 			continue
 		}
 		v.sum.JournalFiles++
@@ -416,7 +418,7 @@ func (v *verifier) shard(layout uint32, shard core.ShardID) error {
 		case missing && later >= e.expected:
 			v.hurt[shard] = true
 			v.report.damage(DamageLine{File: e.name,
-				What: fmt.Sprintf("groups of sequence [%d, %d) are missing, %s calls them synced",
+				What: fmt.Sprintf("journal groups [%d, %d) are missing, but %s records them as fsynced",
 					e.expected, ends[i+1].first.Sequence, ends[i+1].name)})
 		case e.torn != nil:
 			v.report.damage(*e.torn)
@@ -563,7 +565,7 @@ func (v *verifier) topic(dir string, topic core.TopicID) error {
 		name := path.Join(dir, e.Name)
 		if _, err := fmt.Sscanf(e.Name, "%d", &n); err != nil ||
 			format.PartitionDir(topic, n) != name || !e.IsDir {
-			v.report.warn(name, "is no partition's folder")
+			v.report.warn(name, "is not a partition directory")
 			continue
 		}
 		p := &partitionVerifier{verifier: v, dir: name,

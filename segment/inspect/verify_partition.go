@@ -48,9 +48,9 @@ func (p *partitionVerifier) run() error {
 		base, number, extension, ok := format.ParseSegmentName(e.Name)
 		switch {
 		case format.IsUnfinished(e.Name):
-			p.report.warn(name, "was never completed; the next start removes it")
+			p.report.warn(name, "is incomplete; the next startup removes it")
 		case !ok || e.IsDir:
-			p.report.warn(name, "is no file of a partition")
+			p.report.warn(name, "is not a partition file")
 		case extension == format.LogExtension:
 			stems[format.SegmentName(base, number)] = true
 			if err := p.header(name, base, number, e.Size); err != nil {
@@ -59,7 +59,7 @@ func (p *partitionVerifier) run() error {
 		case extension == format.IndexExtension || extension == format.StateExtension:
 			p.others = append(p.others, e)
 		default:
-			p.report.warn(name, "is no file of a partition")
+			p.report.warn(name, "is not a partition file")
 		}
 	}
 	p.supersede()
@@ -73,7 +73,7 @@ func (p *partitionVerifier) run() error {
 	}
 	if p.journaled.flags&format.CheckpointDropped != 0 {
 		p.report.warn(p.dir,
-			"is being removed, or replaced by a copy; the next start finishes that")
+			"is being removed or replaced by a copy; the next startup finishes that")
 		return nil
 	}
 	p.durable = p.journaled.durable
@@ -130,7 +130,7 @@ func (p *partitionVerifier) header(name string, base core.Offset, number core.Se
 		if err := format.CheckOwner(&h, &want); err != nil || h.Kind != format.FileSegment ||
 			h.BaseOffset != base {
 			p.report.damaged(name,
-				"foreign file: it says %s, topic %s, partition %d (id %d), segment %d, base offset %d: %v",
+				"foreign file: its header has %s, topic %s, partition %d (id %d), segment %d, base offset %d: %v",
 				h.Kind, h.Topic, h.Number, h.Partition, h.Segment, h.BaseOffset, err)
 			return nil
 		}
@@ -150,7 +150,7 @@ func (p *partitionVerifier) supersede() {
 	for i, out := range format.SupersededSegments(headers) {
 		if out {
 			p.report.warn(p.segments[i].name,
-				"a compacted segment stands for it; the next start removes it")
+				"was replaced by a compacted segment; the next startup removes it")
 			continue
 		}
 		left = append(left, p.segments[i])
@@ -178,7 +178,7 @@ func (p *partitionVerifier) loadStates(stems map[string]bool) {
 		base, number, extension, _ := format.ParseSegmentName(e.Name)
 		name := path.Join(p.dir, e.Name)
 		if !stems[format.SegmentName(base, number)] {
-			p.report.warn(name, "its segment is not there")
+			p.report.warn(name, "its segment is missing")
 		}
 		if extension != format.StateExtension {
 			continue
@@ -189,7 +189,8 @@ func (p *partitionVerifier) loadStates(stems map[string]bool) {
 		want.Segment = number
 		s, err := format.LoadState(p.files, name, &want, base)
 		if err != nil {
-			p.report.damaged(name, "%v; the one before it and the log stand in", err)
+			p.report.damaged(name,
+				"%v; the broker uses the previous state file and the log instead", err)
 			continue
 		}
 		p.states[number] = s
@@ -250,7 +251,7 @@ func (p *partitionVerifier) segment(v *verifiedSegment) error {
 	if state != nil && state.Position <= s.End {
 		p.judgeState(v, state, index, next)
 	} else if state != nil {
-		p.report.damaged(stateName(v.name), "stands for position %d, its segment ends at %d",
+		p.report.damaged(stateName(v.name), "refers to position %d, but its segment ends at %d",
 			state.Position, s.End)
 	}
 	if s.Err() != nil {
@@ -258,7 +259,8 @@ func (p *partitionVerifier) segment(v *verifiedSegment) error {
 	}
 	v.holes, v.torn, v.tail = slices.Clone(s.Holes), s.Torn, s.Tail
 	if v.header.ReplacesNext > 0 && index+1 != v.header.ReplacesNext {
-		p.report.damaged(v.name, "compacted up to index %d, it ends at %d", v.header.ReplacesNext-1,
+		p.report.damaged(v.name, "is compacted up to index %d, but ends at %d",
+			v.header.ReplacesNext-1,
 			index)
 	}
 	if !v.headless {
@@ -276,7 +278,7 @@ func (p *partitionVerifier) judgeState(v *verifiedSegment, s *format.State, inde
 	next core.Offset) {
 	if s.Index != index || s.NextOffset != next {
 		p.report.damaged(stateName(v.name),
-			"stands for index %d, next offset %d at position %d; the segment has %d, %d there",
+			"refers to index %d, next offset %d at position %d, but the segment has %d, %d there",
 			s.Index, s.NextOffset, s.Position, index, next)
 	}
 }
@@ -299,7 +301,7 @@ func (p *partitionVerifier) batches(name string, s *format.Scanner) {
 		// Compaction leaves gaps between the batches of a frame, and none overlaps.
 		if base < next || core.Offset(b.NextOffset()) > h.Next() ||
 			b.LeaderEpoch() != int32(h.Term) {
-			damage("a batch does not fit its frame in offsets or epoch")
+			damage("a batch's offsets or epoch do not match its frame")
 		}
 		next = core.Offset(b.NextOffset())
 		return b.ValidateCRC()
@@ -328,7 +330,7 @@ func (p *partitionVerifier) judgeIndex(v *verifiedSegment) {
 		err = format.CheckOwner(&h, &v.header)
 	}
 	if err != nil {
-		p.report.warn(name, "%v; the next start rebuilds it", err)
+		p.report.warn(name, "%v; the next startup rebuilds it", err)
 		return
 	}
 	if len(v.holes) > 0 || v.torn {
@@ -338,14 +340,15 @@ func (p *partitionVerifier) judgeIndex(v *verifiedSegment) {
 		slices.Equal(x.Entries, p.index.Entries[:len(x.Entries)])
 	switch {
 	case !same:
-		p.report.warn(name, "does not fit its segment; the next start rebuilds it")
+		p.report.warn(name, "does not match its segment; the next startup rebuilds it")
 	case format.AlignUp(x.End) != format.AlignUp(p.index.End):
-		p.report.warn(name, "ends at position %d, its segment at %d; the next start rebuilds it",
+		p.report.warn(name,
+			"ends at position %d, but its segment ends at %d; the next startup rebuilds it",
 			x.End, p.index.End)
 	case len(x.Entries) != len(p.index.Entries) || x.NextOffset != p.index.NextOffset ||
 		x.LastIndex != p.index.LastIndex ||
 		x.MaxTimestamp != p.index.MaxTimestamp:
-		p.report.warn(name, "does not fit its segment; the next start rebuilds it")
+		p.report.warn(name, "does not match its segment; the next startup rebuilds it")
 	}
 }
 
@@ -429,7 +432,8 @@ func (p *partitionVerifier) judgeRuns() {
 	p.sum.Discarded += discarded
 	if len(live) == 0 {
 		if p.durable > 0 && len(p.segments) > 0 {
-			p.report.damaged(p.dir, "frames up to index %d were durable, none is left", p.durable)
+			p.report.damaged(p.dir, "frames up to index %d were durable, but all are missing",
+				p.durable)
 		}
 		return
 	}
@@ -438,7 +442,7 @@ func (p *partitionVerifier) judgeRuns() {
 		next, end = p.segments[0].header.BaseIndex, p.segments[0].header.BaseOffset
 		if end > p.journaled.logStart {
 			p.report.warn(p.dir,
-				"the first segment begins at offset %d, and nothing says that the log starts after %d",
+				"the first segment begins at offset %d, but the recorded log start is %d",
 				end, p.journaled.logStart)
 		}
 	}
@@ -478,7 +482,7 @@ func (p *partitionVerifier) gap(first, next core.Index, base, end core.Offset, f
 	lost := p.hurt[p.journaled.shard] && base >= 0 && end > base
 	if first > p.durable && !lost {
 		p.report.warn(file,
-			"indexes [%d, %d) are missing above the durable point %d; the next start cuts there",
+			"indexes [%d, %d) are missing above the durable point %d; the next startup truncates the log there",
 			first, next, p.durable)
 		return
 	}

@@ -163,7 +163,7 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	name := format.JournalPath(d.Layout, d.Shard, listed.Number)
 	file, err := d.Files.OpenRead(name)
 	if err != nil {
-		return nil, fmt.Errorf("journal of shard %d: a file that %s lists cannot be opened; votes and acknowledged records may be lost, so this is no fresh start: %w",
+		return nil, fmt.Errorf("journal of shard %d: a file that %s lists cannot be opened; votes and acknowledged records may be lost, so the broker refuses to start: %w",
 			d.Shard, format.LayoutPath, err)
 	}
 	defer file.Close()
@@ -262,7 +262,7 @@ func (r *Journal) readable() error {
 			newest = max(newest, f.Groups[i].Sequence)
 		}
 		if newest == 0 || newest >= r.floor {
-			return fmt.Errorf("the journal holds acknowledged records and cannot be read; start again, and if that does not help, copy the data folder to a disk that can be read: %w",
+			return fmt.Errorf("the journal holds acknowledged records and cannot be read; restart the broker, and if that does not help, copy the data directory to a healthy disk: %w",
 				f.Unreadable)
 		}
 	}

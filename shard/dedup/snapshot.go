@@ -10,7 +10,7 @@ import (
 
 const entryBytesMax = keyBytes + 2*binary.MaxVarintLen64
 
-var errSnapshot = errors.New("the state of message ids is malformed")
+var errSnapshot = errors.New("the stored deduplication state is malformed")
 
 // AppendSnapshot appends the table in at most bytesMax, and says how many of the oldest ids did not
 // fit.

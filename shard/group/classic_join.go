@@ -16,7 +16,7 @@ import (
 const classicProtocolsMax = 32
 
 var errClassicLevel = &proto.Error{Code: proto.CodeUnsupportedVersion,
-	Text: "groups of Kafka's classic protocol are stored in a way that release 0.1 cannot read: run pulsectl upgrade finalize first, or use group.protocol=consumer"}
+	Text: "groups on Kafka's classic protocol use a format that release 0.1 cannot read: run pulsectl upgrade finalize first, or use group.protocol=consumer"}
 
 // pendingIDs were given to members that have yet to join with them, oldest first. The oldest of too
 // many is forgotten, and its client asks for another.
@@ -75,7 +75,7 @@ func classicJoinAllowed(b *kmsg.JoinGroupRequest) *proto.Error {
 		valid = valid && named(b.Protocols[i].Name)
 	}
 	if !valid {
-		return proto.CodeGroupKindMismatch.Errorf("a member names its protocol type and 1 to %d protocols",
+		return proto.CodeGroupKindMismatch.Errorf("a join request must have a protocol type and 1 to %d protocols",
 			classicProtocolsMax)
 	}
 	if err := instanceAllowed(b.InstanceID); err != nil {

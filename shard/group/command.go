@@ -65,13 +65,13 @@ func (c *Coordinator) wanted(name string, kind Kind) (*coordinated, *proto.Error
 	case e != nil:
 		return e, nil
 	case len(c.ByName) >= core.GroupsPerCoordinatorMax:
-		err := proto.CodeGroupFull.Errorf("partition %d of %s keeps %d groups, as many as it may: delete groups that are done",
-			c.partition.Number, core.GroupsTopic, len(c.ByName))
+		err := proto.CodeGroupFull.Errorf("group coordinator %d has reached its limit of %d groups: delete unused groups",
+			c.partition.Number, len(c.ByName))
 		err.Limit = core.GroupsPerCoordinatorMax
 		return nil, err
 	case c.weight+newGroupWeight+len(name) > core.GroupsBytesMax:
-		err := proto.CodeGroupFull.Errorf("partition %d of %s keeps %d groups of %d bytes, and allowed are %d bytes: delete groups that are done",
-			c.partition.Number, core.GroupsTopic, len(c.ByName), c.weight, core.GroupsBytesMax)
+		err := proto.CodeGroupFull.Errorf("group coordinator %d has %d groups using %d bytes, and the limit is %d bytes: delete unused groups",
+			c.partition.Number, len(c.ByName), c.weight, core.GroupsBytesMax)
 		err.Limit = core.GroupsBytesMax
 		return nil, err
 	}
@@ -86,8 +86,8 @@ func timeoutAllowed(name string, millis uint32, least, most time.Duration) *prot
 	if d >= least && d <= most {
 		return nil
 	}
-	err := proto.CodeInvalidTimeout.Errorf("%s is %d ms; allowed are %d to %d ms", name, millis,
-		least.Milliseconds(), most.Milliseconds())
+	err := proto.CodeInvalidTimeout.Errorf("%s is %s, but it must be %s to %s", name,
+		core.FormatDuration(d), core.FormatDuration(least), core.FormatDuration(most))
 	err.Limit = uint64(min(max(d, least), most).Milliseconds())
 	return err
 }
@@ -105,19 +105,19 @@ func joinAllowed(b *proto.JoinGroupRequest) *proto.Error {
 		{"client_name", b.ClientName, core.GroupNameBytesMax},
 		{"pattern", b.Pattern, core.GroupPatternBytesMax}} {
 		if len(f.text) > f.most {
-			return invalid("%s has %d bytes; allowed are %d", f.name, len(f.text), f.most)
+			return invalid("%s is %d bytes; the limit is %d", f.name, len(f.text), f.most)
 		}
 	}
 	switch {
 	case b.MemberID == "":
-		return invalid("member_id is empty: allowed are 1 to %d bytes, unlike those of any other member",
+		return invalid("member_id is empty: it must be 1 to %d bytes and unique within the group",
 			core.MemberIDBytesMax)
 	case !b.Kind.Valid():
-		return invalid("kind %d: 0 (stream) and 1 (queue) are allowed", uint8(b.Kind))
+		return invalid("invalid group kind %d: must be 0 (stream) or 1 (queue)", uint8(b.Kind))
 	case len(b.Topics) == 0 && b.Pattern == "":
-		return invalid("neither topics nor a pattern are given: say what to read")
+		return invalid("no topics given: specify topics or a pattern")
 	case len(b.Topics) > core.GroupTopicsMax:
-		return invalid("%d topics; allowed are %d: use a pattern", len(b.Topics),
+		return invalid("%d topics given, but the limit is %d: use a pattern", len(b.Topics),
 			core.GroupTopicsMax)
 	}
 	for _, name := range b.Topics {
@@ -126,7 +126,8 @@ func joinAllowed(b *proto.JoinGroupRequest) *proto.Error {
 		}
 	}
 	if _, err := regexp.Compile(b.Pattern); err != nil {
-		return invalid("pattern %s is no regular expression: %v", core.Quote(b.Pattern), err)
+		return invalid("pattern %s is not a valid regular expression: %v", core.Quote(b.Pattern),
+			err)
 	}
 	if err := timeoutAllowed("session_timeout_ms", b.SessionTimeoutMs, sessionTimeoutMin,
 		sessionTimeoutMax); err != nil {
@@ -147,7 +148,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	}
 	if e.Kind != Kind(b.Kind) {
 		if len(e.Members) > 0 || e.record != nil && e.Kind != Kind(b.Kind) {
-			return proto.CodeGroupKindMismatch.Errorf("group %s is a %s group; choose another name, or delete it first (pulsectl group delete)",
+			return proto.CodeGroupKindMismatch.Errorf("group %s is a %s group: join it as one, or use another group name",
 				core.Quote(b.Group), proto.GroupKind(e.Kind))
 		}
 	}
@@ -189,10 +190,10 @@ func (c *Coordinator) member(name, id, instance string, epoch int64) (*coordinat
 	m := e.Member(id)
 	switch {
 	case m == nil && e.Static(instance) != nil:
-		return nil, nil, proto.CodeStaleEpoch.Errorf("another process has joined group %s as instance %s",
+		return nil, nil, proto.CodeStaleEpoch.Errorf("another process has joined group %s with the same instance ID, %s",
 			core.Quote(name), core.Quote(instance))
 	case m == nil || e.classic != nil:
-		return nil, nil, proto.CodeUnknownMember.Errorf("group %s has no member %s: it was removed or has left; join again under a new id",
+		return nil, nil, proto.CodeUnknownMember.Errorf("group %s has no member %s because it left or was removed: rejoin with a new member ID",
 			core.Quote(name), core.Quote(id))
 	case epoch != m.Epoch:
 		return nil, nil, proto.CodeStaleEpoch.Errorf("member %s of group %s has epoch %d, not %d",
@@ -211,7 +212,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 		return errDeposedCoordinator
 	}
 	if b.Applied > member.Version {
-		return proto.CodeInvalidRequest.Errorf("applied %d: the newest assignment of the member is %d",
+		return proto.CodeInvalidRequest.Errorf("applied is %d, but the member's latest assignment is %d",
 			b.Applied, member.Version)
 	}
 	m := c.shard()

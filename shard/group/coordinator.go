@@ -282,6 +282,6 @@ func (c *Coordinator) existing(name string) (*coordinated, *proto.Error) {
 }
 
 func notEmpty(e *coordinated) *proto.Error {
-	return proto.CodeGroupNotEmpty.Errorf("group %s has %d members, the first is %s: stop them first",
+	return proto.CodeGroupNotEmpty.Errorf("group %s still has consumers (%d, including %s): stop them first",
 		core.Quote(e.Name), len(e.Members), core.Quote(e.Members[0].ID))
 }

@@ -209,18 +209,18 @@ func (c *Coordinator) Retire(err *proto.Error) {
 // Replay learns from a frame of the log.
 func (c *Coordinator) Replay(payload []byte) error {
 	if len(payload) == 0 || payload[0] != groupFrameVersion {
-		return fmt.Errorf("frame of groups of %d bytes: not of version %d, which this build reads",
+		return fmt.Errorf("stored groups (%d bytes) are not in format version %d, which this build reads",
 			len(payload), groupFrameVersion)
 	}
 	for rest := payload[1:]; len(rest) > 0; {
 		kind := rest[0]
 		name, after, ok := cutText(rest[1:])
 		if !ok {
-			return errors.New("frame of groups: an entry is cut short")
+			return errors.New("stored groups: an entry is truncated")
 		}
 		body, after, ok := cutText(after)
 		if !ok {
-			return fmt.Errorf("frame of groups: the entry of group %s is cut short",
+			return fmt.Errorf("stored groups: the entry for group %s is truncated",
 				core.Quote(string(name)))
 		}
 		rest = after
@@ -237,7 +237,7 @@ func (c *Coordinator) Replay(payload []byte) error {
 			}
 			c.floor = max(c.floor, int64(binary.BigEndian.Uint64(body)))
 		default:
-			return fmt.Errorf("frame of groups: an entry of kind %d, which this build does not read",
+			return fmt.Errorf("stored groups: this build cannot read entries of kind %d",
 				kind)
 		}
 	}
@@ -272,7 +272,7 @@ func (c *Coordinator) Restore(b []byte) error {
 		return nil
 	}
 	if len(b) < 9 {
-		return fmt.Errorf("state of groups of %d bytes is cut short", len(b))
+		return fmt.Errorf("stored group state (%d bytes) is truncated", len(b))
 	}
 	c.floor = int64(binary.BigEndian.Uint64(b))
 	return c.Replay(b[8:])

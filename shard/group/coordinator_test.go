@@ -84,7 +84,7 @@ func TestGroupsAreBoundedByBytes(t *testing.T) {
 	}
 	shardtest.WantCode(t, err, proto.CodeGroupFull)
 	if err.Limit == 0 || err.Limit > core.GroupRecordBytesMax ||
-		!strings.Contains(err.Text, "delete groups") {
+		!strings.Contains(err.Text, "delete unused groups") {
 		t.Fatalf("refused with limit %d: %s", err.Limit, err.Text)
 	}
 	if size := len(c.Snapshot(nil)); size > core.GroupsBytesMax || size < core.GroupsBytesMax*3/4 ||

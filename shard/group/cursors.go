@@ -133,7 +133,7 @@ func (cs *Cursors) Receive(r *mail.Request) {
 	known, _ := cs.Table.Get(c.Group)
 	if cs.Table.Window(c.Group) != nil && e.Kind != cursor.Seek {
 		m.Refuse(r,
-			proto.CodeGroupKindMismatch.Errorf("group %s is a queue group, whose members lease and settle records; nothing was changed",
+			proto.CodeGroupKindMismatch.Errorf("group %s is a queue group, which acks jobs instead of committing offsets; nothing was changed",
 				core.Quote(c.Group)))
 		return
 	}
@@ -167,7 +167,7 @@ func (cs *Cursors) Receive(r *mail.Request) {
 	w := &cursorRequest{CursorWrite: CursorWrite{Entry: e, Growth: cs.Table.Growth(&e)},
 		cursors: cs}
 	if held := cs.Table.Bytes() + cs.Growth; w.Growth > 0 && held+w.Growth > core.CursorBytesMax {
-		err := proto.CodeGroupFull.Errorf("partition %d of topic %s keeps the offsets of %d groups in %d bytes, and allowed are %d bytes: delete groups that are done, or commit less metadata",
+		err := proto.CodeGroupFull.Errorf("partition %d of topic %s stores offsets for %d groups in %d bytes, and the limit is %d bytes: delete unused groups, or commit less metadata",
 			cs.Number, cs.Topic.Name, cs.Table.Groups(), held, core.CursorBytesMax)
 		err.Limit = core.CursorBytesMax
 		m.Refuse(r, err)
@@ -180,10 +180,10 @@ func (cs *Cursors) Receive(r *mail.Request) {
 
 func StaleOwner(group string, p *port.Partition, epoch, owner int64) *proto.Error {
 	if owner < epoch {
-		return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: epoch %d does not own it, take it over by FETCH_OFFSETS; when it has done that, the group was deleted meanwhile; nothing was changed",
+		return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: epoch %d does not own the partition, so nothing was changed; claim it with FETCH_OFFSETS first (if you already did, the group has since been deleted)",
 			core.Quote(group), p.Number, p.Topic.Name, epoch)
 	}
-	return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: epoch %d has passed, epoch %d owns it now; nothing was changed",
+	return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: the partition was reassigned (epoch %d was replaced by epoch %d); nothing was changed",
 		core.Quote(group), p.Number, p.Topic.Name, epoch, owner)
 }
 
@@ -459,7 +459,7 @@ func (cs *Cursors) failWrites(writes []*CursorWrite, err *proto.Error) {
 func (cs *Cursors) Replay(h *format.FrameHeader, payload []byte) error {
 	return cursor.Parse(payload, func(e *cursor.Entry) error {
 		if cs.Table.Apply(h.Index, e, false) == cursor.Unreadable {
-			return fmt.Errorf("cursor frame of %d bytes: an entry of a queue group that this build does not read",
+			return fmt.Errorf("stored offsets (%d bytes): this build cannot read a queue group's entry",
 				len(payload))
 		}
 		return nil

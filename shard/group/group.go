@@ -156,7 +156,7 @@ type Joining struct {
 }
 
 // errFull reports a group with as many members as there may be.
-var errFull = fmt.Errorf("the group has %d members, which is as many as there may be",
+var errFull = fmt.Errorf("the group has reached its limit of %d members",
 	core.GroupMembersMax)
 
 func compile(pattern string) (*regexp.Regexp, error) {

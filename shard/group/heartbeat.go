@@ -21,10 +21,10 @@ func (b *heartbeat) end() {
 		c.replyBeat(&b.request, e, b.member, b.applied)
 		return
 	}
-	err := proto.CodeUnknownMember.Errorf("the member was removed from group %s; join again under a new id",
+	err := proto.CodeUnknownMember.Errorf("this consumer was removed from group %s: rejoin with a new member ID",
 		core.Quote(e.Name))
 	if b.member.Instance != "" && e.Static(b.member.Instance) != nil {
-		err = proto.CodeStaleEpoch.Errorf("another process has joined group %s as instance %s",
+		err = proto.CodeStaleEpoch.Errorf("another process has joined group %s with the same instance ID, %s",
 			core.Quote(e.Name), core.Quote(b.member.Instance))
 	}
 	c.reply(&b.request, e, nil, err)

@@ -74,14 +74,14 @@ func (g *Group) kafkaMember(id, instance string) (*Member, int16) {
 
 // otherProtocol refuses a member that cannot share a group with those that it has.
 func otherProtocol(e *coordinated) *proto.Error {
-	is := "is a stream group whose partitions the broker assigns"
+	is := "is a consumer group with broker-side partition assignment"
 	switch {
 	case e.Kind == Queue:
 		is = "is a queue group"
 	case e.classic != nil:
 		is = "uses Kafka's classic protocol"
 	}
-	return proto.CodeGroupKindMismatch.Errorf("group %s %s, which this client cannot join: choose another name",
+	return proto.CodeGroupKindMismatch.Errorf("group %s %s, so this client cannot join it: use another group name",
 		core.Quote(e.Name), is)
 }
 
@@ -101,7 +101,7 @@ func (e *coordinated) endClassicProtocol() *proto.Error {
 
 func instanceAllowed(instance *string) *proto.Error {
 	if name := textOf(instance); name != "" && core.GroupNameProblem(name) != "" {
-		return proto.CodeInvalidRequest.Errorf("group.instance.id %s: allowed are up to %d bytes of UTF-8 without control characters",
+		return proto.CodeInvalidRequest.Errorf("invalid group.instance.id %s: use up to %d bytes of UTF-8 without control characters",
 			core.Quote(name), core.GroupNameBytesMax)
 	}
 	return nil

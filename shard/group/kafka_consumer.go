@@ -81,12 +81,12 @@ func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHe
 func consumerAllowed(b *kmsg.ConsumerGroupHeartbeatRequest) *proto.Error {
 	switch {
 	case core.GroupNameProblem(b.MemberID) != "":
-		return proto.CodeInvalidRequest.Errorf("member id %s: allowed are 1 to %d bytes of UTF-8 without control characters",
+		return proto.CodeInvalidRequest.Errorf("invalid member ID %s: use 1 to %d bytes of UTF-8 without control characters",
 			core.Quote(b.MemberID), core.GroupNameBytesMax)
 	case b.MemberEpoch == consumerJoins &&
 		(b.RebalanceTimeoutMillis <= 0 ||
 			b.SubscribedTopicNames == nil && b.SubscribedTopicRegex == nil):
-		return proto.CodeInvalidRequest.Errorf("a member that joins gives its rebalance timeout, and topics or a pattern")
+		return proto.CodeInvalidRequest.Errorf("a joining member must specify a rebalance timeout, and either topics or a pattern")
 	}
 	return instanceAllowed(b.InstanceID)
 }
@@ -99,7 +99,7 @@ func (e *coordinated) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 	case b.MemberEpoch == consumerJoins:
 		if code == kafkaFencedInstance && !e.Static(*b.InstanceID).Away {
 			return consumerRefused(kafkaUnreleasedInstance,
-				"another process is a member with this group.instance.id")
+				"another process has already joined with this group.instance.id")
 		}
 	case code != kafkaNone:
 		return consumerRefused(code, "the group has no such member")
@@ -108,7 +108,8 @@ func (e *coordinated) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 		return &kmsg.ConsumerGroupHeartbeatResponse{MemberID: &b.MemberID,
 			MemberEpoch: b.MemberEpoch}
 	case b.MemberEpoch != kafkaEpoch(m.Epoch):
-		return consumerRefused(kafkaFencedMemberEpoch, "the member has another epoch")
+		return consumerRefused(kafkaFencedMemberEpoch,
+			"the member epoch does not match the coordinator's")
 	}
 	// Fields that have not changed are left out; after an error a client sends them all.
 	if b.RebalanceTimeoutMillis > 0 || b.SubscribedTopicNames != nil ||
@@ -158,7 +159,7 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 	if state.ranged && (len(j.Names) > 1 || j.Pattern != "") ||
 		!slices.Contains([]string{"", "uniform", "range"}, textOf(b.ServerAssignor)) {
 		return nil, consumerRefused(kafkaUnsupportedAssignor,
-			"group.remote.assignor may be uniform, or range for one topic; others need group.protocol=classic")
+			"group.remote.assignor must be uniform, or range with a single topic; for other assignors, use group.protocol=classic")
 	}
 	m, err := g.Join(j, command.View, now)
 	if err != nil {

@@ -99,7 +99,7 @@ func (c *Coordinator) describeClassic(r *mail.Request, name string) *proto.Error
 func (c *Coordinator) describeConsumer(r *mail.Request, name string, kind Kind) *proto.Error {
 	e := c.ByName[name]
 	if e == nil || e.classic != nil || e.Kind != kind {
-		return proto.CodeUnknownGroup.Errorf("there is no group %s of this protocol",
+		return proto.CodeUnknownGroup.Errorf("there is no group %s that uses this protocol",
 			core.Quote(name))
 	}
 	g := kmsg.NewConsumerGroupDescribeResponseGroup()

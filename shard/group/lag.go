@@ -17,9 +17,9 @@ import (
 // Lag is how far a group is behind in the partitions of a shard.
 type Lag struct {
 	Group      string
-	Partitions int   `group:"pulsemq_group_partitions Partitions that a group has committed to, or read."`
-	Records    int64 `group:"pulsemq_group_lag_records Records that a group has not committed, summed over partitions."`
-	Nanos      int64 `group:"pulsemq_group_lag_seconds How long ago the oldest record was stored that a group has not committed; the greatest of its partitions."`
+	Partitions int   `group:"pulsemq_group_partitions Partitions that a group has read or committed offsets for."`
+	Records    int64 `group:"pulsemq_group_lag_records Messages after a group's committed offsets, summed over partitions."`
+	Nanos      int64 `group:"pulsemq_group_lag_seconds Age of the oldest message that a group has not committed, across all of its partitions."`
 }
 
 // Reader is a group with a topic that it reads.

@@ -3,7 +3,7 @@ package group
 // Members is how many members a group has that the shard coordinates.
 type Members struct {
 	Group   string
-	Members int `group:"pulsemq_group_size Members of a group."`
+	Members int `group:"pulsemq_group_size Consumers in a group."`
 	// Desertions is how often it has lost its last member since the coordinator read or made it.
 	Desertions uint64
 }

@@ -97,7 +97,7 @@ func appendText(b []byte, text string) []byte {
 func parseRecord(name string, b []byte, now int64) (*Group, error) {
 	r := recordReader{b: b}
 	if version := r.byte(); version != recordVersion {
-		return nil, fmt.Errorf("record of group %s: version %d, and this build reads %d",
+		return nil, fmt.Errorf("stored group %s has format version %d, but this build reads version %d",
 			core.Quote(name), version, recordVersion)
 	}
 	g := &Group{Name: name, Kind: Kind(r.byte()), WeightMax: core.GroupRecordBytesMax,
@@ -114,7 +114,7 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 		}
 		var err error
 		if m.pattern, err = compile(m.Pattern); err != nil {
-			return nil, fmt.Errorf("record of group %s: %w", core.Quote(name), err)
+			return nil, fmt.Errorf("stored group %s: %w", core.Quote(name), err)
 		}
 		g.Members = append(g.Members, m)
 	}
@@ -144,7 +144,7 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 	}
 	r.classic(g, now)
 	if r.bad || len(r.b) != 0 {
-		return nil, fmt.Errorf("record of group %s: damaged, %d of %d bytes are left over",
+		return nil, fmt.Errorf("stored group %s is corrupt: %d of its %d bytes are unexpected",
 			core.Quote(name), len(r.b), len(b))
 	}
 	for _, m := range g.Members {

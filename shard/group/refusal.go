@@ -12,9 +12,9 @@ var (
 	errGroupBeingDeleted = &proto.Error{Code: proto.CodePartitionUnavailable,
 		Text: "the group is being deleted: try again in a moment"}
 	errDeposedCoordinator = &proto.Error{Code: proto.CodePartitionUnavailable,
-		Text: "the member has a newer assignment than this node knows: ask who coordinates the group now"}
+		Text: "the member has a newer assignment than this node knows about: look up the group's coordinator again"}
 	ErrGroupsTopic = &proto.Error{Code: proto.CodeInvalidRequest,
-		Text: fmt.Sprintf("topic %s is the broker's own and holds no records", core.GroupsTopic)}
-	errOverloadedGroups = port.Overloaded("too many commands about groups wait for the disk")
-	ErrOverloadedCursor = port.Overloaded("too many commits of this partition wait for the disk")
+		Text: fmt.Sprintf("topic %s is internal and cannot be used for messages", core.GroupsTopic)}
+	errOverloadedGroups = port.Overloaded("too many group requests are waiting for the disk")
+	ErrOverloadedCursor = port.Overloaded("too many offset commits for this partition are waiting for the disk")
 )

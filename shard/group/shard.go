@@ -30,10 +30,10 @@ type Shard struct {
 // Counters are what a shard has done for groups since its start.
 type Counters struct {
 	Commits      uint64 `metric:"pulsemq_offset_commits_total Offsets committed by groups."`
-	CursorFrames uint64 `metric:"pulsemq_cursor_frames_total Frames that commits and take-overs were stored in."`
+	CursorFrames uint64 `metric:"pulsemq_cursor_frames_total Log frames written to store offset commits and changes of partition ownership."`
 
-	Rebalances     uint64 `metric:"pulsemq_group_rebalances_total Times that a group was shared out anew, until everything was where it was meant to be."`
-	RebalanceNanos int64  `metric:"pulsemq_group_rebalance_seconds_total Time that rebalances of groups took together."`
+	Rebalances     uint64 `metric:"pulsemq_group_rebalances_total Completed group rebalances."`
+	RebalanceNanos int64  `metric:"pulsemq_group_rebalance_seconds_total Total time spent in group rebalances."`
 }
 
 // Busy says that there is something for the next turn.

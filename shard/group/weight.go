@@ -67,6 +67,6 @@ type RoomError struct {
 }
 
 func (e *RoomError) Error() string {
-	return fmt.Sprintf("its record takes up to %d bytes, the member %d more, and %d are allowed: name fewer topics or use a pattern, and delete groups that are done",
+	return fmt.Sprintf("the group is too large: it needs up to %d bytes, this member adds %d, and the limit is %d; list fewer topics or use a pattern, and delete unused groups",
 		e.Weight, e.More, e.Max)
 }

@@ -128,7 +128,7 @@ func FindSubscription[S Subscription](c *Connection, id uint64, begin func() S) 
 	}
 	if n >= subscriptionsMax { // so the connection is not a fresh one
 		err := proto.CodeTooManySubscriptions.Errorf(
-			"the connection has %d subscriptions of this kind on this shard, which is as many as are allowed",
+			"the connection has reached its limit of %d subscriptions of this kind on one shard",
 			n)
 		err.Limit = subscriptionsMax
 		return none, err

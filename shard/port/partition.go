@@ -47,15 +47,15 @@ func (p *Partition) Servable(epoch core.LeaderEpoch) *proto.Error {
 	case p.Shard.Stopping:
 		return ErrShuttingDown
 	case p.Unavailable != nil:
-		return proto.CodePartitionUnavailable.Errorf("partition %d of topic %s cannot serve: %v",
-			p.Number, p.Topic.Name, p.Unavailable)
+		return proto.CodePartitionUnavailable.Errorf("partition %d of topic %s is unavailable: %v",
+			p.Number, p.TopicLabel(), p.Unavailable)
 	}
 	if current := p.LeaderEpoch(); epoch >= 0 && epoch != current {
 		if epoch < current {
-			return proto.CodeFencedLeaderEpoch.Errorf("leader epoch %d has passed, the epoch is %d now: refresh the metadata",
+			return proto.CodeFencedLeaderEpoch.Errorf("leader epoch %d is stale (the current epoch is %d): refresh the metadata",
 				epoch, current)
 		}
-		return proto.CodeUnknownLeaderEpoch.Errorf("leader epoch %d is not known here, the epoch is %d: try again",
+		return proto.CodeUnknownLeaderEpoch.Errorf("leader epoch %d is newer than this node's epoch, %d: try again",
 			epoch, current)
 	}
 	return nil
@@ -63,6 +63,15 @@ func (p *Partition) Servable(epoch core.LeaderEpoch) *proto.Error {
 
 // UnknownPartition is the answer to who asks for a partition that was deleted.
 func UnknownPartition(id core.PartitionID) *proto.Error {
-	return proto.CodeUnknownTopic.Errorf("there is no partition with the id %d any more: its topic was deleted; refresh the metadata",
+	return proto.CodeUnknownTopic.Errorf("the partition with ID %d no longer exists because its topic was deleted: refresh the metadata",
 		id)
+}
+
+// TopicLabel names the partition's topic in error messages. It describes an internal schedule
+// topic by the topic that users know.
+func (p *Partition) TopicLabel() string {
+	if target, ok := proto.ScheduledFor(p.Topic.Name); ok {
+		return target + " (scheduled messages)"
+	}
+	return p.Topic.Name
 }

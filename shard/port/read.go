@@ -25,7 +25,7 @@ func (p *Partition) ReadableAt(offset core.Offset, lastEpoch core.LeaderEpoch) *
 		at, end, ok := p.Log.Epochs().End(core.Term(lastEpoch), p.Replica.LogEndOffset())
 		if ok && (core.LeaderEpoch(at) < lastEpoch || end < offset) {
 			err := proto.CodeLogTruncated.Errorf(
-				"the record before offset %d was read in leader epoch %d; here epoch %d ends at offset %d, what was read behind it no longer exists",
+				"the log was truncated: the message before offset %d was read in leader epoch %d, but epoch %d now ends at offset %d, and the messages read after that no longer exist",
 				offset, lastEpoch, at, end)
 			err.Truncation = &proto.Truncation{Epoch: int32(at), EndOffset: int64(end)}
 			return err
@@ -41,8 +41,8 @@ func (p *Partition) ReadableAt(offset core.Offset, lastEpoch core.LeaderEpoch) *
 
 func (p *Partition) OutOfRange(offset core.Offset) *proto.Error {
 	earliest, latest := p.Replica.LogStartOffset(), p.HighWatermark()
-	err := proto.CodeOffsetOutOfRange.Errorf("offset %d is not in partition %d of topic %s, which holds %d up to but not including %d",
-		offset, p.Number, p.Topic.Name, earliest, latest)
+	err := proto.CodeOffsetOutOfRange.Errorf("offset %d is out of range: partition %d of topic %s starts at offset %d, and its next offset is %d",
+		offset, p.Number, p.TopicLabel(), earliest, latest)
 	err.Offsets = &proto.OffsetRange{Earliest: int64(earliest), Latest: int64(latest)}
 	return err
 }
@@ -84,11 +84,11 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	}
 	err := StorageError(r.Err)
 	if err.Code == proto.CodeCorruptRecord {
-		err.Text = "topic " + p.Topic.Name + ", partition " +
+		err.Text = "topic " + p.TopicLabel() + ", partition " +
 			strconv.FormatUint(uint64(p.Number), 10) + ": " + err.Text
 		p.Shard.Stats.Corrupt++
 		if p.LeaveToOthers() {
-			return proto.CodePartitionUnavailable.Errorf("%s; another replica is about to serve them: try again",
+			return proto.CodePartitionUnavailable.Errorf("%s; another replica is taking over: try again",
 				err.Text)
 		}
 	}

@@ -15,25 +15,25 @@ const overloadWaitMillis = 20
 // Refusals that need no text of their own are made once: an overloaded shard
 // must not allocate for each request that it refuses. They are never changed.
 var (
-	errOverloadedStore = Overloaded("the shard's write queues are full")
-	errOverloadedFiles = Overloaded("no file descriptors are left")
-	errOverloadedShare = Overloaded("the partition holds its share of the shard's memory")
-	ErrOverloadedTotal = Overloaded("the shard's memory for batches is full")
-	errOverloadedDisk  = Overloaded("the shard cannot begin another read of its disk: its memory, its files or its reads are all in use")
+	errOverloadedStore = Overloaded("the broker's disk write queues are full")
+	errOverloadedFiles = Overloaded("the broker is out of file descriptors")
+	errOverloadedShare = Overloaded("the partition has reached its memory limit (producer.partition-max)")
+	ErrOverloadedTotal = Overloaded("the broker is out of memory for incoming batches")
+	errOverloadedDisk  = Overloaded("the broker has too many disk reads in progress, or no memory or file descriptors for another")
 
 	ErrShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
 		Text: "the broker is shutting down"}
 	// Of what is no produce. A change of the metadata or a trim may have been written.
 	ErrTimedOutRequest = &proto.Error{Code: proto.CodeTimedOut,
-		Text: "the timeout passed before the request was carried out; it may still take effect"}
+		Text: "the request timed out; it may still take effect"}
 
 	errStorageFull = &proto.Error{Code: proto.CodeStorageFull,
-		Text: "the disk is full: nothing was stored; delete topics, trim, or add space"}
+		Text: "the disk is full, so nothing was stored: add disk space, or trim or delete topics that you no longer need"}
 )
 
 func Overloaded(text string) *proto.Error {
 	return &proto.Error{Code: proto.CodeOverloaded,
-		Text: text + "; nothing was done, try again after the wait", WaitMs: overloadWaitMillis}
+		Text: text + "; the request had no effect, try again shortly", WaitMs: overloadWaitMillis}
 }
 
 // StorageError turns what the store says into an answer.
@@ -49,7 +49,7 @@ func StorageError(err error) *proto.Error {
 	case errors.Is(err, segment.ErrStoreStopping):
 		return ErrShuttingDown
 	case errors.Is(err, segment.ErrLogFollows):
-		return proto.CodeNotLeader.Errorf("this node leads the partition no longer: refresh the metadata")
+		return proto.CodeNotLeader.Errorf("this node is no longer the partition's leader: refresh the metadata")
 	case errors.Is(err, segment.ErrLogDropped):
 		return proto.CodeUnknownTopic.Errorf("the topic was deleted")
 	case damaged:
@@ -58,6 +58,6 @@ func StorageError(err error) *proto.Error {
 			NextOffset: int64(corrupt.Next)}
 		return e
 	}
-	return proto.CodeStorageError.Errorf("the disk failed: %v; nothing was acknowledged, try again",
+	return proto.CodeStorageError.Errorf("disk error: %v; nothing was acknowledged, try again",
 		err)
 }

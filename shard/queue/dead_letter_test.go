@@ -113,7 +113,7 @@ func TestDeadLetterProducersAreReserved(t *testing.T) {
 		queue.DeadLetterProducer(id, "g", 1)} {
 		a := n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: int64(producer)}))
 		if a.Err == nil || a.Err.Code != proto.CodeUnknownProducer ||
-			!strings.Contains(a.Err.Text, "broker's own") {
+			!strings.Contains(a.Err.Text, "reserved for the broker") {
 			t.Errorf("producer %d: %+v", producer, a.Err)
 		}
 	}

@@ -286,7 +286,7 @@ func (p *Partition) Changed(e *cursor.Entry) {
 		q.endDeadLetters()
 		q.loadLevels()
 		q.void()
-		q.endShares(proto.CodeUnknownGroup.Errorf("group %s was deleted, or forgotten after it had not settled anything for long",
+		q.endShares(proto.CodeUnknownGroup.Errorf("group %s was deleted, or expired after a long time without activity",
 			core.Quote(q.name)))
 		q.forgetAll()
 	default:

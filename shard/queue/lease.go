@@ -72,7 +72,7 @@ func (p *Partition) Lease(r *mail.Request) {
 	}
 	if err == nil {
 		if s := l.Find(p.ID, nil); s != nil && s.begun {
-			err = proto.CodeInvalidRequest.Errorf("partition %d of topic %s is in the subscription already",
+			err = proto.CodeInvalidRequest.Errorf("partition %d of topic %s is already in the subscription",
 				p.Number, p.Topic.Name)
 		} else if s != nil { // the client was told that it took too long, and tries again
 			s.end(false)
@@ -146,14 +146,14 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 	growth, windows := cs.Table.QueueGrowth(b.Group)
 	held, full := cs.Table.Bytes()+cs.Growth, cs.Table.QueueBytes()+cs.Windows
 	if p.byName[b.Group] == nil && len(p.byName) >= core.QueuesPerPartitionMax {
-		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has %d queue groups, which is as many as are allowed: delete groups that are done",
+		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has reached its limit of %d queue groups: delete unused groups",
 			p.Number, p.Topic.Name, len(p.byName))
 		err.Limit = core.QueuesPerPartitionMax
 		return err
 	}
 	if growth > 0 && held+growth > core.CursorBytesMax ||
 		full+windows > core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePlacesBytesMax {
-		err := proto.CodeGroupFull.Errorf("partition %d of topic %s keeps %d groups in %d bytes, and what the %d queue groups among them have leased and settled in %d bytes; allowed are %d and %d: settle records, or delete groups that are done",
+		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has no room for more group state: %d groups use %d bytes, and the jobs tracked by its %d queue groups use %d bytes (the limits are %d and %d); finish outstanding jobs, or delete unused groups",
 			p.Number, p.Topic.Name, cs.Table.Groups(), held, cs.Table.Queues(), full,
 			core.CursorBytesMax, core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePlacesBytesMax)
 		err.Limit = core.QueueBytesMax - core.QueueTextBytesMax - core.QueuePlacesBytesMax

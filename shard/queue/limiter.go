@@ -81,9 +81,9 @@ func (l *limiter) Expire() {
 	}
 	if l.open = !l.open; l.open {
 		m.Counts.BreakerOpened++
-		m.Ports.Log.Warn("the circuit breaker of a queue group is open: too many deliveries have failed",
+		m.Ports.Log.Warn("a queue group's circuit breaker opened because too many deliveries failed",
 			"group", l.group)
 	} else {
-		m.Ports.Log.Info("the circuit breaker of a queue group is closed again", "group", l.group)
+		m.Ports.Log.Info("a queue group's circuit breaker closed", "group", l.group)
 	}
 }

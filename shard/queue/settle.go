@@ -20,7 +20,7 @@ type settlement struct {
 
 var settlements = port.NewPool[settlement]()
 
-var errOverloadedSettle = port.Overloaded("too many outcomes of this partition wait for the disk")
+var errOverloadedSettle = port.Overloaded("too many acks and nacks for this partition are waiting for the disk")
 
 // Settle takes one SETTLE.
 func (p *Partition) Settle(r *mail.Request) {
@@ -67,17 +67,17 @@ func (p *Partition) existing(group string) (*queueGroup, *proto.Error) {
 		return q, nil
 	}
 	if _, ok := p.Cursors.Table.Get(group); ok {
-		return nil, proto.CodeGroupKindMismatch.Errorf("group %s has offsets in partition %d of topic %s and has leased nothing: it is a stream group, or has not begun here",
+		return nil, proto.CodeGroupKindMismatch.Errorf("group %s has offsets in partition %d of topic %s but has never leased a job there: it is a consumer group, or it has not started on this partition",
 			core.Quote(group), p.Number, p.Topic.Name)
 	}
-	return nil, proto.CodeUnknownGroup.Errorf("group %s has leased nothing from partition %d of topic %s",
+	return nil, proto.CodeUnknownGroup.Errorf("group %s has not leased any jobs from partition %d of topic %s",
 		core.Quote(group), p.Number, p.Topic.Name)
 }
 
 func (q *queueGroup) result(result *proto.SettledResult, r *proto.SettledRange, n int64) {
 	result.Settled = uint32(n)
 	if lost := r.NextOffset - r.BaseOffset - n; lost > 0 && r.Outcome != proto.SettlementDiscard {
-		result.Error = *proto.CodeLeaseLost.Errorf("%d of the records %d up to but not including %d are not leased to the member in attempt %d any more",
+		result.Error = *proto.CodeLeaseLost.Errorf("lease lost: %d of the jobs from offset %d up to but not including %d are no longer leased to this worker for attempt %d",
 			lost, r.BaseOffset, r.NextOffset, r.Attempt)
 	}
 }
@@ -223,7 +223,7 @@ func (st *settlement) stored(stale bool) {
 	m := st.queue.shard()
 	if stale {
 		for i := range st.results {
-			st.results[i] = proto.SettledResult{Error: *proto.CodeLeaseLost.Errorf("the group was set to another offset, or deleted; nothing is leased any more")}
+			st.results[i] = proto.SettledResult{Error: *proto.CodeLeaseLost.Errorf("the group's offsets were reset or the group was deleted, which ended all of its leases")}
 		}
 	}
 	if st.Stop() {

@@ -29,8 +29,8 @@ type Shard struct {
 
 // DeadLetters say what became of the records that queue groups gave up.
 type DeadLetters struct {
-	DeadLettersStored  uint64 `metric:"pulsemq_dead_letters_total Records stored in a dead-letter topic."`
-	DeadLetterFailures uint64 `metric:"pulsemq_dead_letter_failures_total Tries to store dead letters that failed, and are made again."`
+	DeadLettersStored  uint64 `metric:"pulsemq_dead_letters_total Messages stored in dead-letter topics."`
+	DeadLetterFailures uint64 `metric:"pulsemq_dead_letter_failures_total Failed attempts to write to a dead-letter topic. The broker retries them."`
 }
 
 // Partition is what a partition keeps for its queue groups.

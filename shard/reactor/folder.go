@@ -21,7 +21,8 @@ type FolderDisks struct {
 // NewFolderDisks are the drivers of an open folder.
 func NewFolderDisks(folder *disk.Folder, log *slog.Logger) FolderDisks {
 	if err := folder.Cached(); err != nil && log != nil {
-		log.Warn("files go through the system's page cache, which is slower", "reason", err.Error())
+		log.Warn("direct I/O is unavailable; using the page cache, which is slower", "reason",
+			err.Error())
 	}
 	return FolderDisks{Folder: folder, Log: log, warned: new(sync.Once)}
 }

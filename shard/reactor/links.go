@@ -176,7 +176,7 @@ func (l *peerLinks) take(r replicator, p *mail.Packet) {
 	case mail.PacketMessage:
 		l.message = link.Message{From: p.Peer, To: l.self, Kind: p.Message, Body: p.Body}
 		if err := r.Message(&l.message); err != nil {
-			l.log.Warn("a message of another node makes no sense", "node", int(p.Peer.Node),
+			l.log.Warn("received an invalid message from another node", "node", int(p.Peer.Node),
 				"error", err)
 		}
 		l.rings.Sent.Put(mail.Packet{Kind: mail.PacketRelease, Peer: p.Peer,

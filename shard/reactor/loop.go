@@ -111,7 +111,7 @@ func (l *Loop) step() (idle, ended bool, err error) {
 	case l.stopped && l.machine.Stopped():
 		return false, true, nil
 	case l.stopped && l.clock.Monotonic() > l.deadline.Load():
-		return false, false, fmt.Errorf("shard %d did not stop within its limit: what it has not synced is recovered at the next start",
+		return false, false, fmt.Errorf("shard %d did not shut down in time (broker.shutdown-timeout); the next startup will recover its data",
 			l.id)
 	}
 	return !worked && !l.machine.Busy(), false, nil
@@ -165,7 +165,7 @@ func (l *Loop) turn() (worked bool, err error) {
 		return worked, nil
 	}
 	if err := l.driver.Flush(); err != nil {
-		return worked, fmt.Errorf("shard %d: hand operations to the disk: %w", l.id, err)
+		return worked, fmt.Errorf("shard %d: cannot submit disk operations: %w", l.id, err)
 	}
 	return worked, nil
 }

@@ -11,7 +11,7 @@ func pinThread(cpu int) error {
 	var set unix.CPUSet
 	set.Set(cpu)
 	if err := unix.SchedSetaffinity(0, &set); err != nil {
-		return fmt.Errorf("pin a shard to processor %d: %w", cpu, err)
+		return fmt.Errorf("cannot pin a shard to CPU %d: %w", cpu, err)
 	}
 	return nil
 }

@@ -121,12 +121,12 @@ func (n *Node) openFolder(random io.Reader) error {
 		JournalFileBytes: int64(config.Storage.JournalFileSize), Log: n.options.Log, Rand: random,
 	})
 	if err != nil {
-		return fmt.Errorf("open the data folder: %w", err)
+		return fmt.Errorf("cannot open the data directory: %w", err)
 	}
 	n.folder, n.ClusterID, n.Incarnation = folder, folder.ClusterID, folder.Incarnation
 	if n.options.Cluster != nil {
 		if err := folder.RaiseLevel(core.LevelCluster); err != nil {
-			return fmt.Errorf("take the data folder to %v: %w", core.LevelCluster, err)
+			return fmt.Errorf("cannot upgrade the data directory to %v: %w", core.LevelCluster, err)
 		}
 	}
 	return nil
@@ -141,7 +141,7 @@ func (n *Node) wire() error {
 		for i := range links {
 			memory, err := arena.New(n.budget.ingest)
 			if err != nil {
-				return fmt.Errorf("reserve memory for batches: %w", err)
+				return fmt.Errorf("cannot reserve memory for batches: %w", err)
 			}
 			n.arenas = append(n.arenas, memory)
 			links[i] = &mail.Link{
@@ -167,7 +167,7 @@ func (n *Node) wire() error {
 		for i := range shards {
 			memory, err := arena.New(n.budget.links)
 			if err != nil {
-				return fmt.Errorf("reserve memory for batches of other nodes: %w", err)
+				return fmt.Errorf("cannot reserve memory for replication: %w", err)
 			}
 			n.arenas = append(n.arenas, memory)
 			n.nodes.Shards = append(n.nodes.Shards, mail.NodesLink{
@@ -254,7 +254,7 @@ func (n *Node) recovered() (*cluster.Metadata, error) {
 	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
 	metadata := home.Metadata().Clone()
 	for _, fault := range metadata.Faults() {
-		n.options.Log.Warn("a stored topic setting is not allowed any more and is left out",
+		n.options.Log.Warn("ignoring a stored topic setting that is no longer valid",
 			"fault", fault.Error())
 	}
 	metadata.View() // is made by the first call, and every shard's thread reads it from here on
@@ -291,11 +291,11 @@ func (n *Node) sortOut(metadata *cluster.Metadata) error {
 		return state == cluster.PartitionLive && t.ID == topic && place == number
 	})
 	if err != nil {
-		return fmt.Errorf("look for folders of unknown partitions: %w", err)
+		return fmt.Errorf("cannot scan for directories of unknown partitions: %w", err)
 	}
 	for _, dir := range deleted {
 		if err := n.options.Disks.FS().RemoveAll(dir); err != nil {
-			return fmt.Errorf("remove the folder of a deleted partition: %w", err)
+			return fmt.Errorf("cannot remove the directory of a deleted partition: %w", err)
 		}
 	}
 	return nil

@@ -461,7 +461,7 @@ func TestStopIsBounded(t *testing.T) {
 	reactors[0].produce(topic.Partitions[0].ID, "x")
 	began := time.Now()
 	err := node.Stop(100 * time.Millisecond)
-	if err == nil || !strings.Contains(err.Error(), "did not stop within its limit") {
+	if err == nil || !strings.Contains(err.Error(), "did not shut down in time") {
 		t.Fatalf("error %v, %d operations stalled", err, stall.Hits())
 	}
 	if took := time.Since(began); took > 20*time.Second {

@@ -24,7 +24,7 @@ func (n *Node) thread(id core.ShardID, steps *steps) {
 	runtime.LockOSThread() // and never unlocked: the thread ends with its goroutine
 	if cpus := n.options.CPUs; int(id) < len(cpus) {
 		if err := pinThread(cpus[id]); err != nil {
-			n.options.Log.Warn("a shard runs unpinned", "shard", int(id), "error", err)
+			n.options.Log.Warn("cannot pin a shard to a CPU", "shard", int(id), "error", err)
 		}
 	}
 	loop, err := n.open(id)
@@ -50,7 +50,7 @@ func (n *Node) thread(id core.ShardID, steps *steps) {
 		n.fail(err)
 	}
 	if err := loop.close(); err != nil {
-		n.options.Log.Warn("a shard's disk driver did not close", "shard", int(id), "error", err)
+		n.options.Log.Warn("cannot close a shard's disk driver", "shard", int(id), "error", err)
 	}
 }
 
@@ -60,18 +60,18 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	n.progress(Progress{Shard: id, Stage: "journal"})
 	driver, err := n.options.Disks.Driver(n.wakers[id])
 	if err != nil {
-		return nil, fmt.Errorf("shard %d: open its disk driver: %w", id, err)
+		return nil, fmt.Errorf("shard %d: cannot open the disk driver: %w", id, err)
 	}
 	memory, err := arena.NewLocal(n.budget.local)
 	if err != nil {
 		_ = driver.Close()
-		return nil, fmt.Errorf("shard %d: reserve its memory: %w", id, err)
+		return nil, fmt.Errorf("shard %d: cannot reserve memory: %w", id, err)
 	}
 	reads, err := arena.NewLocal(max(n.budget.reads, readsLeast))
 	if err != nil {
 		closeMemory(memory)
 		_ = driver.Close()
-		return nil, fmt.Errorf("shard %d: reserve its memory for reads: %w", id, err)
+		return nil, fmt.Errorf("shard %d: cannot reserve memory for reads: %w", id, err)
 	}
 	n.mu.Lock()
 	n.locals = append(n.locals, memory, reads)
@@ -84,7 +84,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	}, n.storeOptions())
 	if err != nil {
 		_ = driver.Close()
-		return nil, fmt.Errorf("shard %d: recover its journal: %w", id, err)
+		return nil, fmt.Errorf("shard %d: cannot recover the journal: %w", id, err)
 	}
 	shards, reactors := config.Broker.Shards, config.Broker.Reactors
 	links, in := make([]*mail.Link, reactors), make([]*ring.SPSC[mail.Message], shards)

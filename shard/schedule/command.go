@@ -14,10 +14,10 @@ import (
 // What clients change: CANCEL_SCHEDULED and ALTER_SCHEDULE.
 
 var (
-	errRequests = port.Overloaded("too many requests wait for the topic's scheduled messages")
-	errCancels  = port.Overloaded("the messages of earlier cancels are still being removed")
+	errRequests = port.Overloaded("too many requests about this topic's scheduled messages are waiting")
+	errCancels  = port.Overloaded("earlier cancellations are still being processed")
 	errEnded    = &proto.Error{Code: proto.CodeNotLeader,
-		Text: "the leader of the schedule topic has changed; try again"}
+		Text: "the leader for this topic's scheduled messages has changed; try again"}
 )
 
 func cancel(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *proto.Error {
@@ -26,7 +26,7 @@ func cancel(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *proto.E
 		size, empty = size+len(m.Value), empty || len(m.Value) == 0
 	}
 	if empty || len(matches) > proto.CancelMatchesMax || size > proto.CancelBytesMax {
-		return proto.CodeInvalidRequest.Errorf("%d keys and ids of %d bytes: allowed are 1 to %d, none empty, of %d bytes together",
+		return proto.CodeInvalidRequest.Errorf("cannot cancel %d keys and IDs totaling %d bytes: give 1 to %d non-empty values totaling at most %d bytes",
 			len(matches), size, proto.CancelMatchesMax, proto.CancelBytesMax)
 	}
 	if w.table.Cancels.Bytes+size+len(matches)*state.CancelBytesExtra > cancelBytesMax {
@@ -42,7 +42,7 @@ func cancel(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *proto.E
 func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.Error {
 	s := body.Schedule
 	if len(s.Name) > scheduleNameBytesMax || core.TopicNameProblem(s.Name) != "" {
-		return proto.CodeInvalidRequest.Errorf("schedule name %s: allowed is what a topic may be named, 1 to %d characters of A-Z a-z 0-9 . _ -",
+		return proto.CodeInvalidRequest.Errorf("invalid schedule name %s: use 1 to %d characters from A-Z a-z 0-9 . _ -",
 			core.Quote(s.Name), scheduleNameBytesMax)
 	}
 	if body.Remove {
@@ -86,7 +86,7 @@ func set(w *writer, r *mail.Request, s proto.RecurringSchedule, e *cron.Expressi
 		}
 	}
 	if count > schedulesMax || size > schedulesBytesMax {
-		return proto.CodeInvalidRequest.Errorf("the topic would have %d recurring schedules of %d bytes; allowed are %d of %d together: delete some",
+		return proto.CodeInvalidRequest.Errorf("the topic would have %d recurring schedules totaling %d bytes, but the limits are %d schedules and %d bytes: delete some first",
 			count, size, schedulesMax, schedulesBytesMax)
 	}
 	return submit(w, r, ops,
@@ -98,12 +98,12 @@ func checkSchedule(s *proto.RecurringSchedule, target *core.Topic) *proto.Error 
 		return errEnded
 	}
 	if !s.CatchUp.Valid() {
-		return proto.CodeInvalidRequest.Errorf("catch_up %d: allowed are 0 (latest), 1 (all) and 2 (none)",
+		return proto.CodeInvalidRequest.Errorf("invalid catch_up %d: must be 0 (latest), 1 (all) or 2 (none)",
 			uint8(s.CatchUp))
 	}
 	for _, h := range s.Message.Headers {
 		if bytes.HasPrefix(h.Key, []byte("mq-")) && string(h.Key) != proto.HeaderPriority {
-			return proto.CodeInvalidRequest.Errorf("header %s: of the names that begin with mq- a schedule may have %s",
+			return proto.CodeInvalidRequest.Errorf("a recurring schedule cannot have header %s: the only mq- header allowed is %s (for a TTL, set message.ttl.ms on the topic)",
 				core.Quote(string(h.Key)), proto.HeaderPriority)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // unreadMax bounds the batches that are appended and not read.
 const unreadMax = 4_096
 
-var errBehind = port.Overloaded("the topic's scheduled messages come faster than they are sorted")
+var errBehind = port.Overloaded("scheduled messages for this topic are arriving faster than the broker can sort them")
 
 // intake checks what producers send, and reads it into the memtable when it is committed. A start
 // goes the same way, from the first message on that is in no run.
@@ -49,7 +49,7 @@ func (in *intake) admit(batch proto.Batch) *proto.Error {
 		return errBehind
 	}
 	if _, bytes := in.table.InRuns(); bytes >= waitingBytesMax {
-		return proto.CodeStorageFull.Errorf("%v of scheduled messages wait for topic %s, the most that a topic holds: nothing was stored",
+		return proto.CodeStorageFull.Errorf("scheduled messages have reached the limit of %v for topic %s; nothing was stored",
 			core.Size(waitingBytesMax), target.Name)
 	}
 	u := unread{in.Replica.LogEndOffset(), int64(len(batch)), math.MaxInt64}
@@ -59,8 +59,8 @@ func (in *intake) admit(batch proto.Batch) *proto.Error {
 			return proto.AsError(err)
 		}
 		if ahead := c.Timestamp - now - 1; ahead > aheadMax.Milliseconds() {
-			return proto.CodeInvalidTimestamp.Errorf("a message is scheduled %d ms ahead of the broker's clock; allowed are %d, which is 366 days",
-				ahead, aheadMax.Milliseconds())
+			return proto.CodeInvalidTimestamp.Errorf("the longest delay is 366 days, but a message is scheduled for %s",
+				core.FormatTime(c.Timestamp))
 		}
 		if err := deliverable(c, target, messageBytesMax); err != nil {
 			return err
@@ -77,14 +77,14 @@ func deliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Error) {
 	size, limit := alone.BytesWith(&c.Record), min(bytesMax, int(to.Config.MessageBytesMax))
 	switch {
 	case size > limit:
-		err = proto.CodeBatchTooLarge.Errorf("a scheduled message takes %d bytes; allowed are %d, and no more than max.message.bytes of topic %s (%d)",
+		err = proto.CodeBatchTooLarge.Errorf("the scheduled message is %d bytes; it must not exceed %d bytes or max.message.bytes of topic %s (%d)",
 			size, bytesMax, to.Name, int(to.Config.MessageBytesMax))
 		err.Limit = uint64(limit)
 	case c.partition < anyPartition || c.partition >= int64(len(to.Partitions)):
-		err = proto.CodeInvalidRequest.Errorf("a message is scheduled for partition %d; topic %s has 0 to %d",
+		err = proto.CodeInvalidRequest.Errorf("the message is scheduled for partition %d, but topic %s has partitions 0 to %d",
 			c.partition, to.Name, len(to.Partitions)-1)
 	case c.Key == nil && to.Config.Cleanup.Compacts():
-		err = proto.CodeInvalidRequest.Errorf("a scheduled message has no key; topic %s is compacted, so every record needs one",
+		err = proto.CodeInvalidRequest.Errorf("the scheduled message has no key, which the compacted topic %s requires",
 			to.Name)
 	}
 	return err

@@ -38,7 +38,7 @@ func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest)
 	if len(body.Cursor) > 0 {
 		if n, _ := binary.Decode(body.Cursor, binary.BigEndian,
 			&p.runs.after); n != len(body.Cursor) {
-			return proto.CodeInvalidRequest.Errorf("the cursor is not one that a broker gave out")
+			return proto.CodeInvalidRequest.Errorf("invalid cursor: use one from a previous response")
 		}
 	}
 	if l.pages.Len() >= requestsMax {

@@ -44,7 +44,7 @@ func (c *content) take(r *proto.Record, arrived int64) error {
 		case proto.HeaderDeliverPartition:
 			n, err := strconv.ParseUint(string(h.Value), 10, 31)
 			if err != nil {
-				return proto.CodeInvalidRequest.Errorf("header %s is %.20q: allowed are digits",
+				return proto.CodeInvalidRequest.Errorf("header %s is %.20q, but it must contain only digits",
 					h.Key, h.Value)
 			}
 			c.partition = int64(n)

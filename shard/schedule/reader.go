@@ -98,7 +98,7 @@ func (r *reader) behindDamage() core.Offset {
 		return offset
 	}
 	r.shared.Counts.ScheduledDamages++
-	r.Shard.Ports.Log.Error("scheduled messages are damaged and will not be delivered",
+	r.Shard.Ports.Log.Error("scheduled messages are corrupt and will not be delivered",
 		"topic", r.Topic.Name, "error", r.read.Err)
 	return max(offset+1, core.Offset(err.Damage.NextOffset))
 }

@@ -202,21 +202,23 @@ func TestWhatAScheduleTopicRefuses(t *testing.T) {
 	for want, r := range map[string]mail.Request{
 		"366 days": n.produceRequest(record("k", "", soon),
 			record("k", "", after(2*year))),
-		"has no key":         n.produceRequest(record("", "", soon)),
-		"max.message.bytes":  n.produceRequest(record("k", strings.Repeat("v", 4096), soon)),
-		"has 0 to 1":         partition("2"),
-		"allowed are digits": partition("-1"),
-		"send it to topic":   direct,
-		"no others":          n.ProduceRequest(n.id, shardtest.BatchSpec{Records: 1, Producer: -1}),
-		"no trims": {Kind: mail.RequestTrim, Partition: n.id, LeaderEpoch: -1,
+		"has no key": n.produceRequest(record("", "", soon)),
+		"max.message.bytes": n.produceRequest(record("k", strings.Repeat("v", 4096),
+			soon)),
+		"has partitions 0 to 1":         partition("2"),
+		"only digits":                   partition("-1"),
+		"to the topic's schedule topic": direct,
+		"only scheduled messages": n.ProduceRequest(n.id,
+			shardtest.BatchSpec{Records: 1, Producer: -1}),
+		"or trimming": {Kind: mail.RequestTrim, Partition: n.id, LeaderEpoch: -1,
 			Offset: -1},
-		"none empty": n.command(&proto.CancelScheduledRequest{
+		"non-empty": n.command(&proto.CancelScheduledRequest{
 			Matches: make([]proto.ScheduledMatch, 1)}),
-		"the cursor":      n.command(&proto.DescribeScheduledRequest{Cursor: []byte{1}}),
-		"schedule name":   set("a b", 0, "h"),
-		"catch_up 3":      set("s", 3, "h"),
-		"begin with mq-":  set("s", 0, proto.HeaderID),
-		"mq-priority is ": set("s", 0, proto.HeaderPriority),
+		"invalid cursor":      n.command(&proto.DescribeScheduledRequest{Cursor: []byte{1}}),
+		"schedule name":       set("a b", 0, "h"),
+		"catch_up 3":          set("s", 3, "h"),
+		"the only mq- header": set("s", 0, proto.HeaderID),
+		"mq-priority is ":     set("s", 0, proto.HeaderPriority),
 	} {
 		if a := n.One(r); a.Err == nil || !strings.Contains(a.Err.Text, want) {
 			t.Errorf("told %v, want %q", a.Err, want)

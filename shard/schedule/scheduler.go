@@ -55,7 +55,7 @@ func (s *Scheduler) Receive(r *mail.Request) *proto.Error {
 
 // errScheduleTopic refuses what only other topics take.
 var errScheduleTopic = &proto.Error{Code: proto.CodeInvalidRequest,
-	Text: "a schedule topic is the broker's own: it takes scheduled messages, and no others, no groups and no trims"}
+	Text: "this internal topic accepts only scheduled messages; it does not support other messages, groups or trimming"}
 
 // Advance goes on with what the log has committed.
 func (s *Scheduler) Advance() {

@@ -4,21 +4,21 @@ import "github.com/pulsemq/pulsemq/core"
 
 // Totals are those of a shard since its start.
 type Totals struct {
-	ScheduledDelivered uint64 `metric:"pulsemq_scheduled_delivered_total Scheduled and recurring messages that have reached their topics."`
-	ScheduledRewritten uint64 `metric:"pulsemq_scheduled_rewritten_bytes_total Bytes of waiting messages that were written again, to sort them or to free space."`
-	ScheduledDamages   uint64 `metric:"pulsemq_scheduled_damages_total Reads of waiting messages that met damage which no replica could replace."`
+	ScheduledDelivered uint64 `metric:"pulsemq_scheduled_delivered_total Scheduled and recurring messages delivered to their topics."`
+	ScheduledRewritten uint64 `metric:"pulsemq_scheduled_rewritten_bytes_total Bytes of pending scheduled messages that were rewritten to sort them or to free space."`
+	ScheduledDamages   uint64 `metric:"pulsemq_scheduled_damages_total Reads of pending scheduled messages that found corruption that no replica could repair."`
 }
 
 // Stats say what waits in a schedule topic.
 type Stats struct {
 	Topic     string // that it waits for
-	Messages  int64  `topic:"pulsemq_scheduled_messages Messages that wait for their times; cancelled ones count until they are removed."`
-	Bytes     int64  `topic:"pulsemq_scheduled_bytes About what the messages take that wait for their times."`
-	LateNanos int64  `topic:"pulsemq_scheduled_late_seconds For how long the oldest message has been due that is not in its topic yet."`
-	Cancels   int    `topic:"pulsemq_scheduled_cancels_pending Cancelled keys and ids whose messages are not yet removed."`
+	Messages  int64  `topic:"pulsemq_scheduled_messages Scheduled messages waiting for their delivery time. Canceled messages count until they are removed."`
+	Bytes     int64  `topic:"pulsemq_scheduled_bytes Approximate size of the pending scheduled messages."`
+	LateNanos int64  `topic:"pulsemq_scheduled_late_seconds How long the oldest undelivered scheduled message is overdue."`
+	Cancels   int    `topic:"pulsemq_scheduled_cancels_pending Canceled keys and IDs whose messages have not been removed yet."`
 	Schedules int    `topic:"pulsemq_schedules Recurring schedules."`
 
-	MemoryBytes int64 `topic:"pulsemq_scheduled_memory_bytes Memory that waiting messages take while they are sorted or read."`
+	MemoryBytes int64 `topic:"pulsemq_scheduled_memory_bytes Memory used to sort and read pending scheduled messages."`
 }
 
 // Shard is what the schedulers of a shard share.

@@ -25,32 +25,52 @@ func rules() []byte {
           description: %q
 `, a.Name, strings.ReplaceAll(a.PromQL(), "\n", "\n          "), severities[a.Severity],
 			a.SummaryOf(subject),
-			strings.ToUpper(a.Meaning[:1])+a.Meaning[1:]+". "+a.NextOf(subject))
+			sentence(a.Meaning)+" "+a.NextOf(subject))
 	}
 	return b
 }
 
-func alarmPage() []byte {
-	b := fmt.Appendf(nil, `<!-- %s -->
+// sentence capitalizes a clause and ends it with a period.
+func sentence(clause string) string { return strings.ToUpper(clause[:1]) + clause[1:] + "." }
 
-# Alarms
+const alarmIntroduction = `# Alerts
+
+The broker checks its own health and raises the alerts on this page. To list those that are firing, run:
 
     pulsectl health
 
-lists those that fire, and exits with 3 when one says **act**; with `+"`--strict`"+` also when one says
-**watch**. The [console](console.md) and the [API](api.md) show the same findings, and
-[deploy/prometheus/rules.yaml](../../deploy/prometheus/rules.yaml) has them as rules, with the
-severities critical and warning. They cover the first 1,000 topics and groups by name; the rest
-count as one, (others). A broker's own windows begin anew with its start.
+A **critical** alert needs attention now, and a **warning** can wait. The command exits with 3 if a critical alert is
+firing. With ` + "`--strict`" + `, it also exits with 3 for a warning. In JSON, critical is ` + "`act`" + ` and warning is ` + "`watch`" + `.
 
-| alarm | | fires when | what to do |
-|---|---|---|---|
-`, notice)
+The [console](console.md) and the [HTTP API](api.md) show the same alerts. For Prometheus, load
+[deploy/prometheus/rules.yaml](../../deploy/prometheus/rules.yaml), where each name has the prefix PulseMQ.
+
+Alerts cover the first 1,000 topics and groups by name. The rest are combined under the name "(others)". A broker
+keeps the history for its alerts in memory, so periods such as "the last hour" start over when it restarts.
+
+| Alert | Severity | Summary |
+|---|---|---|
+`
+
+// alarmPage is an index of the alerts, followed by a runbook for each.
+func alarmPage() []byte {
+	index := fmt.Appendf(nil, "<!-- %s -->\n\n%s", notice, alarmIntroduction)
+	var runbooks []byte
 	for _, a := range alarm.Table {
-		b = fmt.Appendf(b, "| [%s](../%s) | %s | %s: %s | %s |\n", a.Name, a.Page, a.Severity,
-			a.SummaryOf(map[alarm.Scope]string{alarm.Node: "N", alarm.Topic: "A topic",
-				alarm.Group: "A group"}[a.Scope]), a.Meaning,
-			a.NextOf(strings.ToUpper(string(a.Scope))))
+		subject := strings.ToUpper(string(a.Scope))
+		if a.Scope == alarm.Node {
+			subject = "N"
+		}
+		index = fmt.Appendf(index, "| [%s](#%s) | %s | %s |\n", a.Name, strings.ToLower(a.Name),
+			severities[a.Severity], a.SummaryOf(subject))
+		runbooks = fmt.Appendf(runbooks, `
+## %s
+
+- **What it means:** %s
+- **How to check:** %s
+- **What to do:** %s
+- **More:** [%s](../%[5]s)
+`, a.Name, sentence(a.Meaning), a.Check, a.NextOf(subject), a.Page)
 	}
-	return b
+	return append(index, runbooks...)
 }

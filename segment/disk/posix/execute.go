@@ -22,7 +22,7 @@ func (f *Folder) Execute(op *core.DiskOp, file *File) *File {
 			flag |= os.O_CREATE | os.O_EXCL
 		}
 		if op.File == 0 {
-			err = fmt.Errorf("as many files are open as one shard may have: %w", unix.EMFILE)
+			err = fmt.Errorf("the shard has reached its limit of open files: %w", unix.EMFILE)
 		} else {
 			file, err = f.open(op.Path, flag, f.direct)
 		}

@@ -36,7 +36,8 @@ func directProblem(file *os.File) error {
 func coarse(stat *unix.Statx_t) error {
 	if need := max(stat.Dio_mem_align, stat.Dio_offset_align); stat.Mask&unix.STATX_DIOALIGN != 0 &&
 		need > core.DiskAlignment {
-		return fmt.Errorf("the disk wants O_DIRECT in units of %d bytes, the broker's are %d", need,
+		return fmt.Errorf("the disk requires O_DIRECT alignment of %d bytes, but the broker uses %d",
+			need,
 			core.DiskAlignment)
 	}
 	return nil

@@ -47,20 +47,20 @@ type Folder struct {
 func OpenFolder(dir string, options FolderOptions) (*Folder, error) {
 	if options.Create {
 		if err := os.MkdirAll(dir, dataFolderMode); err != nil {
-			return nil, fmt.Errorf("make the data folder: %w", err)
+			return nil, fmt.Errorf("cannot create the data directory: %w", err)
 		}
 		if err := syncAbove(dir); err != nil {
-			return nil, fmt.Errorf("make the data folder durable: %w", err)
+			return nil, fmt.Errorf("cannot fsync the data directory: %w", err)
 		}
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil, fmt.Errorf("open the data folder: %w", err)
+		return nil, fmt.Errorf("cannot open the data directory: %w", err)
 	}
 	f := &Folder{dir: dir, root: root, direct: options.Direct}
 	if f.names, err = newResolver(root); err != nil {
 		_ = root.Close()
-		return nil, fmt.Errorf("open the data folder: %w", err)
+		return nil, fmt.Errorf("cannot open the data directory: %w", err)
 	}
 	if options.Lock {
 		if f.lock, err = takeLock(root, dir); err != nil {

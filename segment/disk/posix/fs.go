@@ -110,7 +110,7 @@ func (s FS) Space() (total, free int64, err error) {
 		return unix.Statfs(s.folder.dir,
 			&stat)
 	}); err != nil {
-		return 0, 0, fmt.Errorf("ask for the space of %s: %w", s.folder.dir, err)
+		return 0, 0, fmt.Errorf("cannot read the free space of %s: %w", s.folder.dir, err)
 	}
 	unit := blockUnit(&stat)
 	return int64(stat.Blocks) * unit, int64(stat.Bavail) * unit, nil

@@ -23,17 +23,18 @@ var ErrLocked = errors.New("data folder is in use")
 func takeLock(root *os.Root, dir string) (*os.File, error) {
 	file, err := root.OpenFile(lockName, os.O_RDWR|os.O_CREATE, fileMode)
 	if err != nil {
-		return nil, fmt.Errorf("open the data folder's lock file: %w", err)
+		return nil, fmt.Errorf("cannot open the data directory's lock file: %w", err)
 	}
 	err = retryInterrupted(func() error {
 		return unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	})
 	switch {
 	case err == unix.EWOULDBLOCK:
-		err = fmt.Errorf("%w: %s holds %s/%s; stop it, or choose another folder", ErrLocked,
+		err = fmt.Errorf("%w: %s has locked %s/%s; stop that process, or use another data directory",
+			ErrLocked,
 			holder(file), dir, lockName)
 	case err != nil:
-		err = fmt.Errorf("lock the data folder %s: %w", dir, err)
+		err = fmt.Errorf("cannot lock the data directory %s: %w", dir, err)
 	default:
 		text := strconv.Itoa(os.Getpid()) + "\n"
 		if err = file.Truncate(0); err == nil {
@@ -43,7 +44,7 @@ func takeLock(root *os.Root, dir string) (*os.File, error) {
 			err = nil // a full disk must not keep a broker from starting
 		}
 		if err != nil {
-			err = fmt.Errorf("write the data folder's lock file: %w", err)
+			err = fmt.Errorf("cannot write the data directory's lock file: %w", err)
 		}
 	}
 	if err != nil {

@@ -25,7 +25,7 @@ type beneath struct{ folder *os.File }
 const pathRoom = 256
 
 // errEscapes reports a path that leads out of the data folder by a symbolic link.
-var errEscapes = errors.New("the path leads out of the data folder")
+var errEscapes = errors.New("the path is outside the data directory")
 
 // newResolver tries openat2 on the folder itself. A kernel before Linux 5.6 does not
 // know it and a sandbox may refuse it; os.Root does the same then.

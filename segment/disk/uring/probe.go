@@ -46,14 +46,15 @@ func Probe() error {
 func refusal(err error, disabled string) error {
 	switch {
 	case errors.Is(err, syscall.ENOSYS):
-		return fmt.Errorf("io_uring: the kernel or a sandbox does not have it: %w", err)
+		return fmt.Errorf("io_uring: not supported by this kernel or sandbox: %w", err)
 	case errors.Is(err, syscall.EPERM) && disabled != "" && disabled != "0":
-		return fmt.Errorf("io_uring: switched off by the sysctl kernel.io_uring_disabled=%s: %w",
+		return fmt.Errorf("io_uring: disabled by the sysctl kernel.io_uring_disabled=%s: %w",
 			disabled, err)
 	case errors.Is(err, syscall.EPERM), errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("io_uring: refused, as the seccomp profiles of containers do: %w", err)
+		return fmt.Errorf("io_uring: not permitted, probably by a container's seccomp profile: %w",
+			err)
 	case errors.Is(err, syscall.ENOMEM):
-		return fmt.Errorf("io_uring: no memory for a ring (on kernels before 5.12 the locked-memory limit counts): %w",
+		return fmt.Errorf("io_uring: not enough memory for a ring (before Linux 5.12, check the locked-memory limit): %w",
 			err)
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return fmt.Errorf("io_uring: no file descriptor left for a ring: %w", err)

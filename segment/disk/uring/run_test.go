@@ -399,7 +399,7 @@ func TestRefusalSaysWho(t *testing.T) {
 		disabled string
 		want     string
 	}{
-		{syscall.ENOSYS, "", "does not have it"},
+		{syscall.ENOSYS, "", "not supported by this kernel"},
 		{syscall.EPERM, "2", "kernel.io_uring_disabled=2"},
 		{syscall.EPERM, "0", "seccomp"},
 		{syscall.EPERM, "", "seccomp"},

@@ -67,18 +67,18 @@ func (e *Entry) Append(b []byte) []byte {
 // Parse hands on each entry of a payload, in order.
 func Parse(payload []byte, each func(*Entry) error) error {
 	if len(payload) == 0 || payload[0] != frameVersion {
-		return fmt.Errorf("cursor frame of %d bytes: not of version %d, which this build reads",
+		return fmt.Errorf("stored offsets (%d bytes) are not in format version %d, which this build reads",
 			len(payload), frameVersion)
 	}
 	for rest := payload[1:]; len(rest) > 0; {
 		e := Entry{Kind: Kind(rest[0]), LastEpoch: -1}
 		group, after, ok := cut(rest[1:])
 		if !ok {
-			return fmt.Errorf("cursor frame of %d bytes: an entry is cut short", len(payload))
+			return fmt.Errorf("stored offsets (%d bytes): an entry is truncated", len(payload))
 		}
 		body, after, ok := cut(after)
 		if !ok {
-			return fmt.Errorf("cursor frame of %d bytes: the body of an entry is cut short",
+			return fmt.Errorf("stored offsets (%d bytes): an entry's body is truncated",
 				len(payload))
 		}
 		e.Group, rest = string(group), after
@@ -95,7 +95,7 @@ func Parse(payload []byte, each func(*Entry) error) error {
 		case e.Kind == Queue:
 			e.Queue = body
 		default:
-			return fmt.Errorf("cursor frame of %d bytes: entry of kind %d with a body of %d bytes, which this build does not read",
+			return fmt.Errorf("stored offsets (%d bytes): this build cannot read an entry of kind %d with a body of %d bytes",
 				len(payload), e.Kind, len(body))
 		}
 		if err := each(&e); err != nil {

@@ -228,19 +228,19 @@ func (t *Table) RestoreQueues(b []byte) error {
 	bad := func(why string) error {
 		n := len(t.windows)
 		*t = Table{}
-		return fmt.Errorf("queue state of %d bytes: damaged behind its group number %d: %s", len(b),
+		return fmt.Errorf("queue state of %d bytes: corrupt after group number %d: %s", len(b),
 			n, why)
 	}
 	if len(b) < 6 || binary.BigEndian.Uint16(b) != queueSnapshotVersion {
 		*t = Table{}
-		return fmt.Errorf("queue state of %d bytes: not of version %d, which this build reads",
+		return fmt.Errorf("queue state of %d bytes: not in format version %d, which this build reads",
 			len(b), queueSnapshotVersion)
 	}
 	count, rest := binary.BigEndian.Uint32(b[2:]), b[6:]
 	for range count {
 		group, after, ok := cut16(rest)
 		if !ok || len(after) < 8+4 || uint64(binary.BigEndian.Uint32(after[8:])) > uint64(len(after)-12) {
-			return bad("it is cut short")
+			return bad("it is truncated")
 		}
 		begun := int64(binary.BigEndian.Uint64(after))
 		after = after[8:]
@@ -251,7 +251,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 		}
 		p := t.byGroup[string(group)]
 		if p == nil || len(p.levels) == core.QueuePrioritiesMax {
-			return bad("a window of no group, or one too many")
+			return bad("a window has no group, or is a duplicate")
 		}
 		if p.levels != nil {
 			window.Since = begun
@@ -261,7 +261,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 	}
 	for _, p := range t.windows {
 		if p.Offset != p.low() {
-			return bad(fmt.Sprintf("a window from offset %d on of a group that does not stand there",
+			return bad(fmt.Sprintf("a window starts at offset %d, which is not its group's offset",
 				p.low()))
 		}
 		p.levels[0].PassDead()

@@ -315,10 +315,10 @@ func (t *Table) Restore(b []byte) error {
 	bad := func() error {
 		n := len(t.byGroup)
 		*t = Table{}
-		return fmt.Errorf("cursor state of %d bytes: damaged behind its group number %d", len(b), n)
+		return fmt.Errorf("offset state of %d bytes: corrupt after group number %d", len(b), n)
 	}
 	if len(b) < 6 || binary.BigEndian.Uint16(b) != snapshotVersion {
-		return fmt.Errorf("cursor state of %d bytes: not of version %d, which this build reads",
+		return fmt.Errorf("offset state of %d bytes: not in format version %d, which this build reads",
 			len(b), snapshotVersion)
 	}
 	count, rest := binary.BigEndian.Uint32(b[2:]), b[6:]

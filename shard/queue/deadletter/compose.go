@@ -128,7 +128,7 @@ func (c *Composer) alone(origin Origin, d *Death, letter proto.Record, bytesMax 
 				return Composition{Batch: batch, Letters: 1}
 			}
 			if err == nil {
-				err = fmt.Errorf("it has %d bytes with its provenance, the dead-letter topic takes %d (max.message.bytes)",
+				err = fmt.Errorf("the message is %d bytes with its dead-letter headers, but the dead-letter topic allows at most %d (max.message.bytes)",
 					len(batch), bytesMax)
 			}
 		}
@@ -158,7 +158,7 @@ func (c *Composer) find(offset int64) (Obstacle, error) {
 			return Damaged, err
 		}
 		if batch == nil || c.openings == openingsMax {
-			return Elsewhere, fmt.Errorf("offset %d is in none of the batches that were read",
+			return Elsewhere, fmt.Errorf("offset %d is not in the batches that were read",
 				offset)
 		}
 		c.openings++
@@ -185,7 +185,7 @@ func (c *Composer) find(offset int64) (Obstacle, error) {
 	return Gone, errGone
 }
 
-var errGone = errors.New("there is no record at the offset any more")
+var errGone = errors.New("the message at this offset no longer exists")
 
 // covering is the batch that an offset lies in, or nil.
 func (c *Composer) covering(offset int64) (proto.Batch, error) {

@@ -82,7 +82,7 @@ func ParseProvenance(headers []proto.Header) (Provenance, error) {
 			continue
 		}
 		if values[at] != nil {
-			return Provenance{}, fmt.Errorf("header %s is there twice", headerNames[at])
+			return Provenance{}, fmt.Errorf("header %s appears twice", headerNames[at])
 		}
 		values[at] = append([]byte{}, h.Value...) // an empty value is not a missing one
 	}
@@ -96,7 +96,7 @@ func ParseProvenance(headers []proto.Header) (Provenance, error) {
 		// All numbers are written without a sign.
 		n, bad := strconv.ParseUint(string(values[at]), 10, bits)
 		if bad != nil && err == nil {
-			err = fmt.Errorf("header %s is not a number that it can be", headerNames[at])
+			err = fmt.Errorf("header %s is not a valid number", headerNames[at])
 		}
 		return n
 	}

@@ -62,18 +62,18 @@ func TestForeignRecordsAreNoDeadLetters(t *testing.T) {
 		"one less": {func(h []proto.Header) []proto.Header { return h[:6] },
 			"mq-reason is missing"},
 		"twice": {func(h []proto.Header) []proto.Header { return append(h, h[4]) },
-			"mq-group is there twice"},
+			"mq-group appears twice"},
 		"no number": {func(h []proto.Header) []proto.Header { h[2].Value = []byte("x"); return h },
-			"mq-offset is not a number"},
+			"mq-offset is not a valid number"},
 		"negative": {func(h []proto.Header) []proto.Header { h[2].Value = []byte("-1"); return h },
-			"mq-offset is not a number"},
+			"mq-offset is not a valid number"},
 		"partition": {func(h []proto.Header) []proto.Header {
 			h[1].Value = []byte("4294967296")
 			return h
 		},
-			"mq-partition is not a number"},
+			"mq-partition is not a valid number"},
 		"null value": {func(h []proto.Header) []proto.Header { h[5].Value = nil; return h },
-			"mq-attempts is not a number"},
+			"mq-attempts is not a valid number"},
 	} {
 		_, err := ParseProvenance(c.change(sample.AppendHeaders(nil, nil)))
 		if err == nil || !strings.Contains(err.Error(), c.says) {

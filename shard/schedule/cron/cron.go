@@ -27,11 +27,14 @@ const Never = math.MaxInt64
 const (
 	expressionBytesMax = 512
 	everyHour          = 1<<24 - 1
-	allowed            = "allowed are five fields (minute hour day month weekday), six with seconds first, or @hourly, @daily, @weekly, @monthly, @yearly"
+	allowed            = "use five fields (minute hour day month weekday), six fields with seconds first, or @hourly, @daily, @weekly, @monthly or @yearly"
 )
 
 var parser = robfig.NewParser(robfig.SecondOptional | robfig.Minute | robfig.Hour | robfig.Dom |
 	robfig.Month | robfig.Dow | robfig.Descriptor)
+
+// notANumber finds the offending value in the library's error, which is written for Go programmers.
+var notANumber = regexp.MustCompile(`^failed to parse int from (\S*): `)
 
 // Expression is a cron expression in its time zone. Times are Unix milliseconds.
 type Expression struct {
@@ -43,22 +46,26 @@ type Expression struct {
 func Parse(text, zone string) (*Expression, error) {
 	location, err := time.LoadLocation(zone)
 	if err != nil || zone == "Local" || zone == "localtime" { // which differ between nodes
-		return nil, fmt.Errorf("time zone %s is not known; allowed are IANA names such as Europe/Berlin",
+		return nil, fmt.Errorf("unknown time zone %s: use an IANA name such as Europe/Berlin",
 			core.Quote(zone))
 	}
 	// The library would take a zone from the text, and intervals that count from any moment.
 	if len(text) > expressionBytesMax || strings.Contains(text, "=") ||
 		strings.HasPrefix(text, "@every") {
-		return nil, fmt.Errorf("cron expression %s: %s", core.Quote(text), allowed)
+		return nil, fmt.Errorf("invalid cron expression %s: %s", core.Quote(text), allowed)
 	}
 	parsed, err := parser.Parse(withSundayZero(text))
 	if err != nil {
-		return nil, fmt.Errorf("cron expression %s: %v; %s", core.Quote(text), err, allowed)
+		if token := notANumber.FindStringSubmatch(err.Error()); token != nil {
+			err = fmt.Errorf("%s is not a valid value (L, W and # are not supported)",
+				core.Quote(token[1]))
+		}
+		return nil, fmt.Errorf("invalid cron expression %s: %v; %s", core.Quote(text), err, allowed)
 	}
 	e := &Expression{fields: parsed.(*robfig.SpecSchedule), zone: location}
 	// A field of commas alone is empty, and the library would try every second of five years.
 	if e.fields.Second == 0 || e.fields.Minute == 0 || e.Next(0) == Never {
-		return nil, fmt.Errorf("cron expression %s is never due", core.Quote(text))
+		return nil, fmt.Errorf("cron expression %s does not match any date", core.Quote(text))
 	}
 	return e, nil
 }

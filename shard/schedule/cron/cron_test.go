@@ -79,3 +79,10 @@ func TestBadExpressionsAndZones(t *testing.T) {
 		}
 	}
 }
+
+func TestUnsupportedValueIsNamed(t *testing.T) {
+	const want = `"L" is not a valid value (L, W and # are not supported)`
+	if _, err := Parse("0 0 L * *", ""); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want an error that contains %q", err, want)
+	}
+}

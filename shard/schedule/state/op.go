@@ -105,13 +105,13 @@ type op struct {
 	text    []byte
 }
 
-var errOp = errors.New("an op of a schedule topic is malformed")
+var errOp = errors.New("a stored operation on scheduled messages is malformed")
 
 // next cuts the first op off.
 func (o *Ops) next() (x op, err error) {
 	b := (*o)[1:]
 	if x.kind = (*o)[0]; x.kind == 0 || int(x.kind) >= len(opNumbers) {
-		return x, fmt.Errorf("a schedule topic has an op of kind %d, which this build does not read",
+		return x, fmt.Errorf("this build cannot read a stored operation of kind %d on scheduled messages",
 			x.kind)
 	}
 	count := opNumbers[x.kind]

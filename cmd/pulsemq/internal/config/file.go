@@ -44,12 +44,12 @@ func readYAML(name, text string) ([]core.Setting, core.Faults) {
 		return nil, nil
 	} else if err != nil {
 		return nil, core.Faults{{Key: name,
-			Problem: fmt.Sprintf("not YAML: %s", core.Quote(err.Error()))}}
+			Problem: fmt.Sprintf("invalid YAML: %s", core.Quote(err.Error()))}}
 	}
 	w := walker{name: name, lines: make(map[string]int)}
 	w.walk("", document.Content[0])
 	if err := decoder.Decode(&further); !errors.Is(err, io.EOF) {
-		w.refuse(name, &further, "wants one YAML document, there is more behind the first")
+		w.refuse(name, &further, "the file must contain only one YAML document")
 	}
 	return w.settings, w.faults
 }
@@ -74,7 +74,7 @@ func (w *walker) walk(key string, node *yaml.Node) {
 		for i := 0; i+1 < len(node.Content); i += 2 {
 			name, value := node.Content[i], node.Content[i+1]
 			if name.Kind != yaml.ScalarNode || name.Tag == "!!merge" {
-				w.refuse(key, name, "wants names of keys")
+				w.refuse(key, name, "setting names must be plain text")
 				continue
 			}
 			below := name.Value
@@ -96,9 +96,9 @@ func (w *walker) walk(key string, node *yaml.Node) {
 		w.settings = append(w.settings, core.Setting{Key: key, Value: node.Value,
 			Source: w.source(node)})
 	case key == "":
-		w.refuse(w.name, node, "wants keys and values, such as network.port: 9090")
+		w.refuse(w.name, node, "must contain settings and their values, such as network.port: 9090")
 	default:
 		// Lists mean nothing here, and an alias could stand for millions of nodes.
-		w.refuse(key, node, "wants one value, not a list or an alias")
+		w.refuse(key, node, "must be a single value, not a list or an alias")
 	}
 }

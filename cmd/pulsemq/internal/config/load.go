@@ -68,7 +68,7 @@ func readSets(sets []string) (settings []core.Setting, faults core.Faults) {
 		key, value, found := strings.Cut(set, "=")
 		if !found {
 			faults = append(faults, core.Fault{Key: set, Source: "--set",
-				Problem: "wants key=value"})
+				Problem: "must be key=value"})
 			continue
 		}
 		settings = append(settings, core.Setting{Key: strings.TrimSpace(key), Value: value,
@@ -86,7 +86,7 @@ func readAddress(flag string, address *string, hostKey, portKey string) ([]core.
 	host, port, err := net.SplitHostPort(*address)
 	if err != nil || host == "" {
 		return nil, core.Faults{{Key: flag, Value: *address,
-			Problem: "wants HOST:PORT, such as 127.0.0.1:9090 or [::1]:9090; all addresses are 0.0.0.0:9090 or [::]:9090"}}
+			Problem: "must be HOST:PORT, such as 127.0.0.1:9090 or [::1]:9090; use 0.0.0.0:9090 or [::]:9090 for all interfaces"}}
 	}
 	return []core.Setting{{Key: hostKey, Value: host, Source: flag},
 		{Key: portKey, Value: port, Source: flag}}, nil

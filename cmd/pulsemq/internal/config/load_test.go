@@ -82,17 +82,17 @@ func TestEveryFaultOfEverySourceAtOnce(t *testing.T) {
 		Admin:   &admin,
 		DataDir: &dataDir,
 	}, testMachine)
-	want := strings.ReplaceAll(`"network.port" (FILE:3): wants one value, not a list or an alias
+	want := strings.ReplaceAll(`"network.port" (FILE:3): must be a single value, not a list or an alias
 "network.host" (FILE:4): has no value
-"retention.ms" (--set): wants key=value
-"--listen" = "9090": wants HOST:PORT, such as 127.0.0.1:9090 or [::1]:9090; all addresses are 0.0.0.0:9090 or [::]:9090
-"--admin" = ":9080": wants HOST:PORT, such as 127.0.0.1:9090 or [::1]:9090; all addresses are 0.0.0.0:9090 or [::]:9090
-"network.prot" (FILE:2): no such key; did you mean "network.port"?
-"storage.disk" = "tape" (FILE:5): allowed are auto, uring and posix
-"broker.shards" = "0" (variable PULSEMQ_BROKER_SHARDS): allowed is 1 to 64, or auto
-"network.ports" (variable PULSEMQ_NETWORK_PORTS): no such key; did you mean "network.port"?
-"durability.mode" = "fast" (--set): allowed are none, batch and sync
-"storage.data-dir" (--data-dir): wants the path of a folder`, "FILE", file)
+"retention.ms" (--set): must be key=value
+"--listen" = "9090": must be HOST:PORT, such as 127.0.0.1:9090 or [::1]:9090; use 0.0.0.0:9090 or [::]:9090 for all interfaces
+"--admin" = ":9080": must be HOST:PORT, such as 127.0.0.1:9090 or [::1]:9090; use 0.0.0.0:9090 or [::]:9090 for all interfaces
+"network.prot" (FILE:2): unknown setting; did you mean "network.port"?
+"storage.disk" = "tape" (FILE:5): must be auto, uring or posix
+"broker.shards" = "0" (variable PULSEMQ_BROKER_SHARDS): must be 1 to 64, or auto
+"network.ports" (variable PULSEMQ_NETWORK_PORTS): unknown setting; did you mean "network.port"?
+"durability.mode" = "fast" (--set): must be none, batch or sync
+"storage.data-dir" (--data-dir): must be a path`, "FILE", file)
 	if got := faults.Error(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
@@ -120,15 +120,15 @@ func TestYAML(t *testing.T) {
 		{"a: {b: {c: 1}, d.e: 2}", "a.b.c=1 a.d.e=2"},
 		{"a: 1\nb: 2\na: 3", `"a" (f:3): is set twice, also on line 1`},
 		{"a: {b: 1}\na.b: 2", `"a.b" (f:2): is set twice, also on line 1`},
-		{"a: &x 1\nb: *x", `"b" (f:2): wants one value, not a list or an alias`},
-		{"a: &x {b: 1}\nc: {<<: *x}", `"c" (f:2): wants names of keys`},
-		{"[1, 2]", `"f" (f:1): wants keys and values, such as network.port: 9090`},
-		{"text", `"f" (f:1): wants keys and values, such as network.port: 9090`},
+		{"a: &x 1\nb: *x", `"b" (f:2): must be a single value, not a list or an alias`},
+		{"a: &x {b: 1}\nc: {<<: *x}", `"c" (f:2): setting names must be plain text`},
+		{"[1, 2]", `"f" (f:1): must contain settings and their values, such as network.port: 9090`},
+		{"text", `"f" (f:1): must contain settings and their values, such as network.port: 9090`},
 		{"a: ~", `"a" (f:1): has no value`},
-		{"[a]: 1", `"" (f:1): wants names of keys`},
-		{"a: 1\n---\nb: 2", `"f" (f:2): wants one YAML document, there is more behind the first`},
-		{"a: 'b", `"f": not YAML: "yaml: `},
-		{"\x00", `"f": not YAML: "yaml: `},
+		{"[a]: 1", `"" (f:1): setting names must be plain text`},
+		{"a: 1\n---\nb: 2", `"f" (f:2): the file must contain only one YAML document`},
+		{"a: 'b", `"f": invalid YAML: "yaml: `},
+		{"\x00", `"f": invalid YAML: "yaml: `},
 	} {
 		settings, faults := readYAML("f", c.text)
 		var parts []string

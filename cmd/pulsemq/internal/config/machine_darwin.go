@@ -11,7 +11,7 @@ import (
 func memoryBytes() (core.Size, error) {
 	bytes, err := unix.SysctlUint64("hw.memsize")
 	if err != nil {
-		return 0, fmt.Errorf("read the machine's memory: %w", err)
+		return 0, fmt.Errorf("cannot determine the machine's memory size: %w", err)
 	}
 	return core.Size(bytes), nil
 }

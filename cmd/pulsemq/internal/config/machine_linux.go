@@ -19,19 +19,20 @@ func memoryBytes() (core.Size, error) { return memoryBytesOf(os.DirFS("/")) }
 func memoryBytesOf(root fs.FS) (core.Size, error) {
 	text, err := fs.ReadFile(root, "proc/meminfo")
 	if err != nil {
-		return 0, fmt.Errorf("read the machine's memory: %w", err)
+		return 0, fmt.Errorf("cannot determine the machine's memory size: %w", err)
 	}
 	var memory core.Size
 	for line := range strings.Lines(string(text)) {
 		// MemTotal:       16314208 kB
 		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == "MemTotal:" {
 			if memory, err = core.ParseSize(fields[1] + fields[2]); err != nil {
-				return 0, fmt.Errorf("read the machine's memory from %q: %w", line, err)
+				return 0, fmt.Errorf("cannot determine the machine's memory size from %q: %w", line,
+					err)
 			}
 		}
 	}
 	if memory == 0 {
-		return 0, fmt.Errorf("read the machine's memory: /proc/meminfo names no MemTotal")
+		return 0, fmt.Errorf("cannot determine the machine's memory size: /proc/meminfo has no MemTotal")
 	}
 	for _, g := range controlGroups(root, "memory") {
 		// "max" is no limit, and version 1 writes a number near 2^63.

@@ -20,7 +20,7 @@ func nodeIDFromHost(settings []core.Setting, host string) (faults core.Faults) {
 		number, err := strconv.Atoi(host[len(strings.TrimRight(host, "0123456789")):])
 		if settings[i].Value = strconv.Itoa(number + 1); err != nil {
 			faults = append(faults, core.Fault{Key: s.Key, Value: s.Value, Source: s.Source,
-				Problem: fmt.Sprintf("the host's name %q does not end in a number", host)})
+				Problem: fmt.Sprintf("the host name %q does not end in a number", host)})
 		}
 	}
 	return faults
