@@ -7,35 +7,36 @@ import (
 	"strconv"
 )
 
-// AccessOp says what a change does to its principal.
+// AccessOp is the operation that a change applies to its principal.
 type AccessOp uint8
 
 const (
-	// Makes a user or a role.
+	// Creates a user or a role.
 	AccessOpCreate AccessOp = 0
-	// Removes it with its secrets, grants and quota; a role is taken from all who have it.
+	// Deletes the principal with its passwords, grants and quota. A deleted role is unassigned everywhere.
 	AccessOpDelete AccessOp = 1
-	// Ends and refuses its logins.
+	// Closes the principal's connections and rejects its authentication.
 	AccessOpDisable AccessOp = 2
-	// Undoes disable.
+	// Reverses disable.
 	AccessOpEnable AccessOp = 3
-	// Gives a user a new secret. The one before stays valid for keep_old_ms, for which both need the same salt.
+	// Sets a user's password. The previous one stays valid for keep_old_ms, which requires both to have the same
+	// salt.
 	AccessOpSetSecret AccessOp = 4
-	// Ends the older of two secrets now.
+	// Revokes the older of two passwords immediately.
 	AccessOpDropOldSecret AccessOp = 5
-	// Adds a grant, unless it is there.
+	// Adds a grant if it does not exist.
 	AccessOpGrant AccessOp = 6
-	// Removes a grant that is there in exactly this form.
+	// Removes the grant that matches exactly.
 	AccessOpRevoke AccessOp = 7
-	// Gives it a role.
+	// Assigns a role.
 	AccessOpAssign AccessOp = 8
-	// Takes a role from it.
+	// Unassigns a role.
 	AccessOpUnassign AccessOp = 9
-	// Replaces its quota.
+	// Replaces the quota.
 	AccessOpSetQuota AccessOp = 10
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v AccessOp) Valid() bool {
 	switch v {
 	case AccessOpCreate, AccessOpDelete, AccessOpDisable, AccessOpEnable, AccessOpSetSecret, AccessOpDropOldSecret, AccessOpGrant, AccessOpRevoke, AccessOpAssign, AccessOpUnassign, AccessOpSetQuota:
@@ -44,7 +45,7 @@ func (v AccessOp) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v AccessOp) String() string {
 	switch v {
 	case AccessOpCreate:
@@ -73,7 +74,7 @@ func (v AccessOp) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// Resource says what a right is given on.
+// Resource is the type of resource that a permission applies to.
 type Resource uint8
 
 const (
@@ -85,7 +86,7 @@ const (
 	ResourceCluster Resource = 2
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v Resource) Valid() bool {
 	switch v {
 	case ResourceTopic, ResourceGroup, ResourceCluster:
@@ -94,7 +95,7 @@ func (v Resource) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v Resource) String() string {
 	switch v {
 	case ResourceTopic:
@@ -107,30 +108,31 @@ func (v Resource) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// Right says what a principal may do.
+// Right is a permission.
 type Right uint8
 
 const (
-	// Nothing; it cannot be granted.
+	// No permission. It cannot be granted.
 	RightNone Right = 0
-	// Names, settings, offsets and sizes of a topic or group. Every other right on it includes this one.
+	// View the name, settings, offsets and sizes of a topic or group. Every other permission on it includes this
+	// one.
 	RightSee Right = 1
 	// Append to a topic.
 	RightProduce Right = 2
 	// Read the records of a topic.
 	RightConsume Right = 3
-	// Create, alter, trim and delete a topic; seek and delete a group; change nodes and close connections of the
-	// cluster.
+	// Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change nodes and close
+	// connections.
 	RightManage Right = 4
-	// Be a member of a group, with its offsets and leases.
+	// Join a group and use its offsets and leases.
 	RightJoin Right = 5
-	// On the cluster: see all topics, groups, brokers and metrics, and no records.
+	// On the cluster: view all topics, groups, brokers and metrics, but no records.
 	RightOperate Right = 6
-	// On the cluster: users, grants and quotas.
+	// On the cluster: manage users, grants and quotas.
 	RightSecure Right = 7
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v Right) Valid() bool {
 	switch v {
 	case RightNone, RightSee, RightProduce, RightConsume, RightManage, RightJoin, RightOperate, RightSecure:
@@ -139,7 +141,7 @@ func (v Right) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v Right) String() string {
 	switch v {
 	case RightNone:
@@ -166,7 +168,7 @@ func (v Right) String() string {
 type AlterAccessRequest struct {
 	// 1 to 1,000 changes.
 	Changes []AccessChange
-	// Milliseconds to wait; 0 takes the broker's default.
+	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
 }
 
@@ -203,28 +205,28 @@ func (m *AlterAccessRequest) decode(r *reader) {
 	r.skipTags("alter_access_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *AlterAccessRequest) Command() Command { return CommandAlterAccess }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterAccessRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterAccessRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterAccessRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterAccessRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("ALTER_ACCESS request")
 }
 
-// AlterAccessResponse says that all were made.
+// AlterAccessResponse confirms that all changes were applied.
 type AlterAccessResponse struct {
-	// They made the first user: brokers with security.login=auto require logins from now on.
+	// True if the request created the first user. Brokers with security.login=auto now require authentication.
 	FirstUser bool
 }
 
@@ -246,40 +248,40 @@ func (m *AlterAccessResponse) decode(r *reader) {
 	r.skipTags("alter_access_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *AlterAccessResponse) Command() Command { return CommandAlterAccess }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterAccessResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterAccessResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterAccessResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterAccessResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("ALTER_ACCESS response")
 }
 
-// AccessChange is one change.
+// AccessChange is one change to a principal.
 type AccessChange struct {
-	// What is done.
+	// The operation.
 	Op AccessOp
-	// To whom.
+	// The principal to change.
 	Principal string
-	// Of grant and revoke. (Tag 0; left out when it is nil.)
+	// For grant and revoke. (Tag 0; omitted if nil.)
 	Grant *AccessGrant
-	// Of assign and unassign: role:NAME. (Tag 1; left out when it is empty.)
+	// For assign and unassign, as role:NAME. (Tag 1; omitted if empty.)
 	Role string
-	// Of set_secret. (Tag 2; left out when it is nil.)
+	// For set_secret. (Tag 2; omitted if nil.)
 	Secret *AccessSecret
-	// Of set_secret; at most a year. (Tag 3; left out when it is 0.)
+	// For set_secret. At most one year. (Tag 3; omitted if 0.)
 	KeepOldMs uint64
-	// Of set_quota. (Tag 4; left out when it is nil.)
+	// For set_quota. (Tag 4; omitted if nil.)
 	Quota *AccessQuota
 }
 
@@ -387,19 +389,19 @@ func (m *AccessChange) decode(r *reader) {
 	}
 }
 
-// AccessGrant is a right on a name, or on all names that begin with it.
+// AccessGrant is a permission on one name, or on all names with a prefix.
 type AccessGrant struct {
-	// What may be done.
+	// The permission.
 	Right Right
-	// With what.
+	// The resource type.
 	Resource Resource
-	// Of the topic or group; empty for the cluster.
+	// The topic or group name. Empty for the cluster.
 	Name string
-	// It holds for every name that begins with name.
+	// True if name is a prefix.
 	Prefix bool
-	// Set by the broker: who gave it. (Tag 0; left out when it is empty.)
+	// The principal that granted it. Set by the broker. (Tag 0; omitted if empty.)
 	GrantedBy string
-	// Set by the broker: when, in Unix milliseconds. (Tag 1; left out when it is 0.)
+	// When it was granted, in Unix milliseconds. Set by the broker. (Tag 1; omitted if 0.)
 	GrantedMs uint64
 }
 
@@ -466,18 +468,18 @@ func (m *AccessGrant) decode(r *reader) {
 	}
 }
 
-// AccessSecret is the SCRAM-SHA-256 verifier of a secret, after 4,096 iterations. The secret itself is never
+// AccessSecret is the SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never
 // sent.
 type AccessSecret struct {
 	// 16 bytes.
 	Salt []byte
-	// 32 bytes; empty in answers.
+	// 32 bytes. Empty in responses.
 	StoredKey []byte
-	// 32 bytes; empty in answers.
+	// 32 bytes. Empty in responses.
 	ServerKey []byte
-	// Set by the broker, in Unix milliseconds. (Tag 0; left out when it is 0.)
+	// Creation time in Unix milliseconds. Set by the broker. (Tag 0; omitted if 0.)
 	CreatedMs uint64
-	// Set by the broker: when a replaced secret ends. (Tag 1; left out when it is 0.)
+	// When a replaced password expires. Set by the broker. (Tag 1; omitted if 0.)
 	ExpiresMs uint64
 }
 
@@ -544,13 +546,13 @@ func (m *AccessSecret) decode(r *reader) {
 	}
 }
 
-// AccessQuota is the most that a principal may use of each broker; 0 is no bound.
+// AccessQuota is the limits of a principal on each broker. 0 means unlimited.
 type AccessQuota struct {
-	// Bytes of batches sent in a second; at least 1,024.
+	// Batch bytes produced per second. At least 1,024.
 	ProduceBytes uint64
-	// Bytes of batches read in a second; at least 1,024.
+	// Batch bytes consumed per second. At least 1,024.
 	FetchBytes uint64
-	// Connections at one time.
+	// Concurrent connections.
 	Connections uint32
 }
 

@@ -7,34 +7,34 @@ import (
 	"strconv"
 )
 
-// ClusterAction says what ALTER_CLUSTER does.
+// ClusterAction is the operation that ALTER_CLUSTER starts.
 type ClusterAction uint8
 
 const (
 	// Spread replicas and leaders evenly.
 	ClusterActionBalance ClusterAction = 0
-	// Move the leaders and replicas of node_id to other nodes, as far as these can take them.
+	// Move as many leaders and replicas as possible off node_id.
 	ClusterActionDrain ClusterAction = 1
-	// End a drain or decommission of node_id, and balance.
+	// Cancel a drain or decommission of node_id, then balance.
 	ClusterActionUndrain ClusterAction = 2
-	// Drain node_id, and remove it for good.
+	// Drain node_id and remove it permanently.
 	ClusterActionDecommission ClusterAction = 3
-	// Give up the data folder of node_id, so that an empty one can take its place.
+	// Declare the data directory of node_id lost, so that an empty one can replace it.
 	ClusterActionReplace ClusterAction = 4
 	// Move a partition of topic to the nodes in replicas.
 	ClusterActionMoveReplicas ClusterAction = 5
-	// Let node_id lead a partition of topic.
+	// Make node_id the leader of a partition of topic.
 	ClusterActionTransferLeader ClusterAction = 6
-	// Give each partition of topic factor replicas.
+	// Set the replication factor of topic.
 	ClusterActionSetFactor ClusterAction = 7
-	// Finalize a feature level. Builds that do not read it cannot be started any more.
+	// Finalize a feature level. Builds that do not support it can no longer start.
 	ClusterActionFinalizeLevel ClusterAction = 8
-	// Replace the nodes in replicas, also where they are a majority. The moves are the partitions that may lose
-	// records.
+	// Replace the nodes in replicas, even where they form a majority. The returned moves are the partitions that may
+	// lose records.
 	ClusterActionAbandon ClusterAction = 9
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v ClusterAction) Valid() bool {
 	switch v {
 	case ClusterActionBalance, ClusterActionDrain, ClusterActionUndrain, ClusterActionDecommission, ClusterActionReplace, ClusterActionMoveReplicas, ClusterActionTransferLeader, ClusterActionSetFactor, ClusterActionFinalizeLevel, ClusterActionAbandon:
@@ -43,7 +43,7 @@ func (v ClusterAction) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v ClusterAction) String() string {
 	switch v {
 	case ClusterActionBalance:
@@ -70,25 +70,25 @@ func (v ClusterAction) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// AlterClusterRequest says what to do. Fields that the action does not name are zero or empty.
+// AlterClusterRequest describes the operation. Fields that the action does not use are zero or empty.
 type AlterClusterRequest struct {
-	// What to do.
+	// The operation.
 	Action ClusterAction
-	// A node.
+	// The node ID.
 	NodeID uint32
-	// A topic's name.
+	// The topic name.
 	Topic string
-	// A partition's number.
+	// The partition number.
 	Partition uint32
-	// Node ids in any order; for a move, as many as the topic has replicas.
+	// Node IDs in any order. A move needs as many as the topic's replication factor.
 	Replicas []uint32
-	// A number of replicas: 1 to 7, and at most that of the nodes.
+	// The replication factor: 1 to 7, and at most the number of nodes.
 	Factor uint16
-	// A feature level.
+	// The feature level.
 	Level uint16
-	// Check everything and list the moves, change nothing.
+	// Validate the request and list the moves without changing anything.
 	ValidateOnly bool
-	// Milliseconds to wait for the change; 0 takes the broker's default.
+	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
 }
 
@@ -138,28 +138,28 @@ func (m *AlterClusterRequest) decode(r *reader) {
 	r.skipTags("alter_cluster_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *AlterClusterRequest) Command() Command { return CommandAlterCluster }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterClusterRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterClusterRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterClusterRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterClusterRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("ALTER_CLUSTER request")
 }
 
-// AlterClusterResponse says what follows from it.
+// AlterClusterResponse lists the resulting moves.
 type AlterClusterResponse struct {
-	// The first 10,000 moves that are to be expected, those of earlier orders included.
+	// The first 10,000 expected moves, including those of earlier operations.
 	Moves []PartitionMove
 }
 
@@ -194,19 +194,19 @@ func (m *AlterClusterResponse) decode(r *reader) {
 	r.skipTags("alter_cluster_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *AlterClusterResponse) Command() Command { return CommandAlterCluster }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterClusterResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterClusterResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterClusterResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterClusterResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

@@ -6,15 +6,15 @@ import "encoding/binary"
 
 // AlterQueueRequest names the group and the changes.
 type AlterQueueRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
-	// Settings to change. A key given twice, also once here and once in unset, is INVALID_CONFIG.
+	// Settings to change. A key that appears twice, in set or unset, returns INVALID_CONFIG.
 	Set []TopicConfig
-	// Keys that go back to their default.
+	// Keys to reset to their defaults.
 	Unset []string
-	// Check everything, change nothing.
+	// Validate the request without changing anything.
 	ValidateOnly bool
-	// Milliseconds to wait for the change; 0 takes the broker's default.
+	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
 }
 
@@ -71,26 +71,26 @@ func (m *AlterQueueRequest) decode(r *reader) {
 	r.skipTags("alter_queue_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *AlterQueueRequest) Command() Command { return CommandAlterQueue }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterQueueRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterQueueRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterQueueRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterQueueRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("ALTER_QUEUE request")
 }
 
-// AlterQueueResponse says that the change is durable.
+// AlterQueueResponse confirms that the change is durable.
 type AlterQueueResponse struct {
 }
 
@@ -110,19 +110,19 @@ func (m *AlterQueueResponse) decode(r *reader) {
 	r.skipTags("alter_queue_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *AlterQueueResponse) Command() Command { return CommandAlterQueue }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterQueueResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterQueueResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterQueueResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterQueueResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

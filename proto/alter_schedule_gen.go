@@ -7,19 +7,19 @@ import (
 	"strconv"
 )
 
-// CatchUp says what a recurring schedule delivers of the times that passed in a downtime.
+// CatchUp is the policy for runs of a recurring schedule that were missed during downtime.
 type CatchUp uint8
 
 const (
-	// The last of them.
+	// Deliver only the latest missed run.
 	CatchUpLatest CatchUp = 0
-	// Each of them, in order.
+	// Deliver every missed run, in order.
 	CatchUpAll CatchUp = 1
-	// Nothing, unless the last of them is at most 10 seconds ago.
+	// Deliver nothing, unless the latest missed run is at most 10 seconds old.
 	CatchUpNone CatchUp = 2
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v CatchUp) Valid() bool {
 	switch v {
 	case CatchUpLatest, CatchUpAll, CatchUpNone:
@@ -28,7 +28,7 @@ func (v CatchUp) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v CatchUp) String() string {
 	switch v {
 	case CatchUpLatest:
@@ -43,13 +43,13 @@ func (v CatchUp) String() string {
 
 // AlterScheduleRequest carries the schedule.
 type AlterScheduleRequest struct {
-	// The id of the schedule topic from METADATA.
+	// The ID of the schedule topic, from METADATA.
 	TopicID [16]byte
-	// Whether to delete the schedule; only its name is read then.
+	// Delete the schedule. Only its name is read.
 	Remove bool
-	// The schedule. The due_ms of its message is not read.
+	// The schedule. The due_ms of its message is ignored.
 	Schedule RecurringSchedule
-	// Milliseconds to wait until the change is durable; 0 takes the broker's default.
+	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
 }
 
@@ -78,30 +78,30 @@ func (m *AlterScheduleRequest) decode(r *reader) {
 	r.skipTags("alter_schedule_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *AlterScheduleRequest) Command() Command { return CommandAlterSchedule }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterScheduleRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterScheduleRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterScheduleRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterScheduleRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("ALTER_SCHEDULE request")
 }
 
-// AlterScheduleResponse says what has changed.
+// AlterScheduleResponse reports the result.
 type AlterScheduleResponse struct {
-	// Whether there was a schedule of that name.
+	// True if a schedule with that name already existed.
 	Existed bool
-	// Unix milliseconds of its next message; -1 after a deletion.
+	// The next run time in Unix milliseconds, or -1 after a deletion.
 	NextDueMs int64
 }
 
@@ -125,19 +125,19 @@ func (m *AlterScheduleResponse) decode(r *reader) {
 	r.skipTags("alter_schedule_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *AlterScheduleResponse) Command() Command { return CommandAlterSchedule }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterScheduleResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterScheduleResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterScheduleResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterScheduleResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

@@ -6,20 +6,20 @@ import "encoding/binary"
 
 // AlterTopicRequest names the topic and the changes.
 type AlterTopicRequest struct {
-	// The topic's name; empty when the id is given.
+	// The topic name, or empty if the ID is given.
 	Name string
-	// The topic's id; zeros when the name is given. Exactly one of the two is given.
+	// The topic ID, or zeros if the name is given. Give exactly one of the two.
 	TopicID [16]byte
-	// Settings to change. A key given twice, also once here and once in unset, is INVALID_CONFIG.
+	// Settings to change. A key that appears twice, in set or unset, returns INVALID_CONFIG.
 	Set []TopicConfig
-	// Keys that go back to the broker's default.
+	// Keys to reset to the broker's defaults.
 	Unset []string
-	// Check everything, change nothing.
+	// Validate the request without changing anything.
 	ValidateOnly bool
-	// Milliseconds to wait for the change; 0 takes the broker's default.
+	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
-	// The new number of partitions, more than now; absent or 0 leaves it. Fewer is INVALID_PARTITION_COUNT. (Tag 0;
-	// left out when it is 0.)
+	// The new, higher partition count. Absent or 0 keeps the current count. A lower count returns
+	// INVALID_PARTITION_COUNT. (Tag 0; omitted if 0.)
 	Partitions uint32
 }
 
@@ -102,28 +102,28 @@ func (m *AlterTopicRequest) decode(r *reader) {
 	}
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *AlterTopicRequest) Command() Command { return CommandAlterTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterTopicRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterTopicRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterTopicRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterTopicRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("ALTER_TOPIC request")
 }
 
-// AlterTopicResponse says what the topic has now.
+// AlterTopicResponse describes the topic after the change.
 type AlterTopicResponse struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
 	// Number of partitions after the change.
 	Partitions uint32
@@ -149,19 +149,19 @@ func (m *AlterTopicResponse) decode(r *reader) {
 	r.skipTags("alter_topic_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *AlterTopicResponse) Command() Command { return CommandAlterTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AlterTopicResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AlterTopicResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AlterTopicResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AlterTopicResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

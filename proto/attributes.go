@@ -2,8 +2,8 @@ package proto
 
 import "strconv"
 
-// The headers that hold the attributes of a message. Numbers are decimal text. A broker acts on
-// them only in a batch that says it has some: Batch.HasAttributes.
+// The headers that carry message attributes. Numbers are decimal text. The broker honors them only
+// if Batch.HasAttributes is true.
 const (
 	HeaderID        = "mq-id"
 	HeaderDeliverAt = "mq-deliver-at"
@@ -13,56 +13,57 @@ const (
 )
 
 const (
-	// FeatureAttributes is in the HELLO of a broker that knows attributes.
+	// FeatureAttributes is the HELLO feature of a broker that supports attributes.
 	FeatureAttributes = "attributes"
 
-	// IDBytesMax bounds the id of a message.
+	// IDBytesMax is the maximum length of a message ID.
 	IDBytesMax = 255
 	// PriorityMax is the highest priority.
 	PriorityMax = 3
-	// AttributeMsMax bounds times and delays, so that nanoseconds fit 63 bits: the year 2255.
+	// AttributeMsMax is the largest timestamp or delay. It is in the year 2255, so that nanoseconds
+	// fit in 63 bits.
 	AttributeMsMax = 9_000_000_000_000
-	// AttributeTextBytesMax is more than the numbers of one message take as text.
+	// AttributeTextBytesMax is an upper bound on the text of one message's numeric attributes.
 	AttributeTextBytesMax = 48
 )
 
-// Attributes are what a broker acts on of a message. A field that is zero is not set.
+// Attributes are the properties of a message that the broker acts on. A zero field is unset.
 type Attributes struct {
 	ID        []byte
-	DeliverAt int64 // Unix milliseconds before which nobody gets it
-	Delay     int64 // the same, in milliseconds from its arrival at the broker
-	ExpiresAt int64 // Unix milliseconds from which on nobody gets it
-	Priority  uint8 // higher goes first
+	DeliverAt int64 // delivery time in Unix milliseconds
+	Delay     int64 // delivery delay in milliseconds after arrival at the broker
+	ExpiresAt int64 // expiry time in Unix milliseconds
+	Priority  uint8 // higher priorities are delivered first
 }
 
-// Scheduled says whether the message is to wait.
+// Scheduled reports whether the message has a delivery time or delay.
 func (a *Attributes) Scheduled() bool { return a.DeliverAt != 0 || a.Delay != 0 }
 
-// Expired says whether the message has expired at a time in Unix milliseconds.
+// Expired reports whether the message has expired at the given time in Unix milliseconds.
 func (a *Attributes) Expired(now int64) bool { return a.ExpiresAt != 0 && a.ExpiresAt <= now }
 
-// Validate refuses what no broker takes.
+// Validate returns an error for attributes that every broker would reject.
 func (a *Attributes) Validate() error {
 	switch {
 	case len(a.ID) > IDBytesMax:
-		return CodeInvalidRequest.Errorf("an id of %d bytes: at most %d are allowed", len(a.ID),
+		return CodeInvalidRequest.Errorf("the message ID is %d bytes long; the limit is %d", len(a.ID),
 			IDBytesMax)
 	case a.Priority > PriorityMax:
-		return CodeInvalidRequest.Errorf("priority %d: 0 to %d are allowed", a.Priority,
+		return CodeInvalidRequest.Errorf("priority %d is invalid; it must be 0 to %d", a.Priority,
 			PriorityMax)
 	case a.DeliverAt != 0 && a.Delay != 0:
-		return CodeInvalidRequest.Errorf("both a time of delivery and a delay: give one")
+		return CodeInvalidRequest.Errorf("set either a delivery time or a delay, not both")
 	case min(a.DeliverAt, a.Delay, a.ExpiresAt) < 0,
 		max(a.DeliverAt, a.Delay, a.ExpiresAt) > AttributeMsMax:
 		return CodeInvalidRequest.Errorf(
-			"delivery at %d, delay %d, expiry at %d: 0 to %d milliseconds are allowed",
+			"delivery time %d, delay %d and expiry time %d must each be 0 to %d milliseconds",
 			a.DeliverAt, a.Delay, a.ExpiresAt, int64(AttributeMsMax))
 	}
 	return nil
 }
 
-// AttributesOf reads the headers of a record; of several with one name the last counts. The id is
-// a slice of them. With an error no attribute is set.
+// AttributesOf parses a record's headers. If a name repeats, the last value wins. The ID aliases
+// the header's value. On error, no attribute is set.
 func AttributesOf(headers []Header) (Attributes, error) {
 	var a Attributes
 	for i := range headers {
@@ -99,7 +100,7 @@ func (h *Header) number(most int64) (n int64, err error) {
 		good = digit <= 9 && n <= most
 	}
 	if !good {
-		return 0, CodeInvalidRequest.Errorf("header %s is %.20q: allowed are 0 to %d in digits",
+		return 0, CodeInvalidRequest.Errorf("header %s is %.20q; it must be a decimal number from 0 to %d",
 			string(h.Key), string(h.Value), most)
 	}
 	return n, nil
@@ -111,8 +112,9 @@ var (
 		[]byte(HeaderPriority)}
 )
 
-// AppendHeaders appends a header for each attribute that is set. Numbers are written behind text,
-// which may be nil; with room for AttributeTextBytesMax it does not grow.
+// AppendHeaders appends a header for each attribute that is set. Numbers are formatted by appending
+// to text, which may be nil. It does not grow if it has AttributeTextBytesMax bytes of spare
+// capacity.
 func (a *Attributes) AppendHeaders(dst []Header, text []byte) []Header {
 	if len(a.ID) > 0 {
 		dst = append(dst, Header{Key: idKey, Value: a.ID})
@@ -126,7 +128,7 @@ func (a *Attributes) AppendHeaders(dst []Header, text []byte) []Header {
 	return dst
 }
 
-// IsAttribute says whether a header of this name holds an attribute.
+// IsAttribute reports whether the named header carries an attribute.
 func IsAttribute(name string) bool {
 	switch name {
 	case HeaderID, HeaderDeliverAt, HeaderDelay, HeaderExpiresAt, HeaderPriority:

@@ -4,11 +4,11 @@ package proto
 
 import "encoding/binary"
 
-// AuthRequest carries one step of a login.
+// AuthRequest carries one authentication step.
 type AuthRequest struct {
-	// SCRAM-SHA-256 or BEARER begins a login; empty goes on with the one that has begun.
+	// SCRAM-SHA-256 or BEARER starts an exchange. Empty continues the current one.
 	Mechanism string
-	// The message of the mechanism.
+	// The mechanism's message.
 	Data []byte
 }
 
@@ -34,19 +34,19 @@ func (m *AuthRequest) decode(r *reader) {
 	r.skipTags("auth_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *AuthRequest) Command() Command { return CommandAuth }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AuthRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AuthRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AuthRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AuthRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -55,16 +55,15 @@ func (m *AuthRequest) Decode(b []byte) error {
 
 // AuthResponse carries the broker's step.
 type AuthResponse struct {
-	// The connection is logged in.
+	// True if the connection is now authenticated.
 	Done bool
-	// The message of the mechanism; may be empty.
+	// The mechanism's message. May be empty.
 	Data []byte
-	// With done: who the connection is, such as user:billing. (Tag 0; left out when it is empty.)
+	// The authenticated principal, such as user:billing. Sent with done. (Tag 0; omitted if empty.)
 	Principal string
-	// With done: in how many milliseconds the token expires. Absent for other logins. (Tag 1; left out when it is
-	// 0.)
+	// Milliseconds until the token expires. Sent with done, and only for tokens. (Tag 1; omitted if 0.)
 	LifetimeMs uint64
-	// With done: the release, which HELLO leaves empty before a login. (Tag 2; left out when it is empty.)
+	// The broker's release, which HELLO omits before authentication. Sent with done. (Tag 2; omitted if empty.)
 	BrokerVersion string
 }
 
@@ -141,19 +140,19 @@ func (m *AuthResponse) decode(r *reader) {
 	}
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *AuthResponse) Command() Command { return CommandAuth }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *AuthResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *AuthResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *AuthResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *AuthResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

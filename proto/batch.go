@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// Where the fields of a record batch lie. The layout is Kafka's RecordBatch v2; doc.go draws it.
+// Byte offsets of the fields of a record batch. The layout is Kafka's RecordBatch v2, drawn in
+// doc.go.
 const (
 	batchBaseOffsetAt      = 0
 	batchLengthAt          = 8
@@ -21,11 +22,11 @@ const (
 	batchBaseSequenceAt    = 53
 	batchCountAt           = 57
 
-	// BatchHeaderBytes is the size of a batch before its records.
+	// BatchHeaderBytes is the size of a batch header.
 	BatchHeaderBytes = 61
 
-	// BatchCoveredHeaderBytes is the part of the header that the checksum covers: from the
-	// attributes on.
+	// BatchCoveredHeaderBytes is the number of header bytes that the checksum covers, starting at
+	// the attributes.
 	BatchCoveredHeaderBytes = BatchHeaderBytes - batchAttributesAt
 
 	// batchLengthUncounted is what the length field does not count: the base offset and itself.
@@ -47,14 +48,14 @@ const (
 	attributeUnknownMask   = ^uint16(attributeCodecMask | attributeAppendTime | attributeTransactional | attributeControl)
 )
 
-// The producer fields of a batch that no idempotent producer made.
+// The producer fields of a batch from a non-idempotent producer.
 const (
 	ProducerIDNone    int64 = -1
 	ProducerEpochNone int16 = -1
 	SequenceNone      int32 = -1
 )
 
-// TimestampType says whose clock a batch's times come from.
+// TimestampType identifies the clock that a batch's timestamps come from.
 type TimestampType uint8
 
 const (
@@ -62,17 +63,16 @@ const (
 	TimestampAppend TimestampType = 1 // all records have the broker's time at append
 )
 
-// Batch is a whole record batch as it is stored and sent.
+// Batch is a complete record batch, as stored and sent.
 //
 // Invariant: it came from NextBatch, ParseBatch or a BatchBuilder, so len(b) >= BatchHeaderBytes
-// and the length field agrees with len(b). Its records and checksum have been checked only by who
-// says so.
+// and the length field matches len(b). Its records and checksum are not necessarily validated.
 type Batch []byte
 
-// BatchError says why bytes are no acceptable batch.
+// BatchError describes why a batch is invalid.
 type BatchError struct {
 	Code    Code // CORRUPT_BATCH, UNSUPPORTED_COMPRESSION, INVALID_TIMESTAMP or BATCH_TOO_LARGE
-	Record  int  // the record it is about, from 0; -1 when it is the batch
+	Record  int  // zero-based index of the invalid record, or -1 for the whole batch
 	Offset  int  // bytes from the start of the batch, or of the decompressed records
 	Problem string
 }
@@ -84,16 +84,16 @@ func (e *BatchError) Error() string {
 	return fmt.Sprintf("batch at byte %d: %s", e.Offset, e.Problem)
 }
 
-// Unwrap is the code that a broker answers with.
+// Unwrap returns the error code that the broker responds with.
 func (e *BatchError) Unwrap() error { return e.Code }
 
 func batchErrorf(code Code, at int, format string, args ...any) *BatchError {
 	return &BatchError{Code: code, Record: -1, Offset: at, Problem: fmt.Sprintf(format, args...)}
 }
 
-// BatchBytes is the size of the batch that starts with b, from its length field; false when b has
-// fewer than the 12 bytes that takes. The size may be less than BatchHeaderBytes when the bytes are
-// no batch.
+// BatchBytes returns the size of the batch at the start of b according to its length field, or
+// false if b is shorter than 12 bytes. For invalid input, the size may be less than
+// BatchHeaderBytes.
 func BatchBytes(b []byte) (int64, bool) {
 	if len(b) < batchLengthUncounted {
 		return 0, false
@@ -101,12 +101,12 @@ func BatchBytes(b []byte) (int64, bool) {
 	return int64(int32(binary.BigEndian.Uint32(b[batchLengthAt:]))) + batchLengthUncounted, true
 }
 
-// NextBatch cuts the first batch off b: an answer holds whole batches one after the other. It
-// checks the header as ValidateStoredHeader does, not the checksum and not the records.
+// NextBatch splits the first batch off b, which contains consecutive batches. It checks the header
+// like ValidateStoredHeader, but not the checksum or the records.
 func NextBatch(b []byte) (batch Batch, rest []byte, err error) {
 	n, ok := BatchBytes(b)
 	if !ok || n < BatchHeaderBytes || n > int64(len(b)) {
-		return nil, nil, batchErrorf(CodeCorruptBatch, 0, "%d bytes do not hold a whole batch",
+		return nil, nil, batchErrorf(CodeCorruptBatch, 0, "the batch is truncated after %d bytes",
 			len(b))
 	}
 	if err := ValidateStoredHeader(b, int(n)); err != nil {
@@ -115,7 +115,7 @@ func NextBatch(b []byte) (batch Batch, rest []byte, err error) {
 	return Batch(b[:n:n]), b[n:], nil
 }
 
-// ParseBatch takes b as exactly one batch. It checks the header as ValidateStoredHeader does.
+// ParseBatch parses b as exactly one batch. It checks the header like ValidateStoredHeader.
 func ParseBatch(b []byte) (Batch, error) {
 	batch, rest, err := NextBatch(b)
 	if err == nil && len(rest) > 0 {
@@ -124,27 +124,27 @@ func ParseBatch(b []byte) (Batch, error) {
 	return batch, err
 }
 
-// BaseOffset is the offset of the first record as it was appended.
+// BaseOffset returns the offset of the first record, even if compaction has removed it.
 func (b Batch) BaseOffset() int64 { return int64(binary.BigEndian.Uint64(b[batchBaseOffsetAt:])) }
 
-// LastOffset is the offset of the last record as it was appended.
+// LastOffset returns the offset of the last record, even if compaction has removed it.
 func (b Batch) LastOffset() int64 { return b.BaseOffset() + int64(b.LastOffsetDelta()) }
 
-// NextOffset is one more than LastOffset.
+// NextOffset returns LastOffset plus one.
 func (b Batch) NextOffset() int64 { return b.LastOffset() + 1 }
 
-// LeaderEpoch is the epoch of the leader that appended the batch.
+// LeaderEpoch returns the epoch of the leader that appended the batch.
 func (b Batch) LeaderEpoch() int32 { return int32(binary.BigEndian.Uint32(b[batchLeaderEpochAt:])) }
 
-// StoredCRC is the checksum that the batch carries, over everything from the attributes on.
+// StoredCRC returns the batch's checksum field, which covers everything from the attributes on.
 func (b Batch) StoredCRC() uint32 { return binary.BigEndian.Uint32(b[batchCRCAt:]) }
 
 func (b Batch) attributes() uint16 { return binary.BigEndian.Uint16(b[batchAttributesAt:]) }
 
-// Codec is the compression of the records.
+// Codec returns the compression of the records.
 func (b Batch) Codec() Codec { return Codec(b.attributes() & attributeCodecMask) }
 
-// TimestampType says whose clock the times come from.
+// TimestampType returns the source of the batch's timestamps.
 func (b Batch) TimestampType() TimestampType {
 	if b.attributes()&attributeAppendTime != 0 {
 		return TimestampAppend
@@ -152,24 +152,23 @@ func (b Batch) TimestampType() TimestampType {
 	return TimestampCreate
 }
 
-// LastOffsetDelta is the offset of the last record as it was appended, counted from the base
-// offset.
+// LastOffsetDelta returns LastOffset minus BaseOffset.
 func (b Batch) LastOffsetDelta() int32 {
 	return int32(binary.BigEndian.Uint32(b[batchLastOffsetDeltaAt:]))
 }
 
-// BaseTimestamp is what the records' times are counted from, in Unix milliseconds.
+// BaseTimestamp returns the time that timestamp deltas are relative to, in Unix milliseconds.
 func (b Batch) BaseTimestamp() int64 {
 	return int64(binary.BigEndian.Uint64(b[batchBaseTimestampAt:]))
 }
 
-// MaxTimestamp is the highest time of a record, in Unix milliseconds; with TimestampAppend every
-// record has it.
+// MaxTimestamp returns the highest record timestamp in Unix milliseconds. With TimestampAppend, it
+// is the timestamp of every record.
 func (b Batch) MaxTimestamp() int64 {
 	return int64(binary.BigEndian.Uint64(b[batchMaxTimestampAt:]))
 }
 
-// ProducerID is the idempotent producer that made the batch, or ProducerIDNone.
+// ProducerID returns the ID of the idempotent producer, or ProducerIDNone.
 func (b Batch) ProducerID() int64 {
 	id := int64(binary.BigEndian.Uint64(b[batchProducerIDAt:]))
 	if id>>56 == storedMark {
@@ -178,18 +177,18 @@ func (b Batch) ProducerID() int64 {
 	return id
 }
 
-// ProducerEpoch is the epoch of that producer, or ProducerEpochNone.
+// ProducerEpoch returns the producer's epoch, or ProducerEpochNone.
 func (b Batch) ProducerEpoch() int16 {
 	return int16(binary.BigEndian.Uint16(b[batchProducerEpochAt:]))
 }
 
-// BaseSequence is the sequence of the first record, or SequenceNone.
+// BaseSequence returns the sequence of the first record, or SequenceNone.
 func (b Batch) BaseSequence() int32 {
 	return int32(binary.BigEndian.Uint32(b[batchBaseSequenceAt:]))
 }
 
-// LastSequence is the sequence of the last record, or SequenceNone. Sequences wrap from 2^31-1 to
-// 0.
+// LastSequence returns the sequence of the last record, or SequenceNone. Sequences wrap from 2^31-1
+// to 0.
 func (b Batch) LastSequence() int32 {
 	if b.ProducerID() == ProducerIDNone {
 		return SequenceNone
@@ -197,10 +196,10 @@ func (b Batch) LastSequence() int32 {
 	return SequenceAdd(b.BaseSequence(), b.LastOffsetDelta())
 }
 
-// Count is the number of records; a compacted batch may have fewer than its offsets span.
+// Count returns the number of records. A compacted batch may have fewer records than offsets.
 func (b Batch) Count() int32 { return int32(binary.BigEndian.Uint32(b[batchCountAt:])) }
 
-// Records is the record area as it lies in the batch, compressed when Codec says so.
+// Records returns the raw bytes of the records, which may be compressed.
 func (b Batch) Records() []byte { return b[BatchHeaderBytes:] }
 
 // SetBaseOffset sets the base offset. The checksum does not cover it.
@@ -213,9 +212,8 @@ func (b Batch) SetLeaderEpoch(epoch int32) {
 	binary.BigEndian.PutUint32(b[batchLeaderEpochAt:], uint32(epoch))
 }
 
-// SetAppendTime gives every record the broker's time: it sets the timestamp bit and the max
-// timestamp and corrects the checksum without reading the records. The checksum must have been
-// right before.
+// SetAppendTime gives every record the broker's timestamp by setting the timestamp type and max
+// timestamp. It updates the checksum, which must be valid, without reading the records.
 func (b Batch) SetAppendTime(ms int64) {
 	records := b.RecordsCRC()
 	binary.BigEndian.PutUint16(b[batchAttributesAt:], b.attributes()|attributeAppendTime)
@@ -223,8 +221,8 @@ func (b Batch) SetAppendTime(ms int64) {
 	b.setCRC(records)
 }
 
-// SetProducer writes the producer's id, epoch and first sequence and corrects the checksum without
-// reading the records. The checksum must have been right before.
+// SetProducer sets the producer ID, epoch and base sequence. It updates the checksum, which must be
+// valid, without reading the records.
 func (b Batch) SetProducer(id int64, epoch int16, baseSequence int32) {
 	records := b.RecordsCRC()
 	b.putProducer(id, epoch, baseSequence, b.marked())
@@ -239,19 +237,18 @@ func (b Batch) setCRC(records uint32) {
 	binary.BigEndian.PutUint32(b[batchCRCAt:], crc)
 }
 
-// RecordsCRC is the checksum of the record area alone, worked out from the one that the batch
-// carries.
+// RecordsCRC returns the checksum of the records alone, derived from the stored checksum.
 func (b Batch) RecordsCRC() uint32 {
 	return b.StoredCRC() ^ crcShift(CRC(b.coveredHeader()), len(b)-BatchHeaderBytes)
 }
 
-// WholeCRC is the checksum of all bytes of the batch, worked out from the one that it carries: for
-// frames, whose checksum is combined from those of their batches.
+// WholeCRC returns the checksum of the entire batch, derived from the stored checksum. Storage
+// combines these into frame checksums.
 func (b Batch) WholeCRC() uint32 {
 	return CRCCombine(CRC(b[:batchAttributesAt]), b.StoredCRC(), len(b)-batchAttributesAt)
 }
 
-// SequenceAdd is the sequence n records after s. Sequences wrap from 2^31-1 to 0.
+// SequenceAdd returns the sequence n records after s. Sequences wrap from 2^31-1 to 0.
 func SequenceAdd(s, n int32) int32 {
 	return int32((uint32(s) + uint32(n)) & 0x7fffffff)
 }

@@ -2,27 +2,27 @@ package proto
 
 import "encoding/binary"
 
-// The header of a batch says whether its records have attributes, so that nobody opens the others.
-// It does so in two ways. A producer sets a bit, which brokers that would ignore the attributes
-// refuse. Older consumers refuse that bit too, and get batches as they are stored: so a broker
-// moves it into the producer's id, which means nothing to a consumer.
+// A batch header marks whether its records have attributes, so other batches need not be opened.
+// Producers set an attribute bit, which brokers without attribute support reject. Older consumers
+// also reject that bit, and they receive batches as stored. The broker therefore moves the mark
+// into the producer ID, which consumers ignore:
 //
 //	stored id: 0x3f | the id + 1, in 56 bits
 //
-// The ids of a broker's own producers, from 2^62 on, have no bit to spare. They have no epochs
-// either, so the highest epoch is their mark.
+// The IDs of the broker's own producers, from 2^62 up, have no spare bit. They do not use epochs,
+// so the highest epoch serves as their mark.
 const (
 	attributeHasAttributes = 0x4000
 
 	storedMark      = 0x3f
 	storedMarkEpoch = 0x7fff
 
-	// AttributesProducerIDMax is the highest id of a client whose batches have attributes.
+	// AttributesProducerIDMax is the highest client producer ID that can send attributes.
 	AttributesProducerIDMax = 1<<56 - 2
 )
 
-// HasAttributes says whether the attributes of the batch's records count. Such a batch is not
-// compressed. It needs no more than the header.
+// HasAttributes reports whether the batch's attribute headers are in effect. Such a batch is never
+// compressed. Only the header is read.
 func (b Batch) HasAttributes() bool {
 	return (b.attributes()&attributeHasAttributes != 0 || b.marked()) && b.Codec() == CodecNone
 }
@@ -32,8 +32,8 @@ func (b Batch) marked() bool {
 	return top == storedMark || top > storedMark && b.ProducerEpoch() == storedMarkEpoch
 }
 
-// MarkStored gives a producer's batch with attributes the form in which it is stored and read, and
-// corrects its checksum. Other batches stay as they are.
+// MarkStored converts a producer's batch with attributes to its stored form and updates the
+// checksum. It leaves other batches unchanged.
 func (b Batch) MarkStored() {
 	if b.attributes()&attributeHasAttributes == 0 {
 		return
@@ -56,6 +56,6 @@ func (b Batch) putProducer(id int64, epoch int16, baseSequence int32, marked boo
 	binary.BigEndian.PutUint32(b[batchBaseSequenceAt:], uint32(baseSequence))
 }
 
-// UseAttributes makes the attributes of the batch's records count, until Reset. The batch is not
-// compressed then.
+// UseAttributes marks the batch as having attributes until the next Reset. This disables
+// compression.
 func (b *BatchBuilder) UseAttributes() { b.codec, b.flags = CodecNone, attributeHasAttributes }

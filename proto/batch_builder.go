@@ -6,8 +6,8 @@ import (
 	"math"
 )
 
-// BatchBuilder gathers records into a batch. The zero value builds uncompressed batches. One that
-// is used again allocates nothing once its buffers have grown.
+// BatchBuilder encodes records into a batch. The zero value builds uncompressed batches. A reused
+// builder does not allocate once its buffers have grown.
 type BatchBuilder struct {
 	codec         Codec
 	flags         uint16 // the attributes of the batch beside its codec
@@ -18,21 +18,20 @@ type BatchBuilder struct {
 	maxTimestamp  int64
 }
 
-// Reset empties the builder for records to be compressed by codec. Batches built before are written
-// over.
+// Reset empties the builder and sets its codec. It invalidates previously built batches.
 func (b *BatchBuilder) Reset(codec Codec) {
 	b.codec, b.flags = codec, 0
 	b.plain = b.plain[:0]
 	b.count = 0
 }
 
-// Count is the number of records so far.
+// Count returns the number of records so far.
 func (b *BatchBuilder) Count() int { return int(b.count) }
 
-// Bytes is the size of the batch so far, before compression; 0 when it has no records.
+// Bytes returns the uncompressed size of the batch so far, or 0 if it is empty.
 func (b *BatchBuilder) Bytes() int { return len(b.plain) }
 
-// BytesWith is an upper bound for the size of the batch with one more record, before compression.
+// BytesWith returns an upper bound on the uncompressed size of the batch with one more record.
 func (b *BatchBuilder) BytesWith(r *Record) int {
 	n := max(len(b.plain), BatchHeaderBytes)
 	return n + binary.MaxVarintLen32 + b.recordBytes(r)
@@ -53,17 +52,17 @@ func (b *BatchBuilder) recordBytes(r *Record) int {
 	return n
 }
 
-// Append adds a record; its offset is not read. A header's key that is nil is taken as empty. It
-// fails when the time is negative or the batch would pass 2 GiB, and then adds nothing.
+// Append adds a record, ignoring its offset. A nil header key is treated as empty. If the timestamp
+// is negative or the batch would exceed 2 GiB, Append adds nothing and returns an error.
 func (b *BatchBuilder) Append(r *Record) error {
 	if r.Timestamp < 0 {
 		return batchErrorf(CodeInvalidTimestamp, batchBaseTimestampAt,
-			"time %d: a time is not negative", r.Timestamp)
+			"timestamp %d must not be negative", r.Timestamp)
 	}
 	length := b.recordBytes(r)
 	if int64(len(b.plain))+int64(length)+BatchHeaderBytes > math.MaxInt32 {
 		return &BatchError{Code: CodeBatchTooLarge, Record: int(b.count),
-			Problem: "a batch is smaller than 2 GiB"}
+			Problem: "a batch must be smaller than 2 GiB"}
 	}
 	if b.count == 0 {
 		b.plain = append(b.plain[:0], make([]byte, BatchHeaderBytes)...)
@@ -87,9 +86,9 @@ func (b *BatchBuilder) Append(r *Record) error {
 	return nil
 }
 
-// Build makes the batch, with base offset 0, leader epoch -1 and no producer; SetProducer names
-// one. Records that do not get smaller stay uncompressed. The batch is the builder's own: Reset and
-// Append write over it. Without records it fails.
+// Build returns the batch, with base offset 0, leader epoch -1 and no producer (see SetProducer).
+// Records stay uncompressed if compression does not shrink them. The batch is valid until the next
+// Reset or Append. Building an empty batch is an error.
 func (b *BatchBuilder) Build() (Batch, error) {
 	if b.count == 0 {
 		return nil, fmt.Errorf("a batch without records cannot be built")

@@ -5,10 +5,10 @@ import (
 	"math"
 )
 
-// BatchFilter makes batches with fewer records out of stored ones. Records that stay keep their
-// bytes, their offsets and their times; the batch keeps its base offset, leader epoch, last offset
-// delta and producer, so that a reader sees gaps and an idempotent producer its sequence. The zero
-// value is ready; one that is used again reuses its buffers.
+// BatchFilter removes records from stored batches. The remaining records keep their bytes, offsets
+// and timestamps. The batch keeps its base offset, leader epoch, last offset delta and producer, so
+// consumers see gaps and producer sequences stay intact. The zero value is ready to use, and
+// buffers are reused between calls.
 type BatchFilter struct {
 	raw    rawRecord
 	record Record
@@ -16,10 +16,10 @@ type BatchFilter struct {
 	left   []byte // the records that stay
 }
 
-// Append appends to dst the batch with only the records that keep wants, and tells how many it has.
-// All records kept: the batch as it is. None: the header alone, with a count of 0. The record given
-// to keep is the filter's own. When the records cannot be read, in at most recordBytesMax bytes,
-// nothing is appended.
+// Append appends a copy of the batch to dst with only the records for which keep returns true, and
+// returns their number. If all are kept, the copy is identical. If none are, it is a header with a
+// count of 0. The record passed to keep is valid only during that call. Nothing is appended if the
+// records are invalid or exceed recordBytesMax bytes.
 func (f *BatchFilter) Append(dst []byte, b Batch, recordBytesMax int,
 	keep func(*Record) bool) (out []byte, count int, err error) {
 	area := b.Records()
@@ -85,8 +85,8 @@ func (f *BatchFilter) encode(dst []byte, b Batch, count int, latest int64) ([]by
 	return dst, nil
 }
 
-// AppendEmptyBatch appends a batch without records, which moves a reader over the offsets
-// [base, next). Of more than a batch can span it has the last.
+// AppendEmptyBatch appends an empty batch that advances a reader past the offsets [base, next). If
+// the range is too large for one batch, the batch covers its end.
 func AppendEmptyBatch(dst []byte, base, next int64, leaderEpoch int32) []byte {
 	dst = append(dst, make([]byte, BatchHeaderBytes)...)
 	b, be := Batch(dst[len(dst)-BatchHeaderBytes:]), binary.BigEndian

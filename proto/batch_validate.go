@@ -2,10 +2,9 @@ package proto
 
 import "math"
 
-// ValidateHeader checks the header of a batch that a producer sent. b holds at least the first
-// BatchHeaderBytes of the batch, batchBytes is how many bytes were sent in all. It needs no more
-// than the header, so it can refuse a batch before the records have arrived. The error is a
-// *BatchError.
+// ValidateHeader checks the header of a produced batch. b contains at least the first
+// BatchHeaderBytes of the batch, and batchBytes is its total size. It can therefore reject a batch
+// before the records arrive. The error is a *BatchError.
 func ValidateHeader(b []byte, batchBytes int) error {
 	if err := validateHeader(b, batchBytes, attributeHasAttributes); err != nil {
 		return err
@@ -14,22 +13,21 @@ func ValidateHeader(b []byte, batchBytes int) error {
 	switch {
 	case h.attributes()&attributeAppendTime != 0:
 		return batchErrorf(CodeInvalidTimestamp, batchAttributesAt,
-			"the timestamp type bit is the broker's to set")
+			"only the broker may set the timestamp type bit")
 	case h.attributes()&attributeHasAttributes != 0 &&
 		(h.Codec() != CodecNone || h.ProducerID() > AttributesProducerIDMax):
 		return batchErrorf(CodeCorruptBatch, batchAttributesAt,
-			"a batch with attributes is not compressed, and its producer id is one that a broker gave")
+			"a batch with attributes must be uncompressed, and its producer ID must come from a broker")
 	case h.LastOffsetDelta() != h.Count()-1:
 		return batchErrorf(CodeCorruptBatch, batchLastOffsetDeltaAt,
-			"the last offset delta is %d with %d records: it is one less than their number, of which there is at least one",
+			"the last offset delta is %d with %d records; it must be the count minus 1, and the batch must not be empty",
 			h.LastOffsetDelta(), h.Count())
 	}
 	return nil
 }
 
-// ValidateStoredHeader checks the header of a batch that a broker stored or sent: as
-// ValidateHeader, but the broker's own time is allowed and compaction may have left gaps between
-// the records, or none of them.
+// ValidateStoredHeader checks the header of a batch that a broker stored or sent. Unlike
+// ValidateHeader, it allows append timestamps, offset gaps and empty batches.
 func ValidateStoredHeader(b []byte, batchBytes int) error {
 	return validateHeader(b, batchBytes, 0)
 }
@@ -37,26 +35,26 @@ func ValidateStoredHeader(b []byte, batchBytes int) error {
 // validateHeader lets the allowed bits of the attributes pass beside those of every batch.
 func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 	if len(b) < BatchHeaderBytes || batchBytes < BatchHeaderBytes {
-		return batchErrorf(CodeCorruptBatch, 0, "%d bytes: a batch has at least %d",
+		return batchErrorf(CodeCorruptBatch, 0, "the batch is %d bytes long; the minimum is %d",
 			min(len(b), batchBytes), BatchHeaderBytes)
 	}
 	h := Batch(b)
 	// Magic comes first: in another version the other fields lie elsewhere.
 	if magic := int8(b[batchMagicAt]); magic != batchMagic {
-		return batchErrorf(CodeCorruptBatch, batchMagicAt, "magic %d: only 2 is served", magic)
+		return batchErrorf(CodeCorruptBatch, batchMagicAt, "magic %d is not supported; it must be 2", magic)
 	}
 	if n, _ := BatchBytes(b); n != int64(batchBytes) {
 		return batchErrorf(CodeCorruptBatch, batchLengthAt,
-			"the length field makes the batch %d bytes, there are %d", n, batchBytes)
+			"the length field implies %d bytes, but the batch has %d", n, batchBytes)
 	}
 	attributes := h.attributes() &^ allowed
 	if attributes&(attributeTransactional|attributeControl|attributeUnknownMask) != 0 {
 		return batchErrorf(CodeCorruptBatch, batchAttributesAt,
-			"attributes %#04x: only the codec and the timestamp type are served", attributes)
+			"attributes %#04x: only the codec and timestamp type bits are supported", attributes)
 	}
 	if codec := h.Codec(); !codec.Valid() {
 		return batchErrorf(CodeUnsupportedCompression, batchAttributesAt,
-			"codec %d: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd are served", codec)
+			"codec %d is not supported; use 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)", codec)
 	}
 	count, last := h.Count(), h.LastOffsetDelta()
 	if count < 0 || last < 0 || count-1 > last {
@@ -69,25 +67,25 @@ func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 	}
 	if base, top := h.BaseTimestamp(), h.MaxTimestamp(); base < 0 || top < 0 {
 		return batchErrorf(CodeInvalidTimestamp, batchBaseTimestampAt,
-			"base timestamp %d, max timestamp %d: a time is not negative", base, top)
+			"base timestamp %d and max timestamp %d must not be negative", base, top)
 	}
 	id, epoch, sequence := h.ProducerID(), h.ProducerEpoch(), h.BaseSequence()
 	// Without an id the other two mean nothing: several clients leave them at 0.
 	if id != ProducerIDNone && (id < 0 || epoch < 0 || sequence < 0) {
 		return batchErrorf(CodeCorruptBatch, batchProducerIDAt,
-			"producer id %d, epoch %d, sequence %d: the id is -1 or none is negative", id, epoch,
+			"producer ID %d, epoch %d and sequence %d must not be negative, unless the ID is -1", id, epoch,
 			sequence)
 	}
 	return nil
 }
 
-// ValidateCRC compares the batch with its checksum, reading all of it.
+// ValidateCRC verifies the checksum by reading the whole batch.
 func (b Batch) ValidateCRC() error {
 	return b.matchCRC(CRC(b[batchAttributesAt:]))
 }
 
-// ValidateCRCParts compares the batch with its checksum when that of the record area is known
-// already, as it is when it was computed while the records were copied.
+// ValidateCRCParts verifies the checksum, given the checksum of the records. The broker computes
+// that while copying them.
 func (b Batch) ValidateCRCParts(recordsCRC uint32) error {
 	return b.matchCRC(CRCCombine(CRC(b.coveredHeader()), recordsCRC, len(b)-BatchHeaderBytes))
 }
@@ -95,23 +93,22 @@ func (b Batch) ValidateCRCParts(recordsCRC uint32) error {
 func (b Batch) matchCRC(crc uint32) error {
 	if stored := b.StoredCRC(); crc != stored {
 		return batchErrorf(CodeCorruptBatch, batchCRCAt,
-			"the checksum is %#08x, the bytes make %#08x", stored, crc)
+			"checksum mismatch: stored %#08x, computed %#08x", stored, crc)
 	}
 	return nil
 }
 
-// ValidateRecords walks over uncompressed records and holds a produced batch to its header: lengths
-// add up to the last byte, offset deltas count from 0, the max timestamp is that of the latest
-// record. It allocates nothing. Compressed records are not opened, see ValidateDecompressed, but
-// zstd's are refused when no reader would open them. The error is a
-// *BatchError.
+// ValidateRecords checks the uncompressed records of a produced batch against its header. Lengths
+// must end at the last byte, offset deltas must count from 0, and the max timestamp must be the
+// highest record timestamp. It does not allocate. For compressed records, it checks only the zstd
+// window size (see ValidateDecompressed). The error is a *BatchError.
 func (b Batch) ValidateRecords() error {
 	switch b.Codec() {
 	case CodecNone:
 	case CodecZstd:
 		if window := zstdWindowBytes(b.Records()); window > zstdWindowBytesMax {
 			return batchErrorf(CodeUnsupportedCompression, BatchHeaderBytes,
-				"zstd with a window of %d bytes: readers open up to %d; use a level or window log of 27 or less",
+				"the zstd window is %d bytes, but the limit is %d; use a window log of 27 or less",
 				window, zstdWindowBytesMax)
 		}
 		return nil
@@ -121,8 +118,7 @@ func (b Batch) ValidateRecords() error {
 	return b.validateRecords(b.Records(), BatchHeaderBytes)
 }
 
-// ValidateDecompressed does what ValidateRecords does with the decompressed record area of the
-// batch.
+// ValidateDecompressed applies the checks of ValidateRecords to the batch's decompressed records.
 func (b Batch) ValidateDecompressed(records []byte) error {
 	return b.validateRecords(records, 0)
 }
@@ -146,7 +142,7 @@ func (b Batch) validateRecords(records []byte, at int) error {
 		timestamp := base + r.timestampDelta
 		if timestamp < 0 { // also when the sum overflows: base is not negative
 			return &BatchError{Code: CodeInvalidTimestamp, Record: i, Offset: at + c.off,
-				Problem: "a time is not negative"}
+				Problem: "the timestamp must not be negative"}
 		}
 		latest = max(latest, timestamp)
 	}
@@ -156,7 +152,7 @@ func (b Batch) validateRecords(records []byte, at int) error {
 	}
 	if b.TimestampType() == TimestampCreate && latest != b.MaxTimestamp() {
 		return batchErrorf(CodeInvalidTimestamp, batchMaxTimestampAt,
-			"the max timestamp is %d, the latest record has %d", b.MaxTimestamp(), latest)
+			"the max timestamp is %d, but the highest record timestamp is %d", b.MaxTimestamp(), latest)
 	}
 	return nil
 }

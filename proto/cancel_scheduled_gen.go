@@ -4,13 +4,13 @@ package proto
 
 import "encoding/binary"
 
-// CancelScheduledRequest names 1 to 1,000 keys and ids, of at most 64 KiB together.
+// CancelScheduledRequest lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
 type CancelScheduledRequest struct {
-	// The id of the schedule topic from METADATA.
+	// The ID of the schedule topic, from METADATA.
 	TopicID [16]byte
-	// What to cancel.
+	// The keys and IDs to cancel.
 	Matches []ScheduledMatch
-	// Milliseconds to wait until the change is durable; 0 takes the broker's default.
+	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
 }
 
@@ -49,26 +49,26 @@ func (m *CancelScheduledRequest) decode(r *reader) {
 	r.skipTags("cancel_scheduled_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *CancelScheduledRequest) Command() Command { return CommandCancelScheduled }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CancelScheduledRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CancelScheduledRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CancelScheduledRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CancelScheduledRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("CANCEL_SCHEDULED request")
 }
 
-// CancelScheduledResponse says that it is durable.
+// CancelScheduledResponse confirms that the cancellation is durable.
 type CancelScheduledResponse struct {
 }
 
@@ -88,30 +88,30 @@ func (m *CancelScheduledResponse) decode(r *reader) {
 	r.skipTags("cancel_scheduled_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *CancelScheduledResponse) Command() Command { return CommandCancelScheduled }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CancelScheduledResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CancelScheduledResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CancelScheduledResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CancelScheduledResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("CANCEL_SCHEDULED response")
 }
 
-// ScheduledMatch is a key or an id.
+// ScheduledMatch is a key or an ID.
 type ScheduledMatch struct {
-	// Whether the value is compared with the header mq-id, and not with the key.
+	// True to match the mq-id header, false to match the key.
 	ByID bool
-	// The key or id; not empty.
+	// The key or ID. Must not be empty.
 	Value []byte
 }
 

@@ -4,7 +4,7 @@ package proto
 
 // CloseConnectionRequest names the connection.
 type CloseConnectionRequest struct {
-	// Its id in the report connections of DESCRIBE_BROKER.
+	// The connection ID from the connections report of DESCRIBE_BROKER.
 	Connection string
 }
 
@@ -27,28 +27,28 @@ func (m *CloseConnectionRequest) decode(r *reader) {
 	r.skipTags("close_connection_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *CloseConnectionRequest) Command() Command { return CommandCloseConnection }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CloseConnectionRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CloseConnectionRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CloseConnectionRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CloseConnectionRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("CLOSE_CONNECTION request")
 }
 
-// CloseConnectionResponse says whether it was there.
+// CloseConnectionResponse reports whether the connection existed.
 type CloseConnectionResponse struct {
-	// False when there is no such connection any more.
+	// False if the connection was already gone.
 	Closed bool
 }
 
@@ -70,19 +70,19 @@ func (m *CloseConnectionResponse) decode(r *reader) {
 	r.skipTags("close_connection_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *CloseConnectionResponse) Command() Command { return CommandCloseConnection }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CloseConnectionResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CloseConnectionResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CloseConnectionResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CloseConnectionResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

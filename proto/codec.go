@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Codec is the compression of a batch's records; the numbers are Kafka's.
+// Codec is the compression of a batch's records. The values match Kafka's.
 type Codec uint8
 
 const (
@@ -19,10 +19,10 @@ const (
 
 var codecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// Valid reports whether there is such a codec.
+// Valid reports whether the codec is defined.
 func (c Codec) Valid() bool { return int(c) < len(codecNames) }
 
-// String is the codec's name.
+// String returns the codec's name.
 func (c Codec) String() string {
 	if c.Valid() {
 		return codecNames[c]
@@ -30,14 +30,14 @@ func (c Codec) String() string {
 	return fmt.Sprintf("codec %d", uint8(c))
 }
 
-// ParseCodec finds a codec by its name.
+// ParseCodec returns the codec with the given name.
 func ParseCodec(name string) (Codec, error) {
 	for i, n := range codecNames {
 		if n == name {
 			return Codec(i), nil
 		}
 	}
-	return 0, CodeUnsupportedCompression.Errorf("%q is no codec: choose one of %s", name,
+	return 0, CodeUnsupportedCompression.Errorf("unknown codec %q: choose one of %s", name,
 		strings.Join(codecNames[:], ", "))
 }
 
@@ -55,12 +55,12 @@ func Compress(dst []byte, c Codec, src []byte) ([]byte, error) {
 	case CodecZstd:
 		return zstdCompress(dst, src)
 	}
-	return nil, CodeUnsupportedCompression.Errorf("there is no %s", c)
+	return nil, CodeUnsupportedCompression.Errorf("%s is not supported", c)
 }
 
-// Decompress appends src, decompressed, to dst. It never makes more than bytesMax bytes and never
-// makes room for more, whatever src claims: it fails with BATCH_TOO_LARGE as soon as there would be
-// one byte too many. Bytes that do not follow the codec's format fail with CORRUPT_BATCH.
+// Decompress appends src, decompressed, to dst. It never produces or allocates more than bytesMax
+// bytes, regardless of the sizes that src declares. Larger output fails with BATCH_TOO_LARGE, and
+// malformed input fails with CORRUPT_BATCH.
 func Decompress(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
 	bytesMax = max(bytesMax, 0)
 	var err error
@@ -79,7 +79,7 @@ func Decompress(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
 	case CodecZstd:
 		dst, err = zstdDecompress(dst, src, bytesMax)
 	default:
-		return nil, CodeUnsupportedCompression.Errorf("there is no %s", c)
+		return nil, CodeUnsupportedCompression.Errorf("%s is not supported", c)
 	}
 	if err != nil {
 		return nil, err
@@ -103,5 +103,5 @@ func decompressTooLarge(c Codec, bytesMax int) error {
 }
 
 func decompressCorrupt(c Codec, err error) error {
-	return batchErrorf(CodeCorruptBatch, BatchHeaderBytes, "the records are not %s: %v", c, err)
+	return batchErrorf(CodeCorruptBatch, BatchHeaderBytes, "the records are not valid %s: %v", c, err)
 }

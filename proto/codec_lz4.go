@@ -34,11 +34,11 @@ const (
 )
 
 var (
-	errLZ4Frame      = errors.New("the frame's header is broken")
-	errLZ4Block      = errors.New("a block is broken")
+	errLZ4Frame      = errors.New("invalid frame header")
+	errLZ4Block      = errors.New("invalid block")
 	errLZ4Checksum   = errors.New("a checksum does not match")
 	errLZ4Dictionary = errors.New("the frame needs a dictionary")
-	errLZ4Content    = errors.New("the content is not as long as the frame says")
+	errLZ4Content    = errors.New("the content length does not match the frame header")
 )
 
 type lz4Writer struct {

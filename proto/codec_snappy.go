@@ -21,7 +21,7 @@ const (
 	snappyBlockBytes  = 32 << 10 // of input per block, as xerial has it
 )
 
-var errSnappyFraming = errors.New("the framing is broken")
+var errSnappyFraming = errors.New("invalid framing")
 
 func snappyCompress(dst, src []byte) []byte {
 	dst = append(dst, snappyMagic...)

@@ -2,21 +2,21 @@ package proto
 
 import "strconv"
 
-// Command is the number of a command, without the answer bit.
+// Command is a command number, without the response bit.
 type Command uint8
 
-// CommandInfo describes a command that this package speaks.
+// CommandInfo describes a command that this package supports.
 type CommandInfo struct {
 	Command    Command
 	Name       string
 	VersionMin uint8
 	VersionMax uint8
 	Request    bool // clients send it
-	Answered   bool // a request has an answer when it succeeds
-	Served     bool // brokers of this release serve it
+	Answered   bool // a successful request has a response
+	Served     bool // brokers of this release implement it
 }
 
-// Commands lists every command that is served, in the order of their numbers.
+// Commands returns the commands that brokers implement, in numeric order.
 func Commands() []CommandInfo {
 	var served []CommandInfo
 	for _, info := range commandInfos {
@@ -27,12 +27,12 @@ func Commands() []CommandInfo {
 	return served
 }
 
-// Layouts lists every command that has a layout, also those that are not served yet.
+// Layouts returns every command that has a layout, including those not implemented yet.
 func Layouts() []CommandInfo {
 	return append([]CommandInfo(nil), commandInfos[:]...)
 }
 
-// String is the command's name, or its number when it has none.
+// String returns the command's name, or its number if it is unknown.
 func (c Command) String() string {
 	if name := commandName(c); name != "" {
 		return name
@@ -40,7 +40,7 @@ func (c Command) String() string {
 	return "COMMAND_" + strconv.Itoa(int(c))
 }
 
-// Info finds the command's description; false when this package does not speak it.
+// Info returns the command's description, or false if the command is unknown.
 func (c Command) Info() (CommandInfo, bool) {
 	for i := range commandInfos {
 		if commandInfos[i].Command == c {
@@ -50,9 +50,8 @@ func (c Command) Info() (CommandInfo, bool) {
 	return CommandInfo{}, false
 }
 
-// Version is that of the messages that are named for the command alone, such as FetchRequest; a
-// later version has messages of its own, such as FetchRequestV2. It is 0 when this package does not
-// speak the command.
+// Version returns the version of the command's unsuffixed message types, such as FetchRequest, or 0
+// if the command is unknown. Later versions have their own types, such as FetchRequestV2.
 func (c Command) Version() uint8 {
 	info, _ := c.Info()
 	return info.VersionMin

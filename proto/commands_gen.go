@@ -49,7 +49,7 @@ const (
 	CommandError               Command = 127
 )
 
-// commandInfos lists the commands that have a layout, in the order of their numbers.
+// commandInfos lists the commands that have a layout, in numeric order.
 var commandInfos = [...]CommandInfo{
 	{Command: CommandHello, Name: "HELLO", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},
 	{Command: CommandAuth, Name: "AUTH", VersionMin: 1, VersionMax: 1, Request: true, Answered: true, Served: true},

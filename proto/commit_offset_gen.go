@@ -4,11 +4,11 @@ package proto
 
 import "encoding/binary"
 
-// CommitOffsetRequest says how far the group has come.
+// CommitOffsetRequest lists the offsets to commit.
 type CommitOffsetRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
-	// Set the offset whatever it is now. The owner epoch must be higher than any that has owned the partition.
+	// Set the offset even if it is lower. The owner epoch must be higher than that of every previous owner.
 	Seek bool
 	// One item per partition.
 	Items []CommitOffsetItem
@@ -50,28 +50,28 @@ func (m *CommitOffsetRequest) decode(r *reader) {
 	r.skipTags("commit_offset_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *CommitOffsetRequest) Command() Command { return CommandCommitOffset }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CommitOffsetRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CommitOffsetRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CommitOffsetRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CommitOffsetRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("COMMIT_OFFSET request")
 }
 
-// CommitOffsetResponse says what is committed.
+// CommitOffsetResponse reports the committed offsets.
 type CommitOffsetResponse struct {
-	// One result per item of the request in the same order.
+	// One result per request item, in the same order.
 	Items []CommitOffsetResult
 }
 
@@ -106,40 +106,41 @@ func (m *CommitOffsetResponse) decode(r *reader) {
 	r.skipTags("commit_offset_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *CommitOffsetResponse) Command() Command { return CommandCommitOffset }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CommitOffsetResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CommitOffsetResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CommitOffsetResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CommitOffsetResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("COMMIT_OFFSET response")
 }
 
-// CommitOffsetItem how far one partition has been read.
+// CommitOffsetItem is the offset to commit for one partition.
 type CommitOffsetItem struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// Epoch under which the partition was given to the member, or for a seek one of FENCE_GROUP. Any but the owner's
-	// is STALE_EPOCH; for a seek, any that is not higher.
+	// The epoch from the member's assignment, or from FENCE_GROUP for a seek. Returns STALE_EPOCH if it is not the
+	// owner's or, for a seek, not higher.
 	OwnerEpoch int64
-	// Offset of the next record to read, from the log start offset to the high watermark. Others are
-	// OFFSET_OUT_OF_RANGE.
+	// Offset of the next record to read. Outside the range from the log start offset to the high watermark, it
+	// returns OFFSET_OUT_OF_RANGE.
 	Offset int64
-	// Leader epoch of the last record read; -1 when unknown. Who goes on from here names it in FETCH or SUBSCRIBE.
+	// Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here passes it to FETCH or
+	// SUBSCRIBE.
 	LastEpoch int32
-	// Anything, returned by FETCH_OFFSETS; at most 1024 bytes.
+	// Any text of up to 1024 bytes. FETCH_OFFSETS returns it.
 	Metadata string
 }
 
@@ -172,11 +173,11 @@ func (m *CommitOffsetItem) decode(r *reader) {
 	r.skipTags("commit_offset_item")
 }
 
-// CommitOffsetResult what became of one partition.
+// CommitOffsetResult is the result for one partition.
 type CommitOffsetResult struct {
-	// Why nothing was stored; code NONE when the offset or a newer one is.
+	// The error, or code NONE if this offset or a newer one is stored.
 	Error Error
-	// The committed offset now; -1 after an error.
+	// The current committed offset, or -1 on error.
 	Committed int64
 }
 

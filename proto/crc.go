@@ -46,14 +46,14 @@ func crcShift(crc uint32, n int) uint32 {
 	return crc
 }
 
-// CRC is the CRC32C of b.
+// CRC returns the CRC32C of b.
 func CRC(b []byte) uint32 { return crc32.Checksum(b, crcTable) }
 
-// CRCUpdate goes on from a checksum over what came before b.
+// CRCUpdate extends a checksum with the bytes of b.
 func CRCUpdate(crc uint32, b []byte) uint32 { return crc32.Update(crc, crcTable, b) }
 
-// CRCCombine is the checksum of a run of bytes followed by another one of secondBytes bytes, from
-// the checksums of the two. secondBytes is below 2^32.
+// CRCCombine returns the checksum of two concatenated byte sequences, given the checksum of each.
+// secondBytes is the length of the second and must be below 2^32.
 func CRCCombine(first, second uint32, secondBytes int) uint32 {
 	return crcShift(first, secondBytes) ^ second
 }

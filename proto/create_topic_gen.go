@@ -4,22 +4,22 @@ package proto
 
 import "encoding/binary"
 
-// CreateTopicRequest says what to create.
+// CreateTopicRequest describes the topic to create.
 type CreateTopicRequest struct {
-	// 1 to 249 characters out of a-z, A-Z, 0-9, ".", "_" and "-"; not "." and not "..". Names beginning with
-	// "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state" belong to the broker.
+	// 1 to 249 characters from a-z, A-Z, 0-9, ".", "_" and "-", but not "." or "..". The prefixes "__pulsemq",
+	// "__groups", "__consumer_offsets" and "__transaction_state" are reserved.
 	Name string
-	// Number of partitions; 0 takes the broker's default.
+	// Number of partitions. 0 uses the broker's default.
 	Partitions uint32
-	// Replicas of each partition; 0 takes the broker's default, which may be more than there are brokers. To ask for
-	// more than there are is INVALID_REPLICATION_FACTOR.
+	// Replication factor. 0 uses the broker's default, which may exceed the number of brokers. An explicit value
+	// that exceeds it returns INVALID_REPLICATION_FACTOR.
 	Replicas uint16
-	// Settings that differ from the defaults. A key given twice is INVALID_CONFIG.
+	// Settings that override the defaults. A duplicate key returns INVALID_CONFIG.
 	Configs []TopicConfig
-	// Check everything, create nothing. The answer then has an id of zeros.
+	// Validate the request without creating the topic. The returned ID is all zeros.
 	ValidateOnly bool
-	// Milliseconds to wait until the topic serves, else TIMED_OUT although it may still appear; 0 takes the broker's
-	// default.
+	// Milliseconds to wait until the topic is ready. 0 uses the broker's default. The topic may still be created
+	// after TIMED_OUT.
 	TimeoutMs uint32
 }
 
@@ -65,32 +65,32 @@ func (m *CreateTopicRequest) decode(r *reader) {
 	r.skipTags("create_topic_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *CreateTopicRequest) Command() Command { return CommandCreateTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CreateTopicRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CreateTopicRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CreateTopicRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CreateTopicRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("CREATE_TOPIC request")
 }
 
-// CreateTopicResponse says what was created.
+// CreateTopicResponse describes the new topic.
 type CreateTopicResponse struct {
-	// The new topic's id.
+	// The topic ID.
 	TopicID [16]byte
 	// Number of partitions.
 	Partitions uint32
-	// Replicas of each partition.
+	// The replication factor.
 	Replicas uint16
 }
 
@@ -116,19 +116,19 @@ func (m *CreateTopicResponse) decode(r *reader) {
 	r.skipTags("create_topic_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *CreateTopicResponse) Command() Command { return CommandCreateTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CreateTopicResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CreateTopicResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CreateTopicResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CreateTopicResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

@@ -4,12 +4,12 @@ package proto
 
 import "encoding/binary"
 
-// CreditRequest lets a subscription push more; the client sends it. Any request id may be used; a refusal comes
-// as ERROR with that id.
+// CreditRequest adds credit to a subscription. Any request ID can be used. A failure returns an ERROR with that
+// ID.
 type CreditRequest struct {
-	// The request id of the SUBSCRIBE that made the subscription.
+	// The request ID of the SUBSCRIBE that created the subscription.
 	Subscription uint64
-	// Record bytes added to the credit, at least 1. The sum saturates at 2^63-1.
+	// Record bytes to add to the credit, at least 1. The total saturates at 2^63-1.
 	Bytes uint64
 }
 
@@ -33,31 +33,31 @@ func (m *CreditRequest) decode(r *reader) {
 	r.skipTags("credit_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *CreditRequest) Command() Command { return CommandCredit }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CreditRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CreditRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CreditRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CreditRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("CREDIT request")
 }
 
-// CreditPush replaces the connection's window; the broker sends it. A smaller window counts from the next
-// request; what is already on its way is not punished.
+// CreditPush replaces the connection's window. A smaller window applies from the next request, not to requests
+// already in flight.
 type CreditPush struct {
-	// Payload bytes of requests that may be unanswered from now on.
+	// Maximum payload bytes of requests in flight.
 	WindowBytes uint64
-	// Requests that may be unanswered from now on.
+	// Maximum number of requests in flight.
 	WindowRequests uint32
 }
 
@@ -81,19 +81,19 @@ func (m *CreditPush) decode(r *reader) {
 	r.skipTags("credit_push")
 }
 
-// Command is the command whose push this is.
+// Command returns the command that this push belongs to.
 func (m *CreditPush) Command() Command { return CommandCredit }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *CreditPush) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *CreditPush) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *CreditPush) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *CreditPush) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

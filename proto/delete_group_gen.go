@@ -6,7 +6,7 @@ import "encoding/binary"
 
 // DeleteGroupRequest names the group.
 type DeleteGroupRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
 }
 
@@ -29,28 +29,28 @@ func (m *DeleteGroupRequest) decode(r *reader) {
 	r.skipTags("delete_group_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DeleteGroupRequest) Command() Command { return CommandDeleteGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DeleteGroupRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DeleteGroupRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DeleteGroupRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DeleteGroupRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DELETE_GROUP request")
 }
 
-// DeleteGroupResponse says that it is done.
+// DeleteGroupResponse confirms the deletion.
 type DeleteGroupResponse struct {
-	// The last epoch that the group had.
+	// The group's last epoch.
 	Epoch int64
 }
 
@@ -72,19 +72,19 @@ func (m *DeleteGroupResponse) decode(r *reader) {
 	r.skipTags("delete_group_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DeleteGroupResponse) Command() Command { return CommandDeleteGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DeleteGroupResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DeleteGroupResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DeleteGroupResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DeleteGroupResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

@@ -4,18 +4,18 @@ package proto
 
 import "encoding/binary"
 
-// DeleteRecordsRequest says what to drop.
+// DeleteRecordsRequest names the partition and the offset.
 type DeleteRecordsRequest struct {
-	// The topic's id from METADATA.
+	// The topic ID from METADATA.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The epoch the client believes the leader to have; -1 when it does not know.
+	// The leader epoch that the client knows, or -1 if unknown.
 	LeaderEpoch int32
-	// First offset to keep; -1 means the high watermark. Above the high watermark is OFFSET_OUT_OF_RANGE; at or
-	// below the log start it changes nothing.
+	// First offset to keep, or -1 for the high watermark. A higher offset returns OFFSET_OUT_OF_RANGE. One at or
+	// below the log start offset has no effect.
 	BeforeOffset int64
-	// Milliseconds to wait until the change is durable; 0 takes the broker's default.
+	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
 }
 
@@ -45,28 +45,28 @@ func (m *DeleteRecordsRequest) decode(r *reader) {
 	r.skipTags("delete_records_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DeleteRecordsRequest) Command() Command { return CommandDeleteRecords }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DeleteRecordsRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DeleteRecordsRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DeleteRecordsRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DeleteRecordsRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DELETE_RECORDS request")
 }
 
-// DeleteRecordsResponse says where the log starts now.
+// DeleteRecordsResponse reports the new start of the log.
 type DeleteRecordsResponse struct {
-	// Offset of the first record still kept.
+	// Offset of the oldest retained record.
 	LogStartOffset int64
 }
 
@@ -88,19 +88,19 @@ func (m *DeleteRecordsResponse) decode(r *reader) {
 	r.skipTags("delete_records_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DeleteRecordsResponse) Command() Command { return CommandDeleteRecords }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DeleteRecordsResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DeleteRecordsResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DeleteRecordsResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DeleteRecordsResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

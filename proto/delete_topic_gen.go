@@ -6,11 +6,11 @@ import "encoding/binary"
 
 // DeleteTopicRequest names the topic.
 type DeleteTopicRequest struct {
-	// The topic's name; empty when the id is given.
+	// The topic name, or empty if the ID is given.
 	Name string
-	// The topic's id; zeros when the name is given. Exactly one of the two is given.
+	// The topic ID, or zeros if the name is given. Give exactly one of the two.
 	TopicID [16]byte
-	// Milliseconds to wait for the deletion; 0 takes the broker's default.
+	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
 }
 
@@ -37,28 +37,28 @@ func (m *DeleteTopicRequest) decode(r *reader) {
 	r.skipTags("delete_topic_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DeleteTopicRequest) Command() Command { return CommandDeleteTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DeleteTopicRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DeleteTopicRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DeleteTopicRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DeleteTopicRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DELETE_TOPIC request")
 }
 
-// DeleteTopicResponse says what was deleted.
+// DeleteTopicResponse identifies the deleted topic.
 type DeleteTopicResponse struct {
-	// The id of the deleted topic.
+	// The topic ID.
 	TopicID [16]byte
 }
 
@@ -80,19 +80,19 @@ func (m *DeleteTopicResponse) decode(r *reader) {
 	r.skipTags("delete_topic_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DeleteTopicResponse) Command() Command { return CommandDeleteTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DeleteTopicResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DeleteTopicResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DeleteTopicResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DeleteTopicResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

@@ -6,21 +6,21 @@ import "encoding/binary"
 
 // DeliverPush carries records of one partition.
 type DeliverPush struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The cookie of the SUBSCRIBE that added the partition.
+	// The cookie from the SUBSCRIBE that added the partition.
 	Cookie uint32
-	// Epoch of the leader that sends.
+	// The sender's leader epoch.
 	LeaderEpoch int32
-	// One more than the last offset that consumers may see.
+	// The offset after the last record that consumers can read.
 	HighWatermark int64
-	// Offset of the first record still kept.
+	// Offset of the oldest retained record.
 	LogStartOffset int64
-	// Why no more records of this partition will come. Absent when they will. (Tag 0; left out when it is nil.)
+	// The error that ended delivery from this partition. Absent while delivery continues. (Tag 0; omitted if nil.)
 	Error *Error
-	// Whole record batches one after the other, in the order of their offsets. A slice of the input after decoding.
+	// Complete record batches in offset order. After decoding, it aliases the input.
 	Batches []byte
 }
 
@@ -77,33 +77,33 @@ func (m *DeliverPush) decode(r *reader) {
 	}
 }
 
-// Command is the command whose push this is.
+// Command returns the command that this push belongs to.
 func (m *DeliverPush) Command() Command { return CommandDeliver }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DeliverPush) IsAnswer() bool { return true }
 
-// HeadSize is the number of bytes that AppendHead appends.
+// HeadSize returns the number of bytes that AppendHead appends.
 func (m *DeliverPush) HeadSize() int { return m.size() }
 
 // AppendHead appends everything before the bulk bytes to b.
 func (m *DeliverPush) AppendHead(b []byte) []byte { return m.append(b) }
 
-// DecodeHead reads everything before the bulk bytes and says how many bytes that was. It leaves Batches alone. When b
-// ends too early the error is a *DecodeError with Short set: call again with more.
+// DecodeHead parses everything before the bulk bytes and returns its length. It does not modify Batches. If b
+// is too short, the error is a *DecodeError with Short set, and the caller can retry with more bytes.
 func (m *DeliverPush) DecodeHead(b []byte) (int, error) {
 	r := newReader(b)
 	m.decode(&r)
 	return r.off, r.finishHead("DELIVER push")
 }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DeliverPush) Size() int { return m.size() + len(m.Batches) }
 
 // AppendTo appends the payload to b.
 func (m *DeliverPush) AppendTo(b []byte) []byte { return append(m.append(b), m.Batches...) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DeliverPush) Decode(b []byte) error {
 	n, err := m.DecodeHead(b)
 	if err != nil {

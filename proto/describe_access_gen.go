@@ -4,9 +4,9 @@ package proto
 
 import "encoding/binary"
 
-// DescribeAccessRequest says where to go on.
+// DescribeAccessRequest selects a page.
 type DescribeAccessRequest struct {
-	// The last name of the page before; empty for the first one.
+	// The last name on the previous page, or empty for the first page.
 	After string
 }
 
@@ -29,19 +29,19 @@ func (m *DescribeAccessRequest) decode(r *reader) {
 	r.skipTags("describe_access_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DescribeAccessRequest) Command() Command { return CommandDescribeAccess }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeAccessRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeAccessRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeAccessRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeAccessRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -50,15 +50,15 @@ func (m *DescribeAccessRequest) Decode(b []byte) error {
 
 // DescribeAccessResponse carries a page of principals.
 type DescribeAccessResponse struct {
-	// The principal of this connection; anonymous where no login is required.
+	// The connection's principal, or anonymous if authentication is off.
 	Caller string
-	// The groups of its token, as group:NAME.
+	// The groups in the caller's token, as group:NAME.
 	CallerGroups []string
-	// The caller has the right secure, so the pages hold every principal.
+	// True if the caller has the secure permission, so that every principal is listed.
 	Complete bool
-	// The page.
+	// The principals on this page.
 	Principals []AccessPrincipal
-	// Another page follows.
+	// True if another page follows.
 	More bool
 }
 
@@ -115,38 +115,38 @@ func (m *DescribeAccessResponse) decode(r *reader) {
 	r.skipTags("describe_access_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DescribeAccessResponse) Command() Command { return CommandDescribeAccess }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeAccessResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeAccessResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeAccessResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeAccessResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_ACCESS response")
 }
 
-// AccessPrincipal is a principal with all that is said of it.
+// AccessPrincipal is a principal with its passwords, roles, grants and quota.
 type AccessPrincipal struct {
-	// With its kind.
+	// The name, including its kind.
 	Name string
-	// It cannot log in.
+	// True if it cannot authenticate.
 	Disabled bool
-	// Of a user: at most two, the newer one first.
+	// A user's password verifiers: at most two, newest first.
 	Secrets []AccessSecret
-	// As role:NAME.
+	// Its roles, as role:NAME.
 	Roles []string
-	// Its own, without those of its roles.
+	// Its direct grants, excluding those of its roles.
 	Grants []AccessGrant
-	// Its bounds.
+	// Its quota.
 	Quota AccessQuota
 }
 

@@ -6,7 +6,7 @@ package proto
 type DescribeBrokerRequest struct {
 	// One of status, history, connections, commands, events and settings.
 	Report string
-	// A JSON object that narrows history and connections; empty for the others.
+	// A JSON object that filters history and connections. Empty for other reports.
 	Query []byte
 }
 
@@ -32,19 +32,19 @@ func (m *DescribeBrokerRequest) decode(r *reader) {
 	r.skipTags("describe_broker_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DescribeBrokerRequest) Command() Command { return CommandDescribeBroker }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeBrokerRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeBrokerRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeBrokerRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeBrokerRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -76,19 +76,19 @@ func (m *DescribeBrokerResponse) decode(r *reader) {
 	r.skipTags("describe_broker_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DescribeBrokerResponse) Command() Command { return CommandDescribeBroker }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeBrokerResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeBrokerResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeBrokerResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeBrokerResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

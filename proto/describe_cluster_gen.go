@@ -7,23 +7,23 @@ import (
 	"strconv"
 )
 
-// NodeState says what a node is meant to do.
+// NodeState is the administrative state of a node.
 type NodeState uint8
 
 const (
-	// It keeps and leads partitions.
+	// The node hosts and leads partitions.
 	NodeStateActive NodeState = 0
-	// It gets nothing new, and gives up what other nodes can take.
+	// The node gets no new replicas and hands over those that other nodes can take.
 	NodeStateDraining NodeState = 1
-	// It is drained, and removed when it has nothing left.
+	// The node is draining and will be removed when it is empty.
 	NodeStateDecommissioning NodeState = 2
-	// Its data folder is lost, and partitions still count on it.
+	// The node's data directory is lost, but partitions still list it as a replica.
 	NodeStateReplacing NodeState = 3
-	// The next empty data folder that starts under its id takes its place.
+	// The next node that starts with this ID and an empty data directory takes its place.
 	NodeStateVacant NodeState = 4
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v NodeState) Valid() bool {
 	switch v {
 	case NodeStateActive, NodeStateDraining, NodeStateDecommissioning, NodeStateReplacing, NodeStateVacant:
@@ -32,7 +32,7 @@ func (v NodeState) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v NodeState) String() string {
 	switch v {
 	case NodeStateActive:
@@ -49,7 +49,7 @@ func (v NodeState) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// DescribeClusterRequest says how much to tell.
+// DescribeClusterRequest selects the level of detail.
 type DescribeClusterRequest struct {
 	// Whether to list the moves.
 	Moves bool
@@ -73,19 +73,19 @@ func (m *DescribeClusterRequest) decode(r *reader) {
 	r.skipTags("describe_cluster_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DescribeClusterRequest) Command() Command { return CommandDescribeCluster }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeClusterRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeClusterRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeClusterRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeClusterRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -94,17 +94,17 @@ func (m *DescribeClusterRequest) Decode(b []byte) error {
 
 // DescribeClusterResponse describes the cluster.
 type DescribeClusterResponse struct {
-	// Version of the metadata, as in METADATA.
+	// The metadata version, as in METADATA.
 	MetadataEpoch uint64
-	// The node that leads the metadata; 0 when the broker knows of none, and nothing can be changed.
+	// The controller's node ID. 0 means that none is known, so metadata cannot be changed.
 	Controller uint32
 	// The finalized feature level.
 	Level uint16
-	// Whether replicas and leaders are being spread evenly.
+	// True while replicas and leaders are being balanced.
 	Balancing bool
-	// The nodes in the order of their ids.
+	// The nodes, sorted by ID.
 	Nodes []ClusterNode
-	// The first 10,000 moves that run or wait for their turn.
+	// The first 10,000 running or queued moves.
 	Moves []PartitionMove
 }
 
@@ -162,19 +162,19 @@ func (m *DescribeClusterResponse) decode(r *reader) {
 	r.skipTags("describe_cluster_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DescribeClusterResponse) Command() Command { return CommandDescribeCluster }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeClusterResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeClusterResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeClusterResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeClusterResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -183,19 +183,19 @@ func (m *DescribeClusterResponse) Decode(b []byte) error {
 
 // ClusterNode is a node of the cluster. METADATA has its address and rack.
 type ClusterNode struct {
-	// Its id.
+	// The node ID.
 	NodeID uint32
-	// What it is meant to do.
+	// Its administrative state.
 	State NodeState
-	// Whether the answering broker hears it.
+	// True if this broker currently hears from the node.
 	Heard bool
-	// Whether it is one of those of whom a majority decides about the metadata.
+	// True if the node votes in the metadata quorum.
 	Voter bool
-	// The newest feature level that it read at its last start.
+	// The highest feature level that the node supported when it last started.
 	LevelMax uint16
-	// How many partitions it leads, those of the broker's own topics included.
+	// Number of partitions that it leads, including those of internal topics.
 	Leaders uint32
-	// How many partitions have a replica there, or are being copied there.
+	// Number of replicas that it hosts or is receiving.
 	Replicas uint32
 }
 

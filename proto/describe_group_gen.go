@@ -6,7 +6,7 @@ import "encoding/binary"
 
 // DescribeGroupRequest names the group.
 type DescribeGroupRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
 }
 
@@ -29,19 +29,19 @@ func (m *DescribeGroupRequest) decode(r *reader) {
 	r.skipTags("describe_group_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DescribeGroupRequest) Command() Command { return CommandDescribeGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeGroupRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeGroupRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeGroupRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeGroupRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -50,15 +50,15 @@ func (m *DescribeGroupRequest) Decode(b []byte) error {
 
 // DescribeGroupResponse describes the group.
 type DescribeGroupResponse struct {
-	// 0 stream, 1 queue.
+	// 0 stream (consumer group), 1 queue (queue group).
 	Kind GroupKind
 	// 0 empty, 1 settled, 2 moving.
 	State GroupState
-	// The group's epoch.
+	// The group epoch.
 	Epoch int64
-	// Since when it has no members, in Unix milliseconds; -1 while it has some.
+	// When the group became empty, in Unix milliseconds, or -1 if it has members.
 	EmptySinceMs int64
-	// The members in the order of their ids.
+	// The members, sorted by ID.
 	Members []GroupMember
 }
 
@@ -101,46 +101,46 @@ func (m *DescribeGroupResponse) decode(r *reader) {
 	r.skipTags("describe_group_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DescribeGroupResponse) Command() Command { return CommandDescribeGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeGroupResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeGroupResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeGroupResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeGroupResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_GROUP response")
 }
 
-// GroupMember is a member and what it has.
+// GroupMember is a group member and its assignment.
 type GroupMember struct {
-	// As it joined.
+	// As sent in JOIN_GROUP.
 	MemberID string
-	// As it joined; empty for none.
+	// As sent in JOIN_GROUP. May be empty.
 	InstanceID string
-	// As it joined.
+	// As sent in JOIN_GROUP.
 	ClientName string
-	// The address that it joined from.
+	// The address that the member joined from.
 	Host string
-	// The epoch of its membership.
+	// The member epoch.
 	MemberEpoch int64
-	// As it joined.
+	// As sent in JOIN_GROUP.
 	SessionTimeoutMs uint32
-	// As it joined.
+	// As sent in JOIN_GROUP.
 	RebalanceTimeoutMs uint32
-	// Milliseconds since it was last heard of.
+	// Milliseconds since the member's last contact.
 	HeardMs int64
-	// What it may read.
+	// The partitions that the member may read.
 	Assignment GroupAssignment
-	// What it was told to give up and has not yet.
+	// Revoked partitions that the member has not given up yet.
 	Leaving []AssignedTopic
 }
 

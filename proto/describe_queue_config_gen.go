@@ -6,7 +6,7 @@ import "encoding/binary"
 
 // DescribeQueueConfigRequest names the group.
 type DescribeQueueConfigRequest struct {
-	// The group's name; empty asks for the defaults and the names of the groups that differ from them.
+	// The group name. Empty returns the defaults and the names of the groups that override them.
 	Group string
 }
 
@@ -29,19 +29,19 @@ func (m *DescribeQueueConfigRequest) decode(r *reader) {
 	r.skipTags("describe_queue_config_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DescribeQueueConfigRequest) Command() Command { return CommandDescribeQueueConfig }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeQueueConfigRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeQueueConfigRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeQueueConfigRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeQueueConfigRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -52,7 +52,7 @@ func (m *DescribeQueueConfigRequest) Decode(b []byte) error {
 type DescribeQueueConfigResponse struct {
 	// Every setting.
 	Configs []QueueConfigEntry
-	// When no group was named: those with settings, ascending.
+	// The groups with custom settings, sorted by name. Only set if no group was named.
 	Groups []string
 }
 
@@ -102,19 +102,19 @@ func (m *DescribeQueueConfigResponse) decode(r *reader) {
 	r.skipTags("describe_queue_config_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DescribeQueueConfigResponse) Command() Command { return CommandDescribeQueueConfig }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeQueueConfigResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeQueueConfigResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeQueueConfigResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeQueueConfigResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -125,11 +125,11 @@ func (m *DescribeQueueConfigResponse) Decode(b []byte) error {
 type QueueConfigEntry struct {
 	// The setting's key.
 	Key string
-	// Its value in the written form that ALTER_QUEUE takes.
+	// The value, in the format that ALTER_QUEUE accepts.
 	Value string
-	// Whether it differs from the default.
+	// True if the value differs from the default.
 	Changed bool
-	// What the setting does.
+	// A description of the setting.
 	Doc string
 }
 

@@ -7,23 +7,23 @@ import (
 	"strconv"
 )
 
-// QueueRecordState says where a record of a queue group stands.
+// QueueRecordState is the state of a record in a queue group.
 type QueueRecordState uint8
 
 const (
-	// It can be leased.
+	// Ready to be leased.
 	QueueRecordStateAvailable QueueRecordState = 0
-	// A member has it.
+	// Leased to a member.
 	QueueRecordStateLeased QueueRecordState = 1
-	// It waits for its delay.
+	// Waiting for a retry delay.
 	QueueRecordStateDelayed QueueRecordState = 2
-	// It is on its way to the dead-letter topic.
+	// Being dead-lettered.
 	QueueRecordStateDying QueueRecordState = 3
-	// Its attempts are used up, or it was rejected, and there is no dead-letter topic.
+	// Out of attempts or rejected, and there is no dead-letter topic.
 	QueueRecordStateDead QueueRecordState = 4
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v QueueRecordState) Valid() bool {
 	switch v {
 	case QueueRecordStateAvailable, QueueRecordStateLeased, QueueRecordStateDelayed, QueueRecordStateDying, QueueRecordStateDead:
@@ -32,7 +32,7 @@ func (v QueueRecordState) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v QueueRecordState) String() string {
 	switch v {
 	case QueueRecordStateAvailable:
@@ -49,25 +49,25 @@ func (v QueueRecordState) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// QueueHold says what holds the deliveries of a queue group back.
+// QueueHold is the reason that a queue group's deliveries are held back.
 type QueueHold uint8
 
 const (
-	// Nothing.
+	// Deliveries are not held back.
 	QueueHoldNone QueueHold = 0
-	// Somebody has paused the group.
+	// The group is paused.
 	QueueHoldPaused QueueHold = 1
-	// The circuit breaker is open: too many deliveries have failed.
+	// The circuit breaker is open because too many deliveries failed.
 	QueueHoldBreaker QueueHold = 2
 	// The group has max.in.flight records leased.
 	QueueHoldConcurrency QueueHold = 3
 	// The group has reached max.rate.
 	QueueHoldRate QueueHold = 4
-	// The coordinator, which counts for the group's limits, is new or does not answer.
+	// The coordinator, which enforces the group's limits, is new or not responding.
 	QueueHoldCoordinator QueueHold = 5
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v QueueHold) Valid() bool {
 	switch v {
 	case QueueHoldNone, QueueHoldPaused, QueueHoldBreaker, QueueHoldConcurrency, QueueHoldRate, QueueHoldCoordinator:
@@ -76,7 +76,7 @@ func (v QueueHold) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v QueueHold) String() string {
 	switch v {
 	case QueueHoldNone:
@@ -95,13 +95,13 @@ func (v QueueHold) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// DescribeQueueRequest says what is asked for.
+// DescribeQueueRequest selects the group and partitions.
 type DescribeQueueRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
-	// Every partition that this broker leads and the group has leased from; items must be empty.
+	// Select every partition that this broker leads and the group has leased from. Requires items to be empty.
 	All bool
-	// The partitions asked for.
+	// The partitions to describe.
 	Items []TopicPartition
 }
 
@@ -141,29 +141,28 @@ func (m *DescribeQueueRequest) decode(r *reader) {
 	r.skipTags("describe_queue_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DescribeQueueRequest) Command() Command { return CommandDescribeQueue }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeQueueRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeQueueRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeQueueRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeQueueRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_QUEUE request")
 }
 
-// DescribeQueueResponse says how the group stands.
+// DescribeQueueResponse reports the state of each partition.
 type DescribeQueueResponse struct {
-	// One result per item of the request in the same order; or one per partition in the order of topic ids and
-	// numbers.
+	// One result per request item, in the same order. With all, results are sorted by topic ID and partition.
 	Items []QueuePartition
 }
 
@@ -198,63 +197,63 @@ func (m *DescribeQueueResponse) decode(r *reader) {
 	r.skipTags("describe_queue_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DescribeQueueResponse) Command() Command { return CommandDescribeQueue }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeQueueResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeQueueResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeQueueResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeQueueResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_QUEUE response")
 }
 
-// QueuePartition how a queue group stands in one partition.
+// QueuePartition is the state of a queue group in one partition.
 type QueuePartition struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// Why there is no answer; code NONE when there is one.
+	// The error, or code NONE on success.
 	Error Error
-	// Everything below is settled. It is that of the oldest dead record when there is one, and the group has come
-	// further.
+	// All records below this offset are settled. If there are dead records, it stays at the oldest one while the
+	// group moves on.
 	LowOffset int64
-	// Nothing from here on has been leased yet.
+	// No record at or above this offset has been leased yet.
 	HighOffset int64
-	// One more than the last offset that consumers may see.
+	// The offset after the last record that consumers can read.
 	HighWatermark int64
 	// Records that can be leased now.
 	Available uint64
-	// Records that are leased.
+	// Records that are currently leased.
 	Leased uint64
-	// Records that wait for their delay.
+	// Records waiting for a retry delay.
 	Delayed uint64
-	// Records that are on their way to the dead-letter topic.
+	// Records that are being dead-lettered.
 	Dying uint64
-	// Records whose attempts are used up, or that were rejected, while the topic had no dead-letter topic.
+	// Records that exhausted their attempts or were rejected while the topic had no dead-letter topic.
 	Dead uint64
-	// Records between the oldest that is neither settled nor dead, and the high offset.
+	// Records from the oldest one that is neither settled nor dead up to high_offset.
 	WindowRecords uint64
-	// How many there may be; then nothing is leased until the oldest is settled.
+	// The limit on window_records. At the limit, no new record is leased until the oldest is settled.
 	WindowRecordsMax uint64
-	// The oldest records that are not settled, at most 10, of which at least 5 are not dead if there are as many.
+	// Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist.
 	Blockers []QueueBlocker
-	// Where dead records lie that the group has passed over, the oldest first; as many as the answer has room for.
-	// (Tag 0; left out when it is empty.)
+	// Ranges of dead records that the group has moved past, oldest first, as many as fit in the response. (Tag 0;
+	// omitted if empty.)
 	DeadPlaces []QueuePlace
-	// What holds the group's deliveries back in the partition. (Tag 1; left out when it is 0.)
+	// The reason that deliveries from this partition are held back. (Tag 1; omitted if 0.)
 	Hold QueueHold
-	// Records of the window that wait for earlier ones of their key, or for its rate. (Tag 2; left out when it is
-	// 0.)
+	// Records in the window that are waiting for an earlier record with the same key, or for the key's rate limit.
+	// (Tag 2; omitted if 0.)
 	KeyWaiting uint64
 }
 
@@ -387,16 +386,16 @@ func (m *QueuePartition) decode(r *reader) {
 	}
 }
 
-// QueuePlace dead records one after the other, base up to but not including next. They hold nothing up, and can
-// still be read from their topic.
+// QueuePlace is a range of consecutive dead records. They do not block the queue and can still be read from
+// their topic.
 type QueuePlace struct {
-	// The first record.
+	// Offset of the first record.
 	BaseOffset int64
-	// One more than the last record.
+	// The offset after the last record.
 	NextOffset int64
-	// How often they were delivered.
+	// Number of deliveries.
 	Attempt uint32
-	// Why they died.
+	// The failure reason.
 	Reason string
 }
 
@@ -425,19 +424,19 @@ func (m *QueuePlace) decode(r *reader) {
 	r.skipTags("queue_place")
 }
 
-// QueueBlocker is one of the oldest records that are not settled.
+// QueueBlocker is one of the oldest unsettled records.
 type QueueBlocker struct {
-	// The record.
+	// The record's offset.
 	Offset int64
-	// How often it has been delivered.
+	// Number of deliveries so far.
 	Attempt uint32
-	// What it waits for.
+	// The record's state.
 	State QueueRecordState
-	// Who has it leased; empty when nobody has.
+	// The member that has the lease, or empty if none does.
 	MemberID string
-	// When the lease or the delay is over, in Unix milliseconds; -1 for neither.
+	// When the lease or delay ends, in Unix milliseconds, or -1 if there is neither.
 	UntilMs int64
-	// Why it is dying or dead, or was given back last; may be empty.
+	// The reason for the latest failure or nack. May be empty.
 	Reason string
 }
 

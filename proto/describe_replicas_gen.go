@@ -4,9 +4,9 @@ package proto
 
 import "encoding/binary"
 
-// DescribeReplicasRequest names a page.
+// DescribeReplicasRequest selects a page.
 type DescribeReplicasRequest struct {
-	// The last topic of the previous page; empty for the first page.
+	// The last topic on the previous page, or empty for the first page.
 	AfterTopic string
 }
 
@@ -29,30 +29,30 @@ func (m *DescribeReplicasRequest) decode(r *reader) {
 	r.skipTags("describe_replicas_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DescribeReplicasRequest) Command() Command { return CommandDescribeReplicas }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeReplicasRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeReplicasRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeReplicasRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeReplicasRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_REPLICAS request")
 }
 
-// DescribeReplicasResponse is one page.
+// DescribeReplicasResponse is one page of results.
 type DescribeReplicasResponse struct {
-	// The topics of this page.
+	// The topics on this page.
 	Topics []TopicReplicas
-	// Whether another page follows.
+	// True if another page follows.
 	More bool
 }
 
@@ -89,19 +89,19 @@ func (m *DescribeReplicasResponse) decode(r *reader) {
 	r.skipTags("describe_replicas_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DescribeReplicasResponse) Command() Command { return CommandDescribeReplicas }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeReplicasResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeReplicasResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeReplicasResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeReplicasResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -110,11 +110,11 @@ func (m *DescribeReplicasResponse) Decode(b []byte) error {
 
 // TopicReplicas is a topic with the replicas of its partitions.
 type TopicReplicas struct {
-	// The topic's name.
+	// The topic name.
 	Name string
-	// How many replicas each partition is to have with the nodes that there are.
+	// The target number of replicas per partition, given the current nodes.
 	Factor uint16
-	// The partitions 0 to count-1 in order.
+	// The partitions, indexed by partition number.
 	Partitions []PartitionReplicas
 }
 
@@ -154,17 +154,17 @@ func (m *TopicReplicas) decode(r *reader) {
 	r.skipTags("topic_replicas")
 }
 
-// PartitionReplicas is the replicas of a partition. Its number is its place in the list.
+// PartitionReplicas is the replicas of a partition.
 type PartitionReplicas struct {
-	// Whether the answering broker leads and serves it. If not, the size is 0 and there are no followers.
+	// True if this broker leads and serves the partition. Otherwise, the size is 0 and there are no followers.
 	Served bool
-	// Epoch of its leader; -1 when unknown.
+	// The leader epoch, or -1 if unknown.
 	LeaderEpoch int32
-	// Node ids of the replicas that count, ascending.
+	// Node IDs of the voting replicas, in ascending order.
 	Replicas []uint32
-	// Bytes the partition occupies on the leader's disk.
+	// The partition's size on the leader's disk.
 	SizeBytes uint64
-	// The other replicas, and those that are being filled.
+	// The other replicas, including those that are still being copied.
 	Followers []FollowerLag
 }
 
@@ -218,19 +218,19 @@ func (m *PartitionReplicas) decode(r *reader) {
 	r.skipTags("partition_replicas")
 }
 
-// FollowerLag says how far a replica is behind its leader.
+// FollowerLag is the lag of a follower behind its leader.
 type FollowerLag struct {
-	// The node that has it.
+	// The follower's node ID.
 	NodeID uint32
-	// Whether it counts for the majority; one that is being filled does not.
+	// True if the follower counts toward the quorum. One that is still being copied does not.
 	Voter bool
-	// Whether it gets new records as they come.
+	// True if the follower receives new records as they arrive.
 	InSync bool
-	// Records that it lacks.
+	// Lag in records.
 	LagRecords uint64
-	// Bytes that it lacks; an estimate.
+	// Estimated lag in bytes.
 	LagBytes uint64
-	// For how many milliseconds it has lacked some.
+	// Milliseconds for which the follower has been behind.
 	LagMs uint64
 }
 

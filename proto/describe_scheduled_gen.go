@@ -4,14 +4,14 @@ package proto
 
 import "encoding/binary"
 
-// DescribeScheduledRequest names a page.
+// DescribeScheduledRequest selects a page.
 type DescribeScheduledRequest struct {
-	// The id of the schedule topic from METADATA.
+	// The ID of the schedule topic, from METADATA.
 	TopicID [16]byte
-	// How many messages to list; more than 1,000 is 1,000. With 0 the answer has no keys, values or headers, of
-	// schedules neither.
+	// Maximum number of messages to list, capped at 1,000. With 0, the response has no keys, values or headers, even
+	// for schedules.
 	MessagesMax uint32
-	// That of the previous page; empty for the first.
+	// The cursor from the previous page, or empty for the first page.
 	Cursor []byte
 }
 
@@ -38,45 +38,45 @@ func (m *DescribeScheduledRequest) decode(r *reader) {
 	r.skipTags("describe_scheduled_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DescribeScheduledRequest) Command() Command { return CommandDescribeScheduled }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeScheduledRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeScheduledRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeScheduledRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeScheduledRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_SCHEDULED request")
 }
 
-// DescribeScheduledResponse is one page.
+// DescribeScheduledResponse is one page of results.
 type DescribeScheduledResponse struct {
-	// Messages that wait. While cancels_pending is not 0 it may include cancelled ones.
+	// Number of pending messages. It may include canceled ones while cancels_pending is not 0.
 	Waiting uint64
-	// About what they take.
+	// Their approximate size.
 	WaitingBytes uint64
-	// Cancelled keys and ids whose messages are not yet removed from the disk.
+	// Canceled keys and IDs whose messages are still on disk.
 	CancelsPending uint32
-	// Unix milliseconds at which the first message behind the cursor is due; -1 when there is none.
+	// When the first message after the cursor is due, in Unix milliseconds, or -1 if there is none.
 	NextDueMs int64
-	// In the order of their delivery; never a cancelled one. A page ends early at 256 KiB.
+	// The messages in delivery order, excluding canceled ones. A page ends early at 256 KiB.
 	Messages []ScheduledMessage
-	// Names the next page; empty on the last.
+	// The cursor for the next page, or empty on the last page.
 	Cursor []byte
-	// All recurring schedules in the order of their names, on the first page.
+	// All recurring schedules, sorted by name. Only on the first page.
 	Schedules []RecurringSchedule
-	// Present while messages that fell due are listed no more, and may not be in their topic yet. (Tag 0; left out
-	// when it is nil.)
+	// Present while due messages are no longer listed but may not have reached their topic yet. (Tag 0; omitted if
+	// nil.)
 	InTransit *ScheduledTransit
-	// Tells null from empty in `messages`. Absent when its lists are empty. (Tag 1; left out when it is nil.)
+	// Distinguishes null from empty in `messages`. Absent if all of its lists are empty. (Tag 1; omitted if nil.)
 	Nulls *ScheduledNulls
 }
 
@@ -177,31 +177,31 @@ func (m *DescribeScheduledResponse) decode(r *reader) {
 	}
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DescribeScheduledResponse) Command() Command { return CommandDescribeScheduled }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeScheduledResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeScheduledResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeScheduledResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeScheduledResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_SCHEDULED response")
 }
 
-// ScheduledTransit bounds the messages on their way. They have arrived once a first page has neither a from_ms
-// nor a next_due_ms up to this to_ms.
+// ScheduledTransit is the time range of the messages in transit. They have all arrived once a later first page
+// has no from_ms or next_due_ms at or before this to_ms.
 type ScheduledTransit struct {
-	// Unix milliseconds at which the earliest was due.
+	// When the earliest message was due, in Unix milliseconds.
 	FromMs int64
-	// Unix milliseconds up to which to wait.
+	// The end of the range, in Unix milliseconds.
 	ToMs int64
 }
 
@@ -225,13 +225,13 @@ func (m *ScheduledTransit) decode(r *reader) {
 	r.skipTags("scheduled_transit")
 }
 
-// ScheduledNulls names places in a page, from 0 on and ascending.
+// ScheduledNulls lists zero-based positions within a page, in ascending order.
 type ScheduledNulls struct {
-	// The messages whose key is empty and not null.
+	// Messages whose key is empty rather than null.
 	EmptyKeys []uint32
-	// The messages whose value is null.
+	// Messages whose value is null.
 	NullValues []uint32
-	// The headers whose value is null, counted through all messages.
+	// Headers whose value is null, counted across all messages.
 	NullHeaders []uint32
 }
 

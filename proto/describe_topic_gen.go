@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// ConfigSource says where a setting's value comes from.
+// ConfigSource is the source of a setting's value.
 type ConfigSource uint8
 
 const (
@@ -17,7 +17,7 @@ const (
 	ConfigSourceTopic ConfigSource = 1
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v ConfigSource) Valid() bool {
 	switch v {
 	case ConfigSourceDefault, ConfigSourceTopic:
@@ -26,7 +26,7 @@ func (v ConfigSource) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v ConfigSource) String() string {
 	switch v {
 	case ConfigSourceDefault:
@@ -39,9 +39,9 @@ func (v ConfigSource) String() string {
 
 // DescribeTopicRequest names the topic.
 type DescribeTopicRequest struct {
-	// The topic's name; empty when the id is given.
+	// The topic name, or empty if the ID is given.
 	Name string
-	// The topic's id; zeros when the name is given. Exactly one of the two is given.
+	// The topic ID, or zeros if the name is given. Give exactly one of the two.
 	TopicID [16]byte
 }
 
@@ -66,19 +66,19 @@ func (m *DescribeTopicRequest) decode(r *reader) {
 	r.skipTags("describe_topic_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *DescribeTopicRequest) Command() Command { return CommandDescribeTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeTopicRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeTopicRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeTopicRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeTopicRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -87,15 +87,15 @@ func (m *DescribeTopicRequest) Decode(b []byte) error {
 
 // DescribeTopicResponse describes the topic.
 type DescribeTopicResponse struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The topic's name.
+	// The topic name.
 	Name string
-	// Replicas of each partition.
+	// The replication factor.
 	Replicas uint16
-	// The partitions 0 to count-1 in order.
+	// The partitions, indexed by partition number.
 	Partitions []PartitionDescription
-	// Every setting in the order of its key.
+	// Every setting, sorted by key.
 	Configs []TopicConfigEntry
 }
 
@@ -152,44 +152,44 @@ func (m *DescribeTopicResponse) decode(r *reader) {
 	r.skipTags("describe_topic_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *DescribeTopicResponse) Command() Command { return CommandDescribeTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *DescribeTopicResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *DescribeTopicResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *DescribeTopicResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *DescribeTopicResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("DESCRIBE_TOPIC response")
 }
 
-// PartitionDescription is a partition with its offsets. Its number is its place in the list.
+// PartitionDescription is a partition with its offsets.
 type PartitionDescription struct {
-	// Why the offsets are not known here; code NONE when they are, else they are -1 and the size is 0.
+	// The error, or code NONE on success. On error, the offsets are -1 and the size is 0.
 	Error Error
-	// Node id of the leader; 0 when there is none now.
+	// The leader's node ID, or 0 if there is no leader.
 	Leader uint32
-	// Epoch of that leader; -1 when unknown.
+	// The leader epoch, or -1 if unknown.
 	LeaderEpoch int32
-	// Node ids of the replicas, ascending.
+	// Node IDs of the replicas, in ascending order.
 	Replicas []uint32
-	// Offset of the first record still kept.
+	// Offset of the oldest retained record.
 	LogStartOffset int64
-	// One more than the last offset that consumers may see.
+	// The offset after the last record that consumers can read.
 	HighWatermark int64
-	// The next offset to be given out.
+	// The offset that the next appended record will get.
 	LogEndOffset int64
-	// Bytes the partition occupies on the leader's disk.
+	// The partition's size on the leader's disk.
 	SizeBytes uint64
-	// How whole its stored records are known to be. (Tag 0; left out when it is nil.)
+	// The integrity of the stored records. (Tag 0; omitted if nil.)
 	Storage *PartitionStorage
 }
 
@@ -262,17 +262,17 @@ func (m *PartitionDescription) decode(r *reader) {
 	}
 }
 
-// PartitionStorage says what the leader knows of a partition's stored records.
+// PartitionStorage is the integrity of a partition's stored records, as known to its leader.
 type PartitionStorage struct {
-	// All that was sealed then, in Unix milliseconds, has been read again and verified since; -1 when unknown.
+	// All data that was sealed at this time, in Unix milliseconds, has since been verified. -1 if unknown.
 	VerifiedMs int64
-	// Whether a verification that VERIFY_TOPIC asked for has not ended yet.
+	// True while a verification requested by VERIFY_TOPIC is pending or running.
 	Verifying bool
 	// Bytes that a verification reads.
 	SealedBytes uint64
-	// How many damaged ranges are known; more than are listed when there are very many.
+	// Number of known corrupt ranges. It can exceed the number listed.
 	DamagesTotal uint32
-	// The damaged ranges in ascending order.
+	// The corrupt ranges, in ascending order.
 	Damages []StoredDamage
 }
 
@@ -315,15 +315,16 @@ func (m *PartitionStorage) decode(r *reader) {
 	r.skipTags("partition_storage")
 }
 
-// StoredDamage is a range of offsets whose records the disk lost. Reads of it answer CORRUPT_RECORD.
+// StoredDamage is a range of offsets whose records are corrupt or missing on disk. Reading it returns
+// CORRUPT_RECORD.
 type StoredDamage struct {
 	// The offsets.
 	Range DamagedRange
-	// When the broker met it since its last start, in Unix milliseconds.
+	// When the broker detected it in its current run, in Unix milliseconds.
 	FoundMs int64
-	// The file that should hold them, in the data folder; empty when it is not known.
+	// The affected file in the data directory, or empty if unknown.
 	File string
-	// What is wrong; for people.
+	// A human-readable description of the problem.
 	Text string
 }
 
@@ -354,15 +355,15 @@ func (m *StoredDamage) decode(r *reader) {
 	r.skipTags("stored_damage")
 }
 
-// TopicConfigEntry is one setting of a topic as the broker sees it.
+// TopicConfigEntry is one topic setting with its effective value.
 type TopicConfigEntry struct {
 	// The setting's key.
 	Key string
-	// Its value in the written form that CREATE_TOPIC takes.
+	// The value, in the format that CREATE_TOPIC accepts.
 	Value string
 	// 0 the broker's default, 1 set on the topic.
 	Source ConfigSource
-	// What the setting does.
+	// A description of the setting.
 	Doc string
 }
 

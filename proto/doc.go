@@ -1,23 +1,23 @@
-// Package proto is PulseMQ's wire protocol as pure functions over bytes: frames, commands, record
-// batches and error codes. It does no I/O and imports nothing of the broker, so clients depend on
-// it without the broker's libraries.
+// Package proto implements PulseMQ's wire protocol as pure functions over bytes: frames, commands,
+// record batches and error codes. It does no I/O and imports no broker packages, so clients can use
+// it without the broker's dependencies.
 //
-// # Where things come from
+// # Files
 //
-// schema/*.yaml describes every command, structure and error once. tools/gen makes the *_gen.go
-// files here and docs/protocol from it; go run ./tools/gen -check fails when they are stale.
-// Everything else is written by hand.
+// schema/*.yaml defines every command, structure and error. tools/gen generates the *_gen.go files
+// and docs/protocol from it, and go run ./tools/gen -check fails if they are stale. The other files
+// are handwritten.
 //
 //	frame.go           the header around every payload
-//	reader.go          bounds-checked reading of payloads; append.go is the other way round
-//	command.go         what a command number means; error.go the same for codes
+//	reader.go          bounds-checked reading of payloads; append.go writes them
+//	command.go         command numbers; error.go has the error codes
 //	*_gen.go           one structure per message, with Size, AppendTo and Decode
-//	batch.go           a record batch as a view over its bytes; batch_validate.go the rules for it
-//	batch_builder.go   records into batches; record.go batches into records
-//	codec*.go          the five compressions
-//	crc.go             CRC32C, and combining two of them
-//	partitioner.go     which partition a key belongs to
-//	limits.go          what a broker allows and clients check first
+//	batch.go           a record batch as a view over its bytes; batch_validate.go validates it
+//	batch_builder.go   batch encoding; record.go decodes batches
+//	codec*.go          the compression codecs
+//	crc.go             CRC32C, including combining checksums
+//	partitioner.go     the mapping from keys to partitions
+//	limits.go          broker limits that clients check before sending
 //
 // # Frame
 //
@@ -27,13 +27,13 @@
 //	+--------+---------+---------+-------------+---------~
 //	   u32       u8        u8         u64
 //
-// length counts what follows it. Bit 7 of command marks an answer. A payload is
+// length counts the bytes after it. Bit 7 of command marks a response. A payload is
 //
 //	fixed fields | tagged fields: count, count x (tag, size, value) | bulk bytes to the end of the frame
 //
-// and every structure inside it is the same without the bulk bytes. Reading never copies bytes
-// (strings are copied), never makes room for more than the payload can hold, and refuses what has a
-// second form. Messages are decoded into values that the caller owns, whose lists are used again.
+// Nested structures have the same layout without the bulk bytes. Decoding copies strings but not
+// byte fields, never allocates more than the payload could fill, and rejects non-canonical
+// encodings. Messages are decoded into caller-owned values, whose slices are reused.
 //
 // # Record batch
 //
@@ -51,13 +51,13 @@
 //	+----------------+---------------+-------------+----------------+---------------+-------+---------~
 //	       i64              i64            i64            i16              i32         i32
 //
-// length counts from the leader epoch on. crc covers everything from the attributes on, so the
-// broker sets base offset and leader epoch freely. What else it or a producer changes in the header
-// (append time, producer, sequence) costs a checksum of 40 bytes: the one of the records is taken
-// out of the old crc and combined with that of the new header. In the same way storage makes the
-// checksum of a frame from those of its batches.
+// length counts the bytes from the leader epoch on. crc covers everything from the attributes on,
+// so the broker can set the base offset and leader epoch freely. Changing other header fields
+// (append time, producer, sequence) requires checksumming only 40 bytes: the records' checksum is
+// derived from the old crc and combined with that of the new header. Storage derives a frame's
+// checksum from those of its batches in the same way.
 //
-// A record, all lengths and deltas zigzag varints, -1 for null:
+// In a record, all lengths and deltas are zigzag varints, and a length of -1 means null:
 //
 //	length | attributes i8 | timestamp delta | offset delta | key length | key | value length | value |
 //	header count | header count x (key length | key | value length | value)

@@ -6,24 +6,24 @@ import (
 	"strconv"
 )
 
-// Code is the number of an error on the wire. It is an error itself, so that errors.Is(err,
-// ErrUnknownTopic) holds for every error that carries the code.
+// Code is an error code on the wire. It implements error, so errors.Is(err, ErrUnknownTopic) is
+// true for every error that carries the code.
 type Code uint16
 
 // CodeInfo describes a code.
 type CodeInfo struct {
 	Code      Code
-	Name      string // as the documents write it: UNKNOWN_TOPIC
+	Name      string // such as UNKNOWN_TOPIC
 	Retriable bool
 	Text      string
 }
 
-// Codes lists every code that this package knows, in the order of their numbers.
+// Codes returns every known code in numeric order.
 func Codes() []CodeInfo {
 	return append([]CodeInfo(nil), codeInfos[:]...)
 }
 
-// String is the code's name, or its number when it is not known.
+// String returns the code's name, or its number if it is unknown.
 func (c Code) String() string {
 	if info := codeInfo(c); info != nil {
 		return info.Name
@@ -31,7 +31,7 @@ func (c Code) String() string {
 	return "ERROR_" + strconv.Itoa(int(c))
 }
 
-// Error is the code's name and general text.
+// Error returns the code's name and default text.
 func (c Code) Error() string {
 	if info := codeInfo(c); info != nil {
 		return info.Name + ": " + info.Text
@@ -39,21 +39,21 @@ func (c Code) Error() string {
 	return c.String()
 }
 
-// Known reports whether the code is one of those that are defined.
+// Known reports whether the code is defined.
 func (c Code) Known() bool { return codeInfo(c) != nil }
 
-// Retriable reports whether the same request may succeed later. Codes that are not known are not.
+// Retriable reports whether the same request may succeed later. It is false for unknown codes.
 func (c Code) Retriable() bool {
 	info := codeInfo(c)
 	return info != nil && info.Retriable
 }
 
-// Errorf makes an error with this code and a text of its own.
+// Errorf returns an error with this code and a formatted text.
 func (c Code) Errorf(format string, args ...any) *Error {
 	return &Error{Code: c, Text: fmt.Sprintf(format, args...)}
 }
 
-// Error is the code's name and the text.
+// Error returns the code's name and the text.
 func (m *Error) Error() string {
 	if m.Text == "" {
 		return m.Code.Error()
@@ -61,7 +61,7 @@ func (m *Error) Error() string {
 	return m.Code.String() + ": " + m.Text
 }
 
-// Unwrap is the code, so that errors.Is works with the ErrXxx values.
+// Unwrap returns the code, so that errors.Is works with the ErrXxx values.
 func (m *Error) Unwrap() error {
 	if m.Code == CodeNone {
 		return nil
@@ -72,10 +72,10 @@ func (m *Error) Unwrap() error {
 // Retriable reports whether the same request may succeed later.
 func (m *Error) Retriable() bool { return m.Code.Retriable() }
 
-// Failed reports whether this is a failure: inside items CodeNone says that there is none.
+// Failed reports whether this is a failure. Successful items carry CodeNone.
 func (m *Error) Failed() bool { return m.Code != CodeNone }
 
-// Err is the error, or nil when the code is CodeNone.
+// Err returns the error, or nil if the code is CodeNone.
 func (m *Error) Err() error {
 	if m.Code == CodeNone {
 		return nil
@@ -83,8 +83,8 @@ func (m *Error) Err() error {
 	return m
 }
 
-// CodeOf finds the code that an error carries. An error without one is a bug of whoever made it: it
-// is CodeInternal, and false.
+// CodeOf returns the code that err carries. An error without a code is a bug, for which CodeOf
+// returns CodeInternal and false.
 func CodeOf(err error) (Code, bool) {
 	if err == nil {
 		return CodeNone, true
@@ -96,9 +96,9 @@ func CodeOf(err error) (Code, bool) {
 	return CodeInternal, false
 }
 
-// AsError turns any error into one that can be sent. An *Error in the chain is returned as it is,
-// with its details; else the code is CodeOf's and the text is that of err, except that an error
-// without a code is not shown to clients. The result must not be changed.
+// AsError converts err for sending to a client. An *Error in the chain is returned unchanged.
+// Otherwise the result has the code from CodeOf and the text of err. The text of an error without
+// a code is hidden from clients. The caller must not modify the result.
 func AsError(err error) *Error {
 	if err == nil {
 		return &Error{}
@@ -109,7 +109,7 @@ func AsError(err error) *Error {
 	}
 	code, ok := CodeOf(err)
 	if !ok {
-		return &Error{Code: code, Text: "the broker failed; its log says how"}
+		return &Error{Code: code, Text: "internal broker error; see the broker's log"}
 	}
 	return &Error{Code: code, Text: err.Error()}
 }

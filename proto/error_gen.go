@@ -2,19 +2,19 @@
 
 package proto
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *Error) Command() Command { return CommandError }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *Error) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *Error) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *Error) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *Error) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

@@ -2,135 +2,132 @@
 
 package proto
 
-// The error codes. Numbers are never used again.
+// The error codes. Numbers are never reused.
 const (
-	// No error. Used inside items only; an ERROR frame never carries it.
+	// No error. Used only inside items, never in an ERROR frame.
 	CodeNone Code = 0
-	// The broker failed in a way it has no code for. A bug of the broker. It logs what happened.
+	// Internal broker error. This is a bug in the broker. Its log has the details.
 	CodeInternal Code = 1
-	// The broker does not serve this command. The connection stays open.
+	// The broker does not support this command. The connection stays open.
 	CodeUnknownCommand Code = 2
-	// The broker does not serve this version of the command. The connection stays open.
+	// The broker does not support this version of the command. The connection stays open.
 	CodeUnsupportedVersion Code = 3
-	// The request's bytes do not follow the protocol. The text names the field and its place. The connection is
-	// closed only when the framing itself is broken.
+	// The request is malformed. The text names the field and its position. The connection is closed only if the
+	// framing is broken.
 	CodeMalformedRequest Code = 4
-	// The frame is larger than allowed. The limit is the largest value of the length field in bytes. The connection
-	// is closed.
+	// The frame is too large. The limit is the maximum value of the length field. The connection is closed.
 	CodeFrameTooLarge Code = 5
-	// HELLO has to come first. The connection is closed.
+	// The first request must be HELLO. The connection is closed.
 	CodeHandshakeRequired Code = 6
-	// The connection is not logged in. The broker requires a login, or has refused one. Its audit log says why.
+	// The connection is not authenticated. Authentication is required or has failed. The broker's audit log has the
+	// reason.
 	CodeUnauthenticated Code = 7
-	// The connection has more unanswered than its window allows. The limit is the window in bytes. The connection is
+	// The requests in flight exceed the connection's window. The limit is the window in bytes. The connection is
 	// closed.
 	CodeWindowExceeded Code = 8
-	// The broker has no room for the request now. Nothing was done. Try again after the wait.
+	// The broker is overloaded. The request had no effect. Retry after the wait.
 	CodeOverloaded Code = 9
-	// The request took longer than its timeout. What was asked for may still happen. An idempotent producer may
-	// safely send again.
+	// The request timed out. It may still take effect. An idempotent producer can safely resend.
 	CodeTimedOut Code = 10
-	// The broker is shutting down. Connect to another broker or to this one later.
+	// The broker is shutting down. Connect to another broker, or retry this one later.
 	CodeShuttingDown Code = 11
-	// A field has a value that is not allowed. The text names the field and what is allowed.
+	// The request has an invalid field. The text names the field and the allowed values.
 	CodeInvalidRequest Code = 12
-	// The broker has as many connections as it allows. The limit is a number of connections. The connection is
-	// closed.
+	// The broker has reached its connection limit. The limit is a number of connections. The connection is closed.
 	CodeTooManyConnections Code = 13
-	// The connection has as many subscriptions or subscribed partitions as allowed. The limit is the number allowed.
+	// The connection has too many subscriptions or subscribed partitions. The limit is the number allowed.
 	CodeTooManySubscriptions Code = 14
-	// Nothing was heard from the client for too long. The connection is closed.
+	// The connection was idle for too long. The connection is closed.
 	CodeConnectionIdle Code = 15
-	// The client does not read what it is sent. The limit is the number of bytes that may wait to be read. The
-	// connection is closed.
+	// The client is reading too slowly. The limit is the maximum number of unread bytes. The connection is closed.
 	CodeSlowConsumer Code = 16
-	// The connection has no such subscription. It was never made or has been closed.
+	// The subscription does not exist. It was never created on this connection, or it has been closed.
 	CodeUnknownSubscription Code = 17
-	// The principal lacks a right. The text names the principal, the right and what it is needed on. Nothing was
-	// done.
+	// Permission denied. The text names the principal, the permission and the resource. The request had no effect.
 	CodeNotAllowed Code = 18
-	// The login of the connection has ended. Credentials expired or were removed, or a right to read was taken away.
-	// The connection is closed; connect and log in anew.
+	// The connection's authentication is no longer valid. The credentials expired or were removed, or a read
+	// permission was revoked. The connection is closed. Reconnect and authenticate again.
 	CodeLoginEnded Code = 19
-	// The topic does not exist. Also answered for an id whose topic has been deleted, even when a namesake exists.
+	// The topic does not exist. Also returned for the ID of a deleted topic, even if its name has been reused.
 	// Refresh the metadata.
 	CodeUnknownTopic Code = 30
-	// A topic of this name exists. Nothing was changed.
+	// The topic already exists. Nothing was changed.
 	CodeTopicExists Code = 31
-	// The name is not allowed. The text says which names are.
+	// The name is invalid. The text describes the allowed names.
 	CodeInvalidName Code = 32
-	// The topic has no such partition. The limit is the topic's number of partitions.
+	// The topic has no such partition. The limit is the topic's partition count.
 	CodeInvalidPartition Code = 33
-	// The number of partitions is not allowed. The limit is the largest number allowed.
+	// The partition count is invalid. The limit is the maximum count.
 	CodeInvalidPartitionCount Code = 34
-	// The number of replicas is not allowed. The limit is the number of brokers there are.
+	// The replication factor is invalid. The limit is the number of brokers.
 	CodeInvalidReplicationFactor Code = 35
-	// A topic setting is not allowed. The text names each wrong key and value, and the nearest known key.
+	// A setting is invalid. The text lists each invalid key and value, and the closest known key.
 	CodeInvalidConfig Code = 36
-	// This broker does not lead the partition. Send to the leader; refresh the metadata when it is not named.
+	// This broker does not lead the partition. Send the request to the leader. Refresh the metadata if the error
+	// does not name one.
 	CodeNotLeader Code = 50
-	// The request names a leader epoch that has passed. Refresh the metadata and send again.
+	// The request's leader epoch is out of date. Refresh the metadata and retry.
 	CodeFencedLeaderEpoch Code = 51
-	// The request names a leader epoch that this broker has not heard of yet. Send again after a moment.
+	// The request's leader epoch is newer than the broker's. Retry after a short wait.
 	CodeUnknownLeaderEpoch Code = 52
-	// Records that the client has read no longer exist. The client's policy decides: go on at the end offset or tell
-	// the application.
+	// The log was truncated, and messages that the client has read no longer exist. Depending on its policy, the
+	// client continues at the end offset or reports the error.
 	CodeLogTruncated Code = 53
-	// The partition does not hold this offset. The client's policy decides: go on at the earliest or latest offset,
-	// or tell the application.
+	// The offset is out of range. Depending on its policy, the client continues at the earliest or latest offset, or
+	// reports the error.
 	CodeOffsetOutOfRange Code = 54
-	// The partition cannot serve now. It has no leader, is still recovering, or was found damaged and is set aside;
-	// the text says which.
+	// The partition is unavailable. It has no leader, is still recovering, or is offline because of corruption. The
+	// text says which.
 	CodePartitionUnavailable Code = 55
-	// Stored records are damaged. The range cannot be read; what is before and after can. Go on at its next offset.
+	// Stored messages are corrupt. Only the reported range is unreadable. Continue at its next offset.
 	CodeCorruptRecord Code = 56
-	// The batch that was sent is damaged or breaks the layout. Nothing was stored. When only the checksum is wrong
-	// the bytes changed on the way: sending it a few times more may help.
+	// The batch is corrupt or malformed. Nothing was stored. A checksum mismatch alone suggests corruption in
+	// transit, so a few retries may help.
 	CodeCorruptBatch Code = 70
-	// The batch is larger than allowed. The limit is in bytes of the batch with its header, or of its records after
-	// decompression; the text says which. Nothing was stored.
+	// The batch is too large. The limit is in bytes, either of the batch with its header or of its decompressed
+	// records. The text says which. Nothing was stored.
 	CodeBatchTooLarge Code = 71
-	// A record's time is too far ahead or negative. The limit is message.timestamp.ahead.max.ms. Nothing was stored.
+	// A timestamp is negative or too far in the future. The limit is message.timestamp.ahead.max.ms. Nothing was
+	// stored.
 	CodeInvalidTimestamp Code = 72
-	// The batch names a codec that does not exist. Nothing was stored.
+	// The batch's compression is not supported. Nothing was stored.
 	CodeUnsupportedCompression Code = 73
-	// A newer producer with this id has taken over. Nothing was stored. The id is no longer its own: it stops, or
-	// goes on under a new one.
+	// A newer producer has taken over this producer ID. Nothing was stored. The producer must stop or get a new ID.
 	CodeInvalidProducerEpoch Code = 74
-	// The batch's sequence does not follow the last one. A batch before it was lost or refused. Nothing was stored.
+	// The batch's sequence number is out of order. An earlier batch was lost or rejected. Nothing was stored.
 	CodeOutOfOrderSequence Code = 75
-	// The partition knows nothing of this producer and its sequence does not begin at 0. Its state was dropped after
-	// long idleness. Ask for a new producer id. Whether earlier attempts of the batch were stored is not known any
-	// more.
+	// The partition does not know this producer, and its sequence does not start at 0. The producer's state expired
+	// while it was idle. Get a new producer ID. Earlier attempts of the batch may or may not have been stored.
 	CodeUnknownProducer Code = 76
-	// The batch was stored before but so long ago that its offset is no longer known. It was not stored again.
+	// The batch is a duplicate, and its original offset is no longer known. It was not stored again.
 	CodeDuplicateSequence Code = 77
 	// The disk is full. Nothing was stored. Reads, trims and deletes still work.
 	CodeStorageFull Code = 90
 	// The disk failed. Nothing was acknowledged.
 	CodeStorageError Code = 91
-	// The group does not exist. It was never made, was deleted, or had neither members nor commits for
+	// The group does not exist. It was never created, was deleted, or had no members or commits for
 	// offsets.retention.
 	CodeUnknownGroup Code = 110
-	// The group has no such member. It was removed: it was not heard of for its session time-out, did not give
-	// partitions up in time, or somebody removed it. What it has is no longer its own. It may join again, under a
-	// new id so that late words of the old membership are told from it.
+	// The group has no such member. The member missed its session timeout, did not give up partitions in time, or
+	// was removed by an operator. It no longer owns its partitions. It can rejoin with a new ID, which distinguishes
+	// it from late requests of the old membership.
 	CodeUnknownMember Code = 111
-	// Somebody else has taken over. A later owner has the partition, or another process has joined under the same
-	// instance id. Nothing was changed.
+	// Another consumer has taken over. The partition has a newer owner, or another process joined with the same
+	// instance ID. Nothing was changed.
 	CodeStaleEpoch Code = 112
-	// The group has members. Nothing was changed. Stop them first.
+	// The group has members. Nothing was changed. Stop the members first.
 	CodeGroupNotEmpty Code = 113
-	// The group is of the other kind. A group is a stream group or a queue group while it exists.
+	// The group is of a different kind. A group is either a consumer group or a queue group for as long as it
+	// exists.
 	CodeGroupKindMismatch Code = 114
-	// No more fit. The text says what of: members of a group, groups of a coordinator, groups that have committed to
-	// a partition. The limit is how many there may be.
+	// A limit on groups or members has been reached. The text says which: members per group, groups per coordinator,
+	// or groups with commits in a partition. The limit is the maximum number.
 	CodeGroupFull Code = 115
-	// A time-out is missing or outside of what is allowed. The text names the time-out and its range in
-	// milliseconds; the limit is the nearest value that is allowed.
+	// A timeout is missing or out of range. The text names the timeout and its range in milliseconds. The limit is
+	// the closest allowed value.
 	CodeInvalidTimeout Code = 116
-	// The records are not leased to the member in this attempt any more. The lease was over, or the records were
-	// settled before. The late word is harmless and changes nothing.
+	// The lease for this attempt has ended. The lease expired or the records were already settled. The late outcome
+	// has no effect.
 	CodeLeaseLost Code = 117
 )
 
@@ -189,60 +186,60 @@ var (
 	ErrLeaseLost                error = CodeLeaseLost
 )
 
-// codeInfos lists every code in the order of their numbers.
+// codeInfos lists every code in numeric order.
 var codeInfos = [...]CodeInfo{
 	{Code: CodeNone, Name: "NONE", Retriable: false, Text: "no error"},
-	{Code: CodeInternal, Name: "INTERNAL", Retriable: false, Text: "the broker failed in a way it has no code for"},
-	{Code: CodeUnknownCommand, Name: "UNKNOWN_COMMAND", Retriable: false, Text: "the broker does not serve this command"},
-	{Code: CodeUnsupportedVersion, Name: "UNSUPPORTED_VERSION", Retriable: false, Text: "the broker does not serve this version of the command"},
-	{Code: CodeMalformedRequest, Name: "MALFORMED_REQUEST", Retriable: false, Text: "the request's bytes do not follow the protocol"},
-	{Code: CodeFrameTooLarge, Name: "FRAME_TOO_LARGE", Retriable: false, Text: "the frame is larger than allowed"},
-	{Code: CodeHandshakeRequired, Name: "HANDSHAKE_REQUIRED", Retriable: false, Text: "HELLO has to come first"},
-	{Code: CodeUnauthenticated, Name: "UNAUTHENTICATED", Retriable: false, Text: "the connection is not logged in"},
-	{Code: CodeWindowExceeded, Name: "WINDOW_EXCEEDED", Retriable: false, Text: "the connection has more unanswered than its window allows"},
-	{Code: CodeOverloaded, Name: "OVERLOADED", Retriable: true, Text: "the broker has no room for the request now"},
-	{Code: CodeTimedOut, Name: "TIMED_OUT", Retriable: true, Text: "the request took longer than its timeout"},
+	{Code: CodeInternal, Name: "INTERNAL", Retriable: false, Text: "internal broker error"},
+	{Code: CodeUnknownCommand, Name: "UNKNOWN_COMMAND", Retriable: false, Text: "the broker does not support this command"},
+	{Code: CodeUnsupportedVersion, Name: "UNSUPPORTED_VERSION", Retriable: false, Text: "the broker does not support this version of the command"},
+	{Code: CodeMalformedRequest, Name: "MALFORMED_REQUEST", Retriable: false, Text: "the request is malformed"},
+	{Code: CodeFrameTooLarge, Name: "FRAME_TOO_LARGE", Retriable: false, Text: "the frame is too large"},
+	{Code: CodeHandshakeRequired, Name: "HANDSHAKE_REQUIRED", Retriable: false, Text: "the first request must be HELLO"},
+	{Code: CodeUnauthenticated, Name: "UNAUTHENTICATED", Retriable: false, Text: "the connection is not authenticated"},
+	{Code: CodeWindowExceeded, Name: "WINDOW_EXCEEDED", Retriable: false, Text: "the requests in flight exceed the connection's window"},
+	{Code: CodeOverloaded, Name: "OVERLOADED", Retriable: true, Text: "the broker is overloaded"},
+	{Code: CodeTimedOut, Name: "TIMED_OUT", Retriable: true, Text: "the request timed out"},
 	{Code: CodeShuttingDown, Name: "SHUTTING_DOWN", Retriable: true, Text: "the broker is shutting down"},
-	{Code: CodeInvalidRequest, Name: "INVALID_REQUEST", Retriable: false, Text: "a field has a value that is not allowed"},
-	{Code: CodeTooManyConnections, Name: "TOO_MANY_CONNECTIONS", Retriable: true, Text: "the broker has as many connections as it allows"},
-	{Code: CodeTooManySubscriptions, Name: "TOO_MANY_SUBSCRIPTIONS", Retriable: false, Text: "the connection has as many subscriptions or subscribed partitions as allowed"},
-	{Code: CodeConnectionIdle, Name: "CONNECTION_IDLE", Retriable: true, Text: "nothing was heard from the client for too long"},
-	{Code: CodeSlowConsumer, Name: "SLOW_CONSUMER", Retriable: true, Text: "the client does not read what it is sent"},
-	{Code: CodeUnknownSubscription, Name: "UNKNOWN_SUBSCRIPTION", Retriable: false, Text: "the connection has no such subscription"},
-	{Code: CodeNotAllowed, Name: "NOT_ALLOWED", Retriable: false, Text: "the principal lacks a right"},
-	{Code: CodeLoginEnded, Name: "LOGIN_ENDED", Retriable: true, Text: "the login of the connection has ended"},
+	{Code: CodeInvalidRequest, Name: "INVALID_REQUEST", Retriable: false, Text: "the request has an invalid field"},
+	{Code: CodeTooManyConnections, Name: "TOO_MANY_CONNECTIONS", Retriable: true, Text: "the broker has reached its connection limit"},
+	{Code: CodeTooManySubscriptions, Name: "TOO_MANY_SUBSCRIPTIONS", Retriable: false, Text: "the connection has too many subscriptions or subscribed partitions"},
+	{Code: CodeConnectionIdle, Name: "CONNECTION_IDLE", Retriable: true, Text: "the connection was idle for too long"},
+	{Code: CodeSlowConsumer, Name: "SLOW_CONSUMER", Retriable: true, Text: "the client is reading too slowly"},
+	{Code: CodeUnknownSubscription, Name: "UNKNOWN_SUBSCRIPTION", Retriable: false, Text: "the subscription does not exist"},
+	{Code: CodeNotAllowed, Name: "NOT_ALLOWED", Retriable: false, Text: "permission denied"},
+	{Code: CodeLoginEnded, Name: "LOGIN_ENDED", Retriable: true, Text: "the connection's authentication is no longer valid"},
 	{Code: CodeUnknownTopic, Name: "UNKNOWN_TOPIC", Retriable: false, Text: "the topic does not exist"},
-	{Code: CodeTopicExists, Name: "TOPIC_EXISTS", Retriable: false, Text: "a topic of this name exists"},
-	{Code: CodeInvalidName, Name: "INVALID_NAME", Retriable: false, Text: "the name is not allowed"},
+	{Code: CodeTopicExists, Name: "TOPIC_EXISTS", Retriable: false, Text: "the topic already exists"},
+	{Code: CodeInvalidName, Name: "INVALID_NAME", Retriable: false, Text: "the name is invalid"},
 	{Code: CodeInvalidPartition, Name: "INVALID_PARTITION", Retriable: false, Text: "the topic has no such partition"},
-	{Code: CodeInvalidPartitionCount, Name: "INVALID_PARTITION_COUNT", Retriable: false, Text: "the number of partitions is not allowed"},
-	{Code: CodeInvalidReplicationFactor, Name: "INVALID_REPLICATION_FACTOR", Retriable: false, Text: "the number of replicas is not allowed"},
-	{Code: CodeInvalidConfig, Name: "INVALID_CONFIG", Retriable: false, Text: "a topic setting is not allowed"},
+	{Code: CodeInvalidPartitionCount, Name: "INVALID_PARTITION_COUNT", Retriable: false, Text: "the partition count is invalid"},
+	{Code: CodeInvalidReplicationFactor, Name: "INVALID_REPLICATION_FACTOR", Retriable: false, Text: "the replication factor is invalid"},
+	{Code: CodeInvalidConfig, Name: "INVALID_CONFIG", Retriable: false, Text: "a setting is invalid"},
 	{Code: CodeNotLeader, Name: "NOT_LEADER", Retriable: true, Text: "this broker does not lead the partition"},
-	{Code: CodeFencedLeaderEpoch, Name: "FENCED_LEADER_EPOCH", Retriable: true, Text: "the request names a leader epoch that has passed"},
-	{Code: CodeUnknownLeaderEpoch, Name: "UNKNOWN_LEADER_EPOCH", Retriable: true, Text: "the request names a leader epoch that this broker has not heard of yet"},
-	{Code: CodeLogTruncated, Name: "LOG_TRUNCATED", Retriable: false, Text: "records that the client has read no longer exist"},
-	{Code: CodeOffsetOutOfRange, Name: "OFFSET_OUT_OF_RANGE", Retriable: false, Text: "the partition does not hold this offset"},
-	{Code: CodePartitionUnavailable, Name: "PARTITION_UNAVAILABLE", Retriable: true, Text: "the partition cannot serve now"},
-	{Code: CodeCorruptRecord, Name: "CORRUPT_RECORD", Retriable: false, Text: "stored records are damaged"},
-	{Code: CodeCorruptBatch, Name: "CORRUPT_BATCH", Retriable: false, Text: "the batch that was sent is damaged or breaks the layout"},
-	{Code: CodeBatchTooLarge, Name: "BATCH_TOO_LARGE", Retriable: false, Text: "the batch is larger than allowed"},
-	{Code: CodeInvalidTimestamp, Name: "INVALID_TIMESTAMP", Retriable: false, Text: "a record's time is too far ahead or negative"},
-	{Code: CodeUnsupportedCompression, Name: "UNSUPPORTED_COMPRESSION", Retriable: false, Text: "the batch names a codec that does not exist"},
-	{Code: CodeInvalidProducerEpoch, Name: "INVALID_PRODUCER_EPOCH", Retriable: false, Text: "a newer producer with this id has taken over"},
-	{Code: CodeOutOfOrderSequence, Name: "OUT_OF_ORDER_SEQUENCE", Retriable: false, Text: "the batch's sequence does not follow the last one"},
-	{Code: CodeUnknownProducer, Name: "UNKNOWN_PRODUCER", Retriable: false, Text: "the partition knows nothing of this producer and its sequence does not begin at 0"},
-	{Code: CodeDuplicateSequence, Name: "DUPLICATE_SEQUENCE", Retriable: false, Text: "the batch was stored before but so long ago that its offset is no longer known"},
+	{Code: CodeFencedLeaderEpoch, Name: "FENCED_LEADER_EPOCH", Retriable: true, Text: "the request's leader epoch is out of date"},
+	{Code: CodeUnknownLeaderEpoch, Name: "UNKNOWN_LEADER_EPOCH", Retriable: true, Text: "the request's leader epoch is newer than the broker's"},
+	{Code: CodeLogTruncated, Name: "LOG_TRUNCATED", Retriable: false, Text: "the log was truncated, and messages that the client has read no longer exist"},
+	{Code: CodeOffsetOutOfRange, Name: "OFFSET_OUT_OF_RANGE", Retriable: false, Text: "the offset is out of range"},
+	{Code: CodePartitionUnavailable, Name: "PARTITION_UNAVAILABLE", Retriable: true, Text: "the partition is unavailable"},
+	{Code: CodeCorruptRecord, Name: "CORRUPT_RECORD", Retriable: false, Text: "stored messages are corrupt"},
+	{Code: CodeCorruptBatch, Name: "CORRUPT_BATCH", Retriable: false, Text: "the batch is corrupt or malformed"},
+	{Code: CodeBatchTooLarge, Name: "BATCH_TOO_LARGE", Retriable: false, Text: "the batch is too large"},
+	{Code: CodeInvalidTimestamp, Name: "INVALID_TIMESTAMP", Retriable: false, Text: "a timestamp is negative or too far in the future"},
+	{Code: CodeUnsupportedCompression, Name: "UNSUPPORTED_COMPRESSION", Retriable: false, Text: "the batch's compression is not supported"},
+	{Code: CodeInvalidProducerEpoch, Name: "INVALID_PRODUCER_EPOCH", Retriable: false, Text: "a newer producer has taken over this producer ID"},
+	{Code: CodeOutOfOrderSequence, Name: "OUT_OF_ORDER_SEQUENCE", Retriable: false, Text: "the batch's sequence number is out of order"},
+	{Code: CodeUnknownProducer, Name: "UNKNOWN_PRODUCER", Retriable: false, Text: "the partition does not know this producer, and its sequence does not start at 0"},
+	{Code: CodeDuplicateSequence, Name: "DUPLICATE_SEQUENCE", Retriable: false, Text: "the batch is a duplicate, and its original offset is no longer known"},
 	{Code: CodeStorageFull, Name: "STORAGE_FULL", Retriable: true, Text: "the disk is full"},
 	{Code: CodeStorageError, Name: "STORAGE_ERROR", Retriable: true, Text: "the disk failed"},
 	{Code: CodeUnknownGroup, Name: "UNKNOWN_GROUP", Retriable: false, Text: "the group does not exist"},
 	{Code: CodeUnknownMember, Name: "UNKNOWN_MEMBER", Retriable: false, Text: "the group has no such member"},
-	{Code: CodeStaleEpoch, Name: "STALE_EPOCH", Retriable: false, Text: "somebody else has taken over"},
+	{Code: CodeStaleEpoch, Name: "STALE_EPOCH", Retriable: false, Text: "another consumer has taken over"},
 	{Code: CodeGroupNotEmpty, Name: "GROUP_NOT_EMPTY", Retriable: false, Text: "the group has members"},
-	{Code: CodeGroupKindMismatch, Name: "GROUP_KIND_MISMATCH", Retriable: false, Text: "the group is of the other kind"},
-	{Code: CodeGroupFull, Name: "GROUP_FULL", Retriable: false, Text: "no more fit"},
-	{Code: CodeInvalidTimeout, Name: "INVALID_TIMEOUT", Retriable: false, Text: "a time-out is missing or outside of what is allowed"},
-	{Code: CodeLeaseLost, Name: "LEASE_LOST", Retriable: false, Text: "the records are not leased to the member in this attempt any more"},
+	{Code: CodeGroupKindMismatch, Name: "GROUP_KIND_MISMATCH", Retriable: false, Text: "the group is of a different kind"},
+	{Code: CodeGroupFull, Name: "GROUP_FULL", Retriable: false, Text: "a limit on groups or members has been reached"},
+	{Code: CodeInvalidTimeout, Name: "INVALID_TIMEOUT", Retriable: false, Text: "a timeout is missing or out of range"},
+	{Code: CodeLeaseLost, Name: "LEASE_LOST", Retriable: false, Text: "the lease for this attempt has ended"},
 }
 
 // codeInfo finds a code's entry; nil when the code is not known.

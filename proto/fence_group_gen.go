@@ -6,9 +6,9 @@ import "encoding/binary"
 
 // FenceGroupRequest names the group.
 type FenceGroupRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
-	// Remove the members that there are; else they are GROUP_NOT_EMPTY.
+	// Remove any members instead of returning GROUP_NOT_EMPTY.
 	Force bool
 }
 
@@ -33,19 +33,19 @@ func (m *FenceGroupRequest) decode(r *reader) {
 	r.skipTags("fence_group_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *FenceGroupRequest) Command() Command { return CommandFenceGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *FenceGroupRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *FenceGroupRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *FenceGroupRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *FenceGroupRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -54,7 +54,7 @@ func (m *FenceGroupRequest) Decode(b []byte) error {
 
 // FenceGroupResponse carries the epoch.
 type FenceGroupResponse struct {
-	// The epoch.
+	// The new epoch.
 	Epoch int64
 }
 
@@ -76,19 +76,19 @@ func (m *FenceGroupResponse) decode(r *reader) {
 	r.skipTags("fence_group_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *FenceGroupResponse) Command() Command { return CommandFenceGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *FenceGroupResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *FenceGroupResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *FenceGroupResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *FenceGroupResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

@@ -4,28 +4,28 @@ package proto
 
 import "encoding/binary"
 
-// FetchRequest says what to read.
+// FetchRequest selects the records to read.
 type FetchRequest struct {
-	// The topic's id from METADATA.
+	// The topic ID from METADATA.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The epoch the client believes the leader to have; -1 when it does not know. -2 lets a follower that keeps up
-	// answer, with what it knows to be committed; after any refusal of a follower ask the leader.
+	// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to return the records
+	// that it knows are committed. After any error from a follower, use the leader.
 	LeaderEpoch int32
-	// Offset of the first record wanted, from the log start offset to the log end offset; from the high watermark on
-	// it waits. Others are OFFSET_OUT_OF_RANGE.
+	// First offset to read. At or above the high watermark, the broker waits. Outside the range from the log start
+	// offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
 	Offset int64
-	// Leader epoch of the last record the client has read (in its batch's header); -1 when none. When the log has
-	// diverged since, the answer is LOG_TRUNCATED.
+	// Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED if the log has since
+	// diverged.
 	LastEpoch int32
-	// Answer as soon as this many record bytes are there; 0 answers at once.
+	// Respond as soon as this many record bytes are available. 0 responds immediately.
 	MinBytes uint32
-	// Answer after this many milliseconds with what is there, also with nothing.
+	// Respond after this many milliseconds, even with no records.
 	MaxWaitMs uint32
-	// Most record bytes wanted over all frames of the answer; 0 takes the broker's limit.
+	// Maximum record bytes across all frames of the response. 0 uses the broker's limit.
 	MaxBytes uint32
-	// Stop after the batch that reaches this many records; 0 takes the broker's limit.
+	// Stop after the batch that reaches this many records. 0 uses the broker's limit.
 	MaxRecords uint32
 }
 
@@ -63,39 +63,38 @@ func (m *FetchRequest) decode(r *reader) {
 	r.skipTags("fetch_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *FetchRequest) Command() Command { return CommandFetch }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *FetchRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *FetchRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *FetchRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *FetchRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("FETCH request")
 }
 
-// FetchResponse is one chunk of the answer.
+// FetchResponse is one chunk of the response.
 type FetchResponse struct {
-	// Epoch of the leader that answers.
+	// The leader epoch.
 	LeaderEpoch int32
-	// One more than the last offset that consumers may see.
+	// The offset after the last record that consumers can read.
 	HighWatermark int64
-	// Offset of the first record still kept.
+	// Offset of the oldest retained record.
 	LogStartOffset int64
-	// The next offset to be given out.
+	// The offset that the next appended record will get.
 	LogEndOffset int64
-	// True when another frame of this answer follows.
+	// True if another frame of this response follows.
 	More bool
-	// Whole record batches one after the other, in the order of their offsets; may be empty. A slice of the input
-	// after decoding.
+	// Complete record batches in offset order. May be empty. After decoding, it aliases the input.
 	Batches []byte
 }
 
@@ -125,33 +124,33 @@ func (m *FetchResponse) decode(r *reader) {
 	r.skipTags("fetch_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *FetchResponse) Command() Command { return CommandFetch }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *FetchResponse) IsAnswer() bool { return true }
 
-// HeadSize is the number of bytes that AppendHead appends.
+// HeadSize returns the number of bytes that AppendHead appends.
 func (m *FetchResponse) HeadSize() int { return m.size() }
 
 // AppendHead appends everything before the bulk bytes to b.
 func (m *FetchResponse) AppendHead(b []byte) []byte { return m.append(b) }
 
-// DecodeHead reads everything before the bulk bytes and says how many bytes that was. It leaves Batches alone. When b
-// ends too early the error is a *DecodeError with Short set: call again with more.
+// DecodeHead parses everything before the bulk bytes and returns its length. It does not modify Batches. If b
+// is too short, the error is a *DecodeError with Short set, and the caller can retry with more bytes.
 func (m *FetchResponse) DecodeHead(b []byte) (int, error) {
 	r := newReader(b)
 	m.decode(&r)
 	return r.off, r.finishHead("FETCH response")
 }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *FetchResponse) Size() int { return m.size() + len(m.Batches) }
 
 // AppendTo appends the payload to b.
 func (m *FetchResponse) AppendTo(b []byte) []byte { return append(m.append(b), m.Batches...) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *FetchResponse) Decode(b []byte) error {
 	n, err := m.DecodeHead(b)
 	if err != nil {

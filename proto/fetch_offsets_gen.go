@@ -4,11 +4,12 @@ package proto
 
 import "encoding/binary"
 
-// FetchOffsetsRequest says what is asked for.
+// FetchOffsetsRequest selects the group and partitions.
 type FetchOffsetsRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
-	// Every partition that this broker leads and the group has committed or owned; items must be empty.
+	// Select every partition that this broker leads and the group has committed to or owned. Requires items to be
+	// empty.
 	All bool
 	// One item per partition.
 	Items []FetchOffsetsItem
@@ -50,29 +51,28 @@ func (m *FetchOffsetsRequest) decode(r *reader) {
 	r.skipTags("fetch_offsets_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *FetchOffsetsRequest) Command() Command { return CommandFetchOffsets }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *FetchOffsetsRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *FetchOffsetsRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *FetchOffsetsRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *FetchOffsetsRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("FETCH_OFFSETS request")
 }
 
-// FetchOffsetsResponse says how far the group has come.
+// FetchOffsetsResponse reports the committed offsets.
 type FetchOffsetsResponse struct {
-	// One result per item of the request in the same order; or one per partition in the order of topic ids and
-	// numbers.
+	// One result per request item, in the same order. With all, results are sorted by topic ID and partition.
 	Items []FetchOffsetsResult
 }
 
@@ -107,33 +107,33 @@ func (m *FetchOffsetsResponse) decode(r *reader) {
 	r.skipTags("fetch_offsets_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *FetchOffsetsResponse) Command() Command { return CommandFetchOffsets }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *FetchOffsetsResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *FetchOffsetsResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *FetchOffsetsResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *FetchOffsetsResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("FETCH_OFFSETS response")
 }
 
-// FetchOffsetsItem is one partition asked for.
+// FetchOffsetsItem is one requested partition.
 type FetchOffsetsItem struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// Epoch under which the partition is taken over; -1 only asks. A lower one than the partition has seen for this
-	// group is STALE_EPOCH.
+	// The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the partition has seen a
+	// higher one for this group.
 	OwnerEpoch int64
 }
 
@@ -159,28 +159,28 @@ func (m *FetchOffsetsItem) decode(r *reader) {
 	r.skipTags("fetch_offsets_item")
 }
 
-// FetchOffsetsResult how far one partition has been read.
+// FetchOffsetsResult is the committed offset of one partition.
 type FetchOffsetsResult struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// Why there is no answer; code NONE when there is one. OFFSET_OUT_OF_RANGE says that the partition was taken
-	// over and no longer holds the committed offset, which is told all the same.
+	// The error, or code NONE on success. OFFSET_OUT_OF_RANGE means that ownership was taken but the committed
+	// offset is no longer in the log. The offset is still returned.
 	Error Error
-	// The committed offset; -1 when there is none.
+	// The committed offset, or -1 if there is none.
 	Committed int64
-	// As committed; -1 when unknown.
+	// The committed last_epoch, or -1 if unknown.
 	LastEpoch int32
-	// As committed.
+	// The committed metadata.
 	Metadata string
-	// When it was committed, in Unix milliseconds; -1 when nothing was.
+	// The commit time in Unix milliseconds, or -1 if there is no commit.
 	CommittedMs int64
-	// The highest epoch that has owned the partition; -1 for none.
+	// The highest owner epoch so far, or -1 if there is none.
 	OwnerEpoch int64
-	// Offset of the first record still kept; -1 after an error.
+	// Offset of the oldest retained record, or -1 on error.
 	LogStartOffset int64
-	// One more than the last offset that consumers may see; -1 after an error.
+	// The offset after the last record that consumers can read, or -1 on error.
 	HighWatermark int64
 }
 

@@ -16,8 +16,8 @@ const (
 	// answerBit marks the command byte of an answer.
 	answerBit = 0x80
 
-	// ServerIDBit is the top bit of a request id. It is set in the ids of requests that the broker
-	// starts and in no other.
+	// ServerIDBit is the top bit of a request ID. It is set only in requests that the broker
+	// initiates.
 	ServerIDBit = 1 << 63
 
 	// Magic is the protocol marker in HELLO: "PMQ1" in ASCII.
@@ -34,10 +34,10 @@ type FrameHeader struct {
 	Version   uint8  // version of the command
 	Command   Command
 	Answer    bool
-	RequestID uint64 // 0 only in an ERROR that speaks about the connection
+	RequestID uint64 // 0 only in an ERROR for the whole connection
 }
 
-// FrameError says that the framing is broken: nothing after it on the connection can be understood.
+// FrameError reports broken framing. The rest of the connection's data cannot be parsed.
 type FrameError struct {
 	Code   Code // FRAME_TOO_LARGE or MALFORMED_REQUEST
 	Length uint32
@@ -45,22 +45,22 @@ type FrameError struct {
 }
 
 func (e *FrameError) Error() string {
-	return fmt.Sprintf("frame length %d is not allowed: it is %d to %d", e.Length, frameLengthMin,
+	return fmt.Sprintf("frame length %d is not allowed: it must be %d to %d", e.Length, frameLengthMin,
 		e.Max)
 }
 
 // Unwrap lets errors.Is find the code.
 func (e *FrameError) Unwrap() error { return e.Code }
 
-// PayloadBytes is the number of bytes that follow the header.
+// PayloadBytes returns the number of bytes that follow the header.
 func (h *FrameHeader) PayloadBytes() int { return int(h.Length) - frameLengthMin }
 
-// FrameBytes is the size of the whole frame, the length field included.
+// FrameBytes returns the size of the whole frame, including the length field.
 func (h *FrameHeader) FrameBytes() int { return int(h.Length) + 4 }
 
-// DecodeFrameHeader reads a header from the start of b. With fewer than FrameHeaderBytes in b it
-// returns false and no error, unless the length alone shows that the framing is broken. lengthMax
-// bounds the length field.
+// DecodeFrameHeader parses the header at the start of b. If b is shorter than FrameHeaderBytes, it
+// returns false and no error, unless the length field is already invalid. lengthMax is the maximum
+// value of the length field.
 func DecodeFrameHeader(b []byte, lengthMax uint32) (FrameHeader, bool, error) {
 	if len(b) < 4 {
 		return FrameHeader{}, false, nil
@@ -86,8 +86,7 @@ func DecodeFrameHeader(b []byte, lengthMax uint32) (FrameHeader, bool, error) {
 	}, true, nil
 }
 
-// AppendFrameHeader appends the header of a frame with payloadBytes of payload. It sets the length
-// itself.
+// AppendFrameHeader appends a frame header, computing its length field from payloadBytes.
 func AppendFrameHeader(b []byte, h FrameHeader, payloadBytes int) []byte {
 	command := byte(h.Command)
 	if h.Answer {
@@ -107,22 +106,22 @@ type Message interface {
 	Decode(b []byte) error
 }
 
-// AppendFrame appends a whole frame around a message.
+// AppendFrame appends a complete frame that contains the message.
 func AppendFrame(b []byte, requestID uint64, m Message) []byte {
 	h := FrameHeader{Version: messageVersion(m), Command: m.Command(), Answer: m.IsAnswer(),
 		RequestID: requestID}
 	return m.AppendTo(AppendFrameHeader(b, h, m.Size()))
 }
 
-// BeginFrame appends a header whose length EndFrame sets once the payload has been appended: for
-// payloads that are gathered piece by piece. It returns where the frame begins in b.
+// BeginFrame appends a header for a payload that is built incrementally, and returns the frame's
+// position in b. Call EndFrame after appending the payload.
 func BeginFrame(b []byte, h FrameHeader) ([]byte, int) {
 	start := len(b)
 	return AppendFrameHeader(b, h, 0), start
 }
 
-// EndFrame sets the length of the frame that begins at start and ends with b; trailing counts bytes
-// that will follow b on the wire without being copied into it.
+// EndFrame sets the length of the frame that runs from start to the end of b. trailing is the
+// number of further bytes that will be sent without being copied into b.
 func EndFrame(b []byte, start, trailing int) {
 	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4+trailing))
 }

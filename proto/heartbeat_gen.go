@@ -4,19 +4,19 @@ package proto
 
 import "encoding/binary"
 
-// HeartbeatRequest says who lives and what it has applied.
+// HeartbeatRequest identifies the member and its applied assignment.
 type HeartbeatRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
 	// As in JOIN_GROUP.
 	MemberID string
-	// As in JOIN_GROUP. When another process has joined under it the answer is STALE_EPOCH.
+	// As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it.
 	InstanceID string
-	// From JOIN_GROUP; an older one is STALE_EPOCH.
+	// From JOIN_GROUP. An older epoch returns STALE_EPOCH.
 	MemberEpoch int64
-	// Version of the last assignment applied; -1 for none.
+	// Version of the last applied assignment, or -1 if none.
 	Applied int64
-	// Milliseconds to wait for another assignment; at most a third of the session time-out is waited.
+	// Milliseconds to wait for a new assignment, capped at a third of the session timeout.
 	WaitMs uint32
 }
 
@@ -51,30 +51,30 @@ func (m *HeartbeatRequest) decode(r *reader) {
 	r.skipTags("heartbeat_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *HeartbeatRequest) Command() Command { return CommandHeartbeat }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *HeartbeatRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *HeartbeatRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *HeartbeatRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *HeartbeatRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("HEARTBEAT request")
 }
 
-// HeartbeatResponse says what the member has now.
+// HeartbeatResponse carries the member's current assignment.
 type HeartbeatResponse struct {
-	// Rises whenever the group is shared out anew.
+	// Increases with every rebalance.
 	GroupEpoch int64
-	// The partitions; absent while the applied version is the newest. (Tag 0; left out when it is nil.)
+	// The new assignment. Absent if the applied version is current. (Tag 0; omitted if nil.)
 	Assignment *GroupAssignment
 }
 
@@ -121,19 +121,19 @@ func (m *HeartbeatResponse) decode(r *reader) {
 	}
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *HeartbeatResponse) Command() Command { return CommandHeartbeat }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *HeartbeatResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *HeartbeatResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *HeartbeatResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *HeartbeatResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

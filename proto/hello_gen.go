@@ -6,15 +6,14 @@ import "encoding/binary"
 
 // HelloRequest introduces the client.
 type HelloRequest struct {
-	// The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value is answered with MALFORMED_REQUEST and the
-	// connection is closed.
+	// The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value returns MALFORMED_REQUEST and closes the
+	// connection.
 	Magic uint32
-	// What the client calls itself, for logs and metrics, for example "pulsemq-go". May be empty; at most 255 bytes.
+	// The client's name for logs and metrics, such as "pulsemq-go". 0 to 255 bytes.
 	ClientName string
-	// The version of the client, for logs. May be empty; at most 255 bytes.
+	// The client's version for logs. 0 to 255 bytes.
 	ClientVersion string
-	// The command versions the client speaks. Absent when the client does not say. (Tag 0; left out when it is
-	// empty.)
+	// The command versions that the client supports. Optional. (Tag 0; omitted if empty.)
 	Commands []CommandRange
 }
 
@@ -85,53 +84,51 @@ func (m *HelloRequest) decode(r *reader) {
 	}
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *HelloRequest) Command() Command { return CommandHello }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *HelloRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *HelloRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *HelloRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *HelloRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("HELLO request")
 }
 
-// HelloResponse introduces the broker and says what it allows.
+// HelloResponse introduces the broker and its limits.
 type HelloResponse struct {
 	// The protocol marker 0x504D5131.
 	Magic uint32
-	// Identifies the cluster; brokers that answer with another cluster id do not belong together.
+	// The cluster ID. Brokers with different cluster IDs belong to different clusters.
 	ClusterID string
-	// The broker that answers. Node ids begin with 1; 0 means "no node" everywhere.
+	// This broker's node ID. Node IDs start at 1, and 0 always means no node.
 	NodeID uint32
-	// The broker's release, for people and logs. Never branch on it, use the command list and the features.
+	// The broker's release, for display and logs. Detect capabilities with commands and features instead.
 	BrokerVersion string
-	// Every command the broker serves with its lowest and highest version.
+	// Every supported command with its version range.
 	Commands []CommandRange
-	// Names of features beyond the command list that the broker has: "attributes" when it knows those of messages. A
-	// client ignores names it does not know.
+	// Capabilities beyond the command list. "attributes" means support for message attributes. Ignore unknown names.
 	Features []string
-	// What this broker accepts. Larger requests are refused.
+	// The broker's request limits.
 	Limits Limits
-	// Milliseconds of silence after which the broker sends a PING. A connection that stays silent is closed with
-	// CONNECTION_IDLE.
+	// Idle milliseconds before the broker sends a PING. A connection that stays idle is closed with CONNECTION_IDLE.
 	KeepaliveMs uint32
-	// Payload bytes of requests that may be unanswered on this connection at one time. CREDIT changes it.
+	// Maximum payload bytes of requests in flight on this connection. CREDIT changes it.
 	WindowBytes uint64
-	// Requests that may be unanswered on this connection at one time. CREDIT changes it.
+	// Maximum number of requests in flight on this connection. CREDIT changes it.
 	WindowRequests uint32
-	// The mechanisms of AUTH. Absent when the broker asks for no login. (Tag 0; left out when it is empty.)
+	// The supported AUTH mechanisms. Absent if authentication is off. (Tag 0; omitted if empty.)
 	Mechanisms []string
-	// With mechanisms: who the connection is already, as by its client certificate. Absent when it has to log in
-	// first. (Tag 1; left out when it is empty.)
+	// The principal, if the connection is already authenticated, for example by a client certificate. Sent only with
+	// mechanisms. (Tag 1; omitted if empty.)
 	Principal string
 }
 
@@ -257,32 +254,32 @@ func (m *HelloResponse) decode(r *reader) {
 	}
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *HelloResponse) Command() Command { return CommandHello }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *HelloResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *HelloResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *HelloResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *HelloResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("HELLO response")
 }
 
-// CommandRange names the versions of one command that a peer speaks.
+// CommandRange is the versions of one command that a peer supports.
 type CommandRange struct {
 	// The command number.
 	Command Command
-	// Lowest version served.
+	// Lowest supported version.
 	VersionMin uint8
-	// Highest version served.
+	// Highest supported version.
 	VersionMax uint8
 }
 
@@ -308,27 +305,27 @@ func (m *CommandRange) decode(r *reader) {
 	r.skipTags("command_range")
 }
 
-// Limits lists the bounds that the broker holds each connection to.
+// Limits is the limits that the broker enforces on each connection.
 type Limits struct {
-	// Largest value of a frame's length field. Only PRODUCE may use it: the payload of any other request has at most
+	// Maximum value of a frame's length field. Only PRODUCE can be this large. Other request payloads are limited to
 	// 2,035,712 bytes.
 	FrameBytesMax uint32
-	// Largest record batch in bytes with its header. A topic may allow less (max.message.bytes).
+	// Maximum size of a record batch, including its header. A topic's max.message.bytes may be lower.
 	BatchBytesMax uint32
-	// Most records in one batch.
+	// Maximum records per batch.
 	BatchRecordsMax uint32
-	// Most record bytes one FETCH asks for; larger values are treated as this one.
+	// Maximum record bytes per FETCH. Larger values are capped.
 	FetchBytesMax uint32
-	// Most records one FETCH asks for; larger values are treated as this one.
+	// Maximum records per FETCH. Larger values are capped.
 	FetchRecordsMax uint32
-	// Longest long-poll in milliseconds; larger values are treated as this one.
+	// Maximum long-poll time in milliseconds. Larger values are capped.
 	FetchWaitMsMax uint32
-	// Batches per producer and partition whose sequences the broker remembers. An idempotent producer keeps at most
-	// this many unanswered per partition.
+	// Number of batches whose sequences the broker remembers per producer and partition. An idempotent producer must
+	// not have more in flight per partition.
 	ProducerBatchesInFlightMax uint8
-	// Open subscriptions per connection.
+	// Maximum open subscriptions per connection.
 	SubscriptionsMax uint32
-	// Partitions per subscription.
+	// Maximum partitions per subscription.
 	SubscriptionPartitionsMax uint32
 }
 

@@ -4,7 +4,7 @@ package proto
 
 import "encoding/binary"
 
-// InitProducerRequest asks for an id.
+// InitProducerRequest requests a producer ID.
 type InitProducerRequest struct {
 }
 
@@ -24,31 +24,31 @@ func (m *InitProducerRequest) decode(r *reader) {
 	r.skipTags("init_producer_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *InitProducerRequest) Command() Command { return CommandInitProducer }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *InitProducerRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *InitProducerRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *InitProducerRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *InitProducerRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("INIT_PRODUCER request")
 }
 
-// InitProducerResponse carries the id.
+// InitProducerResponse carries the producer ID.
 type InitProducerResponse struct {
-	// The new producer id; never negative.
+	// The new producer ID. Never negative.
 	ProducerID int64
-	// The epoch to begin with. Only clients raise it: the first batch with a higher one fences the lower ones, and
-	// begins at sequence 0 again.
+	// The initial epoch. Only clients increase it. The first batch with a higher epoch fences lower ones and
+	// restarts at sequence 0.
 	ProducerEpoch int16
 }
 
@@ -72,19 +72,19 @@ func (m *InitProducerResponse) decode(r *reader) {
 	r.skipTags("init_producer_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *InitProducerResponse) Command() Command { return CommandInitProducer }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *InitProducerResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *InitProducerResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *InitProducerResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *InitProducerResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

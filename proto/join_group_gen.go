@@ -7,17 +7,17 @@ import (
 	"strconv"
 )
 
-// GroupKind says how the members of a group share partitions.
+// GroupKind is the way that a group's members share partitions.
 type GroupKind uint8
 
 const (
-	// Each partition has one owner, which commits how far it has come.
+	// A consumer group. Each partition has one owner, which commits its offset.
 	GroupKindStream GroupKind = 0
-	// Members share partitions; each message is leased to one of them and settled on its own.
+	// A queue group. Members share partitions, and each record is leased to one member and settled individually.
 	GroupKindQueue GroupKind = 1
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v GroupKind) Valid() bool {
 	switch v {
 	case GroupKindStream, GroupKindQueue:
@@ -26,7 +26,7 @@ func (v GroupKind) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v GroupKind) String() string {
 	switch v {
 	case GroupKindStream:
@@ -37,30 +37,30 @@ func (v GroupKind) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// JoinGroupRequest says who joins and what it wants to read.
+// JoinGroupRequest identifies the member and its topics.
 type JoinGroupRequest struct {
-	// The group's name: 1 to 255 bytes of UTF-8 without control characters.
+	// The group name: 1 to 255 bytes of UTF-8 without control characters.
 	Group string
-	// 0 stream, 1 queue. A group has one kind while it exists; another is GROUP_KIND_MISMATCH.
+	// 0 stream, 1 queue. Returns GROUP_KIND_MISMATCH if the group exists with the other kind.
 	Kind GroupKind
-	// Chosen by the client, unlike any other, such as 128 random bits in hex: 1 to 64 bytes. A process takes a new
-	// one each time it joins anew, and repeats a request that was not answered under the same one: the broker may
-	// have heard it.
+	// A unique ID of 1 to 64 bytes chosen by the client, such as 128 random bits in hex. Use a new ID for each
+	// rejoin. Keep the same ID when retrying a request that got no response, because the broker may have processed
+	// it.
 	MemberID string
-	// A name that outlives the process, for a static member; empty for none. At most 255 bytes. A member that joins
-	// under it within the session time-out gets the same partitions and nobody else's move.
+	// A static member's name, stable across restarts, or empty. At most 255 bytes. A member that rejoins with it
+	// within the session timeout gets the same partitions without a rebalance.
 	InstanceID string
-	// What to show to people, such as a host name; may be empty, at most 255 bytes.
+	// A display name, such as a host name. 0 to 255 bytes.
 	ClientName string
-	// The member is removed when nothing was heard of it for so long: 500 to 1800000. Others are INVALID_TIMEOUT.
+	// The member is removed after this long without contact. Values outside 500 to 1800000 return INVALID_TIMEOUT.
 	SessionTimeoutMs uint32
-	// The member is removed when it has not given up what it was told to for so long. Outside of the broker's range,
-	// and 0, is INVALID_TIMEOUT.
+	// The member is removed if it takes longer than this to give up revoked partitions. 0, or a value outside the
+	// broker's range, returns INVALID_TIMEOUT.
 	RebalanceTimeoutMs uint32
-	// Names of topics to read, at most 100. One that does not exist yet is picked up when it does.
+	// Up to 100 topics to read. A topic that does not exist yet is picked up when it is created.
 	Topics []string
-	// A regular expression (RE2 syntax) that the whole name of a topic has to match; empty for none, at most 255
-	// bytes. Topics that match later are picked up.
+	// An RE2 regular expression that must match the whole topic name, or empty. At most 255 bytes. Matching topics
+	// that are created later are picked up.
 	Pattern string
 }
 
@@ -116,32 +116,32 @@ func (m *JoinGroupRequest) decode(r *reader) {
 	r.skipTags("join_group_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *JoinGroupRequest) Command() Command { return CommandJoinGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *JoinGroupRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *JoinGroupRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *JoinGroupRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *JoinGroupRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("JOIN_GROUP request")
 }
 
-// JoinGroupResponse says what the member has.
+// JoinGroupResponse carries the member's epoch and assignment.
 type JoinGroupResponse struct {
-	// Names this membership in HEARTBEAT and LEAVE_GROUP.
+	// Identifies this membership in HEARTBEAT and LEAVE_GROUP.
 	MemberEpoch int64
-	// Rises whenever the group is shared out anew.
+	// Increases with every rebalance.
 	GroupEpoch int64
-	// The partitions.
+	// The assigned partitions.
 	Assignment GroupAssignment
 }
 
@@ -168,19 +168,19 @@ func (m *JoinGroupResponse) decode(r *reader) {
 	r.skipTags("join_group_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *JoinGroupResponse) Command() Command { return CommandJoinGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *JoinGroupResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *JoinGroupResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *JoinGroupResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *JoinGroupResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

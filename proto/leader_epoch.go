@@ -1,5 +1,4 @@
 package proto
 
-// LeaderEpochAnyReplica stands in FETCH and SUBSCRIBE for the leader epoch of a reader who lets a
-// follower answer.
+// LeaderEpochAnyReplica is the leader epoch that allows a follower to serve a FETCH or SUBSCRIBE.
 const LeaderEpochAnyReplica = -2

@@ -4,28 +4,29 @@ package proto
 
 import "encoding/binary"
 
-// LeaseRequest makes or changes a subscription.
+// LeaseRequest creates or changes a subscription.
 type LeaseRequest struct {
-	// 0 makes a new subscription; else the request id of the LEASE that made the one to change.
+	// 0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to change.
 	Subscription uint64
-	// The group's name; empty when subscription is not 0.
+	// The group name. Empty unless subscription is 0.
 	Group string
-	// As in JOIN_GROUP; empty when subscription is not 0.
+	// As in JOIN_GROUP. Empty unless subscription is 0.
 	MemberID string
-	// Partitions to lease from. One that is there already is refused with INVALID_REQUEST.
+	// Partitions to add. One that is already subscribed returns INVALID_REQUEST.
 	Add []LeasePartition
-	// Partitions to stop. Leases that are out stay until they are settled or over.
+	// Partitions to remove. Their leases remain valid until they are settled or expire.
 	Remove []TopicPartition
-	// Records added to the credit.
+	// Records to add to the credit.
 	CreditRecords uint32
-	// How long leases of the partitions of add last; 0 leaves it to the topic. Outside of the broker's range is
-	// INVALID_TIMEOUT.
+	// Lease duration for the added partitions. 0 uses the topic's setting. A value outside the broker's range
+	// returns INVALID_TIMEOUT.
 	AckTimeoutMs uint32
-	// Ends the subscription and gives its leases back, and the deliveries count; add and remove must be empty.
+	// Close the subscription and return its leases, each of which counts as an attempt. Requires add and remove to
+	// be empty.
 	Close bool
-	// For the partitions of add: on how many records the member works at a time; 0 does not say. Of records on their
-	// last delivery it is leased no more than so many at a time from a partition, whatever its credit: were it
-	// killed by one, all others that wait with it would be dead too. (Tag 0; left out when it is 0.)
+	// The member's concurrency for the added partitions, or 0 if unspecified. Regardless of credit, each partition
+	// leases the member at most this many records that are on their final attempt. A crash therefore cannot
+	// dead-letter records that were only prefetched. (Tag 0; omitted if 0.)
 	Workers uint32
 }
 
@@ -113,30 +114,30 @@ func (m *LeaseRequest) decode(r *reader) {
 	}
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *LeaseRequest) Command() Command { return CommandLease }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *LeaseRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *LeaseRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *LeaseRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *LeaseRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("LEASE request")
 }
 
-// LeaseResponse says what could not be subscribed. Partitions without an entry are.
+// LeaseResponse lists the partitions that could not be added. All others were added.
 type LeaseResponse struct {
-	// The subscription's name.
+	// The subscription ID.
 	Subscription uint64
-	// The partitions of add that were refused and why.
+	// The rejected partitions with their errors.
 	Errors []PartitionError
 }
 
@@ -173,19 +174,19 @@ func (m *LeaseResponse) decode(r *reader) {
 	r.skipTags("lease_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *LeaseResponse) Command() Command { return CommandLease }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *LeaseResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *LeaseResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *LeaseResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *LeaseResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -194,16 +195,16 @@ func (m *LeaseResponse) Decode(b []byte) error {
 
 // LeasePartition is a partition to lease from.
 type LeasePartition struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The epoch the client believes the leader to have; -1 when it does not know.
+	// The leader epoch that the client knows, or -1 if unknown.
 	LeaderEpoch int32
-	// From the member's assignment. It is STALE_EPOCH when the group was set to another offset since.
+	// From the member's assignment. Returns STALE_EPOCH if the group's offset has since been reset.
 	OwnerEpoch int64
-	// Where the group begins in this partition when it has not begun; -1 begins nothing. Then, and when the
-	// partition does not hold the offset, the answer is OFFSET_OUT_OF_RANGE.
+	// The start offset, used only if the group has no position in this partition yet. In that case, -1 or an offset
+	// that is not in the log returns OFFSET_OUT_OF_RANGE.
 	StartOffset int64
 }
 

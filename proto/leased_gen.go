@@ -6,19 +6,19 @@ import "encoding/binary"
 
 // LeasedPush carries leased records of one partition.
 type LeasedPush struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// Epoch of the leader that sends.
+	// The sender's leader epoch.
 	LeaderEpoch int32
-	// Milliseconds from the sending until the leases are over.
+	// Lease duration in milliseconds, counted from when the frame was sent.
 	TimeoutMs uint32
-	// The records, in the order of their offsets.
+	// The leased records in offset order.
 	Leases []LeasedRange
-	// Why no more records of this partition will come. Absent when they will. (Tag 0; left out when it is nil.)
+	// The error that ended delivery from this partition. Absent while delivery continues. (Tag 0; omitted if nil.)
 	Error *Error
-	// Record batches one after the other, in the order of their offsets. A slice of the input after decoding.
+	// Record batches in offset order. After decoding, it aliases the input.
 	Batches []byte
 }
 
@@ -86,33 +86,33 @@ func (m *LeasedPush) decode(r *reader) {
 	}
 }
 
-// Command is the command whose push this is.
+// Command returns the command that this push belongs to.
 func (m *LeasedPush) Command() Command { return CommandLeased }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *LeasedPush) IsAnswer() bool { return true }
 
-// HeadSize is the number of bytes that AppendHead appends.
+// HeadSize returns the number of bytes that AppendHead appends.
 func (m *LeasedPush) HeadSize() int { return m.size() }
 
 // AppendHead appends everything before the bulk bytes to b.
 func (m *LeasedPush) AppendHead(b []byte) []byte { return m.append(b) }
 
-// DecodeHead reads everything before the bulk bytes and says how many bytes that was. It leaves Batches alone. When b
-// ends too early the error is a *DecodeError with Short set: call again with more.
+// DecodeHead parses everything before the bulk bytes and returns its length. It does not modify Batches. If b
+// is too short, the error is a *DecodeError with Short set, and the caller can retry with more bytes.
 func (m *LeasedPush) DecodeHead(b []byte) (int, error) {
 	r := newReader(b)
 	m.decode(&r)
 	return r.off, r.finishHead("LEASED push")
 }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *LeasedPush) Size() int { return m.size() + len(m.Batches) }
 
 // AppendTo appends the payload to b.
 func (m *LeasedPush) AppendTo(b []byte) []byte { return append(m.append(b), m.Batches...) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *LeasedPush) Decode(b []byte) error {
 	n, err := m.DecodeHead(b)
 	if err != nil {
@@ -122,16 +122,16 @@ func (m *LeasedPush) Decode(b []byte) error {
 	return nil
 }
 
-// LeasedRange records that are leased together, base up to but not including next.
+// LeasedRange is a range of records that are leased together.
 type LeasedRange struct {
-	// The first record.
+	// Offset of the first record.
 	BaseOffset int64
-	// One more than the last record.
+	// The offset after the last record.
 	NextOffset int64
-	// How often they have been delivered, with this time; 1 at first.
+	// The attempt number of this delivery, starting at 1.
 	Attempt uint32
-	// This is their last delivery: when it fails, or the member goes away, they are dead. (Tag 0; left out when it
-	// is 0.)
+	// True on the final attempt. If it fails or the member disconnects, the records fail permanently. (Tag 0;
+	// omitted if 0.)
 	Last bool
 }
 

@@ -4,9 +4,9 @@ package proto
 
 import "encoding/binary"
 
-// LeaveGroupRequest says who leaves.
+// LeaveGroupRequest identifies the member.
 type LeaveGroupRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
 	// As in JOIN_GROUP.
 	MemberID string
@@ -14,8 +14,8 @@ type LeaveGroupRequest struct {
 	InstanceID string
 	// From JOIN_GROUP.
 	MemberEpoch int64
-	// A static member that comes back: its partitions stay its own until the session time-out has passed. Without an
-	// instance id it means nothing.
+	// True for a static member that will return. It keeps its partitions until the session timeout. Ignored without
+	// an instance ID.
 	Returning bool
 }
 
@@ -48,28 +48,28 @@ func (m *LeaveGroupRequest) decode(r *reader) {
 	r.skipTags("leave_group_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *LeaveGroupRequest) Command() Command { return CommandLeaveGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *LeaveGroupRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *LeaveGroupRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *LeaveGroupRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *LeaveGroupRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("LEAVE_GROUP request")
 }
 
-// LeaveGroupResponse says that it is done.
+// LeaveGroupResponse confirms that the member has left.
 type LeaveGroupResponse struct {
-	// The group's epoch after it.
+	// The group epoch after the member left.
 	GroupEpoch int64
 }
 
@@ -91,19 +91,19 @@ func (m *LeaveGroupResponse) decode(r *reader) {
 	r.skipTags("leave_group_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *LeaveGroupResponse) Command() Command { return CommandLeaveGroup }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *LeaveGroupResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *LeaveGroupResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *LeaveGroupResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *LeaveGroupResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

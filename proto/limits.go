@@ -1,9 +1,9 @@
 package proto
 
-// What a broker allows in a SETTLE and a LEASE, in milliseconds: clients check it before they send,
-// since one value outside has the whole request refused.
+// The broker's limits for SETTLE and LEASE, in milliseconds. Clients check them before sending,
+// because one invalid value fails the whole request.
 const (
-	NackDelayMsMax    = 7 * 24 * 3600 * 1000 // of a nack; 0 leaves it to the topic
-	LeaseTimeoutMsMin = 100                  // of an extend and of a LEASE; 0 leaves it as it is
+	NackDelayMsMax    = 7 * 24 * 3600 * 1000 // for a nack; 0 uses the topic's backoff
+	LeaseTimeoutMsMin = 100                  // for an extend or a LEASE; 0 keeps the current value
 	LeaseTimeoutMsMax = 24 * 3600 * 1000
 )

@@ -7,19 +7,19 @@ import (
 	"strconv"
 )
 
-// GroupState says what a group is doing.
+// GroupState is the state of a group.
 type GroupState uint8
 
 const (
-	// It has no members; what it has committed is kept.
+	// The group has no members. Its committed offsets are kept.
 	GroupStateEmpty GroupState = 0
-	// Every partition is with the member that it is meant for.
+	// The group is stable: every partition is with its intended member.
 	GroupStateSettled GroupState = 1
-	// Partitions are on their way from one member to another.
+	// The group is rebalancing.
 	GroupStateMoving GroupState = 2
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v GroupState) Valid() bool {
 	switch v {
 	case GroupStateEmpty, GroupStateSettled, GroupStateMoving:
@@ -28,7 +28,7 @@ func (v GroupState) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v GroupState) String() string {
 	switch v {
 	case GroupStateEmpty:
@@ -41,11 +41,11 @@ func (v GroupState) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// ListGroupsRequest says where to go on.
+// ListGroupsRequest selects a page.
 type ListGroupsRequest struct {
-	// From the page before; empty for the first one.
+	// The cursor from the previous page, or empty for the first page.
 	Cursor []byte
-	// Most groups in the answer; 0 leaves it to the broker.
+	// Maximum groups per page. 0 uses the broker's default.
 	PageGroupsMax uint32
 }
 
@@ -70,19 +70,19 @@ func (m *ListGroupsRequest) decode(r *reader) {
 	r.skipTags("list_groups_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *ListGroupsRequest) Command() Command { return CommandListGroups }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *ListGroupsRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *ListGroupsRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *ListGroupsRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *ListGroupsRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -93,7 +93,7 @@ func (m *ListGroupsRequest) Decode(b []byte) error {
 type ListGroupsResponse struct {
 	// The groups.
 	Groups []ListedGroup
-	// Where the next page begins; empty on the last one.
+	// The cursor for the next page, or empty on the last page.
 	Cursor []byte
 }
 
@@ -131,34 +131,34 @@ func (m *ListGroupsResponse) decode(r *reader) {
 	r.skipTags("list_groups_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *ListGroupsResponse) Command() Command { return CommandListGroups }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *ListGroupsResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *ListGroupsResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *ListGroupsResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *ListGroupsResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("LIST_GROUPS response")
 }
 
-// ListedGroup is a group in short.
+// ListedGroup is a summary of a group.
 type ListedGroup struct {
-	// The group's name.
+	// The group name.
 	Group string
-	// 0 stream, 1 queue.
+	// 0 stream (consumer group), 1 queue (queue group).
 	Kind GroupKind
 	// 0 empty, 1 settled, 2 moving.
 	State GroupState
-	// The group's epoch.
+	// The group epoch.
 	Epoch int64
 	// Number of members.
 	Members uint32

@@ -7,21 +7,21 @@ import (
 	"strconv"
 )
 
-// OffsetKind says which offset is wanted.
+// OffsetKind is the kind of offset to look up.
 type OffsetKind uint8
 
 const (
-	// The first record still kept.
+	// The oldest retained record.
 	OffsetKindEarliest OffsetKind = 0
-	// The high watermark: where the next visible record will be.
+	// The high watermark, which is the offset of the next visible record.
 	OffsetKindLatest OffsetKind = 1
-	// The first record whose time is at or after the one given, exact inside batches.
+	// The first record at or after the given timestamp, even in the middle of a batch.
 	OffsetKindTimestamp OffsetKind = 2
-	// The record with the highest time; the first of several.
+	// The first record with the highest timestamp.
 	OffsetKindMaxTimestamp OffsetKind = 3
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v OffsetKind) Valid() bool {
 	switch v {
 	case OffsetKindEarliest, OffsetKindLatest, OffsetKindTimestamp, OffsetKindMaxTimestamp:
@@ -30,7 +30,7 @@ func (v OffsetKind) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v OffsetKind) String() string {
 	switch v {
 	case OffsetKindEarliest:
@@ -45,9 +45,9 @@ func (v OffsetKind) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// ListOffsetsRequest says which offsets are wanted.
+// ListOffsetsRequest lists the lookups.
 type ListOffsetsRequest struct {
-	// One item per offset wanted. The same partition may appear more than once.
+	// One item per lookup. A partition may appear more than once.
 	Items []ListOffsetsItem
 }
 
@@ -82,19 +82,19 @@ func (m *ListOffsetsRequest) decode(r *reader) {
 	r.skipTags("list_offsets_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *ListOffsetsRequest) Command() Command { return CommandListOffsets }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *ListOffsetsRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *ListOffsetsRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *ListOffsetsRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *ListOffsetsRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
@@ -103,7 +103,7 @@ func (m *ListOffsetsRequest) Decode(b []byte) error {
 
 // ListOffsetsResponse carries the offsets.
 type ListOffsetsResponse struct {
-	// One result per item of the request in the same order.
+	// One result per request item, in the same order.
 	Items []ListOffsetsResult
 }
 
@@ -138,36 +138,36 @@ func (m *ListOffsetsResponse) decode(r *reader) {
 	r.skipTags("list_offsets_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *ListOffsetsResponse) Command() Command { return CommandListOffsets }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *ListOffsetsResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *ListOffsetsResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *ListOffsetsResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *ListOffsetsResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("LIST_OFFSETS response")
 }
 
-// ListOffsetsItem is one offset wanted.
+// ListOffsetsItem is one offset lookup.
 type ListOffsetsItem struct {
-	// The topic's id from METADATA.
+	// The topic ID from METADATA.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The epoch the client believes the leader to have; -1 when it does not know.
+	// The leader epoch that the client knows, or -1 if unknown.
 	LeaderEpoch int32
 	// 0 earliest, 1 latest, 2 timestamp, 3 max timestamp.
 	Kind OffsetKind
-	// Unix milliseconds; read only when kind is 2.
+	// Unix milliseconds. Used only if kind is 2.
 	TimestampMs int64
 }
 
@@ -197,16 +197,16 @@ func (m *ListOffsetsItem) decode(r *reader) {
 	r.skipTags("list_offsets_item")
 }
 
-// ListOffsetsResult is one offset found.
+// ListOffsetsResult is the result of one lookup.
 type ListOffsetsResult struct {
-	// Why there is no answer; code NONE when there is one.
+	// The error, or code NONE on success.
 	Error Error
-	// The offset; -1 when no record matches.
+	// The offset, or -1 if no record matches.
 	Offset int64
-	// Time of the record at the offset for kinds 2 and 3, in Unix milliseconds; else -1.
+	// The record's timestamp in Unix milliseconds for kinds 2 and 3. Otherwise -1.
 	TimestampMs int64
-	// Leader epoch of the record at the offset; the current one when there is no record there; -1 when no record
-	// matches.
+	// Leader epoch of the record at the offset, or the current epoch if there is no record there yet. -1 if no
+	// record matches.
 	LeaderEpoch int32
 }
 

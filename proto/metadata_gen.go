@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// TopicSelection says which topics a METADATA request is about.
+// TopicSelection is the way that a METADATA request selects topics.
 type TopicSelection uint8
 
 const (
@@ -19,7 +19,7 @@ const (
 	TopicSelectionIDs TopicSelection = 2
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v TopicSelection) Valid() bool {
 	switch v {
 	case TopicSelectionAll, TopicSelectionNames, TopicSelectionIDs:
@@ -28,7 +28,7 @@ func (v TopicSelection) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v TopicSelection) String() string {
 	switch v {
 	case TopicSelectionAll:
@@ -41,17 +41,17 @@ func (v TopicSelection) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// MetadataRequest asks about topics and brokers.
+// MetadataRequest selects the topics.
 type MetadataRequest struct {
-	// Which topics: 0 all, 1 names, 2 ids. 1 with no names asks for the brokers alone.
+	// 0 all, 1 names, 2 IDs. Use 1 with no names to get only the brokers.
 	Selection TopicSelection
 	// Topic names; empty unless selection is 1.
 	Names []string
-	// Topic ids; empty unless selection is 2.
+	// Topic IDs; empty unless selection is 2.
 	IDs [][16]byte
-	// Where to go on: the cursor of the previous answer, empty for the first page. Opaque to clients.
+	// The opaque cursor from the previous page, or empty for the first page.
 	Cursor []byte
-	// Most topics in the answer; 0 leaves it to the broker.
+	// Maximum topics per page. 0 uses the broker's default.
 	PageTopicsMax uint32
 }
 
@@ -106,37 +106,37 @@ func (m *MetadataRequest) decode(r *reader) {
 	r.skipTags("metadata_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *MetadataRequest) Command() Command { return CommandMetadata }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *MetadataRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *MetadataRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *MetadataRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *MetadataRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("METADATA request")
 }
 
-// MetadataResponse is one page of the answer.
+// MetadataResponse is one page of the response.
 type MetadataResponse struct {
-	// Version of the metadata; it never falls. An answer with a lower one is older and is dropped. When it changes
-	// between pages, start again for a consistent picture.
+	// The metadata version, which never decreases. Discard a response with a lower version than one already seen. If
+	// it changes between pages, restart for a consistent view.
 	MetadataEpoch uint64
-	// The cluster.
+	// The cluster ID.
 	ClusterID string
-	// Every broker of the cluster; on each page.
+	// Every broker in the cluster, repeated on each page.
 	Brokers []MetadataBroker
-	// The topics of this page. A topic that was asked for and cannot be shown has its error set and no partitions.
+	// The topics on this page. A requested topic that is unavailable has an error and no partitions.
 	Topics []MetadataTopic
-	// Names the next page; empty on the last one.
+	// The cursor for the next page, or empty on the last page.
 	Cursor []byte
 }
 
@@ -194,34 +194,34 @@ func (m *MetadataResponse) decode(r *reader) {
 	r.skipTags("metadata_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *MetadataResponse) Command() Command { return CommandMetadata }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *MetadataResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *MetadataResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *MetadataResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *MetadataResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("METADATA response")
 }
 
-// MetadataBroker is a broker with the address where clients reach it.
+// MetadataBroker is a broker and its client address.
 type MetadataBroker struct {
-	// The broker's node id.
+	// The broker's node ID.
 	NodeID uint32
 	// Host name or IP address without brackets.
 	Host string
 	// TCP port.
 	Port uint16
-	// Its broker.rack; absent when it has none. (Tag 0; left out when it is empty.)
+	// The broker.rack setting. Absent if it is not set. (Tag 0; omitted if empty.)
 	Rack string
 }
 
@@ -274,13 +274,13 @@ func (m *MetadataBroker) decode(r *reader) {
 
 // MetadataTopic is a topic with its partitions.
 type MetadataTopic struct {
-	// Why the topic cannot be shown; code NONE when it can.
+	// The error, or code NONE on success.
 	Error Error
-	// The topic's name; empty when it was asked for by an id that is unknown.
+	// The topic name, or empty if an unknown ID was requested.
 	Name string
-	// The topic's id, which tells it from a deleted namesake; zeros when it was asked for by a name that is unknown.
+	// The topic ID, or zeros if an unknown name was requested. A recreated topic has a new ID.
 	TopicID [16]byte
-	// The partitions 0 to count-1 in order.
+	// The partitions, indexed by partition number.
 	Partitions []MetadataPartition
 }
 
@@ -323,14 +323,14 @@ func (m *MetadataTopic) decode(r *reader) {
 	r.skipTags("metadata_topic")
 }
 
-// MetadataPartition says who leads a partition. Its number is its place in the list.
+// MetadataPartition is the leader and replicas of a partition.
 type MetadataPartition struct {
-	// Node id of the leader; 0 when there is none now.
+	// The leader's node ID, or 0 if there is no leader.
 	Leader uint32
-	// Epoch of that leader; rises with each new leader. -1 when the broker does not say, as one that is alone: then
-	// send -1, or the epoch that an answer of the leader has named.
+	// The leader epoch, which increases with each new leader. A standalone broker reports -1. In that case, send -1
+	// or an epoch from one of the leader's responses.
 	LeaderEpoch int32
-	// Node ids of the replicas, ascending.
+	// Node IDs of the replicas, in ascending order.
 	Replicas []uint32
 }
 

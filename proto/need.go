@@ -1,21 +1,21 @@
 package proto
 
-// Need is what a principal has to have for a command, from proto/schema/access.yaml. RightNone
-// stands where it needs nothing.
+// Need lists the permissions that a command requires, from proto/schema/access.yaml. RightNone
+// means that none is required.
 type Need struct {
-	// Listed says that the table has the command. One that is not listed is allowed to nobody.
+	// Listed is true if the table has the command. An unlisted command is always denied.
 	Listed bool
-	// Open commands are served before a login.
+	// Open commands are allowed before authentication.
 	Open bool
 
 	Topic   Right // on each topic that the request names
 	Group   Right
 	Cluster Right
-	// Managers says that manage on the group, with see on the topic, does as well.
+	// Managers is true if manage on the group plus see on the topic is also sufficient.
 	Managers bool
 }
 
-// Need says which rights the command needs.
+// Need returns the permissions that the command requires.
 func (c Command) Need() Need { return needs[c&0x7f] }
 
 // The mechanisms of AUTH.
@@ -26,12 +26,12 @@ const (
 	MechanismOAuthBearer = "OAUTHBEARER"
 )
 
-// The shape of every SCRAM verifier. It is the same for all users, because another one would tell
-// who exists.
+// The parameters of every SCRAM verifier. They are the same for all users, because a difference
+// would reveal which users exist.
 const (
 	ScramIterations = 4096
 	ScramSaltBytes  = 16
 )
 
-// SecretPrefix begins the secrets that clients make up. No name of a principal begins with it.
+// SecretPrefix starts every generated password. No principal's name starts with it.
 const SecretPrefix = "pmq_"

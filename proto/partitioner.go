@@ -1,7 +1,7 @@
 package proto
 
-// Murmur2 is the 32-bit MurmurHash2 with the seed that Kafka's clients use, so that a key goes to
-// the same partition whichever client sends it.
+// Murmur2 returns the 32-bit MurmurHash2 with the seed that Kafka's clients use, so that all
+// clients map a key to the same partition.
 func Murmur2(key []byte) uint32 {
 	const (
 		seed = 0x9747b28c
@@ -35,8 +35,8 @@ func Murmur2(key []byte) uint32 {
 	return h
 }
 
-// PartitionForKey is the partition of a key in a topic of so many partitions, at least one. An
-// empty key has a partition like any other; a null key has none: the producer chooses.
+// PartitionForKey returns a key's partition, given a partition count of at least one. An empty key
+// is hashed like any other. For a null key, the producer chooses the partition instead.
 func PartitionForKey(key []byte, partitions uint32) uint32 {
 	return (Murmur2(key) & 0x7fffffff) % partitions
 }

@@ -4,9 +4,9 @@ package proto
 
 import "encoding/binary"
 
-// PingRequest asks for an answer.
+// PingRequest asks for a response.
 type PingRequest struct {
-	// Any number, for example a time; the answer repeats it.
+	// Any number, such as a timestamp. The response echoes it.
 	Opaque uint64
 }
 
@@ -28,28 +28,28 @@ func (m *PingRequest) decode(r *reader) {
 	r.skipTags("ping_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *PingRequest) Command() Command { return CommandPing }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *PingRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *PingRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *PingRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *PingRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("PING request")
 }
 
-// PingResponse repeats the number.
+// PingResponse echoes the number.
 type PingResponse struct {
-	// The number of the request.
+	// The number from the request.
 	Opaque uint64
 }
 
@@ -71,19 +71,19 @@ func (m *PingResponse) decode(r *reader) {
 	r.skipTags("ping_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *PingResponse) Command() Command { return CommandPing }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *PingResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *PingResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *PingResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *PingResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)

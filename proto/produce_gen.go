@@ -7,17 +7,17 @@ import (
 	"strconv"
 )
 
-// Acks says when a PRODUCE is answered.
+// Acks is the acknowledgment mode of a PRODUCE.
 type Acks uint8
 
 const (
-	// Success is not answered.
+	// Do not respond on success.
 	AcksNone Acks = 0
-	// Answered once the topic's durability is reached.
+	// Respond when the batch has reached the topic's durability level.
 	AcksDurable Acks = 1
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v Acks) Valid() bool {
 	switch v {
 	case AcksNone, AcksDurable:
@@ -26,7 +26,7 @@ func (v Acks) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v Acks) String() string {
 	switch v {
 	case AcksNone:
@@ -37,19 +37,19 @@ func (v Acks) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// Durability says how safe an acknowledged record is.
+// Durability is the durability level of an acknowledged record.
 type Durability uint8
 
 const (
 	// Accepted in memory.
 	DurabilityNone Durability = 0
-	// Written, on a majority when replicated; synced to disk within flush.ms or flush.bytes.
+	// Written, by a quorum if replicated, and fsynced within flush.ms or flush.bytes.
 	DurabilityBatch Durability = 1
-	// Synced to disk, on a majority when replicated.
+	// Fsynced, by a quorum if replicated.
 	DurabilitySync Durability = 2
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v Durability) Valid() bool {
 	switch v {
 	case DurabilityNone, DurabilityBatch, DurabilitySync:
@@ -58,7 +58,7 @@ func (v Durability) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v Durability) String() string {
 	switch v {
 	case DurabilityNone:
@@ -71,21 +71,20 @@ func (v Durability) String() string {
 	return strconv.Itoa(int(v))
 }
 
-// ProduceRequest carries a batch and says where it goes.
+// ProduceRequest carries a batch and its destination.
 type ProduceRequest struct {
-	// The topic's id from METADATA.
+	// The topic ID from METADATA.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The epoch the client believes the leader to have; -1 when it does not know. A lower one than the broker's is
-	// FENCED_LEADER_EPOCH, a higher one UNKNOWN_LEADER_EPOCH.
+	// The leader epoch that the client knows, or -1 if unknown. An epoch below the broker's returns
+	// FENCED_LEADER_EPOCH, and one above it returns UNKNOWN_LEADER_EPOCH.
 	LeaderEpoch int32
-	// 0 none, 1 durable. Other values are INVALID_REQUEST.
+	// 0 none, 1 durable. Other values return INVALID_REQUEST.
 	Acks Acks
-	// Milliseconds the broker may take to reach the durability; then it answers TIMED_OUT although the batch may
-	// still be stored. 0 is 30 seconds.
+	// Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored after TIMED_OUT.
 	TimeoutMs uint32
-	// Exactly one record batch, to the end of the frame. A slice of the input after decoding.
+	// Exactly one record batch, to the end of the frame. After decoding, it aliases the input.
 	Batch []byte
 }
 
@@ -115,33 +114,33 @@ func (m *ProduceRequest) decode(r *reader) {
 	r.skipTags("produce_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *ProduceRequest) Command() Command { return CommandProduce }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *ProduceRequest) IsAnswer() bool { return false }
 
-// HeadSize is the number of bytes that AppendHead appends.
+// HeadSize returns the number of bytes that AppendHead appends.
 func (m *ProduceRequest) HeadSize() int { return m.size() }
 
 // AppendHead appends everything before the bulk bytes to b.
 func (m *ProduceRequest) AppendHead(b []byte) []byte { return m.append(b) }
 
-// DecodeHead reads everything before the bulk bytes and says how many bytes that was. It leaves Batch alone. When b
-// ends too early the error is a *DecodeError with Short set: call again with more.
+// DecodeHead parses everything before the bulk bytes and returns its length. It does not modify Batch. If b
+// is too short, the error is a *DecodeError with Short set, and the caller can retry with more bytes.
 func (m *ProduceRequest) DecodeHead(b []byte) (int, error) {
 	r := newReader(b)
 	m.decode(&r)
 	return r.off, r.finishHead("PRODUCE request")
 }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *ProduceRequest) Size() int { return m.size() + len(m.Batch) }
 
 // AppendTo appends the payload to b.
 func (m *ProduceRequest) AppendTo(b []byte) []byte { return append(m.append(b), m.Batch...) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *ProduceRequest) Decode(b []byte) error {
 	n, err := m.DecodeHead(b)
 	if err != nil {
@@ -151,21 +150,21 @@ func (m *ProduceRequest) Decode(b []byte) error {
 	return nil
 }
 
-// ProduceResponse says where the batch went.
+// ProduceResponse reports where the batch was stored.
 type ProduceResponse struct {
-	// Offset of the batch's first record. For a duplicate it is where the first copy lies.
+	// Offset of the batch's first record. For a duplicate, it is the offset of the original.
 	BaseOffset int64
-	// Unix milliseconds that the broker gave to all records when the topic has message.timestamp.type=append; else
-	// -1 and the records keep their own times.
+	// The timestamp that the broker gave all records, in Unix milliseconds, if message.timestamp.type=append.
+	// Otherwise -1, and the records keep their own timestamps.
 	AppendTimeMs int64
-	// Offset of the first record that the partition still keeps.
+	// Offset of the oldest retained record.
 	LogStartOffset int64
-	// The level the batch has reached: 0 none, 1 batch, 2 sync.
+	// The level that the batch has reached: 0 none, 1 batch, 2 sync.
 	Durability Durability
-	// True when the batch had been stored before and was not stored again.
+	// True if the batch was already stored and was not stored again.
 	Duplicate bool
-	// The records that were not stored because their ids are known. They keep their offsets, as gaps. Absent when
-	// there are none. (Tag 0; left out when it is nil.)
+	// Records that were dropped because of duplicate IDs. Their offsets remain as gaps. Absent if there are none.
+	// (Tag 0; omitted if nil.)
 	Dropped *DroppedRecords
 }
 
@@ -220,28 +219,28 @@ func (m *ProduceResponse) decode(r *reader) {
 	}
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *ProduceResponse) Command() Command { return CommandProduce }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *ProduceResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *ProduceResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *ProduceResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *ProduceResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("PRODUCE response")
 }
 
-// DroppedRecords lists the duplicates of a batch.
+// DroppedRecords lists the duplicates in a batch.
 type DroppedRecords struct {
-	// In the order of the batch.
+	// The duplicates in batch order.
 	Duplicates []DuplicateRecord
 }
 
@@ -276,11 +275,11 @@ func (m *DroppedRecords) decode(r *reader) {
 	r.skipTags("dropped_records")
 }
 
-// DuplicateRecord names a record whose id the partition had stored before.
+// DuplicateRecord is a record whose ID the partition had already stored.
 type DuplicateRecord struct {
-	// Its place in the batch, from 0.
+	// Its zero-based position in the batch.
 	Position uint32
-	// Where the first record with that id lies.
+	// Offset of the original record with that ID.
 	Offset int64
 }
 

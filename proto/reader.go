@@ -6,20 +6,20 @@ import (
 	"unicode/utf8"
 )
 
-// DecodeError says where bytes stop following the protocol.
+// DecodeError describes where and why a payload is malformed.
 type DecodeError struct {
 	What    string // the message or structure being read
 	Field   string
 	Offset  int // from the start of the payload or batch
 	Problem string
-	Short   bool // the bytes end too early; more of them may be enough
+	Short   bool // the input ended early, so more bytes may fix the error
 }
 
 func (e *DecodeError) Error() string {
 	return fmt.Sprintf("%s: field %s at byte %d: %s", e.What, e.Field, e.Offset, e.Problem)
 }
 
-// Unwrap is the code that a broker answers with.
+// Unwrap returns the error code that the broker responds with.
 func (e *DecodeError) Unwrap() error { return CodeMalformedRequest }
 
 // reader walks over a payload. After the first failure every read returns zero and nothing moves,
@@ -47,7 +47,7 @@ func (r *reader) fail(field, problem string) {
 func (r *reader) finish(what string) error {
 	if r.err == nil && r.off < len(r.b) {
 		r.err = &DecodeError{Field: "end", Offset: r.off,
-			Problem: fmt.Sprintf("%d bytes too many", len(r.b)-r.off)}
+			Problem: fmt.Sprintf("%d trailing bytes", len(r.b)-r.off)}
 	}
 	return r.finishHead(what)
 }
@@ -108,7 +108,7 @@ func (r *reader) bool(field string) bool {
 	v := r.u8(field)
 	if v > 1 {
 		r.off--
-		r.fail(field, fmt.Sprintf("%d is not a bool: it is 0 or 1", v))
+		r.fail(field, fmt.Sprintf("%d is not a bool: it must be 0 or 1", v))
 	}
 	return v == 1
 }
@@ -136,7 +136,7 @@ func (r *reader) uvarint(field string) int {
 		if c < 0x80 {
 			if c == 0 && shift > 0 {
 				r.off = start
-				r.fail(field, "a length or count with needless zero bytes")
+				r.fail(field, "a length or count with redundant zero bytes")
 				return 0
 			}
 			return int(v | uint64(c)<<shift)
@@ -208,7 +208,7 @@ func (r *reader) tags(owner string) tagReader {
 func (t *tagReader) next(r *reader) bool {
 	if t.tag >= 0 && r.err == nil {
 		if r.off != t.end {
-			r.fail(t.owner, fmt.Sprintf("tag %d has %d bytes too many", t.tag, t.end-r.off))
+			r.fail(t.owner, fmt.Sprintf("tag %d has %d trailing bytes", t.tag, t.end-r.off))
 			return false
 		}
 		r.end = t.outer
@@ -221,7 +221,7 @@ func (t *tagReader) next(r *reader) bool {
 	tag := r.uvarint(t.owner)
 	if r.err == nil && tag <= t.tag {
 		r.off = start
-		r.fail(t.owner, fmt.Sprintf("tag %d after tag %d: tags rise", tag, t.tag))
+		r.fail(t.owner, fmt.Sprintf("tag %d after tag %d: tags must increase", tag, t.tag))
 	}
 	size := r.uvarint(t.owner)
 	if left := r.end - r.off; r.err == nil && size > left {

@@ -2,7 +2,7 @@ package proto
 
 import "fmt"
 
-// Record is one message. A nil key or value is null, an empty one is empty; the two are kept apart.
+// Record is one message. A nil key or value is null, which is distinct from empty.
 type Record struct {
 	Offset    int64
 	Timestamp int64 // Unix milliseconds
@@ -11,22 +11,21 @@ type Record struct {
 	Headers   []Header
 }
 
-// Header is a name and a value that travel with a record. Several headers of a record may have the
-// same name; their order is kept. A nil value is null.
+// Header is a name and value attached to a record. Names may repeat, and order is preserved. A nil
+// value is null.
 type Header struct {
 	Key   []byte
 	Value []byte
 }
 
-// RecordIterator walks over the records of a batch.
+// RecordIterator iterates over the records of a batch.
 //
 //	for it.Reset(batch, limit); it.Next(); {
 //		use(it.Record())
 //	}
 //	err := it.Err()
 //
-// The zero value is ready. One that is used again for batch after batch allocates nothing once its
-// buffers have grown.
+// The zero value is ready to use. A reused iterator does not allocate once its buffers have grown.
 type RecordIterator struct {
 	origin recordOrigin
 	cursor recordCursor
@@ -38,9 +37,9 @@ type RecordIterator struct {
 	err    error
 }
 
-// Reset starts on a batch, which has been through NextBatch or ParseBatch. Compressed records are
-// decompressed here, into at most recordBytesMax bytes. Uncompressed ones are read where they lie.
-// The error is that of Err.
+// Reset starts iterating over a batch from NextBatch or ParseBatch. It decompresses compressed
+// records into at most recordBytesMax bytes. Uncompressed records are read in place. It returns the
+// same error as Err.
 func (it *RecordIterator) Reset(b Batch, recordBytesMax int) error {
 	it.index, it.left, it.err = 0, int(b.Count()), nil
 	it.origin = originOf(b)
@@ -58,7 +57,7 @@ func (it *RecordIterator) Reset(b Batch, recordBytesMax int) error {
 	return nil
 }
 
-// Next reads the next record; false at the end and at the first one that is damaged.
+// Next advances to the next record. It returns false at the end or at the first corrupt record.
 func (it *RecordIterator) Next() bool {
 	if it.left == 0 {
 		if it.err == nil && it.cursor.off != len(it.cursor.b) {
@@ -81,10 +80,10 @@ func (it *RecordIterator) problem(code Code, text string) error {
 	return &BatchError{Code: code, Record: it.index, Offset: it.cursor.off, Problem: text}
 }
 
-// Record is the record that Next has read. It is the iterator's own: the next call of Next writes
-// over it. Its bytes are slices of the batch, or of the iterator's buffer when the batch is
-// compressed, where Reset writes over them.
+// Record returns the current record, which is valid until the next call to Next. Its byte slices
+// alias the batch. For a compressed batch, they alias the iterator's buffer and are valid until the
+// next Reset.
 func (it *RecordIterator) Record() *Record { return &it.record }
 
-// Err says what ended the walk early; nil when all records were read.
+// Err returns the error that ended the iteration, or nil if all records were read.
 func (it *RecordIterator) Err() error { return it.err }

@@ -58,14 +58,14 @@ const (
 
 var recordProblemTexts = [...]string{
 	problemNone:          "nothing is wrong",
-	problemEnd:           "the bytes end inside the record",
+	problemEnd:           "the record is truncated",
 	problemVarint:        "a varint is longer than it needs to be or does not fit",
 	problemLength:        "the record's length and its content do not agree",
-	problemAttributes:    "a record's attributes are 0",
+	problemAttributes:    "the record's attributes must be 0",
 	problemNegative:      "a length is below -1",
 	problemHeaders:       "the number of headers is negative or larger than the record",
 	problemHeaderKey:     "a header's key is null",
-	problemOffsetDelta:   "the offset delta does not count from 0 by one",
+	problemOffsetDelta:   "offset deltas must count up from 0 without gaps",
 	problemOffsetOutside: "the offset delta is outside the batch",
 }
 

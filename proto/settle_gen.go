@@ -7,26 +7,26 @@ import (
 	"strconv"
 )
 
-// Settlement says what becomes of a leased record.
+// Settlement is the outcome of a leased record.
 type Settlement uint8
 
 const (
-	// It is done.
+	// The record was processed.
 	SettlementAck Settlement = 0
-	// It is delivered again after the delay, or goes to the dead-letter topic when its attempts are used up.
+	// Retry the record after a delay, or dead-letter it if it has no attempts left.
 	SettlementNack Settlement = 1
-	// It goes to the dead-letter topic, whatever attempts are left.
+	// Dead-letter the record, even if it has attempts left.
 	SettlementReject Settlement = 2
-	// Its lease begins anew.
+	// Restart the lease.
 	SettlementExtend Settlement = 3
-	// It was not looked at: it is available at once and the delivery does not count.
+	// Return an unprocessed record. It is available immediately, and the attempt does not count.
 	SettlementRelease Settlement = 4
-	// It is dead without a dead-letter topic, and is taken out. It needs no lease; records that are not dead are
-	// passed over and not told.
+	// Remove a dead record that was not dead-lettered. No lease is needed. Records that are not dead are silently
+	// skipped.
 	SettlementDiscard Settlement = 5
 )
 
-// Valid reports whether the value is one of those that are defined.
+// Valid reports whether the value is defined.
 func (v Settlement) Valid() bool {
 	switch v {
 	case SettlementAck, SettlementNack, SettlementReject, SettlementExtend, SettlementRelease, SettlementDiscard:
@@ -35,7 +35,7 @@ func (v Settlement) Valid() bool {
 	return false
 }
 
-// String is the value's name, or its number when it has none.
+// String returns the value's name, or its number if it is unknown.
 func (v Settlement) String() string {
 	switch v {
 	case SettlementAck:
@@ -56,15 +56,15 @@ func (v Settlement) String() string {
 
 // SettleRequest carries the outcomes for one partition.
 type SettleRequest struct {
-	// The group's name.
+	// The group name.
 	Group string
-	// As in JOIN_GROUP; empty when all outcomes are discard.
+	// As in JOIN_GROUP. Empty if all outcomes are discard.
 	MemberID string
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The outcomes, 1 to 1024, in the order of their offsets; ranges may not overlap.
+	// 1 to 1024 outcomes in offset order. Ranges must not overlap.
 	Ranges []SettledRange
 }
 
@@ -109,28 +109,28 @@ func (m *SettleRequest) decode(r *reader) {
 	r.skipTags("settle_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *SettleRequest) Command() Command { return CommandSettle }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *SettleRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *SettleRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *SettleRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *SettleRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("SETTLE request")
 }
 
-// SettleResponse says what took effect.
+// SettleResponse reports which outcomes took effect.
 type SettleResponse struct {
-	// One result per range of the request in the same order.
+	// One result per requested range, in the same order.
 	Ranges []SettledResult
 }
 
@@ -165,40 +165,39 @@ func (m *SettleResponse) decode(r *reader) {
 	r.skipTags("settle_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *SettleResponse) Command() Command { return CommandSettle }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *SettleResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *SettleResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *SettleResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *SettleResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("SETTLE response")
 }
 
-// SettledRange records with one outcome, base up to but not including next.
+// SettledRange is a range of records with the same outcome.
 type SettledRange struct {
-	// The first record.
+	// Offset of the first record.
 	BaseOffset int64
-	// One more than the last record.
+	// The offset after the last record.
 	NextOffset int64
-	// As leased; 0 for discard.
+	// The attempt number from LEASED, or 0 for discard.
 	Attempt uint32
-	// What becomes of them.
+	// The outcome.
 	Outcome Settlement
-	// For nack: milliseconds until they are available again; 0 leaves it to the topic's back-off, and more than
-	// 604800000 is INVALID_TIMEOUT. For extend: the lease's new length; 0 takes the one it had, and what is below
-	// 100 or above 86400000 is INVALID_TIMEOUT.
+	// For nack, the retry delay in milliseconds, up to 604800000. 0 uses the topic's backoff. For extend, the new
+	// lease duration, from 100 to 86400000. 0 keeps the previous duration. Other values return INVALID_TIMEOUT.
 	DelayMs uint32
-	// For nack and reject: why, for the dead-letter record; at most 1024 bytes.
+	// For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes.
 	Reason string
 }
 
@@ -231,14 +230,14 @@ func (m *SettledRange) decode(r *reader) {
 	r.skipTags("settled_range")
 }
 
-// SettledResult what became of one range.
+// SettledResult is the result for one range.
 type SettledResult struct {
-	// LEASE_LOST when some of the records were not leased in that attempt; code NONE when all were.
+	// LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE.
 	Error Error
-	// Records for which the outcome took effect.
+	// Number of records for which the outcome took effect.
 	Settled uint32
-	// Of them, those that are dead where they lie: nobody gets them any more, and their topic has no dead-letter
-	// topic to keep them. (Tag 0; left out when it is 0.)
+	// How many of those failed permanently in a topic without a dead-letter topic. They stay in the log and are not
+	// delivered again. (Tag 0; omitted if 0.)
 	Dead uint32
 }
 

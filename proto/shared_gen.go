@@ -4,26 +4,26 @@ package proto
 
 import "encoding/binary"
 
-// Error is a failure: of a whole request as the payload of an ERROR frame, or of one item inside an answer. The
-// details are set where the table of errors says so.
+// Error is a failure of a whole request, as the payload of an ERROR frame, or of one item in a response. The
+// error table lists the details that each code carries.
 type Error struct {
-	// The number of the error.
+	// The error code.
 	Code Code
-	// What was given, what is allowed, what to do; for people. Never branch on it.
+	// A human-readable description. Never branch on it.
 	Text string
-	// Milliseconds to wait before trying again. (Tag 0; left out when it is 0.)
+	// Milliseconds to wait before retrying. (Tag 0; omitted if 0.)
 	WaitMs uint32
-	// Who leads the partition now. (Tag 1; left out when it is nil.)
+	// The partition's current leader. (Tag 1; omitted if nil.)
 	Leader *LeaderHint
-	// Where the log that the client has read ends in this broker's log. (Tag 2; left out when it is nil.)
+	// The point where the client's view diverges from this broker's log. (Tag 2; omitted if nil.)
 	Truncation *Truncation
-	// The offsets that there are. (Tag 3; left out when it is nil.)
+	// The valid offset range. (Tag 3; omitted if nil.)
 	Offsets *OffsetRange
-	// The offsets that cannot be read. (Tag 4; left out when it is nil.)
+	// The unreadable offsets. (Tag 4; omitted if nil.)
 	Damage *DamagedRange
-	// The limit that was passed, in the unit the error's description names. (Tag 5; left out when it is 0.)
+	// The limit that was exceeded, in the unit that the error's description gives. (Tag 5; omitted if 0.)
 	Limit uint64
-	// The versions of the command that are served. (Tag 6; left out when it is nil.)
+	// The supported versions of the command. (Tag 6; omitted if nil.)
 	Versions *VersionRange
 }
 
@@ -163,11 +163,11 @@ func (m *Error) decode(r *reader) {
 
 // LeaderHint is the leader of a partition.
 type LeaderHint struct {
-	// Node id of the leader; 0 when there is none now.
+	// The leader's node ID, or 0 if there is no leader.
 	NodeID uint32
-	// Its epoch; -1 when unknown.
+	// The leader epoch, or -1 if unknown.
 	LeaderEpoch int32
-	// host:port where clients reach it, IPv6 hosts in brackets; empty when unknown.
+	// The leader's client address as host:port, with IPv6 hosts in brackets. Empty if unknown.
 	Address string
 }
 
@@ -194,11 +194,11 @@ func (m *LeaderHint) decode(r *reader) {
 	r.skipTags("leader_hint")
 }
 
-// Truncation is the point where two logs part.
+// Truncation is the point where two logs diverge.
 type Truncation struct {
-	// The largest epoch in the log that is not above the one the client has read.
+	// The highest epoch in the log that does not exceed the client's last epoch.
 	Epoch int32
-	// One more than the last offset of that epoch. Records the client has read from there on no longer exist.
+	// The offset after that epoch's last record. Records that the client read from this offset on no longer exist.
 	EndOffset int64
 }
 
@@ -222,7 +222,7 @@ func (m *Truncation) decode(r *reader) {
 	r.skipTags("truncation")
 }
 
-// OffsetRange names the offsets a partition holds.
+// OffsetRange is the range of offsets in a partition.
 type OffsetRange struct {
 	// The log start offset.
 	Earliest int64
@@ -250,11 +250,11 @@ func (m *OffsetRange) decode(r *reader) {
 	r.skipTags("offset_range")
 }
 
-// DamagedRange is a range of offsets whose records are damaged, base up to but not including next.
+// DamagedRange is a range of offsets whose records are corrupt.
 type DamagedRange struct {
-	// First offset that cannot be read.
+	// First unreadable offset.
 	BaseOffset int64
-	// First offset after it that can be read again.
+	// First readable offset after the range.
 	NextOffset int64
 }
 
@@ -278,7 +278,7 @@ func (m *DamagedRange) decode(r *reader) {
 	r.skipTags("damaged_range")
 }
 
-// VersionRange names the versions of a command that are served.
+// VersionRange is the range of supported versions of a command.
 type VersionRange struct {
 	// Lowest version.
 	VersionMin uint8
@@ -310,7 +310,8 @@ func (m *VersionRange) decode(r *reader) {
 type TopicConfig struct {
 	// The setting's key.
 	Key string
-	// Its value as text: sizes as "1GB" or a number of bytes, times in milliseconds or as "5ms" or "7d".
+	// The value as text. Sizes are bytes or have a unit, as in "1GB". Durations are milliseconds or have a unit, as
+	// in "5ms" or "7d".
 	Value string
 }
 
@@ -336,11 +337,11 @@ func (m *TopicConfig) decode(r *reader) {
 	r.skipTags("topic_config")
 }
 
-// TopicPartition names a partition.
+// TopicPartition identifies a partition.
 type TopicPartition struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
 }
 
@@ -364,13 +365,13 @@ func (m *TopicPartition) decode(r *reader) {
 	r.skipTags("topic_partition")
 }
 
-// PartitionError says why one partition was refused.
+// PartitionError is the error for one partition.
 type PartitionError struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// What went wrong, with its details.
+	// The error and its details.
 	Error Error
 }
 
@@ -397,12 +398,11 @@ func (m *PartitionError) decode(r *reader) {
 	r.skipTags("partition_error")
 }
 
-// GroupAssignment is the partitions that a member of a group may read. Those that it has and that are not in
-// here it gives up.
+// GroupAssignment is the partitions that a group member may read. The member must give up any others.
 type GroupAssignment struct {
-	// Names this assignment in HEARTBEAT. It rises with each change.
+	// Identifies this assignment in HEARTBEAT. It increases with each change.
 	Version int64
-	// Whether these are all; false while others still have to give some up.
+	// True if the assignment is complete, and false while other members still have to give up partitions.
 	Settled bool
 	// The partitions by topic.
 	Topics []AssignedTopic
@@ -445,11 +445,11 @@ func (m *GroupAssignment) decode(r *reader) {
 
 // AssignedTopic is a topic with the partitions that a member may read.
 type AssignedTopic struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The topic's name.
+	// The topic name.
 	Name string
-	// The partitions in the order of their numbers.
+	// The partitions in ascending order.
 	Partitions []AssignedPartition
 }
 
@@ -491,10 +491,9 @@ func (m *AssignedTopic) decode(r *reader) {
 
 // AssignedPartition is a partition that a member may read.
 type AssignedPartition struct {
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The epoch under which the member has it, for FETCH_OFFSETS and COMMIT_OFFSET. Whoever gets it later has a
-	// higher one.
+	// The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each later owner gets a higher one.
 	OwnerEpoch int64
 }
 
@@ -518,19 +517,19 @@ func (m *AssignedPartition) decode(r *reader) {
 	r.skipTags("assigned_partition")
 }
 
-// PartitionMove is a partition that gets other replicas, or another leader.
+// PartitionMove is a change to a partition's replicas or leader.
 type PartitionMove struct {
-	// The topic's name.
+	// The topic name.
 	Topic string
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The node that leads it now.
+	// The current leader.
 	Leader uint32
-	// The node that is to lead it; 0 when replicas move.
+	// The target leader, or 0 if replicas are moving.
 	NextLeader uint32
-	// The nodes that have it now, ascending.
+	// The current replica nodes, in ascending order.
 	Replicas []uint32
-	// The nodes that are to have it, ascending.
+	// The target replica nodes, in ascending order.
 	NextReplicas []uint32
 }
 
@@ -585,11 +584,11 @@ func (m *PartitionMove) decode(r *reader) {
 	r.skipTags("partition_move")
 }
 
-// ScheduledHeader is a header of a message that waits.
+// ScheduledHeader is a header of a scheduled message.
 type ScheduledHeader struct {
-	// Its name.
+	// The header name.
 	Key []byte
-	// Its value.
+	// The header value.
 	Value []byte
 }
 
@@ -615,17 +614,17 @@ func (m *ScheduledHeader) decode(r *reader) {
 	r.skipTags("scheduled_header")
 }
 
-// ScheduledMessage is a message that waits for its time.
+// ScheduledMessage is a message that is scheduled for later delivery.
 type ScheduledMessage struct {
-	// Unix milliseconds at which it is delivered.
+	// The delivery time in Unix milliseconds.
 	DueMs int64
-	// The partition that it goes to; -1 leaves that to its key.
+	// The target partition, or -1 to partition by key.
 	Partition int32
-	// Its key; empty is none.
+	// The message key. Empty means no key.
 	Key []byte
-	// Its value.
+	// The message value.
 	Value []byte
-	// Its headers in order, mq-id and other attributes among them.
+	// The headers in order, including mq-id and other attributes.
 	Headers []ScheduledHeader
 }
 
@@ -670,17 +669,18 @@ func (m *ScheduledMessage) decode(r *reader) {
 	r.skipTags("scheduled_message")
 }
 
-// RecurringSchedule delivers a message at each time of a cron expression.
+// RecurringSchedule is a schedule that delivers a message whenever a cron expression matches.
 type RecurringSchedule struct {
-	// Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages have it in the header mq-schedule.
+	// A name that is unique within the topic: 1 to 128 characters from A-Z a-z 0-9 . _ -. Delivered messages carry
+	// it in the mq-schedule header.
 	Name string
 	// Five fields, or six with seconds first, or a descriptor such as `@daily`.
 	Cron string
-	// A name of the IANA database; empty is UTC.
+	// An IANA time zone name. Empty means UTC.
 	TimeZone string
-	// What becomes of times that were missed: 0 latest, 1 all, 2 none.
+	// The policy for missed runs: 0 latest, 1 all, 2 none.
 	CatchUp CatchUp
-	// The next message. Of the reserved headers it may have mq-priority.
+	// The next message. The only reserved header that it may have is mq-priority.
 	Message ScheduledMessage
 }
 

@@ -4,18 +4,17 @@ package proto
 
 import "encoding/binary"
 
-// SubscribeRequest makes or changes a subscription.
+// SubscribeRequest creates or changes a subscription.
 type SubscribeRequest struct {
-	// 0 makes a new subscription; else the request id of the SUBSCRIBE that made the one to change.
+	// 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the one to change.
 	Subscription uint64
-	// Partitions to push from now on. One that is subscribed already and not in remove is refused with
-	// INVALID_REQUEST.
+	// Partitions to add. One that is already subscribed and not in remove returns INVALID_REQUEST.
 	Add []SubscribePartition
-	// Partitions to stop. One that is not subscribed is ignored.
+	// Partitions to remove. One that is not subscribed is ignored.
 	Remove []TopicPartition
-	// Record bytes added to the subscription's credit.
+	// Record bytes to add to the credit.
 	CreditBytes uint64
-	// Ends the subscription; add and remove must be empty.
+	// Close the subscription. Requires add and remove to be empty.
 	Close bool
 }
 
@@ -71,30 +70,30 @@ func (m *SubscribeRequest) decode(r *reader) {
 	r.skipTags("subscribe_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *SubscribeRequest) Command() Command { return CommandSubscribe }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *SubscribeRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *SubscribeRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *SubscribeRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *SubscribeRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("SUBSCRIBE request")
 }
 
-// SubscribeResponse says what could not be subscribed. Partitions without an entry are.
+// SubscribeResponse lists the partitions that could not be added. All others were added.
 type SubscribeResponse struct {
-	// The subscription's name.
+	// The subscription ID.
 	Subscription uint64
-	// The partitions of add that were refused and why.
+	// The rejected partitions with their errors.
 	Errors []PartitionError
 }
 
@@ -131,40 +130,40 @@ func (m *SubscribeResponse) decode(r *reader) {
 	r.skipTags("subscribe_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *SubscribeResponse) Command() Command { return CommandSubscribe }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *SubscribeResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *SubscribeResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *SubscribeResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *SubscribeResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("SUBSCRIBE response")
 }
 
-// SubscribePartition is a partition to be pushed.
+// SubscribePartition is a partition to subscribe to.
 type SubscribePartition struct {
-	// The topic's id from METADATA.
+	// The topic ID from METADATA.
 	TopicID [16]byte
-	// The partition's number.
+	// The partition number.
 	Partition uint32
-	// The epoch the client believes the leader to have; -1 when it does not know. -2 lets a follower that keeps up
-	// answer, with what it knows to be committed; after any refusal of a follower ask the leader.
+	// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to return the records
+	// that it knows are committed. After any error from a follower, use the leader.
 	LeaderEpoch int32
-	// Offset of the first record wanted, from the log start offset to the log end offset; from the high watermark on
-	// it waits. Others are OFFSET_OUT_OF_RANGE.
+	// First offset to read. At or above the high watermark, the broker waits. Outside the range from the log start
+	// offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
 	Offset int64
-	// Leader epoch of the last record read; -1 when none.
+	// Leader epoch of the last record read, or -1 if none.
 	LastEpoch int32
-	// Any number; each DELIVER of this partition repeats it.
+	// Any number. Every DELIVER for this partition echoes it.
 	Cookie uint32
 }
 

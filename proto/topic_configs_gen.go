@@ -2,54 +2,53 @@
 
 package proto
 
-// The keys of topic settings, as CREATE_TOPIC and ALTER_TOPIC take them.
+// The topic setting keys for CREATE_TOPIC and ALTER_TOPIC.
 const (
-	// When a batch is acknowledged: after it is synced to disk, after it is written, or once it is in memory.
+	// When a batch is acknowledged: after fsync (sync), after the write (batch), or once it is in memory (none).
 	TopicConfigDurability = "durability"
-	// With durability batch: sync at the latest this long after a write.
+	// With durability batch, the maximum time between a write and its fsync.
 	TopicConfigFlushMs = "flush.ms"
-	// With durability batch: sync at the latest after this many bytes.
+	// With durability batch, the maximum bytes written between fsyncs.
 	TopicConfigFlushBytes = "flush.bytes"
-	// Records older than this may be dropped; unlimited keeps them for ever.
+	// Records older than this may be deleted. With unlimited, they never expire.
 	TopicConfigRetentionMs = "retention.ms"
-	// The oldest segments of a partition are dropped while its records are larger than this, or all of it than twice
-	// as much; unlimited sets no bound.
+	// A partition's oldest segments are deleted while its records exceed this size, or while its total size,
+	// including group state, exceeds twice this size. May be unlimited.
 	TopicConfigRetentionBytes = "retention.bytes"
-	// A segment larger than this is closed and a new one begun.
+	// The size at which a new segment is started.
 	TopicConfigSegmentBytes = "segment.bytes"
-	// A segment older than this is closed and a new one begun.
+	// The age at which a new segment is started.
 	TopicConfigSegmentMs = "segment.ms"
-	// Drop old segments, keep the newest record of each key, or both.
+	// Delete old segments, keep the newest record for each key, or both.
 	TopicConfigCleanupPolicy = "cleanup.policy"
-	// Largest record batch in bytes, with its header.
+	// Maximum size of a record batch, including its header.
 	TopicConfigMaxMessageBytes = "max.message.bytes"
-	// Whether records keep the producer's time or get the broker's.
+	// Whether records keep the producer's timestamp (create) or get the broker's (append).
 	TopicConfigMessageTimestampType = "message.timestamp.type"
-	// A batch with a time further ahead of the broker's clock than this is refused.
+	// A batch is rejected if a timestamp is more than this far ahead of the broker's clock.
 	TopicConfigMessageTimestampAheadMaxMs = "message.timestamp.ahead.max.ms"
-	// Whether compressed batches are opened and their records checked before they are accepted.
+	// Whether the broker decompresses batches and validates their records before accepting them.
 	TopicConfigCompressionValidate = "compression.validate"
-	// What becomes of a batch for which the broker has no room in memory: refused, kept waiting, or slowed down
-	// before that.
+	// What the broker does with a batch when memory is full: reject it, delay it, or throttle producers beforehand.
 	TopicConfigProducerOverload = "producer.overload"
-	// Records of a partition that a queue group may have between the oldest unsettled and the newest leased.
+	// Maximum records per partition between a queue group's oldest unsettled record and its newest leased one.
 	TopicConfigQueueWindowMax = "queue.window.max"
-	// How long a member of a queue group has a record, unless its LEASE says otherwise.
+	// The lease duration, unless LEASE overrides it.
 	TopicConfigQueueAckTimeoutMs = "queue.ack.timeout.ms"
-	// Deliveries of a record to a queue group before it is dead; unlimited sets no bound.
+	// Maximum delivery attempts per record and queue group. May be unlimited.
 	TopicConfigQueueMaxDeliveries = "queue.max.deliveries"
-	// How long a record waits before the deliveries after the first, with commas between; the last repeats.
+	// Comma-separated delays before each retry. The last one repeats.
 	TopicConfigQueueBackoffMs = "queue.backoff.ms"
-	// Whether a delivery is counted on disk before it is made, or with its outcome.
+	// Whether an attempt is recorded on disk before delivery (durable) or with its outcome (relaxed).
 	TopicConfigQueueAttempts = "queue.attempts"
-	// How many priority levels queue groups tell apart.
+	// Number of priority levels for queue groups.
 	TopicConfigQueuePriorities = "queue.priorities"
-	// The topic that takes the records that a queue group could not process; empty when there is none.
+	// The topic that receives records that a queue group failed to process. Empty means none.
 	TopicConfigDeadLetterTopic = "dead.letter.topic"
-	// Nobody gets a record that was stored longer ago than this; unlimited sets no bound.
+	// Records that were stored longer ago than this are not delivered. May be unlimited.
 	TopicConfigMessageTtlMs = "message.ttl.ms"
-	// Whether a queue group settles a record that has expired, or gives it up as dead.
+	// Whether a queue group drops or dead-letters an expired record.
 	TopicConfigQueueExpired = "queue.expired"
-	// For this long after a record with an id was stored, its partition drops others with that id; 0 stores all.
+	// How long a partition drops duplicates after storing a record with an ID. 0 turns deduplication off.
 	TopicConfigDedupWindowMs = "dedup.window.ms"
 )

@@ -6,9 +6,9 @@ import "encoding/binary"
 
 // VerifyTopicRequest names the topic.
 type VerifyTopicRequest struct {
-	// The topic's name; empty when the id is given.
+	// The topic name, or empty if the ID is given.
 	Name string
-	// The topic's id; zeros when the name is given. Exactly one of the two is given.
+	// The topic ID, or zeros if the name is given. Give exactly one of the two.
 	TopicID [16]byte
 }
 
@@ -33,32 +33,32 @@ func (m *VerifyTopicRequest) decode(r *reader) {
 	r.skipTags("verify_topic_request")
 }
 
-// Command is the command whose request this is.
+// Command returns the command that this request belongs to.
 func (m *VerifyTopicRequest) Command() Command { return CommandVerifyTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *VerifyTopicRequest) IsAnswer() bool { return false }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *VerifyTopicRequest) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *VerifyTopicRequest) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *VerifyTopicRequest) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("VERIFY_TOPIC request")
 }
 
-// VerifyTopicResponse says what will be read.
+// VerifyTopicResponse describes the data to be verified.
 type VerifyTopicResponse struct {
-	// The topic's id.
+	// The topic ID.
 	TopicID [16]byte
-	// The topic's name.
+	// The topic name.
 	Name string
-	// The partitions 0 to count-1 in order.
+	// The partitions, indexed by partition number.
 	Partitions []VerifyPartition
 }
 
@@ -98,30 +98,30 @@ func (m *VerifyTopicResponse) decode(r *reader) {
 	r.skipTags("verify_topic_response")
 }
 
-// Command is the command whose response this is.
+// Command returns the command that this response belongs to.
 func (m *VerifyTopicResponse) Command() Command { return CommandVerifyTopic }
 
-// IsAnswer reports whether the frame has the answer bit.
+// IsAnswer reports whether the frame has the response bit.
 func (m *VerifyTopicResponse) IsAnswer() bool { return true }
 
-// Size is the number of bytes that AppendTo appends.
+// Size returns the number of bytes that AppendTo appends.
 func (m *VerifyTopicResponse) Size() int { return m.size() }
 
 // AppendTo appends the payload to b.
 func (m *VerifyTopicResponse) AppendTo(b []byte) []byte { return m.append(b) }
 
-// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.
+// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.
 func (m *VerifyTopicResponse) Decode(b []byte) error {
 	r := newReader(b)
 	m.decode(&r)
 	return r.finish("VERIFY_TOPIC response")
 }
 
-// VerifyPartition is a partition that is to be verified. Its number is its place in the list.
+// VerifyPartition is a partition to be verified.
 type VerifyPartition struct {
-	// Why it is not verified; code NONE when it is.
+	// The error, or code NONE if verification was queued.
 	Error Error
-	// Bytes that are read.
+	// Bytes to be read.
 	SealedBytes uint64
 }
 

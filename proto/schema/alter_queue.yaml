@@ -4,18 +4,18 @@ version: 1
 answered: true
 errors: [INVALID_NAME, INVALID_CONFIG, INVALID_REQUEST, GROUP_FULL, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
-  Changes the settings of a queue group: order by key, limits, pause, circuit breaker. DESCRIBE_QUEUE_CONFIG lists the keys. All
-  changes of one request take effect together or not at all, for every delivery that begins after the answer. Settings belong
-  to the name: they can be given before the group has had a member, and stay when it is deleted. The broker enforces them;
-  members need not know of them. Needs feature level 3.
+  Changes the settings of a queue group: ordering by key, limits, pause and circuit breaker. DESCRIBE_QUEUE_CONFIG lists
+  the keys. The changes are atomic and apply to every delivery that starts after the response. Settings belong to the
+  group name, so they can be set before the group has members and they survive its deletion. The broker enforces them
+  without help from clients. Requires feature level 3.
 request:
   doc: Names the group and the changes.
   fields:
-    - {name: group, type: string, doc: 'The group''s name.'}
-    - {name: set, type: '[]topic_config', doc: 'Settings to change. A key given twice, also once here and once in unset, is INVALID_CONFIG.'}
-    - {name: unset, type: '[]string', doc: 'Keys that go back to their default.'}
-    - {name: validate_only, type: bool, doc: 'Check everything, change nothing.'}
-    - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait for the change; 0 takes the broker''s default.'}
+    - {name: group, type: string, doc: 'The group name.'}
+    - {name: set, type: '[]topic_config', doc: 'Settings to change. A key that appears twice, in set or unset, returns INVALID_CONFIG.'}
+    - {name: unset, type: '[]string', doc: 'Keys to reset to their defaults.'}
+    - {name: validate_only, type: bool, doc: 'Validate the request without changing anything.'}
+    - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
 response:
-  doc: Says that the change is durable.
+  doc: Confirms that the change is durable.
   fields: []

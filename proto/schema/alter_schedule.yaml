@@ -4,26 +4,26 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST, BATCH_TOO_LARGE, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Sets or deletes a recurring schedule of a topic, and is answered when that is durable. One that is set again with the
-  same expression and time zone keeps its next time, so every instance of an application may set it at its start.
-  [DESCRIBE_SCHEDULED](describe_scheduled.md) says what a schedule topic is.
+  Sets or deletes a recurring schedule of a topic. The broker responds when the change is durable. Setting a schedule
+  again with the same expression and time zone keeps its next run time, so every instance of an application can set it
+  at startup. [DESCRIBE_SCHEDULED](describe_scheduled.md) explains schedule topics.
 enums:
   - name: catch_up
     type: u8
-    doc: What a recurring schedule delivers of the times that passed in a downtime.
+    doc: The policy for runs of a recurring schedule that were missed during downtime.
     values:
-      - {name: latest, value: 0, doc: 'The last of them.'}
-      - {name: all, value: 1, doc: 'Each of them, in order.'}
-      - {name: none, value: 2, doc: 'Nothing, unless the last of them is at most 10 seconds ago.'}
+      - {name: latest, value: 0, doc: 'Deliver only the latest missed run.'}
+      - {name: all, value: 1, doc: 'Deliver every missed run, in order.'}
+      - {name: none, value: 2, doc: 'Deliver nothing, unless the latest missed run is at most 10 seconds old.'}
 request:
   doc: Carries the schedule.
   fields:
-    - {name: topic_id, type: topic_id, doc: 'The id of the schedule topic from METADATA.'}
-    - {name: remove, type: bool, doc: 'Whether to delete the schedule; only its name is read then.'}
-    - {name: schedule, type: recurring_schedule, doc: 'The schedule. The due_ms of its message is not read.'}
-    - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait until the change is durable; 0 takes the broker''s default.'}
+    - {name: topic_id, type: topic_id, doc: 'The ID of the schedule topic, from METADATA.'}
+    - {name: remove, type: bool, doc: 'Delete the schedule. Only its name is read.'}
+    - {name: schedule, type: recurring_schedule, doc: 'The schedule. The due_ms of its message is ignored.'}
+    - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
 response:
-  doc: Says what has changed.
+  doc: Reports the result.
   fields:
-    - {name: existed, type: bool, doc: 'Whether there was a schedule of that name.'}
-    - {name: next_due_ms, type: i64, doc: 'Unix milliseconds of its next message; -1 after a deletion.'}
+    - {name: existed, type: bool, doc: 'True if a schedule with that name already existed.'}
+    - {name: next_due_ms, type: i64, doc: 'The next run time in Unix milliseconds, or -1 after a deletion.'}

@@ -4,21 +4,21 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Cancels the scheduled messages of a topic that have one of some keys or ids. It concerns those that were stored before
-  it and are not due yet, and is answered when it is durable. The answer does not say whether there were any.
-  [DESCRIBE_SCHEDULED](describe_scheduled.md) says what a schedule topic is.
+  Cancels a topic's scheduled messages by key or ID. It affects messages that were stored before the request and are not
+  yet due. The broker responds when the cancellation is durable, and does not report whether anything matched.
+  [DESCRIBE_SCHEDULED](describe_scheduled.md) explains schedule topics.
 request:
-  doc: Names 1 to 1,000 keys and ids, of at most 64 KiB together.
+  doc: Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
   fields:
-    - {name: topic_id, type: topic_id, doc: 'The id of the schedule topic from METADATA.'}
-    - {name: matches, type: '[]scheduled_match', doc: 'What to cancel.'}
-    - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait until the change is durable; 0 takes the broker''s default.'}
+    - {name: topic_id, type: topic_id, doc: 'The ID of the schedule topic, from METADATA.'}
+    - {name: matches, type: '[]scheduled_match', doc: 'The keys and IDs to cancel.'}
+    - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
 response:
-  doc: Says that it is durable.
+  doc: Confirms that the cancellation is durable.
   fields: []
 structs:
   - name: scheduled_match
-    doc: A key or an id.
+    doc: A key or an ID.
     fields:
-      - {name: by_id, type: bool, doc: 'Whether the value is compared with the header mq-id, and not with the key.'}
-      - {name: value, type: bytes, doc: 'The key or id; not empty.'}
+      - {name: by_id, type: bool, doc: 'True to match the mq-id header, false to match the key.'}
+      - {name: value, type: bytes, doc: 'The key or ID. Must not be empty.'}

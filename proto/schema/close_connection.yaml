@@ -4,12 +4,12 @@ version: 1
 answered: true
 errors: [INVALID_REQUEST, OVERLOADED]
 doc: |-
-  Closes a client's connection to the answering broker. Nothing keeps that client from connecting again.
+  Closes a client's connection to this broker. The client is free to reconnect.
 request:
   doc: Names the connection.
   fields:
-    - {name: connection, type: string, doc: 'Its id in the report connections of DESCRIBE_BROKER.'}
+    - {name: connection, type: string, doc: 'The connection ID from the connections report of DESCRIBE_BROKER.'}
 response:
-  doc: Says whether it was there.
+  doc: Reports whether the connection existed.
   fields:
-    - {name: closed, type: bool, doc: 'False when there is no such connection any more.'}
+    - {name: closed, type: bool, doc: 'False if the connection was already gone.'}

@@ -4,33 +4,34 @@ version: 1
 answered: true
 errors: [INVALID_NAME, INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, OFFSET_OUT_OF_RANGE, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Stores how far a group has come in partitions, each at its leader, in the partition's own log and as durable as the
-  topic's records. Each item of the answer belongs to the item of the request at the same place. A committed offset never
-  goes back: an older one after a newer one, such as a late repetition, is answered without an error and changes nothing.
-  Only a seek sets it back, under an epoch that FENCE_GROUP gave. Only the owner commits: who has taken the partition over
-  by FETCH_OFFSETS and was answered. A commit that comes after the group was deleted is refused like one of a former owner.
+  Commits a group's offsets. Each partition's leader stores the offset in that partition's log, with the same durability
+  as the topic's records. A committed offset never moves backward: an older commit, such as a late retry, succeeds and
+  has no effect. Only a seek, with an epoch from FENCE_GROUP, can lower it.
+
+  Only the partition's owner can commit. A member becomes the owner when its FETCH_OFFSETS with an owner epoch succeeds.
+  A commit after the group was deleted is rejected like one from a former owner.
 request:
-  doc: Says how far the group has come.
+  doc: Lists the offsets to commit.
   fields:
-    - {name: group, type: string, doc: 'The group''s name.'}
-    - {name: seek, type: bool, doc: 'Set the offset whatever it is now. The owner epoch must be higher than any that has owned the partition.'}
+    - {name: group, type: string, doc: 'The group name.'}
+    - {name: seek, type: bool, doc: 'Set the offset even if it is lower. The owner epoch must be higher than that of every previous owner.'}
     - {name: items, type: '[]commit_offset_item', doc: 'One item per partition.'}
 response:
-  doc: Says what is committed.
+  doc: Reports the committed offsets.
   fields:
-    - {name: items, type: '[]commit_offset_result', doc: 'One result per item of the request in the same order.'}
+    - {name: items, type: '[]commit_offset_result', doc: 'One result per request item, in the same order.'}
 structs:
   - name: commit_offset_item
-    doc: How far one partition has been read.
+    doc: The offset to commit for one partition.
     fields:
-      - {name: topic_id, type: topic_id, doc: 'The topic''s id.'}
-      - {name: partition, type: u32, doc: 'The partition''s number.'}
-      - {name: owner_epoch, type: i64, doc: 'Epoch under which the partition was given to the member, or for a seek one of FENCE_GROUP. Any but the owner''s is STALE_EPOCH; for a seek, any that is not higher.'}
-      - {name: offset, type: i64, doc: 'Offset of the next record to read, from the log start offset to the high watermark. Others are OFFSET_OUT_OF_RANGE.'}
-      - {name: last_epoch, type: i32, doc: 'Leader epoch of the last record read; -1 when unknown. Who goes on from here names it in FETCH or SUBSCRIBE.'}
-      - {name: metadata, type: string, doc: 'Anything, returned by FETCH_OFFSETS; at most 1024 bytes.'}
+      - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
+      - {name: partition, type: u32, doc: 'The partition number.'}
+      - {name: owner_epoch, type: i64, doc: 'The epoch from the member''s assignment, or from FENCE_GROUP for a seek. Returns STALE_EPOCH if it is not the owner''s or, for a seek, not higher.'}
+      - {name: offset, type: i64, doc: 'Offset of the next record to read. Outside the range from the log start offset to the high watermark, it returns OFFSET_OUT_OF_RANGE.'}
+      - {name: last_epoch, type: i32, doc: 'Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here passes it to FETCH or SUBSCRIBE.'}
+      - {name: metadata, type: string, doc: 'Any text of up to 1024 bytes. FETCH_OFFSETS returns it.'}
   - name: commit_offset_result
-    doc: What became of one partition.
+    doc: The result for one partition.
     fields:
-      - {name: error, type: error, doc: 'Why nothing was stored; code NONE when the offset or a newer one is.'}
-      - {name: committed, type: i64, doc: 'The committed offset now; -1 after an error.'}
+      - {name: error, type: error, doc: 'The error, or code NONE if this offset or a newer one is stored.'}
+      - {name: committed, type: i64, doc: 'The current committed offset, or -1 on error.'}

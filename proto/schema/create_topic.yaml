@@ -4,20 +4,20 @@ version: 1
 answered: true
 errors: [TOPIC_EXISTS, INVALID_NAME, INVALID_PARTITION_COUNT, INVALID_REPLICATION_FACTOR, INVALID_CONFIG, INVALID_REQUEST, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
-  Creates one topic. When the answer arrives the topic is durable and its partitions accept records. A name that exists
-  is answered with TOPIC_EXISTS.
+  Creates a topic. When the response arrives, the topic is durable and its partitions accept records. An existing name
+  returns TOPIC_EXISTS.
 request:
-  doc: Says what to create.
+  doc: Describes the topic to create.
   fields:
-    - {name: name, type: string, doc: '1 to 249 characters out of a-z, A-Z, 0-9, ".", "_" and "-"; not "." and not "..". Names beginning with "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state" belong to the broker.'}
-    - {name: partitions, type: u32, doc: 'Number of partitions; 0 takes the broker''s default.'}
-    - {name: replicas, type: u16, doc: 'Replicas of each partition; 0 takes the broker''s default, which may be more than there are brokers. To ask for more than there are is INVALID_REPLICATION_FACTOR.'}
-    - {name: configs, type: '[]topic_config', doc: 'Settings that differ from the defaults. A key given twice is INVALID_CONFIG.'}
-    - {name: validate_only, type: bool, doc: 'Check everything, create nothing. The answer then has an id of zeros.'}
-    - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait until the topic serves, else TIMED_OUT although it may still appear; 0 takes the broker''s default.'}
+    - {name: name, type: string, doc: '1 to 249 characters from a-z, A-Z, 0-9, ".", "_" and "-", but not "." or "..". The prefixes "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state" are reserved.'}
+    - {name: partitions, type: u32, doc: 'Number of partitions. 0 uses the broker''s default.'}
+    - {name: replicas, type: u16, doc: 'Replication factor. 0 uses the broker''s default, which may exceed the number of brokers. An explicit value that exceeds it returns INVALID_REPLICATION_FACTOR.'}
+    - {name: configs, type: '[]topic_config', doc: 'Settings that override the defaults. A duplicate key returns INVALID_CONFIG.'}
+    - {name: validate_only, type: bool, doc: 'Validate the request without creating the topic. The returned ID is all zeros.'}
+    - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait until the topic is ready. 0 uses the broker''s default. The topic may still be created after TIMED_OUT.'}
 response:
-  doc: Says what was created.
+  doc: Describes the new topic.
   fields:
-    - {name: topic_id, type: topic_id, doc: 'The new topic''s id.'}
+    - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
     - {name: partitions, type: u32, doc: 'Number of partitions.'}
-    - {name: replicas, type: u16, doc: 'Replicas of each partition.'}
+    - {name: replicas, type: u16, doc: 'The replication factor.'}

@@ -4,16 +4,16 @@ version: 1
 answered: false
 errors: [UNKNOWN_SUBSCRIPTION, INVALID_REQUEST]
 doc: |-
-  Flow control in both directions; never answered. From the client it lets a subscription push more record bytes. From
-  the broker (request id with the top bit set, answer bit clear) it sets the window of unanswered requests that HELLO
-  granted.
+  Controls flow in both directions and has no response. A client sends it to let a subscription push more record bytes.
+  The broker sends it to change the request window that HELLO granted. In the broker's frame, the top bit of the request
+  ID is set and the response bit is clear.
 request:
-  doc: Lets a subscription push more; the client sends it. Any request id may be used; a refusal comes as ERROR with that id.
+  doc: Adds credit to a subscription. Any request ID can be used. A failure returns an ERROR with that ID.
   fields:
-    - {name: subscription, type: u64, doc: 'The request id of the SUBSCRIBE that made the subscription.'}
-    - {name: bytes, type: u64, doc: 'Record bytes added to the credit, at least 1. The sum saturates at 2^63-1.'}
+    - {name: subscription, type: u64, doc: 'The request ID of the SUBSCRIBE that created the subscription.'}
+    - {name: bytes, type: u64, doc: 'Record bytes to add to the credit, at least 1. The total saturates at 2^63-1.'}
 push:
-  doc: Replaces the connection's window; the broker sends it. A smaller window counts from the next request; what is already on its way is not punished.
+  doc: Replaces the connection's window. A smaller window applies from the next request, not to requests already in flight.
   fields:
-    - {name: window_bytes, type: u64, doc: 'Payload bytes of requests that may be unanswered from now on.'}
-    - {name: window_requests, type: u32, doc: 'Requests that may be unanswered from now on.'}
+    - {name: window_bytes, type: u64, doc: 'Maximum payload bytes of requests in flight.'}
+    - {name: window_requests, type: u32, doc: 'Maximum number of requests in flight.'}

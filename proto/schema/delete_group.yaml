@@ -4,13 +4,13 @@ version: 1
 answered: true
 errors: [INVALID_NAME, UNKNOWN_GROUP, GROUP_NOT_EMPTY, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Deletes a group without members, with everything that it has committed. Without it a group goes by itself once it has had
-  neither members nor commits for offsets.retention.
+  Deletes a group that has no members, along with its committed offsets. A group also expires after offsets.retention
+  without members or commits.
 request:
   doc: Names the group.
   fields:
-    - {name: group, type: string, doc: 'The group''s name.'}
+    - {name: group, type: string, doc: 'The group name.'}
 response:
-  doc: Says that it is done.
+  doc: Confirms the deletion.
   fields:
-    - {name: epoch, type: i64, doc: 'The last epoch that the group had.'}
+    - {name: epoch, type: i64, doc: 'The group''s last epoch.'}

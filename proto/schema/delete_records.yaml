@@ -4,17 +4,17 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_PARTITION, OFFSET_OUT_OF_RANGE, NOT_LEADER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Drops the beginning of a partition: records below an offset are no longer served once the answer arrives, and never
-  come back. Space returns as whole segments fall below it.
+  Deletes the records of a partition below an offset. Once the response arrives, they can never be read again. Disk
+  space is freed one whole segment at a time.
 request:
-  doc: Says what to drop.
+  doc: Names the partition and the offset.
   fields:
-    - {name: topic_id, type: topic_id, doc: 'The topic''s id from METADATA.'}
-    - {name: partition, type: u32, doc: 'The partition''s number.'}
-    - {name: leader_epoch, type: i32, doc: 'The epoch the client believes the leader to have; -1 when it does not know.'}
-    - {name: before_offset, type: i64, doc: 'First offset to keep; -1 means the high watermark. Above the high watermark is OFFSET_OUT_OF_RANGE; at or below the log start it changes nothing.'}
-    - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait until the change is durable; 0 takes the broker''s default.'}
+    - {name: topic_id, type: topic_id, doc: 'The topic ID from METADATA.'}
+    - {name: partition, type: u32, doc: 'The partition number.'}
+    - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown.'}
+    - {name: before_offset, type: i64, doc: 'First offset to keep, or -1 for the high watermark. A higher offset returns OFFSET_OUT_OF_RANGE. One at or below the log start offset has no effect.'}
+    - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
 response:
-  doc: Says where the log starts now.
+  doc: Reports the new start of the log.
   fields:
-    - {name: log_start_offset, type: i64, doc: 'Offset of the first record still kept.'}
+    - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record.'}

@@ -4,15 +4,15 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Deletes one topic and its records, by name or by id. When the answer arrives the deletion is durable and the name is
-  free; space returns soon after. Deleting by id never hits a namesake created meanwhile.
+  Deletes a topic and its records, by name or ID. When the response arrives, the deletion is durable and the name can be
+  reused. Disk space is freed shortly afterward. Deleting by ID never affects a newer topic with the same name.
 request:
   doc: Names the topic.
   fields:
-    - {name: name, type: string, doc: 'The topic''s name; empty when the id is given.'}
-    - {name: topic_id, type: topic_id, doc: 'The topic''s id; zeros when the name is given. Exactly one of the two is given.'}
-    - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait for the deletion; 0 takes the broker''s default.'}
+    - {name: name, type: string, doc: 'The topic name, or empty if the ID is given.'}
+    - {name: topic_id, type: topic_id, doc: 'The topic ID, or zeros if the name is given. Give exactly one of the two.'}
+    - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
 response:
-  doc: Says what was deleted.
+  doc: Identifies the deleted topic.
   fields:
-    - {name: topic_id, type: topic_id, doc: 'The id of the deleted topic.'}
+    - {name: topic_id, type: topic_id, doc: 'The topic ID.'}

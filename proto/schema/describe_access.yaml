@@ -4,27 +4,27 @@ version: 1
 answered: true
 errors: []
 doc: |-
-  Tells who the caller is, and lists principals with their grants, page by page in the order of their names. Without the
-  right secure they are the caller, its groups and its roles.
+  Identifies the caller and lists principals with their grants. Results are paginated and sorted by name. Without the
+  secure permission, they include only the caller, its groups and its roles.
 request:
-  doc: Says where to go on.
+  doc: Selects a page.
   fields:
-    - {name: after, type: string, doc: 'The last name of the page before; empty for the first one.'}
+    - {name: after, type: string, doc: 'The last name on the previous page, or empty for the first page.'}
 response:
   doc: Carries a page of principals.
   fields:
-    - {name: caller, type: string, doc: 'The principal of this connection; anonymous where no login is required.'}
-    - {name: caller_groups, type: '[]string', doc: 'The groups of its token, as group:NAME.'}
-    - {name: complete, type: bool, doc: 'The caller has the right secure, so the pages hold every principal.'}
-    - {name: principals, type: '[]access_principal', doc: 'The page.'}
-    - {name: more, type: bool, doc: 'Another page follows.'}
+    - {name: caller, type: string, doc: 'The connection''s principal, or anonymous if authentication is off.'}
+    - {name: caller_groups, type: '[]string', doc: 'The groups in the caller''s token, as group:NAME.'}
+    - {name: complete, type: bool, doc: 'True if the caller has the secure permission, so that every principal is listed.'}
+    - {name: principals, type: '[]access_principal', doc: 'The principals on this page.'}
+    - {name: more, type: bool, doc: 'True if another page follows.'}
 structs:
   - name: access_principal
-    doc: A principal with all that is said of it.
+    doc: A principal with its passwords, roles, grants and quota.
     fields:
-      - {name: name, type: string, doc: 'With its kind.'}
-      - {name: disabled, type: bool, doc: 'It cannot log in.'}
-      - {name: secrets, type: '[]access_secret', doc: 'Of a user: at most two, the newer one first.'}
-      - {name: roles, type: '[]string', doc: 'As role:NAME.'}
-      - {name: grants, type: '[]access_grant', doc: 'Its own, without those of its roles.'}
-      - {name: quota, type: access_quota, doc: 'Its bounds.'}
+      - {name: name, type: string, doc: 'The name, including its kind.'}
+      - {name: disabled, type: bool, doc: 'True if it cannot authenticate.'}
+      - {name: secrets, type: '[]access_secret', doc: 'A user''s password verifiers: at most two, newest first.'}
+      - {name: roles, type: '[]string', doc: 'Its roles, as role:NAME.'}
+      - {name: grants, type: '[]access_grant', doc: 'Its direct grants, excluding those of its roles.'}
+      - {name: quota, type: access_quota, doc: 'Its quota.'}

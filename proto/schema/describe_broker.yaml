@@ -4,13 +4,13 @@ version: 1
 answered: true
 errors: [INVALID_REQUEST, OVERLOADED]
 doc: |-
-  Asks the answering broker for a report about itself, for operators' tools. Reports are JSON documents that only gain
-  members; the Go package admin/report declares them and their queries. Producers and consumers do not need this command.
+  Returns a report about this broker, for admin tools. Reports are JSON documents whose fields are never removed. The Go
+  package admin/report defines the reports and their queries. Producers and consumers do not need this command.
 request:
   doc: Names the report.
   fields:
     - {name: report, type: string, doc: 'One of status, history, connections, commands, events and settings.'}
-    - {name: query, type: bytes, doc: 'A JSON object that narrows history and connections; empty for the others.'}
+    - {name: query, type: bytes, doc: 'A JSON object that filters history and connections. Empty for other reports.'}
 response:
   doc: Carries the report.
   fields:

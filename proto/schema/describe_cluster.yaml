@@ -4,40 +4,39 @@ version: 1
 answered: true
 errors: [OVERLOADED]
 doc: |-
-  Describes the nodes, the feature level and the replicas that move, as the answering broker knows them. It is answered
-  without a majority too. The controller's answer is the newest. A broker that is alone is the only node and its own
-  controller.
+  Describes the nodes, feature level and replica moves as this broker sees them. It works even without a quorum. The
+  controller has the most recent view. A standalone broker reports itself as the only node and the controller.
 enums:
   - name: node_state
     type: u8
-    doc: What a node is meant to do.
+    doc: The administrative state of a node.
     values:
-      - {name: active, value: 0, doc: 'It keeps and leads partitions.'}
-      - {name: draining, value: 1, doc: 'It gets nothing new, and gives up what other nodes can take.'}
-      - {name: decommissioning, value: 2, doc: 'It is drained, and removed when it has nothing left.'}
-      - {name: replacing, value: 3, doc: 'Its data folder is lost, and partitions still count on it.'}
-      - {name: vacant, value: 4, doc: 'The next empty data folder that starts under its id takes its place.'}
+      - {name: active, value: 0, doc: 'The node hosts and leads partitions.'}
+      - {name: draining, value: 1, doc: 'The node gets no new replicas and hands over those that other nodes can take.'}
+      - {name: decommissioning, value: 2, doc: 'The node is draining and will be removed when it is empty.'}
+      - {name: replacing, value: 3, doc: 'The node''s data directory is lost, but partitions still list it as a replica.'}
+      - {name: vacant, value: 4, doc: 'The next node that starts with this ID and an empty data directory takes its place.'}
 request:
-  doc: Says how much to tell.
+  doc: Selects the level of detail.
   fields:
     - {name: moves, type: bool, doc: 'Whether to list the moves.'}
 response:
   doc: Describes the cluster.
   fields:
-    - {name: metadata_epoch, type: u64, doc: 'Version of the metadata, as in METADATA.'}
-    - {name: controller, type: u32, doc: 'The node that leads the metadata; 0 when the broker knows of none, and nothing can be changed.'}
+    - {name: metadata_epoch, type: u64, doc: 'The metadata version, as in METADATA.'}
+    - {name: controller, type: u32, doc: 'The controller''s node ID. 0 means that none is known, so metadata cannot be changed.'}
     - {name: level, type: u16, doc: 'The finalized feature level.'}
-    - {name: balancing, type: bool, doc: 'Whether replicas and leaders are being spread evenly.'}
-    - {name: nodes, type: '[]cluster_node', doc: 'The nodes in the order of their ids.'}
-    - {name: moves, type: '[]partition_move', doc: 'The first 10,000 moves that run or wait for their turn.'}
+    - {name: balancing, type: bool, doc: 'True while replicas and leaders are being balanced.'}
+    - {name: nodes, type: '[]cluster_node', doc: 'The nodes, sorted by ID.'}
+    - {name: moves, type: '[]partition_move', doc: 'The first 10,000 running or queued moves.'}
 structs:
   - name: cluster_node
     doc: A node of the cluster. METADATA has its address and rack.
     fields:
-      - {name: node_id, type: u32, doc: 'Its id.'}
-      - {name: state, type: node_state, doc: 'What it is meant to do.'}
-      - {name: heard, type: bool, doc: 'Whether the answering broker hears it.'}
-      - {name: voter, type: bool, doc: 'Whether it is one of those of whom a majority decides about the metadata.'}
-      - {name: level_max, type: u16, doc: 'The newest feature level that it read at its last start.'}
-      - {name: leaders, type: u32, doc: 'How many partitions it leads, those of the broker''s own topics included.'}
-      - {name: replicas, type: u32, doc: 'How many partitions have a replica there, or are being copied there.'}
+      - {name: node_id, type: u32, doc: 'The node ID.'}
+      - {name: state, type: node_state, doc: 'Its administrative state.'}
+      - {name: heard, type: bool, doc: 'True if this broker currently hears from the node.'}
+      - {name: voter, type: bool, doc: 'True if the node votes in the metadata quorum.'}
+      - {name: level_max, type: u16, doc: 'The highest feature level that the node supported when it last started.'}
+      - {name: leaders, type: u32, doc: 'Number of partitions that it leads, including those of internal topics.'}
+      - {name: replicas, type: u32, doc: 'Number of replicas that it hosts or is receiving.'}

@@ -4,72 +4,72 @@ version: 1
 answered: true
 errors: [INVALID_NAME, UNKNOWN_GROUP, INVALID_REQUEST, GROUP_KIND_MISMATCH, UNKNOWN_TOPIC, INVALID_PARTITION, NOT_LEADER, PARTITION_UNAVAILABLE]
 doc: |-
-  Tells how a queue group stands in partitions. A broker answers for the partitions it leads.
+  Reports a queue group's state per partition. A broker reports only on partitions that it leads.
 request:
-  doc: Says what is asked for.
+  doc: Selects the group and partitions.
   fields:
-    - {name: group, type: string, doc: 'The group''s name.'}
-    - {name: all, type: bool, doc: 'Every partition that this broker leads and the group has leased from; items must be empty.'}
-    - {name: items, type: '[]topic_partition', doc: 'The partitions asked for.'}
+    - {name: group, type: string, doc: 'The group name.'}
+    - {name: all, type: bool, doc: 'Select every partition that this broker leads and the group has leased from. Requires items to be empty.'}
+    - {name: items, type: '[]topic_partition', doc: 'The partitions to describe.'}
 response:
-  doc: Says how the group stands.
+  doc: Reports the state of each partition.
   fields:
-    - {name: items, type: '[]queue_partition', doc: 'One result per item of the request in the same order; or one per partition in the order of topic ids and numbers.'}
+    - {name: items, type: '[]queue_partition', doc: 'One result per request item, in the same order. With all, results are sorted by topic ID and partition.'}
 structs:
   - name: queue_partition
-    doc: How a queue group stands in one partition.
+    doc: The state of a queue group in one partition.
     fields:
-      - {name: topic_id, type: topic_id, doc: 'The topic''s id.'}
-      - {name: partition, type: u32, doc: 'The partition''s number.'}
-      - {name: error, type: error, doc: 'Why there is no answer; code NONE when there is one.'}
-      - {name: low_offset, type: i64, doc: 'Everything below is settled. It is that of the oldest dead record when there is one, and the group has come further.'}
-      - {name: high_offset, type: i64, doc: 'Nothing from here on has been leased yet.'}
-      - {name: high_watermark, type: i64, doc: 'One more than the last offset that consumers may see.'}
+      - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
+      - {name: partition, type: u32, doc: 'The partition number.'}
+      - {name: error, type: error, doc: 'The error, or code NONE on success.'}
+      - {name: low_offset, type: i64, doc: 'All records below this offset are settled. If there are dead records, it stays at the oldest one while the group moves on.'}
+      - {name: high_offset, type: i64, doc: 'No record at or above this offset has been leased yet.'}
+      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read.'}
       - {name: available, type: u64, doc: 'Records that can be leased now.'}
-      - {name: leased, type: u64, doc: 'Records that are leased.'}
-      - {name: delayed, type: u64, doc: 'Records that wait for their delay.'}
-      - {name: dying, type: u64, doc: 'Records that are on their way to the dead-letter topic.'}
-      - {name: dead, type: u64, doc: 'Records whose attempts are used up, or that were rejected, while the topic had no dead-letter topic.'}
-      - {name: window_records, type: u64, doc: 'Records between the oldest that is neither settled nor dead, and the high offset.'}
-      - {name: window_records_max, type: u64, doc: 'How many there may be; then nothing is leased until the oldest is settled.'}
-      - {name: blockers, type: '[]queue_blocker', doc: 'The oldest records that are not settled, at most 10, of which at least 5 are not dead if there are as many.'}
+      - {name: leased, type: u64, doc: 'Records that are currently leased.'}
+      - {name: delayed, type: u64, doc: 'Records waiting for a retry delay.'}
+      - {name: dying, type: u64, doc: 'Records that are being dead-lettered.'}
+      - {name: dead, type: u64, doc: 'Records that exhausted their attempts or were rejected while the topic had no dead-letter topic.'}
+      - {name: window_records, type: u64, doc: 'Records from the oldest one that is neither settled nor dead up to high_offset.'}
+      - {name: window_records_max, type: u64, doc: 'The limit on window_records. At the limit, no new record is leased until the oldest is settled.'}
+      - {name: blockers, type: '[]queue_blocker', doc: 'Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist.'}
     tagged:
-      - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Where dead records lie that the group has passed over, the oldest first; as many as the answer has room for.'}
-      - {tag: 1, name: hold, type: queue_hold, doc: 'What holds the group''s deliveries back in the partition.'}
-      - {tag: 2, name: key_waiting, type: u64, doc: 'Records of the window that wait for earlier ones of their key, or for its rate.'}
+      - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records that the group has moved past, oldest first, as many as fit in the response.'}
+      - {tag: 1, name: hold, type: queue_hold, doc: 'The reason that deliveries from this partition are held back.'}
+      - {tag: 2, name: key_waiting, type: u64, doc: 'Records in the window that are waiting for an earlier record with the same key, or for the key''s rate limit.'}
   - name: queue_place
-    doc: 'Dead records one after the other, base up to but not including next. They hold nothing up, and can still be read from their topic.'
+    doc: A range of consecutive dead records. They do not block the queue and can still be read from their topic.
     fields:
-      - {name: base_offset, type: i64, doc: 'The first record.'}
-      - {name: next_offset, type: i64, doc: 'One more than the last record.'}
-      - {name: attempt, type: u32, doc: 'How often they were delivered.'}
-      - {name: reason, type: string, doc: 'Why they died.'}
+      - {name: base_offset, type: i64, doc: 'Offset of the first record.'}
+      - {name: next_offset, type: i64, doc: 'The offset after the last record.'}
+      - {name: attempt, type: u32, doc: 'Number of deliveries.'}
+      - {name: reason, type: string, doc: 'The failure reason.'}
   - name: queue_blocker
-    doc: One of the oldest records that are not settled.
+    doc: One of the oldest unsettled records.
     fields:
-      - {name: offset, type: i64, doc: 'The record.'}
-      - {name: attempt, type: u32, doc: 'How often it has been delivered.'}
-      - {name: state, type: queue_record_state, doc: 'What it waits for.'}
-      - {name: member_id, type: string, doc: 'Who has it leased; empty when nobody has.'}
-      - {name: until_ms, type: i64, doc: 'When the lease or the delay is over, in Unix milliseconds; -1 for neither.'}
-      - {name: reason, type: string, doc: 'Why it is dying or dead, or was given back last; may be empty.'}
+      - {name: offset, type: i64, doc: 'The record''s offset.'}
+      - {name: attempt, type: u32, doc: 'Number of deliveries so far.'}
+      - {name: state, type: queue_record_state, doc: 'The record''s state.'}
+      - {name: member_id, type: string, doc: 'The member that has the lease, or empty if none does.'}
+      - {name: until_ms, type: i64, doc: 'When the lease or delay ends, in Unix milliseconds, or -1 if there is neither.'}
+      - {name: reason, type: string, doc: 'The reason for the latest failure or nack. May be empty.'}
 enums:
   - name: queue_record_state
     type: u8
-    doc: Where a record of a queue group stands.
+    doc: The state of a record in a queue group.
     values:
-      - {name: available, value: 0, doc: 'It can be leased.'}
-      - {name: leased, value: 1, doc: 'A member has it.'}
-      - {name: delayed, value: 2, doc: 'It waits for its delay.'}
-      - {name: dying, value: 3, doc: 'It is on its way to the dead-letter topic.'}
-      - {name: dead, value: 4, doc: 'Its attempts are used up, or it was rejected, and there is no dead-letter topic.'}
+      - {name: available, value: 0, doc: 'Ready to be leased.'}
+      - {name: leased, value: 1, doc: 'Leased to a member.'}
+      - {name: delayed, value: 2, doc: 'Waiting for a retry delay.'}
+      - {name: dying, value: 3, doc: 'Being dead-lettered.'}
+      - {name: dead, value: 4, doc: 'Out of attempts or rejected, and there is no dead-letter topic.'}
   - name: queue_hold
     type: u8
-    doc: What holds the deliveries of a queue group back.
+    doc: The reason that a queue group's deliveries are held back.
     values:
-      - {name: none, value: 0, doc: 'Nothing.'}
-      - {name: paused, value: 1, doc: 'Somebody has paused the group.'}
-      - {name: breaker, value: 2, doc: 'The circuit breaker is open: too many deliveries have failed.'}
+      - {name: none, value: 0, doc: 'Deliveries are not held back.'}
+      - {name: paused, value: 1, doc: 'The group is paused.'}
+      - {name: breaker, value: 2, doc: 'The circuit breaker is open because too many deliveries failed.'}
       - {name: concurrency, value: 3, doc: 'The group has max.in.flight records leased.'}
       - {name: rate, value: 4, doc: 'The group has reached max.rate.'}
-      - {name: coordinator, value: 5, doc: 'The coordinator, which counts for the group''s limits, is new or does not answer.'}
+      - {name: coordinator, value: 5, doc: 'The coordinator, which enforces the group''s limits, is new or not responding.'}

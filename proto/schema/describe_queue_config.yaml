@@ -4,21 +4,22 @@ version: 1
 answered: true
 errors: [INVALID_NAME]
 doc: |-
-  Tells the settings of a queue group, or which groups have any. A name without settings has the defaults.
+  Returns a queue group's settings, or lists the groups that have custom settings. A name without custom settings
+  returns the defaults.
 request:
   doc: Names the group.
   fields:
-    - {name: group, type: string, doc: 'The group''s name; empty asks for the defaults and the names of the groups that differ from them.'}
+    - {name: group, type: string, doc: 'The group name. Empty returns the defaults and the names of the groups that override them.'}
 response:
   doc: Lists the settings.
   fields:
     - {name: configs, type: '[]queue_config_entry', doc: 'Every setting.'}
-    - {name: groups, type: '[]string', doc: 'When no group was named: those with settings, ascending.'}
+    - {name: groups, type: '[]string', doc: 'The groups with custom settings, sorted by name. Only set if no group was named.'}
 structs:
   - name: queue_config_entry
     doc: One setting of a queue group.
     fields:
       - {name: key, type: string, doc: 'The setting''s key.'}
-      - {name: value, type: string, doc: 'Its value in the written form that ALTER_QUEUE takes.'}
-      - {name: changed, type: bool, doc: 'Whether it differs from the default.'}
-      - {name: doc, type: string, doc: 'What the setting does.'}
+      - {name: value, type: string, doc: 'The value, in the format that ALTER_QUEUE accepts.'}
+      - {name: changed, type: bool, doc: 'True if the value differs from the default.'}
+      - {name: doc, type: string, doc: 'A description of the setting.'}

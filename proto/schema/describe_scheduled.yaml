@@ -4,41 +4,43 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Says what waits to be delivered to a topic: scheduled messages, in pages by their times, and recurring schedules.
+  Lists a topic's scheduled messages and recurring schedules. Messages are paginated in delivery order.
 
-  They are kept in its *schedule topic*, which is named `__pulsemq.scheduled.` and the topic's name, has one partition,
-  and the topic's rights. METADATA makes it when somebody who may produce asks for that name; DESCRIBE_TOPIC
-  tells whether it exists without making it. To schedule a message, PRODUCE it there in a batch with attributes, with
-  the header `mq-deliver-at` or `mq-delay`. The header `mq-deliver-partition`, a decimal number, fixes its partition
-  in the topic; without it the broker chooses by the key.
+  Both are stored in the topic's *schedule topic*, whose name is `__pulsemq.scheduled.` followed by the topic name. It
+  has one partition and the same permissions as the topic. METADATA creates it when a caller with the produce permission
+  asks for it by name. DESCRIBE_TOPIC checks whether it exists without creating it.
+
+  To schedule a message, PRODUCE it to the schedule topic in a batch with attributes, with the header `mq-deliver-at` or
+  `mq-delay`. The header `mq-deliver-partition` selects the target partition as a decimal number. Without it, the broker
+  partitions by key.
 request:
-  doc: Names a page.
+  doc: Selects a page.
   fields:
-    - {name: topic_id, type: topic_id, doc: 'The id of the schedule topic from METADATA.'}
-    - {name: messages_max, type: u32, doc: 'How many messages to list; more than 1,000 is 1,000. With 0 the answer has no keys, values or headers, of schedules neither.'}
-    - {name: cursor, type: bytes, doc: 'That of the previous page; empty for the first.'}
+    - {name: topic_id, type: topic_id, doc: 'The ID of the schedule topic, from METADATA.'}
+    - {name: messages_max, type: u32, doc: 'Maximum number of messages to list, capped at 1,000. With 0, the response has no keys, values or headers, even for schedules.'}
+    - {name: cursor, type: bytes, doc: 'The cursor from the previous page, or empty for the first page.'}
 response:
-  doc: One page.
+  doc: One page of results.
   fields:
-    - {name: waiting, type: u64, doc: 'Messages that wait. While cancels_pending is not 0 it may include cancelled ones.'}
-    - {name: waiting_bytes, type: u64, doc: 'About what they take.'}
-    - {name: cancels_pending, type: u32, doc: 'Cancelled keys and ids whose messages are not yet removed from the disk.'}
-    - {name: next_due_ms, type: i64, doc: 'Unix milliseconds at which the first message behind the cursor is due; -1 when there is none.'}
-    - {name: messages, type: '[]scheduled_message', doc: 'In the order of their delivery; never a cancelled one. A page ends early at 256 KiB.'}
-    - {name: cursor, type: bytes, doc: 'Names the next page; empty on the last.'}
-    - {name: schedules, type: '[]recurring_schedule', doc: 'All recurring schedules in the order of their names, on the first page.'}
+    - {name: waiting, type: u64, doc: 'Number of pending messages. It may include canceled ones while cancels_pending is not 0.'}
+    - {name: waiting_bytes, type: u64, doc: 'Their approximate size.'}
+    - {name: cancels_pending, type: u32, doc: 'Canceled keys and IDs whose messages are still on disk.'}
+    - {name: next_due_ms, type: i64, doc: 'When the first message after the cursor is due, in Unix milliseconds, or -1 if there is none.'}
+    - {name: messages, type: '[]scheduled_message', doc: 'The messages in delivery order, excluding canceled ones. A page ends early at 256 KiB.'}
+    - {name: cursor, type: bytes, doc: 'The cursor for the next page, or empty on the last page.'}
+    - {name: schedules, type: '[]recurring_schedule', doc: 'All recurring schedules, sorted by name. Only on the first page.'}
   tagged:
-    - {tag: 0, name: in_transit, type: scheduled_transit, doc: 'Present while messages that fell due are listed no more, and may not be in their topic yet.'}
-    - {tag: 1, name: nulls, type: scheduled_nulls, doc: 'Tells null from empty in `messages`. Absent when its lists are empty.'}
+    - {tag: 0, name: in_transit, type: scheduled_transit, doc: 'Present while due messages are no longer listed but may not have reached their topic yet.'}
+    - {tag: 1, name: nulls, type: scheduled_nulls, doc: 'Distinguishes null from empty in `messages`. Absent if all of its lists are empty.'}
 structs:
   - name: scheduled_transit
-    doc: Bounds the messages on their way. They have arrived once a first page has neither a from_ms nor a next_due_ms up to this to_ms.
+    doc: The time range of the messages in transit. They have all arrived once a later first page has no from_ms or next_due_ms at or before this to_ms.
     fields:
-      - {name: from_ms, type: i64, doc: 'Unix milliseconds at which the earliest was due.'}
-      - {name: to_ms, type: i64, doc: 'Unix milliseconds up to which to wait.'}
+      - {name: from_ms, type: i64, doc: 'When the earliest message was due, in Unix milliseconds.'}
+      - {name: to_ms, type: i64, doc: 'The end of the range, in Unix milliseconds.'}
   - name: scheduled_nulls
-    doc: Names places in a page, from 0 on and ascending.
+    doc: Lists zero-based positions within a page, in ascending order.
     fields:
-      - {name: empty_keys, type: '[]u32', doc: 'The messages whose key is empty and not null.'}
-      - {name: null_values, type: '[]u32', doc: 'The messages whose value is null.'}
-      - {name: null_headers, type: '[]u32', doc: 'The headers whose value is null, counted through all messages.'}
+      - {name: empty_keys, type: '[]u32', doc: 'Messages whose key is empty rather than null.'}
+      - {name: null_values, type: '[]u32', doc: 'Messages whose value is null.'}
+      - {name: null_headers, type: '[]u32', doc: 'Headers whose value is null, counted across all messages.'}

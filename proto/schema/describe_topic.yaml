@@ -4,61 +4,61 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE]
 doc: |-
-  Describes one topic: its partitions with their offsets and sizes, and every setting with where its value comes from.
-  A partition that the answering broker does not lead has its error set to NOT_LEADER; ask its leader.
+  Describes a topic's partitions, offsets, sizes and settings. A partition that this broker does not lead has the error
+  NOT_LEADER, and the client must ask its leader.
 enums:
   - name: config_source
     type: u8
-    doc: Where a setting's value comes from.
+    doc: The source of a setting's value.
     values:
       - {name: default, value: 0, doc: 'The broker''s default.'}
       - {name: topic, value: 1, doc: 'Set on the topic.'}
 request:
   doc: Names the topic.
   fields:
-    - {name: name, type: string, doc: 'The topic''s name; empty when the id is given.'}
-    - {name: topic_id, type: topic_id, doc: 'The topic''s id; zeros when the name is given. Exactly one of the two is given.'}
+    - {name: name, type: string, doc: 'The topic name, or empty if the ID is given.'}
+    - {name: topic_id, type: topic_id, doc: 'The topic ID, or zeros if the name is given. Give exactly one of the two.'}
 response:
   doc: Describes the topic.
   fields:
-    - {name: topic_id, type: topic_id, doc: 'The topic''s id.'}
-    - {name: name, type: string, doc: 'The topic''s name.'}
-    - {name: replicas, type: u16, doc: 'Replicas of each partition.'}
-    - {name: partitions, type: '[]partition_description', doc: 'The partitions 0 to count-1 in order.'}
-    - {name: configs, type: '[]topic_config_entry', doc: 'Every setting in the order of its key.'}
+    - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
+    - {name: name, type: string, doc: 'The topic name.'}
+    - {name: replicas, type: u16, doc: 'The replication factor.'}
+    - {name: partitions, type: '[]partition_description', doc: 'The partitions, indexed by partition number.'}
+    - {name: configs, type: '[]topic_config_entry', doc: 'Every setting, sorted by key.'}
 structs:
   - name: partition_description
-    doc: A partition with its offsets. Its number is its place in the list.
+    doc: A partition with its offsets.
     fields:
-      - {name: error, type: error, doc: 'Why the offsets are not known here; code NONE when they are, else they are -1 and the size is 0.'}
-      - {name: leader, type: u32, doc: 'Node id of the leader; 0 when there is none now.'}
-      - {name: leader_epoch, type: i32, doc: 'Epoch of that leader; -1 when unknown.'}
-      - {name: replicas, type: '[]u32', doc: 'Node ids of the replicas, ascending.'}
-      - {name: log_start_offset, type: i64, doc: 'Offset of the first record still kept.'}
-      - {name: high_watermark, type: i64, doc: 'One more than the last offset that consumers may see.'}
-      - {name: log_end_offset, type: i64, doc: 'The next offset to be given out.'}
-      - {name: size_bytes, type: u64, doc: 'Bytes the partition occupies on the leader''s disk.'}
+      - {name: error, type: error, doc: 'The error, or code NONE on success. On error, the offsets are -1 and the size is 0.'}
+      - {name: leader, type: u32, doc: 'The leader''s node ID, or 0 if there is no leader.'}
+      - {name: leader_epoch, type: i32, doc: 'The leader epoch, or -1 if unknown.'}
+      - {name: replicas, type: '[]u32', doc: 'Node IDs of the replicas, in ascending order.'}
+      - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record.'}
+      - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read.'}
+      - {name: log_end_offset, type: i64, doc: 'The offset that the next appended record will get.'}
+      - {name: size_bytes, type: u64, doc: 'The partition''s size on the leader''s disk.'}
     tagged:
-      - {tag: 0, name: storage, type: partition_storage, doc: 'How whole its stored records are known to be.'}
+      - {tag: 0, name: storage, type: partition_storage, doc: 'The integrity of the stored records.'}
   - name: partition_storage
-    doc: Says what the leader knows of a partition's stored records.
+    doc: The integrity of a partition's stored records, as known to its leader.
     fields:
-      - {name: verified_ms, type: i64, doc: 'All that was sealed then, in Unix milliseconds, has been read again and verified since; -1 when unknown.'}
-      - {name: verifying, type: bool, doc: 'Whether a verification that VERIFY_TOPIC asked for has not ended yet.'}
+      - {name: verified_ms, type: i64, doc: 'All data that was sealed at this time, in Unix milliseconds, has since been verified. -1 if unknown.'}
+      - {name: verifying, type: bool, doc: 'True while a verification requested by VERIFY_TOPIC is pending or running.'}
       - {name: sealed_bytes, type: u64, doc: 'Bytes that a verification reads.'}
-      - {name: damages_total, type: u32, doc: 'How many damaged ranges are known; more than are listed when there are very many.'}
-      - {name: damages, type: '[]stored_damage', doc: 'The damaged ranges in ascending order.'}
+      - {name: damages_total, type: u32, doc: 'Number of known corrupt ranges. It can exceed the number listed.'}
+      - {name: damages, type: '[]stored_damage', doc: 'The corrupt ranges, in ascending order.'}
   - name: stored_damage
-    doc: A range of offsets whose records the disk lost. Reads of it answer CORRUPT_RECORD.
+    doc: A range of offsets whose records are corrupt or missing on disk. Reading it returns CORRUPT_RECORD.
     fields:
       - {name: range, type: damaged_range, doc: 'The offsets.'}
-      - {name: found_ms, type: i64, doc: 'When the broker met it since its last start, in Unix milliseconds.'}
-      - {name: file, type: string, doc: 'The file that should hold them, in the data folder; empty when it is not known.'}
-      - {name: text, type: string, doc: 'What is wrong; for people.'}
+      - {name: found_ms, type: i64, doc: 'When the broker detected it in its current run, in Unix milliseconds.'}
+      - {name: file, type: string, doc: 'The affected file in the data directory, or empty if unknown.'}
+      - {name: text, type: string, doc: 'A human-readable description of the problem.'}
   - name: topic_config_entry
-    doc: One setting of a topic as the broker sees it.
+    doc: One topic setting with its effective value.
     fields:
       - {name: key, type: string, doc: 'The setting''s key.'}
-      - {name: value, type: string, doc: 'Its value in the written form that CREATE_TOPIC takes.'}
+      - {name: value, type: string, doc: 'The value, in the format that CREATE_TOPIC accepts.'}
       - {name: source, type: config_source, doc: '0 the broker''s default, 1 set on the topic.'}
-      - {name: doc, type: string, doc: 'What the setting does.'}
+      - {name: doc, type: string, doc: 'A description of the setting.'}

@@ -3,8 +3,8 @@ number: 127
 version: 1
 answered: false
 doc: |-
-  The answer to a request that failed: command byte 0xFF (127 with the answer bit) and the id of the request. Any request
-  may be answered with it. Id 0 speaks about the connection as a whole, which the sender then closes. Clients never
-  send it.
+  Reports that a request failed. The frame has command byte 0xFF (127 with the response bit) and the request's ID. Any
+  request can get this response. ID 0 refers to the whole connection, which the sender then closes. Clients never send
+  it.
 response:
   struct: error

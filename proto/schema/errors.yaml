@@ -1,55 +1,55 @@
 # Numbers are never used again. Families leave room: 1 connection and request, 30 topics, 50 partitions,
 # 70 batches and producers, 90 storage, 110 groups.
 errors:
-  - {name: NONE, number: 0, retriable: false, text: 'no error', doc: 'Used inside items only; an ERROR frame never carries it.'}
-  - {name: INTERNAL, number: 1, retriable: false, text: 'the broker failed in a way it has no code for', doc: 'A bug of the broker. It logs what happened.'}
-  - {name: UNKNOWN_COMMAND, number: 2, retriable: false, text: 'the broker does not serve this command', doc: 'The connection stays open.'}
-  - {name: UNSUPPORTED_VERSION, number: 3, retriable: false, text: 'the broker does not serve this version of the command', details: [versions], doc: 'The connection stays open.'}
-  - {name: MALFORMED_REQUEST, number: 4, retriable: false, text: 'the request''s bytes do not follow the protocol', doc: 'The text names the field and its place. The connection is closed only when the framing itself is broken.'}
-  - {name: FRAME_TOO_LARGE, number: 5, retriable: false, text: 'the frame is larger than allowed', details: [limit], doc: 'The limit is the largest value of the length field in bytes. The connection is closed.'}
-  - {name: HANDSHAKE_REQUIRED, number: 6, retriable: false, text: 'HELLO has to come first', doc: 'The connection is closed.'}
-  - {name: UNAUTHENTICATED, number: 7, retriable: false, text: 'the connection is not logged in', doc: 'The broker requires a login, or has refused one. Its audit log says why.'}
-  - {name: WINDOW_EXCEEDED, number: 8, retriable: false, text: 'the connection has more unanswered than its window allows', details: [limit], doc: 'The limit is the window in bytes. The connection is closed.'}
-  - {name: OVERLOADED, number: 9, retriable: true, text: 'the broker has no room for the request now', details: [wait_ms], doc: 'Nothing was done. Try again after the wait.'}
-  - {name: TIMED_OUT, number: 10, retriable: true, text: 'the request took longer than its timeout', doc: 'What was asked for may still happen. An idempotent producer may safely send again.'}
-  - {name: SHUTTING_DOWN, number: 11, retriable: true, text: 'the broker is shutting down', doc: 'Connect to another broker or to this one later.'}
-  - {name: INVALID_REQUEST, number: 12, retriable: false, text: 'a field has a value that is not allowed', doc: 'The text names the field and what is allowed.'}
-  - {name: TOO_MANY_CONNECTIONS, number: 13, retriable: true, text: 'the broker has as many connections as it allows', details: [limit], doc: 'The limit is a number of connections. The connection is closed.'}
-  - {name: TOO_MANY_SUBSCRIPTIONS, number: 14, retriable: false, text: 'the connection has as many subscriptions or subscribed partitions as allowed', details: [limit], doc: 'The limit is the number allowed.'}
-  - {name: CONNECTION_IDLE, number: 15, retriable: true, text: 'nothing was heard from the client for too long', doc: 'The connection is closed.'}
-  - {name: SLOW_CONSUMER, number: 16, retriable: true, text: 'the client does not read what it is sent', details: [limit], doc: 'The limit is the number of bytes that may wait to be read. The connection is closed.'}
-  - {name: UNKNOWN_SUBSCRIPTION, number: 17, retriable: false, text: 'the connection has no such subscription', doc: 'It was never made or has been closed.'}
-  - {name: NOT_ALLOWED, number: 18, retriable: false, text: 'the principal lacks a right', doc: 'The text names the principal, the right and what it is needed on. Nothing was done.'}
-  - {name: LOGIN_ENDED, number: 19, retriable: true, text: 'the login of the connection has ended', doc: 'Credentials expired or were removed, or a right to read was taken away. The connection is closed; connect and log in anew.'}
-  - {name: UNKNOWN_TOPIC, number: 30, retriable: false, text: 'the topic does not exist', doc: 'Also answered for an id whose topic has been deleted, even when a namesake exists. Refresh the metadata.'}
-  - {name: TOPIC_EXISTS, number: 31, retriable: false, text: 'a topic of this name exists', doc: 'Nothing was changed.'}
-  - {name: INVALID_NAME, number: 32, retriable: false, text: 'the name is not allowed', doc: 'The text says which names are.'}
-  - {name: INVALID_PARTITION, number: 33, retriable: false, text: 'the topic has no such partition', details: [limit], doc: 'The limit is the topic''s number of partitions.'}
-  - {name: INVALID_PARTITION_COUNT, number: 34, retriable: false, text: 'the number of partitions is not allowed', details: [limit], doc: 'The limit is the largest number allowed.'}
-  - {name: INVALID_REPLICATION_FACTOR, number: 35, retriable: false, text: 'the number of replicas is not allowed', details: [limit], doc: 'The limit is the number of brokers there are.'}
-  - {name: INVALID_CONFIG, number: 36, retriable: false, text: 'a topic setting is not allowed', doc: 'The text names each wrong key and value, and the nearest known key.'}
-  - {name: NOT_LEADER, number: 50, retriable: true, text: 'this broker does not lead the partition', details: [leader], doc: 'Send to the leader; refresh the metadata when it is not named.'}
-  - {name: FENCED_LEADER_EPOCH, number: 51, retriable: true, text: 'the request names a leader epoch that has passed', details: [leader], doc: 'Refresh the metadata and send again.'}
-  - {name: UNKNOWN_LEADER_EPOCH, number: 52, retriable: true, text: 'the request names a leader epoch that this broker has not heard of yet', details: [leader], doc: 'Send again after a moment.'}
-  - {name: LOG_TRUNCATED, number: 53, retriable: false, text: 'records that the client has read no longer exist', details: [truncation], doc: 'The client''s policy decides: go on at the end offset or tell the application.'}
-  - {name: OFFSET_OUT_OF_RANGE, number: 54, retriable: false, text: 'the partition does not hold this offset', details: [offsets], doc: 'The client''s policy decides: go on at the earliest or latest offset, or tell the application.'}
-  - {name: PARTITION_UNAVAILABLE, number: 55, retriable: true, text: 'the partition cannot serve now', doc: 'It has no leader, is still recovering, or was found damaged and is set aside; the text says which.'}
-  - {name: CORRUPT_RECORD, number: 56, retriable: false, text: 'stored records are damaged', details: [damage], doc: 'The range cannot be read; what is before and after can. Go on at its next offset.'}
-  - {name: CORRUPT_BATCH, number: 70, retriable: false, text: 'the batch that was sent is damaged or breaks the layout', doc: 'Nothing was stored. When only the checksum is wrong the bytes changed on the way: sending it a few times more may help.'}
-  - {name: BATCH_TOO_LARGE, number: 71, retriable: false, text: 'the batch is larger than allowed', details: [limit], doc: 'The limit is in bytes of the batch with its header, or of its records after decompression; the text says which. Nothing was stored.'}
-  - {name: INVALID_TIMESTAMP, number: 72, retriable: false, text: 'a record''s time is too far ahead or negative', details: [limit], doc: 'The limit is message.timestamp.ahead.max.ms. Nothing was stored.'}
-  - {name: UNSUPPORTED_COMPRESSION, number: 73, retriable: false, text: 'the batch names a codec that does not exist', doc: 'Nothing was stored.'}
-  - {name: INVALID_PRODUCER_EPOCH, number: 74, retriable: false, text: 'a newer producer with this id has taken over', doc: 'Nothing was stored. The id is no longer its own: it stops, or goes on under a new one.'}
-  - {name: OUT_OF_ORDER_SEQUENCE, number: 75, retriable: false, text: 'the batch''s sequence does not follow the last one', doc: 'A batch before it was lost or refused. Nothing was stored.'}
-  - {name: UNKNOWN_PRODUCER, number: 76, retriable: false, text: 'the partition knows nothing of this producer and its sequence does not begin at 0', doc: 'Its state was dropped after long idleness. Ask for a new producer id. Whether earlier attempts of the batch were stored is not known any more.'}
-  - {name: DUPLICATE_SEQUENCE, number: 77, retriable: false, text: 'the batch was stored before but so long ago that its offset is no longer known', doc: 'It was not stored again.'}
+  - {name: NONE, number: 0, retriable: false, text: 'no error', doc: 'Used only inside items, never in an ERROR frame.'}
+  - {name: INTERNAL, number: 1, retriable: false, text: 'internal broker error', doc: 'This is a bug in the broker. Its log has the details.'}
+  - {name: UNKNOWN_COMMAND, number: 2, retriable: false, text: 'the broker does not support this command', doc: 'The connection stays open.'}
+  - {name: UNSUPPORTED_VERSION, number: 3, retriable: false, text: 'the broker does not support this version of the command', details: [versions], doc: 'The connection stays open.'}
+  - {name: MALFORMED_REQUEST, number: 4, retriable: false, text: 'the request is malformed', doc: 'The text names the field and its position. The connection is closed only if the framing is broken.'}
+  - {name: FRAME_TOO_LARGE, number: 5, retriable: false, text: 'the frame is too large', details: [limit], doc: 'The limit is the maximum value of the length field. The connection is closed.'}
+  - {name: HANDSHAKE_REQUIRED, number: 6, retriable: false, text: 'the first request must be HELLO', doc: 'The connection is closed.'}
+  - {name: UNAUTHENTICATED, number: 7, retriable: false, text: 'the connection is not authenticated', doc: 'Authentication is required or has failed. The broker''s audit log has the reason.'}
+  - {name: WINDOW_EXCEEDED, number: 8, retriable: false, text: 'the requests in flight exceed the connection''s window', details: [limit], doc: 'The limit is the window in bytes. The connection is closed.'}
+  - {name: OVERLOADED, number: 9, retriable: true, text: 'the broker is overloaded', details: [wait_ms], doc: 'The request had no effect. Retry after the wait.'}
+  - {name: TIMED_OUT, number: 10, retriable: true, text: 'the request timed out', doc: 'It may still take effect. An idempotent producer can safely resend.'}
+  - {name: SHUTTING_DOWN, number: 11, retriable: true, text: 'the broker is shutting down', doc: 'Connect to another broker, or retry this one later.'}
+  - {name: INVALID_REQUEST, number: 12, retriable: false, text: 'the request has an invalid field', doc: 'The text names the field and the allowed values.'}
+  - {name: TOO_MANY_CONNECTIONS, number: 13, retriable: true, text: 'the broker has reached its connection limit', details: [limit], doc: 'The limit is a number of connections. The connection is closed.'}
+  - {name: TOO_MANY_SUBSCRIPTIONS, number: 14, retriable: false, text: 'the connection has too many subscriptions or subscribed partitions', details: [limit], doc: 'The limit is the number allowed.'}
+  - {name: CONNECTION_IDLE, number: 15, retriable: true, text: 'the connection was idle for too long', doc: 'The connection is closed.'}
+  - {name: SLOW_CONSUMER, number: 16, retriable: true, text: 'the client is reading too slowly', details: [limit], doc: 'The limit is the maximum number of unread bytes. The connection is closed.'}
+  - {name: UNKNOWN_SUBSCRIPTION, number: 17, retriable: false, text: 'the subscription does not exist', doc: 'It was never created on this connection, or it has been closed.'}
+  - {name: NOT_ALLOWED, number: 18, retriable: false, text: 'permission denied', doc: 'The text names the principal, the permission and the resource. The request had no effect.'}
+  - {name: LOGIN_ENDED, number: 19, retriable: true, text: 'the connection''s authentication is no longer valid', doc: 'The credentials expired or were removed, or a read permission was revoked. The connection is closed. Reconnect and authenticate again.'}
+  - {name: UNKNOWN_TOPIC, number: 30, retriable: false, text: 'the topic does not exist', doc: 'Also returned for the ID of a deleted topic, even if its name has been reused. Refresh the metadata.'}
+  - {name: TOPIC_EXISTS, number: 31, retriable: false, text: 'the topic already exists', doc: 'Nothing was changed.'}
+  - {name: INVALID_NAME, number: 32, retriable: false, text: 'the name is invalid', doc: 'The text describes the allowed names.'}
+  - {name: INVALID_PARTITION, number: 33, retriable: false, text: 'the topic has no such partition', details: [limit], doc: 'The limit is the topic''s partition count.'}
+  - {name: INVALID_PARTITION_COUNT, number: 34, retriable: false, text: 'the partition count is invalid', details: [limit], doc: 'The limit is the maximum count.'}
+  - {name: INVALID_REPLICATION_FACTOR, number: 35, retriable: false, text: 'the replication factor is invalid', details: [limit], doc: 'The limit is the number of brokers.'}
+  - {name: INVALID_CONFIG, number: 36, retriable: false, text: 'a setting is invalid', doc: 'The text lists each invalid key and value, and the closest known key.'}
+  - {name: NOT_LEADER, number: 50, retriable: true, text: 'this broker does not lead the partition', details: [leader], doc: 'Send the request to the leader. Refresh the metadata if the error does not name one.'}
+  - {name: FENCED_LEADER_EPOCH, number: 51, retriable: true, text: 'the request''s leader epoch is out of date', details: [leader], doc: 'Refresh the metadata and retry.'}
+  - {name: UNKNOWN_LEADER_EPOCH, number: 52, retriable: true, text: 'the request''s leader epoch is newer than the broker''s', details: [leader], doc: 'Retry after a short wait.'}
+  - {name: LOG_TRUNCATED, number: 53, retriable: false, text: 'the log was truncated, and messages that the client has read no longer exist', details: [truncation], doc: 'Depending on its policy, the client continues at the end offset or reports the error.'}
+  - {name: OFFSET_OUT_OF_RANGE, number: 54, retriable: false, text: 'the offset is out of range', details: [offsets], doc: 'Depending on its policy, the client continues at the earliest or latest offset, or reports the error.'}
+  - {name: PARTITION_UNAVAILABLE, number: 55, retriable: true, text: 'the partition is unavailable', doc: 'It has no leader, is still recovering, or is offline because of corruption. The text says which.'}
+  - {name: CORRUPT_RECORD, number: 56, retriable: false, text: 'stored messages are corrupt', details: [damage], doc: 'Only the reported range is unreadable. Continue at its next offset.'}
+  - {name: CORRUPT_BATCH, number: 70, retriable: false, text: 'the batch is corrupt or malformed', doc: 'Nothing was stored. A checksum mismatch alone suggests corruption in transit, so a few retries may help.'}
+  - {name: BATCH_TOO_LARGE, number: 71, retriable: false, text: 'the batch is too large', details: [limit], doc: 'The limit is in bytes, either of the batch with its header or of its decompressed records. The text says which. Nothing was stored.'}
+  - {name: INVALID_TIMESTAMP, number: 72, retriable: false, text: 'a timestamp is negative or too far in the future', details: [limit], doc: 'The limit is message.timestamp.ahead.max.ms. Nothing was stored.'}
+  - {name: UNSUPPORTED_COMPRESSION, number: 73, retriable: false, text: 'the batch''s compression is not supported', doc: 'Nothing was stored.'}
+  - {name: INVALID_PRODUCER_EPOCH, number: 74, retriable: false, text: 'a newer producer has taken over this producer ID', doc: 'Nothing was stored. The producer must stop or get a new ID.'}
+  - {name: OUT_OF_ORDER_SEQUENCE, number: 75, retriable: false, text: 'the batch''s sequence number is out of order', doc: 'An earlier batch was lost or rejected. Nothing was stored.'}
+  - {name: UNKNOWN_PRODUCER, number: 76, retriable: false, text: 'the partition does not know this producer, and its sequence does not start at 0', doc: 'The producer''s state expired while it was idle. Get a new producer ID. Earlier attempts of the batch may or may not have been stored.'}
+  - {name: DUPLICATE_SEQUENCE, number: 77, retriable: false, text: 'the batch is a duplicate, and its original offset is no longer known', doc: 'It was not stored again.'}
   - {name: STORAGE_FULL, number: 90, retriable: true, text: 'the disk is full', doc: 'Nothing was stored. Reads, trims and deletes still work.'}
   - {name: STORAGE_ERROR, number: 91, retriable: true, text: 'the disk failed', doc: 'Nothing was acknowledged.'}
-  - {name: UNKNOWN_GROUP, number: 110, retriable: false, text: 'the group does not exist', doc: 'It was never made, was deleted, or had neither members nor commits for offsets.retention.'}
-  - {name: UNKNOWN_MEMBER, number: 111, retriable: false, text: 'the group has no such member', doc: 'It was removed: it was not heard of for its session time-out, did not give partitions up in time, or somebody removed it. What it has is no longer its own. It may join again, under a new id so that late words of the old membership are told from it.'}
-  - {name: STALE_EPOCH, number: 112, retriable: false, text: 'somebody else has taken over', doc: 'A later owner has the partition, or another process has joined under the same instance id. Nothing was changed.'}
-  - {name: GROUP_NOT_EMPTY, number: 113, retriable: false, text: 'the group has members', doc: 'Nothing was changed. Stop them first.'}
-  - {name: GROUP_KIND_MISMATCH, number: 114, retriable: false, text: 'the group is of the other kind', doc: 'A group is a stream group or a queue group while it exists.'}
-  - {name: GROUP_FULL, number: 115, retriable: false, text: 'no more fit', details: [limit], doc: 'The text says what of: members of a group, groups of a coordinator, groups that have committed to a partition. The limit is how many there may be.'}
-  - {name: INVALID_TIMEOUT, number: 116, retriable: false, text: 'a time-out is missing or outside of what is allowed', details: [limit], doc: 'The text names the time-out and its range in milliseconds; the limit is the nearest value that is allowed.'}
-  - {name: LEASE_LOST, number: 117, retriable: false, text: 'the records are not leased to the member in this attempt any more', doc: 'The lease was over, or the records were settled before. The late word is harmless and changes nothing.'}
+  - {name: UNKNOWN_GROUP, number: 110, retriable: false, text: 'the group does not exist', doc: 'It was never created, was deleted, or had no members or commits for offsets.retention.'}
+  - {name: UNKNOWN_MEMBER, number: 111, retriable: false, text: 'the group has no such member', doc: 'The member missed its session timeout, did not give up partitions in time, or was removed by an operator. It no longer owns its partitions. It can rejoin with a new ID, which distinguishes it from late requests of the old membership.'}
+  - {name: STALE_EPOCH, number: 112, retriable: false, text: 'another consumer has taken over', doc: 'The partition has a newer owner, or another process joined with the same instance ID. Nothing was changed.'}
+  - {name: GROUP_NOT_EMPTY, number: 113, retriable: false, text: 'the group has members', doc: 'Nothing was changed. Stop the members first.'}
+  - {name: GROUP_KIND_MISMATCH, number: 114, retriable: false, text: 'the group is of a different kind', doc: 'A group is either a consumer group or a queue group for as long as it exists.'}
+  - {name: GROUP_FULL, number: 115, retriable: false, text: 'a limit on groups or members has been reached', details: [limit], doc: 'The text says which: members per group, groups per coordinator, or groups with commits in a partition. The limit is the maximum number.'}
+  - {name: INVALID_TIMEOUT, number: 116, retriable: false, text: 'a timeout is missing or out of range', details: [limit], doc: 'The text names the timeout and its range in milliseconds. The limit is the closest allowed value.'}
+  - {name: LEASE_LOST, number: 117, retriable: false, text: 'the lease for this attempt has ended', doc: 'The lease expired or the records were already settled. The late outcome has no effect.'}

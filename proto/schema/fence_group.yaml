@@ -4,15 +4,15 @@ version: 1
 answered: true
 errors: [INVALID_NAME, GROUP_NOT_EMPTY, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Gives an epoch that is higher than any that the group's members have had, for a seek by COMMIT_OFFSET. The group must
-  have no members, or they are removed by force: their commits are refused wherever the epoch has been used, and they may
-  join again. A group that does not exist is made.
+  Returns a new epoch for a seek with COMMIT_OFFSET. It is higher than any epoch that the group's members have had. The
+  group must be empty unless force is set. Removed members can rejoin, but their commits are rejected wherever the new
+  epoch has been used. The group is created if it does not exist.
 request:
   doc: Names the group.
   fields:
-    - {name: group, type: string, doc: 'The group''s name.'}
-    - {name: force, type: bool, doc: 'Remove the members that there are; else they are GROUP_NOT_EMPTY.'}
+    - {name: group, type: string, doc: 'The group name.'}
+    - {name: force, type: bool, doc: 'Remove any members instead of returning GROUP_NOT_EMPTY.'}
 response:
   doc: Carries the epoch.
   fields:
-    - {name: epoch, type: i64, doc: 'The epoch.'}
+    - {name: epoch, type: i64, doc: 'The new epoch.'}

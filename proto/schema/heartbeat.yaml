@@ -4,25 +4,25 @@ version: 1
 answered: true
 errors: [UNKNOWN_GROUP, UNKNOWN_MEMBER, STALE_EPOCH, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Tells the coordinator that the member lives and which assignment it has applied, and waits for the next one. It is
-  answered as soon as the member's assignment is another than the one it has applied, else when the wait is over. A
-  member always has one HEARTBEAT unanswered or sends the next one within a third of its session time-out.
+  Keeps a membership alive and waits for the next assignment. The broker responds as soon as the member's assignment
+  differs from the applied one, or when the wait ends. A member always has one HEARTBEAT in flight, or sends the next
+  within a third of its session timeout.
 
-  To apply an assignment is to stop reading the partitions that are not in it, to commit how far they were read, and only
-  then to name its version here: with that the coordinator may give them to others. Partitions that are new in it may be
-  read once FETCH_OFFSETS with their owner epoch was answered.
+  To apply an assignment, the member stops reading the partitions that are not in it and commits their offsets. Only
+  then does it send the assignment's version here, which lets the coordinator reassign them. It may read a new partition
+  once FETCH_OFFSETS with that partition's owner epoch has succeeded.
 request:
-  doc: Says who lives and what it has applied.
+  doc: Identifies the member and its applied assignment.
   fields:
-    - {name: group, type: string, doc: 'The group''s name.'}
+    - {name: group, type: string, doc: 'The group name.'}
     - {name: member_id, type: string, doc: 'As in JOIN_GROUP.'}
-    - {name: instance_id, type: string, doc: 'As in JOIN_GROUP. When another process has joined under it the answer is STALE_EPOCH.'}
-    - {name: member_epoch, type: i64, doc: 'From JOIN_GROUP; an older one is STALE_EPOCH.'}
-    - {name: applied, type: i64, doc: 'Version of the last assignment applied; -1 for none.'}
-    - {name: wait_ms, type: u32, doc: 'Milliseconds to wait for another assignment; at most a third of the session time-out is waited.'}
+    - {name: instance_id, type: string, doc: 'As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it.'}
+    - {name: member_epoch, type: i64, doc: 'From JOIN_GROUP. An older epoch returns STALE_EPOCH.'}
+    - {name: applied, type: i64, doc: 'Version of the last applied assignment, or -1 if none.'}
+    - {name: wait_ms, type: u32, doc: 'Milliseconds to wait for a new assignment, capped at a third of the session timeout.'}
 response:
-  doc: Says what the member has now.
+  doc: Carries the member's current assignment.
   fields:
-    - {name: group_epoch, type: i64, doc: 'Rises whenever the group is shared out anew.'}
+    - {name: group_epoch, type: i64, doc: 'Increases with every rebalance.'}
   tagged:
-    - {tag: 0, name: assignment, type: group_assignment, doc: 'The partitions; absent while the applied version is the newest.'}
+    - {tag: 0, name: assignment, type: group_assignment, doc: 'The new assignment. Absent if the applied version is current.'}

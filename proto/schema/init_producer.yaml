@@ -4,14 +4,14 @@ version: 1
 answered: true
 errors: [STORAGE_FULL, STORAGE_ERROR]
 doc: |-
-  Gives out a producer id for idempotent producing. The id is unique for the life of the cluster. A producer writes id,
-  epoch and a per-partition sequence (0 first, +1 per record, wrapping from 2^31-1 to 0) into each batch; the broker
-  stores each sequence once.
+  Allocates a producer ID for idempotent producing. The ID is unique for the lifetime of the cluster. The producer
+  writes the ID, the epoch and a per-partition sequence into each batch, and the broker stores each sequence once.
+  Sequences start at 0, increase by 1 per record and wrap from 2^31-1 to 0.
 request:
-  doc: Asks for an id.
+  doc: Requests a producer ID.
   fields: []
 response:
-  doc: Carries the id.
+  doc: Carries the producer ID.
   fields:
-    - {name: producer_id, type: i64, doc: 'The new producer id; never negative.'}
-    - {name: producer_epoch, type: i16, doc: 'The epoch to begin with. Only clients raise it: the first batch with a higher one fences the lower ones, and begins at sequence 0 again.'}
+    - {name: producer_id, type: i64, doc: 'The new producer ID. Never negative.'}
+    - {name: producer_epoch, type: i16, doc: 'The initial epoch. Only clients increase it. The first batch with a higher epoch fences lower ones and restarts at sequence 0.'}

@@ -2,36 +2,37 @@ command: JOIN_GROUP
 number: 20
 version: 1
 answered: true
-examples: The name zażółć shows how text beyond ASCII is written. CREATE_TOPIC refuses such a name.
+examples: The name zażółć shows how non-ASCII text is encoded. CREATE_TOPIC would reject it.
 errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, GROUP_KIND_MISMATCH, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Makes the client a member of a consumer group. A group is kept by its coordinator: the leader of the partition of the
-  topic __groups that the group's name belongs to as a key ([partitioner](partitioner.md)). METADATA by that name tells
-  the partitions; the topic is made with the first group, and until then any broker takes the command. A member sends
-  the command again, with the same member id, to change what it wants to read; a repetition changes nothing. A member
-  that names the instance id of another takes that one's place and partitions.
+  Joins a consumer group or queue group. Send it to the group's coordinator, which leads the partition of the topic
+  __groups that the [partitioner](partitioner.md) selects for the group name. Request METADATA for __groups by name to
+  find it. The topic is created with the first group, and until then any broker accepts the command.
+
+  To change its topics, a member sends the command again with the same member ID. An identical request has no effect. A
+  member that joins with another member's instance ID replaces that member and inherits its partitions.
 enums:
   - name: group_kind
     type: u8
-    doc: How the members of a group share partitions.
+    doc: The way that a group's members share partitions.
     values:
-      - {name: stream, value: 0, doc: 'Each partition has one owner, which commits how far it has come.'}
-      - {name: queue, value: 1, doc: 'Members share partitions; each message is leased to one of them and settled on its own.'}
+      - {name: stream, value: 0, doc: 'A consumer group. Each partition has one owner, which commits its offset.'}
+      - {name: queue, value: 1, doc: 'A queue group. Members share partitions, and each record is leased to one member and settled individually.'}
 request:
-  doc: Says who joins and what it wants to read.
+  doc: Identifies the member and its topics.
   fields:
-    - {name: group, type: string, doc: 'The group''s name: 1 to 255 bytes of UTF-8 without control characters.'}
-    - {name: kind, type: group_kind, doc: '0 stream, 1 queue. A group has one kind while it exists; another is GROUP_KIND_MISMATCH.'}
-    - {name: member_id, type: string, doc: 'Chosen by the client, unlike any other, such as 128 random bits in hex: 1 to 64 bytes. A process takes a new one each time it joins anew, and repeats a request that was not answered under the same one: the broker may have heard it.'}
-    - {name: instance_id, type: string, doc: 'A name that outlives the process, for a static member; empty for none. At most 255 bytes. A member that joins under it within the session time-out gets the same partitions and nobody else''s move.'}
-    - {name: client_name, type: string, doc: 'What to show to people, such as a host name; may be empty, at most 255 bytes.'}
-    - {name: session_timeout_ms, type: u32, doc: 'The member is removed when nothing was heard of it for so long: 500 to 1800000. Others are INVALID_TIMEOUT.'}
-    - {name: rebalance_timeout_ms, type: u32, doc: 'The member is removed when it has not given up what it was told to for so long. Outside of the broker''s range, and 0, is INVALID_TIMEOUT.'}
-    - {name: topics, type: '[]string', doc: 'Names of topics to read, at most 100. One that does not exist yet is picked up when it does.'}
-    - {name: pattern, type: string, doc: 'A regular expression (RE2 syntax) that the whole name of a topic has to match; empty for none, at most 255 bytes. Topics that match later are picked up.'}
+    - {name: group, type: string, doc: 'The group name: 1 to 255 bytes of UTF-8 without control characters.'}
+    - {name: kind, type: group_kind, doc: '0 stream, 1 queue. Returns GROUP_KIND_MISMATCH if the group exists with the other kind.'}
+    - {name: member_id, type: string, doc: 'A unique ID of 1 to 64 bytes chosen by the client, such as 128 random bits in hex. Use a new ID for each rejoin. Keep the same ID when retrying a request that got no response, because the broker may have processed it.'}
+    - {name: instance_id, type: string, doc: 'A static member''s name, stable across restarts, or empty. At most 255 bytes. A member that rejoins with it within the session timeout gets the same partitions without a rebalance.'}
+    - {name: client_name, type: string, doc: 'A display name, such as a host name. 0 to 255 bytes.'}
+    - {name: session_timeout_ms, type: u32, doc: 'The member is removed after this long without contact. Values outside 500 to 1800000 return INVALID_TIMEOUT.'}
+    - {name: rebalance_timeout_ms, type: u32, doc: 'The member is removed if it takes longer than this to give up revoked partitions. 0, or a value outside the broker''s range, returns INVALID_TIMEOUT.'}
+    - {name: topics, type: '[]string', doc: 'Up to 100 topics to read. A topic that does not exist yet is picked up when it is created.'}
+    - {name: pattern, type: string, doc: 'An RE2 regular expression that must match the whole topic name, or empty. At most 255 bytes. Matching topics that are created later are picked up.'}
 response:
-  doc: Says what the member has.
+  doc: Carries the member's epoch and assignment.
   fields:
-    - {name: member_epoch, type: i64, doc: 'Names this membership in HEARTBEAT and LEAVE_GROUP.'}
-    - {name: group_epoch, type: i64, doc: 'Rises whenever the group is shared out anew.'}
-    - {name: assignment, type: group_assignment, doc: 'The partitions.'}
+    - {name: member_epoch, type: i64, doc: 'Identifies this membership in HEARTBEAT and LEAVE_GROUP.'}
+    - {name: group_epoch, type: i64, doc: 'Increases with every rebalance.'}
+    - {name: assignment, type: group_assignment, doc: 'The assigned partitions.'}

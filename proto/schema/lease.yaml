@@ -4,39 +4,38 @@ version: 1
 answered: true
 errors: [UNKNOWN_SUBSCRIPTION, TOO_MANY_SUBSCRIPTIONS, INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, UNKNOWN_TOPIC, INVALID_PARTITION, OFFSET_OUT_OF_RANGE, STALE_EPOCH, GROUP_KIND_MISMATCH, GROUP_FULL, NOT_LEADER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Lets the broker push records of a queue group's partitions to a member as LEASED frames, each record leased to it until
-  it is settled or its time has passed. The request id of the LEASE that makes a subscription names it from then on, in
-  LEASED frames and in later LEASE requests. Credit counts records and belongs to the subscription as a whole: the broker
-  leases no more than there is credit for, and settled or lost leases do not give it back; the member grants it anew.
+  Subscribes a queue group member to records, which the broker pushes as LEASED frames. Each record is leased to the
+  member until it is settled or the lease expires. The request ID of the first LEASE identifies the subscription in
+  LEASED frames and later LEASE requests. Credit is counted in records and shared by the whole subscription. The broker
+  never exceeds it. Settled or lost leases do not restore credit, so the member must grant more.
 
-  A group begins in a partition once, at the offset that the first LEASE of the partition says; after that it goes on
-  where it stands, whatever later ones say. LEASED frames of a partition may come before the LEASE that adds it is
-  answered, and a few that are under way after one that removes it. When the connection ends its leases are given back,
-  and the deliveries count.
+  The first LEASE for a partition sets the group's start offset there. Later start offsets are ignored. LEASED frames
+  may arrive before the response that adds their partition, and a few may arrive after the one that removes it. When the
+  connection closes, its leases are returned and each counts as an attempt.
 request:
-  doc: Makes or changes a subscription.
+  doc: Creates or changes a subscription.
   fields:
-    - {name: subscription, type: u64, doc: '0 makes a new subscription; else the request id of the LEASE that made the one to change.'}
-    - {name: group, type: string, doc: 'The group''s name; empty when subscription is not 0.'}
-    - {name: member_id, type: string, doc: 'As in JOIN_GROUP; empty when subscription is not 0.'}
-    - {name: add, type: '[]lease_partition', doc: 'Partitions to lease from. One that is there already is refused with INVALID_REQUEST.'}
-    - {name: remove, type: '[]topic_partition', doc: 'Partitions to stop. Leases that are out stay until they are settled or over.'}
-    - {name: credit_records, type: u32, doc: 'Records added to the credit.'}
-    - {name: ack_timeout_ms, type: u32, doc: 'How long leases of the partitions of add last; 0 leaves it to the topic. Outside of the broker''s range is INVALID_TIMEOUT.'}
-    - {name: close, type: bool, doc: 'Ends the subscription and gives its leases back, and the deliveries count; add and remove must be empty.'}
+    - {name: subscription, type: u64, doc: '0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to change.'}
+    - {name: group, type: string, doc: 'The group name. Empty unless subscription is 0.'}
+    - {name: member_id, type: string, doc: 'As in JOIN_GROUP. Empty unless subscription is 0.'}
+    - {name: add, type: '[]lease_partition', doc: 'Partitions to add. One that is already subscribed returns INVALID_REQUEST.'}
+    - {name: remove, type: '[]topic_partition', doc: 'Partitions to remove. Their leases remain valid until they are settled or expire.'}
+    - {name: credit_records, type: u32, doc: 'Records to add to the credit.'}
+    - {name: ack_timeout_ms, type: u32, doc: 'Lease duration for the added partitions. 0 uses the topic''s setting. A value outside the broker''s range returns INVALID_TIMEOUT.'}
+    - {name: close, type: bool, doc: 'Close the subscription and return its leases, each of which counts as an attempt. Requires add and remove to be empty.'}
   tagged:
-    - {tag: 0, name: workers, type: u32, doc: 'For the partitions of add: on how many records the member works at a time; 0 does not say. Of records on their last delivery it is leased no more than so many at a time from a partition, whatever its credit: were it killed by one, all others that wait with it would be dead too.'}
+    - {tag: 0, name: workers, type: u32, doc: 'The member''s concurrency for the added partitions, or 0 if unspecified. Regardless of credit, each partition leases the member at most this many records that are on their final attempt. A crash therefore cannot dead-letter records that were only prefetched.'}
 response:
-  doc: Says what could not be subscribed. Partitions without an entry are.
+  doc: Lists the partitions that could not be added. All others were added.
   fields:
-    - {name: subscription, type: u64, doc: 'The subscription''s name.'}
-    - {name: errors, type: '[]partition_error', doc: 'The partitions of add that were refused and why.'}
+    - {name: subscription, type: u64, doc: 'The subscription ID.'}
+    - {name: errors, type: '[]partition_error', doc: 'The rejected partitions with their errors.'}
 structs:
   - name: lease_partition
     doc: A partition to lease from.
     fields:
-      - {name: topic_id, type: topic_id, doc: 'The topic''s id.'}
-      - {name: partition, type: u32, doc: 'The partition''s number.'}
-      - {name: leader_epoch, type: i32, doc: 'The epoch the client believes the leader to have; -1 when it does not know.'}
-      - {name: owner_epoch, type: i64, doc: 'From the member''s assignment. It is STALE_EPOCH when the group was set to another offset since.'}
-      - {name: start_offset, type: i64, doc: 'Where the group begins in this partition when it has not begun; -1 begins nothing. Then, and when the partition does not hold the offset, the answer is OFFSET_OUT_OF_RANGE.'}
+      - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
+      - {name: partition, type: u32, doc: 'The partition number.'}
+      - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown.'}
+      - {name: owner_epoch, type: i64, doc: 'From the member''s assignment. Returns STALE_EPOCH if the group''s offset has since been reset.'}
+      - {name: start_offset, type: i64, doc: 'The start offset, used only if the group has no position in this partition yet. In that case, -1 or an offset that is not in the log returns OFFSET_OUT_OF_RANGE.'}

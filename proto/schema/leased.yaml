@@ -4,28 +4,29 @@ version: 1
 answered: false
 errors: [UNKNOWN_GROUP, UNKNOWN_TOPIC, STALE_EPOCH, NOT_LEADER, PARTITION_UNAVAILABLE, CORRUPT_RECORD, STORAGE_ERROR]
 doc: |-
-  Pushed by the broker for a subscription of LEASE: the frame has the answer bit and the request id of the LEASE that made
-  it. Record batches come as in FETCH, and a large one of which only some records are leased with those alone, so that there
-  are gaps in its offsets. Only the records that leases name are the member's; others belong to others or are settled, and are passed over. A leased record that compaction has taken out since is in no batch: the member acknowledges it.
-  A push with the error set ends that partition's part of the subscription.
+  Pushes leased records to a LEASE subscription. The frame has the response bit and the request ID of the LEASE that
+  created the subscription. Batches are encoded as in FETCH. A large batch may be reduced to its leased records, which
+  leaves gaps in its offsets. The member must skip records that are not listed in leases, because they are settled or
+  leased to other members. If compaction has removed a leased record, it is in no batch and the member acks it. A push
+  with an error removes the partition from the subscription.
 push:
   answer: true
   doc: Carries leased records of one partition.
   fields:
-    - {name: topic_id, type: topic_id, doc: 'The topic''s id.'}
-    - {name: partition, type: u32, doc: 'The partition''s number.'}
-    - {name: leader_epoch, type: i32, doc: 'Epoch of the leader that sends.'}
-    - {name: timeout_ms, type: u32, doc: 'Milliseconds from the sending until the leases are over.'}
-    - {name: leases, type: '[]leased_range', doc: 'The records, in the order of their offsets.'}
+    - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
+    - {name: partition, type: u32, doc: 'The partition number.'}
+    - {name: leader_epoch, type: i32, doc: 'The sender''s leader epoch.'}
+    - {name: timeout_ms, type: u32, doc: 'Lease duration in milliseconds, counted from when the frame was sent.'}
+    - {name: leases, type: '[]leased_range', doc: 'The leased records in offset order.'}
   tagged:
-    - {tag: 0, name: error, type: error, doc: 'Why no more records of this partition will come. Absent when they will.'}
-  bulk: {name: batches, doc: 'Record batches one after the other, in the order of their offsets.'}
+    - {tag: 0, name: error, type: error, doc: 'The error that ended delivery from this partition. Absent while delivery continues.'}
+  bulk: {name: batches, doc: 'Record batches in offset order.'}
 structs:
   - name: leased_range
-    doc: 'Records that are leased together, base up to but not including next.'
+    doc: A range of records that are leased together.
     fields:
-      - {name: base_offset, type: i64, doc: 'The first record.'}
-      - {name: next_offset, type: i64, doc: 'One more than the last record.'}
-      - {name: attempt, type: u32, doc: 'How often they have been delivered, with this time; 1 at first.'}
+      - {name: base_offset, type: i64, doc: 'Offset of the first record.'}
+      - {name: next_offset, type: i64, doc: 'The offset after the last record.'}
+      - {name: attempt, type: u32, doc: 'The attempt number of this delivery, starting at 1.'}
     tagged:
-      - {tag: 0, name: last, type: bool, doc: 'This is their last delivery: when it fails, or the member goes away, they are dead.'}
+      - {tag: 0, name: last, type: bool, doc: 'True on the final attempt. If it fails or the member disconnects, the records fail permanently.'}

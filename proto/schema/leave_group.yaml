@@ -4,16 +4,16 @@ version: 1
 answered: true
 errors: [UNKNOWN_GROUP, UNKNOWN_MEMBER, STALE_EPOCH, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Ends a membership. What the member had is given to others at once, so it has stopped reading and has committed before.
+  Leaves a group. The member's partitions are reassigned immediately, so it must stop reading and commit first.
 request:
-  doc: Says who leaves.
+  doc: Identifies the member.
   fields:
-    - {name: group, type: string, doc: 'The group''s name.'}
+    - {name: group, type: string, doc: 'The group name.'}
     - {name: member_id, type: string, doc: 'As in JOIN_GROUP.'}
     - {name: instance_id, type: string, doc: 'As in JOIN_GROUP.'}
     - {name: member_epoch, type: i64, doc: 'From JOIN_GROUP.'}
-    - {name: returning, type: bool, doc: 'A static member that comes back: its partitions stay its own until the session time-out has passed. Without an instance id it means nothing.'}
+    - {name: returning, type: bool, doc: 'True for a static member that will return. It keeps its partitions until the session timeout. Ignored without an instance ID.'}
 response:
-  doc: Says that it is done.
+  doc: Confirms that the member has left.
   fields:
-    - {name: group_epoch, type: i64, doc: 'The group''s epoch after it.'}
+    - {name: group_epoch, type: i64, doc: 'The group epoch after the member left.'}

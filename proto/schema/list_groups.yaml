@@ -4,31 +4,31 @@ version: 1
 answered: true
 errors: [INVALID_REQUEST, PARTITION_UNAVAILABLE, TIMED_OUT]
 doc: |-
-  Lists the groups that this broker coordinates, page by page, in an order of its own.
+  Lists the groups that this broker coordinates. Results are paginated in no particular order.
 enums:
   - name: group_state
     type: u8
-    doc: What a group is doing.
+    doc: The state of a group.
     values:
-      - {name: empty, value: 0, doc: 'It has no members; what it has committed is kept.'}
-      - {name: settled, value: 1, doc: 'Every partition is with the member that it is meant for.'}
-      - {name: moving, value: 2, doc: 'Partitions are on their way from one member to another.'}
+      - {name: empty, value: 0, doc: 'The group has no members. Its committed offsets are kept.'}
+      - {name: settled, value: 1, doc: 'The group is stable: every partition is with its intended member.'}
+      - {name: moving, value: 2, doc: 'The group is rebalancing.'}
 request:
-  doc: Says where to go on.
+  doc: Selects a page.
   fields:
-    - {name: cursor, type: bytes, doc: 'From the page before; empty for the first one.'}
-    - {name: page_groups_max, type: u32, doc: 'Most groups in the answer; 0 leaves it to the broker.'}
+    - {name: cursor, type: bytes, doc: 'The cursor from the previous page, or empty for the first page.'}
+    - {name: page_groups_max, type: u32, doc: 'Maximum groups per page. 0 uses the broker''s default.'}
 response:
   doc: Carries a page of groups.
   fields:
     - {name: groups, type: '[]listed_group', doc: 'The groups.'}
-    - {name: cursor, type: bytes, doc: 'Where the next page begins; empty on the last one.'}
+    - {name: cursor, type: bytes, doc: 'The cursor for the next page, or empty on the last page.'}
 structs:
   - name: listed_group
-    doc: A group in short.
+    doc: A summary of a group.
     fields:
-      - {name: group, type: string, doc: 'The group''s name.'}
-      - {name: kind, type: group_kind, doc: '0 stream, 1 queue.'}
+      - {name: group, type: string, doc: 'The group name.'}
+      - {name: kind, type: group_kind, doc: '0 stream (consumer group), 1 queue (queue group).'}
       - {name: state, type: group_state, doc: '0 empty, 1 settled, 2 moving.'}
-      - {name: epoch, type: i64, doc: 'The group''s epoch.'}
+      - {name: epoch, type: i64, doc: 'The group epoch.'}
       - {name: members, type: u32, doc: 'Number of members.'}

@@ -3,55 +3,55 @@ number: 4
 version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST]
-examples: The name zażółć shows how text beyond ASCII is written. CREATE_TOPIC refuses such a name.
+examples: The name zażółć shows how non-ASCII text is encoded. CREATE_TOPIC would reject it.
 doc: |-
-  Says which topics exist, which broker leads each partition, and where the brokers listen. The addresses are those of
-  the listener that the question came in on. Large answers come in pages: repeat the request with the cursor of the
-  last answer until the cursor is empty. A page never splits a topic. Topics are ordered by name in pages of all
-  topics, else as asked. Topics of the broker's own, such as __groups, are shown only when they are asked for by name.
+  Returns topics, partition leaders and broker addresses. The addresses belong to the listener that received the
+  request. Large responses are paginated: repeat the request with the returned cursor until it is empty. A page never
+  splits a topic. All topics are sorted by name, and selected topics come in request order. Internal topics such as
+  __groups appear only when requested by name.
 enums:
   - name: topic_selection
     type: u8
-    doc: Which topics a METADATA request is about.
+    doc: The way that a METADATA request selects topics.
     values:
       - {name: all, value: 0, doc: 'Every topic.'}
       - {name: names, value: 1, doc: 'The topics in names.'}
       - {name: ids, value: 2, doc: 'The topics in ids.'}
 request:
-  doc: Asks about topics and brokers.
+  doc: Selects the topics.
   fields:
-    - {name: selection, type: topic_selection, doc: 'Which topics: 0 all, 1 names, 2 ids. 1 with no names asks for the brokers alone.'}
+    - {name: selection, type: topic_selection, doc: '0 all, 1 names, 2 IDs. Use 1 with no names to get only the brokers.'}
     - {name: names, type: '[]string', doc: 'Topic names; empty unless selection is 1.'}
-    - {name: ids, type: '[]topic_id', doc: 'Topic ids; empty unless selection is 2.'}
-    - {name: cursor, type: bytes, doc: 'Where to go on: the cursor of the previous answer, empty for the first page. Opaque to clients.'}
-    - {name: page_topics_max, type: u32, doc: 'Most topics in the answer; 0 leaves it to the broker.'}
+    - {name: ids, type: '[]topic_id', doc: 'Topic IDs; empty unless selection is 2.'}
+    - {name: cursor, type: bytes, doc: 'The opaque cursor from the previous page, or empty for the first page.'}
+    - {name: page_topics_max, type: u32, doc: 'Maximum topics per page. 0 uses the broker''s default.'}
 response:
-  doc: One page of the answer.
+  doc: One page of the response.
   fields:
-    - {name: metadata_epoch, type: u64, doc: 'Version of the metadata; it never falls. An answer with a lower one is older and is dropped. When it changes between pages, start again for a consistent picture.'}
-    - {name: cluster_id, type: string, doc: 'The cluster.'}
-    - {name: brokers, type: '[]metadata_broker', doc: 'Every broker of the cluster; on each page.'}
-    - {name: topics, type: '[]metadata_topic', doc: 'The topics of this page. A topic that was asked for and cannot be shown has its error set and no partitions.'}
-    - {name: cursor, type: bytes, doc: 'Names the next page; empty on the last one.'}
+    - {name: metadata_epoch, type: u64, doc: 'The metadata version, which never decreases. Discard a response with a lower version than one already seen. If it changes between pages, restart for a consistent view.'}
+    - {name: cluster_id, type: string, doc: 'The cluster ID.'}
+    - {name: brokers, type: '[]metadata_broker', doc: 'Every broker in the cluster, repeated on each page.'}
+    - {name: topics, type: '[]metadata_topic', doc: 'The topics on this page. A requested topic that is unavailable has an error and no partitions.'}
+    - {name: cursor, type: bytes, doc: 'The cursor for the next page, or empty on the last page.'}
 structs:
   - name: metadata_broker
-    doc: A broker with the address where clients reach it.
+    doc: A broker and its client address.
     fields:
-      - {name: node_id, type: u32, doc: 'The broker''s node id.'}
+      - {name: node_id, type: u32, doc: 'The broker''s node ID.'}
       - {name: host, type: string, doc: 'Host name or IP address without brackets.'}
       - {name: port, type: u16, doc: 'TCP port.'}
     tagged:
-      - {tag: 0, name: rack, type: string, doc: 'Its broker.rack; absent when it has none.'}
+      - {tag: 0, name: rack, type: string, doc: 'The broker.rack setting. Absent if it is not set.'}
   - name: metadata_topic
     doc: A topic with its partitions.
     fields:
-      - {name: error, type: error, doc: 'Why the topic cannot be shown; code NONE when it can.'}
-      - {name: name, type: string, doc: 'The topic''s name; empty when it was asked for by an id that is unknown.'}
-      - {name: topic_id, type: topic_id, doc: 'The topic''s id, which tells it from a deleted namesake; zeros when it was asked for by a name that is unknown.'}
-      - {name: partitions, type: '[]metadata_partition', doc: 'The partitions 0 to count-1 in order.'}
+      - {name: error, type: error, doc: 'The error, or code NONE on success.'}
+      - {name: name, type: string, doc: 'The topic name, or empty if an unknown ID was requested.'}
+      - {name: topic_id, type: topic_id, doc: 'The topic ID, or zeros if an unknown name was requested. A recreated topic has a new ID.'}
+      - {name: partitions, type: '[]metadata_partition', doc: 'The partitions, indexed by partition number.'}
   - name: metadata_partition
-    doc: Says who leads a partition. Its number is its place in the list.
+    doc: The leader and replicas of a partition.
     fields:
-      - {name: leader, type: u32, doc: 'Node id of the leader; 0 when there is none now.'}
-      - {name: leader_epoch, type: i32, doc: 'Epoch of that leader; rises with each new leader. -1 when the broker does not say, as one that is alone: then send -1, or the epoch that an answer of the leader has named.'}
-      - {name: replicas, type: '[]u32', doc: 'Node ids of the replicas, ascending.'}
+      - {name: leader, type: u32, doc: 'The leader''s node ID, or 0 if there is no leader.'}
+      - {name: leader_epoch, type: i32, doc: 'The leader epoch, which increases with each new leader. A standalone broker reports -1. In that case, send -1 or an epoch from one of the leader''s responses.'}
+      - {name: replicas, type: '[]u32', doc: 'Node IDs of the replicas, in ascending order.'}

@@ -3,13 +3,13 @@ number: 2
 version: 1
 answered: true
 doc: |-
-  Asks whether the other side lives. Both sides may send it. A PING that the broker starts has a request id with the
-  top bit set; the client answers it with the same id. PINGs do not count against the window.
+  Checks that the other side is alive. Either side can send it. A PING from the broker has the top bit of its request ID
+  set, and the client responds with the same ID. PINGs do not count against the window.
 request:
-  doc: Asks for an answer.
+  doc: Asks for a response.
   fields:
-    - {name: opaque, type: u64, doc: 'Any number, for example a time; the answer repeats it.'}
+    - {name: opaque, type: u64, doc: 'Any number, such as a timestamp. The response echoes it.'}
 response:
-  doc: Repeats the number.
+  doc: Echoes the number.
   fields:
-    - {name: opaque, type: u64, doc: 'The number of the request.'}
+    - {name: opaque, type: u64, doc: 'The number from the request.'}

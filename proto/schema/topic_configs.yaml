@@ -1,24 +1,24 @@
 topic_configs:
-  - {key: durability, kind: choice, values: [sync, batch, none], doc: 'When a batch is acknowledged: after it is synced to disk, after it is written, or once it is in memory.'}
-  - {key: flush.ms, kind: duration, doc: 'With durability batch: sync at the latest this long after a write.'}
-  - {key: flush.bytes, kind: size, doc: 'With durability batch: sync at the latest after this many bytes.'}
-  - {key: retention.ms, kind: duration, doc: 'Records older than this may be dropped; unlimited keeps them for ever.'}
-  - {key: retention.bytes, kind: size, doc: 'The oldest segments of a partition are dropped while its records are larger than this, or all of it than twice as much; unlimited sets no bound.'}
-  - {key: segment.bytes, kind: size, doc: 'A segment larger than this is closed and a new one begun.'}
-  - {key: segment.ms, kind: duration, doc: 'A segment older than this is closed and a new one begun.'}
-  - {key: cleanup.policy, kind: choice, values: [delete, compact, 'compact,delete'], doc: 'Drop old segments, keep the newest record of each key, or both.'}
-  - {key: max.message.bytes, kind: size, doc: 'Largest record batch in bytes, with its header.'}
-  - {key: message.timestamp.type, kind: choice, values: [create, append], doc: 'Whether records keep the producer''s time or get the broker''s.'}
-  - {key: message.timestamp.ahead.max.ms, kind: duration, doc: 'A batch with a time further ahead of the broker''s clock than this is refused.'}
-  - {key: compression.validate, kind: bool, doc: 'Whether compressed batches are opened and their records checked before they are accepted.'}
-  - {key: producer.overload, kind: choice, values: [reject, delay, throttle], doc: 'What becomes of a batch for which the broker has no room in memory: refused, kept waiting, or slowed down before that.'}
-  - {key: queue.window.max, kind: number, doc: 'Records of a partition that a queue group may have between the oldest unsettled and the newest leased.'}
-  - {key: queue.ack.timeout.ms, kind: duration, doc: 'How long a member of a queue group has a record, unless its LEASE says otherwise.'}
-  - {key: queue.max.deliveries, kind: number, doc: 'Deliveries of a record to a queue group before it is dead; unlimited sets no bound.'}
-  - {key: queue.backoff.ms, kind: durations, doc: 'How long a record waits before the deliveries after the first, with commas between; the last repeats.'}
-  - {key: queue.attempts, kind: choice, values: [durable, relaxed], doc: 'Whether a delivery is counted on disk before it is made, or with its outcome.'}
-  - {key: queue.priorities, kind: number, doc: 'How many priority levels queue groups tell apart.'}
-  - {key: dead.letter.topic, kind: text, doc: 'The topic that takes the records that a queue group could not process; empty when there is none.'}
-  - {key: message.ttl.ms, kind: duration, doc: 'Nobody gets a record that was stored longer ago than this; unlimited sets no bound.'}
-  - {key: queue.expired, kind: choice, values: [drop, dead-letter], doc: 'Whether a queue group settles a record that has expired, or gives it up as dead.'}
-  - {key: dedup.window.ms, kind: duration, doc: 'For this long after a record with an id was stored, its partition drops others with that id; 0 stores all.'}
+  - {key: durability, kind: choice, values: [sync, batch, none], doc: 'When a batch is acknowledged: after fsync (sync), after the write (batch), or once it is in memory (none).'}
+  - {key: flush.ms, kind: duration, doc: 'With durability batch, the maximum time between a write and its fsync.'}
+  - {key: flush.bytes, kind: size, doc: 'With durability batch, the maximum bytes written between fsyncs.'}
+  - {key: retention.ms, kind: duration, doc: 'Records older than this may be deleted. With unlimited, they never expire.'}
+  - {key: retention.bytes, kind: size, doc: 'A partition''s oldest segments are deleted while its records exceed this size, or while its total size, including group state, exceeds twice this size. May be unlimited.'}
+  - {key: segment.bytes, kind: size, doc: 'The size at which a new segment is started.'}
+  - {key: segment.ms, kind: duration, doc: 'The age at which a new segment is started.'}
+  - {key: cleanup.policy, kind: choice, values: [delete, compact, 'compact,delete'], doc: 'Delete old segments, keep the newest record for each key, or both.'}
+  - {key: max.message.bytes, kind: size, doc: 'Maximum size of a record batch, including its header.'}
+  - {key: message.timestamp.type, kind: choice, values: [create, append], doc: 'Whether records keep the producer''s timestamp (create) or get the broker''s (append).'}
+  - {key: message.timestamp.ahead.max.ms, kind: duration, doc: 'A batch is rejected if a timestamp is more than this far ahead of the broker''s clock.'}
+  - {key: compression.validate, kind: bool, doc: 'Whether the broker decompresses batches and validates their records before accepting them.'}
+  - {key: producer.overload, kind: choice, values: [reject, delay, throttle], doc: 'What the broker does with a batch when memory is full: reject it, delay it, or throttle producers beforehand.'}
+  - {key: queue.window.max, kind: number, doc: 'Maximum records per partition between a queue group''s oldest unsettled record and its newest leased one.'}
+  - {key: queue.ack.timeout.ms, kind: duration, doc: 'The lease duration, unless LEASE overrides it.'}
+  - {key: queue.max.deliveries, kind: number, doc: 'Maximum delivery attempts per record and queue group. May be unlimited.'}
+  - {key: queue.backoff.ms, kind: durations, doc: 'Comma-separated delays before each retry. The last one repeats.'}
+  - {key: queue.attempts, kind: choice, values: [durable, relaxed], doc: 'Whether an attempt is recorded on disk before delivery (durable) or with its outcome (relaxed).'}
+  - {key: queue.priorities, kind: number, doc: 'Number of priority levels for queue groups.'}
+  - {key: dead.letter.topic, kind: text, doc: 'The topic that receives records that a queue group failed to process. Empty means none.'}
+  - {key: message.ttl.ms, kind: duration, doc: 'Records that were stored longer ago than this are not delivered. May be unlimited.'}
+  - {key: queue.expired, kind: choice, values: [drop, dead-letter], doc: 'Whether a queue group drops or dead-letters an expired record.'}
+  - {key: dedup.window.ms, kind: duration, doc: 'How long a partition drops duplicates after storing a record with an ID. 0 turns deduplication off.'}

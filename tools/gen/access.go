@@ -25,12 +25,12 @@ func (s *schema) checkAccess() error {
 		if c.Request != nil && !slices.ContainsFunc(s.access, func(r *accessRow) bool {
 			return r.Command == c.Name
 		}) {
-			return fmt.Errorf("%s has no row in access.yaml: say which right it needs", c.Name)
+			return fmt.Errorf("%s has no row in access.yaml: add the permissions that it requires", c.Name)
 		}
 	}
 	for _, r := range s.access {
 		if (r.Open || r.Login) == (r.Topic+r.Group+r.Cluster != "") {
-			return fmt.Errorf("access.yaml, %s: a row names rights, or says open or login",
+			return fmt.Errorf("access.yaml, %s: a row must either list permissions or set open or login",
 				r.Command)
 		}
 	}
@@ -64,16 +64,16 @@ func (s *schema) accessGo() (file, error) {
 
 // accessTable is the table for people.
 func (d *docs) accessTable() {
-	d.p("| command | on the topic | on the group | on the cluster | |\n|---|---|---|---|---|")
+	d.p("| command | on the topic | on the group | on the cluster | notes |\n|---|---|---|---|---|")
 	for _, r := range d.s.access {
 		note := ""
 		switch {
 		case r.Open:
-			note = "Served before a login. "
+			note = "Allowed before authentication. "
 		case r.Login:
-			note = "Any login. "
+			note = "Any authenticated principal. "
 		case r.Managers:
-			note = "Or manage on the group with see on the topic. "
+			note = "Alternatively, manage on the group and see on the topic. "
 		}
 		d.p("| [%s](%s.md) | %s | %s | %s | %s |", r.Command, strings.ToLower(r.Command),
 			r.Topic, r.Group, r.Cluster, strings.TrimSpace(note+r.Doc))

@@ -40,7 +40,7 @@ func annotateFrame(s *schema, v frameVector) (string, error) {
 	}
 	kind := "request"
 	if number&0x80 != 0 {
-		kind = "answer bit"
+		kind = "response bit"
 	}
 	a.take(1, "command", fmt.Sprintf("%d %s, %s", number&0x7f, c.Name, kind), 0)
 	a.number("request id", "u64", 0)
@@ -148,7 +148,7 @@ func (a *annotator) number(name, kind string, depth int) {
 	value := strconv.FormatUint(v, 10)
 	switch {
 	case kind == "crc":
-		value = fmt.Sprintf("%#08x, CRC32C of all that follows", v)
+		value = fmt.Sprintf("%#08x, CRC32C of the remaining bytes", v)
 	case kind[0] == 'i':
 		value = strconv.FormatInt(int64(v<<(64-bits))>>(64-bits), 10)
 	}

@@ -74,7 +74,7 @@ func (c *csharpFile) doc(indent, text string) {
 
 func (c *csharpFile) enum(e *enum) {
 	c.p("")
-	c.doc("", e.Doc+" A value that is not known stays as it is.")
+	c.doc("", e.Doc+" Unknown values are preserved.")
 	c.p("public enum %s : byte\n{", pascal(e.Name))
 	for i, v := range e.Values {
 		if i > 0 {
@@ -253,7 +253,7 @@ func (c *csharpFile) write(l layout) {
 }
 
 func (c *csharpFile) tables(s *schema) {
-	c.p("\n/// <summary>The error codes. Numbers are never used again.</summary>")
+	c.p("\n/// <summary>The error codes. Numbers are never reused.</summary>")
 	c.p("public enum Code : ushort\n{")
 	for i, e := range s.errors {
 		if i > 0 {
@@ -264,13 +264,13 @@ func (c *csharpFile) tables(s *schema) {
 	}
 	c.p(`}
 
-/// <summary>A command that this client has layouts of, from its lowest version to its highest.</summary>
+/// <summary>A command and the range of versions that this client supports.</summary>
 public readonly record struct CommandInfo(string Name, byte Number, byte VersionMin, byte VersionMax, bool Served);
 
-/// <summary>What is known of commands, codes and messages.</summary>
+/// <summary>Lookup tables for commands, error codes and messages.</summary>
 public static class Tables
 {
-    /// <summary>The commands in the order of their numbers.</summary>
+    /// <summary>The commands in numeric order.</summary>
     public static IReadOnlyList<CommandInfo> Commands { get; } =
     [`)
 	for _, versions := range s.versions() {
@@ -281,7 +281,7 @@ public static class Tables
 	}
 	c.p(`    ];
 
-    /// <summary>Whether the same request may succeed later. A code that is not known is final.</summary>
+    /// <summary>Whether the same request may succeed later. Unknown codes are not retriable.</summary>
     public static bool Retriable(Code code) => code is`)
 	var retriable []string
 	for _, e := range s.errors {
@@ -291,7 +291,7 @@ public static class Tables
 	}
 	c.p("%s;", strings.Join(retriable, " or\n"))
 	c.p(`
-    /// <summary>Reads a message by its name in the golden vectors and writes it again; for tests.</summary>
+    /// <summary>Decodes and re-encodes a message, given its name in the golden vectors. For tests.</summary>
     public static ReadOnlyMemory<byte> Recode(string message, ReadOnlyMemory<byte> payload) => message switch
     {`)
 	for _, pair := range s.messageNames() {

@@ -154,16 +154,16 @@ func (d *docs) command(c *command) ([]byte, error) {
 		d.prose(c.Doc)
 		return bytes.Clone(d.b.Bytes()), nil
 	}
-	d.p("Command %d (0x%02x; 0x%02x in answers), version %d. [All commands](README.md) · [framing](framing.md) · [types](types.md) · [errors](errors.md)\n",
+	d.p("Command %d (0x%02x; 0x%02x in responses), version %d. [All commands](README.md) · [framing](framing.md) · [types](types.md) · [errors](errors.md)\n",
 		c.Number, c.Number, c.Number|0x80, c.Version)
 	if c.Unserved {
-		d.p("The layout is fixed, and no broker of this release serves the command: it is not in the list that HELLO answers with, and a request is answered with UNKNOWN_COMMAND.\n")
+		d.p("The layout is final, but this release does not support the command. HELLO does not list it, and a request returns UNKNOWN_COMMAND.\n")
 	}
 	d.prose(c.Doc)
 	for _, m := range c.messages() {
 		d.p("## %s\n", messageTitle(m))
 		if m.Struct != "" {
-			d.p("The payload is the structure [%s](types.md#%s).\n", m.Struct, m.Struct)
+			d.p("The payload is the [%s](types.md#%s) structure.\n", m.Struct, m.Struct)
 			continue
 		}
 		d.prose(m.Doc)
@@ -174,10 +174,10 @@ func (d *docs) command(c *command) ([]byte, error) {
 		d.structures(c.Structs)
 	}
 	if len(c.Enums) > 0 {
-		d.p("## Values\n")
+		d.p("## Enums\n")
 		for _, e := range c.Enums {
 			d.p("### %s\n", e.Name)
-			d.prose("A u8. " + e.Doc)
+			d.prose(e.Doc)
 			d.p("| value | name | meaning |\n|---|---|---|")
 			for _, v := range e.Values {
 				d.p("| %d | %s | %s |", v.Value, v.Name, v.Doc)
@@ -187,7 +187,7 @@ func (d *docs) command(c *command) ([]byte, error) {
 	}
 	if len(c.Errors) > 0 {
 		d.p("## Errors\n")
-		d.p("Besides those that [any request](errors.md#any-request) may get:\n")
+		d.p("In addition to the [common errors](errors.md#any-request):\n")
 		for _, name := range c.Errors {
 			for _, e := range d.s.errors {
 				if e.Name == name {
@@ -219,11 +219,11 @@ func (d *docs) command(c *command) ([]byte, error) {
 func messageTitle(m *message) string {
 	switch {
 	case m.role == "push" && m.Answer:
-		return "Push (from the broker, with the answer bit)"
+		return "Push (from the broker, with the response bit)"
 	case m.role == "push":
 		return "Push (from the broker)"
 	case m.role == "response":
-		return "Answer"
+		return "Response"
 	}
 	return "Request"
 }
@@ -253,16 +253,16 @@ func (d *docs) structure(st *structure, blk *bulk) {
 		d.p("No fields.\n")
 	}
 	if len(st.Tagged) == 0 {
-		d.p("Then the count of tagged fields; none are defined yet.\n")
+		d.p("Followed by the tagged field count. No tags are defined.\n")
 	} else {
-		d.p("Then tagged fields:\n\n| tag | field | type | meaning |\n|---|---|---|---|")
+		d.p("Tagged fields:\n\n| tag | field | type | meaning |\n|---|---|---|---|")
 		for _, f := range st.Tagged {
 			d.p("| %d | `%s` | %s | %s |", *f.Tag, f.Name, d.typeLink(f.typ), cell(f.Doc))
 		}
 		d.p("")
 	}
 	if blk != nil {
-		d.p("Then, to the end of the frame, without a length:\n\n| field | type | meaning |\n|---|---|---|")
+		d.p("Bulk bytes, with no length prefix, up to the end of the frame:\n\n| field | type | meaning |\n|---|---|---|")
 		d.p("| `%s` | [record batches](record-batch.md) | %s |\n", blk.Name, cell(blk.Doc))
 	}
 }
@@ -310,7 +310,7 @@ func (d *docs) typeLink(t *fieldType) string {
 func cell(s string) string { return strings.ReplaceAll(s, "|", "\\|") }
 
 func (d *docs) commandTable() {
-	d.p("| number | command | version | what it does |\n|---|---|---|---|")
+	d.p("| number | command | version | description |\n|---|---|---|---|")
 	for _, c := range d.s.commands {
 		first, _, _ := strings.Cut(strings.Join(strings.Fields(c.Doc), " "), ". ")
 		version := fmt.Sprint(c.Version)
@@ -323,7 +323,7 @@ func (d *docs) commandTable() {
 }
 
 func (d *docs) errorTable() {
-	d.p("| number | name | again? | meaning | details |\n|---|---|---|---|---|")
+	d.p("| number | name | retriable | meaning | details |\n|---|---|---|---|---|")
 	reserved := map[int]string{}
 	for _, e := range d.s.reserved {
 		reserved[e.Number] = e.Name
@@ -332,7 +332,7 @@ func (d *docs) errorTable() {
 	for _, e := range d.s.errors {
 		for n := last + 1; n < e.Number; n++ {
 			if name := reserved[n]; name != "" {
-				d.p("| %d | %s | | Reserved; not used by this release. | |", n, name)
+				d.p("| %d | %s | | Reserved. | |", n, name)
 			}
 		}
 		last = e.Number

@@ -70,7 +70,7 @@ func TestCheckFindsStaleFiles(t *testing.T) {
 	}
 	fresh()
 
-	edit(t, filepath.Join(root, "proto/schema/fetch.yaml"), "Offset of the first record wanted",
+	edit(t, filepath.Join(root, "proto/schema/fetch.yaml"), "First offset to read",
 		"Where to start")
 	if err := run(root, true); err == nil || !strings.Contains(err.Error(), "stale") {
 		t.Errorf("an edited definition: %v", err)
@@ -98,7 +98,7 @@ func TestSchemaMistakes(t *testing.T) {
 		{"number used twice", "ping.yaml", "number: 2", "number: 3", "same number 3"},
 		{"number too large", "ping.yaml", "number: 2", "number: 128", "7 bits"},
 		{"version 0", "ping.yaml", "version: 1", "version: 0", "version 0"},
-		{"field without doc", "ping.yaml", ", doc: 'The number of the request.'", "",
+		{"field without doc", "ping.yaml", ", doc: 'The number from the request.'", "",
 			"needs a doc"},
 		{"field twice", "credit.yaml", "name: bytes", "name: subscription", "there twice"},
 		{"tags that fall", "shared.yaml", "tag: 1,", "tag: 0,", "tags must rise"},
@@ -115,7 +115,7 @@ func TestSchemaMistakes(t *testing.T) {
 			"has messages or is reserved"},
 		{"command without rights", "access.yaml", "  - {command: FETCH, topic: consume}\n", "",
 			"FETCH has no row"},
-		{"wide enum", "produce.yaml", "type: u8\n    doc: When", "type: u16\n    doc: When",
+		{"wide enum", "produce.yaml", "type: u8\n    doc: The", "type: u16\n    doc: The",
 			"only u8"},
 		{"a code no command is refused with", "behaviour.yaml", "codes: [LOG_TRUNCATED]",
 			"codes: [TOPIC_EXISTS]", "code TOPIC_EXISTS"},

@@ -149,7 +149,7 @@ func goScalar(name string) string {
 
 func (g *goFile) enum(e *enum) {
 	name := camel(e.Name)
-	g.comment(name + " says " + sentence(e.Doc))
+	g.comment(name + " " + predicate(e.Doc))
 	g.p("type %s uint8\n", name)
 	g.p("const (")
 	for _, v := range e.Values {
@@ -157,7 +157,7 @@ func (g *goFile) enum(e *enum) {
 		g.p("%s%s %s = %d", name, camel(v.Name), name, v.Value)
 	}
 	g.p(")\n")
-	g.p("// Valid reports whether the value is one of those that are defined.")
+	g.p("// Valid reports whether the value is defined.")
 	g.p("func (v %s) Valid() bool {", name)
 	g.p("switch v {")
 	var names []string
@@ -166,7 +166,7 @@ func (g *goFile) enum(e *enum) {
 	}
 	g.p("case %s: return true", strings.Join(names, ", "))
 	g.p("}\nreturn false\n}\n")
-	g.p("// String is the value's name, or its number when it has none.")
+	g.p("// String returns the value's name, or its number if it is unknown.")
 	g.p("func (v %s) String() string {", name)
 	g.p("switch v {")
 	for _, v := range e.Values {
@@ -179,36 +179,36 @@ func (g *goFile) enum(e *enum) {
 func (g *goFile) message(c *command, m *message) {
 	name := camel(m.Name)
 	what := c.Name + " " + m.role
-	g.p("// Command is the command whose %s this is.", m.role)
+	g.p("// Command returns the command that this %s belongs to.", m.role)
 	g.p("func (m *%s) Command() Command { return Command%s }\n", name, camel(c.Name))
-	g.p("// IsAnswer reports whether the frame has the answer bit.")
+	g.p("// IsAnswer reports whether the frame has the response bit.")
 	g.p("func (m *%s) IsAnswer() bool { return %v }\n", name, m.role == "response" || m.Answer)
 	if m.Bulk == nil {
-		g.p("// Size is the number of bytes that AppendTo appends.")
+		g.p("// Size returns the number of bytes that AppendTo appends.")
 		g.p("func (m *%s) Size() int { return m.size() }\n", name)
 		g.p("// AppendTo appends the payload to b.")
 		g.p("func (m *%s) AppendTo(b []byte) []byte { return m.append(b) }\n", name)
-		g.p("// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.")
+		g.p("// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.")
 		g.p("func (m *%s) Decode(b []byte) error {", name)
 		g.p("r := newReader(b)\nm.decode(&r)\nreturn r.finish(%q)\n}\n", what)
 		return
 	}
 	bulk := camel(m.Bulk.Name)
-	g.p("// HeadSize is the number of bytes that AppendHead appends.")
+	g.p("// HeadSize returns the number of bytes that AppendHead appends.")
 	g.p("func (m *%s) HeadSize() int { return m.size() }\n", name)
 	g.p("// AppendHead appends everything before the bulk bytes to b.")
 	g.p("func (m *%s) AppendHead(b []byte) []byte { return m.append(b) }\n", name)
-	g.p("// DecodeHead reads everything before the bulk bytes and says how many bytes that was. It leaves %s alone. When b",
+	g.p("// DecodeHead parses everything before the bulk bytes and returns its length. It does not modify %s. If b",
 		bulk)
-	g.p("// ends too early the error is a *DecodeError with Short set: call again with more.")
+	g.p("// is too short, the error is a *DecodeError with Short set, and the caller can retry with more bytes.")
 	g.p("func (m *%s) DecodeHead(b []byte) (int, error) {", name)
 	g.p("r := newReader(b)\nm.decode(&r)\nreturn r.off, r.finishHead(%q)\n}\n", what)
-	g.p("// Size is the number of bytes that AppendTo appends.")
+	g.p("// Size returns the number of bytes that AppendTo appends.")
 	g.p("func (m *%s) Size() int { return m.size() + len(m.%s) }\n", name, bulk)
 	g.p("// AppendTo appends the payload to b.")
 	g.p("func (m *%s) AppendTo(b []byte) []byte { return append(m.append(b), m.%s...) }\n", name,
 		bulk)
-	g.p("// Decode reads a whole payload. Byte fields are slices of b; slices that m already has are used again.")
+	g.p("// Decode parses a complete payload. Byte fields alias b, and m's existing slices are reused.")
 	g.p("func (m *%s) Decode(b []byte) error {", name)
 	g.p("n, err := m.DecodeHead(b)\nif err != nil {\nreturn err\n}\nm.%s = b[n:]\nreturn nil\n}\n",
 		bulk)
@@ -221,7 +221,7 @@ func (g *goFile) commands(s *schema) {
 		g.p("Command%s Command = %d", camel(versions[0].Name), versions[0].Number)
 	}
 	g.p(")\n")
-	g.p("// commandInfos lists the commands that have a layout, in the order of their numbers.")
+	g.p("// commandInfos lists the commands that have a layout, in numeric order.")
 	g.p("var commandInfos = [...]CommandInfo{")
 	for _, versions := range s.versions() {
 		c := versions[0]
@@ -268,7 +268,7 @@ func (g *goFile) commands(s *schema) {
 }
 
 func (g *goFile) errors(s *schema) {
-	g.p("// The error codes. Numbers are never used again.")
+	g.p("// The error codes. Numbers are never reused.")
 	g.p("const (")
 	for _, e := range s.errors {
 		g.comment(strings.ToUpper(e.Text[:1]) + e.Text[1:] + ". " + e.Doc)
@@ -283,7 +283,7 @@ func (g *goFile) errors(s *schema) {
 		}
 	}
 	g.p(")\n")
-	g.p("// codeInfos lists every code in the order of their numbers.")
+	g.p("// codeInfos lists every code in numeric order.")
 	g.p("var codeInfos = [...]CodeInfo{")
 	for _, e := range s.errors {
 		g.p("{Code: Code%s, Name: %q, Retriable: %v, Text: %q},", camel(e.Name), e.Name,
@@ -299,7 +299,7 @@ func (g *goFile) errors(s *schema) {
 }
 
 func (g *goFile) topicConfigs(s *schema) {
-	g.p("// The keys of topic settings, as CREATE_TOPIC and ALTER_TOPIC take them.")
+	g.p("// The topic setting keys for CREATE_TOPIC and ALTER_TOPIC.")
 	g.p("const (")
 	for _, c := range s.configs {
 		g.comment(c.Doc)

@@ -13,7 +13,7 @@ func (g *goFile) structure(st *structure, blk *bulk) {
 		g.p("%s %s", camel(f.Name), goType(f.typ))
 	}
 	for _, f := range st.Tagged {
-		g.comment(fmt.Sprintf("%s (Tag %d; left out when it is %s.)", f.Doc, *f.Tag,
+		g.comment(fmt.Sprintf("%s (Tag %d; omitted if %s.)", f.Doc, *f.Tag,
 			zeroWord(f.typ)))
 		if f.typ.kind == kindStruct {
 			g.p("%s *%s", camel(f.Name), goType(f.typ))
@@ -22,7 +22,7 @@ func (g *goFile) structure(st *structure, blk *bulk) {
 		}
 	}
 	if blk != nil {
-		g.comment(blk.Doc + " A slice of the input after decoding.")
+		g.comment(blk.Doc + " After decoding, it aliases the input.")
 		g.p("%s []byte", camel(blk.Name))
 	}
 	g.p("}\n")

@@ -113,7 +113,7 @@ func (j *javaFile) doc(indent, text string, params [][2]string) {
 }
 
 func (j *javaFile) enum(e *enum) {
-	j.doc("", e.Doc+" A value that is not known stays a number.", nil)
+	j.doc("", e.Doc+" Unknown values are preserved as numbers.", nil)
 	j.p("public final class %s {\n  private %s() {}", pascal(e.Name), pascal(e.Name))
 	for _, v := range e.Values {
 		j.p("")
@@ -282,18 +282,18 @@ func (j *javaFile) optionalFields(l layout, params []string) {
 		arguments[first+i] = javaZero(f.typ)
 	}
 	required := strings.Join(slices.Concat(params[:first], params[first+len(l.Tagged):]), ",")
-	j.p("  /** Without tagged fields. Unlike the canonical constructor it never changes. */")
+	j.p("  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */")
 	j.p("  public %s(%s) {", name, strings.ReplaceAll(required, "\n", "\n  "))
 	j.p("    this(%s);\n  }\n", strings.Join(arguments, ", "))
 	for i, f := range l.Tagged {
-		j.p("  /** A copy with this tagged field. */")
+		j.p("  /** Returns a copy with this tagged field set. */")
 		j.p("  public %s with%s(%s) {", name, pascal(f.Name), strings.TrimSpace(params[first+i]))
 		j.p("    return new %s(%s);\n  }\n", name, strings.Join(names, ", "))
 	}
 }
 
 func (j *javaFile) commands(s *schema) {
-	j.doc("", "The commands by number, with the lowest and highest version of the layouts here.",
+	j.doc("", "The commands by number, with the versions that this client supports.",
 		nil)
 	j.p("public enum Command {")
 	var all []string
@@ -305,16 +305,16 @@ func (j *javaFile) commands(s *schema) {
 	}
 	j.p(`%s;
 
-  /** Its number on the wire, without the answer bit. */
+  /** The command number, without the response bit. */
   public final int number;
 
-  /** The lowest version that this client speaks. */
+  /** The lowest version that this client supports. */
   public final int versionMin;
 
-  /** The highest version that this client speaks. */
+  /** The highest version that this client supports. */
   public final int versionMax;
 
-  /** Whether brokers serve it. */
+  /** Whether brokers implement the command. */
   public final boolean served;
 
   Command(int number, int versionMin, int versionMax, boolean served) {
@@ -327,7 +327,7 @@ func (j *javaFile) commands(s *schema) {
 }
 
 func (j *javaFile) codes(s *schema) {
-	j.doc("", "The error codes. Numbers are never used again.", nil)
+	j.doc("", "The error codes. Numbers are never reused.", nil)
 	j.p("public enum Code {")
 	for i, e := range s.errors {
 		if i > 0 {
@@ -338,13 +338,13 @@ func (j *javaFile) codes(s *schema) {
 			map[bool]string{true: ";", false: ","}[i == len(s.errors)-1])
 	}
 	j.p(`
-  /** Its number on the wire. */
+  /** The code's number on the wire. */
   public final int number;
 
   /** Whether the same request may succeed later. */
   public final boolean retriable;
 
-  /** What it means. */
+  /** The default error text. */
   public final String text;
 
   Code(int number, boolean retriable, String text) {
@@ -356,15 +356,15 @@ func (j *javaFile) codes(s *schema) {
 }
 
 func (j *javaFile) messages(s *schema) {
-	j.doc("", "How each message is read and written, by its name in the golden vectors.", nil)
+	j.doc("", "The codec of each message, keyed by its name in the golden vectors.", nil)
 	j.p(`public final class Messages {
   private Messages() {}
 
   /**
-   * The two ways of a message.
+   * The decoder and encoder of a message.
    *
-   * @param read from a payload
-   * @param write to a payload
+   * @param read decodes a payload
+   * @param write encodes a payload
    */
   public record Codec<T>(Function<Reader, T> read, BiConsumer<T, Writer> write) {}
 

@@ -175,7 +175,7 @@ func (m *pythonModule) enum(e *enum) {
 	for _, v := range e.Values {
 		names = append(names, [2]string{strings.ToUpper(v.Name), v.Doc})
 	}
-	m.doc("    ", e.Doc+" A value that is not known stays a number.", names)
+	m.doc("    ", e.Doc+" Unknown values are preserved as numbers.", names)
 	m.p("")
 	for _, v := range e.Values {
 		m.p("    %s = %d", strings.ToUpper(v.Name), v.Value)
@@ -451,7 +451,7 @@ func (m *pythonModule) tables(s *schema) {
 		names = append(names, [2]string{e.Name,
 			strings.ToUpper(e.Text[:1]) + e.Text[1:] + ". " + e.Doc})
 	}
-	m.doc("    ", "The error codes. Numbers are never used again.", names)
+	m.doc("    ", "The error codes. Numbers are never reused.", names)
 	m.p("")
 	for _, e := range s.errors {
 		m.p("    %s = %d", e.Name, e.Number)
@@ -461,7 +461,7 @@ func (m *pythonModule) tables(s *schema) {
 	for _, e := range s.errors {
 		m.p("    %d: (%q, %s, %q),", e.Number, e.Name, pythonBool(e.Retriable), e.Text)
 	}
-	m.p("}\n\n# The commands that brokers serve, with the lowest and highest version of the layouts here.")
+	m.p("}\n\n# The commands that brokers implement, with the versions that this client supports.")
 	m.p("SERVED: tuple[tuple[int, int, int], ...] = (")
 	for _, versions := range s.versions() {
 		if c := versions[0]; !c.Reserved && !c.Unserved {

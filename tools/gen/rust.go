@@ -99,7 +99,7 @@ func (m *rustModule) doc(indent, text string) {
 func (m *rustModule) enum(e *enum) {
 	name := pascal(e.Name)
 	m.p("")
-	m.doc("", e.Doc+" A value that is not known stays as it is.")
+	m.doc("", e.Doc+" Unknown values are preserved.")
 	m.p("#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]\npub struct %s(pub u8);\n",
 		name)
 	m.p("impl %s {", name)
@@ -293,22 +293,22 @@ func rustWrite(t *fieldType, b, v string) string {
 
 func (m *rustModule) tables(s *schema) {
 	m.p(`
-/// A command that this crate has layouts of.
+/// A command that this crate supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Command {
-    /// Its name in the documents.
+    /// The name in the protocol reference.
     pub name: &'static str,
-    /// Its number on the wire, without the answer bit.
+    /// The command number, without the response bit.
     pub number: u8,
     /// The lowest version.
     pub version_min: u8,
     /// The highest version.
     pub version_max: u8,
-    /// Whether brokers serve it.
+    /// Whether brokers implement the command.
     pub served: bool,
 }
 
-/// The commands in the order of their numbers.
+/// The commands in numeric order.
 pub const COMMANDS: &[Command] = &[`)
 	for _, versions := range s.versions() {
 		if c := versions[0]; !c.Reserved {
@@ -318,7 +318,7 @@ pub const COMMANDS: &[Command] = &[`)
 	}
 	m.p(`];
 
-/// An error code. One that is not known stays as it is, and is not to be tried again.
+/// An error code. Unknown codes are preserved and are not retriable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Code(pub u16);
 
@@ -334,7 +334,7 @@ impl Code {`)
 	}
 	m.p("            _ => return None,\n        })\n    }\n}")
 	m.p(`
-/// Reads a message by its name in the golden vectors and writes it again; for tests.
+/// Decodes and re-encodes a message, given its name in the golden vectors. For tests.
 #[doc(hidden)]
 pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, Malformed>> {
     Some(match name {`)

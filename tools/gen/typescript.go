@@ -123,7 +123,7 @@ func (m *typescriptModule) doc(indent, text string) {
 
 func (m *typescriptModule) enum(e *enum) {
 	m.p("")
-	m.doc("", e.Doc+" A value that is not known stays a number.")
+	m.doc("", e.Doc+" Unknown values are preserved as numbers.")
 	m.p("export const %s = {", pascal(e.Name))
 	for _, v := range e.Values {
 		m.doc("  ", v.Doc)
@@ -286,7 +286,7 @@ func (m *typescriptModule) writeValue(t *fieldType, w, v string) string {
 }
 
 func (m *typescriptModule) tables(s *schema) {
-	m.p("\n/** The commands by number, with the lowest and highest version of the layouts here. */")
+	m.p("\n/** The commands by number, with the versions that this client supports. */")
 	m.p("export const commands = {")
 	for _, versions := range s.versions() {
 		c := versions[0]
@@ -296,19 +296,19 @@ func (m *typescriptModule) tables(s *schema) {
 				c.Version, versions[len(versions)-1].Version, !c.Unserved)
 		}
 	}
-	m.p("} as const;\n\n/** The error codes. Numbers are never used again. */\nexport const codes = {")
+	m.p("} as const;\n\n/** The error codes. Numbers are never reused. */\nexport const codes = {")
 	for _, e := range s.errors {
 		m.doc("  ", e.Doc)
 		m.p("  %s: { number: %d, retriable: %v, text: %q },", e.Name, e.Number, e.Retriable, e.Text)
 	}
-	m.p("} as const;\n\n/** How each message is read and written, by its name in the golden vectors. */")
+	m.p("} as const;\n\n/** The codec of each message, keyed by its name in the golden vectors. */")
 	m.p("export const messages = {")
 	for _, pair := range s.messageNames() {
 		name := typeName(pair[1])
 		m.p("  %s: { read: %s, write: %s },", pair[0], m.of(pair[1], "read"+name),
 			m.of(pair[1], "write"+name))
 	}
-	m.p("} as const;\n\n/** How each request that has an answer is written, and that is read. */")
+	m.p("} as const;\n\n/** The request encoder and response decoder of each command that has a response. */")
 	m.p("export const calls = {")
 	for _, c := range s.commands {
 		if c.Request == nil || c.Response == nil {

@@ -2,52 +2,52 @@
 import type { Reader, Writer } from '../wire.js';
 import { readPartitionMove, type PartitionMove, writePartitionMove } from './shared.js';
 
-/** What ALTER_CLUSTER does. A value that is not known stays a number. */
+/** The operation that ALTER_CLUSTER starts. Unknown values are preserved as numbers. */
 export const ClusterAction = {
   /** Spread replicas and leaders evenly. */
   balance: 0,
-  /** Move the leaders and replicas of node_id to other nodes, as far as these can take them. */
+  /** Move as many leaders and replicas as possible off node_id. */
   drain: 1,
-  /** End a drain or decommission of node_id, and balance. */
+  /** Cancel a drain or decommission of node_id, then balance. */
   undrain: 2,
-  /** Drain node_id, and remove it for good. */
+  /** Drain node_id and remove it permanently. */
   decommission: 3,
-  /** Give up the data folder of node_id, so that an empty one can take its place. */
+  /** Declare the data directory of node_id lost, so that an empty one can replace it. */
   replace: 4,
   /** Move a partition of topic to the nodes in replicas. */
   moveReplicas: 5,
-  /** Let node_id lead a partition of topic. */
+  /** Make node_id the leader of a partition of topic. */
   transferLeader: 6,
-  /** Give each partition of topic factor replicas. */
+  /** Set the replication factor of topic. */
   setFactor: 7,
-  /** Finalize a feature level. Builds that do not read it cannot be started any more. */
+  /** Finalize a feature level. Builds that do not support it can no longer start. */
   finalizeLevel: 8,
   /**
-   * Replace the nodes in replicas, also where they are a majority. The moves are the partitions
-   * that may lose records.
+   * Replace the nodes in replicas, even where they form a majority. The returned moves are the
+   * partitions that may lose records.
    */
   abandon: 9,
 } as const;
 
-/** Says what to do. Fields that the action does not name are zero or empty. */
+/** Describes the operation. Fields that the action does not use are zero or empty. */
 export interface AlterClusterRequest {
-  /** What to do. */
+  /** The operation. */
   action: number;
-  /** A node. */
+  /** The node ID. */
   nodeId: number;
-  /** A topic's name. */
+  /** The topic name. */
   topic: string;
-  /** A partition's number. */
+  /** The partition number. */
   partition: number;
-  /** Node ids in any order; for a move, as many as the topic has replicas. */
+  /** Node IDs in any order. A move needs as many as the topic's replication factor. */
   replicas: number[];
-  /** A number of replicas: 1 to 7, and at most that of the nodes. */
+  /** The replication factor: 1 to 7, and at most the number of nodes. */
   factor: number;
-  /** A feature level. */
+  /** The feature level. */
   level: number;
-  /** Check everything and list the moves, change nothing. */
+  /** Validate the request and list the moves without changing anything. */
   validateOnly: boolean;
-  /** Milliseconds to wait for the change; 0 takes the broker's default. */
+  /** Timeout in milliseconds. 0 uses the broker's default. */
   timeoutMs: number;
 }
 
@@ -82,9 +82,9 @@ export function writeAlterClusterRequest(w: Writer, m: AlterClusterRequest): voi
   w.noTags();
 }
 
-/** Says what follows from it. */
+/** Lists the resulting moves. */
 export interface AlterClusterResponse {
-  /** The first 10,000 moves that are to be expected, those of earlier orders included. */
+  /** The first 10,000 expected moves, including those of earlier operations. */
   moves: PartitionMove[];
 }
 

@@ -4,15 +4,15 @@ import { readTopicConfig, type TopicConfig, writeTopicConfig } from './shared.js
 
 /** Names the group and the changes. */
 export interface AlterQueueRequest {
-  /** The group's name. */
+  /** The group name. */
   group: string;
-  /** Settings to change. A key given twice, also once here and once in unset, is INVALID_CONFIG. */
+  /** Settings to change. A key that appears twice, in set or unset, returns INVALID_CONFIG. */
   set: TopicConfig[];
-  /** Keys that go back to their default. */
+  /** Keys to reset to their defaults. */
   unset: string[];
-  /** Check everything, change nothing. */
+  /** Validate the request without changing anything. */
   validateOnly: boolean;
-  /** Milliseconds to wait for the change; 0 takes the broker's default. */
+  /** Timeout in milliseconds. 0 uses the broker's default. */
   timeoutMs: number;
 }
 
@@ -41,7 +41,7 @@ export function writeAlterQueueRequest(w: Writer, m: AlterQueueRequest): void {
   w.noTags();
 }
 
-/** Says that the change is durable. */
+/** Confirms that the change is durable. */
 export type AlterQueueResponse = Record<string, never>;
 
 export function readAlterQueueResponse(r: Reader): AlterQueueResponse {

@@ -3,27 +3,27 @@ import type { Reader, Writer } from '../wire.js';
 import { readRecurringSchedule, type RecurringSchedule, writeRecurringSchedule } from './shared.js';
 
 /**
- * What a recurring schedule delivers of the times that passed in a downtime. A value that is not
- * known stays a number.
+ * The policy for runs of a recurring schedule that were missed during downtime. Unknown values
+ * are preserved as numbers.
  */
 export const CatchUp = {
-  /** The last of them. */
+  /** Deliver only the latest missed run. */
   latest: 0,
-  /** Each of them, in order. */
+  /** Deliver every missed run, in order. */
   all: 1,
-  /** Nothing, unless the last of them is at most 10 seconds ago. */
+  /** Deliver nothing, unless the latest missed run is at most 10 seconds old. */
   none: 2,
 } as const;
 
 /** Carries the schedule. */
 export interface AlterScheduleRequest {
-  /** The id of the schedule topic from METADATA. */
+  /** The ID of the schedule topic, from METADATA. */
   topicId: string;
-  /** Whether to delete the schedule; only its name is read then. */
+  /** Delete the schedule. Only its name is read. */
   remove: boolean;
-  /** The schedule. The due_ms of its message is not read. */
+  /** The schedule. The due_ms of its message is ignored. */
   schedule: RecurringSchedule;
-  /** Milliseconds to wait until the change is durable; 0 takes the broker's default. */
+  /** Timeout in milliseconds. 0 uses the broker's default. */
   timeoutMs: number;
 }
 
@@ -46,11 +46,11 @@ export function writeAlterScheduleRequest(w: Writer, m: AlterScheduleRequest): v
   w.noTags();
 }
 
-/** Says what has changed. */
+/** Reports the result. */
 export interface AlterScheduleResponse {
-  /** Whether there was a schedule of that name. */
+  /** True if a schedule with that name already existed. */
   existed: boolean;
-  /** Unix milliseconds of its next message; -1 after a deletion. */
+  /** The next run time in Unix milliseconds, or -1 after a deletion. */
   nextDueMs: bigint;
 }
 

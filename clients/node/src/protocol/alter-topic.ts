@@ -4,20 +4,20 @@ import { readTopicConfig, type TopicConfig, writeTopicConfig } from './shared.js
 
 /** Names the topic and the changes. */
 export interface AlterTopicRequest {
-  /** The topic's name; empty when the id is given. */
+  /** The topic name, or empty if the ID is given. */
   name: string;
-  /** The topic's id; zeros when the name is given. Exactly one of the two is given. */
+  /** The topic ID, or zeros if the name is given. Give exactly one of the two. */
   topicId: string;
-  /** Settings to change. A key given twice, also once here and once in unset, is INVALID_CONFIG. */
+  /** Settings to change. A key that appears twice, in set or unset, returns INVALID_CONFIG. */
   set: TopicConfig[];
-  /** Keys that go back to the broker's default. */
+  /** Keys to reset to the broker's defaults. */
   unset: string[];
-  /** Check everything, change nothing. */
+  /** Validate the request without changing anything. */
   validateOnly: boolean;
-  /** Milliseconds to wait for the change; 0 takes the broker's default. */
+  /** Timeout in milliseconds. 0 uses the broker's default. */
   timeoutMs: number;
   /**
-   * The new number of partitions, more than now; absent or 0 leaves it. Fewer is
+   * The new, higher partition count. Absent or 0 keeps the current count. A lower count returns
    * INVALID_PARTITION_COUNT.
    */
   partitions?: number;
@@ -65,9 +65,9 @@ export function writeAlterTopicRequest(w: Writer, m: AlterTopicRequest): void {
   w.tags(tags);
 }
 
-/** Says what the topic has now. */
+/** Describes the topic after the change. */
 export interface AlterTopicResponse {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
   /** Number of partitions after the change. */
   partitions: number;

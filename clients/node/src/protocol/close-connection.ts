@@ -3,7 +3,7 @@ import type { Reader, Writer } from '../wire.js';
 
 /** Names the connection. */
 export interface CloseConnectionRequest {
-  /** Its id in the report connections of DESCRIBE_BROKER. */
+  /** The connection ID from the connections report of DESCRIBE_BROKER. */
   connection: string;
 }
 
@@ -20,9 +20,9 @@ export function writeCloseConnectionRequest(w: Writer, m: CloseConnectionRequest
   w.noTags();
 }
 
-/** Says whether it was there. */
+/** Reports whether the connection existed. */
 export interface CloseConnectionResponse {
-  /** False when there is no such connection any more. */
+  /** False if the connection was already gone. */
   closed: boolean;
 }
 

@@ -2,13 +2,13 @@
 import type { Reader, Writer } from '../wire.js';
 import { readFailure, type Failure, writeFailure } from './shared.js';
 
-/** Says how far the group has come. */
+/** Lists the offsets to commit. */
 export interface CommitOffsetRequest {
-  /** The group's name. */
+  /** The group name. */
   group: string;
   /**
-   * Set the offset whatever it is now. The owner epoch must be higher than any that has owned
-   * the partition.
+   * Set the offset even if it is lower. The owner epoch must be higher than that of every
+   * previous owner.
    */
   seek: boolean;
   /** One item per partition. */
@@ -34,9 +34,9 @@ export function writeCommitOffsetRequest(w: Writer, m: CommitOffsetRequest): voi
   w.noTags();
 }
 
-/** Says what is committed. */
+/** Reports the committed offsets. */
 export interface CommitOffsetResponse {
-  /** One result per item of the request in the same order. */
+  /** One result per request item, in the same order. */
   items: CommitOffsetResult[];
 }
 
@@ -55,28 +55,28 @@ export function writeCommitOffsetResponse(w: Writer, m: CommitOffsetResponse): v
   w.noTags();
 }
 
-/** How far one partition has been read. */
+/** The offset to commit for one partition. */
 export interface CommitOffsetItem {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
   /**
-   * Epoch under which the partition was given to the member, or for a seek one of FENCE_GROUP.
-   * Any but the owner's is STALE_EPOCH; for a seek, any that is not higher.
+   * The epoch from the member's assignment, or from FENCE_GROUP for a seek. Returns STALE_EPOCH
+   * if it is not the owner's or, for a seek, not higher.
    */
   ownerEpoch: bigint;
   /**
-   * Offset of the next record to read, from the log start offset to the high watermark. Others
-   * are OFFSET_OUT_OF_RANGE.
+   * Offset of the next record to read. Outside the range from the log start offset to the high
+   * watermark, it returns OFFSET_OUT_OF_RANGE.
    */
   offset: bigint;
   /**
-   * Leader epoch of the last record read; -1 when unknown. Who goes on from here names it in
-   * FETCH or SUBSCRIBE.
+   * Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here passes
+   * it to FETCH or SUBSCRIBE.
    */
   lastEpoch: number;
-  /** Anything, returned by FETCH_OFFSETS; at most 1024 bytes. */
+  /** Any text of up to 1024 bytes. FETCH_OFFSETS returns it. */
   metadata: string;
 }
 
@@ -103,11 +103,11 @@ export function writeCommitOffsetItem(w: Writer, m: CommitOffsetItem): void {
   w.noTags();
 }
 
-/** What became of one partition. */
+/** The result for one partition. */
 export interface CommitOffsetResult {
-  /** Why nothing was stored; code NONE when the offset or a newer one is. */
+  /** The error, or code NONE if this offset or a newer one is stored. */
   error: Failure;
-  /** The committed offset now; -1 after an error. */
+  /** The current committed offset, or -1 on error. */
   committed: bigint;
 }
 

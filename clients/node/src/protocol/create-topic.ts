@@ -2,28 +2,27 @@
 import type { Reader, Writer } from '../wire.js';
 import { readTopicConfig, type TopicConfig, writeTopicConfig } from './shared.js';
 
-/** Says what to create. */
+/** Describes the topic to create. */
 export interface CreateTopicRequest {
   /**
-   * 1 to 249 characters out of a-z, A-Z, 0-9, ".", "_" and "-"; not "." and not "..". Names
-   * beginning with "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state"
-   * belong to the broker.
+   * 1 to 249 characters from a-z, A-Z, 0-9, ".", "_" and "-", but not "." or "..". The prefixes
+   * "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state" are reserved.
    */
   name: string;
-  /** Number of partitions; 0 takes the broker's default. */
+  /** Number of partitions. 0 uses the broker's default. */
   partitions: number;
   /**
-   * Replicas of each partition; 0 takes the broker's default, which may be more than there are
-   * brokers. To ask for more than there are is INVALID_REPLICATION_FACTOR.
+   * Replication factor. 0 uses the broker's default, which may exceed the number of brokers. An
+   * explicit value that exceeds it returns INVALID_REPLICATION_FACTOR.
    */
   replicas: number;
-  /** Settings that differ from the defaults. A key given twice is INVALID_CONFIG. */
+  /** Settings that override the defaults. A duplicate key returns INVALID_CONFIG. */
   configs: TopicConfig[];
-  /** Check everything, create nothing. The answer then has an id of zeros. */
+  /** Validate the request without creating the topic. The returned ID is all zeros. */
   validateOnly: boolean;
   /**
-   * Milliseconds to wait until the topic serves, else TIMED_OUT although it may still appear; 0
-   * takes the broker's default.
+   * Milliseconds to wait until the topic is ready. 0 uses the broker's default. The topic may
+   * still be created after TIMED_OUT.
    */
   timeoutMs: number;
 }
@@ -53,13 +52,13 @@ export function writeCreateTopicRequest(w: Writer, m: CreateTopicRequest): void 
   w.noTags();
 }
 
-/** Says what was created. */
+/** Describes the new topic. */
 export interface CreateTopicResponse {
-  /** The new topic's id. */
+  /** The topic ID. */
   topicId: string;
   /** Number of partitions. */
   partitions: number;
-  /** Replicas of each partition. */
+  /** The replication factor. */
   replicas: number;
 }
 

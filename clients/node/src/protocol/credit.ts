@@ -2,13 +2,13 @@
 import type { Reader, Writer } from '../wire.js';
 
 /**
- * Lets a subscription push more; the client sends it. Any request id may be used; a refusal
- * comes as ERROR with that id.
+ * Adds credit to a subscription. Any request ID can be used. A failure returns an ERROR with
+ * that ID.
  */
 export interface CreditRequest {
-  /** The request id of the SUBSCRIBE that made the subscription. */
+  /** The request ID of the SUBSCRIBE that created the subscription. */
   subscription: bigint;
-  /** Record bytes added to the credit, at least 1. The sum saturates at 2^63-1. */
+  /** Record bytes to add to the credit, at least 1. The total saturates at 2^63-1. */
   bytes: bigint;
 }
 
@@ -28,13 +28,13 @@ export function writeCreditRequest(w: Writer, m: CreditRequest): void {
 }
 
 /**
- * Replaces the connection's window; the broker sends it. A smaller window counts from the next
- * request; what is already on its way is not punished.
+ * Replaces the connection's window. A smaller window applies from the next request, not to
+ * requests already in flight.
  */
 export interface CreditPush {
-  /** Payload bytes of requests that may be unanswered from now on. */
+  /** Maximum payload bytes of requests in flight. */
   windowBytes: bigint;
-  /** Requests that may be unanswered from now on. */
+  /** Maximum number of requests in flight. */
   windowRequests: number;
 }
 

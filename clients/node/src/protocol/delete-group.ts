@@ -3,7 +3,7 @@ import type { Reader, Writer } from '../wire.js';
 
 /** Names the group. */
 export interface DeleteGroupRequest {
-  /** The group's name. */
+  /** The group name. */
   group: string;
 }
 
@@ -20,9 +20,9 @@ export function writeDeleteGroupRequest(w: Writer, m: DeleteGroupRequest): void 
   w.noTags();
 }
 
-/** Says that it is done. */
+/** Confirms the deletion. */
 export interface DeleteGroupResponse {
-  /** The last epoch that the group had. */
+  /** The group's last epoch. */
   epoch: bigint;
 }
 

@@ -3,11 +3,11 @@ import type { Reader, Writer } from '../wire.js';
 
 /** Names the topic. */
 export interface DeleteTopicRequest {
-  /** The topic's name; empty when the id is given. */
+  /** The topic name, or empty if the ID is given. */
   name: string;
-  /** The topic's id; zeros when the name is given. Exactly one of the two is given. */
+  /** The topic ID, or zeros if the name is given. Give exactly one of the two. */
   topicId: string;
-  /** Milliseconds to wait for the deletion; 0 takes the broker's default. */
+  /** Timeout in milliseconds. 0 uses the broker's default. */
   timeoutMs: number;
 }
 
@@ -28,9 +28,9 @@ export function writeDeleteTopicRequest(w: Writer, m: DeleteTopicRequest): void 
   w.noTags();
 }
 
-/** Says what was deleted. */
+/** Identifies the deleted topic. */
 export interface DeleteTopicResponse {
-  /** The id of the deleted topic. */
+  /** The topic ID. */
   topicId: string;
 }
 

@@ -4,21 +4,21 @@ import { readFailure, type Failure, writeFailure } from './shared.js';
 
 /** Carries records of one partition. */
 export interface DeliverPush {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
-  /** The cookie of the SUBSCRIBE that added the partition. */
+  /** The cookie from the SUBSCRIBE that added the partition. */
   cookie: number;
-  /** Epoch of the leader that sends. */
+  /** The sender's leader epoch. */
   leaderEpoch: number;
-  /** One more than the last offset that consumers may see. */
+  /** The offset after the last record that consumers can read. */
   highWatermark: bigint;
-  /** Offset of the first record still kept. */
+  /** Offset of the oldest retained record. */
   logStartOffset: bigint;
-  /** Why no more records of this partition will come. Absent when they will. */
+  /** The error that ended delivery from this partition. Absent while delivery continues. */
   error?: Failure;
-  /** Whole record batches one after the other, in the order of their offsets. */
+  /** Complete record batches in offset order. */
   batches: Uint8Array;
 }
 

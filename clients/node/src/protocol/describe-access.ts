@@ -2,9 +2,9 @@
 import type { Reader, Writer } from '../wire.js';
 import { readAccessGrant, readAccessQuota, readAccessSecret, type AccessGrant, type AccessQuota, type AccessSecret, writeAccessGrant, writeAccessQuota, writeAccessSecret } from './alter-access.js';
 
-/** Says where to go on. */
+/** Selects a page. */
 export interface DescribeAccessRequest {
-  /** The last name of the page before; empty for the first one. */
+  /** The last name on the previous page, or empty for the first page. */
   after: string;
 }
 
@@ -23,15 +23,15 @@ export function writeDescribeAccessRequest(w: Writer, m: DescribeAccessRequest):
 
 /** Carries a page of principals. */
 export interface DescribeAccessResponse {
-  /** The principal of this connection; anonymous where no login is required. */
+  /** The connection's principal, or anonymous if authentication is off. */
   caller: string;
-  /** The groups of its token, as group:NAME. */
+  /** The groups in the caller's token, as group:NAME. */
   callerGroups: string[];
-  /** The caller has the right secure, so the pages hold every principal. */
+  /** True if the caller has the secure permission, so that every principal is listed. */
   complete: boolean;
-  /** The page. */
+  /** The principals on this page. */
   principals: AccessPrincipal[];
-  /** Another page follows. */
+  /** True if another page follows. */
   more: boolean;
 }
 
@@ -60,19 +60,19 @@ export function writeDescribeAccessResponse(w: Writer, m: DescribeAccessResponse
   w.noTags();
 }
 
-/** A principal with all that is said of it. */
+/** A principal with its passwords, roles, grants and quota. */
 export interface AccessPrincipal {
-  /** With its kind. */
+  /** The name, including its kind. */
   name: string;
-  /** It cannot log in. */
+  /** True if it cannot authenticate. */
   disabled: boolean;
-  /** Of a user: at most two, the newer one first. */
+  /** A user's password verifiers: at most two, newest first. */
   secrets: AccessSecret[];
-  /** As role:NAME. */
+  /** Its roles, as role:NAME. */
   roles: string[];
-  /** Its own, without those of its roles. */
+  /** Its direct grants, excluding those of its roles. */
   grants: AccessGrant[];
-  /** Its bounds. */
+  /** Its quota. */
   quota: AccessQuota;
 }
 

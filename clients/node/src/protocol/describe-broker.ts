@@ -5,7 +5,7 @@ import type { Reader, Writer } from '../wire.js';
 export interface DescribeBrokerRequest {
   /** One of status, history, connections, commands, events and settings. */
   report: string;
-  /** A JSON object that narrows history and connections; empty for the others. */
+  /** A JSON object that filters history and connections. Empty for other reports. */
   query: Uint8Array;
 }
 

@@ -2,21 +2,21 @@
 import type { Reader, Writer } from '../wire.js';
 import { readPartitionMove, type PartitionMove, writePartitionMove } from './shared.js';
 
-/** What a node is meant to do. A value that is not known stays a number. */
+/** The administrative state of a node. Unknown values are preserved as numbers. */
 export const NodeState = {
-  /** It keeps and leads partitions. */
+  /** The node hosts and leads partitions. */
   active: 0,
-  /** It gets nothing new, and gives up what other nodes can take. */
+  /** The node gets no new replicas and hands over those that other nodes can take. */
   draining: 1,
-  /** It is drained, and removed when it has nothing left. */
+  /** The node is draining and will be removed when it is empty. */
   decommissioning: 2,
-  /** Its data folder is lost, and partitions still count on it. */
+  /** The node's data directory is lost, but partitions still list it as a replica. */
   replacing: 3,
-  /** The next empty data folder that starts under its id takes its place. */
+  /** The next node that starts with this ID and an empty data directory takes its place. */
   vacant: 4,
 } as const;
 
-/** Says how much to tell. */
+/** Selects the level of detail. */
 export interface DescribeClusterRequest {
   /** Whether to list the moves. */
   moves: boolean;
@@ -37,20 +37,17 @@ export function writeDescribeClusterRequest(w: Writer, m: DescribeClusterRequest
 
 /** Describes the cluster. */
 export interface DescribeClusterResponse {
-  /** Version of the metadata, as in METADATA. */
+  /** The metadata version, as in METADATA. */
   metadataEpoch: bigint;
-  /**
-   * The node that leads the metadata; 0 when the broker knows of none, and nothing can be
-   * changed.
-   */
+  /** The controller's node ID. 0 means that none is known, so metadata cannot be changed. */
   controller: number;
   /** The finalized feature level. */
   level: number;
-  /** Whether replicas and leaders are being spread evenly. */
+  /** True while replicas and leaders are being balanced. */
   balancing: boolean;
-  /** The nodes in the order of their ids. */
+  /** The nodes, sorted by ID. */
   nodes: ClusterNode[];
-  /** The first 10,000 moves that run or wait for their turn. */
+  /** The first 10,000 running or queued moves. */
   moves: PartitionMove[];
 }
 
@@ -83,19 +80,19 @@ export function writeDescribeClusterResponse(w: Writer, m: DescribeClusterRespon
 
 /** A node of the cluster. METADATA has its address and rack. */
 export interface ClusterNode {
-  /** Its id. */
+  /** The node ID. */
   nodeId: number;
-  /** What it is meant to do. */
+  /** Its administrative state. */
   state: number;
-  /** Whether the answering broker hears it. */
+  /** True if this broker currently hears from the node. */
   heard: boolean;
-  /** Whether it is one of those of whom a majority decides about the metadata. */
+  /** True if the node votes in the metadata quorum. */
   voter: boolean;
-  /** The newest feature level that it read at its last start. */
+  /** The highest feature level that the node supported when it last started. */
   levelMax: number;
-  /** How many partitions it leads, those of the broker's own topics included. */
+  /** Number of partitions that it leads, including those of internal topics. */
   leaders: number;
-  /** How many partitions have a replica there, or are being copied there. */
+  /** Number of replicas that it hosts or is receiving. */
   replicas: number;
 }
 

@@ -4,7 +4,7 @@ import { readAssignedTopic, readGroupAssignment, type AssignedTopic, type GroupA
 
 /** Names the group. */
 export interface DescribeGroupRequest {
-  /** The group's name. */
+  /** The group name. */
   group: string;
 }
 
@@ -23,15 +23,15 @@ export function writeDescribeGroupRequest(w: Writer, m: DescribeGroupRequest): v
 
 /** Describes the group. */
 export interface DescribeGroupResponse {
-  /** 0 stream, 1 queue. */
+  /** 0 stream (consumer group), 1 queue (queue group). */
   kind: number;
   /** 0 empty, 1 settled, 2 moving. */
   state: number;
-  /** The group's epoch. */
+  /** The group epoch. */
   epoch: bigint;
-  /** Since when it has no members, in Unix milliseconds; -1 while it has some. */
+  /** When the group became empty, in Unix milliseconds, or -1 if it has members. */
   emptySinceMs: bigint;
-  /** The members in the order of their ids. */
+  /** The members, sorted by ID. */
   members: GroupMember[];
 }
 
@@ -58,27 +58,27 @@ export function writeDescribeGroupResponse(w: Writer, m: DescribeGroupResponse):
   w.noTags();
 }
 
-/** A member and what it has. */
+/** A group member and its assignment. */
 export interface GroupMember {
-  /** As it joined. */
+  /** As sent in JOIN_GROUP. */
   memberId: string;
-  /** As it joined; empty for none. */
+  /** As sent in JOIN_GROUP. May be empty. */
   instanceId: string;
-  /** As it joined. */
+  /** As sent in JOIN_GROUP. */
   clientName: string;
-  /** The address that it joined from. */
+  /** The address that the member joined from. */
   host: string;
-  /** The epoch of its membership. */
+  /** The member epoch. */
   memberEpoch: bigint;
-  /** As it joined. */
+  /** As sent in JOIN_GROUP. */
   sessionTimeoutMs: number;
-  /** As it joined. */
+  /** As sent in JOIN_GROUP. */
   rebalanceTimeoutMs: number;
-  /** Milliseconds since it was last heard of. */
+  /** Milliseconds since the member's last contact. */
   heardMs: bigint;
-  /** What it may read. */
+  /** The partitions that the member may read. */
   assignment: GroupAssignment;
-  /** What it was told to give up and has not yet. */
+  /** Revoked partitions that the member has not given up yet. */
   leaving: AssignedTopic[];
 }
 

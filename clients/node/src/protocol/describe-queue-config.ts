@@ -3,10 +3,7 @@ import type { Reader, Writer } from '../wire.js';
 
 /** Names the group. */
 export interface DescribeQueueConfigRequest {
-  /**
-   * The group's name; empty asks for the defaults and the names of the groups that differ from
-   * them.
-   */
+  /** The group name. Empty returns the defaults and the names of the groups that override them. */
   group: string;
 }
 
@@ -27,7 +24,7 @@ export function writeDescribeQueueConfigRequest(w: Writer, m: DescribeQueueConfi
 export interface DescribeQueueConfigResponse {
   /** Every setting. */
   configs: QueueConfigEntry[];
-  /** When no group was named: those with settings, ascending. */
+  /** The groups with custom settings, sorted by name. Only set if no group was named. */
   groups: string[];
 }
 
@@ -54,11 +51,11 @@ export function writeDescribeQueueConfigResponse(w: Writer, m: DescribeQueueConf
 export interface QueueConfigEntry {
   /** The setting's key. */
   key: string;
-  /** Its value in the written form that ALTER_QUEUE takes. */
+  /** The value, in the format that ALTER_QUEUE accepts. */
   value: string;
-  /** Whether it differs from the default. */
+  /** True if the value differs from the default. */
   changed: boolean;
-  /** What the setting does. */
+  /** A description of the setting. */
   doc: string;
 }
 

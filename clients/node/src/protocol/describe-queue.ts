@@ -2,43 +2,49 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 import { readFailure, readTopicPartition, type Failure, type TopicPartition, writeFailure, writeTopicPartition } from './shared.js';
 
-/** Where a record of a queue group stands. A value that is not known stays a number. */
+/** The state of a record in a queue group. Unknown values are preserved as numbers. */
 export const QueueRecordState = {
-  /** It can be leased. */
+  /** Ready to be leased. */
   available: 0,
-  /** A member has it. */
+  /** Leased to a member. */
   leased: 1,
-  /** It waits for its delay. */
+  /** Waiting for a retry delay. */
   delayed: 2,
-  /** It is on its way to the dead-letter topic. */
+  /** Being dead-lettered. */
   dying: 3,
-  /** Its attempts are used up, or it was rejected, and there is no dead-letter topic. */
+  /** Out of attempts or rejected, and there is no dead-letter topic. */
   dead: 4,
 } as const;
 
-/** What holds the deliveries of a queue group back. A value that is not known stays a number. */
+/**
+ * The reason that a queue group's deliveries are held back. Unknown values are preserved as
+ * numbers.
+ */
 export const QueueHold = {
-  /** Nothing. */
+  /** Deliveries are not held back. */
   none: 0,
-  /** Somebody has paused the group. */
+  /** The group is paused. */
   paused: 1,
-  /** The circuit breaker is open: too many deliveries have failed. */
+  /** The circuit breaker is open because too many deliveries failed. */
   breaker: 2,
   /** The group has max.in.flight records leased. */
   concurrency: 3,
   /** The group has reached max.rate. */
   rate: 4,
-  /** The coordinator, which counts for the group's limits, is new or does not answer. */
+  /** The coordinator, which enforces the group's limits, is new or not responding. */
   coordinator: 5,
 } as const;
 
-/** Says what is asked for. */
+/** Selects the group and partitions. */
 export interface DescribeQueueRequest {
-  /** The group's name. */
+  /** The group name. */
   group: string;
-  /** Every partition that this broker leads and the group has leased from; items must be empty. */
+  /**
+   * Select every partition that this broker leads and the group has leased from. Requires items
+   * to be empty.
+   */
   all: boolean;
-  /** The partitions asked for. */
+  /** The partitions to describe. */
   items: TopicPartition[];
 }
 
@@ -61,11 +67,11 @@ export function writeDescribeQueueRequest(w: Writer, m: DescribeQueueRequest): v
   w.noTags();
 }
 
-/** Says how the group stands. */
+/** Reports the state of each partition. */
 export interface DescribeQueueResponse {
   /**
-   * One result per item of the request in the same order; or one per partition in the order of
-   * topic ids and numbers.
+   * One result per request item, in the same order. With all, results are sorted by topic ID and
+   * partition.
    */
   items: QueuePartition[];
 }
@@ -85,53 +91,56 @@ export function writeDescribeQueueResponse(w: Writer, m: DescribeQueueResponse):
   w.noTags();
 }
 
-/** How a queue group stands in one partition. */
+/** The state of a queue group in one partition. */
 export interface QueuePartition {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
-  /** Why there is no answer; code NONE when there is one. */
+  /** The error, or code NONE on success. */
   error: Failure;
   /**
-   * Everything below is settled. It is that of the oldest dead record when there is one, and the
-   * group has come further.
+   * All records below this offset are settled. If there are dead records, it stays at the oldest
+   * one while the group moves on.
    */
   lowOffset: bigint;
-  /** Nothing from here on has been leased yet. */
+  /** No record at or above this offset has been leased yet. */
   highOffset: bigint;
-  /** One more than the last offset that consumers may see. */
+  /** The offset after the last record that consumers can read. */
   highWatermark: bigint;
   /** Records that can be leased now. */
   available: bigint;
-  /** Records that are leased. */
+  /** Records that are currently leased. */
   leased: bigint;
-  /** Records that wait for their delay. */
+  /** Records waiting for a retry delay. */
   delayed: bigint;
-  /** Records that are on their way to the dead-letter topic. */
+  /** Records that are being dead-lettered. */
   dying: bigint;
   /**
-   * Records whose attempts are used up, or that were rejected, while the topic had no
-   * dead-letter topic.
+   * Records that exhausted their attempts or were rejected while the topic had no dead-letter
+   * topic.
    */
   dead: bigint;
-  /** Records between the oldest that is neither settled nor dead, and the high offset. */
+  /** Records from the oldest one that is neither settled nor dead up to high_offset. */
   windowRecords: bigint;
-  /** How many there may be; then nothing is leased until the oldest is settled. */
-  windowRecordsMax: bigint;
   /**
-   * The oldest records that are not settled, at most 10, of which at least 5 are not dead if
-   * there are as many.
+   * The limit on window_records. At the limit, no new record is leased until the oldest is
+   * settled.
    */
+  windowRecordsMax: bigint;
+  /** Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist. */
   blockers: QueueBlocker[];
   /**
-   * Where dead records lie that the group has passed over, the oldest first; as many as the
-   * answer has room for.
+   * Ranges of dead records that the group has moved past, oldest first, as many as fit in the
+   * response.
    */
   deadPlaces?: QueuePlace[];
-  /** What holds the group's deliveries back in the partition. */
+  /** The reason that deliveries from this partition are held back. */
   hold?: number;
-  /** Records of the window that wait for earlier ones of their key, or for its rate. */
+  /**
+   * Records in the window that are waiting for an earlier record with the same key, or for the
+   * key's rate limit.
+   */
   keyWaiting?: bigint;
 }
 
@@ -212,17 +221,17 @@ export function writeQueuePartition(w: Writer, m: QueuePartition): void {
 }
 
 /**
- * Dead records one after the other, base up to but not including next. They hold nothing up, and
- * can still be read from their topic.
+ * A range of consecutive dead records. They do not block the queue and can still be read from
+ * their topic.
  */
 export interface QueuePlace {
-  /** The first record. */
+  /** Offset of the first record. */
   baseOffset: bigint;
-  /** One more than the last record. */
+  /** The offset after the last record. */
   nextOffset: bigint;
-  /** How often they were delivered. */
+  /** Number of deliveries. */
   attempt: number;
-  /** Why they died. */
+  /** The failure reason. */
   reason: string;
 }
 
@@ -245,19 +254,19 @@ export function writeQueuePlace(w: Writer, m: QueuePlace): void {
   w.noTags();
 }
 
-/** One of the oldest records that are not settled. */
+/** One of the oldest unsettled records. */
 export interface QueueBlocker {
-  /** The record. */
+  /** The record's offset. */
   offset: bigint;
-  /** How often it has been delivered. */
+  /** Number of deliveries so far. */
   attempt: number;
-  /** What it waits for. */
+  /** The record's state. */
   state: number;
-  /** Who has it leased; empty when nobody has. */
+  /** The member that has the lease, or empty if none does. */
   memberId: string;
-  /** When the lease or the delay is over, in Unix milliseconds; -1 for neither. */
+  /** When the lease or delay ends, in Unix milliseconds, or -1 if there is neither. */
   untilMs: bigint;
-  /** Why it is dying or dead, or was given back last; may be empty. */
+  /** The reason for the latest failure or nack. May be empty. */
   reason: string;
 }
 

@@ -2,16 +2,16 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 import { readRecurringSchedule, readScheduledMessage, type RecurringSchedule, type ScheduledMessage, writeRecurringSchedule, writeScheduledMessage } from './shared.js';
 
-/** Names a page. */
+/** Selects a page. */
 export interface DescribeScheduledRequest {
-  /** The id of the schedule topic from METADATA. */
+  /** The ID of the schedule topic, from METADATA. */
   topicId: string;
   /**
-   * How many messages to list; more than 1,000 is 1,000. With 0 the answer has no keys, values
-   * or headers, of schedules neither.
+   * Maximum number of messages to list, capped at 1,000. With 0, the response has no keys,
+   * values or headers, even for schedules.
    */
   messagesMax: number;
-  /** That of the previous page; empty for the first. */
+  /** The cursor from the previous page, or empty for the first page. */
   cursor: Uint8Array;
 }
 
@@ -32,28 +32,28 @@ export function writeDescribeScheduledRequest(w: Writer, m: DescribeScheduledReq
   w.noTags();
 }
 
-/** One page. */
+/** One page of results. */
 export interface DescribeScheduledResponse {
-  /** Messages that wait. While cancels_pending is not 0 it may include cancelled ones. */
+  /** Number of pending messages. It may include canceled ones while cancels_pending is not 0. */
   waiting: bigint;
-  /** About what they take. */
+  /** Their approximate size. */
   waitingBytes: bigint;
-  /** Cancelled keys and ids whose messages are not yet removed from the disk. */
+  /** Canceled keys and IDs whose messages are still on disk. */
   cancelsPending: number;
   /**
-   * Unix milliseconds at which the first message behind the cursor is due; -1 when there is
+   * When the first message after the cursor is due, in Unix milliseconds, or -1 if there is
    * none.
    */
   nextDueMs: bigint;
-  /** In the order of their delivery; never a cancelled one. A page ends early at 256 KiB. */
+  /** The messages in delivery order, excluding canceled ones. A page ends early at 256 KiB. */
   messages: ScheduledMessage[];
-  /** Names the next page; empty on the last. */
+  /** The cursor for the next page, or empty on the last page. */
   cursor: Uint8Array;
-  /** All recurring schedules in the order of their names, on the first page. */
+  /** All recurring schedules, sorted by name. Only on the first page. */
   schedules: RecurringSchedule[];
-  /** Present while messages that fell due are listed no more, and may not be in their topic yet. */
+  /** Present while due messages are no longer listed but may not have reached their topic yet. */
   inTransit?: ScheduledTransit;
-  /** Tells null from empty in `messages`. Absent when its lists are empty. */
+  /** Distinguishes null from empty in `messages`. Absent if all of its lists are empty. */
   nulls?: ScheduledNulls;
 }
 
@@ -111,13 +111,13 @@ export function writeDescribeScheduledResponse(w: Writer, m: DescribeScheduledRe
 }
 
 /**
- * Bounds the messages on their way. They have arrived once a first page has neither a from_ms
- * nor a next_due_ms up to this to_ms.
+ * The time range of the messages in transit. They have all arrived once a later first page has
+ * no from_ms or next_due_ms at or before this to_ms.
  */
 export interface ScheduledTransit {
-  /** Unix milliseconds at which the earliest was due. */
+  /** When the earliest message was due, in Unix milliseconds. */
   fromMs: bigint;
-  /** Unix milliseconds up to which to wait. */
+  /** The end of the range, in Unix milliseconds. */
   toMs: bigint;
 }
 
@@ -136,13 +136,13 @@ export function writeScheduledTransit(w: Writer, m: ScheduledTransit): void {
   w.noTags();
 }
 
-/** Names places in a page, from 0 on and ascending. */
+/** Lists zero-based positions within a page, in ascending order. */
 export interface ScheduledNulls {
-  /** The messages whose key is empty and not null. */
+  /** Messages whose key is empty rather than null. */
   emptyKeys: number[];
-  /** The messages whose value is null. */
+  /** Messages whose value is null. */
   nullValues: number[];
-  /** The headers whose value is null, counted through all messages. */
+  /** Headers whose value is null, counted across all messages. */
   nullHeaders: number[];
 }
 

@@ -2,7 +2,7 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 import { readDamagedRange, readFailure, type DamagedRange, type Failure, writeDamagedRange, writeFailure } from './shared.js';
 
-/** Where a setting's value comes from. A value that is not known stays a number. */
+/** The source of a setting's value. Unknown values are preserved as numbers. */
 export const ConfigSource = {
   /** The broker's default. */
   default: 0,
@@ -12,9 +12,9 @@ export const ConfigSource = {
 
 /** Names the topic. */
 export interface DescribeTopicRequest {
-  /** The topic's name; empty when the id is given. */
+  /** The topic name, or empty if the ID is given. */
   name: string;
-  /** The topic's id; zeros when the name is given. Exactly one of the two is given. */
+  /** The topic ID, or zeros if the name is given. Give exactly one of the two. */
   topicId: string;
 }
 
@@ -35,15 +35,15 @@ export function writeDescribeTopicRequest(w: Writer, m: DescribeTopicRequest): v
 
 /** Describes the topic. */
 export interface DescribeTopicResponse {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The topic's name. */
+  /** The topic name. */
   name: string;
-  /** Replicas of each partition. */
+  /** The replication factor. */
   replicas: number;
-  /** The partitions 0 to count-1 in order. */
+  /** The partitions, indexed by partition number. */
   partitions: PartitionDescription[];
-  /** Every setting in the order of its key. */
+  /** Every setting, sorted by key. */
   configs: TopicConfigEntry[];
 }
 
@@ -72,28 +72,25 @@ export function writeDescribeTopicResponse(w: Writer, m: DescribeTopicResponse):
   w.noTags();
 }
 
-/** A partition with its offsets. Its number is its place in the list. */
+/** A partition with its offsets. */
 export interface PartitionDescription {
-  /**
-   * Why the offsets are not known here; code NONE when they are, else they are -1 and the size
-   * is 0.
-   */
+  /** The error, or code NONE on success. On error, the offsets are -1 and the size is 0. */
   error: Failure;
-  /** Node id of the leader; 0 when there is none now. */
+  /** The leader's node ID, or 0 if there is no leader. */
   leader: number;
-  /** Epoch of that leader; -1 when unknown. */
+  /** The leader epoch, or -1 if unknown. */
   leaderEpoch: number;
-  /** Node ids of the replicas, ascending. */
+  /** Node IDs of the replicas, in ascending order. */
   replicas: number[];
-  /** Offset of the first record still kept. */
+  /** Offset of the oldest retained record. */
   logStartOffset: bigint;
-  /** One more than the last offset that consumers may see. */
+  /** The offset after the last record that consumers can read. */
   highWatermark: bigint;
-  /** The next offset to be given out. */
+  /** The offset that the next appended record will get. */
   logEndOffset: bigint;
-  /** Bytes the partition occupies on the leader's disk. */
+  /** The partition's size on the leader's disk. */
   sizeBytes: bigint;
-  /** How whole its stored records are known to be. */
+  /** The integrity of the stored records. */
   storage?: PartitionStorage;
 }
 
@@ -141,20 +138,20 @@ export function writePartitionDescription(w: Writer, m: PartitionDescription): v
   w.tags(tags);
 }
 
-/** Says what the leader knows of a partition's stored records. */
+/** The integrity of a partition's stored records, as known to its leader. */
 export interface PartitionStorage {
   /**
-   * All that was sealed then, in Unix milliseconds, has been read again and verified since; -1
-   * when unknown.
+   * All data that was sealed at this time, in Unix milliseconds, has since been verified. -1 if
+   * unknown.
    */
   verifiedMs: bigint;
-  /** Whether a verification that VERIFY_TOPIC asked for has not ended yet. */
+  /** True while a verification requested by VERIFY_TOPIC is pending or running. */
   verifying: boolean;
   /** Bytes that a verification reads. */
   sealedBytes: bigint;
-  /** How many damaged ranges are known; more than are listed when there are very many. */
+  /** Number of known corrupt ranges. It can exceed the number listed. */
   damagesTotal: number;
-  /** The damaged ranges in ascending order. */
+  /** The corrupt ranges, in ascending order. */
   damages: StoredDamage[];
 }
 
@@ -181,15 +178,18 @@ export function writePartitionStorage(w: Writer, m: PartitionStorage): void {
   w.noTags();
 }
 
-/** A range of offsets whose records the disk lost. Reads of it answer CORRUPT_RECORD. */
+/**
+ * A range of offsets whose records are corrupt or missing on disk. Reading it returns
+ * CORRUPT_RECORD.
+ */
 export interface StoredDamage {
   /** The offsets. */
   range: DamagedRange;
-  /** When the broker met it since its last start, in Unix milliseconds. */
+  /** When the broker detected it in its current run, in Unix milliseconds. */
   foundMs: bigint;
-  /** The file that should hold them, in the data folder; empty when it is not known. */
+  /** The affected file in the data directory, or empty if unknown. */
   file: string;
-  /** What is wrong; for people. */
+  /** A human-readable description of the problem. */
   text: string;
 }
 
@@ -212,15 +212,15 @@ export function writeStoredDamage(w: Writer, m: StoredDamage): void {
   w.noTags();
 }
 
-/** One setting of a topic as the broker sees it. */
+/** One topic setting with its effective value. */
 export interface TopicConfigEntry {
   /** The setting's key. */
   key: string;
-  /** Its value in the written form that CREATE_TOPIC takes. */
+  /** The value, in the format that CREATE_TOPIC accepts. */
   value: string;
   /** 0 the broker's default, 1 set on the topic. */
   source: number;
-  /** What the setting does. */
+  /** A description of the setting. */
   doc: string;
 }
 

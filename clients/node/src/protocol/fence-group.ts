@@ -3,9 +3,9 @@ import type { Reader, Writer } from '../wire.js';
 
 /** Names the group. */
 export interface FenceGroupRequest {
-  /** The group's name. */
+  /** The group name. */
   group: string;
-  /** Remove the members that there are; else they are GROUP_NOT_EMPTY. */
+  /** Remove any members instead of returning GROUP_NOT_EMPTY. */
   force: boolean;
 }
 
@@ -26,7 +26,7 @@ export function writeFenceGroupRequest(w: Writer, m: FenceGroupRequest): void {
 
 /** Carries the epoch. */
 export interface FenceGroupResponse {
-  /** The epoch. */
+  /** The new epoch. */
   epoch: bigint;
 }
 

@@ -2,13 +2,13 @@
 import type { Reader, Writer } from '../wire.js';
 import { readFailure, type Failure, writeFailure } from './shared.js';
 
-/** Says what is asked for. */
+/** Selects the group and partitions. */
 export interface FetchOffsetsRequest {
-  /** The group's name. */
+  /** The group name. */
   group: string;
   /**
-   * Every partition that this broker leads and the group has committed or owned; items must be
-   * empty.
+   * Select every partition that this broker leads and the group has committed to or owned.
+   * Requires items to be empty.
    */
   all: boolean;
   /** One item per partition. */
@@ -34,11 +34,11 @@ export function writeFetchOffsetsRequest(w: Writer, m: FetchOffsetsRequest): voi
   w.noTags();
 }
 
-/** Says how far the group has come. */
+/** Reports the committed offsets. */
 export interface FetchOffsetsResponse {
   /**
-   * One result per item of the request in the same order; or one per partition in the order of
-   * topic ids and numbers.
+   * One result per request item, in the same order. With all, results are sorted by topic ID and
+   * partition.
    */
   items: FetchOffsetsResult[];
 }
@@ -58,15 +58,15 @@ export function writeFetchOffsetsResponse(w: Writer, m: FetchOffsetsResponse): v
   w.noTags();
 }
 
-/** One partition asked for. */
+/** One requested partition. */
 export interface FetchOffsetsItem {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
   /**
-   * Epoch under which the partition is taken over; -1 only asks. A lower one than the partition
-   * has seen for this group is STALE_EPOCH.
+   * The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the
+   * partition has seen a higher one for this group.
    */
   ownerEpoch: bigint;
 }
@@ -88,31 +88,30 @@ export function writeFetchOffsetsItem(w: Writer, m: FetchOffsetsItem): void {
   w.noTags();
 }
 
-/** How far one partition has been read. */
+/** The committed offset of one partition. */
 export interface FetchOffsetsResult {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
   /**
-   * Why there is no answer; code NONE when there is one. OFFSET_OUT_OF_RANGE says that the
-   * partition was taken over and no longer holds the committed offset, which is told all the
-   * same.
+   * The error, or code NONE on success. OFFSET_OUT_OF_RANGE means that ownership was taken but
+   * the committed offset is no longer in the log. The offset is still returned.
    */
   error: Failure;
-  /** The committed offset; -1 when there is none. */
+  /** The committed offset, or -1 if there is none. */
   committed: bigint;
-  /** As committed; -1 when unknown. */
+  /** The committed last_epoch, or -1 if unknown. */
   lastEpoch: number;
-  /** As committed. */
+  /** The committed metadata. */
   metadata: string;
-  /** When it was committed, in Unix milliseconds; -1 when nothing was. */
+  /** The commit time in Unix milliseconds, or -1 if there is no commit. */
   committedMs: bigint;
-  /** The highest epoch that has owned the partition; -1 for none. */
+  /** The highest owner epoch so far, or -1 if there is none. */
   ownerEpoch: bigint;
-  /** Offset of the first record still kept; -1 after an error. */
+  /** Offset of the oldest retained record, or -1 on error. */
   logStartOffset: bigint;
-  /** One more than the last offset that consumers may see; -1 after an error. */
+  /** The offset after the last record that consumers can read, or -1 on error. */
   highWatermark: bigint;
 }
 

@@ -2,22 +2,19 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 import { readGroupAssignment, type GroupAssignment, writeGroupAssignment } from './shared.js';
 
-/** Says who lives and what it has applied. */
+/** Identifies the member and its applied assignment. */
 export interface HeartbeatRequest {
-  /** The group's name. */
+  /** The group name. */
   group: string;
   /** As in JOIN_GROUP. */
   memberId: string;
-  /** As in JOIN_GROUP. When another process has joined under it the answer is STALE_EPOCH. */
+  /** As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it. */
   instanceId: string;
-  /** From JOIN_GROUP; an older one is STALE_EPOCH. */
+  /** From JOIN_GROUP. An older epoch returns STALE_EPOCH. */
   memberEpoch: bigint;
-  /** Version of the last assignment applied; -1 for none. */
+  /** Version of the last applied assignment, or -1 if none. */
   applied: bigint;
-  /**
-   * Milliseconds to wait for another assignment; at most a third of the session time-out is
-   * waited.
-   */
+  /** Milliseconds to wait for a new assignment, capped at a third of the session timeout. */
   waitMs: number;
 }
 
@@ -44,11 +41,11 @@ export function writeHeartbeatRequest(w: Writer, m: HeartbeatRequest): void {
   w.noTags();
 }
 
-/** Says what the member has now. */
+/** Carries the member's current assignment. */
 export interface HeartbeatResponse {
-  /** Rises whenever the group is shared out anew. */
+  /** Increases with every rebalance. */
   groupEpoch: bigint;
-  /** The partitions; absent while the applied version is the newest. */
+  /** The new assignment. Absent if the applied version is current. */
   assignment?: GroupAssignment;
 }
 

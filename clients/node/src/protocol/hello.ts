@@ -4,18 +4,15 @@ import { type Reader, Tags, type Writer } from '../wire.js';
 /** Introduces the client. */
 export interface HelloRequest {
   /**
-   * The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value is answered with
-   * MALFORMED_REQUEST and the connection is closed.
+   * The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value returns MALFORMED_REQUEST
+   * and closes the connection.
    */
   magic: number;
-  /**
-   * What the client calls itself, for logs and metrics, for example "pulsemq-go". May be empty;
-   * at most 255 bytes.
-   */
+  /** The client's name for logs and metrics, such as "pulsemq-go". 0 to 255 bytes. */
   clientName: string;
-  /** The version of the client, for logs. May be empty; at most 255 bytes. */
+  /** The client's version for logs. 0 to 255 bytes. */
   clientVersion: string;
-  /** The command versions the client speaks. Absent when the client does not say. */
+  /** The command versions that the client supports. Optional. */
   commands?: CommandRange[];
 }
 
@@ -53,45 +50,42 @@ export function writeHelloRequest(w: Writer, m: HelloRequest): void {
   w.tags(tags);
 }
 
-/** Introduces the broker and says what it allows. */
+/** Introduces the broker and its limits. */
 export interface HelloResponse {
   /** The protocol marker 0x504D5131. */
   magic: number;
-  /** Identifies the cluster; brokers that answer with another cluster id do not belong together. */
+  /** The cluster ID. Brokers with different cluster IDs belong to different clusters. */
   clusterId: string;
-  /** The broker that answers. Node ids begin with 1; 0 means "no node" everywhere. */
+  /** This broker's node ID. Node IDs start at 1, and 0 always means no node. */
   nodeId: number;
   /**
-   * The broker's release, for people and logs. Never branch on it, use the command list and the
-   * features.
+   * The broker's release, for display and logs. Detect capabilities with commands and features
+   * instead.
    */
   brokerVersion: string;
-  /** Every command the broker serves with its lowest and highest version. */
+  /** Every supported command with its version range. */
   commands: CommandRange[];
   /**
-   * Names of features beyond the command list that the broker has: "attributes" when it knows
-   * those of messages. A client ignores names it does not know.
+   * Capabilities beyond the command list. "attributes" means support for message attributes.
+   * Ignore unknown names.
    */
   features: string[];
-  /** What this broker accepts. Larger requests are refused. */
+  /** The broker's request limits. */
   limits: Limits;
   /**
-   * Milliseconds of silence after which the broker sends a PING. A connection that stays silent
-   * is closed with CONNECTION_IDLE.
+   * Idle milliseconds before the broker sends a PING. A connection that stays idle is closed
+   * with CONNECTION_IDLE.
    */
   keepaliveMs: number;
-  /**
-   * Payload bytes of requests that may be unanswered on this connection at one time. CREDIT
-   * changes it.
-   */
+  /** Maximum payload bytes of requests in flight on this connection. CREDIT changes it. */
   windowBytes: bigint;
-  /** Requests that may be unanswered on this connection at one time. CREDIT changes it. */
+  /** Maximum number of requests in flight on this connection. CREDIT changes it. */
   windowRequests: number;
-  /** The mechanisms of AUTH. Absent when the broker asks for no login. */
+  /** The supported AUTH mechanisms. Absent if authentication is off. */
   mechanisms?: string[];
   /**
-   * With mechanisms: who the connection is already, as by its client certificate. Absent when it
-   * has to log in first.
+   * The principal, if the connection is already authenticated, for example by a client
+   * certificate. Sent only with mechanisms.
    */
   principal?: string;
 }
@@ -157,13 +151,13 @@ export function writeHelloResponse(w: Writer, m: HelloResponse): void {
   w.tags(tags);
 }
 
-/** Names the versions of one command that a peer speaks. */
+/** The versions of one command that a peer supports. */
 export interface CommandRange {
   /** The command number. */
   command: number;
-  /** Lowest version served. */
+  /** Lowest supported version. */
   versionMin: number;
-  /** Highest version served. */
+  /** Highest supported version. */
   versionMax: number;
 }
 
@@ -184,31 +178,34 @@ export function writeCommandRange(w: Writer, m: CommandRange): void {
   w.noTags();
 }
 
-/** Lists the bounds that the broker holds each connection to. */
+/** The limits that the broker enforces on each connection. */
 export interface Limits {
   /**
-   * Largest value of a frame's length field. Only PRODUCE may use it: the payload of any other
-   * request has at most 2,035,712 bytes.
+   * Maximum value of a frame's length field. Only PRODUCE can be this large. Other request
+   * payloads are limited to 2,035,712 bytes.
    */
   frameBytesMax: number;
-  /** Largest record batch in bytes with its header. A topic may allow less (max.message.bytes). */
+  /**
+   * Maximum size of a record batch, including its header. A topic's max.message.bytes may be
+   * lower.
+   */
   batchBytesMax: number;
-  /** Most records in one batch. */
+  /** Maximum records per batch. */
   batchRecordsMax: number;
-  /** Most record bytes one FETCH asks for; larger values are treated as this one. */
+  /** Maximum record bytes per FETCH. Larger values are capped. */
   fetchBytesMax: number;
-  /** Most records one FETCH asks for; larger values are treated as this one. */
+  /** Maximum records per FETCH. Larger values are capped. */
   fetchRecordsMax: number;
-  /** Longest long-poll in milliseconds; larger values are treated as this one. */
+  /** Maximum long-poll time in milliseconds. Larger values are capped. */
   fetchWaitMsMax: number;
   /**
-   * Batches per producer and partition whose sequences the broker remembers. An idempotent
-   * producer keeps at most this many unanswered per partition.
+   * Number of batches whose sequences the broker remembers per producer and partition. An
+   * idempotent producer must not have more in flight per partition.
    */
   producerBatchesInFlightMax: number;
-  /** Open subscriptions per connection. */
+  /** Maximum open subscriptions per connection. */
   subscriptionsMax: number;
-  /** Partitions per subscription. */
+  /** Maximum partitions per subscription. */
   subscriptionPartitionsMax: number;
 }
 

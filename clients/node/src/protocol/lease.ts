@@ -2,35 +2,37 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 import { readPartitionError, readTopicPartition, type PartitionError, type TopicPartition, writePartitionError, writeTopicPartition } from './shared.js';
 
-/** Makes or changes a subscription. */
+/** Creates or changes a subscription. */
 export interface LeaseRequest {
-  /** 0 makes a new subscription; else the request id of the LEASE that made the one to change. */
+  /**
+   * 0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to
+   * change.
+   */
   subscription: bigint;
-  /** The group's name; empty when subscription is not 0. */
+  /** The group name. Empty unless subscription is 0. */
   group: string;
-  /** As in JOIN_GROUP; empty when subscription is not 0. */
+  /** As in JOIN_GROUP. Empty unless subscription is 0. */
   memberId: string;
-  /** Partitions to lease from. One that is there already is refused with INVALID_REQUEST. */
+  /** Partitions to add. One that is already subscribed returns INVALID_REQUEST. */
   add: LeasePartition[];
-  /** Partitions to stop. Leases that are out stay until they are settled or over. */
+  /** Partitions to remove. Their leases remain valid until they are settled or expire. */
   remove: TopicPartition[];
-  /** Records added to the credit. */
+  /** Records to add to the credit. */
   creditRecords: number;
   /**
-   * How long leases of the partitions of add last; 0 leaves it to the topic. Outside of the
-   * broker's range is INVALID_TIMEOUT.
+   * Lease duration for the added partitions. 0 uses the topic's setting. A value outside the
+   * broker's range returns INVALID_TIMEOUT.
    */
   ackTimeoutMs: number;
   /**
-   * Ends the subscription and gives its leases back, and the deliveries count; add and remove
-   * must be empty.
+   * Close the subscription and return its leases, each of which counts as an attempt. Requires
+   * add and remove to be empty.
    */
   close: boolean;
   /**
-   * For the partitions of add: on how many records the member works at a time; 0 does not say.
-   * Of records on their last delivery it is leased no more than so many at a time from a
-   * partition, whatever its credit: were it killed by one, all others that wait with it would be
-   * dead too.
+   * The member's concurrency for the added partitions, or 0 if unspecified. Regardless of
+   * credit, each partition leases the member at most this many records that are on their final
+   * attempt. A crash therefore cannot dead-letter records that were only prefetched.
    */
   workers?: number;
 }
@@ -81,11 +83,11 @@ export function writeLeaseRequest(w: Writer, m: LeaseRequest): void {
   w.tags(tags);
 }
 
-/** Says what could not be subscribed. Partitions without an entry are. */
+/** Lists the partitions that could not be added. All others were added. */
 export interface LeaseResponse {
-  /** The subscription's name. */
+  /** The subscription ID. */
   subscription: bigint;
-  /** The partitions of add that were refused and why. */
+  /** The rejected partitions with their errors. */
   errors: PartitionError[];
 }
 
@@ -108,20 +110,20 @@ export function writeLeaseResponse(w: Writer, m: LeaseResponse): void {
 
 /** A partition to lease from. */
 export interface LeasePartition {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
-  /** The epoch the client believes the leader to have; -1 when it does not know. */
+  /** The leader epoch that the client knows, or -1 if unknown. */
   leaderEpoch: number;
   /**
-   * From the member's assignment. It is STALE_EPOCH when the group was set to another offset
-   * since.
+   * From the member's assignment. Returns STALE_EPOCH if the group's offset has since been
+   * reset.
    */
   ownerEpoch: bigint;
   /**
-   * Where the group begins in this partition when it has not begun; -1 begins nothing. Then, and
-   * when the partition does not hold the offset, the answer is OFFSET_OUT_OF_RANGE.
+   * The start offset, used only if the group has no position in this partition yet. In that
+   * case, -1 or an offset that is not in the log returns OFFSET_OUT_OF_RANGE.
    */
   startOffset: bigint;
 }

@@ -4,19 +4,19 @@ import { readFailure, type Failure, writeFailure } from './shared.js';
 
 /** Carries leased records of one partition. */
 export interface LeasedPush {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
-  /** Epoch of the leader that sends. */
+  /** The sender's leader epoch. */
   leaderEpoch: number;
-  /** Milliseconds from the sending until the leases are over. */
+  /** Lease duration in milliseconds, counted from when the frame was sent. */
   timeoutMs: number;
-  /** The records, in the order of their offsets. */
+  /** The leased records in offset order. */
   leases: LeasedRange[];
-  /** Why no more records of this partition will come. Absent when they will. */
+  /** The error that ended delivery from this partition. Absent while delivery continues. */
   error?: Failure;
-  /** Record batches one after the other, in the order of their offsets. */
+  /** Record batches in offset order. */
   batches: Uint8Array;
 }
 
@@ -61,15 +61,18 @@ export function writeLeasedPush(w: Writer, m: LeasedPush): void {
   w.rest(m.batches);
 }
 
-/** Records that are leased together, base up to but not including next. */
+/** A range of records that are leased together. */
 export interface LeasedRange {
-  /** The first record. */
+  /** Offset of the first record. */
   baseOffset: bigint;
-  /** One more than the last record. */
+  /** The offset after the last record. */
   nextOffset: bigint;
-  /** How often they have been delivered, with this time; 1 at first. */
+  /** The attempt number of this delivery, starting at 1. */
   attempt: number;
-  /** This is their last delivery: when it fails, or the member goes away, they are dead. */
+  /**
+   * True on the final attempt. If it fails or the member disconnects, the records fail
+   * permanently.
+   */
   last?: boolean;
 }
 

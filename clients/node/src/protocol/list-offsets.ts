@@ -2,21 +2,21 @@
 import type { Reader, Writer } from '../wire.js';
 import { readFailure, type Failure, writeFailure } from './shared.js';
 
-/** Which offset is wanted. A value that is not known stays a number. */
+/** The kind of offset to look up. Unknown values are preserved as numbers. */
 export const OffsetKind = {
-  /** The first record still kept. */
+  /** The oldest retained record. */
   earliest: 0,
-  /** The high watermark: where the next visible record will be. */
+  /** The high watermark, which is the offset of the next visible record. */
   latest: 1,
-  /** The first record whose time is at or after the one given, exact inside batches. */
+  /** The first record at or after the given timestamp, even in the middle of a batch. */
   timestamp: 2,
-  /** The record with the highest time; the first of several. */
+  /** The first record with the highest timestamp. */
   maxTimestamp: 3,
 } as const;
 
-/** Says which offsets are wanted. */
+/** Lists the lookups. */
 export interface ListOffsetsRequest {
-  /** One item per offset wanted. The same partition may appear more than once. */
+  /** One item per lookup. A partition may appear more than once. */
   items: ListOffsetsItem[];
 }
 
@@ -37,7 +37,7 @@ export function writeListOffsetsRequest(w: Writer, m: ListOffsetsRequest): void 
 
 /** Carries the offsets. */
 export interface ListOffsetsResponse {
-  /** One result per item of the request in the same order. */
+  /** One result per request item, in the same order. */
   items: ListOffsetsResult[];
 }
 
@@ -56,17 +56,17 @@ export function writeListOffsetsResponse(w: Writer, m: ListOffsetsResponse): voi
   w.noTags();
 }
 
-/** One offset wanted. */
+/** One offset lookup. */
 export interface ListOffsetsItem {
-  /** The topic's id from METADATA. */
+  /** The topic ID from METADATA. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
-  /** The epoch the client believes the leader to have; -1 when it does not know. */
+  /** The leader epoch that the client knows, or -1 if unknown. */
   leaderEpoch: number;
   /** 0 earliest, 1 latest, 2 timestamp, 3 max timestamp. */
   kind: number;
-  /** Unix milliseconds; read only when kind is 2. */
+  /** Unix milliseconds. Used only if kind is 2. */
   timestampMs: bigint;
 }
 
@@ -91,17 +91,17 @@ export function writeListOffsetsItem(w: Writer, m: ListOffsetsItem): void {
   w.noTags();
 }
 
-/** One offset found. */
+/** The result of one lookup. */
 export interface ListOffsetsResult {
-  /** Why there is no answer; code NONE when there is one. */
+  /** The error, or code NONE on success. */
   error: Failure;
-  /** The offset; -1 when no record matches. */
+  /** The offset, or -1 if no record matches. */
   offset: bigint;
-  /** Time of the record at the offset for kinds 2 and 3, in Unix milliseconds; else -1. */
+  /** The record's timestamp in Unix milliseconds for kinds 2 and 3. Otherwise -1. */
   timestampMs: bigint;
   /**
-   * Leader epoch of the record at the offset; the current one when there is no record there; -1
-   * when no record matches.
+   * Leader epoch of the record at the offset, or the current epoch if there is no record there
+   * yet. -1 if no record matches.
    */
   leaderEpoch: number;
 }

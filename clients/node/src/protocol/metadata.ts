@@ -2,7 +2,7 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 import { readFailure, type Failure, writeFailure } from './shared.js';
 
-/** Which topics a METADATA request is about. A value that is not known stays a number. */
+/** The way that a METADATA request selects topics. Unknown values are preserved as numbers. */
 export const TopicSelection = {
   /** Every topic. */
   all: 0,
@@ -12,20 +12,17 @@ export const TopicSelection = {
   ids: 2,
 } as const;
 
-/** Asks about topics and brokers. */
+/** Selects the topics. */
 export interface MetadataRequest {
-  /** Which topics: 0 all, 1 names, 2 ids. 1 with no names asks for the brokers alone. */
+  /** 0 all, 1 names, 2 IDs. Use 1 with no names to get only the brokers. */
   selection: number;
   /** Topic names; empty unless selection is 1. */
   names: string[];
-  /** Topic ids; empty unless selection is 2. */
+  /** Topic IDs; empty unless selection is 2. */
   ids: string[];
-  /**
-   * Where to go on: the cursor of the previous answer, empty for the first page. Opaque to
-   * clients.
-   */
+  /** The opaque cursor from the previous page, or empty for the first page. */
   cursor: Uint8Array;
-  /** Most topics in the answer; 0 leaves it to the broker. */
+  /** Maximum topics per page. 0 uses the broker's default. */
   pageTopicsMax: number;
 }
 
@@ -54,23 +51,23 @@ export function writeMetadataRequest(w: Writer, m: MetadataRequest): void {
   w.noTags();
 }
 
-/** One page of the answer. */
+/** One page of the response. */
 export interface MetadataResponse {
   /**
-   * Version of the metadata; it never falls. An answer with a lower one is older and is dropped.
-   * When it changes between pages, start again for a consistent picture.
+   * The metadata version, which never decreases. Discard a response with a lower version than
+   * one already seen. If it changes between pages, restart for a consistent view.
    */
   metadataEpoch: bigint;
-  /** The cluster. */
+  /** The cluster ID. */
   clusterId: string;
-  /** Every broker of the cluster; on each page. */
+  /** Every broker in the cluster, repeated on each page. */
   brokers: MetadataBroker[];
   /**
-   * The topics of this page. A topic that was asked for and cannot be shown has its error set
-   * and no partitions.
+   * The topics on this page. A requested topic that is unavailable has an error and no
+   * partitions.
    */
   topics: MetadataTopic[];
-  /** Names the next page; empty on the last one. */
+  /** The cursor for the next page, or empty on the last page. */
   cursor: Uint8Array;
 }
 
@@ -99,15 +96,15 @@ export function writeMetadataResponse(w: Writer, m: MetadataResponse): void {
   w.noTags();
 }
 
-/** A broker with the address where clients reach it. */
+/** A broker and its client address. */
 export interface MetadataBroker {
-  /** The broker's node id. */
+  /** The broker's node ID. */
   nodeId: number;
   /** Host name or IP address without brackets. */
   host: string;
   /** TCP port. */
   port: number;
-  /** Its broker.rack; absent when it has none. */
+  /** The broker.rack setting. Absent if it is not set. */
   rack?: string;
 }
 
@@ -145,16 +142,13 @@ export function writeMetadataBroker(w: Writer, m: MetadataBroker): void {
 
 /** A topic with its partitions. */
 export interface MetadataTopic {
-  /** Why the topic cannot be shown; code NONE when it can. */
+  /** The error, or code NONE on success. */
   error: Failure;
-  /** The topic's name; empty when it was asked for by an id that is unknown. */
+  /** The topic name, or empty if an unknown ID was requested. */
   name: string;
-  /**
-   * The topic's id, which tells it from a deleted namesake; zeros when it was asked for by a
-   * name that is unknown.
-   */
+  /** The topic ID, or zeros if an unknown name was requested. A recreated topic has a new ID. */
   topicId: string;
-  /** The partitions 0 to count-1 in order. */
+  /** The partitions, indexed by partition number. */
   partitions: MetadataPartition[];
 }
 
@@ -179,16 +173,16 @@ export function writeMetadataTopic(w: Writer, m: MetadataTopic): void {
   w.noTags();
 }
 
-/** Says who leads a partition. Its number is its place in the list. */
+/** The leader and replicas of a partition. */
 export interface MetadataPartition {
-  /** Node id of the leader; 0 when there is none now. */
+  /** The leader's node ID, or 0 if there is no leader. */
   leader: number;
   /**
-   * Epoch of that leader; rises with each new leader. -1 when the broker does not say, as one
-   * that is alone: then send -1, or the epoch that an answer of the leader has named.
+   * The leader epoch, which increases with each new leader. A standalone broker reports -1. In
+   * that case, send -1 or an epoch from one of the leader's responses.
    */
   leaderEpoch: number;
-  /** Node ids of the replicas, ascending. */
+  /** Node IDs of the replicas, in ascending order. */
   replicas: number[];
 }
 

@@ -2,39 +2,36 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 import { readFailure, type Failure, writeFailure } from './shared.js';
 
-/** What becomes of a leased record. A value that is not known stays a number. */
+/** The outcome of a leased record. Unknown values are preserved as numbers. */
 export const Settlement = {
-  /** It is done. */
+  /** The record was processed. */
   ack: 0,
-  /**
-   * It is delivered again after the delay, or goes to the dead-letter topic when its attempts
-   * are used up.
-   */
+  /** Retry the record after a delay, or dead-letter it if it has no attempts left. */
   nack: 1,
-  /** It goes to the dead-letter topic, whatever attempts are left. */
+  /** Dead-letter the record, even if it has attempts left. */
   reject: 2,
-  /** Its lease begins anew. */
+  /** Restart the lease. */
   extend: 3,
-  /** It was not looked at: it is available at once and the delivery does not count. */
+  /** Return an unprocessed record. It is available immediately, and the attempt does not count. */
   release: 4,
   /**
-   * It is dead without a dead-letter topic, and is taken out. It needs no lease; records that
-   * are not dead are passed over and not told.
+   * Remove a dead record that was not dead-lettered. No lease is needed. Records that are not
+   * dead are silently skipped.
    */
   discard: 5,
 } as const;
 
 /** Carries the outcomes for one partition. */
 export interface SettleRequest {
-  /** The group's name. */
+  /** The group name. */
   group: string;
-  /** As in JOIN_GROUP; empty when all outcomes are discard. */
+  /** As in JOIN_GROUP. Empty if all outcomes are discard. */
   memberId: string;
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
-  /** The outcomes, 1 to 1024, in the order of their offsets; ranges may not overlap. */
+  /** 1 to 1024 outcomes in offset order. Ranges must not overlap. */
   ranges: SettledRange[];
 }
 
@@ -61,9 +58,9 @@ export function writeSettleRequest(w: Writer, m: SettleRequest): void {
   w.noTags();
 }
 
-/** Says what took effect. */
+/** Reports which outcomes took effect. */
 export interface SettleResponse {
-  /** One result per range of the request in the same order. */
+  /** One result per requested range, in the same order. */
   ranges: SettledResult[];
 }
 
@@ -82,23 +79,23 @@ export function writeSettleResponse(w: Writer, m: SettleResponse): void {
   w.noTags();
 }
 
-/** Records with one outcome, base up to but not including next. */
+/** A range of records with the same outcome. */
 export interface SettledRange {
-  /** The first record. */
+  /** Offset of the first record. */
   baseOffset: bigint;
-  /** One more than the last record. */
+  /** The offset after the last record. */
   nextOffset: bigint;
-  /** As leased; 0 for discard. */
+  /** The attempt number from LEASED, or 0 for discard. */
   attempt: number;
-  /** What becomes of them. */
+  /** The outcome. */
   outcome: number;
   /**
-   * For nack: milliseconds until they are available again; 0 leaves it to the topic's back-off,
-   * and more than 604800000 is INVALID_TIMEOUT. For extend: the lease's new length; 0 takes the
-   * one it had, and what is below 100 or above 86400000 is INVALID_TIMEOUT.
+   * For nack, the retry delay in milliseconds, up to 604800000. 0 uses the topic's backoff. For
+   * extend, the new lease duration, from 100 to 86400000. 0 keeps the previous duration. Other
+   * values return INVALID_TIMEOUT.
    */
   delayMs: number;
-  /** For nack and reject: why, for the dead-letter record; at most 1024 bytes. */
+  /** For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes. */
   reason: string;
 }
 
@@ -125,18 +122,15 @@ export function writeSettledRange(w: Writer, m: SettledRange): void {
   w.noTags();
 }
 
-/** What became of one range. */
+/** The result for one range. */
 export interface SettledResult {
-  /**
-   * LEASE_LOST when some of the records were not leased in that attempt; code NONE when all
-   * were.
-   */
+  /** LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE. */
   error: Failure;
-  /** Records for which the outcome took effect. */
+  /** Number of records for which the outcome took effect. */
   settled: number;
   /**
-   * Of them, those that are dead where they lie: nobody gets them any more, and their topic has
-   * no dead-letter topic to keep them.
+   * How many of those failed permanently in a topic without a dead-letter topic. They stay in
+   * the log and are not delivered again.
    */
   dead?: number;
 }

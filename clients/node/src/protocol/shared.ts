@@ -2,27 +2,27 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 
 /**
- * A failure: of a whole request as the payload of an ERROR frame, or of one item inside an
- * answer. The details are set where the table of errors says so.
+ * A failure of a whole request, as the payload of an ERROR frame, or of one item in a response.
+ * The error table lists the details that each code carries.
  */
 export interface Failure {
-  /** The number of the error. */
+  /** The error code. */
   code: number;
-  /** What was given, what is allowed, what to do; for people. Never branch on it. */
+  /** A human-readable description. Never branch on it. */
   text: string;
-  /** Milliseconds to wait before trying again. */
+  /** Milliseconds to wait before retrying. */
   waitMs?: number;
-  /** Who leads the partition now. */
+  /** The partition's current leader. */
   leader?: LeaderHint;
-  /** Where the log that the client has read ends in this broker's log. */
+  /** The point where the client's view diverges from this broker's log. */
   truncation?: Truncation;
-  /** The offsets that there are. */
+  /** The valid offset range. */
   offsets?: OffsetRange;
-  /** The offsets that cannot be read. */
+  /** The unreadable offsets. */
   damage?: DamagedRange;
-  /** The limit that was passed, in the unit the error's description names. */
+  /** The limit that was exceeded, in the unit that the error's description gives. */
   limit?: bigint;
-  /** The versions of the command that are served. */
+  /** The supported versions of the command. */
   versions?: VersionRange;
 }
 
@@ -112,11 +112,11 @@ export function writeFailure(w: Writer, m: Failure): void {
 
 /** The leader of a partition. */
 export interface LeaderHint {
-  /** Node id of the leader; 0 when there is none now. */
+  /** The leader's node ID, or 0 if there is no leader. */
   nodeId: number;
-  /** Its epoch; -1 when unknown. */
+  /** The leader epoch, or -1 if unknown. */
   leaderEpoch: number;
-  /** host:port where clients reach it, IPv6 hosts in brackets; empty when unknown. */
+  /** The leader's client address as host:port, with IPv6 hosts in brackets. Empty if unknown. */
   address: string;
 }
 
@@ -137,13 +137,13 @@ export function writeLeaderHint(w: Writer, m: LeaderHint): void {
   w.noTags();
 }
 
-/** The point where two logs part. */
+/** The point where two logs diverge. */
 export interface Truncation {
-  /** The largest epoch in the log that is not above the one the client has read. */
+  /** The highest epoch in the log that does not exceed the client's last epoch. */
   epoch: number;
   /**
-   * One more than the last offset of that epoch. Records the client has read from there on no
-   * longer exist.
+   * The offset after that epoch's last record. Records that the client read from this offset on
+   * no longer exist.
    */
   endOffset: bigint;
 }
@@ -163,7 +163,7 @@ export function writeTruncation(w: Writer, m: Truncation): void {
   w.noTags();
 }
 
-/** Names the offsets a partition holds. */
+/** The range of offsets in a partition. */
 export interface OffsetRange {
   /** The log start offset. */
   earliest: bigint;
@@ -186,11 +186,11 @@ export function writeOffsetRange(w: Writer, m: OffsetRange): void {
   w.noTags();
 }
 
-/** A range of offsets whose records are damaged, base up to but not including next. */
+/** A range of offsets whose records are corrupt. */
 export interface DamagedRange {
-  /** First offset that cannot be read. */
+  /** First unreadable offset. */
   baseOffset: bigint;
-  /** First offset after it that can be read again. */
+  /** First readable offset after the range. */
   nextOffset: bigint;
 }
 
@@ -209,7 +209,7 @@ export function writeDamagedRange(w: Writer, m: DamagedRange): void {
   w.noTags();
 }
 
-/** Names the versions of a command that are served. */
+/** The range of supported versions of a command. */
 export interface VersionRange {
   /** Lowest version. */
   versionMin: number;
@@ -237,8 +237,8 @@ export interface TopicConfig {
   /** The setting's key. */
   key: string;
   /**
-   * Its value as text: sizes as "1GB" or a number of bytes, times in milliseconds or as "5ms" or
-   * "7d".
+   * The value as text. Sizes are bytes or have a unit, as in "1GB". Durations are milliseconds
+   * or have a unit, as in "5ms" or "7d".
    */
   value: string;
 }
@@ -258,11 +258,11 @@ export function writeTopicConfig(w: Writer, m: TopicConfig): void {
   w.noTags();
 }
 
-/** Names a partition. */
+/** Identifies a partition. */
 export interface TopicPartition {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
 }
 
@@ -281,13 +281,13 @@ export function writeTopicPartition(w: Writer, m: TopicPartition): void {
   w.noTags();
 }
 
-/** Says why one partition was refused. */
+/** The error for one partition. */
 export interface PartitionError {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
-  /** What went wrong, with its details. */
+  /** The error and its details. */
   error: Failure;
 }
 
@@ -308,14 +308,14 @@ export function writePartitionError(w: Writer, m: PartitionError): void {
   w.noTags();
 }
 
-/**
- * The partitions that a member of a group may read. Those that it has and that are not in here
- * it gives up.
- */
+/** The partitions that a group member may read. The member must give up any others. */
 export interface GroupAssignment {
-  /** Names this assignment in HEARTBEAT. It rises with each change. */
+  /** Identifies this assignment in HEARTBEAT. It increases with each change. */
   version: bigint;
-  /** Whether these are all; false while others still have to give some up. */
+  /**
+   * True if the assignment is complete, and false while other members still have to give up
+   * partitions.
+   */
   settled: boolean;
   /** The partitions by topic. */
   topics: AssignedTopic[];
@@ -342,11 +342,11 @@ export function writeGroupAssignment(w: Writer, m: GroupAssignment): void {
 
 /** A topic with the partitions that a member may read. */
 export interface AssignedTopic {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The topic's name. */
+  /** The topic name. */
   name: string;
-  /** The partitions in the order of their numbers. */
+  /** The partitions in ascending order. */
   partitions: AssignedPartition[];
 }
 
@@ -371,11 +371,11 @@ export function writeAssignedTopic(w: Writer, m: AssignedTopic): void {
 
 /** A partition that a member may read. */
 export interface AssignedPartition {
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
   /**
-   * The epoch under which the member has it, for FETCH_OFFSETS and COMMIT_OFFSET. Whoever gets
-   * it later has a higher one.
+   * The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each later owner gets a
+   * higher one.
    */
   ownerEpoch: bigint;
 }
@@ -395,19 +395,19 @@ export function writeAssignedPartition(w: Writer, m: AssignedPartition): void {
   w.noTags();
 }
 
-/** A partition that gets other replicas, or another leader. */
+/** A change to a partition's replicas or leader. */
 export interface PartitionMove {
-  /** The topic's name. */
+  /** The topic name. */
   topic: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
-  /** The node that leads it now. */
+  /** The current leader. */
   leader: number;
-  /** The node that is to lead it; 0 when replicas move. */
+  /** The target leader, or 0 if replicas are moving. */
   nextLeader: number;
-  /** The nodes that have it now, ascending. */
+  /** The current replica nodes, in ascending order. */
   replicas: number[];
-  /** The nodes that are to have it, ascending. */
+  /** The target replica nodes, in ascending order. */
   nextReplicas: number[];
 }
 
@@ -438,11 +438,11 @@ export function writePartitionMove(w: Writer, m: PartitionMove): void {
   w.noTags();
 }
 
-/** A header of a message that waits. */
+/** A header of a scheduled message. */
 export interface ScheduledHeader {
-  /** Its name. */
+  /** The header name. */
   key: Uint8Array;
-  /** Its value. */
+  /** The header value. */
   value: Uint8Array;
 }
 
@@ -461,17 +461,17 @@ export function writeScheduledHeader(w: Writer, m: ScheduledHeader): void {
   w.noTags();
 }
 
-/** A message that waits for its time. */
+/** A message that is scheduled for later delivery. */
 export interface ScheduledMessage {
-  /** Unix milliseconds at which it is delivered. */
+  /** The delivery time in Unix milliseconds. */
   dueMs: bigint;
-  /** The partition that it goes to; -1 leaves that to its key. */
+  /** The target partition, or -1 to partition by key. */
   partition: number;
-  /** Its key; empty is none. */
+  /** The message key. Empty means no key. */
   key: Uint8Array;
-  /** Its value. */
+  /** The message value. */
   value: Uint8Array;
-  /** Its headers in order, mq-id and other attributes among them. */
+  /** The headers in order, including mq-id and other attributes. */
   headers: ScheduledHeader[];
 }
 
@@ -498,20 +498,20 @@ export function writeScheduledMessage(w: Writer, m: ScheduledMessage): void {
   w.noTags();
 }
 
-/** Delivers a message at each time of a cron expression. */
+/** A schedule that delivers a message whenever a cron expression matches. */
 export interface RecurringSchedule {
   /**
-   * Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages have it in the
-   * header mq-schedule.
+   * A name that is unique within the topic: 1 to 128 characters from A-Z a-z 0-9 . _ -.
+   * Delivered messages carry it in the mq-schedule header.
    */
   name: string;
   /** Five fields, or six with seconds first, or a descriptor such as `@daily`. */
   cron: string;
-  /** A name of the IANA database; empty is UTC. */
+  /** An IANA time zone name. Empty means UTC. */
   timeZone: string;
-  /** What becomes of times that were missed: 0 latest, 1 all, 2 none. */
+  /** The policy for missed runs: 0 latest, 1 all, 2 none. */
   catchUp: number;
-  /** The next message. Of the reserved headers it may have mq-priority. */
+  /** The next message. The only reserved header that it may have is mq-priority. */
   message: ScheduledMessage;
 }
 

@@ -2,23 +2,20 @@
 import type { Reader, Writer } from '../wire.js';
 import { readPartitionError, readTopicPartition, type PartitionError, type TopicPartition, writePartitionError, writeTopicPartition } from './shared.js';
 
-/** Makes or changes a subscription. */
+/** Creates or changes a subscription. */
 export interface SubscribeRequest {
   /**
-   * 0 makes a new subscription; else the request id of the SUBSCRIBE that made the one to
+   * 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the one to
    * change.
    */
   subscription: bigint;
-  /**
-   * Partitions to push from now on. One that is subscribed already and not in remove is refused
-   * with INVALID_REQUEST.
-   */
+  /** Partitions to add. One that is already subscribed and not in remove returns INVALID_REQUEST. */
   add: SubscribePartition[];
-  /** Partitions to stop. One that is not subscribed is ignored. */
+  /** Partitions to remove. One that is not subscribed is ignored. */
   remove: TopicPartition[];
-  /** Record bytes added to the subscription's credit. */
+  /** Record bytes to add to the credit. */
   creditBytes: bigint;
-  /** Ends the subscription; add and remove must be empty. */
+  /** Close the subscription. Requires add and remove to be empty. */
   close: boolean;
 }
 
@@ -47,11 +44,11 @@ export function writeSubscribeRequest(w: Writer, m: SubscribeRequest): void {
   w.noTags();
 }
 
-/** Says what could not be subscribed. Partitions without an entry are. */
+/** Lists the partitions that could not be added. All others were added. */
 export interface SubscribeResponse {
-  /** The subscription's name. */
+  /** The subscription ID. */
   subscription: bigint;
-  /** The partitions of add that were refused and why. */
+  /** The rejected partitions with their errors. */
   errors: PartitionError[];
 }
 
@@ -72,26 +69,26 @@ export function writeSubscribeResponse(w: Writer, m: SubscribeResponse): void {
   w.noTags();
 }
 
-/** A partition to be pushed. */
+/** A partition to subscribe to. */
 export interface SubscribePartition {
-  /** The topic's id from METADATA. */
+  /** The topic ID from METADATA. */
   topicId: string;
-  /** The partition's number. */
+  /** The partition number. */
   partition: number;
   /**
-   * The epoch the client believes the leader to have; -1 when it does not know. -2 lets a
-   * follower that keeps up answer, with what it knows to be committed; after any refusal of a
-   * follower ask the leader.
+   * The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
+   * return the records that it knows are committed. After any error from a follower, use the
+   * leader.
    */
   leaderEpoch: number;
   /**
-   * Offset of the first record wanted, from the log start offset to the log end offset; from the
-   * high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
+   * First offset to read. At or above the high watermark, the broker waits. Outside the range
+   * from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
    */
   offset: bigint;
-  /** Leader epoch of the last record read; -1 when none. */
+  /** Leader epoch of the last record read, or -1 if none. */
   lastEpoch: number;
-  /** Any number; each DELIVER of this partition repeats it. */
+  /** Any number. Every DELIVER for this partition echoes it. */
   cookie: number;
 }
 

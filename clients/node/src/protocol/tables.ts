@@ -43,7 +43,7 @@ import { readFailure, writeFailure } from './shared.js';
 import { readSubscribeRequest, readSubscribeResponse, writeSubscribeRequest, writeSubscribeResponse } from './subscribe.js';
 import { readVerifyTopicRequest, readVerifyTopicResponse, writeVerifyTopicRequest, writeVerifyTopicResponse } from './verify-topic.js';
 
-/** The commands by number, with the lowest and highest version of the layouts here. */
+/** The commands by number, with the versions that this client supports. */
 export const commands = {
   HELLO: { number: 0, versionMin: 1, versionMax: 1, served: true },
   AUTH: { number: 1, versionMin: 1, versionMax: 1, served: true },
@@ -90,155 +90,152 @@ export const commands = {
   ERROR: { number: 127, versionMin: 1, versionMax: 1, served: true },
 } as const;
 
-/** The error codes. Numbers are never used again. */
+/** The error codes. Numbers are never reused. */
 export const codes = {
-  /** Used inside items only; an ERROR frame never carries it. */
+  /** Used only inside items, never in an ERROR frame. */
   NONE: { number: 0, retriable: false, text: "no error" },
-  /** A bug of the broker. It logs what happened. */
-  INTERNAL: { number: 1, retriable: false, text: "the broker failed in a way it has no code for" },
+  /** This is a bug in the broker. Its log has the details. */
+  INTERNAL: { number: 1, retriable: false, text: "internal broker error" },
   /** The connection stays open. */
-  UNKNOWN_COMMAND: { number: 2, retriable: false, text: "the broker does not serve this command" },
+  UNKNOWN_COMMAND: { number: 2, retriable: false, text: "the broker does not support this command" },
   /** The connection stays open. */
-  UNSUPPORTED_VERSION: { number: 3, retriable: false, text: "the broker does not serve this version of the command" },
+  UNSUPPORTED_VERSION: { number: 3, retriable: false, text: "the broker does not support this version of the command" },
   /**
-   * The text names the field and its place. The connection is closed only when the framing
-   * itself is broken.
+   * The text names the field and its position. The connection is closed only if the framing is
+   * broken.
    */
-  MALFORMED_REQUEST: { number: 4, retriable: false, text: "the request's bytes do not follow the protocol" },
-  /** The limit is the largest value of the length field in bytes. The connection is closed. */
-  FRAME_TOO_LARGE: { number: 5, retriable: false, text: "the frame is larger than allowed" },
+  MALFORMED_REQUEST: { number: 4, retriable: false, text: "the request is malformed" },
+  /** The limit is the maximum value of the length field. The connection is closed. */
+  FRAME_TOO_LARGE: { number: 5, retriable: false, text: "the frame is too large" },
   /** The connection is closed. */
-  HANDSHAKE_REQUIRED: { number: 6, retriable: false, text: "HELLO has to come first" },
-  /** The broker requires a login, or has refused one. Its audit log says why. */
-  UNAUTHENTICATED: { number: 7, retriable: false, text: "the connection is not logged in" },
+  HANDSHAKE_REQUIRED: { number: 6, retriable: false, text: "the first request must be HELLO" },
+  /** Authentication is required or has failed. The broker's audit log has the reason. */
+  UNAUTHENTICATED: { number: 7, retriable: false, text: "the connection is not authenticated" },
   /** The limit is the window in bytes. The connection is closed. */
-  WINDOW_EXCEEDED: { number: 8, retriable: false, text: "the connection has more unanswered than its window allows" },
-  /** Nothing was done. Try again after the wait. */
-  OVERLOADED: { number: 9, retriable: true, text: "the broker has no room for the request now" },
-  /** What was asked for may still happen. An idempotent producer may safely send again. */
-  TIMED_OUT: { number: 10, retriable: true, text: "the request took longer than its timeout" },
-  /** Connect to another broker or to this one later. */
+  WINDOW_EXCEEDED: { number: 8, retriable: false, text: "the requests in flight exceed the connection's window" },
+  /** The request had no effect. Retry after the wait. */
+  OVERLOADED: { number: 9, retriable: true, text: "the broker is overloaded" },
+  /** It may still take effect. An idempotent producer can safely resend. */
+  TIMED_OUT: { number: 10, retriable: true, text: "the request timed out" },
+  /** Connect to another broker, or retry this one later. */
   SHUTTING_DOWN: { number: 11, retriable: true, text: "the broker is shutting down" },
-  /** The text names the field and what is allowed. */
-  INVALID_REQUEST: { number: 12, retriable: false, text: "a field has a value that is not allowed" },
+  /** The text names the field and the allowed values. */
+  INVALID_REQUEST: { number: 12, retriable: false, text: "the request has an invalid field" },
   /** The limit is a number of connections. The connection is closed. */
-  TOO_MANY_CONNECTIONS: { number: 13, retriable: true, text: "the broker has as many connections as it allows" },
+  TOO_MANY_CONNECTIONS: { number: 13, retriable: true, text: "the broker has reached its connection limit" },
   /** The limit is the number allowed. */
-  TOO_MANY_SUBSCRIPTIONS: { number: 14, retriable: false, text: "the connection has as many subscriptions or subscribed partitions as allowed" },
+  TOO_MANY_SUBSCRIPTIONS: { number: 14, retriable: false, text: "the connection has too many subscriptions or subscribed partitions" },
   /** The connection is closed. */
-  CONNECTION_IDLE: { number: 15, retriable: true, text: "nothing was heard from the client for too long" },
-  /** The limit is the number of bytes that may wait to be read. The connection is closed. */
-  SLOW_CONSUMER: { number: 16, retriable: true, text: "the client does not read what it is sent" },
-  /** It was never made or has been closed. */
-  UNKNOWN_SUBSCRIPTION: { number: 17, retriable: false, text: "the connection has no such subscription" },
-  /** The text names the principal, the right and what it is needed on. Nothing was done. */
-  NOT_ALLOWED: { number: 18, retriable: false, text: "the principal lacks a right" },
+  CONNECTION_IDLE: { number: 15, retriable: true, text: "the connection was idle for too long" },
+  /** The limit is the maximum number of unread bytes. The connection is closed. */
+  SLOW_CONSUMER: { number: 16, retriable: true, text: "the client is reading too slowly" },
+  /** It was never created on this connection, or it has been closed. */
+  UNKNOWN_SUBSCRIPTION: { number: 17, retriable: false, text: "the subscription does not exist" },
+  /** The text names the principal, the permission and the resource. The request had no effect. */
+  NOT_ALLOWED: { number: 18, retriable: false, text: "permission denied" },
   /**
-   * Credentials expired or were removed, or a right to read was taken away. The connection is
-   * closed; connect and log in anew.
+   * The credentials expired or were removed, or a read permission was revoked. The connection is
+   * closed. Reconnect and authenticate again.
    */
-  LOGIN_ENDED: { number: 19, retriable: true, text: "the login of the connection has ended" },
+  LOGIN_ENDED: { number: 19, retriable: true, text: "the connection's authentication is no longer valid" },
   /**
-   * Also answered for an id whose topic has been deleted, even when a namesake exists. Refresh
-   * the metadata.
+   * Also returned for the ID of a deleted topic, even if its name has been reused. Refresh the
+   * metadata.
    */
   UNKNOWN_TOPIC: { number: 30, retriable: false, text: "the topic does not exist" },
   /** Nothing was changed. */
-  TOPIC_EXISTS: { number: 31, retriable: false, text: "a topic of this name exists" },
-  /** The text says which names are. */
-  INVALID_NAME: { number: 32, retriable: false, text: "the name is not allowed" },
-  /** The limit is the topic's number of partitions. */
+  TOPIC_EXISTS: { number: 31, retriable: false, text: "the topic already exists" },
+  /** The text describes the allowed names. */
+  INVALID_NAME: { number: 32, retriable: false, text: "the name is invalid" },
+  /** The limit is the topic's partition count. */
   INVALID_PARTITION: { number: 33, retriable: false, text: "the topic has no such partition" },
-  /** The limit is the largest number allowed. */
-  INVALID_PARTITION_COUNT: { number: 34, retriable: false, text: "the number of partitions is not allowed" },
-  /** The limit is the number of brokers there are. */
-  INVALID_REPLICATION_FACTOR: { number: 35, retriable: false, text: "the number of replicas is not allowed" },
-  /** The text names each wrong key and value, and the nearest known key. */
-  INVALID_CONFIG: { number: 36, retriable: false, text: "a topic setting is not allowed" },
-  /** Send to the leader; refresh the metadata when it is not named. */
+  /** The limit is the maximum count. */
+  INVALID_PARTITION_COUNT: { number: 34, retriable: false, text: "the partition count is invalid" },
+  /** The limit is the number of brokers. */
+  INVALID_REPLICATION_FACTOR: { number: 35, retriable: false, text: "the replication factor is invalid" },
+  /** The text lists each invalid key and value, and the closest known key. */
+  INVALID_CONFIG: { number: 36, retriable: false, text: "a setting is invalid" },
+  /** Send the request to the leader. Refresh the metadata if the error does not name one. */
   NOT_LEADER: { number: 50, retriable: true, text: "this broker does not lead the partition" },
-  /** Refresh the metadata and send again. */
-  FENCED_LEADER_EPOCH: { number: 51, retriable: true, text: "the request names a leader epoch that has passed" },
-  /** Send again after a moment. */
-  UNKNOWN_LEADER_EPOCH: { number: 52, retriable: true, text: "the request names a leader epoch that this broker has not heard of yet" },
-  /** The client's policy decides: go on at the end offset or tell the application. */
-  LOG_TRUNCATED: { number: 53, retriable: false, text: "records that the client has read no longer exist" },
+  /** Refresh the metadata and retry. */
+  FENCED_LEADER_EPOCH: { number: 51, retriable: true, text: "the request's leader epoch is out of date" },
+  /** Retry after a short wait. */
+  UNKNOWN_LEADER_EPOCH: { number: 52, retriable: true, text: "the request's leader epoch is newer than the broker's" },
+  /** Depending on its policy, the client continues at the end offset or reports the error. */
+  LOG_TRUNCATED: { number: 53, retriable: false, text: "the log was truncated, and messages that the client has read no longer exist" },
   /**
-   * The client's policy decides: go on at the earliest or latest offset, or tell the
-   * application.
+   * Depending on its policy, the client continues at the earliest or latest offset, or reports
+   * the error.
    */
-  OFFSET_OUT_OF_RANGE: { number: 54, retriable: false, text: "the partition does not hold this offset" },
+  OFFSET_OUT_OF_RANGE: { number: 54, retriable: false, text: "the offset is out of range" },
   /**
-   * It has no leader, is still recovering, or was found damaged and is set aside; the text says
+   * It has no leader, is still recovering, or is offline because of corruption. The text says
    * which.
    */
-  PARTITION_UNAVAILABLE: { number: 55, retriable: true, text: "the partition cannot serve now" },
-  /** The range cannot be read; what is before and after can. Go on at its next offset. */
-  CORRUPT_RECORD: { number: 56, retriable: false, text: "stored records are damaged" },
+  PARTITION_UNAVAILABLE: { number: 55, retriable: true, text: "the partition is unavailable" },
+  /** Only the reported range is unreadable. Continue at its next offset. */
+  CORRUPT_RECORD: { number: 56, retriable: false, text: "stored messages are corrupt" },
   /**
-   * Nothing was stored. When only the checksum is wrong the bytes changed on the way: sending it
-   * a few times more may help.
+   * Nothing was stored. A checksum mismatch alone suggests corruption in transit, so a few
+   * retries may help.
    */
-  CORRUPT_BATCH: { number: 70, retriable: false, text: "the batch that was sent is damaged or breaks the layout" },
+  CORRUPT_BATCH: { number: 70, retriable: false, text: "the batch is corrupt or malformed" },
   /**
-   * The limit is in bytes of the batch with its header, or of its records after decompression;
-   * the text says which. Nothing was stored.
+   * The limit is in bytes, either of the batch with its header or of its decompressed records.
+   * The text says which. Nothing was stored.
    */
-  BATCH_TOO_LARGE: { number: 71, retriable: false, text: "the batch is larger than allowed" },
+  BATCH_TOO_LARGE: { number: 71, retriable: false, text: "the batch is too large" },
   /** The limit is message.timestamp.ahead.max.ms. Nothing was stored. */
-  INVALID_TIMESTAMP: { number: 72, retriable: false, text: "a record's time is too far ahead or negative" },
+  INVALID_TIMESTAMP: { number: 72, retriable: false, text: "a timestamp is negative or too far in the future" },
   /** Nothing was stored. */
-  UNSUPPORTED_COMPRESSION: { number: 73, retriable: false, text: "the batch names a codec that does not exist" },
-  /** Nothing was stored. The id is no longer its own: it stops, or goes on under a new one. */
-  INVALID_PRODUCER_EPOCH: { number: 74, retriable: false, text: "a newer producer with this id has taken over" },
-  /** A batch before it was lost or refused. Nothing was stored. */
-  OUT_OF_ORDER_SEQUENCE: { number: 75, retriable: false, text: "the batch's sequence does not follow the last one" },
+  UNSUPPORTED_COMPRESSION: { number: 73, retriable: false, text: "the batch's compression is not supported" },
+  /** Nothing was stored. The producer must stop or get a new ID. */
+  INVALID_PRODUCER_EPOCH: { number: 74, retriable: false, text: "a newer producer has taken over this producer ID" },
+  /** An earlier batch was lost or rejected. Nothing was stored. */
+  OUT_OF_ORDER_SEQUENCE: { number: 75, retriable: false, text: "the batch's sequence number is out of order" },
   /**
-   * Its state was dropped after long idleness. Ask for a new producer id. Whether earlier
-   * attempts of the batch were stored is not known any more.
+   * The producer's state expired while it was idle. Get a new producer ID. Earlier attempts of
+   * the batch may or may not have been stored.
    */
-  UNKNOWN_PRODUCER: { number: 76, retriable: false, text: "the partition knows nothing of this producer and its sequence does not begin at 0" },
+  UNKNOWN_PRODUCER: { number: 76, retriable: false, text: "the partition does not know this producer, and its sequence does not start at 0" },
   /** It was not stored again. */
-  DUPLICATE_SEQUENCE: { number: 77, retriable: false, text: "the batch was stored before but so long ago that its offset is no longer known" },
+  DUPLICATE_SEQUENCE: { number: 77, retriable: false, text: "the batch is a duplicate, and its original offset is no longer known" },
   /** Nothing was stored. Reads, trims and deletes still work. */
   STORAGE_FULL: { number: 90, retriable: true, text: "the disk is full" },
   /** Nothing was acknowledged. */
   STORAGE_ERROR: { number: 91, retriable: true, text: "the disk failed" },
-  /** It was never made, was deleted, or had neither members nor commits for offsets.retention. */
+  /** It was never created, was deleted, or had no members or commits for offsets.retention. */
   UNKNOWN_GROUP: { number: 110, retriable: false, text: "the group does not exist" },
   /**
-   * It was removed: it was not heard of for its session time-out, did not give partitions up in
-   * time, or somebody removed it. What it has is no longer its own. It may join again, under a
-   * new id so that late words of the old membership are told from it.
+   * The member missed its session timeout, did not give up partitions in time, or was removed by
+   * an operator. It no longer owns its partitions. It can rejoin with a new ID, which
+   * distinguishes it from late requests of the old membership.
    */
   UNKNOWN_MEMBER: { number: 111, retriable: false, text: "the group has no such member" },
   /**
-   * A later owner has the partition, or another process has joined under the same instance id.
+   * The partition has a newer owner, or another process joined with the same instance ID.
    * Nothing was changed.
    */
-  STALE_EPOCH: { number: 112, retriable: false, text: "somebody else has taken over" },
-  /** Nothing was changed. Stop them first. */
+  STALE_EPOCH: { number: 112, retriable: false, text: "another consumer has taken over" },
+  /** Nothing was changed. Stop the members first. */
   GROUP_NOT_EMPTY: { number: 113, retriable: false, text: "the group has members" },
-  /** A group is a stream group or a queue group while it exists. */
-  GROUP_KIND_MISMATCH: { number: 114, retriable: false, text: "the group is of the other kind" },
+  /** A group is either a consumer group or a queue group for as long as it exists. */
+  GROUP_KIND_MISMATCH: { number: 114, retriable: false, text: "the group is of a different kind" },
   /**
-   * The text says what of: members of a group, groups of a coordinator, groups that have
-   * committed to a partition. The limit is how many there may be.
+   * The text says which: members per group, groups per coordinator, or groups with commits in a
+   * partition. The limit is the maximum number.
    */
-  GROUP_FULL: { number: 115, retriable: false, text: "no more fit" },
+  GROUP_FULL: { number: 115, retriable: false, text: "a limit on groups or members has been reached" },
   /**
-   * The text names the time-out and its range in milliseconds; the limit is the nearest value
-   * that is allowed.
+   * The text names the timeout and its range in milliseconds. The limit is the closest allowed
+   * value.
    */
-  INVALID_TIMEOUT: { number: 116, retriable: false, text: "a time-out is missing or outside of what is allowed" },
-  /**
-   * The lease was over, or the records were settled before. The late word is harmless and
-   * changes nothing.
-   */
-  LEASE_LOST: { number: 117, retriable: false, text: "the records are not leased to the member in this attempt any more" },
+  INVALID_TIMEOUT: { number: 116, retriable: false, text: "a timeout is missing or out of range" },
+  /** The lease expired or the records were already settled. The late outcome has no effect. */
+  LEASE_LOST: { number: 117, retriable: false, text: "the lease for this attempt has ended" },
 } as const;
 
-/** How each message is read and written, by its name in the golden vectors. */
+/** The codec of each message, keyed by its name in the golden vectors. */
 export const messages = {
   hello_request: { read: readHelloRequest, write: writeHelloRequest },
   hello_response: { read: readHelloResponse, write: writeHelloResponse },
@@ -325,7 +322,7 @@ export const messages = {
   error_response: { read: readFailure, write: writeFailure },
 } as const;
 
-/** How each request that has an answer is written, and that is read. */
+/** The request encoder and response decoder of each command that has a response. */
 export const calls = {
   hello: { command: 0, version: 1, write: writeHelloRequest, read: readHelloResponse },
   auth: { command: 1, version: 1, write: writeAuthRequest, read: readAuthResponse },

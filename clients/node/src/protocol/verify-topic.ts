@@ -4,9 +4,9 @@ import { readFailure, type Failure, writeFailure } from './shared.js';
 
 /** Names the topic. */
 export interface VerifyTopicRequest {
-  /** The topic's name; empty when the id is given. */
+  /** The topic name, or empty if the ID is given. */
   name: string;
-  /** The topic's id; zeros when the name is given. Exactly one of the two is given. */
+  /** The topic ID, or zeros if the name is given. Give exactly one of the two. */
   topicId: string;
 }
 
@@ -25,13 +25,13 @@ export function writeVerifyTopicRequest(w: Writer, m: VerifyTopicRequest): void 
   w.noTags();
 }
 
-/** Says what will be read. */
+/** Describes the data to be verified. */
 export interface VerifyTopicResponse {
-  /** The topic's id. */
+  /** The topic ID. */
   topicId: string;
-  /** The topic's name. */
+  /** The topic name. */
   name: string;
-  /** The partitions 0 to count-1 in order. */
+  /** The partitions, indexed by partition number. */
   partitions: VerifyPartition[];
 }
 
@@ -54,11 +54,11 @@ export function writeVerifyTopicResponse(w: Writer, m: VerifyTopicResponse): voi
   w.noTags();
 }
 
-/** A partition that is to be verified. Its number is its place in the list. */
+/** A partition to be verified. */
 export interface VerifyPartition {
-  /** Why it is not verified; code NONE when it is. */
+  /** The error, or code NONE if verification was queued. */
   error: Failure;
-  /** Bytes that are read. */
+  /** Bytes to be read. */
   sealedBytes: bigint;
 }
 

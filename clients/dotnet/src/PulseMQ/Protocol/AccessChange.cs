@@ -4,28 +4,28 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One change.</summary>
+/// <summary>One change to a principal.</summary>
 public sealed record AccessChange : IStructure<AccessChange>
 {
-    /// <summary>What is done.</summary>
+    /// <summary>The operation.</summary>
     public required AccessOp Op { get; init; }
 
-    /// <summary>To whom.</summary>
+    /// <summary>The principal to change.</summary>
     public required string Principal { get; init; }
 
-    /// <summary>Of grant and revoke.</summary>
+    /// <summary>For grant and revoke.</summary>
     public AccessGrant? Grant { get; set; }
 
-    /// <summary>Of assign and unassign: role:NAME.</summary>
+    /// <summary>For assign and unassign, as role:NAME.</summary>
     public string Role { get; set; } = "";
 
-    /// <summary>Of set_secret.</summary>
+    /// <summary>For set_secret.</summary>
     public AccessSecret? Secret { get; set; }
 
-    /// <summary>Of set_secret; at most a year.</summary>
+    /// <summary>For set_secret. At most one year.</summary>
     public ulong KeepOldMs { get; set; }
 
-    /// <summary>Of set_quota.</summary>
+    /// <summary>For set_quota.</summary>
     public AccessQuota? Quota { get; set; }
 
     /// <inheritdoc/>

@@ -4,25 +4,25 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A right on a name, or on all names that begin with it.</summary>
+/// <summary>A permission on one name, or on all names with a prefix.</summary>
 public sealed record AccessGrant : IStructure<AccessGrant>
 {
-    /// <summary>What may be done.</summary>
+    /// <summary>The permission.</summary>
     public required Right Right { get; init; }
 
-    /// <summary>With what.</summary>
+    /// <summary>The resource type.</summary>
     public required Resource Resource { get; init; }
 
-    /// <summary>Of the topic or group; empty for the cluster.</summary>
+    /// <summary>The topic or group name. Empty for the cluster.</summary>
     public required string Name { get; init; }
 
-    /// <summary>It holds for every name that begins with name.</summary>
+    /// <summary>True if name is a prefix.</summary>
     public required bool Prefix { get; init; }
 
-    /// <summary>Set by the broker: who gave it.</summary>
+    /// <summary>The principal that granted it. Set by the broker.</summary>
     public string GrantedBy { get; set; } = "";
 
-    /// <summary>Set by the broker: when, in Unix milliseconds.</summary>
+    /// <summary>When it was granted, in Unix milliseconds. Set by the broker.</summary>
     public ulong GrantedMs { get; set; }
 
     /// <inheritdoc/>

@@ -3,45 +3,46 @@
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// What a change does to its principal. A value that is not known stays as it is.
+/// The operation that a change applies to its principal. Unknown values are preserved.
 /// </summary>
 public enum AccessOp : byte
 {
-    /// <summary>Makes a user or a role.</summary>
+    /// <summary>Creates a user or a role.</summary>
     Create = 0,
 
     /// <summary>
-    /// Removes it with its secrets, grants and quota; a role is taken from all who have it.
+    /// Deletes the principal with its passwords, grants and quota. A deleted role is unassigned
+    /// everywhere.
     /// </summary>
     Delete = 1,
 
-    /// <summary>Ends and refuses its logins.</summary>
+    /// <summary>Closes the principal's connections and rejects its authentication.</summary>
     Disable = 2,
 
-    /// <summary>Undoes disable.</summary>
+    /// <summary>Reverses disable.</summary>
     Enable = 3,
 
     /// <summary>
-    /// Gives a user a new secret. The one before stays valid for keep_old_ms, for which both need
-    /// the same salt.
+    /// Sets a user's password. The previous one stays valid for keep_old_ms, which requires both
+    /// to have the same salt.
     /// </summary>
     SetSecret = 4,
 
-    /// <summary>Ends the older of two secrets now.</summary>
+    /// <summary>Revokes the older of two passwords immediately.</summary>
     DropOldSecret = 5,
 
-    /// <summary>Adds a grant, unless it is there.</summary>
+    /// <summary>Adds a grant if it does not exist.</summary>
     Grant = 6,
 
-    /// <summary>Removes a grant that is there in exactly this form.</summary>
+    /// <summary>Removes the grant that matches exactly.</summary>
     Revoke = 7,
 
-    /// <summary>Gives it a role.</summary>
+    /// <summary>Assigns a role.</summary>
     Assign = 8,
 
-    /// <summary>Takes a role from it.</summary>
+    /// <summary>Unassigns a role.</summary>
     Unassign = 9,
 
-    /// <summary>Replaces its quota.</summary>
+    /// <summary>Replaces the quota.</summary>
     SetQuota = 10,
 }

@@ -4,25 +4,25 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A principal with all that is said of it.</summary>
+/// <summary>A principal with its passwords, roles, grants and quota.</summary>
 public sealed record AccessPrincipal : IStructure<AccessPrincipal>
 {
-    /// <summary>With its kind.</summary>
+    /// <summary>The name, including its kind.</summary>
     public required string Name { get; init; }
 
-    /// <summary>It cannot log in.</summary>
+    /// <summary>True if it cannot authenticate.</summary>
     public required bool Disabled { get; init; }
 
-    /// <summary>Of a user: at most two, the newer one first.</summary>
+    /// <summary>A user's password verifiers: at most two, newest first.</summary>
     public required IReadOnlyList<AccessSecret> Secrets { get; init; }
 
-    /// <summary>As role:NAME.</summary>
+    /// <summary>Its roles, as role:NAME.</summary>
     public required IReadOnlyList<string> Roles { get; init; }
 
-    /// <summary>Its own, without those of its roles.</summary>
+    /// <summary>Its direct grants, excluding those of its roles.</summary>
     public required IReadOnlyList<AccessGrant> Grants { get; init; }
 
-    /// <summary>Its bounds.</summary>
+    /// <summary>Its quota.</summary>
     public required AccessQuota Quota { get; init; }
 
     /// <inheritdoc/>

@@ -4,16 +4,16 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>The most that a principal may use of each broker; 0 is no bound.</summary>
+/// <summary>The limits of a principal on each broker. 0 means unlimited.</summary>
 public sealed record AccessQuota : IStructure<AccessQuota>
 {
-    /// <summary>Bytes of batches sent in a second; at least 1,024.</summary>
+    /// <summary>Batch bytes produced per second. At least 1,024.</summary>
     public required ulong ProduceBytes { get; init; }
 
-    /// <summary>Bytes of batches read in a second; at least 1,024.</summary>
+    /// <summary>Batch bytes consumed per second. At least 1,024.</summary>
     public required ulong FetchBytes { get; init; }
 
-    /// <summary>Connections at one time.</summary>
+    /// <summary>Concurrent connections.</summary>
     public required uint Connections { get; init; }
 
     /// <inheritdoc/>

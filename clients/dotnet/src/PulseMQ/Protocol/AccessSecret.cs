@@ -5,7 +5,7 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// The SCRAM-SHA-256 verifier of a secret, after 4,096 iterations. The secret itself is never
+/// The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never
 /// sent.
 /// </summary>
 public sealed record AccessSecret : IStructure<AccessSecret>
@@ -13,16 +13,16 @@ public sealed record AccessSecret : IStructure<AccessSecret>
     /// <summary>16 bytes.</summary>
     public required ReadOnlyMemory<byte> Salt { get; init; }
 
-    /// <summary>32 bytes; empty in answers.</summary>
+    /// <summary>32 bytes. Empty in responses.</summary>
     public required ReadOnlyMemory<byte> StoredKey { get; init; }
 
-    /// <summary>32 bytes; empty in answers.</summary>
+    /// <summary>32 bytes. Empty in responses.</summary>
     public required ReadOnlyMemory<byte> ServerKey { get; init; }
 
-    /// <summary>Set by the broker, in Unix milliseconds.</summary>
+    /// <summary>Creation time in Unix milliseconds. Set by the broker.</summary>
     public ulong CreatedMs { get; set; }
 
-    /// <summary>Set by the broker: when a replaced secret ends.</summary>
+    /// <summary>When a replaced password expires. Set by the broker.</summary>
     public ulong ExpiresMs { get; set; }
 
     /// <inheritdoc/>

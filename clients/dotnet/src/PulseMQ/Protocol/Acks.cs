@@ -2,12 +2,12 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>When a PRODUCE is answered. A value that is not known stays as it is.</summary>
+/// <summary>The acknowledgment mode of a PRODUCE. Unknown values are preserved.</summary>
 public enum Acks : byte
 {
-    /// <summary>Success is not answered.</summary>
+    /// <summary>Do not respond on success.</summary>
     None = 0,
 
-    /// <summary>Answered once the topic's durability is reached.</summary>
+    /// <summary>Respond when the batch has reached the topic's durability level.</summary>
     Durable = 1,
 }

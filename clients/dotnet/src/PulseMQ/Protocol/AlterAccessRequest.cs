@@ -10,7 +10,7 @@ public sealed record AlterAccessRequest : IMessage<AlterAccessRequest>
     /// <summary>1 to 1,000 changes.</summary>
     public required IReadOnlyList<AccessChange> Changes { get; init; }
 
-    /// <summary>Milliseconds to wait; 0 takes the broker's default.</summary>
+    /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
     /// <inheritdoc/>

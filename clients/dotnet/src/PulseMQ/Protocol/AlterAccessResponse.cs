@@ -4,11 +4,12 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says that all were made.</summary>
+/// <summary>Confirms that all changes were applied.</summary>
 public sealed record AlterAccessResponse : IMessage<AlterAccessResponse>
 {
     /// <summary>
-    /// They made the first user: brokers with security.login=auto require logins from now on.
+    /// True if the request created the first user. Brokers with security.login=auto now require
+    /// authentication.
     /// </summary>
     public required bool FirstUser { get; init; }
 

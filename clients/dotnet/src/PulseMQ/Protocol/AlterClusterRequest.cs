@@ -5,35 +5,37 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Says what to do. Fields that the action does not name are zero or empty.
+/// Describes the operation. Fields that the action does not use are zero or empty.
 /// </summary>
 public sealed record AlterClusterRequest : IMessage<AlterClusterRequest>
 {
-    /// <summary>What to do.</summary>
+    /// <summary>The operation.</summary>
     public required ClusterAction Action { get; init; }
 
-    /// <summary>A node.</summary>
+    /// <summary>The node ID.</summary>
     public required uint NodeId { get; init; }
 
-    /// <summary>A topic's name.</summary>
+    /// <summary>The topic name.</summary>
     public required string Topic { get; init; }
 
-    /// <summary>A partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>Node ids in any order; for a move, as many as the topic has replicas.</summary>
+    /// <summary>
+    /// Node IDs in any order. A move needs as many as the topic's replication factor.
+    /// </summary>
     public required IReadOnlyList<uint> Replicas { get; init; }
 
-    /// <summary>A number of replicas: 1 to 7, and at most that of the nodes.</summary>
+    /// <summary>The replication factor: 1 to 7, and at most the number of nodes.</summary>
     public required ushort Factor { get; init; }
 
-    /// <summary>A feature level.</summary>
+    /// <summary>The feature level.</summary>
     public required ushort Level { get; init; }
 
-    /// <summary>Check everything and list the moves, change nothing.</summary>
+    /// <summary>Validate the request and list the moves without changing anything.</summary>
     public required bool ValidateOnly { get; init; }
 
-    /// <summary>Milliseconds to wait for the change; 0 takes the broker's default.</summary>
+    /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
     /// <inheritdoc/>

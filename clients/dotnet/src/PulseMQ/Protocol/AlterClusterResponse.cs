@@ -4,11 +4,11 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what follows from it.</summary>
+/// <summary>Lists the resulting moves.</summary>
 public sealed record AlterClusterResponse : IMessage<AlterClusterResponse>
 {
     /// <summary>
-    /// The first 10,000 moves that are to be expected, those of earlier orders included.
+    /// The first 10,000 expected moves, including those of earlier operations.
     /// </summary>
     public required IReadOnlyList<PartitionMove> Moves { get; init; }
 

@@ -7,22 +7,21 @@ namespace PulseMQ.Protocol;
 /// <summary>Names the group and the changes.</summary>
 public sealed record AlterQueueRequest : IMessage<AlterQueueRequest>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
     /// <summary>
-    /// Settings to change. A key given twice, also once here and once in unset, is
-    /// INVALID_CONFIG.
+    /// Settings to change. A key that appears twice, in set or unset, returns INVALID_CONFIG.
     /// </summary>
     public required IReadOnlyList<TopicConfig> Set { get; init; }
 
-    /// <summary>Keys that go back to their default.</summary>
+    /// <summary>Keys to reset to their defaults.</summary>
     public required IReadOnlyList<string> Unset { get; init; }
 
-    /// <summary>Check everything, change nothing.</summary>
+    /// <summary>Validate the request without changing anything.</summary>
     public required bool ValidateOnly { get; init; }
 
-    /// <summary>Milliseconds to wait for the change; 0 takes the broker's default.</summary>
+    /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
     /// <inheritdoc/>

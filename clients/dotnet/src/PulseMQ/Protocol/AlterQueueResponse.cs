@@ -4,7 +4,7 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says that the change is durable.</summary>
+/// <summary>Confirms that the change is durable.</summary>
 public sealed record AlterQueueResponse : IMessage<AlterQueueResponse>
 {
     /// <inheritdoc/>

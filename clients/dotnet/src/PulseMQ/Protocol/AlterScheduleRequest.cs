@@ -7,18 +7,16 @@ namespace PulseMQ.Protocol;
 /// <summary>Carries the schedule.</summary>
 public sealed record AlterScheduleRequest : IMessage<AlterScheduleRequest>
 {
-    /// <summary>The id of the schedule topic from METADATA.</summary>
+    /// <summary>The ID of the schedule topic, from METADATA.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>Whether to delete the schedule; only its name is read then.</summary>
+    /// <summary>Delete the schedule. Only its name is read.</summary>
     public required bool Remove { get; init; }
 
-    /// <summary>The schedule. The due_ms of its message is not read.</summary>
+    /// <summary>The schedule. The due_ms of its message is ignored.</summary>
     public required RecurringSchedule Schedule { get; init; }
 
-    /// <summary>
-    /// Milliseconds to wait until the change is durable; 0 takes the broker's default.
-    /// </summary>
+    /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
     /// <inheritdoc/>

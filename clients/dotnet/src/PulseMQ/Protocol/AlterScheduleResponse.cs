@@ -4,13 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what has changed.</summary>
+/// <summary>Reports the result.</summary>
 public sealed record AlterScheduleResponse : IMessage<AlterScheduleResponse>
 {
-    /// <summary>Whether there was a schedule of that name.</summary>
+    /// <summary>True if a schedule with that name already existed.</summary>
     public required bool Existed { get; init; }
 
-    /// <summary>Unix milliseconds of its next message; -1 after a deletion.</summary>
+    /// <summary>The next run time in Unix milliseconds, or -1 after a deletion.</summary>
     public required long NextDueMs { get; init; }
 
     /// <inheritdoc/>

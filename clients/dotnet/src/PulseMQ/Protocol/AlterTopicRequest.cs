@@ -7,32 +7,31 @@ namespace PulseMQ.Protocol;
 /// <summary>Names the topic and the changes.</summary>
 public sealed record AlterTopicRequest : IMessage<AlterTopicRequest>
 {
-    /// <summary>The topic's name; empty when the id is given.</summary>
+    /// <summary>The topic name, or empty if the ID is given.</summary>
     public required string Name { get; init; }
 
     /// <summary>
-    /// The topic's id; zeros when the name is given. Exactly one of the two is given.
+    /// The topic ID, or zeros if the name is given. Give exactly one of the two.
     /// </summary>
     public required Guid TopicId { get; init; }
 
     /// <summary>
-    /// Settings to change. A key given twice, also once here and once in unset, is
-    /// INVALID_CONFIG.
+    /// Settings to change. A key that appears twice, in set or unset, returns INVALID_CONFIG.
     /// </summary>
     public required IReadOnlyList<TopicConfig> Set { get; init; }
 
-    /// <summary>Keys that go back to the broker's default.</summary>
+    /// <summary>Keys to reset to the broker's defaults.</summary>
     public required IReadOnlyList<string> Unset { get; init; }
 
-    /// <summary>Check everything, change nothing.</summary>
+    /// <summary>Validate the request without changing anything.</summary>
     public required bool ValidateOnly { get; init; }
 
-    /// <summary>Milliseconds to wait for the change; 0 takes the broker's default.</summary>
+    /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
     /// <summary>
-    /// The new number of partitions, more than now; absent or 0 leaves it. Fewer is
-    /// INVALID_PARTITION_COUNT.
+    /// The new, higher partition count. Absent or 0 keeps the current count. A lower count
+    /// returns INVALID_PARTITION_COUNT.
     /// </summary>
     public uint Partitions { get; set; }
 

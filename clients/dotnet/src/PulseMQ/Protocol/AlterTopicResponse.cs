@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what the topic has now.</summary>
+/// <summary>Describes the topic after the change.</summary>
 public sealed record AlterTopicResponse : IMessage<AlterTopicResponse>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
     /// <summary>Number of partitions after the change.</summary>

@@ -7,12 +7,12 @@ namespace PulseMQ.Protocol;
 /// <summary>A partition that a member may read.</summary>
 public sealed record AssignedPartition : IStructure<AssignedPartition>
 {
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// The epoch under which the member has it, for FETCH_OFFSETS and COMMIT_OFFSET. Whoever gets
-    /// it later has a higher one.
+    /// The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each later owner gets a
+    /// higher one.
     /// </summary>
     public required long OwnerEpoch { get; init; }
 

@@ -7,13 +7,13 @@ namespace PulseMQ.Protocol;
 /// <summary>A topic with the partitions that a member may read.</summary>
 public sealed record AssignedTopic : IStructure<AssignedTopic>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The topic's name.</summary>
+    /// <summary>The topic name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>The partitions in the order of their numbers.</summary>
+    /// <summary>The partitions in ascending order.</summary>
     public required IReadOnlyList<AssignedPartition> Partitions { get; init; }
 
     /// <inheritdoc/>

@@ -4,15 +4,15 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Carries one step of a login.</summary>
+/// <summary>Carries one authentication step.</summary>
 public sealed record AuthRequest : IMessage<AuthRequest>
 {
     /// <summary>
-    /// SCRAM-SHA-256 or BEARER begins a login; empty goes on with the one that has begun.
+    /// SCRAM-SHA-256 or BEARER starts an exchange. Empty continues the current one.
     /// </summary>
     public required string Mechanism { get; init; }
 
-    /// <summary>The message of the mechanism.</summary>
+    /// <summary>The mechanism's message.</summary>
     public required ReadOnlyMemory<byte> Data { get; init; }
 
     /// <inheritdoc/>

@@ -7,21 +7,23 @@ namespace PulseMQ.Protocol;
 /// <summary>Carries the broker's step.</summary>
 public sealed record AuthResponse : IMessage<AuthResponse>
 {
-    /// <summary>The connection is logged in.</summary>
+    /// <summary>True if the connection is now authenticated.</summary>
     public required bool Done { get; init; }
 
-    /// <summary>The message of the mechanism; may be empty.</summary>
+    /// <summary>The mechanism's message. May be empty.</summary>
     public required ReadOnlyMemory<byte> Data { get; init; }
 
-    /// <summary>With done: who the connection is, such as user:billing.</summary>
+    /// <summary>The authenticated principal, such as user:billing. Sent with done.</summary>
     public string Principal { get; set; } = "";
 
     /// <summary>
-    /// With done: in how many milliseconds the token expires. Absent for other logins.
+    /// Milliseconds until the token expires. Sent with done, and only for tokens.
     /// </summary>
     public ulong LifetimeMs { get; set; }
 
-    /// <summary>With done: the release, which HELLO leaves empty before a login.</summary>
+    /// <summary>
+    /// The broker's release, which HELLO omits before authentication. Sent with done.
+    /// </summary>
     public string BrokerVersion { get; set; } = "";
 
     /// <inheritdoc/>

@@ -4,18 +4,16 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Names 1 to 1,000 keys and ids, of at most 64 KiB together.</summary>
+/// <summary>Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.</summary>
 public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
 {
-    /// <summary>The id of the schedule topic from METADATA.</summary>
+    /// <summary>The ID of the schedule topic, from METADATA.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>What to cancel.</summary>
+    /// <summary>The keys and IDs to cancel.</summary>
     public required IReadOnlyList<ScheduledMatch> Matches { get; init; }
 
-    /// <summary>
-    /// Milliseconds to wait until the change is durable; 0 takes the broker's default.
-    /// </summary>
+    /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
     /// <inheritdoc/>

@@ -4,7 +4,7 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says that it is durable.</summary>
+/// <summary>Confirms that the cancellation is durable.</summary>
 public sealed record CancelScheduledResponse : IMessage<CancelScheduledResponse>
 {
     /// <inheritdoc/>

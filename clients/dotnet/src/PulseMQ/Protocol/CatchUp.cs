@@ -3,17 +3,19 @@
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// What a recurring schedule delivers of the times that passed in a downtime. A value that is not
-/// known stays as it is.
+/// The policy for runs of a recurring schedule that were missed during downtime. Unknown values
+/// are preserved.
 /// </summary>
 public enum CatchUp : byte
 {
-    /// <summary>The last of them.</summary>
+    /// <summary>Deliver only the latest missed run.</summary>
     Latest = 0,
 
-    /// <summary>Each of them, in order.</summary>
+    /// <summary>Deliver every missed run, in order.</summary>
     All = 1,
 
-    /// <summary>Nothing, unless the last of them is at most 10 seconds ago.</summary>
+    /// <summary>
+    /// Deliver nothing, unless the latest missed run is at most 10 seconds old.
+    /// </summary>
     None = 2,
 }

@@ -7,7 +7,7 @@ namespace PulseMQ.Protocol;
 /// <summary>Names the connection.</summary>
 public sealed record CloseConnectionRequest : IMessage<CloseConnectionRequest>
 {
-    /// <summary>Its id in the report connections of DESCRIBE_BROKER.</summary>
+    /// <summary>The connection ID from the connections report of DESCRIBE_BROKER.</summary>
     public required string Connection { get; init; }
 
     /// <inheritdoc/>

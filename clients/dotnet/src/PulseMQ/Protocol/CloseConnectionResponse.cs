@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says whether it was there.</summary>
+/// <summary>Reports whether the connection existed.</summary>
 public sealed record CloseConnectionResponse : IMessage<CloseConnectionResponse>
 {
-    /// <summary>False when there is no such connection any more.</summary>
+    /// <summary>False if the connection was already gone.</summary>
     public required bool Closed { get; init; }
 
     /// <inheritdoc/>

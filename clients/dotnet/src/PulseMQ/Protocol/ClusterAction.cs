@@ -2,44 +2,42 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>What ALTER_CLUSTER does. A value that is not known stays as it is.</summary>
+/// <summary>The operation that ALTER_CLUSTER starts. Unknown values are preserved.</summary>
 public enum ClusterAction : byte
 {
     /// <summary>Spread replicas and leaders evenly.</summary>
     Balance = 0,
 
-    /// <summary>
-    /// Move the leaders and replicas of node_id to other nodes, as far as these can take them.
-    /// </summary>
+    /// <summary>Move as many leaders and replicas as possible off node_id.</summary>
     Drain = 1,
 
-    /// <summary>End a drain or decommission of node_id, and balance.</summary>
+    /// <summary>Cancel a drain or decommission of node_id, then balance.</summary>
     Undrain = 2,
 
-    /// <summary>Drain node_id, and remove it for good.</summary>
+    /// <summary>Drain node_id and remove it permanently.</summary>
     Decommission = 3,
 
     /// <summary>
-    /// Give up the data folder of node_id, so that an empty one can take its place.
+    /// Declare the data directory of node_id lost, so that an empty one can replace it.
     /// </summary>
     Replace = 4,
 
     /// <summary>Move a partition of topic to the nodes in replicas.</summary>
     MoveReplicas = 5,
 
-    /// <summary>Let node_id lead a partition of topic.</summary>
+    /// <summary>Make node_id the leader of a partition of topic.</summary>
     TransferLeader = 6,
 
-    /// <summary>Give each partition of topic factor replicas.</summary>
+    /// <summary>Set the replication factor of topic.</summary>
     SetFactor = 7,
 
     /// <summary>
-    /// Finalize a feature level. Builds that do not read it cannot be started any more.
+    /// Finalize a feature level. Builds that do not support it can no longer start.
     /// </summary>
     FinalizeLevel = 8,
 
     /// <summary>
-    /// Replace the nodes in replicas, also where they are a majority. The moves are the
+    /// Replace the nodes in replicas, even where they form a majority. The returned moves are the
     /// partitions that may lose records.
     /// </summary>
     Abandon = 9,

@@ -7,29 +7,29 @@ namespace PulseMQ.Protocol;
 /// <summary>A node of the cluster. METADATA has its address and rack.</summary>
 public sealed record ClusterNode : IStructure<ClusterNode>
 {
-    /// <summary>Its id.</summary>
+    /// <summary>The node ID.</summary>
     public required uint NodeId { get; init; }
 
-    /// <summary>What it is meant to do.</summary>
+    /// <summary>Its administrative state.</summary>
     public required NodeState State { get; init; }
 
-    /// <summary>Whether the answering broker hears it.</summary>
+    /// <summary>True if this broker currently hears from the node.</summary>
     public required bool Heard { get; init; }
 
-    /// <summary>
-    /// Whether it is one of those of whom a majority decides about the metadata.
-    /// </summary>
+    /// <summary>True if the node votes in the metadata quorum.</summary>
     public required bool Voter { get; init; }
 
-    /// <summary>The newest feature level that it read at its last start.</summary>
+    /// <summary>
+    /// The highest feature level that the node supported when it last started.
+    /// </summary>
     public required ushort LevelMax { get; init; }
 
     /// <summary>
-    /// How many partitions it leads, those of the broker's own topics included.
+    /// Number of partitions that it leads, including those of internal topics.
     /// </summary>
     public required uint Leaders { get; init; }
 
-    /// <summary>How many partitions have a replica there, or are being copied there.</summary>
+    /// <summary>Number of replicas that it hosts or is receiving.</summary>
     public required uint Replicas { get; init; }
 
     /// <inheritdoc/>

@@ -4,16 +4,16 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Names the versions of one command that a peer speaks.</summary>
+/// <summary>The versions of one command that a peer supports.</summary>
 public sealed record CommandRange : IStructure<CommandRange>
 {
     /// <summary>The command number.</summary>
     public required byte Command { get; init; }
 
-    /// <summary>Lowest version served.</summary>
+    /// <summary>Lowest supported version.</summary>
     public required byte VersionMin { get; init; }
 
-    /// <summary>Highest version served.</summary>
+    /// <summary>Highest supported version.</summary>
     public required byte VersionMax { get; init; }
 
     /// <inheritdoc/>

@@ -4,34 +4,34 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>How far one partition has been read.</summary>
+/// <summary>The offset to commit for one partition.</summary>
 public sealed record CommitOffsetItem : IStructure<CommitOffsetItem>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// Epoch under which the partition was given to the member, or for a seek one of FENCE_GROUP.
-    /// Any but the owner's is STALE_EPOCH; for a seek, any that is not higher.
+    /// The epoch from the member's assignment, or from FENCE_GROUP for a seek. Returns
+    /// STALE_EPOCH if it is not the owner's or, for a seek, not higher.
     /// </summary>
     public required long OwnerEpoch { get; init; }
 
     /// <summary>
-    /// Offset of the next record to read, from the log start offset to the high watermark. Others
-    /// are OFFSET_OUT_OF_RANGE.
+    /// Offset of the next record to read. Outside the range from the log start offset to the high
+    /// watermark, it returns OFFSET_OUT_OF_RANGE.
     /// </summary>
     public required long Offset { get; init; }
 
     /// <summary>
-    /// Leader epoch of the last record read; -1 when unknown. Who goes on from here names it in
-    /// FETCH or SUBSCRIBE.
+    /// Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here
+    /// passes it to FETCH or SUBSCRIBE.
     /// </summary>
     public required int LastEpoch { get; init; }
 
-    /// <summary>Anything, returned by FETCH_OFFSETS; at most 1024 bytes.</summary>
+    /// <summary>Any text of up to 1024 bytes. FETCH_OFFSETS returns it.</summary>
     public required string Metadata { get; init; }
 
     /// <inheritdoc/>

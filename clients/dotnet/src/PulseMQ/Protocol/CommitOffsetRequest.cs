@@ -4,15 +4,15 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says how far the group has come.</summary>
+/// <summary>Lists the offsets to commit.</summary>
 public sealed record CommitOffsetRequest : IMessage<CommitOffsetRequest>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
     /// <summary>
-    /// Set the offset whatever it is now. The owner epoch must be higher than any that has owned
-    /// the partition.
+    /// Set the offset even if it is lower. The owner epoch must be higher than that of every
+    /// previous owner.
     /// </summary>
     public required bool Seek { get; init; }
 

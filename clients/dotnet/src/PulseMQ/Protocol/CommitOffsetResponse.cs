@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what is committed.</summary>
+/// <summary>Reports the committed offsets.</summary>
 public sealed record CommitOffsetResponse : IMessage<CommitOffsetResponse>
 {
-    /// <summary>One result per item of the request in the same order.</summary>
+    /// <summary>One result per request item, in the same order.</summary>
     public required IReadOnlyList<CommitOffsetResult> Items { get; init; }
 
     /// <inheritdoc/>

@@ -4,13 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>What became of one partition.</summary>
+/// <summary>The result for one partition.</summary>
 public sealed record CommitOffsetResult : IStructure<CommitOffsetResult>
 {
-    /// <summary>Why nothing was stored; code NONE when the offset or a newer one is.</summary>
+    /// <summary>The error, or code NONE if this offset or a newer one is stored.</summary>
     public required Failure Error { get; init; }
 
-    /// <summary>The committed offset now; -1 after an error.</summary>
+    /// <summary>The current committed offset, or -1 on error.</summary>
     public required long Committed { get; init; }
 
     /// <inheritdoc/>

@@ -2,9 +2,7 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>
-/// Where a setting's value comes from. A value that is not known stays as it is.
-/// </summary>
+/// <summary>The source of a setting's value. Unknown values are preserved.</summary>
 public enum ConfigSource : byte
 {
     /// <summary>The broker's default.</summary>

@@ -4,36 +4,38 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what to create.</summary>
+/// <summary>Describes the topic to create.</summary>
 public sealed record CreateTopicRequest : IMessage<CreateTopicRequest>
 {
     /// <summary>
-    /// 1 to 249 characters out of a-z, A-Z, 0-9, ".", "_" and "-"; not "." and not "..". Names
-    /// beginning with "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state"
-    /// belong to the broker.
+    /// 1 to 249 characters from a-z, A-Z, 0-9, ".", "_" and "-", but not "." or "..". The
+    /// prefixes "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state" are
+    /// reserved.
     /// </summary>
     public required string Name { get; init; }
 
-    /// <summary>Number of partitions; 0 takes the broker's default.</summary>
+    /// <summary>Number of partitions. 0 uses the broker's default.</summary>
     public required uint Partitions { get; init; }
 
     /// <summary>
-    /// Replicas of each partition; 0 takes the broker's default, which may be more than there are
-    /// brokers. To ask for more than there are is INVALID_REPLICATION_FACTOR.
+    /// Replication factor. 0 uses the broker's default, which may exceed the number of brokers.
+    /// An explicit value that exceeds it returns INVALID_REPLICATION_FACTOR.
     /// </summary>
     public required ushort Replicas { get; init; }
 
     /// <summary>
-    /// Settings that differ from the defaults. A key given twice is INVALID_CONFIG.
+    /// Settings that override the defaults. A duplicate key returns INVALID_CONFIG.
     /// </summary>
     public required IReadOnlyList<TopicConfig> Configs { get; init; }
 
-    /// <summary>Check everything, create nothing. The answer then has an id of zeros.</summary>
+    /// <summary>
+    /// Validate the request without creating the topic. The returned ID is all zeros.
+    /// </summary>
     public required bool ValidateOnly { get; init; }
 
     /// <summary>
-    /// Milliseconds to wait until the topic serves, else TIMED_OUT although it may still appear;
-    /// 0 takes the broker's default.
+    /// Milliseconds to wait until the topic is ready. 0 uses the broker's default. The topic may
+    /// still be created after TIMED_OUT.
     /// </summary>
     public required uint TimeoutMs { get; init; }
 

@@ -4,16 +4,16 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what was created.</summary>
+/// <summary>Describes the new topic.</summary>
 public sealed record CreateTopicResponse : IMessage<CreateTopicResponse>
 {
-    /// <summary>The new topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
     /// <summary>Number of partitions.</summary>
     public required uint Partitions { get; init; }
 
-    /// <summary>Replicas of each partition.</summary>
+    /// <summary>The replication factor.</summary>
     public required ushort Replicas { get; init; }
 
     /// <inheritdoc/>

@@ -5,15 +5,15 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Replaces the connection's window; the broker sends it. A smaller window counts from the next
-/// request; what is already on its way is not punished.
+/// Replaces the connection's window. A smaller window applies from the next request, not to
+/// requests already in flight.
 /// </summary>
 public sealed record CreditPush : IMessage<CreditPush>
 {
-    /// <summary>Payload bytes of requests that may be unanswered from now on.</summary>
+    /// <summary>Maximum payload bytes of requests in flight.</summary>
     public required ulong WindowBytes { get; init; }
 
-    /// <summary>Requests that may be unanswered from now on.</summary>
+    /// <summary>Maximum number of requests in flight.</summary>
     public required uint WindowRequests { get; init; }
 
     /// <inheritdoc/>

@@ -5,16 +5,16 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Lets a subscription push more; the client sends it. Any request id may be used; a refusal
-/// comes as ERROR with that id.
+/// Adds credit to a subscription. Any request ID can be used. A failure returns an ERROR with
+/// that ID.
 /// </summary>
 public sealed record CreditRequest : IMessage<CreditRequest>
 {
-    /// <summary>The request id of the SUBSCRIBE that made the subscription.</summary>
+    /// <summary>The request ID of the SUBSCRIBE that created the subscription.</summary>
     public required ulong Subscription { get; init; }
 
     /// <summary>
-    /// Record bytes added to the credit, at least 1. The sum saturates at 2^63-1.
+    /// Record bytes to add to the credit, at least 1. The total saturates at 2^63-1.
     /// </summary>
     public required ulong Bytes { get; init; }
 

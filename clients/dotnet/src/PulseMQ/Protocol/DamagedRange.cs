@@ -4,15 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>
-/// A range of offsets whose records are damaged, base up to but not including next.
-/// </summary>
+/// <summary>A range of offsets whose records are corrupt.</summary>
 public sealed record DamagedRange : IStructure<DamagedRange>
 {
-    /// <summary>First offset that cannot be read.</summary>
+    /// <summary>First unreadable offset.</summary>
     public required long BaseOffset { get; init; }
 
-    /// <summary>First offset after it that can be read again.</summary>
+    /// <summary>First readable offset after the range.</summary>
     public required long NextOffset { get; init; }
 
     /// <inheritdoc/>

@@ -7,7 +7,7 @@ namespace PulseMQ.Protocol;
 /// <summary>Names the group.</summary>
 public sealed record DeleteGroupRequest : IMessage<DeleteGroupRequest>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
     /// <inheritdoc/>

@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says that it is done.</summary>
+/// <summary>Confirms the deletion.</summary>
 public sealed record DeleteGroupResponse : IMessage<DeleteGroupResponse>
 {
-    /// <summary>The last epoch that the group had.</summary>
+    /// <summary>The group's last epoch.</summary>
     public required long Epoch { get; init; }
 
     /// <inheritdoc/>

@@ -4,29 +4,25 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what to drop.</summary>
+/// <summary>Names the partition and the offset.</summary>
 public sealed record DeleteRecordsRequest : IMessage<DeleteRecordsRequest>
 {
-    /// <summary>The topic's id from METADATA.</summary>
+    /// <summary>The topic ID from METADATA.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>
-    /// The epoch the client believes the leader to have; -1 when it does not know.
-    /// </summary>
+    /// <summary>The leader epoch that the client knows, or -1 if unknown.</summary>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>
-    /// First offset to keep; -1 means the high watermark. Above the high watermark is
-    /// OFFSET_OUT_OF_RANGE; at or below the log start it changes nothing.
+    /// First offset to keep, or -1 for the high watermark. A higher offset returns
+    /// OFFSET_OUT_OF_RANGE. One at or below the log start offset has no effect.
     /// </summary>
     public required long BeforeOffset { get; init; }
 
-    /// <summary>
-    /// Milliseconds to wait until the change is durable; 0 takes the broker's default.
-    /// </summary>
+    /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
     /// <inheritdoc/>

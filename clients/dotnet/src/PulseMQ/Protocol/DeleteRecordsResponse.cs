@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says where the log starts now.</summary>
+/// <summary>Reports the new start of the log.</summary>
 public sealed record DeleteRecordsResponse : IMessage<DeleteRecordsResponse>
 {
-    /// <summary>Offset of the first record still kept.</summary>
+    /// <summary>Offset of the oldest retained record.</summary>
     public required long LogStartOffset { get; init; }
 
     /// <inheritdoc/>

@@ -7,15 +7,15 @@ namespace PulseMQ.Protocol;
 /// <summary>Names the topic.</summary>
 public sealed record DeleteTopicRequest : IMessage<DeleteTopicRequest>
 {
-    /// <summary>The topic's name; empty when the id is given.</summary>
+    /// <summary>The topic name, or empty if the ID is given.</summary>
     public required string Name { get; init; }
 
     /// <summary>
-    /// The topic's id; zeros when the name is given. Exactly one of the two is given.
+    /// The topic ID, or zeros if the name is given. Give exactly one of the two.
     /// </summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>Milliseconds to wait for the deletion; 0 takes the broker's default.</summary>
+    /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
     /// <inheritdoc/>

@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what was deleted.</summary>
+/// <summary>Identifies the deleted topic.</summary>
 public sealed record DeleteTopicResponse : IMessage<DeleteTopicResponse>
 {
-    /// <summary>The id of the deleted topic.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
     /// <inheritdoc/>

@@ -7,32 +7,30 @@ namespace PulseMQ.Protocol;
 /// <summary>Carries records of one partition.</summary>
 public sealed record DeliverPush : IMessage<DeliverPush>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>The cookie of the SUBSCRIBE that added the partition.</summary>
+    /// <summary>The cookie from the SUBSCRIBE that added the partition.</summary>
     public required uint Cookie { get; init; }
 
-    /// <summary>Epoch of the leader that sends.</summary>
+    /// <summary>The sender's leader epoch.</summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>One more than the last offset that consumers may see.</summary>
+    /// <summary>The offset after the last record that consumers can read.</summary>
     public required long HighWatermark { get; init; }
 
-    /// <summary>Offset of the first record still kept.</summary>
+    /// <summary>Offset of the oldest retained record.</summary>
     public required long LogStartOffset { get; init; }
 
     /// <summary>
-    /// Why no more records of this partition will come. Absent when they will.
+    /// The error that ended delivery from this partition. Absent while delivery continues.
     /// </summary>
     public Failure? Error { get; set; }
 
-    /// <summary>
-    /// Whole record batches one after the other, in the order of their offsets.
-    /// </summary>
+    /// <summary>Complete record batches in offset order.</summary>
     public ReadOnlyMemory<byte> Batches { get; set; }
 
     /// <inheritdoc/>

@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says where to go on.</summary>
+/// <summary>Selects a page.</summary>
 public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
 {
-    /// <summary>The last name of the page before; empty for the first one.</summary>
+    /// <summary>The last name on the previous page, or empty for the first page.</summary>
     public required string After { get; init; }
 
     /// <inheritdoc/>

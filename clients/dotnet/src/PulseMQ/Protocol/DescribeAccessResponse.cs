@@ -7,21 +7,21 @@ namespace PulseMQ.Protocol;
 /// <summary>Carries a page of principals.</summary>
 public sealed record DescribeAccessResponse : IMessage<DescribeAccessResponse>
 {
-    /// <summary>
-    /// The principal of this connection; anonymous where no login is required.
-    /// </summary>
+    /// <summary>The connection's principal, or anonymous if authentication is off.</summary>
     public required string Caller { get; init; }
 
-    /// <summary>The groups of its token, as group:NAME.</summary>
+    /// <summary>The groups in the caller's token, as group:NAME.</summary>
     public required IReadOnlyList<string> CallerGroups { get; init; }
 
-    /// <summary>The caller has the right secure, so the pages hold every principal.</summary>
+    /// <summary>
+    /// True if the caller has the secure permission, so that every principal is listed.
+    /// </summary>
     public required bool Complete { get; init; }
 
-    /// <summary>The page.</summary>
+    /// <summary>The principals on this page.</summary>
     public required IReadOnlyList<AccessPrincipal> Principals { get; init; }
 
-    /// <summary>Another page follows.</summary>
+    /// <summary>True if another page follows.</summary>
     public required bool More { get; init; }
 
     /// <inheritdoc/>

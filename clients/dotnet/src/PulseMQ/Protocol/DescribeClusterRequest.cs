@@ -4,7 +4,7 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says how much to tell.</summary>
+/// <summary>Selects the level of detail.</summary>
 public sealed record DescribeClusterRequest : IMessage<DescribeClusterRequest>
 {
     /// <summary>Whether to list the moves.</summary>

@@ -7,25 +7,24 @@ namespace PulseMQ.Protocol;
 /// <summary>Describes the cluster.</summary>
 public sealed record DescribeClusterResponse : IMessage<DescribeClusterResponse>
 {
-    /// <summary>Version of the metadata, as in METADATA.</summary>
+    /// <summary>The metadata version, as in METADATA.</summary>
     public required ulong MetadataEpoch { get; init; }
 
     /// <summary>
-    /// The node that leads the metadata; 0 when the broker knows of none, and nothing can be
-    /// changed.
+    /// The controller's node ID. 0 means that none is known, so metadata cannot be changed.
     /// </summary>
     public required uint Controller { get; init; }
 
     /// <summary>The finalized feature level.</summary>
     public required ushort Level { get; init; }
 
-    /// <summary>Whether replicas and leaders are being spread evenly.</summary>
+    /// <summary>True while replicas and leaders are being balanced.</summary>
     public required bool Balancing { get; init; }
 
-    /// <summary>The nodes in the order of their ids.</summary>
+    /// <summary>The nodes, sorted by ID.</summary>
     public required IReadOnlyList<ClusterNode> Nodes { get; init; }
 
-    /// <summary>The first 10,000 moves that run or wait for their turn.</summary>
+    /// <summary>The first 10,000 running or queued moves.</summary>
     public required IReadOnlyList<PartitionMove> Moves { get; init; }
 
     /// <inheritdoc/>

@@ -7,21 +7,21 @@ namespace PulseMQ.Protocol;
 /// <summary>Describes the group.</summary>
 public sealed record DescribeGroupResponse : IMessage<DescribeGroupResponse>
 {
-    /// <summary>0 stream, 1 queue.</summary>
+    /// <summary>0 stream (consumer group), 1 queue (queue group).</summary>
     public required GroupKind Kind { get; init; }
 
     /// <summary>0 empty, 1 settled, 2 moving.</summary>
     public required GroupState State { get; init; }
 
-    /// <summary>The group's epoch.</summary>
+    /// <summary>The group epoch.</summary>
     public required long Epoch { get; init; }
 
     /// <summary>
-    /// Since when it has no members, in Unix milliseconds; -1 while it has some.
+    /// When the group became empty, in Unix milliseconds, or -1 if it has members.
     /// </summary>
     public required long EmptySinceMs { get; init; }
 
-    /// <summary>The members in the order of their ids.</summary>
+    /// <summary>The members, sorted by ID.</summary>
     public required IReadOnlyList<GroupMember> Members { get; init; }
 
     /// <inheritdoc/>

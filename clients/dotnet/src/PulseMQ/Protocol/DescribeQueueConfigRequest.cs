@@ -8,8 +8,7 @@ namespace PulseMQ.Protocol;
 public sealed record DescribeQueueConfigRequest : IMessage<DescribeQueueConfigRequest>
 {
     /// <summary>
-    /// The group's name; empty asks for the defaults and the names of the groups that differ from
-    /// them.
+    /// The group name. Empty returns the defaults and the names of the groups that override them.
     /// </summary>
     public required string Group { get; init; }
 

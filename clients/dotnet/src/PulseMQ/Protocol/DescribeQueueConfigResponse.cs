@@ -10,7 +10,9 @@ public sealed record DescribeQueueConfigResponse : IMessage<DescribeQueueConfigR
     /// <summary>Every setting.</summary>
     public required IReadOnlyList<QueueConfigEntry> Configs { get; init; }
 
-    /// <summary>When no group was named: those with settings, ascending.</summary>
+    /// <summary>
+    /// The groups with custom settings, sorted by name. Only set if no group was named.
+    /// </summary>
     public required IReadOnlyList<string> Groups { get; init; }
 
     /// <inheritdoc/>

@@ -4,18 +4,19 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what is asked for.</summary>
+/// <summary>Selects the group and partitions.</summary>
 public sealed record DescribeQueueRequest : IMessage<DescribeQueueRequest>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
     /// <summary>
-    /// Every partition that this broker leads and the group has leased from; items must be empty.
+    /// Select every partition that this broker leads and the group has leased from. Requires
+    /// items to be empty.
     /// </summary>
     public required bool All { get; init; }
 
-    /// <summary>The partitions asked for.</summary>
+    /// <summary>The partitions to describe.</summary>
     public required IReadOnlyList<TopicPartition> Items { get; init; }
 
     /// <inheritdoc/>

@@ -4,12 +4,12 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says how the group stands.</summary>
+/// <summary>Reports the state of each partition.</summary>
 public sealed record DescribeQueueResponse : IMessage<DescribeQueueResponse>
 {
     /// <summary>
-    /// One result per item of the request in the same order; or one per partition in the order of
-    /// topic ids and numbers.
+    /// One result per request item, in the same order. With all, results are sorted by topic ID
+    /// and partition.
     /// </summary>
     public required IReadOnlyList<QueuePartition> Items { get; init; }
 

@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Names a page.</summary>
+/// <summary>Selects a page.</summary>
 public sealed record DescribeReplicasRequest : IMessage<DescribeReplicasRequest>
 {
-    /// <summary>The last topic of the previous page; empty for the first page.</summary>
+    /// <summary>The last topic on the previous page, or empty for the first page.</summary>
     public required string AfterTopic { get; init; }
 
     /// <inheritdoc/>

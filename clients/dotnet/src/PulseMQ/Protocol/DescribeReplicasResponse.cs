@@ -4,13 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One page.</summary>
+/// <summary>One page of results.</summary>
 public sealed record DescribeReplicasResponse : IMessage<DescribeReplicasResponse>
 {
-    /// <summary>The topics of this page.</summary>
+    /// <summary>The topics on this page.</summary>
     public required IReadOnlyList<TopicReplicas> Topics { get; init; }
 
-    /// <summary>Whether another page follows.</summary>
+    /// <summary>True if another page follows.</summary>
     public required bool More { get; init; }
 
     /// <inheritdoc/>

@@ -4,19 +4,19 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Names a page.</summary>
+/// <summary>Selects a page.</summary>
 public sealed record DescribeScheduledRequest : IMessage<DescribeScheduledRequest>
 {
-    /// <summary>The id of the schedule topic from METADATA.</summary>
+    /// <summary>The ID of the schedule topic, from METADATA.</summary>
     public required Guid TopicId { get; init; }
 
     /// <summary>
-    /// How many messages to list; more than 1,000 is 1,000. With 0 the answer has no keys, values
-    /// or headers, of schedules neither.
+    /// Maximum number of messages to list, capped at 1,000. With 0, the response has no keys,
+    /// values or headers, even for schedules.
     /// </summary>
     public required uint MessagesMax { get; init; }
 
-    /// <summary>That of the previous page; empty for the first.</summary>
+    /// <summary>The cursor from the previous page, or empty for the first page.</summary>
     public required ReadOnlyMemory<byte> Cursor { get; init; }
 
     /// <inheritdoc/>

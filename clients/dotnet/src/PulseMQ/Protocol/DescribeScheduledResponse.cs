@@ -4,48 +4,45 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One page.</summary>
+/// <summary>One page of results.</summary>
 public sealed record DescribeScheduledResponse : IMessage<DescribeScheduledResponse>
 {
     /// <summary>
-    /// Messages that wait. While cancels_pending is not 0 it may include cancelled ones.
+    /// Number of pending messages. It may include canceled ones while cancels_pending is not 0.
     /// </summary>
     public required ulong Waiting { get; init; }
 
-    /// <summary>About what they take.</summary>
+    /// <summary>Their approximate size.</summary>
     public required ulong WaitingBytes { get; init; }
 
-    /// <summary>
-    /// Cancelled keys and ids whose messages are not yet removed from the disk.
-    /// </summary>
+    /// <summary>Canceled keys and IDs whose messages are still on disk.</summary>
     public required uint CancelsPending { get; init; }
 
     /// <summary>
-    /// Unix milliseconds at which the first message behind the cursor is due; -1 when there is
+    /// When the first message after the cursor is due, in Unix milliseconds, or -1 if there is
     /// none.
     /// </summary>
     public required long NextDueMs { get; init; }
 
     /// <summary>
-    /// In the order of their delivery; never a cancelled one. A page ends early at 256 KiB.
+    /// The messages in delivery order, excluding canceled ones. A page ends early at 256 KiB.
     /// </summary>
     public required IReadOnlyList<ScheduledMessage> Messages { get; init; }
 
-    /// <summary>Names the next page; empty on the last.</summary>
+    /// <summary>The cursor for the next page, or empty on the last page.</summary>
     public required ReadOnlyMemory<byte> Cursor { get; init; }
 
-    /// <summary>
-    /// All recurring schedules in the order of their names, on the first page.
-    /// </summary>
+    /// <summary>All recurring schedules, sorted by name. Only on the first page.</summary>
     public required IReadOnlyList<RecurringSchedule> Schedules { get; init; }
 
     /// <summary>
-    /// Present while messages that fell due are listed no more, and may not be in their topic
-    /// yet.
+    /// Present while due messages are no longer listed but may not have reached their topic yet.
     /// </summary>
     public ScheduledTransit? InTransit { get; set; }
 
-    /// <summary>Tells null from empty in `messages`. Absent when its lists are empty.</summary>
+    /// <summary>
+    /// Distinguishes null from empty in `messages`. Absent if all of its lists are empty.
+    /// </summary>
     public ScheduledNulls? Nulls { get; set; }
 
     /// <inheritdoc/>

@@ -7,11 +7,11 @@ namespace PulseMQ.Protocol;
 /// <summary>Names the topic.</summary>
 public sealed record DescribeTopicRequest : IMessage<DescribeTopicRequest>
 {
-    /// <summary>The topic's name; empty when the id is given.</summary>
+    /// <summary>The topic name, or empty if the ID is given.</summary>
     public required string Name { get; init; }
 
     /// <summary>
-    /// The topic's id; zeros when the name is given. Exactly one of the two is given.
+    /// The topic ID, or zeros if the name is given. Give exactly one of the two.
     /// </summary>
     public required Guid TopicId { get; init; }
 

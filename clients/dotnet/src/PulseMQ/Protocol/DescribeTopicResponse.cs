@@ -7,19 +7,19 @@ namespace PulseMQ.Protocol;
 /// <summary>Describes the topic.</summary>
 public sealed record DescribeTopicResponse : IMessage<DescribeTopicResponse>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The topic's name.</summary>
+    /// <summary>The topic name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Replicas of each partition.</summary>
+    /// <summary>The replication factor.</summary>
     public required ushort Replicas { get; init; }
 
-    /// <summary>The partitions 0 to count-1 in order.</summary>
+    /// <summary>The partitions, indexed by partition number.</summary>
     public required IReadOnlyList<PartitionDescription> Partitions { get; init; }
 
-    /// <summary>Every setting in the order of its key.</summary>
+    /// <summary>Every setting, sorted by key.</summary>
     public required IReadOnlyList<TopicConfigEntry> Configs { get; init; }
 
     /// <inheritdoc/>

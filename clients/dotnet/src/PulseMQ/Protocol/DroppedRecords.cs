@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Lists the duplicates of a batch.</summary>
+/// <summary>Lists the duplicates in a batch.</summary>
 public sealed record DroppedRecords : IStructure<DroppedRecords>
 {
-    /// <summary>In the order of the batch.</summary>
+    /// <summary>The duplicates in batch order.</summary>
     public required IReadOnlyList<DuplicateRecord> Duplicates { get; init; }
 
     /// <inheritdoc/>

@@ -4,13 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Names a record whose id the partition had stored before.</summary>
+/// <summary>A record whose ID the partition had already stored.</summary>
 public sealed record DuplicateRecord : IStructure<DuplicateRecord>
 {
-    /// <summary>Its place in the batch, from 0.</summary>
+    /// <summary>Its zero-based position in the batch.</summary>
     public required uint Position { get; init; }
 
-    /// <summary>Where the first record with that id lies.</summary>
+    /// <summary>Offset of the original record with that ID.</summary>
     public required long Offset { get; init; }
 
     /// <inheritdoc/>

@@ -3,7 +3,7 @@
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// How safe an acknowledged record is. A value that is not known stays as it is.
+/// The durability level of an acknowledged record. Unknown values are preserved.
 /// </summary>
 public enum Durability : byte
 {
@@ -11,10 +11,10 @@ public enum Durability : byte
     None = 0,
 
     /// <summary>
-    /// Written, on a majority when replicated; synced to disk within flush.ms or flush.bytes.
+    /// Written, by a quorum if replicated, and fsynced within flush.ms or flush.bytes.
     /// </summary>
     Batch = 1,
 
-    /// <summary>Synced to disk, on a majority when replicated.</summary>
+    /// <summary>Fsynced, by a quorum if replicated.</summary>
     Sync = 2,
 }

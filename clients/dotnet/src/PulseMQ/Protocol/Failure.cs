@@ -5,38 +5,38 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// A failure: of a whole request as the payload of an ERROR frame, or of one item inside an
-/// answer. The details are set where the table of errors says so.
+/// A failure of a whole request, as the payload of an ERROR frame, or of one item in a response.
+/// The error table lists the details that each code carries.
 /// </summary>
 public sealed record Failure : IStructure<Failure>
 {
-    /// <summary>The number of the error.</summary>
+    /// <summary>The error code.</summary>
     public required Code Code { get; init; }
 
-    /// <summary>
-    /// What was given, what is allowed, what to do; for people. Never branch on it.
-    /// </summary>
+    /// <summary>A human-readable description. Never branch on it.</summary>
     public required string Text { get; init; }
 
-    /// <summary>Milliseconds to wait before trying again.</summary>
+    /// <summary>Milliseconds to wait before retrying.</summary>
     public uint WaitMs { get; set; }
 
-    /// <summary>Who leads the partition now.</summary>
+    /// <summary>The partition's current leader.</summary>
     public LeaderHint? Leader { get; set; }
 
-    /// <summary>Where the log that the client has read ends in this broker's log.</summary>
+    /// <summary>The point where the client's view diverges from this broker's log.</summary>
     public Truncation? Truncation { get; set; }
 
-    /// <summary>The offsets that there are.</summary>
+    /// <summary>The valid offset range.</summary>
     public OffsetRange? Offsets { get; set; }
 
-    /// <summary>The offsets that cannot be read.</summary>
+    /// <summary>The unreadable offsets.</summary>
     public DamagedRange? Damage { get; set; }
 
-    /// <summary>The limit that was passed, in the unit the error's description names.</summary>
+    /// <summary>
+    /// The limit that was exceeded, in the unit that the error's description gives.
+    /// </summary>
     public ulong Limit { get; set; }
 
-    /// <summary>The versions of the command that are served.</summary>
+    /// <summary>The supported versions of the command.</summary>
     public VersionRange? Versions { get; set; }
 
     /// <inheritdoc/>

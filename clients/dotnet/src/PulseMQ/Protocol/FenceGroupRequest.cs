@@ -7,10 +7,10 @@ namespace PulseMQ.Protocol;
 /// <summary>Names the group.</summary>
 public sealed record FenceGroupRequest : IMessage<FenceGroupRequest>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
-    /// <summary>Remove the members that there are; else they are GROUP_NOT_EMPTY.</summary>
+    /// <summary>Remove any members instead of returning GROUP_NOT_EMPTY.</summary>
     public required bool Force { get; init; }
 
     /// <inheritdoc/>

@@ -7,7 +7,7 @@ namespace PulseMQ.Protocol;
 /// <summary>Carries the epoch.</summary>
 public sealed record FenceGroupResponse : IMessage<FenceGroupResponse>
 {
-    /// <summary>The epoch.</summary>
+    /// <summary>The new epoch.</summary>
     public required long Epoch { get; init; }
 
     /// <inheritdoc/>

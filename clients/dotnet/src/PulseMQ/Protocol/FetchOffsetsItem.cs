@@ -4,18 +4,18 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One partition asked for.</summary>
+/// <summary>One requested partition.</summary>
 public sealed record FetchOffsetsItem : IStructure<FetchOffsetsItem>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// Epoch under which the partition is taken over; -1 only asks. A lower one than the
-    /// partition has seen for this group is STALE_EPOCH.
+    /// The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the
+    /// partition has seen a higher one for this group.
     /// </summary>
     public required long OwnerEpoch { get; init; }
 

@@ -4,15 +4,15 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what is asked for.</summary>
+/// <summary>Selects the group and partitions.</summary>
 public sealed record FetchOffsetsRequest : IMessage<FetchOffsetsRequest>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
     /// <summary>
-    /// Every partition that this broker leads and the group has committed or owned; items must be
-    /// empty.
+    /// Select every partition that this broker leads and the group has committed to or owned.
+    /// Requires items to be empty.
     /// </summary>
     public required bool All { get; init; }
 

@@ -4,12 +4,12 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says how far the group has come.</summary>
+/// <summary>Reports the committed offsets.</summary>
 public sealed record FetchOffsetsResponse : IMessage<FetchOffsetsResponse>
 {
     /// <summary>
-    /// One result per item of the request in the same order; or one per partition in the order of
-    /// topic ids and numbers.
+    /// One result per request item, in the same order. With all, results are sorted by topic ID
+    /// and partition.
     /// </summary>
     public required IReadOnlyList<FetchOffsetsResult> Items { get; init; }
 

@@ -4,42 +4,41 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>How far one partition has been read.</summary>
+/// <summary>The committed offset of one partition.</summary>
 public sealed record FetchOffsetsResult : IStructure<FetchOffsetsResult>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// Why there is no answer; code NONE when there is one. OFFSET_OUT_OF_RANGE says that the
-    /// partition was taken over and no longer holds the committed offset, which is told all the
-    /// same.
+    /// The error, or code NONE on success. OFFSET_OUT_OF_RANGE means that ownership was taken but
+    /// the committed offset is no longer in the log. The offset is still returned.
     /// </summary>
     public required Failure Error { get; init; }
 
-    /// <summary>The committed offset; -1 when there is none.</summary>
+    /// <summary>The committed offset, or -1 if there is none.</summary>
     public required long Committed { get; init; }
 
-    /// <summary>As committed; -1 when unknown.</summary>
+    /// <summary>The committed last_epoch, or -1 if unknown.</summary>
     public required int LastEpoch { get; init; }
 
-    /// <summary>As committed.</summary>
+    /// <summary>The committed metadata.</summary>
     public required string Metadata { get; init; }
 
-    /// <summary>When it was committed, in Unix milliseconds; -1 when nothing was.</summary>
+    /// <summary>The commit time in Unix milliseconds, or -1 if there is no commit.</summary>
     public required long CommittedMs { get; init; }
 
-    /// <summary>The highest epoch that has owned the partition; -1 for none.</summary>
+    /// <summary>The highest owner epoch so far, or -1 if there is none.</summary>
     public required long OwnerEpoch { get; init; }
 
-    /// <summary>Offset of the first record still kept; -1 after an error.</summary>
+    /// <summary>Offset of the oldest retained record, or -1 on error.</summary>
     public required long LogStartOffset { get; init; }
 
     /// <summary>
-    /// One more than the last offset that consumers may see; -1 after an error.
+    /// The offset after the last record that consumers can read, or -1 on error.
     /// </summary>
     public required long HighWatermark { get; init; }
 

@@ -4,49 +4,49 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what to read.</summary>
+/// <summary>Selects the records to read.</summary>
 public sealed record FetchRequest : IMessage<FetchRequest>
 {
-    /// <summary>The topic's id from METADATA.</summary>
+    /// <summary>The topic ID from METADATA.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// The epoch the client believes the leader to have; -1 when it does not know. -2 lets a
-    /// follower that keeps up answer, with what it knows to be committed; after any refusal of a
-    /// follower ask the leader.
+    /// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
+    /// return the records that it knows are committed. After any error from a follower, use the
+    /// leader.
     /// </summary>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>
-    /// Offset of the first record wanted, from the log start offset to the log end offset; from
-    /// the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
+    /// First offset to read. At or above the high watermark, the broker waits. Outside the range
+    /// from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
     /// </summary>
     public required long Offset { get; init; }
 
     /// <summary>
-    /// Leader epoch of the last record the client has read (in its batch's header); -1 when none.
-    /// When the log has diverged since, the answer is LOG_TRUNCATED.
+    /// Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED
+    /// if the log has since diverged.
     /// </summary>
     public required int LastEpoch { get; init; }
 
-    /// <summary>Answer as soon as this many record bytes are there; 0 answers at once.</summary>
+    /// <summary>
+    /// Respond as soon as this many record bytes are available. 0 responds immediately.
+    /// </summary>
     public required uint MinBytes { get; init; }
 
-    /// <summary>
-    /// Answer after this many milliseconds with what is there, also with nothing.
-    /// </summary>
+    /// <summary>Respond after this many milliseconds, even with no records.</summary>
     public required uint MaxWaitMs { get; init; }
 
     /// <summary>
-    /// Most record bytes wanted over all frames of the answer; 0 takes the broker's limit.
+    /// Maximum record bytes across all frames of the response. 0 uses the broker's limit.
     /// </summary>
     public required uint MaxBytes { get; init; }
 
     /// <summary>
-    /// Stop after the batch that reaches this many records; 0 takes the broker's limit.
+    /// Stop after the batch that reaches this many records. 0 uses the broker's limit.
     /// </summary>
     public required uint MaxRecords { get; init; }
 

@@ -4,27 +4,25 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One chunk of the answer.</summary>
+/// <summary>One chunk of the response.</summary>
 public sealed record FetchResponse : IMessage<FetchResponse>
 {
-    /// <summary>Epoch of the leader that answers.</summary>
+    /// <summary>The leader epoch.</summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>One more than the last offset that consumers may see.</summary>
+    /// <summary>The offset after the last record that consumers can read.</summary>
     public required long HighWatermark { get; init; }
 
-    /// <summary>Offset of the first record still kept.</summary>
+    /// <summary>Offset of the oldest retained record.</summary>
     public required long LogStartOffset { get; init; }
 
-    /// <summary>The next offset to be given out.</summary>
+    /// <summary>The offset that the next appended record will get.</summary>
     public required long LogEndOffset { get; init; }
 
-    /// <summary>True when another frame of this answer follows.</summary>
+    /// <summary>True if another frame of this response follows.</summary>
     public required bool More { get; init; }
 
-    /// <summary>
-    /// Whole record batches one after the other, in the order of their offsets; may be empty.
-    /// </summary>
+    /// <summary>Complete record batches in offset order. May be empty.</summary>
     public ReadOnlyMemory<byte> Batches { get; set; }
 
     /// <inheritdoc/>

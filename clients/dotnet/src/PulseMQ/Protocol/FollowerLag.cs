@@ -4,25 +4,27 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says how far a replica is behind its leader.</summary>
+/// <summary>The lag of a follower behind its leader.</summary>
 public sealed record FollowerLag : IStructure<FollowerLag>
 {
-    /// <summary>The node that has it.</summary>
+    /// <summary>The follower's node ID.</summary>
     public required uint NodeId { get; init; }
 
-    /// <summary>Whether it counts for the majority; one that is being filled does not.</summary>
+    /// <summary>
+    /// True if the follower counts toward the quorum. One that is still being copied does not.
+    /// </summary>
     public required bool Voter { get; init; }
 
-    /// <summary>Whether it gets new records as they come.</summary>
+    /// <summary>True if the follower receives new records as they arrive.</summary>
     public required bool InSync { get; init; }
 
-    /// <summary>Records that it lacks.</summary>
+    /// <summary>Lag in records.</summary>
     public required ulong LagRecords { get; init; }
 
-    /// <summary>Bytes that it lacks; an estimate.</summary>
+    /// <summary>Estimated lag in bytes.</summary>
     public required ulong LagBytes { get; init; }
 
-    /// <summary>For how many milliseconds it has lacked some.</summary>
+    /// <summary>Milliseconds for which the follower has been behind.</summary>
     public required ulong LagMs { get; init; }
 
     /// <inheritdoc/>

@@ -5,15 +5,19 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// The partitions that a member of a group may read. Those that it has and that are not in here
-/// it gives up.
+/// The partitions that a group member may read. The member must give up any others.
 /// </summary>
 public sealed record GroupAssignment : IStructure<GroupAssignment>
 {
-    /// <summary>Names this assignment in HEARTBEAT. It rises with each change.</summary>
+    /// <summary>
+    /// Identifies this assignment in HEARTBEAT. It increases with each change.
+    /// </summary>
     public required long Version { get; init; }
 
-    /// <summary>Whether these are all; false while others still have to give some up.</summary>
+    /// <summary>
+    /// True if the assignment is complete, and false while other members still have to give up
+    /// partitions.
+    /// </summary>
     public required bool Settled { get; init; }
 
     /// <summary>The partitions by topic.</summary>

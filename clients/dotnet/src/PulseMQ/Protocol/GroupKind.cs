@@ -3,15 +3,18 @@
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// How the members of a group share partitions. A value that is not known stays as it is.
+/// The way that a group's members share partitions. Unknown values are preserved.
 /// </summary>
 public enum GroupKind : byte
 {
-    /// <summary>Each partition has one owner, which commits how far it has come.</summary>
+    /// <summary>
+    /// A consumer group. Each partition has one owner, which commits its offset.
+    /// </summary>
     Stream = 0,
 
     /// <summary>
-    /// Members share partitions; each message is leased to one of them and settled on its own.
+    /// A queue group. Members share partitions, and each record is leased to one member and
+    /// settled individually.
     /// </summary>
     Queue = 1,
 }

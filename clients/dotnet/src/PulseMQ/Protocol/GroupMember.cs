@@ -4,37 +4,37 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A member and what it has.</summary>
+/// <summary>A group member and its assignment.</summary>
 public sealed record GroupMember : IStructure<GroupMember>
 {
-    /// <summary>As it joined.</summary>
+    /// <summary>As sent in JOIN_GROUP.</summary>
     public required string MemberId { get; init; }
 
-    /// <summary>As it joined; empty for none.</summary>
+    /// <summary>As sent in JOIN_GROUP. May be empty.</summary>
     public required string InstanceId { get; init; }
 
-    /// <summary>As it joined.</summary>
+    /// <summary>As sent in JOIN_GROUP.</summary>
     public required string ClientName { get; init; }
 
-    /// <summary>The address that it joined from.</summary>
+    /// <summary>The address that the member joined from.</summary>
     public required string Host { get; init; }
 
-    /// <summary>The epoch of its membership.</summary>
+    /// <summary>The member epoch.</summary>
     public required long MemberEpoch { get; init; }
 
-    /// <summary>As it joined.</summary>
+    /// <summary>As sent in JOIN_GROUP.</summary>
     public required uint SessionTimeoutMs { get; init; }
 
-    /// <summary>As it joined.</summary>
+    /// <summary>As sent in JOIN_GROUP.</summary>
     public required uint RebalanceTimeoutMs { get; init; }
 
-    /// <summary>Milliseconds since it was last heard of.</summary>
+    /// <summary>Milliseconds since the member's last contact.</summary>
     public required long HeardMs { get; init; }
 
-    /// <summary>What it may read.</summary>
+    /// <summary>The partitions that the member may read.</summary>
     public required GroupAssignment Assignment { get; init; }
 
-    /// <summary>What it was told to give up and has not yet.</summary>
+    /// <summary>Revoked partitions that the member has not given up yet.</summary>
     public required IReadOnlyList<AssignedTopic> Leaving { get; init; }
 
     /// <inheritdoc/>

@@ -2,15 +2,15 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>What a group is doing. A value that is not known stays as it is.</summary>
+/// <summary>The state of a group. Unknown values are preserved.</summary>
 public enum GroupState : byte
 {
-    /// <summary>It has no members; what it has committed is kept.</summary>
+    /// <summary>The group has no members. Its committed offsets are kept.</summary>
     Empty = 0,
 
-    /// <summary>Every partition is with the member that it is meant for.</summary>
+    /// <summary>The group is stable: every partition is with its intended member.</summary>
     Settled = 1,
 
-    /// <summary>Partitions are on their way from one member to another.</summary>
+    /// <summary>The group is rebalancing.</summary>
     Moving = 2,
 }

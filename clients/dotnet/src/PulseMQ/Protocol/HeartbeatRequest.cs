@@ -4,29 +4,28 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says who lives and what it has applied.</summary>
+/// <summary>Identifies the member and its applied assignment.</summary>
 public sealed record HeartbeatRequest : IMessage<HeartbeatRequest>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
     /// <summary>As in JOIN_GROUP.</summary>
     public required string MemberId { get; init; }
 
     /// <summary>
-    /// As in JOIN_GROUP. When another process has joined under it the answer is STALE_EPOCH.
+    /// As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it.
     /// </summary>
     public required string InstanceId { get; init; }
 
-    /// <summary>From JOIN_GROUP; an older one is STALE_EPOCH.</summary>
+    /// <summary>From JOIN_GROUP. An older epoch returns STALE_EPOCH.</summary>
     public required long MemberEpoch { get; init; }
 
-    /// <summary>Version of the last assignment applied; -1 for none.</summary>
+    /// <summary>Version of the last applied assignment, or -1 if none.</summary>
     public required long Applied { get; init; }
 
     /// <summary>
-    /// Milliseconds to wait for another assignment; at most a third of the session time-out is
-    /// waited.
+    /// Milliseconds to wait for a new assignment, capped at a third of the session timeout.
     /// </summary>
     public required uint WaitMs { get; init; }
 

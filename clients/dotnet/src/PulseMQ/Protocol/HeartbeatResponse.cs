@@ -4,13 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what the member has now.</summary>
+/// <summary>Carries the member's current assignment.</summary>
 public sealed record HeartbeatResponse : IMessage<HeartbeatResponse>
 {
-    /// <summary>Rises whenever the group is shared out anew.</summary>
+    /// <summary>Increases with every rebalance.</summary>
     public required long GroupEpoch { get; init; }
 
-    /// <summary>The partitions; absent while the applied version is the newest.</summary>
+    /// <summary>The new assignment. Absent if the applied version is current.</summary>
     public GroupAssignment? Assignment { get; set; }
 
     /// <inheritdoc/>

@@ -8,23 +8,20 @@ namespace PulseMQ.Protocol;
 public sealed record HelloRequest : IMessage<HelloRequest>
 {
     /// <summary>
-    /// The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value is answered with
-    /// MALFORMED_REQUEST and the connection is closed.
+    /// The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value returns
+    /// MALFORMED_REQUEST and closes the connection.
     /// </summary>
     public required uint Magic { get; init; }
 
     /// <summary>
-    /// What the client calls itself, for logs and metrics, for example "pulsemq-go". May be
-    /// empty; at most 255 bytes.
+    /// The client's name for logs and metrics, such as "pulsemq-go". 0 to 255 bytes.
     /// </summary>
     public required string ClientName { get; init; }
 
-    /// <summary>The version of the client, for logs. May be empty; at most 255 bytes.</summary>
+    /// <summary>The client's version for logs. 0 to 255 bytes.</summary>
     public required string ClientVersion { get; init; }
 
-    /// <summary>
-    /// The command versions the client speaks. Absent when the client does not say.
-    /// </summary>
+    /// <summary>The command versions that the client supports. Optional.</summary>
     public IReadOnlyList<CommandRange> Commands { get; set; } = [];
 
     /// <inheritdoc/>

@@ -4,64 +4,62 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Introduces the broker and says what it allows.</summary>
+/// <summary>Introduces the broker and its limits.</summary>
 public sealed record HelloResponse : IMessage<HelloResponse>
 {
     /// <summary>The protocol marker 0x504D5131.</summary>
     public required uint Magic { get; init; }
 
     /// <summary>
-    /// Identifies the cluster; brokers that answer with another cluster id do not belong
-    /// together.
+    /// The cluster ID. Brokers with different cluster IDs belong to different clusters.
     /// </summary>
     public required string ClusterId { get; init; }
 
     /// <summary>
-    /// The broker that answers. Node ids begin with 1; 0 means "no node" everywhere.
+    /// This broker's node ID. Node IDs start at 1, and 0 always means no node.
     /// </summary>
     public required uint NodeId { get; init; }
 
     /// <summary>
-    /// The broker's release, for people and logs. Never branch on it, use the command list and
-    /// the features.
+    /// The broker's release, for display and logs. Detect capabilities with commands and features
+    /// instead.
     /// </summary>
     public required string BrokerVersion { get; init; }
 
-    /// <summary>Every command the broker serves with its lowest and highest version.</summary>
+    /// <summary>Every supported command with its version range.</summary>
     public required IReadOnlyList<CommandRange> Commands { get; init; }
 
     /// <summary>
-    /// Names of features beyond the command list that the broker has: "attributes" when it knows
-    /// those of messages. A client ignores names it does not know.
+    /// Capabilities beyond the command list. "attributes" means support for message attributes.
+    /// Ignore unknown names.
     /// </summary>
     public required IReadOnlyList<string> Features { get; init; }
 
-    /// <summary>What this broker accepts. Larger requests are refused.</summary>
+    /// <summary>The broker's request limits.</summary>
     public required Limits Limits { get; init; }
 
     /// <summary>
-    /// Milliseconds of silence after which the broker sends a PING. A connection that stays
-    /// silent is closed with CONNECTION_IDLE.
+    /// Idle milliseconds before the broker sends a PING. A connection that stays idle is closed
+    /// with CONNECTION_IDLE.
     /// </summary>
     public required uint KeepaliveMs { get; init; }
 
     /// <summary>
-    /// Payload bytes of requests that may be unanswered on this connection at one time. CREDIT
-    /// changes it.
+    /// Maximum payload bytes of requests in flight on this connection. CREDIT changes it.
     /// </summary>
     public required ulong WindowBytes { get; init; }
 
     /// <summary>
-    /// Requests that may be unanswered on this connection at one time. CREDIT changes it.
+    /// Maximum number of requests in flight on this connection. CREDIT changes it.
     /// </summary>
     public required uint WindowRequests { get; init; }
 
-    /// <summary>The mechanisms of AUTH. Absent when the broker asks for no login.</summary>
+    /// <summary>The supported AUTH mechanisms. Absent if authentication is off.</summary>
     public IReadOnlyList<string> Mechanisms { get; set; } = [];
 
     /// <summary>
-    /// With mechanisms: who the connection is already, as by its client certificate. Absent when
-    /// it has to log in first.
+    /// The principal, if the connection is already authenticated, for example by a client
+    /// certificate. Sent only with mechanisms.
     /// </summary>
     public string Principal { get; set; } = "";
 

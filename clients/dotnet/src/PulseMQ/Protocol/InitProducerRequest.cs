@@ -4,7 +4,7 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Asks for an id.</summary>
+/// <summary>Requests a producer ID.</summary>
 public sealed record InitProducerRequest : IMessage<InitProducerRequest>
 {
     /// <inheritdoc/>

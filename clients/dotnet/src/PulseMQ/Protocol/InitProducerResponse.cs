@@ -4,15 +4,15 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Carries the id.</summary>
+/// <summary>Carries the producer ID.</summary>
 public sealed record InitProducerResponse : IMessage<InitProducerResponse>
 {
-    /// <summary>The new producer id; never negative.</summary>
+    /// <summary>The new producer ID. Never negative.</summary>
     public required long ProducerId { get; init; }
 
     /// <summary>
-    /// The epoch to begin with. Only clients raise it: the first batch with a higher one fences
-    /// the lower ones, and begins at sequence 0 again.
+    /// The initial epoch. Only clients increase it. The first batch with a higher epoch fences
+    /// lower ones and restarts at sequence 0.
     /// </summary>
     public required short ProducerEpoch { get; init; }
 

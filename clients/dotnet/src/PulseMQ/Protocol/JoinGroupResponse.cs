@@ -4,16 +4,16 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what the member has.</summary>
+/// <summary>Carries the member's epoch and assignment.</summary>
 public sealed record JoinGroupResponse : IMessage<JoinGroupResponse>
 {
-    /// <summary>Names this membership in HEARTBEAT and LEAVE_GROUP.</summary>
+    /// <summary>Identifies this membership in HEARTBEAT and LEAVE_GROUP.</summary>
     public required long MemberEpoch { get; init; }
 
-    /// <summary>Rises whenever the group is shared out anew.</summary>
+    /// <summary>Increases with every rebalance.</summary>
     public required long GroupEpoch { get; init; }
 
-    /// <summary>The partitions.</summary>
+    /// <summary>The assigned partitions.</summary>
     public required GroupAssignment Assignment { get; init; }
 
     /// <inheritdoc/>

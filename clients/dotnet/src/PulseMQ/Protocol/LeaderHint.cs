@@ -7,14 +7,14 @@ namespace PulseMQ.Protocol;
 /// <summary>The leader of a partition.</summary>
 public sealed record LeaderHint : IStructure<LeaderHint>
 {
-    /// <summary>Node id of the leader; 0 when there is none now.</summary>
+    /// <summary>The leader's node ID, or 0 if there is no leader.</summary>
     public required uint NodeId { get; init; }
 
-    /// <summary>Its epoch; -1 when unknown.</summary>
+    /// <summary>The leader epoch, or -1 if unknown.</summary>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>
-    /// host:port where clients reach it, IPv6 hosts in brackets; empty when unknown.
+    /// The leader's client address as host:port, with IPv6 hosts in brackets. Empty if unknown.
     /// </summary>
     public required string Address { get; init; }
 

@@ -7,26 +7,24 @@ namespace PulseMQ.Protocol;
 /// <summary>A partition to lease from.</summary>
 public sealed record LeasePartition : IStructure<LeasePartition>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>
-    /// The epoch the client believes the leader to have; -1 when it does not know.
-    /// </summary>
+    /// <summary>The leader epoch that the client knows, or -1 if unknown.</summary>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>
-    /// From the member's assignment. It is STALE_EPOCH when the group was set to another offset
-    /// since.
+    /// From the member's assignment. Returns STALE_EPOCH if the group's offset has since been
+    /// reset.
     /// </summary>
     public required long OwnerEpoch { get; init; }
 
     /// <summary>
-    /// Where the group begins in this partition when it has not begun; -1 begins nothing. Then,
-    /// and when the partition does not hold the offset, the answer is OFFSET_OUT_OF_RANGE.
+    /// The start offset, used only if the group has no position in this partition yet. In that
+    /// case, -1 or an offset that is not in the log returns OFFSET_OUT_OF_RANGE.
     /// </summary>
     public required long StartOffset { get; init; }
 

@@ -4,50 +4,50 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Makes or changes a subscription.</summary>
+/// <summary>Creates or changes a subscription.</summary>
 public sealed record LeaseRequest : IMessage<LeaseRequest>
 {
     /// <summary>
-    /// 0 makes a new subscription; else the request id of the LEASE that made the one to change.
+    /// 0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to
+    /// change.
     /// </summary>
     public required ulong Subscription { get; init; }
 
-    /// <summary>The group's name; empty when subscription is not 0.</summary>
+    /// <summary>The group name. Empty unless subscription is 0.</summary>
     public required string Group { get; init; }
 
-    /// <summary>As in JOIN_GROUP; empty when subscription is not 0.</summary>
+    /// <summary>As in JOIN_GROUP. Empty unless subscription is 0.</summary>
     public required string MemberId { get; init; }
 
     /// <summary>
-    /// Partitions to lease from. One that is there already is refused with INVALID_REQUEST.
+    /// Partitions to add. One that is already subscribed returns INVALID_REQUEST.
     /// </summary>
     public required IReadOnlyList<LeasePartition> Add { get; init; }
 
     /// <summary>
-    /// Partitions to stop. Leases that are out stay until they are settled or over.
+    /// Partitions to remove. Their leases remain valid until they are settled or expire.
     /// </summary>
     public required IReadOnlyList<TopicPartition> Remove { get; init; }
 
-    /// <summary>Records added to the credit.</summary>
+    /// <summary>Records to add to the credit.</summary>
     public required uint CreditRecords { get; init; }
 
     /// <summary>
-    /// How long leases of the partitions of add last; 0 leaves it to the topic. Outside of the
-    /// broker's range is INVALID_TIMEOUT.
+    /// Lease duration for the added partitions. 0 uses the topic's setting. A value outside the
+    /// broker's range returns INVALID_TIMEOUT.
     /// </summary>
     public required uint AckTimeoutMs { get; init; }
 
     /// <summary>
-    /// Ends the subscription and gives its leases back, and the deliveries count; add and remove
-    /// must be empty.
+    /// Close the subscription and return its leases, each of which counts as an attempt. Requires
+    /// add and remove to be empty.
     /// </summary>
     public required bool Close { get; init; }
 
     /// <summary>
-    /// For the partitions of add: on how many records the member works at a time; 0 does not say.
-    /// Of records on their last delivery it is leased no more than so many at a time from a
-    /// partition, whatever its credit: were it killed by one, all others that wait with it would
-    /// be dead too.
+    /// The member's concurrency for the added partitions, or 0 if unspecified. Regardless of
+    /// credit, each partition leases the member at most this many records that are on their final
+    /// attempt. A crash therefore cannot dead-letter records that were only prefetched.
     /// </summary>
     public uint Workers { get; set; }
 

@@ -4,13 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what could not be subscribed. Partitions without an entry are.</summary>
+/// <summary>Lists the partitions that could not be added. All others were added.</summary>
 public sealed record LeaseResponse : IMessage<LeaseResponse>
 {
-    /// <summary>The subscription's name.</summary>
+    /// <summary>The subscription ID.</summary>
     public required ulong Subscription { get; init; }
 
-    /// <summary>The partitions of add that were refused and why.</summary>
+    /// <summary>The rejected partitions with their errors.</summary>
     public required IReadOnlyList<PartitionError> Errors { get; init; }
 
     /// <inheritdoc/>

@@ -7,27 +7,27 @@ namespace PulseMQ.Protocol;
 /// <summary>Carries leased records of one partition.</summary>
 public sealed record LeasedPush : IMessage<LeasedPush>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>Epoch of the leader that sends.</summary>
+    /// <summary>The sender's leader epoch.</summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>Milliseconds from the sending until the leases are over.</summary>
+    /// <summary>Lease duration in milliseconds, counted from when the frame was sent.</summary>
     public required uint TimeoutMs { get; init; }
 
-    /// <summary>The records, in the order of their offsets.</summary>
+    /// <summary>The leased records in offset order.</summary>
     public required IReadOnlyList<LeasedRange> Leases { get; init; }
 
     /// <summary>
-    /// Why no more records of this partition will come. Absent when they will.
+    /// The error that ended delivery from this partition. Absent while delivery continues.
     /// </summary>
     public Failure? Error { get; set; }
 
-    /// <summary>Record batches one after the other, in the order of their offsets.</summary>
+    /// <summary>Record batches in offset order.</summary>
     public ReadOnlyMemory<byte> Batches { get; set; }
 
     /// <inheritdoc/>

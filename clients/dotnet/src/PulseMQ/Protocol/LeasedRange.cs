@@ -4,20 +4,21 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Records that are leased together, base up to but not including next.</summary>
+/// <summary>A range of records that are leased together.</summary>
 public sealed record LeasedRange : IStructure<LeasedRange>
 {
-    /// <summary>The first record.</summary>
+    /// <summary>Offset of the first record.</summary>
     public required long BaseOffset { get; init; }
 
-    /// <summary>One more than the last record.</summary>
+    /// <summary>The offset after the last record.</summary>
     public required long NextOffset { get; init; }
 
-    /// <summary>How often they have been delivered, with this time; 1 at first.</summary>
+    /// <summary>The attempt number of this delivery, starting at 1.</summary>
     public required uint Attempt { get; init; }
 
     /// <summary>
-    /// This is their last delivery: when it fails, or the member goes away, they are dead.
+    /// True on the final attempt. If it fails or the member disconnects, the records fail
+    /// permanently.
     /// </summary>
     public bool Last { get; set; }
 

@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says who leaves.</summary>
+/// <summary>Identifies the member.</summary>
 public sealed record LeaveGroupRequest : IMessage<LeaveGroupRequest>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
     /// <summary>As in JOIN_GROUP.</summary>
@@ -20,8 +20,8 @@ public sealed record LeaveGroupRequest : IMessage<LeaveGroupRequest>
     public required long MemberEpoch { get; init; }
 
     /// <summary>
-    /// A static member that comes back: its partitions stay its own until the session time-out
-    /// has passed. Without an instance id it means nothing.
+    /// True for a static member that will return. It keeps its partitions until the session
+    /// timeout. Ignored without an instance ID.
     /// </summary>
     public required bool Returning { get; init; }
 

@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says that it is done.</summary>
+/// <summary>Confirms that the member has left.</summary>
 public sealed record LeaveGroupResponse : IMessage<LeaveGroupResponse>
 {
-    /// <summary>The group's epoch after it.</summary>
+    /// <summary>The group epoch after the member left.</summary>
     public required long GroupEpoch { get; init; }
 
     /// <inheritdoc/>

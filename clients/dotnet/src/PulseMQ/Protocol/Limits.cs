@@ -4,48 +4,43 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Lists the bounds that the broker holds each connection to.</summary>
+/// <summary>The limits that the broker enforces on each connection.</summary>
 public sealed record Limits : IStructure<Limits>
 {
     /// <summary>
-    /// Largest value of a frame's length field. Only PRODUCE may use it: the payload of any other
-    /// request has at most 2,035,712 bytes.
+    /// Maximum value of a frame's length field. Only PRODUCE can be this large. Other request
+    /// payloads are limited to 2,035,712 bytes.
     /// </summary>
     public required uint FrameBytesMax { get; init; }
 
     /// <summary>
-    /// Largest record batch in bytes with its header. A topic may allow less (max.message.bytes).
+    /// Maximum size of a record batch, including its header. A topic's max.message.bytes may be
+    /// lower.
     /// </summary>
     public required uint BatchBytesMax { get; init; }
 
-    /// <summary>Most records in one batch.</summary>
+    /// <summary>Maximum records per batch.</summary>
     public required uint BatchRecordsMax { get; init; }
 
-    /// <summary>
-    /// Most record bytes one FETCH asks for; larger values are treated as this one.
-    /// </summary>
+    /// <summary>Maximum record bytes per FETCH. Larger values are capped.</summary>
     public required uint FetchBytesMax { get; init; }
 
-    /// <summary>
-    /// Most records one FETCH asks for; larger values are treated as this one.
-    /// </summary>
+    /// <summary>Maximum records per FETCH. Larger values are capped.</summary>
     public required uint FetchRecordsMax { get; init; }
 
-    /// <summary>
-    /// Longest long-poll in milliseconds; larger values are treated as this one.
-    /// </summary>
+    /// <summary>Maximum long-poll time in milliseconds. Larger values are capped.</summary>
     public required uint FetchWaitMsMax { get; init; }
 
     /// <summary>
-    /// Batches per producer and partition whose sequences the broker remembers. An idempotent
-    /// producer keeps at most this many unanswered per partition.
+    /// Number of batches whose sequences the broker remembers per producer and partition. An
+    /// idempotent producer must not have more in flight per partition.
     /// </summary>
     public required byte ProducerBatchesInFlightMax { get; init; }
 
-    /// <summary>Open subscriptions per connection.</summary>
+    /// <summary>Maximum open subscriptions per connection.</summary>
     public required uint SubscriptionsMax { get; init; }
 
-    /// <summary>Partitions per subscription.</summary>
+    /// <summary>Maximum partitions per subscription.</summary>
     public required uint SubscriptionPartitionsMax { get; init; }
 
     /// <inheritdoc/>

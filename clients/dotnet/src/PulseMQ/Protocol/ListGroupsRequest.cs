@@ -4,13 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says where to go on.</summary>
+/// <summary>Selects a page.</summary>
 public sealed record ListGroupsRequest : IMessage<ListGroupsRequest>
 {
-    /// <summary>From the page before; empty for the first one.</summary>
+    /// <summary>The cursor from the previous page, or empty for the first page.</summary>
     public required ReadOnlyMemory<byte> Cursor { get; init; }
 
-    /// <summary>Most groups in the answer; 0 leaves it to the broker.</summary>
+    /// <summary>Maximum groups per page. 0 uses the broker's default.</summary>
     public required uint PageGroupsMax { get; init; }
 
     /// <inheritdoc/>

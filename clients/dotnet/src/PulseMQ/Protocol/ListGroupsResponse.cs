@@ -10,7 +10,7 @@ public sealed record ListGroupsResponse : IMessage<ListGroupsResponse>
     /// <summary>The groups.</summary>
     public required IReadOnlyList<ListedGroup> Groups { get; init; }
 
-    /// <summary>Where the next page begins; empty on the last one.</summary>
+    /// <summary>The cursor for the next page, or empty on the last page.</summary>
     public required ReadOnlyMemory<byte> Cursor { get; init; }
 
     /// <inheritdoc/>

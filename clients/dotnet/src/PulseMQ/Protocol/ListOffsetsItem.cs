@@ -4,24 +4,22 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One offset wanted.</summary>
+/// <summary>One offset lookup.</summary>
 public sealed record ListOffsetsItem : IStructure<ListOffsetsItem>
 {
-    /// <summary>The topic's id from METADATA.</summary>
+    /// <summary>The topic ID from METADATA.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>
-    /// The epoch the client believes the leader to have; -1 when it does not know.
-    /// </summary>
+    /// <summary>The leader epoch that the client knows, or -1 if unknown.</summary>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>0 earliest, 1 latest, 2 timestamp, 3 max timestamp.</summary>
     public required OffsetKind Kind { get; init; }
 
-    /// <summary>Unix milliseconds; read only when kind is 2.</summary>
+    /// <summary>Unix milliseconds. Used only if kind is 2.</summary>
     public required long TimestampMs { get; init; }
 
     /// <inheritdoc/>

@@ -4,12 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says which offsets are wanted.</summary>
+/// <summary>Lists the lookups.</summary>
 public sealed record ListOffsetsRequest : IMessage<ListOffsetsRequest>
 {
-    /// <summary>
-    /// One item per offset wanted. The same partition may appear more than once.
-    /// </summary>
+    /// <summary>One item per lookup. A partition may appear more than once.</summary>
     public required IReadOnlyList<ListOffsetsItem> Items { get; init; }
 
     /// <inheritdoc/>

@@ -7,7 +7,7 @@ namespace PulseMQ.Protocol;
 /// <summary>Carries the offsets.</summary>
 public sealed record ListOffsetsResponse : IMessage<ListOffsetsResponse>
 {
-    /// <summary>One result per item of the request in the same order.</summary>
+    /// <summary>One result per request item, in the same order.</summary>
     public required IReadOnlyList<ListOffsetsResult> Items { get; init; }
 
     /// <inheritdoc/>

@@ -4,23 +4,23 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One offset found.</summary>
+/// <summary>The result of one lookup.</summary>
 public sealed record ListOffsetsResult : IStructure<ListOffsetsResult>
 {
-    /// <summary>Why there is no answer; code NONE when there is one.</summary>
+    /// <summary>The error, or code NONE on success.</summary>
     public required Failure Error { get; init; }
 
-    /// <summary>The offset; -1 when no record matches.</summary>
+    /// <summary>The offset, or -1 if no record matches.</summary>
     public required long Offset { get; init; }
 
     /// <summary>
-    /// Time of the record at the offset for kinds 2 and 3, in Unix milliseconds; else -1.
+    /// The record's timestamp in Unix milliseconds for kinds 2 and 3. Otherwise -1.
     /// </summary>
     public required long TimestampMs { get; init; }
 
     /// <summary>
-    /// Leader epoch of the record at the offset; the current one when there is no record there;
-    /// -1 when no record matches.
+    /// Leader epoch of the record at the offset, or the current epoch if there is no record there
+    /// yet. -1 if no record matches.
     /// </summary>
     public required int LeaderEpoch { get; init; }
 

@@ -4,19 +4,19 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A group in short.</summary>
+/// <summary>A summary of a group.</summary>
 public sealed record ListedGroup : IStructure<ListedGroup>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
-    /// <summary>0 stream, 1 queue.</summary>
+    /// <summary>0 stream (consumer group), 1 queue (queue group).</summary>
     public required GroupKind Kind { get; init; }
 
     /// <summary>0 empty, 1 settled, 2 moving.</summary>
     public required GroupState State { get; init; }
 
-    /// <summary>The group's epoch.</summary>
+    /// <summary>The group epoch.</summary>
     public required long Epoch { get; init; }
 
     /// <summary>Number of members.</summary>

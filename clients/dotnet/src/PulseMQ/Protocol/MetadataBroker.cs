@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A broker with the address where clients reach it.</summary>
+/// <summary>A broker and its client address.</summary>
 public sealed record MetadataBroker : IStructure<MetadataBroker>
 {
-    /// <summary>The broker's node id.</summary>
+    /// <summary>The broker's node ID.</summary>
     public required uint NodeId { get; init; }
 
     /// <summary>Host name or IP address without brackets.</summary>
@@ -16,7 +16,7 @@ public sealed record MetadataBroker : IStructure<MetadataBroker>
     /// <summary>TCP port.</summary>
     public required ushort Port { get; init; }
 
-    /// <summary>Its broker.rack; absent when it has none.</summary>
+    /// <summary>The broker.rack setting. Absent if it is not set.</summary>
     public string Rack { get; set; } = "";
 
     /// <inheritdoc/>

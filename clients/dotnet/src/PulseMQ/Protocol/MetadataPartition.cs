@@ -4,19 +4,19 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says who leads a partition. Its number is its place in the list.</summary>
+/// <summary>The leader and replicas of a partition.</summary>
 public sealed record MetadataPartition : IStructure<MetadataPartition>
 {
-    /// <summary>Node id of the leader; 0 when there is none now.</summary>
+    /// <summary>The leader's node ID, or 0 if there is no leader.</summary>
     public required uint Leader { get; init; }
 
     /// <summary>
-    /// Epoch of that leader; rises with each new leader. -1 when the broker does not say, as one
-    /// that is alone: then send -1, or the epoch that an answer of the leader has named.
+    /// The leader epoch, which increases with each new leader. A standalone broker reports -1. In
+    /// that case, send -1 or an epoch from one of the leader's responses.
     /// </summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>Node ids of the replicas, ascending.</summary>
+    /// <summary>Node IDs of the replicas, in ascending order.</summary>
     public required IReadOnlyList<uint> Replicas { get; init; }
 
     /// <inheritdoc/>

@@ -4,27 +4,22 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Asks about topics and brokers.</summary>
+/// <summary>Selects the topics.</summary>
 public sealed record MetadataRequest : IMessage<MetadataRequest>
 {
-    /// <summary>
-    /// Which topics: 0 all, 1 names, 2 ids. 1 with no names asks for the brokers alone.
-    /// </summary>
+    /// <summary>0 all, 1 names, 2 IDs. Use 1 with no names to get only the brokers.</summary>
     public required TopicSelection Selection { get; init; }
 
     /// <summary>Topic names; empty unless selection is 1.</summary>
     public required IReadOnlyList<string> Names { get; init; }
 
-    /// <summary>Topic ids; empty unless selection is 2.</summary>
+    /// <summary>Topic IDs; empty unless selection is 2.</summary>
     public required IReadOnlyList<Guid> Ids { get; init; }
 
-    /// <summary>
-    /// Where to go on: the cursor of the previous answer, empty for the first page. Opaque to
-    /// clients.
-    /// </summary>
+    /// <summary>The opaque cursor from the previous page, or empty for the first page.</summary>
     public required ReadOnlyMemory<byte> Cursor { get; init; }
 
-    /// <summary>Most topics in the answer; 0 leaves it to the broker.</summary>
+    /// <summary>Maximum topics per page. 0 uses the broker's default.</summary>
     public required uint PageTopicsMax { get; init; }
 
     /// <inheritdoc/>

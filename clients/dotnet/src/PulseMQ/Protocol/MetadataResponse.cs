@@ -4,28 +4,28 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One page of the answer.</summary>
+/// <summary>One page of the response.</summary>
 public sealed record MetadataResponse : IMessage<MetadataResponse>
 {
     /// <summary>
-    /// Version of the metadata; it never falls. An answer with a lower one is older and is
-    /// dropped. When it changes between pages, start again for a consistent picture.
+    /// The metadata version, which never decreases. Discard a response with a lower version than
+    /// one already seen. If it changes between pages, restart for a consistent view.
     /// </summary>
     public required ulong MetadataEpoch { get; init; }
 
-    /// <summary>The cluster.</summary>
+    /// <summary>The cluster ID.</summary>
     public required string ClusterId { get; init; }
 
-    /// <summary>Every broker of the cluster; on each page.</summary>
+    /// <summary>Every broker in the cluster, repeated on each page.</summary>
     public required IReadOnlyList<MetadataBroker> Brokers { get; init; }
 
     /// <summary>
-    /// The topics of this page. A topic that was asked for and cannot be shown has its error set
-    /// and no partitions.
+    /// The topics on this page. A requested topic that is unavailable has an error and no
+    /// partitions.
     /// </summary>
     public required IReadOnlyList<MetadataTopic> Topics { get; init; }
 
-    /// <summary>Names the next page; empty on the last one.</summary>
+    /// <summary>The cursor for the next page, or empty on the last page.</summary>
     public required ReadOnlyMemory<byte> Cursor { get; init; }
 
     /// <inheritdoc/>

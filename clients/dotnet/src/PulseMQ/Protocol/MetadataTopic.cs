@@ -7,21 +7,18 @@ namespace PulseMQ.Protocol;
 /// <summary>A topic with its partitions.</summary>
 public sealed record MetadataTopic : IStructure<MetadataTopic>
 {
-    /// <summary>Why the topic cannot be shown; code NONE when it can.</summary>
+    /// <summary>The error, or code NONE on success.</summary>
     public required Failure Error { get; init; }
 
-    /// <summary>
-    /// The topic's name; empty when it was asked for by an id that is unknown.
-    /// </summary>
+    /// <summary>The topic name, or empty if an unknown ID was requested.</summary>
     public required string Name { get; init; }
 
     /// <summary>
-    /// The topic's id, which tells it from a deleted namesake; zeros when it was asked for by a
-    /// name that is unknown.
+    /// The topic ID, or zeros if an unknown name was requested. A recreated topic has a new ID.
     /// </summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partitions 0 to count-1 in order.</summary>
+    /// <summary>The partitions, indexed by partition number.</summary>
     public required IReadOnlyList<MetadataPartition> Partitions { get; init; }
 
     /// <inheritdoc/>

@@ -2,21 +2,27 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>What a node is meant to do. A value that is not known stays as it is.</summary>
+/// <summary>The administrative state of a node. Unknown values are preserved.</summary>
 public enum NodeState : byte
 {
-    /// <summary>It keeps and leads partitions.</summary>
+    /// <summary>The node hosts and leads partitions.</summary>
     Active = 0,
 
-    /// <summary>It gets nothing new, and gives up what other nodes can take.</summary>
+    /// <summary>
+    /// The node gets no new replicas and hands over those that other nodes can take.
+    /// </summary>
     Draining = 1,
 
-    /// <summary>It is drained, and removed when it has nothing left.</summary>
+    /// <summary>The node is draining and will be removed when it is empty.</summary>
     Decommissioning = 2,
 
-    /// <summary>Its data folder is lost, and partitions still count on it.</summary>
+    /// <summary>
+    /// The node's data directory is lost, but partitions still list it as a replica.
+    /// </summary>
     Replacing = 3,
 
-    /// <summary>The next empty data folder that starts under its id takes its place.</summary>
+    /// <summary>
+    /// The next node that starts with this ID and an empty data directory takes its place.
+    /// </summary>
     Vacant = 4,
 }

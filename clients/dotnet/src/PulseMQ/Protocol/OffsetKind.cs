@@ -2,20 +2,20 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Which offset is wanted. A value that is not known stays as it is.</summary>
+/// <summary>The kind of offset to look up. Unknown values are preserved.</summary>
 public enum OffsetKind : byte
 {
-    /// <summary>The first record still kept.</summary>
+    /// <summary>The oldest retained record.</summary>
     Earliest = 0,
 
-    /// <summary>The high watermark: where the next visible record will be.</summary>
+    /// <summary>The high watermark, which is the offset of the next visible record.</summary>
     Latest = 1,
 
     /// <summary>
-    /// The first record whose time is at or after the one given, exact inside batches.
+    /// The first record at or after the given timestamp, even in the middle of a batch.
     /// </summary>
     Timestamp = 2,
 
-    /// <summary>The record with the highest time; the first of several.</summary>
+    /// <summary>The first record with the highest timestamp.</summary>
     MaxTimestamp = 3,
 }

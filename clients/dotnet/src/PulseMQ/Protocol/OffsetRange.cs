@@ -4,7 +4,7 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Names the offsets a partition holds.</summary>
+/// <summary>The range of offsets in a partition.</summary>
 public sealed record OffsetRange : IStructure<OffsetRange>
 {
     /// <summary>The log start offset.</summary>

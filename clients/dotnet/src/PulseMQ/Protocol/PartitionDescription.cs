@@ -4,37 +4,36 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A partition with its offsets. Its number is its place in the list.</summary>
+/// <summary>A partition with its offsets.</summary>
 public sealed record PartitionDescription : IStructure<PartitionDescription>
 {
     /// <summary>
-    /// Why the offsets are not known here; code NONE when they are, else they are -1 and the size
-    /// is 0.
+    /// The error, or code NONE on success. On error, the offsets are -1 and the size is 0.
     /// </summary>
     public required Failure Error { get; init; }
 
-    /// <summary>Node id of the leader; 0 when there is none now.</summary>
+    /// <summary>The leader's node ID, or 0 if there is no leader.</summary>
     public required uint Leader { get; init; }
 
-    /// <summary>Epoch of that leader; -1 when unknown.</summary>
+    /// <summary>The leader epoch, or -1 if unknown.</summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>Node ids of the replicas, ascending.</summary>
+    /// <summary>Node IDs of the replicas, in ascending order.</summary>
     public required IReadOnlyList<uint> Replicas { get; init; }
 
-    /// <summary>Offset of the first record still kept.</summary>
+    /// <summary>Offset of the oldest retained record.</summary>
     public required long LogStartOffset { get; init; }
 
-    /// <summary>One more than the last offset that consumers may see.</summary>
+    /// <summary>The offset after the last record that consumers can read.</summary>
     public required long HighWatermark { get; init; }
 
-    /// <summary>The next offset to be given out.</summary>
+    /// <summary>The offset that the next appended record will get.</summary>
     public required long LogEndOffset { get; init; }
 
-    /// <summary>Bytes the partition occupies on the leader's disk.</summary>
+    /// <summary>The partition's size on the leader's disk.</summary>
     public required ulong SizeBytes { get; init; }
 
-    /// <summary>How whole its stored records are known to be.</summary>
+    /// <summary>The integrity of the stored records.</summary>
     public PartitionStorage? Storage { get; set; }
 
     /// <inheritdoc/>

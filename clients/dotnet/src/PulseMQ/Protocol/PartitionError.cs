@@ -4,16 +4,16 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says why one partition was refused.</summary>
+/// <summary>The error for one partition.</summary>
 public sealed record PartitionError : IStructure<PartitionError>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>What went wrong, with its details.</summary>
+    /// <summary>The error and its details.</summary>
     public required Failure Error { get; init; }
 
     /// <inheritdoc/>

@@ -4,25 +4,25 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A partition that gets other replicas, or another leader.</summary>
+/// <summary>A change to a partition's replicas or leader.</summary>
 public sealed record PartitionMove : IStructure<PartitionMove>
 {
-    /// <summary>The topic's name.</summary>
+    /// <summary>The topic name.</summary>
     public required string Topic { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>The node that leads it now.</summary>
+    /// <summary>The current leader.</summary>
     public required uint Leader { get; init; }
 
-    /// <summary>The node that is to lead it; 0 when replicas move.</summary>
+    /// <summary>The target leader, or 0 if replicas are moving.</summary>
     public required uint NextLeader { get; init; }
 
-    /// <summary>The nodes that have it now, ascending.</summary>
+    /// <summary>The current replica nodes, in ascending order.</summary>
     public required IReadOnlyList<uint> Replicas { get; init; }
 
-    /// <summary>The nodes that are to have it, ascending.</summary>
+    /// <summary>The target replica nodes, in ascending order.</summary>
     public required IReadOnlyList<uint> NextReplicas { get; init; }
 
     /// <inheritdoc/>

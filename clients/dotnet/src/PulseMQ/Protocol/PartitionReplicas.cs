@@ -4,25 +4,25 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>The replicas of a partition. Its number is its place in the list.</summary>
+/// <summary>The replicas of a partition.</summary>
 public sealed record PartitionReplicas : IStructure<PartitionReplicas>
 {
     /// <summary>
-    /// Whether the answering broker leads and serves it. If not, the size is 0 and there are no
-    /// followers.
+    /// True if this broker leads and serves the partition. Otherwise, the size is 0 and there are
+    /// no followers.
     /// </summary>
     public required bool Served { get; init; }
 
-    /// <summary>Epoch of its leader; -1 when unknown.</summary>
+    /// <summary>The leader epoch, or -1 if unknown.</summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>Node ids of the replicas that count, ascending.</summary>
+    /// <summary>Node IDs of the voting replicas, in ascending order.</summary>
     public required IReadOnlyList<uint> Replicas { get; init; }
 
-    /// <summary>Bytes the partition occupies on the leader's disk.</summary>
+    /// <summary>The partition's size on the leader's disk.</summary>
     public required ulong SizeBytes { get; init; }
 
-    /// <summary>The other replicas, and those that are being filled.</summary>
+    /// <summary>The other replicas, including those that are still being copied.</summary>
     public required IReadOnlyList<FollowerLag> Followers { get; init; }
 
     /// <inheritdoc/>

@@ -4,27 +4,27 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what the leader knows of a partition's stored records.</summary>
+/// <summary>The integrity of a partition's stored records, as known to its leader.</summary>
 public sealed record PartitionStorage : IStructure<PartitionStorage>
 {
     /// <summary>
-    /// All that was sealed then, in Unix milliseconds, has been read again and verified since; -1
-    /// when unknown.
+    /// All data that was sealed at this time, in Unix milliseconds, has since been verified. -1
+    /// if unknown.
     /// </summary>
     public required long VerifiedMs { get; init; }
 
-    /// <summary>Whether a verification that VERIFY_TOPIC asked for has not ended yet.</summary>
+    /// <summary>
+    /// True while a verification requested by VERIFY_TOPIC is pending or running.
+    /// </summary>
     public required bool Verifying { get; init; }
 
     /// <summary>Bytes that a verification reads.</summary>
     public required ulong SealedBytes { get; init; }
 
-    /// <summary>
-    /// How many damaged ranges are known; more than are listed when there are very many.
-    /// </summary>
+    /// <summary>Number of known corrupt ranges. It can exceed the number listed.</summary>
     public required uint DamagesTotal { get; init; }
 
-    /// <summary>The damaged ranges in ascending order.</summary>
+    /// <summary>The corrupt ranges, in ascending order.</summary>
     public required IReadOnlyList<StoredDamage> Damages { get; init; }
 
     /// <inheritdoc/>

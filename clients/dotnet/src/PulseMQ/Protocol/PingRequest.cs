@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Asks for an answer.</summary>
+/// <summary>Asks for a response.</summary>
 public sealed record PingRequest : IMessage<PingRequest>
 {
-    /// <summary>Any number, for example a time; the answer repeats it.</summary>
+    /// <summary>Any number, such as a timestamp. The response echoes it.</summary>
     public required ulong Opaque { get; init; }
 
     /// <inheritdoc/>

@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Repeats the number.</summary>
+/// <summary>Echoes the number.</summary>
 public sealed record PingResponse : IMessage<PingResponse>
 {
-    /// <summary>The number of the request.</summary>
+    /// <summary>The number from the request.</summary>
     public required ulong Opaque { get; init; }
 
     /// <inheritdoc/>

@@ -4,27 +4,27 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Carries a batch and says where it goes.</summary>
+/// <summary>Carries a batch and its destination.</summary>
 public sealed record ProduceRequest : IMessage<ProduceRequest>
 {
-    /// <summary>The topic's id from METADATA.</summary>
+    /// <summary>The topic ID from METADATA.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// The epoch the client believes the leader to have; -1 when it does not know. A lower one
-    /// than the broker's is FENCED_LEADER_EPOCH, a higher one UNKNOWN_LEADER_EPOCH.
+    /// The leader epoch that the client knows, or -1 if unknown. An epoch below the broker's
+    /// returns FENCED_LEADER_EPOCH, and one above it returns UNKNOWN_LEADER_EPOCH.
     /// </summary>
     public required int LeaderEpoch { get; init; }
 
-    /// <summary>0 none, 1 durable. Other values are INVALID_REQUEST.</summary>
+    /// <summary>0 none, 1 durable. Other values return INVALID_REQUEST.</summary>
     public required Acks Acks { get; init; }
 
     /// <summary>
-    /// Milliseconds the broker may take to reach the durability; then it answers TIMED_OUT
-    /// although the batch may still be stored. 0 is 30 seconds.
+    /// Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored
+    /// after TIMED_OUT.
     /// </summary>
     public required uint TimeoutMs { get; init; }
 

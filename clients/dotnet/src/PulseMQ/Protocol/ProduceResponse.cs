@@ -4,32 +4,32 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says where the batch went.</summary>
+/// <summary>Reports where the batch was stored.</summary>
 public sealed record ProduceResponse : IMessage<ProduceResponse>
 {
     /// <summary>
-    /// Offset of the batch's first record. For a duplicate it is where the first copy lies.
+    /// Offset of the batch's first record. For a duplicate, it is the offset of the original.
     /// </summary>
     public required long BaseOffset { get; init; }
 
     /// <summary>
-    /// Unix milliseconds that the broker gave to all records when the topic has
-    /// message.timestamp.type=append; else -1 and the records keep their own times.
+    /// The timestamp that the broker gave all records, in Unix milliseconds, if
+    /// message.timestamp.type=append. Otherwise -1, and the records keep their own timestamps.
     /// </summary>
     public required long AppendTimeMs { get; init; }
 
-    /// <summary>Offset of the first record that the partition still keeps.</summary>
+    /// <summary>Offset of the oldest retained record.</summary>
     public required long LogStartOffset { get; init; }
 
-    /// <summary>The level the batch has reached: 0 none, 1 batch, 2 sync.</summary>
+    /// <summary>The level that the batch has reached: 0 none, 1 batch, 2 sync.</summary>
     public required Durability Durability { get; init; }
 
-    /// <summary>True when the batch had been stored before and was not stored again.</summary>
+    /// <summary>True if the batch was already stored and was not stored again.</summary>
     public required bool Duplicate { get; init; }
 
     /// <summary>
-    /// The records that were not stored because their ids are known. They keep their offsets, as
-    /// gaps. Absent when there are none.
+    /// Records that were dropped because of duplicate IDs. Their offsets remain as gaps. Absent
+    /// if there are none.
     /// </summary>
     public DroppedRecords? Dropped { get; set; }
 

@@ -4,27 +4,27 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One of the oldest records that are not settled.</summary>
+/// <summary>One of the oldest unsettled records.</summary>
 public sealed record QueueBlocker : IStructure<QueueBlocker>
 {
-    /// <summary>The record.</summary>
+    /// <summary>The record's offset.</summary>
     public required long Offset { get; init; }
 
-    /// <summary>How often it has been delivered.</summary>
+    /// <summary>Number of deliveries so far.</summary>
     public required uint Attempt { get; init; }
 
-    /// <summary>What it waits for.</summary>
+    /// <summary>The record's state.</summary>
     public required QueueRecordState State { get; init; }
 
-    /// <summary>Who has it leased; empty when nobody has.</summary>
+    /// <summary>The member that has the lease, or empty if none does.</summary>
     public required string MemberId { get; init; }
 
     /// <summary>
-    /// When the lease or the delay is over, in Unix milliseconds; -1 for neither.
+    /// When the lease or delay ends, in Unix milliseconds, or -1 if there is neither.
     /// </summary>
     public required long UntilMs { get; init; }
 
-    /// <summary>Why it is dying or dead, or was given back last; may be empty.</summary>
+    /// <summary>The reason for the latest failure or nack. May be empty.</summary>
     public required string Reason { get; init; }
 
     /// <inheritdoc/>

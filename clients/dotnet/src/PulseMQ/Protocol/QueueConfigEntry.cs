@@ -10,13 +10,13 @@ public sealed record QueueConfigEntry : IStructure<QueueConfigEntry>
     /// <summary>The setting's key.</summary>
     public required string Key { get; init; }
 
-    /// <summary>Its value in the written form that ALTER_QUEUE takes.</summary>
+    /// <summary>The value, in the format that ALTER_QUEUE accepts.</summary>
     public required string Value { get; init; }
 
-    /// <summary>Whether it differs from the default.</summary>
+    /// <summary>True if the value differs from the default.</summary>
     public required bool Changed { get; init; }
 
-    /// <summary>What the setting does.</summary>
+    /// <summary>A description of the setting.</summary>
     public required string Doc { get; init; }
 
     /// <inheritdoc/>

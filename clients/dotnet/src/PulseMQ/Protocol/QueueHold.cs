@@ -3,17 +3,17 @@
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// What holds the deliveries of a queue group back. A value that is not known stays as it is.
+/// The reason that a queue group's deliveries are held back. Unknown values are preserved.
 /// </summary>
 public enum QueueHold : byte
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>Deliveries are not held back.</summary>
     None = 0,
 
-    /// <summary>Somebody has paused the group.</summary>
+    /// <summary>The group is paused.</summary>
     Paused = 1,
 
-    /// <summary>The circuit breaker is open: too many deliveries have failed.</summary>
+    /// <summary>The circuit breaker is open because too many deliveries failed.</summary>
     Breaker = 2,
 
     /// <summary>The group has max.in.flight records leased.</summary>
@@ -23,7 +23,7 @@ public enum QueueHold : byte
     Rate = 4,
 
     /// <summary>
-    /// The coordinator, which counts for the group's limits, is new or does not answer.
+    /// The coordinator, which enforces the group's limits, is new or not responding.
     /// </summary>
     Coordinator = 5,
 }

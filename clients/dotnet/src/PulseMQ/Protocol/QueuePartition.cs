@@ -4,75 +4,76 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>How a queue group stands in one partition.</summary>
+/// <summary>The state of a queue group in one partition.</summary>
 public sealed record QueuePartition : IStructure<QueuePartition>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>Why there is no answer; code NONE when there is one.</summary>
+    /// <summary>The error, or code NONE on success.</summary>
     public required Failure Error { get; init; }
 
     /// <summary>
-    /// Everything below is settled. It is that of the oldest dead record when there is one, and
-    /// the group has come further.
+    /// All records below this offset are settled. If there are dead records, it stays at the
+    /// oldest one while the group moves on.
     /// </summary>
     public required long LowOffset { get; init; }
 
-    /// <summary>Nothing from here on has been leased yet.</summary>
+    /// <summary>No record at or above this offset has been leased yet.</summary>
     public required long HighOffset { get; init; }
 
-    /// <summary>One more than the last offset that consumers may see.</summary>
+    /// <summary>The offset after the last record that consumers can read.</summary>
     public required long HighWatermark { get; init; }
 
     /// <summary>Records that can be leased now.</summary>
     public required ulong Available { get; init; }
 
-    /// <summary>Records that are leased.</summary>
+    /// <summary>Records that are currently leased.</summary>
     public required ulong Leased { get; init; }
 
-    /// <summary>Records that wait for their delay.</summary>
+    /// <summary>Records waiting for a retry delay.</summary>
     public required ulong Delayed { get; init; }
 
-    /// <summary>Records that are on their way to the dead-letter topic.</summary>
+    /// <summary>Records that are being dead-lettered.</summary>
     public required ulong Dying { get; init; }
 
     /// <summary>
-    /// Records whose attempts are used up, or that were rejected, while the topic had no
-    /// dead-letter topic.
+    /// Records that exhausted their attempts or were rejected while the topic had no dead-letter
+    /// topic.
     /// </summary>
     public required ulong Dead { get; init; }
 
     /// <summary>
-    /// Records between the oldest that is neither settled nor dead, and the high offset.
+    /// Records from the oldest one that is neither settled nor dead up to high_offset.
     /// </summary>
     public required ulong WindowRecords { get; init; }
 
     /// <summary>
-    /// How many there may be; then nothing is leased until the oldest is settled.
+    /// The limit on window_records. At the limit, no new record is leased until the oldest is
+    /// settled.
     /// </summary>
     public required ulong WindowRecordsMax { get; init; }
 
     /// <summary>
-    /// The oldest records that are not settled, at most 10, of which at least 5 are not dead if
-    /// there are as many.
+    /// Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist.
     /// </summary>
     public required IReadOnlyList<QueueBlocker> Blockers { get; init; }
 
     /// <summary>
-    /// Where dead records lie that the group has passed over, the oldest first; as many as the
-    /// answer has room for.
+    /// Ranges of dead records that the group has moved past, oldest first, as many as fit in the
+    /// response.
     /// </summary>
     public IReadOnlyList<QueuePlace> DeadPlaces { get; set; } = [];
 
-    /// <summary>What holds the group's deliveries back in the partition.</summary>
+    /// <summary>The reason that deliveries from this partition are held back.</summary>
     public QueueHold Hold { get; set; }
 
     /// <summary>
-    /// Records of the window that wait for earlier ones of their key, or for its rate.
+    /// Records in the window that are waiting for an earlier record with the same key, or for the
+    /// key's rate limit.
     /// </summary>
     public ulong KeyWaiting { get; set; }
 

@@ -5,21 +5,21 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Dead records one after the other, base up to but not including next. They hold nothing up, and
-/// can still be read from their topic.
+/// A range of consecutive dead records. They do not block the queue and can still be read from
+/// their topic.
 /// </summary>
 public sealed record QueuePlace : IStructure<QueuePlace>
 {
-    /// <summary>The first record.</summary>
+    /// <summary>Offset of the first record.</summary>
     public required long BaseOffset { get; init; }
 
-    /// <summary>One more than the last record.</summary>
+    /// <summary>The offset after the last record.</summary>
     public required long NextOffset { get; init; }
 
-    /// <summary>How often they were delivered.</summary>
+    /// <summary>Number of deliveries.</summary>
     public required uint Attempt { get; init; }
 
-    /// <summary>Why they died.</summary>
+    /// <summary>The failure reason.</summary>
     public required string Reason { get; init; }
 
     /// <inheritdoc/>

@@ -2,25 +2,21 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>
-/// Where a record of a queue group stands. A value that is not known stays as it is.
-/// </summary>
+/// <summary>The state of a record in a queue group. Unknown values are preserved.</summary>
 public enum QueueRecordState : byte
 {
-    /// <summary>It can be leased.</summary>
+    /// <summary>Ready to be leased.</summary>
     Available = 0,
 
-    /// <summary>A member has it.</summary>
+    /// <summary>Leased to a member.</summary>
     Leased = 1,
 
-    /// <summary>It waits for its delay.</summary>
+    /// <summary>Waiting for a retry delay.</summary>
     Delayed = 2,
 
-    /// <summary>It is on its way to the dead-letter topic.</summary>
+    /// <summary>Being dead-lettered.</summary>
     Dying = 3,
 
-    /// <summary>
-    /// Its attempts are used up, or it was rejected, and there is no dead-letter topic.
-    /// </summary>
+    /// <summary>Out of attempts or rejected, and there is no dead-letter topic.</summary>
     Dead = 4,
 }

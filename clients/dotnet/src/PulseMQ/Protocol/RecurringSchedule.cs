@@ -4,12 +4,12 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Delivers a message at each time of a cron expression.</summary>
+/// <summary>A schedule that delivers a message whenever a cron expression matches.</summary>
 public sealed record RecurringSchedule : IStructure<RecurringSchedule>
 {
     /// <summary>
-    /// Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages have it in the
-    /// header mq-schedule.
+    /// A name that is unique within the topic: 1 to 128 characters from A-Z a-z 0-9 . _ -.
+    /// Delivered messages carry it in the mq-schedule header.
     /// </summary>
     public required string Name { get; init; }
 
@@ -18,13 +18,15 @@ public sealed record RecurringSchedule : IStructure<RecurringSchedule>
     /// </summary>
     public required string Cron { get; init; }
 
-    /// <summary>A name of the IANA database; empty is UTC.</summary>
+    /// <summary>An IANA time zone name. Empty means UTC.</summary>
     public required string TimeZone { get; init; }
 
-    /// <summary>What becomes of times that were missed: 0 latest, 1 all, 2 none.</summary>
+    /// <summary>The policy for missed runs: 0 latest, 1 all, 2 none.</summary>
     public required CatchUp CatchUp { get; init; }
 
-    /// <summary>The next message. Of the reserved headers it may have mq-priority.</summary>
+    /// <summary>
+    /// The next message. The only reserved header that it may have is mq-priority.
+    /// </summary>
     public required ScheduledMessage Message { get; init; }
 
     /// <inheritdoc/>

@@ -2,7 +2,9 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>What a right is given on. A value that is not known stays as it is.</summary>
+/// <summary>
+/// The type of resource that a permission applies to. Unknown values are preserved.
+/// </summary>
 public enum Resource : byte
 {
     /// <summary>Topics.</summary>

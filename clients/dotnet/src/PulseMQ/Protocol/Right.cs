@@ -2,15 +2,15 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>What a principal may do. A value that is not known stays as it is.</summary>
+/// <summary>A permission. Unknown values are preserved.</summary>
 public enum Right : byte
 {
-    /// <summary>Nothing; it cannot be granted.</summary>
+    /// <summary>No permission. It cannot be granted.</summary>
     None = 0,
 
     /// <summary>
-    /// Names, settings, offsets and sizes of a topic or group. Every other right on it includes
-    /// this one.
+    /// View the name, settings, offsets and sizes of a topic or group. Every other permission on
+    /// it includes this one.
     /// </summary>
     See = 1,
 
@@ -21,19 +21,19 @@ public enum Right : byte
     Consume = 3,
 
     /// <summary>
-    /// Create, alter, trim and delete a topic; seek and delete a group; change nodes and close
-    /// connections of the cluster.
+    /// Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change
+    /// nodes and close connections.
     /// </summary>
     Manage = 4,
 
-    /// <summary>Be a member of a group, with its offsets and leases.</summary>
+    /// <summary>Join a group and use its offsets and leases.</summary>
     Join = 5,
 
     /// <summary>
-    /// On the cluster: see all topics, groups, brokers and metrics, and no records.
+    /// On the cluster: view all topics, groups, brokers and metrics, but no records.
     /// </summary>
     Operate = 6,
 
-    /// <summary>On the cluster: users, grants and quotas.</summary>
+    /// <summary>On the cluster: manage users, grants and quotas.</summary>
     Secure = 7,
 }

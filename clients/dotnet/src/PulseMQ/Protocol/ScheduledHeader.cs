@@ -4,13 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A header of a message that waits.</summary>
+/// <summary>A header of a scheduled message.</summary>
 public sealed record ScheduledHeader : IStructure<ScheduledHeader>
 {
-    /// <summary>Its name.</summary>
+    /// <summary>The header name.</summary>
     public required ReadOnlyMemory<byte> Key { get; init; }
 
-    /// <summary>Its value.</summary>
+    /// <summary>The header value.</summary>
     public required ReadOnlyMemory<byte> Value { get; init; }
 
     /// <inheritdoc/>

@@ -4,15 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A key or an id.</summary>
+/// <summary>A key or an ID.</summary>
 public sealed record ScheduledMatch : IStructure<ScheduledMatch>
 {
-    /// <summary>
-    /// Whether the value is compared with the header mq-id, and not with the key.
-    /// </summary>
+    /// <summary>True to match the mq-id header, false to match the key.</summary>
     public required bool ById { get; init; }
 
-    /// <summary>The key or id; not empty.</summary>
+    /// <summary>The key or ID. Must not be empty.</summary>
     public required ReadOnlyMemory<byte> Value { get; init; }
 
     /// <inheritdoc/>

@@ -4,22 +4,22 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A message that waits for its time.</summary>
+/// <summary>A message that is scheduled for later delivery.</summary>
 public sealed record ScheduledMessage : IStructure<ScheduledMessage>
 {
-    /// <summary>Unix milliseconds at which it is delivered.</summary>
+    /// <summary>The delivery time in Unix milliseconds.</summary>
     public required long DueMs { get; init; }
 
-    /// <summary>The partition that it goes to; -1 leaves that to its key.</summary>
+    /// <summary>The target partition, or -1 to partition by key.</summary>
     public required int Partition { get; init; }
 
-    /// <summary>Its key; empty is none.</summary>
+    /// <summary>The message key. Empty means no key.</summary>
     public required ReadOnlyMemory<byte> Key { get; init; }
 
-    /// <summary>Its value.</summary>
+    /// <summary>The message value.</summary>
     public required ReadOnlyMemory<byte> Value { get; init; }
 
-    /// <summary>Its headers in order, mq-id and other attributes among them.</summary>
+    /// <summary>The headers in order, including mq-id and other attributes.</summary>
     public required IReadOnlyList<ScheduledHeader> Headers { get; init; }
 
     /// <inheritdoc/>

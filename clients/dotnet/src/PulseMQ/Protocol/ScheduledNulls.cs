@@ -4,16 +4,16 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Names places in a page, from 0 on and ascending.</summary>
+/// <summary>Lists zero-based positions within a page, in ascending order.</summary>
 public sealed record ScheduledNulls : IStructure<ScheduledNulls>
 {
-    /// <summary>The messages whose key is empty and not null.</summary>
+    /// <summary>Messages whose key is empty rather than null.</summary>
     public required IReadOnlyList<uint> EmptyKeys { get; init; }
 
-    /// <summary>The messages whose value is null.</summary>
+    /// <summary>Messages whose value is null.</summary>
     public required IReadOnlyList<uint> NullValues { get; init; }
 
-    /// <summary>The headers whose value is null, counted through all messages.</summary>
+    /// <summary>Headers whose value is null, counted across all messages.</summary>
     public required IReadOnlyList<uint> NullHeaders { get; init; }
 
     /// <inheritdoc/>

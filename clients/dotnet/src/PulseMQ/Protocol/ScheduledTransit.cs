@@ -5,15 +5,15 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Bounds the messages on their way. They have arrived once a first page has neither a from_ms
-/// nor a next_due_ms up to this to_ms.
+/// The time range of the messages in transit. They have all arrived once a later first page has
+/// no from_ms or next_due_ms at or before this to_ms.
 /// </summary>
 public sealed record ScheduledTransit : IStructure<ScheduledTransit>
 {
-    /// <summary>Unix milliseconds at which the earliest was due.</summary>
+    /// <summary>When the earliest message was due, in Unix milliseconds.</summary>
     public required long FromMs { get; init; }
 
-    /// <summary>Unix milliseconds up to which to wait.</summary>
+    /// <summary>The end of the range, in Unix milliseconds.</summary>
     public required long ToMs { get; init; }
 
     /// <inheritdoc/>

@@ -7,21 +7,19 @@ namespace PulseMQ.Protocol;
 /// <summary>Carries the outcomes for one partition.</summary>
 public sealed record SettleRequest : IMessage<SettleRequest>
 {
-    /// <summary>The group's name.</summary>
+    /// <summary>The group name.</summary>
     public required string Group { get; init; }
 
-    /// <summary>As in JOIN_GROUP; empty when all outcomes are discard.</summary>
+    /// <summary>As in JOIN_GROUP. Empty if all outcomes are discard.</summary>
     public required string MemberId { get; init; }
 
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
-    /// <summary>
-    /// The outcomes, 1 to 1024, in the order of their offsets; ranges may not overlap.
-    /// </summary>
+    /// <summary>1 to 1024 outcomes in offset order. Ranges must not overlap.</summary>
     public required IReadOnlyList<SettledRange> Ranges { get; init; }
 
     /// <inheritdoc/>

@@ -4,10 +4,10 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what took effect.</summary>
+/// <summary>Reports which outcomes took effect.</summary>
 public sealed record SettleResponse : IMessage<SettleResponse>
 {
-    /// <summary>One result per range of the request in the same order.</summary>
+    /// <summary>One result per requested range, in the same order.</summary>
     public required IReadOnlyList<SettledResult> Ranges { get; init; }
 
     /// <inheritdoc/>

@@ -4,30 +4,31 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Records with one outcome, base up to but not including next.</summary>
+/// <summary>A range of records with the same outcome.</summary>
 public sealed record SettledRange : IStructure<SettledRange>
 {
-    /// <summary>The first record.</summary>
+    /// <summary>Offset of the first record.</summary>
     public required long BaseOffset { get; init; }
 
-    /// <summary>One more than the last record.</summary>
+    /// <summary>The offset after the last record.</summary>
     public required long NextOffset { get; init; }
 
-    /// <summary>As leased; 0 for discard.</summary>
+    /// <summary>The attempt number from LEASED, or 0 for discard.</summary>
     public required uint Attempt { get; init; }
 
-    /// <summary>What becomes of them.</summary>
+    /// <summary>The outcome.</summary>
     public required Settlement Outcome { get; init; }
 
     /// <summary>
-    /// For nack: milliseconds until they are available again; 0 leaves it to the topic's
-    /// back-off, and more than 604800000 is INVALID_TIMEOUT. For extend: the lease's new length;
-    /// 0 takes the one it had, and what is below 100 or above 86400000 is INVALID_TIMEOUT.
+    /// For nack, the retry delay in milliseconds, up to 604800000. 0 uses the topic's backoff.
+    /// For extend, the new lease duration, from 100 to 86400000. 0 keeps the previous duration.
+    /// Other values return INVALID_TIMEOUT.
     /// </summary>
     public required uint DelayMs { get; init; }
 
     /// <summary>
-    /// For nack and reject: why, for the dead-letter record; at most 1024 bytes.
+    /// For nack and reject, the reason to store with the dead-lettered record. At most 1024
+    /// bytes.
     /// </summary>
     public required string Reason { get; init; }
 

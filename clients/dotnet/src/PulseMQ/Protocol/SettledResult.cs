@@ -4,21 +4,20 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>What became of one range.</summary>
+/// <summary>The result for one range.</summary>
 public sealed record SettledResult : IStructure<SettledResult>
 {
     /// <summary>
-    /// LEASE_LOST when some of the records were not leased in that attempt; code NONE when all
-    /// were.
+    /// LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE.
     /// </summary>
     public required Failure Error { get; init; }
 
-    /// <summary>Records for which the outcome took effect.</summary>
+    /// <summary>Number of records for which the outcome took effect.</summary>
     public required uint Settled { get; init; }
 
     /// <summary>
-    /// Of them, those that are dead where they lie: nobody gets them any more, and their topic
-    /// has no dead-letter topic to keep them.
+    /// How many of those failed permanently in a topic without a dead-letter topic. They stay in
+    /// the log and are not delivered again.
     /// </summary>
     public uint Dead { get; set; }
 

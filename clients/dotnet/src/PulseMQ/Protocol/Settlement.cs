@@ -2,34 +2,31 @@
 
 namespace PulseMQ.Protocol;
 
-/// <summary>
-/// What becomes of a leased record. A value that is not known stays as it is.
-/// </summary>
+/// <summary>The outcome of a leased record. Unknown values are preserved.</summary>
 public enum Settlement : byte
 {
-    /// <summary>It is done.</summary>
+    /// <summary>The record was processed.</summary>
     Ack = 0,
 
     /// <summary>
-    /// It is delivered again after the delay, or goes to the dead-letter topic when its attempts
-    /// are used up.
+    /// Retry the record after a delay, or dead-letter it if it has no attempts left.
     /// </summary>
     Nack = 1,
 
-    /// <summary>It goes to the dead-letter topic, whatever attempts are left.</summary>
+    /// <summary>Dead-letter the record, even if it has attempts left.</summary>
     Reject = 2,
 
-    /// <summary>Its lease begins anew.</summary>
+    /// <summary>Restart the lease.</summary>
     Extend = 3,
 
     /// <summary>
-    /// It was not looked at: it is available at once and the delivery does not count.
+    /// Return an unprocessed record. It is available immediately, and the attempt does not count.
     /// </summary>
     Release = 4,
 
     /// <summary>
-    /// It is dead without a dead-letter topic, and is taken out. It needs no lease; records that
-    /// are not dead are passed over and not told.
+    /// Remove a dead record that was not dead-lettered. No lease is needed. Records that are not
+    /// dead are silently skipped.
     /// </summary>
     Discard = 5,
 }

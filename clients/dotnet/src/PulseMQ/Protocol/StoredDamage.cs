@@ -5,22 +5,21 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// A range of offsets whose records the disk lost. Reads of it answer CORRUPT_RECORD.
+/// A range of offsets whose records are corrupt or missing on disk. Reading it returns
+/// CORRUPT_RECORD.
 /// </summary>
 public sealed record StoredDamage : IStructure<StoredDamage>
 {
     /// <summary>The offsets.</summary>
     public required DamagedRange Range { get; init; }
 
-    /// <summary>When the broker met it since its last start, in Unix milliseconds.</summary>
+    /// <summary>When the broker detected it in its current run, in Unix milliseconds.</summary>
     public required long FoundMs { get; init; }
 
-    /// <summary>
-    /// The file that should hold them, in the data folder; empty when it is not known.
-    /// </summary>
+    /// <summary>The affected file in the data directory, or empty if unknown.</summary>
     public required string File { get; init; }
 
-    /// <summary>What is wrong; for people.</summary>
+    /// <summary>A human-readable description of the problem.</summary>
     public required string Text { get; init; }
 
     /// <inheritdoc/>

@@ -4,32 +4,32 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>A partition to be pushed.</summary>
+/// <summary>A partition to subscribe to.</summary>
 public sealed record SubscribePartition : IStructure<SubscribePartition>
 {
-    /// <summary>The topic's id from METADATA.</summary>
+    /// <summary>The topic ID from METADATA.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// The epoch the client believes the leader to have; -1 when it does not know. -2 lets a
-    /// follower that keeps up answer, with what it knows to be committed; after any refusal of a
-    /// follower ask the leader.
+    /// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
+    /// return the records that it knows are committed. After any error from a follower, use the
+    /// leader.
     /// </summary>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>
-    /// Offset of the first record wanted, from the log start offset to the log end offset; from
-    /// the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
+    /// First offset to read. At or above the high watermark, the broker waits. Outside the range
+    /// from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
     /// </summary>
     public required long Offset { get; init; }
 
-    /// <summary>Leader epoch of the last record read; -1 when none.</summary>
+    /// <summary>Leader epoch of the last record read, or -1 if none.</summary>
     public required int LastEpoch { get; init; }
 
-    /// <summary>Any number; each DELIVER of this partition repeats it.</summary>
+    /// <summary>Any number. Every DELIVER for this partition echoes it.</summary>
     public required uint Cookie { get; init; }
 
     /// <inheritdoc/>

@@ -4,28 +4,28 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Makes or changes a subscription.</summary>
+/// <summary>Creates or changes a subscription.</summary>
 public sealed record SubscribeRequest : IMessage<SubscribeRequest>
 {
     /// <summary>
-    /// 0 makes a new subscription; else the request id of the SUBSCRIBE that made the one to
-    /// change.
+    /// 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the one
+    /// to change.
     /// </summary>
     public required ulong Subscription { get; init; }
 
     /// <summary>
-    /// Partitions to push from now on. One that is subscribed already and not in remove is
-    /// refused with INVALID_REQUEST.
+    /// Partitions to add. One that is already subscribed and not in remove returns
+    /// INVALID_REQUEST.
     /// </summary>
     public required IReadOnlyList<SubscribePartition> Add { get; init; }
 
-    /// <summary>Partitions to stop. One that is not subscribed is ignored.</summary>
+    /// <summary>Partitions to remove. One that is not subscribed is ignored.</summary>
     public required IReadOnlyList<TopicPartition> Remove { get; init; }
 
-    /// <summary>Record bytes added to the subscription's credit.</summary>
+    /// <summary>Record bytes to add to the credit.</summary>
     public required ulong CreditBytes { get; init; }
 
-    /// <summary>Ends the subscription; add and remove must be empty.</summary>
+    /// <summary>Close the subscription. Requires add and remove to be empty.</summary>
     public required bool Close { get; init; }
 
     /// <inheritdoc/>

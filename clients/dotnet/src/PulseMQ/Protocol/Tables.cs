@@ -4,230 +4,224 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>The error codes. Numbers are never used again.</summary>
+/// <summary>The error codes. Numbers are never reused.</summary>
 public enum Code : ushort
 {
-    /// <summary>No error. Used inside items only; an ERROR frame never carries it.</summary>
+    /// <summary>No error. Used only inside items, never in an ERROR frame.</summary>
     None = 0,
 
     /// <summary>
-    /// The broker failed in a way it has no code for. A bug of the broker. It logs what happened.
+    /// Internal broker error. This is a bug in the broker. Its log has the details.
     /// </summary>
     Internal = 1,
 
-    /// <summary>The broker does not serve this command. The connection stays open.</summary>
+    /// <summary>The broker does not support this command. The connection stays open.</summary>
     UnknownCommand = 2,
 
     /// <summary>
-    /// The broker does not serve this version of the command. The connection stays open.
+    /// The broker does not support this version of the command. The connection stays open.
     /// </summary>
     UnsupportedVersion = 3,
 
     /// <summary>
-    /// The request's bytes do not follow the protocol. The text names the field and its place.
-    /// The connection is closed only when the framing itself is broken.
+    /// The request is malformed. The text names the field and its position. The connection is
+    /// closed only if the framing is broken.
     /// </summary>
     MalformedRequest = 4,
 
     /// <summary>
-    /// The frame is larger than allowed. The limit is the largest value of the length field in
-    /// bytes. The connection is closed.
+    /// The frame is too large. The limit is the maximum value of the length field. The connection
+    /// is closed.
     /// </summary>
     FrameTooLarge = 5,
 
-    /// <summary>HELLO has to come first. The connection is closed.</summary>
+    /// <summary>The first request must be HELLO. The connection is closed.</summary>
     HandshakeRequired = 6,
 
     /// <summary>
-    /// The connection is not logged in. The broker requires a login, or has refused one. Its
-    /// audit log says why.
+    /// The connection is not authenticated. Authentication is required or has failed. The
+    /// broker's audit log has the reason.
     /// </summary>
     Unauthenticated = 7,
 
     /// <summary>
-    /// The connection has more unanswered than its window allows. The limit is the window in
-    /// bytes. The connection is closed.
+    /// The requests in flight exceed the connection's window. The limit is the window in bytes.
+    /// The connection is closed.
     /// </summary>
     WindowExceeded = 8,
 
     /// <summary>
-    /// The broker has no room for the request now. Nothing was done. Try again after the wait.
+    /// The broker is overloaded. The request had no effect. Retry after the wait.
     /// </summary>
     Overloaded = 9,
 
     /// <summary>
-    /// The request took longer than its timeout. What was asked for may still happen. An
-    /// idempotent producer may safely send again.
+    /// The request timed out. It may still take effect. An idempotent producer can safely resend.
     /// </summary>
     TimedOut = 10,
 
     /// <summary>
-    /// The broker is shutting down. Connect to another broker or to this one later.
+    /// The broker is shutting down. Connect to another broker, or retry this one later.
     /// </summary>
     ShuttingDown = 11,
 
     /// <summary>
-    /// A field has a value that is not allowed. The text names the field and what is allowed.
+    /// The request has an invalid field. The text names the field and the allowed values.
     /// </summary>
     InvalidRequest = 12,
 
     /// <summary>
-    /// The broker has as many connections as it allows. The limit is a number of connections. The
+    /// The broker has reached its connection limit. The limit is a number of connections. The
     /// connection is closed.
     /// </summary>
     TooManyConnections = 13,
 
     /// <summary>
-    /// The connection has as many subscriptions or subscribed partitions as allowed. The limit is
-    /// the number allowed.
+    /// The connection has too many subscriptions or subscribed partitions. The limit is the
+    /// number allowed.
     /// </summary>
     TooManySubscriptions = 14,
 
-    /// <summary>
-    /// Nothing was heard from the client for too long. The connection is closed.
-    /// </summary>
+    /// <summary>The connection was idle for too long. The connection is closed.</summary>
     ConnectionIdle = 15,
 
     /// <summary>
-    /// The client does not read what it is sent. The limit is the number of bytes that may wait
-    /// to be read. The connection is closed.
+    /// The client is reading too slowly. The limit is the maximum number of unread bytes. The
+    /// connection is closed.
     /// </summary>
     SlowConsumer = 16,
 
     /// <summary>
-    /// The connection has no such subscription. It was never made or has been closed.
+    /// The subscription does not exist. It was never created on this connection, or it has been
+    /// closed.
     /// </summary>
     UnknownSubscription = 17,
 
     /// <summary>
-    /// The principal lacks a right. The text names the principal, the right and what it is needed
-    /// on. Nothing was done.
+    /// Permission denied. The text names the principal, the permission and the resource. The
+    /// request had no effect.
     /// </summary>
     NotAllowed = 18,
 
     /// <summary>
-    /// The login of the connection has ended. Credentials expired or were removed, or a right to
-    /// read was taken away. The connection is closed; connect and log in anew.
+    /// The connection's authentication is no longer valid. The credentials expired or were
+    /// removed, or a read permission was revoked. The connection is closed. Reconnect and
+    /// authenticate again.
     /// </summary>
     LoginEnded = 19,
 
     /// <summary>
-    /// The topic does not exist. Also answered for an id whose topic has been deleted, even when
-    /// a namesake exists. Refresh the metadata.
+    /// The topic does not exist. Also returned for the ID of a deleted topic, even if its name
+    /// has been reused. Refresh the metadata.
     /// </summary>
     UnknownTopic = 30,
 
-    /// <summary>A topic of this name exists. Nothing was changed.</summary>
+    /// <summary>The topic already exists. Nothing was changed.</summary>
     TopicExists = 31,
 
-    /// <summary>The name is not allowed. The text says which names are.</summary>
+    /// <summary>The name is invalid. The text describes the allowed names.</summary>
     InvalidName = 32,
 
     /// <summary>
-    /// The topic has no such partition. The limit is the topic's number of partitions.
+    /// The topic has no such partition. The limit is the topic's partition count.
     /// </summary>
     InvalidPartition = 33,
 
-    /// <summary>
-    /// The number of partitions is not allowed. The limit is the largest number allowed.
-    /// </summary>
+    /// <summary>The partition count is invalid. The limit is the maximum count.</summary>
     InvalidPartitionCount = 34,
 
-    /// <summary>
-    /// The number of replicas is not allowed. The limit is the number of brokers there are.
-    /// </summary>
+    /// <summary>The replication factor is invalid. The limit is the number of brokers.</summary>
     InvalidReplicationFactor = 35,
 
     /// <summary>
-    /// A topic setting is not allowed. The text names each wrong key and value, and the nearest
-    /// known key.
+    /// A setting is invalid. The text lists each invalid key and value, and the closest known
+    /// key.
     /// </summary>
     InvalidConfig = 36,
 
     /// <summary>
-    /// This broker does not lead the partition. Send to the leader; refresh the metadata when it
-    /// is not named.
+    /// This broker does not lead the partition. Send the request to the leader. Refresh the
+    /// metadata if the error does not name one.
     /// </summary>
     NotLeader = 50,
 
     /// <summary>
-    /// The request names a leader epoch that has passed. Refresh the metadata and send again.
+    /// The request's leader epoch is out of date. Refresh the metadata and retry.
     /// </summary>
     FencedLeaderEpoch = 51,
 
     /// <summary>
-    /// The request names a leader epoch that this broker has not heard of yet. Send again after a
-    /// moment.
+    /// The request's leader epoch is newer than the broker's. Retry after a short wait.
     /// </summary>
     UnknownLeaderEpoch = 52,
 
     /// <summary>
-    /// Records that the client has read no longer exist. The client's policy decides: go on at
-    /// the end offset or tell the application.
+    /// The log was truncated, and messages that the client has read no longer exist. Depending on
+    /// its policy, the client continues at the end offset or reports the error.
     /// </summary>
     LogTruncated = 53,
 
     /// <summary>
-    /// The partition does not hold this offset. The client's policy decides: go on at the
-    /// earliest or latest offset, or tell the application.
+    /// The offset is out of range. Depending on its policy, the client continues at the earliest
+    /// or latest offset, or reports the error.
     /// </summary>
     OffsetOutOfRange = 54,
 
     /// <summary>
-    /// The partition cannot serve now. It has no leader, is still recovering, or was found
-    /// damaged and is set aside; the text says which.
+    /// The partition is unavailable. It has no leader, is still recovering, or is offline because
+    /// of corruption. The text says which.
     /// </summary>
     PartitionUnavailable = 55,
 
     /// <summary>
-    /// Stored records are damaged. The range cannot be read; what is before and after can. Go on
-    /// at its next offset.
+    /// Stored messages are corrupt. Only the reported range is unreadable. Continue at its next
+    /// offset.
     /// </summary>
     CorruptRecord = 56,
 
     /// <summary>
-    /// The batch that was sent is damaged or breaks the layout. Nothing was stored. When only the
-    /// checksum is wrong the bytes changed on the way: sending it a few times more may help.
+    /// The batch is corrupt or malformed. Nothing was stored. A checksum mismatch alone suggests
+    /// corruption in transit, so a few retries may help.
     /// </summary>
     CorruptBatch = 70,
 
     /// <summary>
-    /// The batch is larger than allowed. The limit is in bytes of the batch with its header, or
-    /// of its records after decompression; the text says which. Nothing was stored.
+    /// The batch is too large. The limit is in bytes, either of the batch with its header or of
+    /// its decompressed records. The text says which. Nothing was stored.
     /// </summary>
     BatchTooLarge = 71,
 
     /// <summary>
-    /// A record's time is too far ahead or negative. The limit is message.timestamp.ahead.max.ms.
-    /// Nothing was stored.
+    /// A timestamp is negative or too far in the future. The limit is
+    /// message.timestamp.ahead.max.ms. Nothing was stored.
     /// </summary>
     InvalidTimestamp = 72,
 
-    /// <summary>The batch names a codec that does not exist. Nothing was stored.</summary>
+    /// <summary>The batch's compression is not supported. Nothing was stored.</summary>
     UnsupportedCompression = 73,
 
     /// <summary>
-    /// A newer producer with this id has taken over. Nothing was stored. The id is no longer its
-    /// own: it stops, or goes on under a new one.
+    /// A newer producer has taken over this producer ID. Nothing was stored. The producer must
+    /// stop or get a new ID.
     /// </summary>
     InvalidProducerEpoch = 74,
 
     /// <summary>
-    /// The batch's sequence does not follow the last one. A batch before it was lost or refused.
+    /// The batch's sequence number is out of order. An earlier batch was lost or rejected.
     /// Nothing was stored.
     /// </summary>
     OutOfOrderSequence = 75,
 
     /// <summary>
-    /// The partition knows nothing of this producer and its sequence does not begin at 0. Its
-    /// state was dropped after long idleness. Ask for a new producer id. Whether earlier attempts
-    /// of the batch were stored is not known any more.
+    /// The partition does not know this producer, and its sequence does not start at 0. The
+    /// producer's state expired while it was idle. Get a new producer ID. Earlier attempts of the
+    /// batch may or may not have been stored.
     /// </summary>
     UnknownProducer = 76,
 
     /// <summary>
-    /// The batch was stored before but so long ago that its offset is no longer known. It was not
-    /// stored again.
+    /// The batch is a duplicate, and its original offset is no longer known. It was not stored
+    /// again.
     /// </summary>
     DuplicateSequence = 77,
 
@@ -240,60 +234,60 @@ public enum Code : ushort
     StorageError = 91,
 
     /// <summary>
-    /// The group does not exist. It was never made, was deleted, or had neither members nor
-    /// commits for offsets.retention.
+    /// The group does not exist. It was never created, was deleted, or had no members or commits
+    /// for offsets.retention.
     /// </summary>
     UnknownGroup = 110,
 
     /// <summary>
-    /// The group has no such member. It was removed: it was not heard of for its session
-    /// time-out, did not give partitions up in time, or somebody removed it. What it has is no
-    /// longer its own. It may join again, under a new id so that late words of the old membership
-    /// are told from it.
+    /// The group has no such member. The member missed its session timeout, did not give up
+    /// partitions in time, or was removed by an operator. It no longer owns its partitions. It
+    /// can rejoin with a new ID, which distinguishes it from late requests of the old membership.
     /// </summary>
     UnknownMember = 111,
 
     /// <summary>
-    /// Somebody else has taken over. A later owner has the partition, or another process has
-    /// joined under the same instance id. Nothing was changed.
+    /// Another consumer has taken over. The partition has a newer owner, or another process
+    /// joined with the same instance ID. Nothing was changed.
     /// </summary>
     StaleEpoch = 112,
 
-    /// <summary>The group has members. Nothing was changed. Stop them first.</summary>
+    /// <summary>The group has members. Nothing was changed. Stop the members first.</summary>
     GroupNotEmpty = 113,
 
     /// <summary>
-    /// The group is of the other kind. A group is a stream group or a queue group while it
-    /// exists.
+    /// The group is of a different kind. A group is either a consumer group or a queue group for
+    /// as long as it exists.
     /// </summary>
     GroupKindMismatch = 114,
 
     /// <summary>
-    /// No more fit. The text says what of: members of a group, groups of a coordinator, groups
-    /// that have committed to a partition. The limit is how many there may be.
+    /// A limit on groups or members has been reached. The text says which: members per group,
+    /// groups per coordinator, or groups with commits in a partition. The limit is the maximum
+    /// number.
     /// </summary>
     GroupFull = 115,
 
     /// <summary>
-    /// A time-out is missing or outside of what is allowed. The text names the time-out and its
-    /// range in milliseconds; the limit is the nearest value that is allowed.
+    /// A timeout is missing or out of range. The text names the timeout and its range in
+    /// milliseconds. The limit is the closest allowed value.
     /// </summary>
     InvalidTimeout = 116,
 
     /// <summary>
-    /// The records are not leased to the member in this attempt any more. The lease was over, or
-    /// the records were settled before. The late word is harmless and changes nothing.
+    /// The lease for this attempt has ended. The lease expired or the records were already
+    /// settled. The late outcome has no effect.
     /// </summary>
     LeaseLost = 117,
 }
 
-/// <summary>A command that this client has layouts of, from its lowest version to its highest.</summary>
+/// <summary>A command and the range of versions that this client supports.</summary>
 public readonly record struct CommandInfo(string Name, byte Number, byte VersionMin, byte VersionMax, bool Served);
 
-/// <summary>What is known of commands, codes and messages.</summary>
+/// <summary>Lookup tables for commands, error codes and messages.</summary>
 public static class Tables
 {
-    /// <summary>The commands in the order of their numbers.</summary>
+    /// <summary>The commands in numeric order.</summary>
     public static IReadOnlyList<CommandInfo> Commands { get; } =
     [
         new("HELLO", 0, 1, 1, true),
@@ -341,7 +335,7 @@ public static class Tables
         new("ERROR", 127, 1, 1, true),
     ];
 
-    /// <summary>Whether the same request may succeed later. A code that is not known is final.</summary>
+    /// <summary>Whether the same request may succeed later. Unknown codes are not retriable.</summary>
     public static bool Retriable(Code code) => code is
         Code.Overloaded or
         Code.TimedOut or
@@ -357,7 +351,7 @@ public static class Tables
         Code.StorageFull or
         Code.StorageError;
 
-    /// <summary>Reads a message by its name in the golden vectors and writes it again; for tests.</summary>
+    /// <summary>Decodes and re-encodes a message, given its name in the golden vectors. For tests.</summary>
     public static ReadOnlyMemory<byte> Recode(string message, ReadOnlyMemory<byte> payload) => message switch
     {
         "hello_request" => Reader.Recode<HelloRequest>(payload),

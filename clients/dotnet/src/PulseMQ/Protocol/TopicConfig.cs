@@ -11,8 +11,8 @@ public sealed record TopicConfig : IStructure<TopicConfig>
     public required string Key { get; init; }
 
     /// <summary>
-    /// Its value as text: sizes as "1GB" or a number of bytes, times in milliseconds or as "5ms"
-    /// or "7d".
+    /// The value as text. Sizes are bytes or have a unit, as in "1GB". Durations are milliseconds
+    /// or have a unit, as in "5ms" or "7d".
     /// </summary>
     public required string Value { get; init; }
 

@@ -4,19 +4,19 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>One setting of a topic as the broker sees it.</summary>
+/// <summary>One topic setting with its effective value.</summary>
 public sealed record TopicConfigEntry : IStructure<TopicConfigEntry>
 {
     /// <summary>The setting's key.</summary>
     public required string Key { get; init; }
 
-    /// <summary>Its value in the written form that CREATE_TOPIC takes.</summary>
+    /// <summary>The value, in the format that CREATE_TOPIC accepts.</summary>
     public required string Value { get; init; }
 
     /// <summary>0 the broker's default, 1 set on the topic.</summary>
     public required ConfigSource Source { get; init; }
 
-    /// <summary>What the setting does.</summary>
+    /// <summary>A description of the setting.</summary>
     public required string Doc { get; init; }
 
     /// <inheritdoc/>

@@ -4,13 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Names a partition.</summary>
+/// <summary>Identifies a partition.</summary>
 public sealed record TopicPartition : IStructure<TopicPartition>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The partition's number.</summary>
+    /// <summary>The partition number.</summary>
     public required uint Partition { get; init; }
 
     /// <inheritdoc/>

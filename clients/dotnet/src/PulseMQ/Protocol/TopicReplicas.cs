@@ -7,15 +7,13 @@ namespace PulseMQ.Protocol;
 /// <summary>A topic with the replicas of its partitions.</summary>
 public sealed record TopicReplicas : IStructure<TopicReplicas>
 {
-    /// <summary>The topic's name.</summary>
+    /// <summary>The topic name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>
-    /// How many replicas each partition is to have with the nodes that there are.
-    /// </summary>
+    /// <summary>The target number of replicas per partition, given the current nodes.</summary>
     public required ushort Factor { get; init; }
 
-    /// <summary>The partitions 0 to count-1 in order.</summary>
+    /// <summary>The partitions, indexed by partition number.</summary>
     public required IReadOnlyList<PartitionReplicas> Partitions { get; init; }
 
     /// <inheritdoc/>

@@ -3,7 +3,7 @@
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Which topics a METADATA request is about. A value that is not known stays as it is.
+/// The way that a METADATA request selects topics. Unknown values are preserved.
 /// </summary>
 public enum TopicSelection : byte
 {

@@ -4,17 +4,17 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>The point where two logs part.</summary>
+/// <summary>The point where two logs diverge.</summary>
 public sealed record Truncation : IStructure<Truncation>
 {
     /// <summary>
-    /// The largest epoch in the log that is not above the one the client has read.
+    /// The highest epoch in the log that does not exceed the client's last epoch.
     /// </summary>
     public required int Epoch { get; init; }
 
     /// <summary>
-    /// One more than the last offset of that epoch. Records the client has read from there on no
-    /// longer exist.
+    /// The offset after that epoch's last record. Records that the client read from this offset
+    /// on no longer exist.
     /// </summary>
     public required long EndOffset { get; init; }
 

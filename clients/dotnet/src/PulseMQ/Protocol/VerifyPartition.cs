@@ -4,15 +4,13 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>
-/// A partition that is to be verified. Its number is its place in the list.
-/// </summary>
+/// <summary>A partition to be verified.</summary>
 public sealed record VerifyPartition : IStructure<VerifyPartition>
 {
-    /// <summary>Why it is not verified; code NONE when it is.</summary>
+    /// <summary>The error, or code NONE if verification was queued.</summary>
     public required Failure Error { get; init; }
 
-    /// <summary>Bytes that are read.</summary>
+    /// <summary>Bytes to be read.</summary>
     public required ulong SealedBytes { get; init; }
 
     /// <inheritdoc/>

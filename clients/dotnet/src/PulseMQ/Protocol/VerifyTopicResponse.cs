@@ -4,16 +4,16 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Says what will be read.</summary>
+/// <summary>Describes the data to be verified.</summary>
 public sealed record VerifyTopicResponse : IMessage<VerifyTopicResponse>
 {
-    /// <summary>The topic's id.</summary>
+    /// <summary>The topic ID.</summary>
     public required Guid TopicId { get; init; }
 
-    /// <summary>The topic's name.</summary>
+    /// <summary>The topic name.</summary>
     public required string Name { get; init; }
 
-    /// <summary>The partitions 0 to count-1 in order.</summary>
+    /// <summary>The partitions, indexed by partition number.</summary>
     public required IReadOnlyList<VerifyPartition> Partitions { get; init; }
 
     /// <inheritdoc/>

@@ -4,7 +4,7 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Names the versions of a command that are served.</summary>
+/// <summary>The range of supported versions of a command.</summary>
 public sealed record VersionRange : IStructure<VersionRange>
 {
     /// <summary>Lowest version.</summary>

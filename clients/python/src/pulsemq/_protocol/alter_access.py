@@ -13,21 +13,22 @@ _L4 = Struct(">QQI")
 
 
 class AccessOp:
-    """What a change does to its principal. A value that is not known stays a number.
+    """The operation that a change applies to its principal. Unknown values are preserved as
+    numbers.
 
-    CREATE: Makes a user or a role.
-    DELETE: Removes it with its secrets, grants and quota; a role is taken from all who
-        have it.
-    DISABLE: Ends and refuses its logins.
-    ENABLE: Undoes disable.
-    SET_SECRET: Gives a user a new secret. The one before stays valid for keep_old_ms,
-        for which both need the same salt.
-    DROP_OLD_SECRET: Ends the older of two secrets now.
-    GRANT: Adds a grant, unless it is there.
-    REVOKE: Removes a grant that is there in exactly this form.
-    ASSIGN: Gives it a role.
-    UNASSIGN: Takes a role from it.
-    SET_QUOTA: Replaces its quota.
+    CREATE: Creates a user or a role.
+    DELETE: Deletes the principal with its passwords, grants and quota. A deleted role
+        is unassigned everywhere.
+    DISABLE: Closes the principal's connections and rejects its authentication.
+    ENABLE: Reverses disable.
+    SET_SECRET: Sets a user's password. The previous one stays valid for keep_old_ms,
+        which requires both to have the same salt.
+    DROP_OLD_SECRET: Revokes the older of two passwords immediately.
+    GRANT: Adds a grant if it does not exist.
+    REVOKE: Removes the grant that matches exactly.
+    ASSIGN: Assigns a role.
+    UNASSIGN: Unassigns a role.
+    SET_QUOTA: Replaces the quota.
     """
 
     CREATE = 0
@@ -44,7 +45,8 @@ class AccessOp:
 
 
 class Resource:
-    """What a right is given on. A value that is not known stays a number.
+    """The type of resource that a permission applies to. Unknown values are preserved as
+    numbers.
 
     TOPIC: Topics.
     GROUP: Consumer groups and queue groups.
@@ -57,19 +59,19 @@ class Resource:
 
 
 class Right:
-    """What a principal may do. A value that is not known stays a number.
+    """A permission. Unknown values are preserved as numbers.
 
-    NONE: Nothing; it cannot be granted.
-    SEE: Names, settings, offsets and sizes of a topic or group. Every other right on it
-        includes this one.
+    NONE: No permission. It cannot be granted.
+    SEE: View the name, settings, offsets and sizes of a topic or group. Every other
+        permission on it includes this one.
     PRODUCE: Append to a topic.
     CONSUME: Read the records of a topic.
-    MANAGE: Create, alter, trim and delete a topic; seek and delete a group; change
-        nodes and close connections of the cluster.
-    JOIN: Be a member of a group, with its offsets and leases.
-    OPERATE: On the cluster: see all topics, groups, brokers and metrics, and no
+    MANAGE: Create, alter, trim and delete a topic. Reset and delete a group. On the
+        cluster, change nodes and close connections.
+    JOIN: Join a group and use its offsets and leases.
+    OPERATE: On the cluster: view all topics, groups, brokers and metrics, but no
         records.
-    SECURE: On the cluster: users, grants and quotas.
+    SECURE: On the cluster: manage users, grants and quotas.
     """
 
     NONE = 0
@@ -86,7 +88,7 @@ class AlterAccessRequest(Message):
     """Lists the changes.
 
     changes: 1 to 1,000 changes.
-    timeout_ms: Milliseconds to wait; 0 takes the broker's default.
+    timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """
 
     __slots__ = (
@@ -121,10 +123,10 @@ class AlterAccessRequest(Message):
 
 
 class AlterAccessResponse(Message):
-    """Says that all were made.
+    """Confirms that all changes were applied.
 
-    first_user: They made the first user: brokers with security.login=auto require
-        logins from now on.
+    first_user: True if the request created the first user. Brokers with
+        security.login=auto now require authentication.
     """
 
     __slots__ = (
@@ -152,15 +154,15 @@ class AlterAccessResponse(Message):
 
 
 class AccessChange(Structure):
-    """One change.
+    """One change to a principal.
 
-    op: What is done.
-    principal: To whom.
-    grant: Of grant and revoke.
-    role: Of assign and unassign: role:NAME.
-    secret: Of set_secret.
-    keep_old_ms: Of set_secret; at most a year.
-    quota: Of set_quota.
+    op: The operation.
+    principal: The principal to change.
+    grant: For grant and revoke.
+    role: For assign and unassign, as role:NAME.
+    secret: For set_secret.
+    keep_old_ms: For set_secret. At most one year.
+    quota: For set_quota.
     """
 
     __slots__ = (
@@ -251,14 +253,14 @@ class AccessChange(Structure):
 
 
 class AccessGrant(Structure):
-    """A right on a name, or on all names that begin with it.
+    """A permission on one name, or on all names with a prefix.
 
-    right: What may be done.
-    resource: With what.
-    name: Of the topic or group; empty for the cluster.
-    prefix: It holds for every name that begins with name.
-    granted_by: Set by the broker: who gave it.
-    granted_ms: Set by the broker: when, in Unix milliseconds.
+    right: The permission.
+    resource: The resource type.
+    name: The topic or group name. Empty for the cluster.
+    prefix: True if name is a prefix.
+    granted_by: The principal that granted it. Set by the broker.
+    granted_ms: When it was granted, in Unix milliseconds. Set by the broker.
     """
 
     __slots__ = (
@@ -326,14 +328,14 @@ class AccessGrant(Structure):
 
 
 class AccessSecret(Structure):
-    """The SCRAM-SHA-256 verifier of a secret, after 4,096 iterations. The secret itself is
+    """The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is
     never sent.
 
     salt: 16 bytes.
-    stored_key: 32 bytes; empty in answers.
-    server_key: 32 bytes; empty in answers.
-    created_ms: Set by the broker, in Unix milliseconds.
-    expires_ms: Set by the broker: when a replaced secret ends.
+    stored_key: 32 bytes. Empty in responses.
+    server_key: 32 bytes. Empty in responses.
+    created_ms: Creation time in Unix milliseconds. Set by the broker.
+    expires_ms: When a replaced password expires. Set by the broker.
     """
 
     __slots__ = (
@@ -397,11 +399,11 @@ class AccessSecret(Structure):
 
 
 class AccessQuota(Structure):
-    """The most that a principal may use of each broker; 0 is no bound.
+    """The limits of a principal on each broker. 0 means unlimited.
 
-    produce_bytes: Bytes of batches sent in a second; at least 1,024.
-    fetch_bytes: Bytes of batches read in a second; at least 1,024.
-    connections: Connections at one time.
+    produce_bytes: Batch bytes produced per second. At least 1,024.
+    fetch_bytes: Batch bytes consumed per second. At least 1,024.
+    connections: Concurrent connections.
     """
 
     __slots__ = (

@@ -12,22 +12,21 @@ _L2 = Struct(">HH")
 
 
 class ClusterAction:
-    """What ALTER_CLUSTER does. A value that is not known stays a number.
+    """The operation that ALTER_CLUSTER starts. Unknown values are preserved as numbers.
 
     BALANCE: Spread replicas and leaders evenly.
-    DRAIN: Move the leaders and replicas of node_id to other nodes, as far as these can
-        take them.
-    UNDRAIN: End a drain or decommission of node_id, and balance.
-    DECOMMISSION: Drain node_id, and remove it for good.
-    REPLACE: Give up the data folder of node_id, so that an empty one can take its
-        place.
+    DRAIN: Move as many leaders and replicas as possible off node_id.
+    UNDRAIN: Cancel a drain or decommission of node_id, then balance.
+    DECOMMISSION: Drain node_id and remove it permanently.
+    REPLACE: Declare the data directory of node_id lost, so that an empty one can
+        replace it.
     MOVE_REPLICAS: Move a partition of topic to the nodes in replicas.
-    TRANSFER_LEADER: Let node_id lead a partition of topic.
-    SET_FACTOR: Give each partition of topic factor replicas.
-    FINALIZE_LEVEL: Finalize a feature level. Builds that do not read it cannot be
-        started any more.
-    ABANDON: Replace the nodes in replicas, also where they are a majority. The moves
-        are the partitions that may lose records.
+    TRANSFER_LEADER: Make node_id the leader of a partition of topic.
+    SET_FACTOR: Set the replication factor of topic.
+    FINALIZE_LEVEL: Finalize a feature level. Builds that do not support it can no
+        longer start.
+    ABANDON: Replace the nodes in replicas, even where they form a majority. The
+        returned moves are the partitions that may lose records.
     """
 
     BALANCE = 0
@@ -43,17 +42,18 @@ class ClusterAction:
 
 
 class AlterClusterRequest(Message):
-    """Says what to do. Fields that the action does not name are zero or empty.
+    """Describes the operation. Fields that the action does not use are zero or empty.
 
-    action: What to do.
-    node_id: A node.
-    topic: A topic's name.
-    partition: A partition's number.
-    replicas: Node ids in any order; for a move, as many as the topic has replicas.
-    factor: A number of replicas: 1 to 7, and at most that of the nodes.
-    level: A feature level.
-    validate_only: Check everything and list the moves, change nothing.
-    timeout_ms: Milliseconds to wait for the change; 0 takes the broker's default.
+    action: The operation.
+    node_id: The node ID.
+    topic: The topic name.
+    partition: The partition number.
+    replicas: Node IDs in any order. A move needs as many as the topic's replication
+        factor.
+    factor: The replication factor: 1 to 7, and at most the number of nodes.
+    level: The feature level.
+    validate_only: Validate the request and list the moves without changing anything.
+    timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """
 
     __slots__ = (
@@ -129,10 +129,9 @@ class AlterClusterRequest(Message):
 
 
 class AlterClusterResponse(Message):
-    """Says what follows from it.
+    """Lists the resulting moves.
 
-    moves: The first 10,000 moves that are to be expected, those of earlier orders
-        included.
+    moves: The first 10,000 expected moves, including those of earlier operations.
     """
 
     __slots__ = (

@@ -12,12 +12,12 @@ _L0 = Struct(">I")
 class AlterQueueRequest(Message):
     """Names the group and the changes.
 
-    group: The group's name.
-    set: Settings to change. A key given twice, also once here and once in unset, is
+    group: The group name.
+    set: Settings to change. A key that appears twice, in set or unset, returns
         INVALID_CONFIG.
-    unset: Keys that go back to their default.
-    validate_only: Check everything, change nothing.
-    timeout_ms: Milliseconds to wait for the change; 0 takes the broker's default.
+    unset: Keys to reset to their defaults.
+    validate_only: Validate the request without changing anything.
+    timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """
 
     __slots__ = (
@@ -75,7 +75,7 @@ class AlterQueueRequest(Message):
 
 
 class AlterQueueResponse(Message):
-    """Says that the change is durable."""
+    """Confirms that the change is durable."""
 
     __slots__ = ()
     COMMAND = 88

@@ -12,12 +12,12 @@ _L2 = Struct(">q")
 
 
 class CatchUp:
-    """What a recurring schedule delivers of the times that passed in a downtime. A value that
-    is not known stays a number.
+    """The policy for runs of a recurring schedule that were missed during downtime. Unknown
+    values are preserved as numbers.
 
-    LATEST: The last of them.
-    ALL: Each of them, in order.
-    NONE: Nothing, unless the last of them is at most 10 seconds ago.
+    LATEST: Deliver only the latest missed run.
+    ALL: Deliver every missed run, in order.
+    NONE: Deliver nothing, unless the latest missed run is at most 10 seconds old.
     """
 
     LATEST = 0
@@ -28,11 +28,10 @@ class CatchUp:
 class AlterScheduleRequest(Message):
     """Carries the schedule.
 
-    topic_id: The id of the schedule topic from METADATA.
-    remove: Whether to delete the schedule; only its name is read then.
-    schedule: The schedule. The due_ms of its message is not read.
-    timeout_ms: Milliseconds to wait until the change is durable; 0 takes the broker's
-        default.
+    topic_id: The ID of the schedule topic, from METADATA.
+    remove: Delete the schedule. Only its name is read.
+    schedule: The schedule. The due_ms of its message is ignored.
+    timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """
 
     __slots__ = (
@@ -80,10 +79,10 @@ class AlterScheduleRequest(Message):
 
 
 class AlterScheduleResponse(Message):
-    """Says what has changed.
+    """Reports the result.
 
-    existed: Whether there was a schedule of that name.
-    next_due_ms: Unix milliseconds of its next message; -1 after a deletion.
+    existed: True if a schedule with that name already existed.
+    next_due_ms: The next run time in Unix milliseconds, or -1 after a deletion.
     """
 
     __slots__ = (

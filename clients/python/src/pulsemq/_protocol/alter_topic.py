@@ -14,16 +14,15 @@ _L2 = Struct(">16sI")
 class AlterTopicRequest(Message):
     """Names the topic and the changes.
 
-    name: The topic's name; empty when the id is given.
-    topic_id: The topic's id; zeros when the name is given. Exactly one of the two is
-        given.
-    set: Settings to change. A key given twice, also once here and once in unset, is
+    name: The topic name, or empty if the ID is given.
+    topic_id: The topic ID, or zeros if the name is given. Give exactly one of the two.
+    set: Settings to change. A key that appears twice, in set or unset, returns
         INVALID_CONFIG.
-    unset: Keys that go back to the broker's default.
-    validate_only: Check everything, change nothing.
-    timeout_ms: Milliseconds to wait for the change; 0 takes the broker's default.
-    partitions: The new number of partitions, more than now; absent or 0 leaves it.
-        Fewer is INVALID_PARTITION_COUNT.
+    unset: Keys to reset to the broker's defaults.
+    validate_only: Validate the request without changing anything.
+    timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
+    partitions: The new, higher partition count. Absent or 0 keeps the current count. A
+        lower count returns INVALID_PARTITION_COUNT.
     """
 
     __slots__ = (
@@ -101,9 +100,9 @@ class AlterTopicRequest(Message):
 
 
 class AlterTopicResponse(Message):
-    """Says what the topic has now.
+    """Describes the topic after the change.
 
-    topic_id: The topic's id.
+    topic_id: The topic ID.
     partitions: Number of partitions after the change.
     """
 

@@ -9,11 +9,11 @@ _L0 = Struct(">Q")
 
 
 class AuthRequest(Message):
-    """Carries one step of a login.
+    """Carries one authentication step.
 
-    mechanism: SCRAM-SHA-256 or BEARER begins a login; empty goes on with the one that
-        has begun.
-    data: The message of the mechanism.
+    mechanism: SCRAM-SHA-256 or BEARER starts an exchange. Empty continues the current
+        one.
+    data: The mechanism's message.
     """
 
     __slots__ = (
@@ -48,12 +48,13 @@ class AuthRequest(Message):
 class AuthResponse(Message):
     """Carries the broker's step.
 
-    done: The connection is logged in.
-    data: The message of the mechanism; may be empty.
-    principal: With done: who the connection is, such as user:billing.
-    lifetime_ms: With done: in how many milliseconds the token expires. Absent for other
-        logins.
-    broker_version: With done: the release, which HELLO leaves empty before a login.
+    done: True if the connection is now authenticated.
+    data: The mechanism's message. May be empty.
+    principal: The authenticated principal, such as user:billing. Sent with done.
+    lifetime_ms: Milliseconds until the token expires. Sent with done, and only for
+        tokens.
+    broker_version: The broker's release, which HELLO omits before authentication. Sent
+        with done.
     """
 
     __slots__ = (

@@ -10,12 +10,11 @@ _L1 = Struct(">I")
 
 
 class CancelScheduledRequest(Message):
-    """Names 1 to 1,000 keys and ids, of at most 64 KiB together.
+    """Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
 
-    topic_id: The id of the schedule topic from METADATA.
-    matches: What to cancel.
-    timeout_ms: Milliseconds to wait until the change is durable; 0 takes the broker's
-        default.
+    topic_id: The ID of the schedule topic, from METADATA.
+    matches: The keys and IDs to cancel.
+    timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """
 
     __slots__ = (
@@ -55,7 +54,7 @@ class CancelScheduledRequest(Message):
 
 
 class CancelScheduledResponse(Message):
-    """Says that it is durable."""
+    """Confirms that the cancellation is durable."""
 
     __slots__ = ()
     COMMAND = 80
@@ -72,10 +71,10 @@ class CancelScheduledResponse(Message):
 
 
 class ScheduledMatch(Structure):
-    """A key or an id.
+    """A key or an ID.
 
-    by_id: Whether the value is compared with the header mq-id, and not with the key.
-    value: The key or id; not empty.
+    by_id: True to match the mq-id header, false to match the key.
+    value: The key or ID. Must not be empty.
     """
 
     __slots__ = (

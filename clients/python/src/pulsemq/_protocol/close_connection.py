@@ -7,7 +7,7 @@ from pulsemq._wire import Message, Reader, put_bytes
 class CloseConnectionRequest(Message):
     """Names the connection.
 
-    connection: Its id in the report connections of DESCRIBE_BROKER.
+    connection: The connection ID from the connections report of DESCRIBE_BROKER.
     """
 
     __slots__ = (
@@ -35,9 +35,9 @@ class CloseConnectionRequest(Message):
 
 
 class CloseConnectionResponse(Message):
-    """Says whether it was there.
+    """Reports whether the connection existed.
 
-    closed: False when there is no such connection any more.
+    closed: False if the connection was already gone.
     """
 
     __slots__ = (

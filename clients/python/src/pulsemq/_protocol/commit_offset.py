@@ -11,11 +11,11 @@ _L1 = Struct(">q")
 
 
 class CommitOffsetRequest(Message):
-    """Says how far the group has come.
+    """Lists the offsets to commit.
 
-    group: The group's name.
-    seek: Set the offset whatever it is now. The owner epoch must be higher than any
-        that has owned the partition.
+    group: The group name.
+    seek: Set the offset even if it is lower. The owner epoch must be higher than that
+        of every previous owner.
     items: One item per partition.
     """
 
@@ -56,9 +56,9 @@ class CommitOffsetRequest(Message):
 
 
 class CommitOffsetResponse(Message):
-    """Says what is committed.
+    """Reports the committed offsets.
 
-    items: One result per item of the request in the same order.
+    items: One result per request item, in the same order.
     """
 
     __slots__ = (
@@ -88,18 +88,17 @@ class CommitOffsetResponse(Message):
 
 
 class CommitOffsetItem(Structure):
-    """How far one partition has been read.
+    """The offset to commit for one partition.
 
-    topic_id: The topic's id.
-    partition: The partition's number.
-    owner_epoch: Epoch under which the partition was given to the member, or for a seek
-        one of FENCE_GROUP. Any but the owner's is STALE_EPOCH; for a seek, any that is not
-        higher.
-    offset: Offset of the next record to read, from the log start offset to the high
-        watermark. Others are OFFSET_OUT_OF_RANGE.
-    last_epoch: Leader epoch of the last record read; -1 when unknown. Who goes on from
-        here names it in FETCH or SUBSCRIBE.
-    metadata: Anything, returned by FETCH_OFFSETS; at most 1024 bytes.
+    topic_id: The topic ID.
+    partition: The partition number.
+    owner_epoch: The epoch from the member's assignment, or from FENCE_GROUP for a seek.
+        Returns STALE_EPOCH if it is not the owner's or, for a seek, not higher.
+    offset: Offset of the next record to read. Outside the range from the log start
+        offset to the high watermark, it returns OFFSET_OUT_OF_RANGE.
+    last_epoch: Leader epoch of the last record read, or -1 if unknown. A consumer that
+        resumes here passes it to FETCH or SUBSCRIBE.
+    metadata: Any text of up to 1024 bytes. FETCH_OFFSETS returns it.
     """
 
     __slots__ = (
@@ -154,10 +153,10 @@ class CommitOffsetItem(Structure):
 
 
 class CommitOffsetResult(Structure):
-    """What became of one partition.
+    """The result for one partition.
 
-    error: Why nothing was stored; code NONE when the offset or a newer one is.
-    committed: The committed offset now; -1 after an error.
+    error: The error, or code NONE if this offset or a newer one is stored.
+    committed: The current committed offset, or -1 on error.
     """
 
     __slots__ = (

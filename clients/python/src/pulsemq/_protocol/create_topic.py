@@ -12,20 +12,21 @@ _L2 = Struct(">16sIH")
 
 
 class CreateTopicRequest(Message):
-    """Says what to create.
+    """Describes the topic to create.
 
-    name: 1 to 249 characters out of a-z, A-Z, 0-9, ".", "_" and "-"; not "." and not
-        "..". Names beginning with "__pulsemq", "__groups", "__consumer_offsets" and
-        "__transaction_state" belong to the broker.
-    partitions: Number of partitions; 0 takes the broker's default.
-    replicas: Replicas of each partition; 0 takes the broker's default, which may be
-        more than there are brokers. To ask for more than there are is
+    name: 1 to 249 characters from a-z, A-Z, 0-9, ".", "_" and "-", but not "." or "..".
+        The prefixes "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state"
+        are reserved.
+    partitions: Number of partitions. 0 uses the broker's default.
+    replicas: Replication factor. 0 uses the broker's default, which may exceed the
+        number of brokers. An explicit value that exceeds it returns
         INVALID_REPLICATION_FACTOR.
-    configs: Settings that differ from the defaults. A key given twice is
+    configs: Settings that override the defaults. A duplicate key returns
         INVALID_CONFIG.
-    validate_only: Check everything, create nothing. The answer then has an id of zeros.
-    timeout_ms: Milliseconds to wait until the topic serves, else TIMED_OUT although it
-        may still appear; 0 takes the broker's default.
+    validate_only: Validate the request without creating the topic. The returned ID is
+        all zeros.
+    timeout_ms: Milliseconds to wait until the topic is ready. 0 uses the broker's
+        default. The topic may still be created after TIMED_OUT.
     """
 
     __slots__ = (
@@ -85,11 +86,11 @@ class CreateTopicRequest(Message):
 
 
 class CreateTopicResponse(Message):
-    """Says what was created.
+    """Describes the new topic.
 
-    topic_id: The new topic's id.
+    topic_id: The topic ID.
     partitions: Number of partitions.
-    replicas: Replicas of each partition.
+    replicas: The replication factor.
     """
 
     __slots__ = (

@@ -10,11 +10,11 @@ _L1 = Struct(">QI")
 
 
 class CreditRequest(Message):
-    """Lets a subscription push more; the client sends it. Any request id may be used; a
-    refusal comes as ERROR with that id.
+    """Adds credit to a subscription. Any request ID can be used. A failure returns an ERROR
+    with that ID.
 
-    subscription: The request id of the SUBSCRIBE that made the subscription.
-    bytes: Record bytes added to the credit, at least 1. The sum saturates at 2^63-1.
+    subscription: The request ID of the SUBSCRIBE that created the subscription.
+    bytes: Record bytes to add to the credit, at least 1. The total saturates at 2^63-1.
     """
 
     __slots__ = (
@@ -45,11 +45,11 @@ class CreditRequest(Message):
 
 
 class CreditPush(Message):
-    """Replaces the connection's window; the broker sends it. A smaller window counts from the
-    next request; what is already on its way is not punished.
+    """Replaces the connection's window. A smaller window applies from the next request, not to
+    requests already in flight.
 
-    window_bytes: Payload bytes of requests that may be unanswered from now on.
-    window_requests: Requests that may be unanswered from now on.
+    window_bytes: Maximum payload bytes of requests in flight.
+    window_requests: Maximum number of requests in flight.
     """
 
     __slots__ = (

@@ -11,7 +11,7 @@ _L0 = Struct(">q")
 class DeleteGroupRequest(Message):
     """Names the group.
 
-    group: The group's name.
+    group: The group name.
     """
 
     __slots__ = (
@@ -39,9 +39,9 @@ class DeleteGroupRequest(Message):
 
 
 class DeleteGroupResponse(Message):
-    """Says that it is done.
+    """Confirms the deletion.
 
-    epoch: The last epoch that the group had.
+    epoch: The group's last epoch.
     """
 
     __slots__ = (

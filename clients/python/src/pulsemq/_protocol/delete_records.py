@@ -10,16 +10,14 @@ _L1 = Struct(">q")
 
 
 class DeleteRecordsRequest(Message):
-    """Says what to drop.
+    """Names the partition and the offset.
 
-    topic_id: The topic's id from METADATA.
-    partition: The partition's number.
-    leader_epoch: The epoch the client believes the leader to have; -1 when it does not
-        know.
-    before_offset: First offset to keep; -1 means the high watermark. Above the high
-        watermark is OFFSET_OUT_OF_RANGE; at or below the log start it changes nothing.
-    timeout_ms: Milliseconds to wait until the change is durable; 0 takes the broker's
-        default.
+    topic_id: The topic ID from METADATA.
+    partition: The partition number.
+    leader_epoch: The leader epoch that the client knows, or -1 if unknown.
+    before_offset: First offset to keep, or -1 for the high watermark. A higher offset
+        returns OFFSET_OUT_OF_RANGE. One at or below the log start offset has no effect.
+    timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """
 
     __slots__ = (
@@ -71,9 +69,9 @@ class DeleteRecordsRequest(Message):
 
 
 class DeleteRecordsResponse(Message):
-    """Says where the log starts now.
+    """Reports the new start of the log.
 
-    log_start_offset: Offset of the first record still kept.
+    log_start_offset: Offset of the oldest retained record.
     """
 
     __slots__ = (

@@ -12,10 +12,9 @@ _L1 = Struct(">16s")
 class DeleteTopicRequest(Message):
     """Names the topic.
 
-    name: The topic's name; empty when the id is given.
-    topic_id: The topic's id; zeros when the name is given. Exactly one of the two is
-        given.
-    timeout_ms: Milliseconds to wait for the deletion; 0 takes the broker's default.
+    name: The topic name, or empty if the ID is given.
+    topic_id: The topic ID, or zeros if the name is given. Give exactly one of the two.
+    timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     """
 
     __slots__ = (
@@ -51,9 +50,9 @@ class DeleteTopicRequest(Message):
 
 
 class DeleteTopicResponse(Message):
-    """Says what was deleted.
+    """Identifies the deleted topic.
 
-    topic_id: The id of the deleted topic.
+    topic_id: The topic ID.
     """
 
     __slots__ = (

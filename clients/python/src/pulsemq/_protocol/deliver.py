@@ -12,14 +12,15 @@ _L0 = Struct(">16sIIiqq")
 class DeliverPush(Message):
     """Carries records of one partition.
 
-    topic_id: The topic's id.
-    partition: The partition's number.
-    cookie: The cookie of the SUBSCRIBE that added the partition.
-    leader_epoch: Epoch of the leader that sends.
-    high_watermark: One more than the last offset that consumers may see.
-    log_start_offset: Offset of the first record still kept.
-    error: Why no more records of this partition will come. Absent when they will.
-    batches: Whole record batches one after the other, in the order of their offsets.
+    topic_id: The topic ID.
+    partition: The partition number.
+    cookie: The cookie from the SUBSCRIBE that added the partition.
+    leader_epoch: The sender's leader epoch.
+    high_watermark: The offset after the last record that consumers can read.
+    log_start_offset: Offset of the oldest retained record.
+    error: The error that ended delivery from this partition. Absent while delivery
+        continues.
+    batches: Complete record batches in offset order.
     """
 
     __slots__ = (

@@ -6,9 +6,9 @@ from pulsemq._wire import Message, Reader, Structure, put_bytes, put_uvarint
 
 
 class DescribeAccessRequest(Message):
-    """Says where to go on.
+    """Selects a page.
 
-    after: The last name of the page before; empty for the first one.
+    after: The last name on the previous page, or empty for the first page.
     """
 
     __slots__ = (
@@ -38,11 +38,12 @@ class DescribeAccessRequest(Message):
 class DescribeAccessResponse(Message):
     """Carries a page of principals.
 
-    caller: The principal of this connection; anonymous where no login is required.
-    caller_groups: The groups of its token, as group:NAME.
-    complete: The caller has the right secure, so the pages hold every principal.
-    principals: The page.
-    more: Another page follows.
+    caller: The connection's principal, or anonymous if authentication is off.
+    caller_groups: The groups in the caller's token, as group:NAME.
+    complete: True if the caller has the secure permission, so that every principal is
+        listed.
+    principals: The principals on this page.
+    more: True if another page follows.
     """
 
     __slots__ = (
@@ -100,14 +101,14 @@ class DescribeAccessResponse(Message):
 
 
 class AccessPrincipal(Structure):
-    """A principal with all that is said of it.
+    """A principal with its passwords, roles, grants and quota.
 
-    name: With its kind.
-    disabled: It cannot log in.
-    secrets: Of a user: at most two, the newer one first.
-    roles: As role:NAME.
-    grants: Its own, without those of its roles.
-    quota: Its bounds.
+    name: The name, including its kind.
+    disabled: True if it cannot authenticate.
+    secrets: A user's password verifiers: at most two, newest first.
+    roles: Its roles, as role:NAME.
+    grants: Its direct grants, excluding those of its roles.
+    quota: Its quota.
     """
 
     __slots__ = (

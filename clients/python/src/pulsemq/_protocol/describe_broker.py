@@ -8,7 +8,7 @@ class DescribeBrokerRequest(Message):
     """Names the report.
 
     report: One of status, history, connections, commands, events and settings.
-    query: A JSON object that narrows history and connections; empty for the others.
+    query: A JSON object that filters history and connections. Empty for other reports.
     """
 
     __slots__ = (

@@ -12,13 +12,16 @@ _L2 = Struct(">HII")
 
 
 class NodeState:
-    """What a node is meant to do. A value that is not known stays a number.
+    """The administrative state of a node. Unknown values are preserved as numbers.
 
-    ACTIVE: It keeps and leads partitions.
-    DRAINING: It gets nothing new, and gives up what other nodes can take.
-    DECOMMISSIONING: It is drained, and removed when it has nothing left.
-    REPLACING: Its data folder is lost, and partitions still count on it.
-    VACANT: The next empty data folder that starts under its id takes its place.
+    ACTIVE: The node hosts and leads partitions.
+    DRAINING: The node gets no new replicas and hands over those that other nodes can
+        take.
+    DECOMMISSIONING: The node is draining and will be removed when it is empty.
+    REPLACING: The node's data directory is lost, but partitions still list it as a
+        replica.
+    VACANT: The next node that starts with this ID and an empty data directory takes its
+        place.
     """
 
     ACTIVE = 0
@@ -29,7 +32,7 @@ class NodeState:
 
 
 class DescribeClusterRequest(Message):
-    """Says how much to tell.
+    """Selects the level of detail.
 
     moves: Whether to list the moves.
     """
@@ -61,13 +64,13 @@ class DescribeClusterRequest(Message):
 class DescribeClusterResponse(Message):
     """Describes the cluster.
 
-    metadata_epoch: Version of the metadata, as in METADATA.
-    controller: The node that leads the metadata; 0 when the broker knows of none, and
-        nothing can be changed.
+    metadata_epoch: The metadata version, as in METADATA.
+    controller: The controller's node ID. 0 means that none is known, so metadata cannot
+        be changed.
     level: The finalized feature level.
-    balancing: Whether replicas and leaders are being spread evenly.
-    nodes: The nodes in the order of their ids.
-    moves: The first 10,000 moves that run or wait for their turn.
+    balancing: True while replicas and leaders are being balanced.
+    nodes: The nodes, sorted by ID.
+    moves: The first 10,000 running or queued moves.
     """
 
     __slots__ = (
@@ -129,13 +132,13 @@ class DescribeClusterResponse(Message):
 class ClusterNode(Structure):
     """A node of the cluster. METADATA has its address and rack.
 
-    node_id: Its id.
-    state: What it is meant to do.
-    heard: Whether the answering broker hears it.
-    voter: Whether it is one of those of whom a majority decides about the metadata.
-    level_max: The newest feature level that it read at its last start.
-    leaders: How many partitions it leads, those of the broker's own topics included.
-    replicas: How many partitions have a replica there, or are being copied there.
+    node_id: The node ID.
+    state: Its administrative state.
+    heard: True if this broker currently hears from the node.
+    voter: True if the node votes in the metadata quorum.
+    level_max: The highest feature level that the node supported when it last started.
+    leaders: Number of partitions that it leads, including those of internal topics.
+    replicas: Number of replicas that it hosts or is receiving.
     """
 
     __slots__ = (

@@ -13,7 +13,7 @@ _L1 = Struct(">qIIq")
 class DescribeGroupRequest(Message):
     """Names the group.
 
-    group: The group's name.
+    group: The group name.
     """
 
     __slots__ = (
@@ -43,12 +43,12 @@ class DescribeGroupRequest(Message):
 class DescribeGroupResponse(Message):
     """Describes the group.
 
-    kind: 0 stream, 1 queue.
+    kind: 0 stream (consumer group), 1 queue (queue group).
     state: 0 empty, 1 settled, 2 moving.
-    epoch: The group's epoch.
-    empty_since_ms: Since when it has no members, in Unix milliseconds; -1 while it has
-        some.
-    members: The members in the order of their ids.
+    epoch: The group epoch.
+    empty_since_ms: When the group became empty, in Unix milliseconds, or -1 if it has
+        members.
+    members: The members, sorted by ID.
     """
 
     __slots__ = (
@@ -103,18 +103,18 @@ class DescribeGroupResponse(Message):
 
 
 class GroupMember(Structure):
-    """A member and what it has.
+    """A group member and its assignment.
 
-    member_id: As it joined.
-    instance_id: As it joined; empty for none.
-    client_name: As it joined.
-    host: The address that it joined from.
-    member_epoch: The epoch of its membership.
-    session_timeout_ms: As it joined.
-    rebalance_timeout_ms: As it joined.
-    heard_ms: Milliseconds since it was last heard of.
-    assignment: What it may read.
-    leaving: What it was told to give up and has not yet.
+    member_id: As sent in JOIN_GROUP.
+    instance_id: As sent in JOIN_GROUP. May be empty.
+    client_name: As sent in JOIN_GROUP.
+    host: The address that the member joined from.
+    member_epoch: The member epoch.
+    session_timeout_ms: As sent in JOIN_GROUP.
+    rebalance_timeout_ms: As sent in JOIN_GROUP.
+    heard_ms: Milliseconds since the member's last contact.
+    assignment: The partitions that the member may read.
+    leaving: Revoked partitions that the member has not given up yet.
     """
 
     __slots__ = (

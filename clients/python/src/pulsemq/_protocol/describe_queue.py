@@ -16,14 +16,13 @@ _L6 = Struct(">q")
 
 
 class QueueRecordState:
-    """Where a record of a queue group stands. A value that is not known stays a number.
+    """The state of a record in a queue group. Unknown values are preserved as numbers.
 
-    AVAILABLE: It can be leased.
-    LEASED: A member has it.
-    DELAYED: It waits for its delay.
-    DYING: It is on its way to the dead-letter topic.
-    DEAD: Its attempts are used up, or it was rejected, and there is no dead-letter
-        topic.
+    AVAILABLE: Ready to be leased.
+    LEASED: Leased to a member.
+    DELAYED: Waiting for a retry delay.
+    DYING: Being dead-lettered.
+    DEAD: Out of attempts or rejected, and there is no dead-letter topic.
     """
 
     AVAILABLE = 0
@@ -34,16 +33,16 @@ class QueueRecordState:
 
 
 class QueueHold:
-    """What holds the deliveries of a queue group back. A value that is not known stays a
-    number.
+    """The reason that a queue group's deliveries are held back. Unknown values are preserved
+    as numbers.
 
-    NONE: Nothing.
-    PAUSED: Somebody has paused the group.
-    BREAKER: The circuit breaker is open: too many deliveries have failed.
+    NONE: Deliveries are not held back.
+    PAUSED: The group is paused.
+    BREAKER: The circuit breaker is open because too many deliveries failed.
     CONCURRENCY: The group has max.in.flight records leased.
     RATE: The group has reached max.rate.
-    COORDINATOR: The coordinator, which counts for the group's limits, is new or does
-        not answer.
+    COORDINATOR: The coordinator, which enforces the group's limits, is new or not
+        responding.
     """
 
     NONE = 0
@@ -55,12 +54,12 @@ class QueueHold:
 
 
 class DescribeQueueRequest(Message):
-    """Says what is asked for.
+    """Selects the group and partitions.
 
-    group: The group's name.
-    all: Every partition that this broker leads and the group has leased from; items
-        must be empty.
-    items: The partitions asked for.
+    group: The group name.
+    all: Select every partition that this broker leads and the group has leased from.
+        Requires items to be empty.
+    items: The partitions to describe.
     """
 
     __slots__ = (
@@ -100,10 +99,10 @@ class DescribeQueueRequest(Message):
 
 
 class DescribeQueueResponse(Message):
-    """Says how the group stands.
+    """Reports the state of each partition.
 
-    items: One result per item of the request in the same order; or one per partition in
-        the order of topic ids and numbers.
+    items: One result per request item, in the same order. With all, results are sorted
+        by topic ID and partition.
     """
 
     __slots__ = (
@@ -133,32 +132,32 @@ class DescribeQueueResponse(Message):
 
 
 class QueuePartition(Structure):
-    """How a queue group stands in one partition.
+    """The state of a queue group in one partition.
 
-    topic_id: The topic's id.
-    partition: The partition's number.
-    error: Why there is no answer; code NONE when there is one.
-    low_offset: Everything below is settled. It is that of the oldest dead record when
-        there is one, and the group has come further.
-    high_offset: Nothing from here on has been leased yet.
-    high_watermark: One more than the last offset that consumers may see.
+    topic_id: The topic ID.
+    partition: The partition number.
+    error: The error, or code NONE on success.
+    low_offset: All records below this offset are settled. If there are dead records, it
+        stays at the oldest one while the group moves on.
+    high_offset: No record at or above this offset has been leased yet.
+    high_watermark: The offset after the last record that consumers can read.
     available: Records that can be leased now.
-    leased: Records that are leased.
-    delayed: Records that wait for their delay.
-    dying: Records that are on their way to the dead-letter topic.
-    dead: Records whose attempts are used up, or that were rejected, while the topic had
-        no dead-letter topic.
-    window_records: Records between the oldest that is neither settled nor dead, and the
-        high offset.
-    window_records_max: How many there may be; then nothing is leased until the oldest
-        is settled.
-    blockers: The oldest records that are not settled, at most 10, of which at least 5
-        are not dead if there are as many.
-    dead_places: Where dead records lie that the group has passed over, the oldest
-        first; as many as the answer has room for.
-    hold: What holds the group's deliveries back in the partition.
-    key_waiting: Records of the window that wait for earlier ones of their key, or for
-        its rate.
+    leased: Records that are currently leased.
+    delayed: Records waiting for a retry delay.
+    dying: Records that are being dead-lettered.
+    dead: Records that exhausted their attempts or were rejected while the topic had no
+        dead-letter topic.
+    window_records: Records from the oldest one that is neither settled nor dead up to
+        high_offset.
+    window_records_max: The limit on window_records. At the limit, no new record is
+        leased until the oldest is settled.
+    blockers: Up to 10 of the oldest unsettled records. At least 5 are not dead, if that
+        many exist.
+    dead_places: Ranges of dead records that the group has moved past, oldest first, as
+        many as fit in the response.
+    hold: The reason that deliveries from this partition are held back.
+    key_waiting: Records in the window that are waiting for an earlier record with the
+        same key, or for the key's rate limit.
     """
 
     __slots__ = (
@@ -305,13 +304,13 @@ class QueuePartition(Structure):
 
 
 class QueuePlace(Structure):
-    """Dead records one after the other, base up to but not including next. They hold nothing
-    up, and can still be read from their topic.
+    """A range of consecutive dead records. They do not block the queue and can still be read
+    from their topic.
 
-    base_offset: The first record.
-    next_offset: One more than the last record.
-    attempt: How often they were delivered.
-    reason: Why they died.
+    base_offset: Offset of the first record.
+    next_offset: The offset after the last record.
+    attempt: Number of deliveries.
+    reason: The failure reason.
     """
 
     __slots__ = (
@@ -352,14 +351,15 @@ class QueuePlace(Structure):
 
 
 class QueueBlocker(Structure):
-    """One of the oldest records that are not settled.
+    """One of the oldest unsettled records.
 
-    offset: The record.
-    attempt: How often it has been delivered.
-    state: What it waits for.
-    member_id: Who has it leased; empty when nobody has.
-    until_ms: When the lease or the delay is over, in Unix milliseconds; -1 for neither.
-    reason: Why it is dying or dead, or was given back last; may be empty.
+    offset: The record's offset.
+    attempt: Number of deliveries so far.
+    state: The record's state.
+    member_id: The member that has the lease, or empty if none does.
+    until_ms: When the lease or delay ends, in Unix milliseconds, or -1 if there is
+        neither.
+    reason: The reason for the latest failure or nack. May be empty.
     """
 
     __slots__ = (

@@ -7,8 +7,8 @@ from pulsemq._wire import Message, Reader, Structure, put_bytes, put_uvarint
 class DescribeQueueConfigRequest(Message):
     """Names the group.
 
-    group: The group's name; empty asks for the defaults and the names of the groups
-        that differ from them.
+    group: The group name. Empty returns the defaults and the names of the groups that
+        override them.
     """
 
     __slots__ = (
@@ -39,7 +39,8 @@ class DescribeQueueConfigResponse(Message):
     """Lists the settings.
 
     configs: Every setting.
-    groups: When no group was named: those with settings, ascending.
+    groups: The groups with custom settings, sorted by name. Only set if no group was
+        named.
     """
 
     __slots__ = (
@@ -79,9 +80,9 @@ class QueueConfigEntry(Structure):
     """One setting of a queue group.
 
     key: The setting's key.
-    value: Its value in the written form that ALTER_QUEUE takes.
-    changed: Whether it differs from the default.
-    doc: What the setting does.
+    value: The value, in the format that ALTER_QUEUE accepts.
+    changed: True if the value differs from the default.
+    doc: A description of the setting.
     """
 
     __slots__ = (

@@ -13,9 +13,9 @@ _L4 = Struct(">QQQ")
 
 
 class DescribeReplicasRequest(Message):
-    """Names a page.
+    """Selects a page.
 
-    after_topic: The last topic of the previous page; empty for the first page.
+    after_topic: The last topic on the previous page, or empty for the first page.
     """
 
     __slots__ = (
@@ -43,10 +43,10 @@ class DescribeReplicasRequest(Message):
 
 
 class DescribeReplicasResponse(Message):
-    """One page.
+    """One page of results.
 
-    topics: The topics of this page.
-    more: Whether another page follows.
+    topics: The topics on this page.
+    more: True if another page follows.
     """
 
     __slots__ = (
@@ -83,9 +83,9 @@ class DescribeReplicasResponse(Message):
 class TopicReplicas(Structure):
     """A topic with the replicas of its partitions.
 
-    name: The topic's name.
-    factor: How many replicas each partition is to have with the nodes that there are.
-    partitions: The partitions 0 to count-1 in order.
+    name: The topic name.
+    factor: The target number of replicas per partition, given the current nodes.
+    partitions: The partitions, indexed by partition number.
     """
 
     __slots__ = (
@@ -122,14 +122,14 @@ class TopicReplicas(Structure):
 
 
 class PartitionReplicas(Structure):
-    """The replicas of a partition. Its number is its place in the list.
+    """The replicas of a partition.
 
-    served: Whether the answering broker leads and serves it. If not, the size is 0 and
-        there are no followers.
-    leader_epoch: Epoch of its leader; -1 when unknown.
-    replicas: Node ids of the replicas that count, ascending.
-    size_bytes: Bytes the partition occupies on the leader's disk.
-    followers: The other replicas, and those that are being filled.
+    served: True if this broker leads and serves the partition. Otherwise, the size is 0
+        and there are no followers.
+    leader_epoch: The leader epoch, or -1 if unknown.
+    replicas: Node IDs of the voting replicas, in ascending order.
+    size_bytes: The partition's size on the leader's disk.
+    followers: The other replicas, including those that are still being copied.
     """
 
     __slots__ = (
@@ -184,14 +184,15 @@ class PartitionReplicas(Structure):
 
 
 class FollowerLag(Structure):
-    """Says how far a replica is behind its leader.
+    """The lag of a follower behind its leader.
 
-    node_id: The node that has it.
-    voter: Whether it counts for the majority; one that is being filled does not.
-    in_sync: Whether it gets new records as they come.
-    lag_records: Records that it lacks.
-    lag_bytes: Bytes that it lacks; an estimate.
-    lag_ms: For how many milliseconds it has lacked some.
+    node_id: The follower's node ID.
+    voter: True if the follower counts toward the quorum. One that is still being copied
+        does not.
+    in_sync: True if the follower receives new records as they arrive.
+    lag_records: Lag in records.
+    lag_bytes: Estimated lag in bytes.
+    lag_ms: Milliseconds for which the follower has been behind.
     """
 
     __slots__ = (

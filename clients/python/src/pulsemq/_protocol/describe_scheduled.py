@@ -13,12 +13,12 @@ _L3 = Struct(">I")
 
 
 class DescribeScheduledRequest(Message):
-    """Names a page.
+    """Selects a page.
 
-    topic_id: The id of the schedule topic from METADATA.
-    messages_max: How many messages to list; more than 1,000 is 1,000. With 0 the answer
-        has no keys, values or headers, of schedules neither.
-    cursor: That of the previous page; empty for the first.
+    topic_id: The ID of the schedule topic, from METADATA.
+    messages_max: Maximum number of messages to list, capped at 1,000. With 0, the
+        response has no keys, values or headers, even for schedules.
+    cursor: The cursor from the previous page, or empty for the first page.
     """
 
     __slots__ = (
@@ -54,22 +54,22 @@ class DescribeScheduledRequest(Message):
 
 
 class DescribeScheduledResponse(Message):
-    """One page.
+    """One page of results.
 
-    waiting: Messages that wait. While cancels_pending is not 0 it may include cancelled
-        ones.
-    waiting_bytes: About what they take.
-    cancels_pending: Cancelled keys and ids whose messages are not yet removed from the
-        disk.
-    next_due_ms: Unix milliseconds at which the first message behind the cursor is due;
-        -1 when there is none.
-    messages: In the order of their delivery; never a cancelled one. A page ends early
+    waiting: Number of pending messages. It may include canceled ones while
+        cancels_pending is not 0.
+    waiting_bytes: Their approximate size.
+    cancels_pending: Canceled keys and IDs whose messages are still on disk.
+    next_due_ms: When the first message after the cursor is due, in Unix milliseconds,
+        or -1 if there is none.
+    messages: The messages in delivery order, excluding canceled ones. A page ends early
         at 256 KiB.
-    cursor: Names the next page; empty on the last.
-    schedules: All recurring schedules in the order of their names, on the first page.
-    in_transit: Present while messages that fell due are listed no more, and may not be
-        in their topic yet.
-    nulls: Tells null from empty in `messages`. Absent when its lists are empty.
+    cursor: The cursor for the next page, or empty on the last page.
+    schedules: All recurring schedules, sorted by name. Only on the first page.
+    in_transit: Present while due messages are no longer listed but may not have reached
+        their topic yet.
+    nulls: Distinguishes null from empty in `messages`. Absent if all of its lists are
+        empty.
     """
 
     __slots__ = (
@@ -163,11 +163,11 @@ class DescribeScheduledResponse(Message):
 
 
 class ScheduledTransit(Structure):
-    """Bounds the messages on their way. They have arrived once a first page has neither a
-    from_ms nor a next_due_ms up to this to_ms.
+    """The time range of the messages in transit. They have all arrived once a later first page
+    has no from_ms or next_due_ms at or before this to_ms.
 
-    from_ms: Unix milliseconds at which the earliest was due.
-    to_ms: Unix milliseconds up to which to wait.
+    from_ms: When the earliest message was due, in Unix milliseconds.
+    to_ms: The end of the range, in Unix milliseconds.
     """
 
     __slots__ = (
@@ -195,11 +195,11 @@ class ScheduledTransit(Structure):
 
 
 class ScheduledNulls(Structure):
-    """Names places in a page, from 0 on and ascending.
+    """Lists zero-based positions within a page, in ascending order.
 
-    empty_keys: The messages whose key is empty and not null.
-    null_values: The messages whose value is null.
-    null_headers: The headers whose value is null, counted through all messages.
+    empty_keys: Messages whose key is empty rather than null.
+    null_values: Messages whose value is null.
+    null_headers: Headers whose value is null, counted across all messages.
     """
 
     __slots__ = (

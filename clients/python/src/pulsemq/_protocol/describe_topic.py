@@ -17,7 +17,7 @@ _L7 = Struct(">B")
 
 
 class ConfigSource:
-    """Where a setting's value comes from. A value that is not known stays a number.
+    """The source of a setting's value. Unknown values are preserved as numbers.
 
     DEFAULT: The broker's default.
     TOPIC: Set on the topic.
@@ -30,9 +30,8 @@ class ConfigSource:
 class DescribeTopicRequest(Message):
     """Names the topic.
 
-    name: The topic's name; empty when the id is given.
-    topic_id: The topic's id; zeros when the name is given. Exactly one of the two is
-        given.
+    name: The topic name, or empty if the ID is given.
+    topic_id: The topic ID, or zeros if the name is given. Give exactly one of the two.
     """
 
     __slots__ = (
@@ -67,11 +66,11 @@ class DescribeTopicRequest(Message):
 class DescribeTopicResponse(Message):
     """Describes the topic.
 
-    topic_id: The topic's id.
-    name: The topic's name.
-    replicas: Replicas of each partition.
-    partitions: The partitions 0 to count-1 in order.
-    configs: Every setting in the order of its key.
+    topic_id: The topic ID.
+    name: The topic name.
+    replicas: The replication factor.
+    partitions: The partitions, indexed by partition number.
+    configs: Every setting, sorted by key.
     """
 
     __slots__ = (
@@ -129,18 +128,18 @@ class DescribeTopicResponse(Message):
 
 
 class PartitionDescription(Structure):
-    """A partition with its offsets. Its number is its place in the list.
+    """A partition with its offsets.
 
-    error: Why the offsets are not known here; code NONE when they are, else they are -1
-        and the size is 0.
-    leader: Node id of the leader; 0 when there is none now.
-    leader_epoch: Epoch of that leader; -1 when unknown.
-    replicas: Node ids of the replicas, ascending.
-    log_start_offset: Offset of the first record still kept.
-    high_watermark: One more than the last offset that consumers may see.
-    log_end_offset: The next offset to be given out.
-    size_bytes: Bytes the partition occupies on the leader's disk.
-    storage: How whole its stored records are known to be.
+    error: The error, or code NONE on success. On error, the offsets are -1 and the size
+        is 0.
+    leader: The leader's node ID, or 0 if there is no leader.
+    leader_epoch: The leader epoch, or -1 if unknown.
+    replicas: Node IDs of the replicas, in ascending order.
+    log_start_offset: Offset of the oldest retained record.
+    high_watermark: The offset after the last record that consumers can read.
+    log_end_offset: The offset that the next appended record will get.
+    size_bytes: The partition's size on the leader's disk.
+    storage: The integrity of the stored records.
     """
 
     __slots__ = (
@@ -222,15 +221,15 @@ class PartitionDescription(Structure):
 
 
 class PartitionStorage(Structure):
-    """Says what the leader knows of a partition's stored records.
+    """The integrity of a partition's stored records, as known to its leader.
 
-    verified_ms: All that was sealed then, in Unix milliseconds, has been read again and
-        verified since; -1 when unknown.
-    verifying: Whether a verification that VERIFY_TOPIC asked for has not ended yet.
+    verified_ms: All data that was sealed at this time, in Unix milliseconds, has since
+        been verified. -1 if unknown.
+    verifying: True while a verification requested by VERIFY_TOPIC is pending or
+        running.
     sealed_bytes: Bytes that a verification reads.
-    damages_total: How many damaged ranges are known; more than are listed when there
-        are very many.
-    damages: The damaged ranges in ascending order.
+    damages_total: Number of known corrupt ranges. It can exceed the number listed.
+    damages: The corrupt ranges, in ascending order.
     """
 
     __slots__ = (
@@ -281,13 +280,13 @@ class PartitionStorage(Structure):
 
 
 class StoredDamage(Structure):
-    """A range of offsets whose records the disk lost. Reads of it answer CORRUPT_RECORD.
+    """A range of offsets whose records are corrupt or missing on disk. Reading it returns
+    CORRUPT_RECORD.
 
     range: The offsets.
-    found_ms: When the broker met it since its last start, in Unix milliseconds.
-    file: The file that should hold them, in the data folder; empty when it is not
-        known.
-    text: What is wrong; for people.
+    found_ms: When the broker detected it in its current run, in Unix milliseconds.
+    file: The affected file in the data directory, or empty if unknown.
+    text: A human-readable description of the problem.
     """
 
     __slots__ = (
@@ -332,12 +331,12 @@ class StoredDamage(Structure):
 
 
 class TopicConfigEntry(Structure):
-    """One setting of a topic as the broker sees it.
+    """One topic setting with its effective value.
 
     key: The setting's key.
-    value: Its value in the written form that CREATE_TOPIC takes.
+    value: The value, in the format that CREATE_TOPIC accepts.
     source: 0 the broker's default, 1 set on the topic.
-    doc: What the setting does.
+    doc: A description of the setting.
     """
 
     __slots__ = (

@@ -11,8 +11,8 @@ _L0 = Struct(">q")
 class FenceGroupRequest(Message):
     """Names the group.
 
-    group: The group's name.
-    force: Remove the members that there are; else they are GROUP_NOT_EMPTY.
+    group: The group name.
+    force: Remove any members instead of returning GROUP_NOT_EMPTY.
     """
 
     __slots__ = (
@@ -47,7 +47,7 @@ class FenceGroupRequest(Message):
 class FenceGroupResponse(Message):
     """Carries the epoch.
 
-    epoch: The epoch.
+    epoch: The new epoch.
     """
 
     __slots__ = (

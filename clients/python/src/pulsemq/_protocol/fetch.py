@@ -10,23 +10,24 @@ _L1 = Struct(">iqqq")
 
 
 class FetchRequest(Message):
-    """Says what to read.
+    """Selects the records to read.
 
-    topic_id: The topic's id from METADATA.
-    partition: The partition's number.
-    leader_epoch: The epoch the client believes the leader to have; -1 when it does not
-        know. -2 lets a follower that keeps up answer, with what it knows to be committed;
-        after any refusal of a follower ask the leader.
-    offset: Offset of the first record wanted, from the log start offset to the log end
-        offset; from the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
-    last_epoch: Leader epoch of the last record the client has read (in its batch's
-        header); -1 when none. When the log has diverged since, the answer is LOG_TRUNCATED.
-    min_bytes: Answer as soon as this many record bytes are there; 0 answers at once.
-    max_wait_ms: Answer after this many milliseconds with what is there, also with
-        nothing.
-    max_bytes: Most record bytes wanted over all frames of the answer; 0 takes the
+    topic_id: The topic ID from METADATA.
+    partition: The partition number.
+    leader_epoch: The leader epoch that the client knows, or -1 if unknown. -2 allows an
+        in-sync follower to return the records that it knows are committed. After any error
+        from a follower, use the leader.
+    offset: First offset to read. At or above the high watermark, the broker waits.
+        Outside the range from the log start offset to the log end offset, it returns
+        OFFSET_OUT_OF_RANGE.
+    last_epoch: Leader epoch from the header of the last batch read, or -1 if none.
+        Returns LOG_TRUNCATED if the log has since diverged.
+    min_bytes: Respond as soon as this many record bytes are available. 0 responds
+        immediately.
+    max_wait_ms: Respond after this many milliseconds, even with no records.
+    max_bytes: Maximum record bytes across all frames of the response. 0 uses the
         broker's limit.
-    max_records: Stop after the batch that reaches this many records; 0 takes the
+    max_records: Stop after the batch that reaches this many records. 0 uses the
         broker's limit.
     """
 
@@ -109,15 +110,14 @@ class FetchRequest(Message):
 
 
 class FetchResponse(Message):
-    """One chunk of the answer.
+    """One chunk of the response.
 
-    leader_epoch: Epoch of the leader that answers.
-    high_watermark: One more than the last offset that consumers may see.
-    log_start_offset: Offset of the first record still kept.
-    log_end_offset: The next offset to be given out.
-    more: True when another frame of this answer follows.
-    batches: Whole record batches one after the other, in the order of their offsets;
-        may be empty.
+    leader_epoch: The leader epoch.
+    high_watermark: The offset after the last record that consumers can read.
+    log_start_offset: Offset of the oldest retained record.
+    log_end_offset: The offset that the next appended record will get.
+    more: True if another frame of this response follows.
+    batches: Complete record batches in offset order. May be empty.
     """
 
     __slots__ = (

@@ -13,11 +13,11 @@ _L3 = Struct(">qqqq")
 
 
 class FetchOffsetsRequest(Message):
-    """Says what is asked for.
+    """Selects the group and partitions.
 
-    group: The group's name.
-    all: Every partition that this broker leads and the group has committed or owned;
-        items must be empty.
+    group: The group name.
+    all: Select every partition that this broker leads and the group has committed to or
+        owned. Requires items to be empty.
     items: One item per partition.
     """
 
@@ -58,10 +58,10 @@ class FetchOffsetsRequest(Message):
 
 
 class FetchOffsetsResponse(Message):
-    """Says how far the group has come.
+    """Reports the committed offsets.
 
-    items: One result per item of the request in the same order; or one per partition in
-        the order of topic ids and numbers.
+    items: One result per request item, in the same order. With all, results are sorted
+        by topic ID and partition.
     """
 
     __slots__ = (
@@ -91,12 +91,12 @@ class FetchOffsetsResponse(Message):
 
 
 class FetchOffsetsItem(Structure):
-    """One partition asked for.
+    """One requested partition.
 
-    topic_id: The topic's id.
-    partition: The partition's number.
-    owner_epoch: Epoch under which the partition is taken over; -1 only asks. A lower
-        one than the partition has seen for this group is STALE_EPOCH.
+    topic_id: The topic ID.
+    partition: The partition number.
+    owner_epoch: The epoch for taking ownership, or -1 to only read the offset. Returns
+        STALE_EPOCH if the partition has seen a higher one for this group.
     """
 
     __slots__ = (
@@ -127,20 +127,20 @@ class FetchOffsetsItem(Structure):
 
 
 class FetchOffsetsResult(Structure):
-    """How far one partition has been read.
+    """The committed offset of one partition.
 
-    topic_id: The topic's id.
-    partition: The partition's number.
-    error: Why there is no answer; code NONE when there is one. OFFSET_OUT_OF_RANGE says
-        that the partition was taken over and no longer holds the committed offset, which is
-        told all the same.
-    committed: The committed offset; -1 when there is none.
-    last_epoch: As committed; -1 when unknown.
-    metadata: As committed.
-    committed_ms: When it was committed, in Unix milliseconds; -1 when nothing was.
-    owner_epoch: The highest epoch that has owned the partition; -1 for none.
-    log_start_offset: Offset of the first record still kept; -1 after an error.
-    high_watermark: One more than the last offset that consumers may see; -1 after an
+    topic_id: The topic ID.
+    partition: The partition number.
+    error: The error, or code NONE on success. OFFSET_OUT_OF_RANGE means that ownership
+        was taken but the committed offset is no longer in the log. The offset is still
+        returned.
+    committed: The committed offset, or -1 if there is none.
+    last_epoch: The committed last_epoch, or -1 if unknown.
+    metadata: The committed metadata.
+    committed_ms: The commit time in Unix milliseconds, or -1 if there is no commit.
+    owner_epoch: The highest owner epoch so far, or -1 if there is none.
+    log_start_offset: Offset of the oldest retained record, or -1 on error.
+    high_watermark: The offset after the last record that consumers can read, or -1 on
         error.
     """
 

@@ -11,16 +11,16 @@ _L1 = Struct(">q")
 
 
 class HeartbeatRequest(Message):
-    """Says who lives and what it has applied.
+    """Identifies the member and its applied assignment.
 
-    group: The group's name.
+    group: The group name.
     member_id: As in JOIN_GROUP.
-    instance_id: As in JOIN_GROUP. When another process has joined under it the answer
-        is STALE_EPOCH.
-    member_epoch: From JOIN_GROUP; an older one is STALE_EPOCH.
-    applied: Version of the last assignment applied; -1 for none.
-    wait_ms: Milliseconds to wait for another assignment; at most a third of the session
-        time-out is waited.
+    instance_id: As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined
+        with it.
+    member_epoch: From JOIN_GROUP. An older epoch returns STALE_EPOCH.
+    applied: Version of the last applied assignment, or -1 if none.
+    wait_ms: Milliseconds to wait for a new assignment, capped at a third of the session
+        timeout.
     """
 
     __slots__ = (
@@ -76,10 +76,10 @@ class HeartbeatRequest(Message):
 
 
 class HeartbeatResponse(Message):
-    """Says what the member has now.
+    """Carries the member's current assignment.
 
-    group_epoch: Rises whenever the group is shared out anew.
-    assignment: The partitions; absent while the applied version is the newest.
+    group_epoch: Increases with every rebalance.
+    assignment: The new assignment. Absent if the applied version is current.
     """
 
     __slots__ = (

@@ -14,14 +14,12 @@ _L3 = Struct(">IIIIIIBII")
 class HelloRequest(Message):
     """Introduces the client.
 
-    magic: The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value is answered
-        with MALFORMED_REQUEST and the connection is closed.
-    client_name: What the client calls itself, for logs and metrics, for example
-        "pulsemq-go". May be empty; at most 255 bytes.
-    client_version: The version of the client, for logs. May be empty; at most 255
+    magic: The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value returns
+        MALFORMED_REQUEST and closes the connection.
+    client_name: The client's name for logs and metrics, such as "pulsemq-go". 0 to 255
         bytes.
-    commands: The command versions the client speaks. Absent when the client does not
-        say.
+    client_version: The client's version for logs. 0 to 255 bytes.
+    commands: The command versions that the client supports. Optional.
     """
 
     __slots__ = (
@@ -79,29 +77,27 @@ class HelloRequest(Message):
 
 
 class HelloResponse(Message):
-    """Introduces the broker and says what it allows.
+    """Introduces the broker and its limits.
 
     magic: The protocol marker 0x504D5131.
-    cluster_id: Identifies the cluster; brokers that answer with another cluster id do
-        not belong together.
-    node_id: The broker that answers. Node ids begin with 1; 0 means "no node"
-        everywhere.
-    broker_version: The broker's release, for people and logs. Never branch on it, use
-        the command list and the features.
-    commands: Every command the broker serves with its lowest and highest version.
-    features: Names of features beyond the command list that the broker has:
-        "attributes" when it knows those of messages. A client ignores names it does not
-        know.
-    limits: What this broker accepts. Larger requests are refused.
-    keepalive_ms: Milliseconds of silence after which the broker sends a PING. A
-        connection that stays silent is closed with CONNECTION_IDLE.
-    window_bytes: Payload bytes of requests that may be unanswered on this connection at
-        one time. CREDIT changes it.
-    window_requests: Requests that may be unanswered on this connection at one time.
-        CREDIT changes it.
-    mechanisms: The mechanisms of AUTH. Absent when the broker asks for no login.
-    principal: With mechanisms: who the connection is already, as by its client
-        certificate. Absent when it has to log in first.
+    cluster_id: The cluster ID. Brokers with different cluster IDs belong to different
+        clusters.
+    node_id: This broker's node ID. Node IDs start at 1, and 0 always means no node.
+    broker_version: The broker's release, for display and logs. Detect capabilities with
+        commands and features instead.
+    commands: Every supported command with its version range.
+    features: Capabilities beyond the command list. "attributes" means support for
+        message attributes. Ignore unknown names.
+    limits: The broker's request limits.
+    keepalive_ms: Idle milliseconds before the broker sends a PING. A connection that
+        stays idle is closed with CONNECTION_IDLE.
+    window_bytes: Maximum payload bytes of requests in flight on this connection. CREDIT
+        changes it.
+    window_requests: Maximum number of requests in flight on this connection. CREDIT
+        changes it.
+    mechanisms: The supported AUTH mechanisms. Absent if authentication is off.
+    principal: The principal, if the connection is already authenticated, for example by
+        a client certificate. Sent only with mechanisms.
     """
 
     __slots__ = (
@@ -212,11 +208,11 @@ class HelloResponse(Message):
 
 
 class CommandRange(Structure):
-    """Names the versions of one command that a peer speaks.
+    """The versions of one command that a peer supports.
 
     command: The command number.
-    version_min: Lowest version served.
-    version_max: Highest version served.
+    version_min: Lowest supported version.
+    version_max: Highest supported version.
     """
 
     __slots__ = (
@@ -247,24 +243,21 @@ class CommandRange(Structure):
 
 
 class Limits(Structure):
-    """Lists the bounds that the broker holds each connection to.
+    """The limits that the broker enforces on each connection.
 
-    frame_bytes_max: Largest value of a frame's length field. Only PRODUCE may use it:
-        the payload of any other request has at most 2,035,712 bytes.
-    batch_bytes_max: Largest record batch in bytes with its header. A topic may allow
-        less (max.message.bytes).
-    batch_records_max: Most records in one batch.
-    fetch_bytes_max: Most record bytes one FETCH asks for; larger values are treated as
-        this one.
-    fetch_records_max: Most records one FETCH asks for; larger values are treated as
-        this one.
-    fetch_wait_ms_max: Longest long-poll in milliseconds; larger values are treated as
-        this one.
-    producer_batches_in_flight_max: Batches per producer and partition whose sequences
-        the broker remembers. An idempotent producer keeps at most this many unanswered per
-        partition.
-    subscriptions_max: Open subscriptions per connection.
-    subscription_partitions_max: Partitions per subscription.
+    frame_bytes_max: Maximum value of a frame's length field. Only PRODUCE can be this
+        large. Other request payloads are limited to 2,035,712 bytes.
+    batch_bytes_max: Maximum size of a record batch, including its header. A topic's
+        max.message.bytes may be lower.
+    batch_records_max: Maximum records per batch.
+    fetch_bytes_max: Maximum record bytes per FETCH. Larger values are capped.
+    fetch_records_max: Maximum records per FETCH. Larger values are capped.
+    fetch_wait_ms_max: Maximum long-poll time in milliseconds. Larger values are capped.
+    producer_batches_in_flight_max: Number of batches whose sequences the broker
+        remembers per producer and partition. An idempotent producer must not have more in
+        flight per partition.
+    subscriptions_max: Maximum open subscriptions per connection.
+    subscription_partitions_max: Maximum partitions per subscription.
     """
 
     __slots__ = (

@@ -9,7 +9,7 @@ _L0 = Struct(">qh")
 
 
 class InitProducerRequest(Message):
-    """Asks for an id."""
+    """Requests a producer ID."""
 
     __slots__ = ()
     COMMAND = 9
@@ -26,11 +26,11 @@ class InitProducerRequest(Message):
 
 
 class InitProducerResponse(Message):
-    """Carries the id.
+    """Carries the producer ID.
 
-    producer_id: The new producer id; never negative.
-    producer_epoch: The epoch to begin with. Only clients raise it: the first batch with
-        a higher one fences the lower ones, and begins at sequence 0 again.
+    producer_id: The new producer ID. Never negative.
+    producer_epoch: The initial epoch. Only clients increase it. The first batch with a
+        higher epoch fences lower ones and restarts at sequence 0.
     """
 
     __slots__ = (

@@ -12,11 +12,12 @@ _L2 = Struct(">qq")
 
 
 class GroupKind:
-    """How the members of a group share partitions. A value that is not known stays a number.
+    """The way that a group's members share partitions. Unknown values are preserved as
+    numbers.
 
-    STREAM: Each partition has one owner, which commits how far it has come.
-    QUEUE: Members share partitions; each message is leased to one of them and settled
-        on its own.
+    STREAM: A consumer group. Each partition has one owner, which commits its offset.
+    QUEUE: A queue group. Members share partitions, and each record is leased to one
+        member and settled individually.
     """
 
     STREAM = 0
@@ -24,27 +25,27 @@ class GroupKind:
 
 
 class JoinGroupRequest(Message):
-    """Says who joins and what it wants to read.
+    """Identifies the member and its topics.
 
-    group: The group's name: 1 to 255 bytes of UTF-8 without control characters.
-    kind: 0 stream, 1 queue. A group has one kind while it exists; another is
-        GROUP_KIND_MISMATCH.
-    member_id: Chosen by the client, unlike any other, such as 128 random bits in hex: 1
-        to 64 bytes. A process takes a new one each time it joins anew, and repeats a
-        request that was not answered under the same one: the broker may have heard it.
-    instance_id: A name that outlives the process, for a static member; empty for none.
-        At most 255 bytes. A member that joins under it within the session time-out gets the
-        same partitions and nobody else's move.
-    client_name: What to show to people, such as a host name; may be empty, at most 255
-        bytes.
-    session_timeout_ms: The member is removed when nothing was heard of it for so long:
-        500 to 1800000. Others are INVALID_TIMEOUT.
-    rebalance_timeout_ms: The member is removed when it has not given up what it was
-        told to for so long. Outside of the broker's range, and 0, is INVALID_TIMEOUT.
-    topics: Names of topics to read, at most 100. One that does not exist yet is picked
-        up when it does.
-    pattern: A regular expression (RE2 syntax) that the whole name of a topic has to
-        match; empty for none, at most 255 bytes. Topics that match later are picked up.
+    group: The group name: 1 to 255 bytes of UTF-8 without control characters.
+    kind: 0 stream, 1 queue. Returns GROUP_KIND_MISMATCH if the group exists with the
+        other kind.
+    member_id: A unique ID of 1 to 64 bytes chosen by the client, such as 128 random
+        bits in hex. Use a new ID for each rejoin. Keep the same ID when retrying a request
+        that got no response, because the broker may have processed it.
+    instance_id: A static member's name, stable across restarts, or empty. At most 255
+        bytes. A member that rejoins with it within the session timeout gets the same
+        partitions without a rebalance.
+    client_name: A display name, such as a host name. 0 to 255 bytes.
+    session_timeout_ms: The member is removed after this long without contact. Values
+        outside 500 to 1800000 return INVALID_TIMEOUT.
+    rebalance_timeout_ms: The member is removed if it takes longer than this to give up
+        revoked partitions. 0, or a value outside the broker's range, returns
+        INVALID_TIMEOUT.
+    topics: Up to 100 topics to read. A topic that does not exist yet is picked up when
+        it is created.
+    pattern: An RE2 regular expression that must match the whole topic name, or empty.
+        At most 255 bytes. Matching topics that are created later are picked up.
     """
 
     __slots__ = (
@@ -122,11 +123,11 @@ class JoinGroupRequest(Message):
 
 
 class JoinGroupResponse(Message):
-    """Says what the member has.
+    """Carries the member's epoch and assignment.
 
-    member_epoch: Names this membership in HEARTBEAT and LEAVE_GROUP.
-    group_epoch: Rises whenever the group is shared out anew.
-    assignment: The partitions.
+    member_epoch: Identifies this membership in HEARTBEAT and LEAVE_GROUP.
+    group_epoch: Increases with every rebalance.
+    assignment: The assigned partitions.
     """
 
     __slots__ = (

@@ -13,24 +13,24 @@ _L3 = Struct(">16sIiqq")
 
 
 class LeaseRequest(Message):
-    """Makes or changes a subscription.
+    """Creates or changes a subscription.
 
-    subscription: 0 makes a new subscription; else the request id of the LEASE that made
-        the one to change.
-    group: The group's name; empty when subscription is not 0.
-    member_id: As in JOIN_GROUP; empty when subscription is not 0.
-    add: Partitions to lease from. One that is there already is refused with
-        INVALID_REQUEST.
-    remove: Partitions to stop. Leases that are out stay until they are settled or over.
-    credit_records: Records added to the credit.
-    ack_timeout_ms: How long leases of the partitions of add last; 0 leaves it to the
-        topic. Outside of the broker's range is INVALID_TIMEOUT.
-    close: Ends the subscription and gives its leases back, and the deliveries count;
-        add and remove must be empty.
-    workers: For the partitions of add: on how many records the member works at a time;
-        0 does not say. Of records on their last delivery it is leased no more than so many
-        at a time from a partition, whatever its credit: were it killed by one, all others
-        that wait with it would be dead too.
+    subscription: 0 creates a subscription. Otherwise, the request ID of the LEASE that
+        created the one to change.
+    group: The group name. Empty unless subscription is 0.
+    member_id: As in JOIN_GROUP. Empty unless subscription is 0.
+    add: Partitions to add. One that is already subscribed returns INVALID_REQUEST.
+    remove: Partitions to remove. Their leases remain valid until they are settled or
+        expire.
+    credit_records: Records to add to the credit.
+    ack_timeout_ms: Lease duration for the added partitions. 0 uses the topic's setting.
+        A value outside the broker's range returns INVALID_TIMEOUT.
+    close: Close the subscription and return its leases, each of which counts as an
+        attempt. Requires add and remove to be empty.
+    workers: The member's concurrency for the added partitions, or 0 if unspecified.
+        Regardless of credit, each partition leases the member at most this many records
+        that are on their final attempt. A crash therefore cannot dead-letter records that
+        were only prefetched.
     """
 
     __slots__ = (
@@ -118,10 +118,10 @@ class LeaseRequest(Message):
 
 
 class LeaseResponse(Message):
-    """Says what could not be subscribed. Partitions without an entry are.
+    """Lists the partitions that could not be added. All others were added.
 
-    subscription: The subscription's name.
-    errors: The partitions of add that were refused and why.
+    subscription: The subscription ID.
+    errors: The rejected partitions with their errors.
     """
 
     __slots__ = (
@@ -158,14 +158,13 @@ class LeaseResponse(Message):
 class LeasePartition(Structure):
     """A partition to lease from.
 
-    topic_id: The topic's id.
-    partition: The partition's number.
-    leader_epoch: The epoch the client believes the leader to have; -1 when it does not
-        know.
-    owner_epoch: From the member's assignment. It is STALE_EPOCH when the group was set
-        to another offset since.
-    start_offset: Where the group begins in this partition when it has not begun; -1
-        begins nothing. Then, and when the partition does not hold the offset, the answer is
+    topic_id: The topic ID.
+    partition: The partition number.
+    leader_epoch: The leader epoch that the client knows, or -1 if unknown.
+    owner_epoch: From the member's assignment. Returns STALE_EPOCH if the group's offset
+        has since been reset.
+    start_offset: The start offset, used only if the group has no position in this
+        partition yet. In that case, -1 or an offset that is not in the log returns
         OFFSET_OUT_OF_RANGE.
     """
 

@@ -13,13 +13,14 @@ _L1 = Struct(">qqI")
 class LeasedPush(Message):
     """Carries leased records of one partition.
 
-    topic_id: The topic's id.
-    partition: The partition's number.
-    leader_epoch: Epoch of the leader that sends.
-    timeout_ms: Milliseconds from the sending until the leases are over.
-    leases: The records, in the order of their offsets.
-    error: Why no more records of this partition will come. Absent when they will.
-    batches: Record batches one after the other, in the order of their offsets.
+    topic_id: The topic ID.
+    partition: The partition number.
+    leader_epoch: The sender's leader epoch.
+    timeout_ms: Lease duration in milliseconds, counted from when the frame was sent.
+    leases: The leased records in offset order.
+    error: The error that ended delivery from this partition. Absent while delivery
+        continues.
+    batches: Record batches in offset order.
     """
 
     __slots__ = (
@@ -94,13 +95,13 @@ class LeasedPush(Message):
 
 
 class LeasedRange(Structure):
-    """Records that are leased together, base up to but not including next.
+    """A range of records that are leased together.
 
-    base_offset: The first record.
-    next_offset: One more than the last record.
-    attempt: How often they have been delivered, with this time; 1 at first.
-    last: This is their last delivery: when it fails, or the member goes away, they are
-        dead.
+    base_offset: Offset of the first record.
+    next_offset: The offset after the last record.
+    attempt: The attempt number of this delivery, starting at 1.
+    last: True on the final attempt. If it fails or the member disconnects, the records
+        fail permanently.
     """
 
     __slots__ = (

@@ -9,14 +9,14 @@ _L0 = Struct(">q")
 
 
 class LeaveGroupRequest(Message):
-    """Says who leaves.
+    """Identifies the member.
 
-    group: The group's name.
+    group: The group name.
     member_id: As in JOIN_GROUP.
     instance_id: As in JOIN_GROUP.
     member_epoch: From JOIN_GROUP.
-    returning: A static member that comes back: its partitions stay its own until the
-        session time-out has passed. Without an instance id it means nothing.
+    returning: True for a static member that will return. It keeps its partitions until
+        the session timeout. Ignored without an instance ID.
     """
 
     __slots__ = (
@@ -70,9 +70,9 @@ class LeaveGroupRequest(Message):
 
 
 class LeaveGroupResponse(Message):
-    """Says that it is done.
+    """Confirms that the member has left.
 
-    group_epoch: The group's epoch after it.
+    group_epoch: The group epoch after the member left.
     """
 
     __slots__ = (

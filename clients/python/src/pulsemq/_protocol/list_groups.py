@@ -10,11 +10,11 @@ _L1 = Struct(">BBqI")
 
 
 class GroupState:
-    """What a group is doing. A value that is not known stays a number.
+    """The state of a group. Unknown values are preserved as numbers.
 
-    EMPTY: It has no members; what it has committed is kept.
-    SETTLED: Every partition is with the member that it is meant for.
-    MOVING: Partitions are on their way from one member to another.
+    EMPTY: The group has no members. Its committed offsets are kept.
+    SETTLED: The group is stable: every partition is with its intended member.
+    MOVING: The group is rebalancing.
     """
 
     EMPTY = 0
@@ -23,10 +23,10 @@ class GroupState:
 
 
 class ListGroupsRequest(Message):
-    """Says where to go on.
+    """Selects a page.
 
-    cursor: From the page before; empty for the first one.
-    page_groups_max: Most groups in the answer; 0 leaves it to the broker.
+    cursor: The cursor from the previous page, or empty for the first page.
+    page_groups_max: Maximum groups per page. 0 uses the broker's default.
     """
 
     __slots__ = (
@@ -62,7 +62,7 @@ class ListGroupsResponse(Message):
     """Carries a page of groups.
 
     groups: The groups.
-    cursor: Where the next page begins; empty on the last one.
+    cursor: The cursor for the next page, or empty on the last page.
     """
 
     __slots__ = (
@@ -97,12 +97,12 @@ class ListGroupsResponse(Message):
 
 
 class ListedGroup(Structure):
-    """A group in short.
+    """A summary of a group.
 
-    group: The group's name.
-    kind: 0 stream, 1 queue.
+    group: The group name.
+    kind: 0 stream (consumer group), 1 queue (queue group).
     state: 0 empty, 1 settled, 2 moving.
-    epoch: The group's epoch.
+    epoch: The group epoch.
     members: Number of members.
     """
 

@@ -11,13 +11,13 @@ _L1 = Struct(">qqi")
 
 
 class OffsetKind:
-    """Which offset is wanted. A value that is not known stays a number.
+    """The kind of offset to look up. Unknown values are preserved as numbers.
 
-    EARLIEST: The first record still kept.
-    LATEST: The high watermark: where the next visible record will be.
-    TIMESTAMP: The first record whose time is at or after the one given, exact inside
-        batches.
-    MAX_TIMESTAMP: The record with the highest time; the first of several.
+    EARLIEST: The oldest retained record.
+    LATEST: The high watermark, which is the offset of the next visible record.
+    TIMESTAMP: The first record at or after the given timestamp, even in the middle of a
+        batch.
+    MAX_TIMESTAMP: The first record with the highest timestamp.
     """
 
     EARLIEST = 0
@@ -27,9 +27,9 @@ class OffsetKind:
 
 
 class ListOffsetsRequest(Message):
-    """Says which offsets are wanted.
+    """Lists the lookups.
 
-    items: One item per offset wanted. The same partition may appear more than once.
+    items: One item per lookup. A partition may appear more than once.
     """
 
     __slots__ = (
@@ -61,7 +61,7 @@ class ListOffsetsRequest(Message):
 class ListOffsetsResponse(Message):
     """Carries the offsets.
 
-    items: One result per item of the request in the same order.
+    items: One result per request item, in the same order.
     """
 
     __slots__ = (
@@ -91,14 +91,13 @@ class ListOffsetsResponse(Message):
 
 
 class ListOffsetsItem(Structure):
-    """One offset wanted.
+    """One offset lookup.
 
-    topic_id: The topic's id from METADATA.
-    partition: The partition's number.
-    leader_epoch: The epoch the client believes the leader to have; -1 when it does not
-        know.
+    topic_id: The topic ID from METADATA.
+    partition: The partition number.
+    leader_epoch: The leader epoch that the client knows, or -1 if unknown.
     kind: 0 earliest, 1 latest, 2 timestamp, 3 max timestamp.
-    timestamp_ms: Unix milliseconds; read only when kind is 2.
+    timestamp_ms: Unix milliseconds. Used only if kind is 2.
     """
 
     __slots__ = (
@@ -147,14 +146,14 @@ class ListOffsetsItem(Structure):
 
 
 class ListOffsetsResult(Structure):
-    """One offset found.
+    """The result of one lookup.
 
-    error: Why there is no answer; code NONE when there is one.
-    offset: The offset; -1 when no record matches.
-    timestamp_ms: Time of the record at the offset for kinds 2 and 3, in Unix
-        milliseconds; else -1.
-    leader_epoch: Leader epoch of the record at the offset; the current one when there
-        is no record there; -1 when no record matches.
+    error: The error, or code NONE on success.
+    offset: The offset, or -1 if no record matches.
+    timestamp_ms: The record's timestamp in Unix milliseconds for kinds 2 and 3.
+        Otherwise -1.
+    leader_epoch: Leader epoch of the record at the offset, or the current epoch if
+        there is no record there yet. -1 if no record matches.
     """
 
     __slots__ = (

@@ -15,7 +15,7 @@ _L5 = Struct(">Ii")
 
 
 class TopicSelection:
-    """Which topics a METADATA request is about. A value that is not known stays a number.
+    """The way that a METADATA request selects topics. Unknown values are preserved as numbers.
 
     ALL: Every topic.
     NAMES: The topics in names.
@@ -28,15 +28,13 @@ class TopicSelection:
 
 
 class MetadataRequest(Message):
-    """Asks about topics and brokers.
+    """Selects the topics.
 
-    selection: Which topics: 0 all, 1 names, 2 ids. 1 with no names asks for the brokers
-        alone.
+    selection: 0 all, 1 names, 2 IDs. Use 1 with no names to get only the brokers.
     names: Topic names; empty unless selection is 1.
-    ids: Topic ids; empty unless selection is 2.
-    cursor: Where to go on: the cursor of the previous answer, empty for the first page.
-        Opaque to clients.
-    page_topics_max: Most topics in the answer; 0 leaves it to the broker.
+    ids: Topic IDs; empty unless selection is 2.
+    cursor: The opaque cursor from the previous page, or empty for the first page.
+    page_topics_max: Maximum topics per page. 0 uses the broker's default.
     """
 
     __slots__ = (
@@ -94,16 +92,16 @@ class MetadataRequest(Message):
 
 
 class MetadataResponse(Message):
-    """One page of the answer.
+    """One page of the response.
 
-    metadata_epoch: Version of the metadata; it never falls. An answer with a lower one
-        is older and is dropped. When it changes between pages, start again for a consistent
-        picture.
-    cluster_id: The cluster.
-    brokers: Every broker of the cluster; on each page.
-    topics: The topics of this page. A topic that was asked for and cannot be shown has
-        its error set and no partitions.
-    cursor: Names the next page; empty on the last one.
+    metadata_epoch: The metadata version, which never decreases. Discard a response with
+        a lower version than one already seen. If it changes between pages, restart for a
+        consistent view.
+    cluster_id: The cluster ID.
+    brokers: Every broker in the cluster, repeated on each page.
+    topics: The topics on this page. A requested topic that is unavailable has an error
+        and no partitions.
+    cursor: The cursor for the next page, or empty on the last page.
     """
 
     __slots__ = (
@@ -161,12 +159,12 @@ class MetadataResponse(Message):
 
 
 class MetadataBroker(Structure):
-    """A broker with the address where clients reach it.
+    """A broker and its client address.
 
-    node_id: The broker's node id.
+    node_id: The broker's node ID.
     host: Host name or IP address without brackets.
     port: TCP port.
-    rack: Its broker.rack; absent when it has none.
+    rack: The broker.rack setting. Absent if it is not set.
     """
 
     __slots__ = (
@@ -221,11 +219,11 @@ class MetadataBroker(Structure):
 class MetadataTopic(Structure):
     """A topic with its partitions.
 
-    error: Why the topic cannot be shown; code NONE when it can.
-    name: The topic's name; empty when it was asked for by an id that is unknown.
-    topic_id: The topic's id, which tells it from a deleted namesake; zeros when it was
-        asked for by a name that is unknown.
-    partitions: The partitions 0 to count-1 in order.
+    error: The error, or code NONE on success.
+    name: The topic name, or empty if an unknown ID was requested.
+    topic_id: The topic ID, or zeros if an unknown name was requested. A recreated topic
+        has a new ID.
+    partitions: The partitions, indexed by partition number.
     """
 
     __slots__ = (
@@ -272,13 +270,13 @@ class MetadataTopic(Structure):
 
 
 class MetadataPartition(Structure):
-    """Says who leads a partition. Its number is its place in the list.
+    """The leader and replicas of a partition.
 
-    leader: Node id of the leader; 0 when there is none now.
-    leader_epoch: Epoch of that leader; rises with each new leader. -1 when the broker
-        does not say, as one that is alone: then send -1, or the epoch that an answer of the
-        leader has named.
-    replicas: Node ids of the replicas, ascending.
+    leader: The leader's node ID, or 0 if there is no leader.
+    leader_epoch: The leader epoch, which increases with each new leader. A standalone
+        broker reports -1. In that case, send -1 or an epoch from one of the leader's
+        responses.
+    replicas: Node IDs of the replicas, in ascending order.
     """
 
     __slots__ = (

@@ -9,9 +9,9 @@ _L0 = Struct(">Q")
 
 
 class PingRequest(Message):
-    """Asks for an answer.
+    """Asks for a response.
 
-    opaque: Any number, for example a time; the answer repeats it.
+    opaque: Any number, such as a timestamp. The response echoes it.
     """
 
     __slots__ = (
@@ -39,9 +39,9 @@ class PingRequest(Message):
 
 
 class PingResponse(Message):
-    """Repeats the number.
+    """Echoes the number.
 
-    opaque: The number of the request.
+    opaque: The number from the request.
     """
 
     __slots__ = (

@@ -11,10 +11,10 @@ _L2 = Struct(">Iq")
 
 
 class Acks:
-    """When a PRODUCE is answered. A value that is not known stays a number.
+    """The acknowledgment mode of a PRODUCE. Unknown values are preserved as numbers.
 
-    NONE: Success is not answered.
-    DURABLE: Answered once the topic's durability is reached.
+    NONE: Do not respond on success.
+    DURABLE: Respond when the batch has reached the topic's durability level.
     """
 
     NONE = 0
@@ -22,12 +22,12 @@ class Acks:
 
 
 class Durability:
-    """How safe an acknowledged record is. A value that is not known stays a number.
+    """The durability level of an acknowledged record. Unknown values are preserved as numbers.
 
     NONE: Accepted in memory.
-    BATCH: Written, on a majority when replicated; synced to disk within flush.ms or
+    BATCH: Written, by a quorum if replicated, and fsynced within flush.ms or
         flush.bytes.
-    SYNC: Synced to disk, on a majority when replicated.
+    SYNC: Fsynced, by a quorum if replicated.
     """
 
     NONE = 0
@@ -36,16 +36,16 @@ class Durability:
 
 
 class ProduceRequest(Message):
-    """Carries a batch and says where it goes.
+    """Carries a batch and its destination.
 
-    topic_id: The topic's id from METADATA.
-    partition: The partition's number.
-    leader_epoch: The epoch the client believes the leader to have; -1 when it does not
-        know. A lower one than the broker's is FENCED_LEADER_EPOCH, a higher one
+    topic_id: The topic ID from METADATA.
+    partition: The partition number.
+    leader_epoch: The leader epoch that the client knows, or -1 if unknown. An epoch
+        below the broker's returns FENCED_LEADER_EPOCH, and one above it returns
         UNKNOWN_LEADER_EPOCH.
-    acks: 0 none, 1 durable. Other values are INVALID_REQUEST.
-    timeout_ms: Milliseconds the broker may take to reach the durability; then it
-        answers TIMED_OUT although the batch may still be stored. 0 is 30 seconds.
+    acks: 0 none, 1 durable. Other values return INVALID_REQUEST.
+    timeout_ms: Milliseconds to wait for durability. 0 means 30 seconds. The batch may
+        still be stored after TIMED_OUT.
     batch: Exactly one record batch, to the end of the frame.
     """
 
@@ -104,17 +104,18 @@ class ProduceRequest(Message):
 
 
 class ProduceResponse(Message):
-    """Says where the batch went.
+    """Reports where the batch was stored.
 
-    base_offset: Offset of the batch's first record. For a duplicate it is where the
-        first copy lies.
-    append_time_ms: Unix milliseconds that the broker gave to all records when the topic
-        has message.timestamp.type=append; else -1 and the records keep their own times.
-    log_start_offset: Offset of the first record that the partition still keeps.
-    durability: The level the batch has reached: 0 none, 1 batch, 2 sync.
-    duplicate: True when the batch had been stored before and was not stored again.
-    dropped: The records that were not stored because their ids are known. They keep
-        their offsets, as gaps. Absent when there are none.
+    base_offset: Offset of the batch's first record. For a duplicate, it is the offset
+        of the original.
+    append_time_ms: The timestamp that the broker gave all records, in Unix
+        milliseconds, if message.timestamp.type=append. Otherwise -1, and the records keep
+        their own timestamps.
+    log_start_offset: Offset of the oldest retained record.
+    durability: The level that the batch has reached: 0 none, 1 batch, 2 sync.
+    duplicate: True if the batch was already stored and was not stored again.
+    dropped: Records that were dropped because of duplicate IDs. Their offsets remain as
+        gaps. Absent if there are none.
     """
 
     __slots__ = (
@@ -181,9 +182,9 @@ class ProduceResponse(Message):
 
 
 class DroppedRecords(Structure):
-    """Lists the duplicates of a batch.
+    """Lists the duplicates in a batch.
 
-    duplicates: In the order of the batch.
+    duplicates: The duplicates in batch order.
     """
 
     __slots__ = (
@@ -210,10 +211,10 @@ class DroppedRecords(Structure):
 
 
 class DuplicateRecord(Structure):
-    """Names a record whose id the partition had stored before.
+    """A record whose ID the partition had already stored.
 
-    position: Its place in the batch, from 0.
-    offset: Where the first record with that id lies.
+    position: Its zero-based position in the batch.
+    offset: Offset of the original record with that ID.
     """
 
     __slots__ = (

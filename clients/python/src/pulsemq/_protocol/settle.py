@@ -12,17 +12,16 @@ _L2 = Struct(">I")
 
 
 class Settlement:
-    """What becomes of a leased record. A value that is not known stays a number.
+    """The outcome of a leased record. Unknown values are preserved as numbers.
 
-    ACK: It is done.
-    NACK: It is delivered again after the delay, or goes to the dead-letter topic when
-        its attempts are used up.
-    REJECT: It goes to the dead-letter topic, whatever attempts are left.
-    EXTEND: Its lease begins anew.
-    RELEASE: It was not looked at: it is available at once and the delivery does not
-        count.
-    DISCARD: It is dead without a dead-letter topic, and is taken out. It needs no
-        lease; records that are not dead are passed over and not told.
+    ACK: The record was processed.
+    NACK: Retry the record after a delay, or dead-letter it if it has no attempts left.
+    REJECT: Dead-letter the record, even if it has attempts left.
+    EXTEND: Restart the lease.
+    RELEASE: Return an unprocessed record. It is available immediately, and the attempt
+        does not count.
+    DISCARD: Remove a dead record that was not dead-lettered. No lease is needed.
+        Records that are not dead are silently skipped.
     """
 
     ACK = 0
@@ -36,12 +35,11 @@ class Settlement:
 class SettleRequest(Message):
     """Carries the outcomes for one partition.
 
-    group: The group's name.
-    member_id: As in JOIN_GROUP; empty when all outcomes are discard.
-    topic_id: The topic's id.
-    partition: The partition's number.
-    ranges: The outcomes, 1 to 1024, in the order of their offsets; ranges may not
-        overlap.
+    group: The group name.
+    member_id: As in JOIN_GROUP. Empty if all outcomes are discard.
+    topic_id: The topic ID.
+    partition: The partition number.
+    ranges: 1 to 1024 outcomes in offset order. Ranges must not overlap.
     """
 
     __slots__ = (
@@ -95,9 +93,9 @@ class SettleRequest(Message):
 
 
 class SettleResponse(Message):
-    """Says what took effect.
+    """Reports which outcomes took effect.
 
-    ranges: One result per range of the request in the same order.
+    ranges: One result per requested range, in the same order.
     """
 
     __slots__ = (
@@ -127,17 +125,17 @@ class SettleResponse(Message):
 
 
 class SettledRange(Structure):
-    """Records with one outcome, base up to but not including next.
+    """A range of records with the same outcome.
 
-    base_offset: The first record.
-    next_offset: One more than the last record.
-    attempt: As leased; 0 for discard.
-    outcome: What becomes of them.
-    delay_ms: For nack: milliseconds until they are available again; 0 leaves it to the
-        topic's back-off, and more than 604800000 is INVALID_TIMEOUT. For extend: the
-        lease's new length; 0 takes the one it had, and what is below 100 or above 86400000
-        is INVALID_TIMEOUT.
-    reason: For nack and reject: why, for the dead-letter record; at most 1024 bytes.
+    base_offset: Offset of the first record.
+    next_offset: The offset after the last record.
+    attempt: The attempt number from LEASED, or 0 for discard.
+    outcome: The outcome.
+    delay_ms: For nack, the retry delay in milliseconds, up to 604800000. 0 uses the
+        topic's backoff. For extend, the new lease duration, from 100 to 86400000. 0 keeps
+        the previous duration. Other values return INVALID_TIMEOUT.
+    reason: For nack and reject, the reason to store with the dead-lettered record. At
+        most 1024 bytes.
     """
 
     __slots__ = (
@@ -192,13 +190,13 @@ class SettledRange(Structure):
 
 
 class SettledResult(Structure):
-    """What became of one range.
+    """The result for one range.
 
-    error: LEASE_LOST when some of the records were not leased in that attempt; code
-        NONE when all were.
-    settled: Records for which the outcome took effect.
-    dead: Of them, those that are dead where they lie: nobody gets them any more, and
-        their topic has no dead-letter topic to keep them.
+    error: LEASE_LOST if any record was not leased for that attempt. Otherwise code
+        NONE.
+    settled: Number of records for which the outcome took effect.
+    dead: How many of those failed permanently in a topic without a dead-letter topic.
+        They stay in the log and are not delivered again.
     """
 
     __slots__ = (

@@ -22,18 +22,18 @@ _L13 = Struct(">B")
 
 
 class Failure(Message):
-    """A failure: of a whole request as the payload of an ERROR frame, or of one item inside an
-    answer. The details are set where the table of errors says so.
+    """A failure of a whole request, as the payload of an ERROR frame, or of one item in a
+    response. The error table lists the details that each code carries.
 
-    code: The number of the error.
-    text: What was given, what is allowed, what to do; for people. Never branch on it.
-    wait_ms: Milliseconds to wait before trying again.
-    leader: Who leads the partition now.
-    truncation: Where the log that the client has read ends in this broker's log.
-    offsets: The offsets that there are.
-    damage: The offsets that cannot be read.
-    limit: The limit that was passed, in the unit the error's description names.
-    versions: The versions of the command that are served.
+    code: The error code.
+    text: A human-readable description. Never branch on it.
+    wait_ms: Milliseconds to wait before retrying.
+    leader: The partition's current leader.
+    truncation: The point where the client's view diverges from this broker's log.
+    offsets: The valid offset range.
+    damage: The unreadable offsets.
+    limit: The limit that was exceeded, in the unit that the error's description gives.
+    versions: The supported versions of the command.
     """
 
     __slots__ = (
@@ -151,10 +151,10 @@ class Failure(Message):
 class LeaderHint(Structure):
     """The leader of a partition.
 
-    node_id: Node id of the leader; 0 when there is none now.
-    leader_epoch: Its epoch; -1 when unknown.
-    address: host:port where clients reach it, IPv6 hosts in brackets; empty when
-        unknown.
+    node_id: The leader's node ID, or 0 if there is no leader.
+    leader_epoch: The leader epoch, or -1 if unknown.
+    address: The leader's client address as host:port, with IPv6 hosts in brackets.
+        Empty if unknown.
     """
 
     __slots__ = (
@@ -187,11 +187,11 @@ class LeaderHint(Structure):
 
 
 class Truncation(Structure):
-    """The point where two logs part.
+    """The point where two logs diverge.
 
-    epoch: The largest epoch in the log that is not above the one the client has read.
-    end_offset: One more than the last offset of that epoch. Records the client has read
-        from there on no longer exist.
+    epoch: The highest epoch in the log that does not exceed the client's last epoch.
+    end_offset: The offset after that epoch's last record. Records that the client read
+        from this offset on no longer exist.
     """
 
     __slots__ = (
@@ -219,7 +219,7 @@ class Truncation(Structure):
 
 
 class OffsetRange(Structure):
-    """Names the offsets a partition holds.
+    """The range of offsets in a partition.
 
     earliest: The log start offset.
     latest: The high watermark.
@@ -250,10 +250,10 @@ class OffsetRange(Structure):
 
 
 class DamagedRange(Structure):
-    """A range of offsets whose records are damaged, base up to but not including next.
+    """A range of offsets whose records are corrupt.
 
-    base_offset: First offset that cannot be read.
-    next_offset: First offset after it that can be read again.
+    base_offset: First unreadable offset.
+    next_offset: First readable offset after the range.
     """
 
     __slots__ = (
@@ -281,7 +281,7 @@ class DamagedRange(Structure):
 
 
 class VersionRange(Structure):
-    """Names the versions of a command that are served.
+    """The range of supported versions of a command.
 
     version_min: Lowest version.
     version_max: Highest version.
@@ -315,8 +315,8 @@ class TopicConfig(Structure):
     """One setting of a topic.
 
     key: The setting's key.
-    value: Its value as text: sizes as "1GB" or a number of bytes, times in milliseconds
-        or as "5ms" or "7d".
+    value: The value as text. Sizes are bytes or have a unit, as in "1GB". Durations are
+        milliseconds or have a unit, as in "5ms" or "7d".
     """
 
     __slots__ = (
@@ -346,10 +346,10 @@ class TopicConfig(Structure):
 
 
 class TopicPartition(Structure):
-    """Names a partition.
+    """Identifies a partition.
 
-    topic_id: The topic's id.
-    partition: The partition's number.
+    topic_id: The topic ID.
+    partition: The partition number.
     """
 
     __slots__ = (
@@ -377,11 +377,11 @@ class TopicPartition(Structure):
 
 
 class PartitionError(Structure):
-    """Says why one partition was refused.
+    """The error for one partition.
 
-    topic_id: The topic's id.
-    partition: The partition's number.
-    error: What went wrong, with its details.
+    topic_id: The topic ID.
+    partition: The partition number.
+    error: The error and its details.
     """
 
     __slots__ = (
@@ -414,11 +414,11 @@ class PartitionError(Structure):
 
 
 class GroupAssignment(Structure):
-    """The partitions that a member of a group may read. Those that it has and that are not in
-    here it gives up.
+    """The partitions that a group member may read. The member must give up any others.
 
-    version: Names this assignment in HEARTBEAT. It rises with each change.
-    settled: Whether these are all; false while others still have to give some up.
+    version: Identifies this assignment in HEARTBEAT. It increases with each change.
+    settled: True if the assignment is complete, and false while other members still
+        have to give up partitions.
     topics: The partitions by topic.
     """
 
@@ -458,9 +458,9 @@ class GroupAssignment(Structure):
 class AssignedTopic(Structure):
     """A topic with the partitions that a member may read.
 
-    topic_id: The topic's id.
-    name: The topic's name.
-    partitions: The partitions in the order of their numbers.
+    topic_id: The topic ID.
+    name: The topic name.
+    partitions: The partitions in ascending order.
     """
 
     __slots__ = (
@@ -499,9 +499,9 @@ class AssignedTopic(Structure):
 class AssignedPartition(Structure):
     """A partition that a member may read.
 
-    partition: The partition's number.
-    owner_epoch: The epoch under which the member has it, for FETCH_OFFSETS and
-        COMMIT_OFFSET. Whoever gets it later has a higher one.
+    partition: The partition number.
+    owner_epoch: The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each
+        later owner gets a higher one.
     """
 
     __slots__ = (
@@ -529,14 +529,14 @@ class AssignedPartition(Structure):
 
 
 class PartitionMove(Structure):
-    """A partition that gets other replicas, or another leader.
+    """A change to a partition's replicas or leader.
 
-    topic: The topic's name.
-    partition: The partition's number.
-    leader: The node that leads it now.
-    next_leader: The node that is to lead it; 0 when replicas move.
-    replicas: The nodes that have it now, ascending.
-    next_replicas: The nodes that are to have it, ascending.
+    topic: The topic name.
+    partition: The partition number.
+    leader: The current leader.
+    next_leader: The target leader, or 0 if replicas are moving.
+    replicas: The current replica nodes, in ascending order.
+    next_replicas: The target replica nodes, in ascending order.
     """
 
     __slots__ = (
@@ -593,10 +593,10 @@ class PartitionMove(Structure):
 
 
 class ScheduledHeader(Structure):
-    """A header of a message that waits.
+    """A header of a scheduled message.
 
-    key: Its name.
-    value: Its value.
+    key: The header name.
+    value: The header value.
     """
 
     __slots__ = (
@@ -626,13 +626,13 @@ class ScheduledHeader(Structure):
 
 
 class ScheduledMessage(Structure):
-    """A message that waits for its time.
+    """A message that is scheduled for later delivery.
 
-    due_ms: Unix milliseconds at which it is delivered.
-    partition: The partition that it goes to; -1 leaves that to its key.
-    key: Its key; empty is none.
-    value: Its value.
-    headers: Its headers in order, mq-id and other attributes among them.
+    due_ms: The delivery time in Unix milliseconds.
+    partition: The target partition, or -1 to partition by key.
+    key: The message key. Empty means no key.
+    value: The message value.
+    headers: The headers in order, including mq-id and other attributes.
     """
 
     __slots__ = (
@@ -683,14 +683,14 @@ class ScheduledMessage(Structure):
 
 
 class RecurringSchedule(Structure):
-    """Delivers a message at each time of a cron expression.
+    """A schedule that delivers a message whenever a cron expression matches.
 
-    name: Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages
-        have it in the header mq-schedule.
+    name: A name that is unique within the topic: 1 to 128 characters from A-Z a-z 0-9 .
+        _ -. Delivered messages carry it in the mq-schedule header.
     cron: Five fields, or six with seconds first, or a descriptor such as `@daily`.
-    time_zone: A name of the IANA database; empty is UTC.
-    catch_up: What becomes of times that were missed: 0 latest, 1 all, 2 none.
-    message: The next message. Of the reserved headers it may have mq-priority.
+    time_zone: An IANA time zone name. Empty means UTC.
+    catch_up: The policy for missed runs: 0 latest, 1 all, 2 none.
+    message: The next message. The only reserved header that it may have is mq-priority.
     """
 
     __slots__ = (

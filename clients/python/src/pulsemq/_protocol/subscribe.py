@@ -11,15 +11,15 @@ _L1 = Struct(">16sIiqiI")
 
 
 class SubscribeRequest(Message):
-    """Makes or changes a subscription.
+    """Creates or changes a subscription.
 
-    subscription: 0 makes a new subscription; else the request id of the SUBSCRIBE that
-        made the one to change.
-    add: Partitions to push from now on. One that is subscribed already and not in
-        remove is refused with INVALID_REQUEST.
-    remove: Partitions to stop. One that is not subscribed is ignored.
-    credit_bytes: Record bytes added to the subscription's credit.
-    close: Ends the subscription; add and remove must be empty.
+    subscription: 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE
+        that created the one to change.
+    add: Partitions to add. One that is already subscribed and not in remove returns
+        INVALID_REQUEST.
+    remove: Partitions to remove. One that is not subscribed is ignored.
+    credit_bytes: Record bytes to add to the credit.
+    close: Close the subscription. Requires add and remove to be empty.
     """
 
     __slots__ = (
@@ -77,10 +77,10 @@ class SubscribeRequest(Message):
 
 
 class SubscribeResponse(Message):
-    """Says what could not be subscribed. Partitions without an entry are.
+    """Lists the partitions that could not be added. All others were added.
 
-    subscription: The subscription's name.
-    errors: The partitions of add that were refused and why.
+    subscription: The subscription ID.
+    errors: The rejected partitions with their errors.
     """
 
     __slots__ = (
@@ -115,17 +115,18 @@ class SubscribeResponse(Message):
 
 
 class SubscribePartition(Structure):
-    """A partition to be pushed.
+    """A partition to subscribe to.
 
-    topic_id: The topic's id from METADATA.
-    partition: The partition's number.
-    leader_epoch: The epoch the client believes the leader to have; -1 when it does not
-        know. -2 lets a follower that keeps up answer, with what it knows to be committed;
-        after any refusal of a follower ask the leader.
-    offset: Offset of the first record wanted, from the log start offset to the log end
-        offset; from the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
-    last_epoch: Leader epoch of the last record read; -1 when none.
-    cookie: Any number; each DELIVER of this partition repeats it.
+    topic_id: The topic ID from METADATA.
+    partition: The partition number.
+    leader_epoch: The leader epoch that the client knows, or -1 if unknown. -2 allows an
+        in-sync follower to return the records that it knows are committed. After any error
+        from a follower, use the leader.
+    offset: First offset to read. At or above the high watermark, the broker waits.
+        Outside the range from the log start offset to the log end offset, it returns
+        OFFSET_OUT_OF_RANGE.
+    last_epoch: Leader epoch of the last record read, or -1 if none.
+    cookie: Any number. Every DELIVER for this partition echoes it.
     """
 
     __slots__ = (

@@ -96,115 +96,112 @@ class Command:
 
 
 class Code:
-    """The error codes. Numbers are never used again.
+    """The error codes. Numbers are never reused.
 
-    NONE: No error. Used inside items only; an ERROR frame never carries it.
-    INTERNAL: The broker failed in a way it has no code for. A bug of the broker. It
-        logs what happened.
-    UNKNOWN_COMMAND: The broker does not serve this command. The connection stays open.
-    UNSUPPORTED_VERSION: The broker does not serve this version of the command. The
+    NONE: No error. Used only inside items, never in an ERROR frame.
+    INTERNAL: Internal broker error. This is a bug in the broker. Its log has the
+        details.
+    UNKNOWN_COMMAND: The broker does not support this command. The connection stays
+        open.
+    UNSUPPORTED_VERSION: The broker does not support this version of the command. The
         connection stays open.
-    MALFORMED_REQUEST: The request's bytes do not follow the protocol. The text names
-        the field and its place. The connection is closed only when the framing itself is
-        broken.
-    FRAME_TOO_LARGE: The frame is larger than allowed. The limit is the largest value of
-        the length field in bytes. The connection is closed.
-    HANDSHAKE_REQUIRED: HELLO has to come first. The connection is closed.
-    UNAUTHENTICATED: The connection is not logged in. The broker requires a login, or
-        has refused one. Its audit log says why.
-    WINDOW_EXCEEDED: The connection has more unanswered than its window allows. The
-        limit is the window in bytes. The connection is closed.
-    OVERLOADED: The broker has no room for the request now. Nothing was done. Try again
-        after the wait.
-    TIMED_OUT: The request took longer than its timeout. What was asked for may still
-        happen. An idempotent producer may safely send again.
-    SHUTTING_DOWN: The broker is shutting down. Connect to another broker or to this one
-        later.
-    INVALID_REQUEST: A field has a value that is not allowed. The text names the field
-        and what is allowed.
-    TOO_MANY_CONNECTIONS: The broker has as many connections as it allows. The limit is
-        a number of connections. The connection is closed.
-    TOO_MANY_SUBSCRIPTIONS: The connection has as many subscriptions or subscribed
-        partitions as allowed. The limit is the number allowed.
-    CONNECTION_IDLE: Nothing was heard from the client for too long. The connection is
-        closed.
-    SLOW_CONSUMER: The client does not read what it is sent. The limit is the number of
-        bytes that may wait to be read. The connection is closed.
-    UNKNOWN_SUBSCRIPTION: The connection has no such subscription. It was never made or
-        has been closed.
-    NOT_ALLOWED: The principal lacks a right. The text names the principal, the right
-        and what it is needed on. Nothing was done.
-    LOGIN_ENDED: The login of the connection has ended. Credentials expired or were
-        removed, or a right to read was taken away. The connection is closed; connect and
-        log in anew.
-    UNKNOWN_TOPIC: The topic does not exist. Also answered for an id whose topic has
-        been deleted, even when a namesake exists. Refresh the metadata.
-    TOPIC_EXISTS: A topic of this name exists. Nothing was changed.
-    INVALID_NAME: The name is not allowed. The text says which names are.
-    INVALID_PARTITION: The topic has no such partition. The limit is the topic's number
-        of partitions.
-    INVALID_PARTITION_COUNT: The number of partitions is not allowed. The limit is the
-        largest number allowed.
-    INVALID_REPLICATION_FACTOR: The number of replicas is not allowed. The limit is the
-        number of brokers there are.
-    INVALID_CONFIG: A topic setting is not allowed. The text names each wrong key and
-        value, and the nearest known key.
-    NOT_LEADER: This broker does not lead the partition. Send to the leader; refresh the
-        metadata when it is not named.
-    FENCED_LEADER_EPOCH: The request names a leader epoch that has passed. Refresh the
-        metadata and send again.
-    UNKNOWN_LEADER_EPOCH: The request names a leader epoch that this broker has not
-        heard of yet. Send again after a moment.
-    LOG_TRUNCATED: Records that the client has read no longer exist. The client's policy
-        decides: go on at the end offset or tell the application.
-    OFFSET_OUT_OF_RANGE: The partition does not hold this offset. The client's policy
-        decides: go on at the earliest or latest offset, or tell the application.
-    PARTITION_UNAVAILABLE: The partition cannot serve now. It has no leader, is still
-        recovering, or was found damaged and is set aside; the text says which.
-    CORRUPT_RECORD: Stored records are damaged. The range cannot be read; what is before
-        and after can. Go on at its next offset.
-    CORRUPT_BATCH: The batch that was sent is damaged or breaks the layout. Nothing was
-        stored. When only the checksum is wrong the bytes changed on the way: sending it a
-        few times more may help.
-    BATCH_TOO_LARGE: The batch is larger than allowed. The limit is in bytes of the
-        batch with its header, or of its records after decompression; the text says which.
-        Nothing was stored.
-    INVALID_TIMESTAMP: A record's time is too far ahead or negative. The limit is
-        message.timestamp.ahead.max.ms. Nothing was stored.
-    UNSUPPORTED_COMPRESSION: The batch names a codec that does not exist. Nothing was
+    MALFORMED_REQUEST: The request is malformed. The text names the field and its
+        position. The connection is closed only if the framing is broken.
+    FRAME_TOO_LARGE: The frame is too large. The limit is the maximum value of the
+        length field. The connection is closed.
+    HANDSHAKE_REQUIRED: The first request must be HELLO. The connection is closed.
+    UNAUTHENTICATED: The connection is not authenticated. Authentication is required or
+        has failed. The broker's audit log has the reason.
+    WINDOW_EXCEEDED: The requests in flight exceed the connection's window. The limit is
+        the window in bytes. The connection is closed.
+    OVERLOADED: The broker is overloaded. The request had no effect. Retry after the
+        wait.
+    TIMED_OUT: The request timed out. It may still take effect. An idempotent producer
+        can safely resend.
+    SHUTTING_DOWN: The broker is shutting down. Connect to another broker, or retry this
+        one later.
+    INVALID_REQUEST: The request has an invalid field. The text names the field and the
+        allowed values.
+    TOO_MANY_CONNECTIONS: The broker has reached its connection limit. The limit is a
+        number of connections. The connection is closed.
+    TOO_MANY_SUBSCRIPTIONS: The connection has too many subscriptions or subscribed
+        partitions. The limit is the number allowed.
+    CONNECTION_IDLE: The connection was idle for too long. The connection is closed.
+    SLOW_CONSUMER: The client is reading too slowly. The limit is the maximum number of
+        unread bytes. The connection is closed.
+    UNKNOWN_SUBSCRIPTION: The subscription does not exist. It was never created on this
+        connection, or it has been closed.
+    NOT_ALLOWED: Permission denied. The text names the principal, the permission and the
+        resource. The request had no effect.
+    LOGIN_ENDED: The connection's authentication is no longer valid. The credentials
+        expired or were removed, or a read permission was revoked. The connection is closed.
+        Reconnect and authenticate again.
+    UNKNOWN_TOPIC: The topic does not exist. Also returned for the ID of a deleted
+        topic, even if its name has been reused. Refresh the metadata.
+    TOPIC_EXISTS: The topic already exists. Nothing was changed.
+    INVALID_NAME: The name is invalid. The text describes the allowed names.
+    INVALID_PARTITION: The topic has no such partition. The limit is the topic's
+        partition count.
+    INVALID_PARTITION_COUNT: The partition count is invalid. The limit is the maximum
+        count.
+    INVALID_REPLICATION_FACTOR: The replication factor is invalid. The limit is the
+        number of brokers.
+    INVALID_CONFIG: A setting is invalid. The text lists each invalid key and value, and
+        the closest known key.
+    NOT_LEADER: This broker does not lead the partition. Send the request to the leader.
+        Refresh the metadata if the error does not name one.
+    FENCED_LEADER_EPOCH: The request's leader epoch is out of date. Refresh the metadata
+        and retry.
+    UNKNOWN_LEADER_EPOCH: The request's leader epoch is newer than the broker's. Retry
+        after a short wait.
+    LOG_TRUNCATED: The log was truncated, and messages that the client has read no
+        longer exist. Depending on its policy, the client continues at the end offset or
+        reports the error.
+    OFFSET_OUT_OF_RANGE: The offset is out of range. Depending on its policy, the client
+        continues at the earliest or latest offset, or reports the error.
+    PARTITION_UNAVAILABLE: The partition is unavailable. It has no leader, is still
+        recovering, or is offline because of corruption. The text says which.
+    CORRUPT_RECORD: Stored messages are corrupt. Only the reported range is unreadable.
+        Continue at its next offset.
+    CORRUPT_BATCH: The batch is corrupt or malformed. Nothing was stored. A checksum
+        mismatch alone suggests corruption in transit, so a few retries may help.
+    BATCH_TOO_LARGE: The batch is too large. The limit is in bytes, either of the batch
+        with its header or of its decompressed records. The text says which. Nothing was
         stored.
-    INVALID_PRODUCER_EPOCH: A newer producer with this id has taken over. Nothing was
-        stored. The id is no longer its own: it stops, or goes on under a new one.
-    OUT_OF_ORDER_SEQUENCE: The batch's sequence does not follow the last one. A batch
-        before it was lost or refused. Nothing was stored.
-    UNKNOWN_PRODUCER: The partition knows nothing of this producer and its sequence does
-        not begin at 0. Its state was dropped after long idleness. Ask for a new producer
-        id. Whether earlier attempts of the batch were stored is not known any more.
-    DUPLICATE_SEQUENCE: The batch was stored before but so long ago that its offset is
-        no longer known. It was not stored again.
+    INVALID_TIMESTAMP: A timestamp is negative or too far in the future. The limit is
+        message.timestamp.ahead.max.ms. Nothing was stored.
+    UNSUPPORTED_COMPRESSION: The batch's compression is not supported. Nothing was
+        stored.
+    INVALID_PRODUCER_EPOCH: A newer producer has taken over this producer ID. Nothing
+        was stored. The producer must stop or get a new ID.
+    OUT_OF_ORDER_SEQUENCE: The batch's sequence number is out of order. An earlier batch
+        was lost or rejected. Nothing was stored.
+    UNKNOWN_PRODUCER: The partition does not know this producer, and its sequence does
+        not start at 0. The producer's state expired while it was idle. Get a new producer
+        ID. Earlier attempts of the batch may or may not have been stored.
+    DUPLICATE_SEQUENCE: The batch is a duplicate, and its original offset is no longer
+        known. It was not stored again.
     STORAGE_FULL: The disk is full. Nothing was stored. Reads, trims and deletes still
         work.
     STORAGE_ERROR: The disk failed. Nothing was acknowledged.
-    UNKNOWN_GROUP: The group does not exist. It was never made, was deleted, or had
-        neither members nor commits for offsets.retention.
-    UNKNOWN_MEMBER: The group has no such member. It was removed: it was not heard of
-        for its session time-out, did not give partitions up in time, or somebody removed
-        it. What it has is no longer its own. It may join again, under a new id so that late
-        words of the old membership are told from it.
-    STALE_EPOCH: Somebody else has taken over. A later owner has the partition, or
-        another process has joined under the same instance id. Nothing was changed.
-    GROUP_NOT_EMPTY: The group has members. Nothing was changed. Stop them first.
-    GROUP_KIND_MISMATCH: The group is of the other kind. A group is a stream group or a
-        queue group while it exists.
-    GROUP_FULL: No more fit. The text says what of: members of a group, groups of a
-        coordinator, groups that have committed to a partition. The limit is how many there
-        may be.
-    INVALID_TIMEOUT: A time-out is missing or outside of what is allowed. The text names
-        the time-out and its range in milliseconds; the limit is the nearest value that is
-        allowed.
-    LEASE_LOST: The records are not leased to the member in this attempt any more. The
-        lease was over, or the records were settled before. The late word is harmless and
-        changes nothing.
+    UNKNOWN_GROUP: The group does not exist. It was never created, was deleted, or had
+        no members or commits for offsets.retention.
+    UNKNOWN_MEMBER: The group has no such member. The member missed its session timeout,
+        did not give up partitions in time, or was removed by an operator. It no longer owns
+        its partitions. It can rejoin with a new ID, which distinguishes it from late
+        requests of the old membership.
+    STALE_EPOCH: Another consumer has taken over. The partition has a newer owner, or
+        another process joined with the same instance ID. Nothing was changed.
+    GROUP_NOT_EMPTY: The group has members. Nothing was changed. Stop the members first.
+    GROUP_KIND_MISMATCH: The group is of a different kind. A group is either a consumer
+        group or a queue group for as long as it exists.
+    GROUP_FULL: A limit on groups or members has been reached. The text says which:
+        members per group, groups per coordinator, or groups with commits in a partition.
+        The limit is the maximum number.
+    INVALID_TIMEOUT: A timeout is missing or out of range. The text names the timeout
+        and its range in milliseconds. The limit is the closest allowed value.
+    LEASE_LOST: The lease for this attempt has ended. The lease expired or the records
+        were already settled. The late outcome has no effect.
     """
 
     NONE = 0
@@ -264,60 +261,60 @@ class Code:
 # Each code's name, whether the same request may succeed later, and what it means.
 CODES: dict[int, tuple[str, bool, str]] = {
     0: ("NONE", False, "no error"),
-    1: ("INTERNAL", False, "the broker failed in a way it has no code for"),
-    2: ("UNKNOWN_COMMAND", False, "the broker does not serve this command"),
-    3: ("UNSUPPORTED_VERSION", False, "the broker does not serve this version of the command"),
-    4: ("MALFORMED_REQUEST", False, "the request's bytes do not follow the protocol"),
-    5: ("FRAME_TOO_LARGE", False, "the frame is larger than allowed"),
-    6: ("HANDSHAKE_REQUIRED", False, "HELLO has to come first"),
-    7: ("UNAUTHENTICATED", False, "the connection is not logged in"),
-    8: ("WINDOW_EXCEEDED", False, "the connection has more unanswered than its window allows"),
-    9: ("OVERLOADED", True, "the broker has no room for the request now"),
-    10: ("TIMED_OUT", True, "the request took longer than its timeout"),
+    1: ("INTERNAL", False, "internal broker error"),
+    2: ("UNKNOWN_COMMAND", False, "the broker does not support this command"),
+    3: ("UNSUPPORTED_VERSION", False, "the broker does not support this version of the command"),
+    4: ("MALFORMED_REQUEST", False, "the request is malformed"),
+    5: ("FRAME_TOO_LARGE", False, "the frame is too large"),
+    6: ("HANDSHAKE_REQUIRED", False, "the first request must be HELLO"),
+    7: ("UNAUTHENTICATED", False, "the connection is not authenticated"),
+    8: ("WINDOW_EXCEEDED", False, "the requests in flight exceed the connection's window"),
+    9: ("OVERLOADED", True, "the broker is overloaded"),
+    10: ("TIMED_OUT", True, "the request timed out"),
     11: ("SHUTTING_DOWN", True, "the broker is shutting down"),
-    12: ("INVALID_REQUEST", False, "a field has a value that is not allowed"),
-    13: ("TOO_MANY_CONNECTIONS", True, "the broker has as many connections as it allows"),
-    14: ("TOO_MANY_SUBSCRIPTIONS", False, "the connection has as many subscriptions or subscribed partitions as allowed"),
-    15: ("CONNECTION_IDLE", True, "nothing was heard from the client for too long"),
-    16: ("SLOW_CONSUMER", True, "the client does not read what it is sent"),
-    17: ("UNKNOWN_SUBSCRIPTION", False, "the connection has no such subscription"),
-    18: ("NOT_ALLOWED", False, "the principal lacks a right"),
-    19: ("LOGIN_ENDED", True, "the login of the connection has ended"),
+    12: ("INVALID_REQUEST", False, "the request has an invalid field"),
+    13: ("TOO_MANY_CONNECTIONS", True, "the broker has reached its connection limit"),
+    14: ("TOO_MANY_SUBSCRIPTIONS", False, "the connection has too many subscriptions or subscribed partitions"),
+    15: ("CONNECTION_IDLE", True, "the connection was idle for too long"),
+    16: ("SLOW_CONSUMER", True, "the client is reading too slowly"),
+    17: ("UNKNOWN_SUBSCRIPTION", False, "the subscription does not exist"),
+    18: ("NOT_ALLOWED", False, "permission denied"),
+    19: ("LOGIN_ENDED", True, "the connection's authentication is no longer valid"),
     30: ("UNKNOWN_TOPIC", False, "the topic does not exist"),
-    31: ("TOPIC_EXISTS", False, "a topic of this name exists"),
-    32: ("INVALID_NAME", False, "the name is not allowed"),
+    31: ("TOPIC_EXISTS", False, "the topic already exists"),
+    32: ("INVALID_NAME", False, "the name is invalid"),
     33: ("INVALID_PARTITION", False, "the topic has no such partition"),
-    34: ("INVALID_PARTITION_COUNT", False, "the number of partitions is not allowed"),
-    35: ("INVALID_REPLICATION_FACTOR", False, "the number of replicas is not allowed"),
-    36: ("INVALID_CONFIG", False, "a topic setting is not allowed"),
+    34: ("INVALID_PARTITION_COUNT", False, "the partition count is invalid"),
+    35: ("INVALID_REPLICATION_FACTOR", False, "the replication factor is invalid"),
+    36: ("INVALID_CONFIG", False, "a setting is invalid"),
     50: ("NOT_LEADER", True, "this broker does not lead the partition"),
-    51: ("FENCED_LEADER_EPOCH", True, "the request names a leader epoch that has passed"),
-    52: ("UNKNOWN_LEADER_EPOCH", True, "the request names a leader epoch that this broker has not heard of yet"),
-    53: ("LOG_TRUNCATED", False, "records that the client has read no longer exist"),
-    54: ("OFFSET_OUT_OF_RANGE", False, "the partition does not hold this offset"),
-    55: ("PARTITION_UNAVAILABLE", True, "the partition cannot serve now"),
-    56: ("CORRUPT_RECORD", False, "stored records are damaged"),
-    70: ("CORRUPT_BATCH", False, "the batch that was sent is damaged or breaks the layout"),
-    71: ("BATCH_TOO_LARGE", False, "the batch is larger than allowed"),
-    72: ("INVALID_TIMESTAMP", False, "a record's time is too far ahead or negative"),
-    73: ("UNSUPPORTED_COMPRESSION", False, "the batch names a codec that does not exist"),
-    74: ("INVALID_PRODUCER_EPOCH", False, "a newer producer with this id has taken over"),
-    75: ("OUT_OF_ORDER_SEQUENCE", False, "the batch's sequence does not follow the last one"),
-    76: ("UNKNOWN_PRODUCER", False, "the partition knows nothing of this producer and its sequence does not begin at 0"),
-    77: ("DUPLICATE_SEQUENCE", False, "the batch was stored before but so long ago that its offset is no longer known"),
+    51: ("FENCED_LEADER_EPOCH", True, "the request's leader epoch is out of date"),
+    52: ("UNKNOWN_LEADER_EPOCH", True, "the request's leader epoch is newer than the broker's"),
+    53: ("LOG_TRUNCATED", False, "the log was truncated, and messages that the client has read no longer exist"),
+    54: ("OFFSET_OUT_OF_RANGE", False, "the offset is out of range"),
+    55: ("PARTITION_UNAVAILABLE", True, "the partition is unavailable"),
+    56: ("CORRUPT_RECORD", False, "stored messages are corrupt"),
+    70: ("CORRUPT_BATCH", False, "the batch is corrupt or malformed"),
+    71: ("BATCH_TOO_LARGE", False, "the batch is too large"),
+    72: ("INVALID_TIMESTAMP", False, "a timestamp is negative or too far in the future"),
+    73: ("UNSUPPORTED_COMPRESSION", False, "the batch's compression is not supported"),
+    74: ("INVALID_PRODUCER_EPOCH", False, "a newer producer has taken over this producer ID"),
+    75: ("OUT_OF_ORDER_SEQUENCE", False, "the batch's sequence number is out of order"),
+    76: ("UNKNOWN_PRODUCER", False, "the partition does not know this producer, and its sequence does not start at 0"),
+    77: ("DUPLICATE_SEQUENCE", False, "the batch is a duplicate, and its original offset is no longer known"),
     90: ("STORAGE_FULL", True, "the disk is full"),
     91: ("STORAGE_ERROR", True, "the disk failed"),
     110: ("UNKNOWN_GROUP", False, "the group does not exist"),
     111: ("UNKNOWN_MEMBER", False, "the group has no such member"),
-    112: ("STALE_EPOCH", False, "somebody else has taken over"),
+    112: ("STALE_EPOCH", False, "another consumer has taken over"),
     113: ("GROUP_NOT_EMPTY", False, "the group has members"),
-    114: ("GROUP_KIND_MISMATCH", False, "the group is of the other kind"),
-    115: ("GROUP_FULL", False, "no more fit"),
-    116: ("INVALID_TIMEOUT", False, "a time-out is missing or outside of what is allowed"),
-    117: ("LEASE_LOST", False, "the records are not leased to the member in this attempt any more"),
+    114: ("GROUP_KIND_MISMATCH", False, "the group is of a different kind"),
+    115: ("GROUP_FULL", False, "a limit on groups or members has been reached"),
+    116: ("INVALID_TIMEOUT", False, "a timeout is missing or out of range"),
+    117: ("LEASE_LOST", False, "the lease for this attempt has ended"),
 }
 
-# The commands that brokers serve, with the lowest and highest version of the layouts here.
+# The commands that brokers implement, with the versions that this client supports.
 SERVED: tuple[tuple[int, int, int], ...] = (
     (0, 1, 1),
     (1, 1, 1),

@@ -13,9 +13,8 @@ _L1 = Struct(">Q")
 class VerifyTopicRequest(Message):
     """Names the topic.
 
-    name: The topic's name; empty when the id is given.
-    topic_id: The topic's id; zeros when the name is given. Exactly one of the two is
-        given.
+    name: The topic name, or empty if the ID is given.
+    topic_id: The topic ID, or zeros if the name is given. Give exactly one of the two.
     """
 
     __slots__ = (
@@ -48,11 +47,11 @@ class VerifyTopicRequest(Message):
 
 
 class VerifyTopicResponse(Message):
-    """Says what will be read.
+    """Describes the data to be verified.
 
-    topic_id: The topic's id.
-    name: The topic's name.
-    partitions: The partitions 0 to count-1 in order.
+    topic_id: The topic ID.
+    name: The topic name.
+    partitions: The partitions, indexed by partition number.
     """
 
     __slots__ = (
@@ -92,10 +91,10 @@ class VerifyTopicResponse(Message):
 
 
 class VerifyPartition(Structure):
-    """A partition that is to be verified. Its number is its place in the list.
+    """A partition to be verified.
 
-    error: Why it is not verified; code NONE when it is.
-    sealed_bytes: Bytes that are read.
+    error: The error, or code NONE if verification was queued.
+    sealed_bytes: Bytes to be read.
     """
 
     __slots__ = (

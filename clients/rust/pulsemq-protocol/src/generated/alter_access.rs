@@ -6,37 +6,38 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// What a change does to its principal. A value that is not known stays as it is.
+/// The operation that a change applies to its principal. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AccessOp(pub u8);
 
 impl AccessOp {
-    /// Makes a user or a role.
+    /// Creates a user or a role.
     pub const CREATE: Self = Self(0);
-    /// Removes it with its secrets, grants and quota; a role is taken from all who have it.
+    /// Deletes the principal with its passwords, grants and quota. A deleted role is unassigned
+    /// everywhere.
     pub const DELETE: Self = Self(1);
-    /// Ends and refuses its logins.
+    /// Closes the principal's connections and rejects its authentication.
     pub const DISABLE: Self = Self(2);
-    /// Undoes disable.
+    /// Reverses disable.
     pub const ENABLE: Self = Self(3);
-    /// Gives a user a new secret. The one before stays valid for keep_old_ms, for which both need
-    /// the same salt.
+    /// Sets a user's password. The previous one stays valid for keep_old_ms, which requires both
+    /// to have the same salt.
     pub const SET_SECRET: Self = Self(4);
-    /// Ends the older of two secrets now.
+    /// Revokes the older of two passwords immediately.
     pub const DROP_OLD_SECRET: Self = Self(5);
-    /// Adds a grant, unless it is there.
+    /// Adds a grant if it does not exist.
     pub const GRANT: Self = Self(6);
-    /// Removes a grant that is there in exactly this form.
+    /// Removes the grant that matches exactly.
     pub const REVOKE: Self = Self(7);
-    /// Gives it a role.
+    /// Assigns a role.
     pub const ASSIGN: Self = Self(8);
-    /// Takes a role from it.
+    /// Unassigns a role.
     pub const UNASSIGN: Self = Self(9);
-    /// Replaces its quota.
+    /// Replaces the quota.
     pub const SET_QUOTA: Self = Self(10);
 }
 
-/// What a right is given on. A value that is not known stays as it is.
+/// The type of resource that a permission applies to. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Resource(pub u8);
 
@@ -49,28 +50,28 @@ impl Resource {
     pub const CLUSTER: Self = Self(2);
 }
 
-/// What a principal may do. A value that is not known stays as it is.
+/// A permission. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Right(pub u8);
 
 impl Right {
-    /// Nothing; it cannot be granted.
+    /// No permission. It cannot be granted.
     pub const NONE: Self = Self(0);
-    /// Names, settings, offsets and sizes of a topic or group. Every other right on it includes
-    /// this one.
+    /// View the name, settings, offsets and sizes of a topic or group. Every other permission on
+    /// it includes this one.
     pub const SEE: Self = Self(1);
     /// Append to a topic.
     pub const PRODUCE: Self = Self(2);
     /// Read the records of a topic.
     pub const CONSUME: Self = Self(3);
-    /// Create, alter, trim and delete a topic; seek and delete a group; change nodes and close
-    /// connections of the cluster.
+    /// Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change
+    /// nodes and close connections.
     pub const MANAGE: Self = Self(4);
-    /// Be a member of a group, with its offsets and leases.
+    /// Join a group and use its offsets and leases.
     pub const JOIN: Self = Self(5);
-    /// On the cluster: see all topics, groups, brokers and metrics, and no records.
+    /// On the cluster: view all topics, groups, brokers and metrics, but no records.
     pub const OPERATE: Self = Self(6);
-    /// On the cluster: users, grants and quotas.
+    /// On the cluster: manage users, grants and quotas.
     pub const SECURE: Self = Self(7);
 }
 
@@ -79,7 +80,7 @@ impl Right {
 pub struct AlterAccessRequest {
     /// 1 to 1,000 changes.
     pub changes: Vec<AccessChange>,
-    /// Milliseconds to wait; 0 takes the broker's default.
+    /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
 }
 
@@ -110,10 +111,11 @@ impl crate::Request for AlterAccessRequest {
     type Response = AlterAccessResponse;
 }
 
-/// Says that all were made.
+/// Confirms that all changes were applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterAccessResponse {
-    /// They made the first user: brokers with security.login=auto require logins from now on.
+    /// True if the request created the first user. Brokers with security.login=auto now require
+    /// authentication.
     pub first_user: bool,
 }
 
@@ -138,22 +140,22 @@ impl Message for AlterAccessResponse {
     const ANSWER: bool = true;
 }
 
-/// One change.
+/// One change to a principal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessChange {
-    /// What is done.
+    /// The operation.
     pub op: AccessOp,
-    /// To whom.
+    /// The principal to change.
     pub principal: String,
-    /// Of grant and revoke.
+    /// For grant and revoke.
     pub grant: Option<AccessGrant>,
-    /// Of assign and unassign: role:NAME.
+    /// For assign and unassign, as role:NAME.
     pub role: String,
-    /// Of set_secret.
+    /// For set_secret.
     pub secret: Option<AccessSecret>,
-    /// Of set_secret; at most a year.
+    /// For set_secret. At most one year.
     pub keep_old_ms: u64,
-    /// Of set_quota.
+    /// For set_quota.
     pub quota: Option<AccessQuota>,
 }
 
@@ -201,20 +203,20 @@ impl Structure for AccessChange {
     }
 }
 
-/// A right on a name, or on all names that begin with it.
+/// A permission on one name, or on all names with a prefix.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessGrant {
-    /// What may be done.
+    /// The permission.
     pub right: Right,
-    /// With what.
+    /// The resource type.
     pub resource: Resource,
-    /// Of the topic or group; empty for the cluster.
+    /// The topic or group name. Empty for the cluster.
     pub name: String,
-    /// It holds for every name that begins with name.
+    /// True if name is a prefix.
     pub prefix: bool,
-    /// Set by the broker: who gave it.
+    /// The principal that granted it. Set by the broker.
     pub granted_by: String,
-    /// Set by the broker: when, in Unix milliseconds.
+    /// When it was granted, in Unix milliseconds. Set by the broker.
     pub granted_ms: u64,
 }
 
@@ -254,19 +256,19 @@ impl Structure for AccessGrant {
     }
 }
 
-/// The SCRAM-SHA-256 verifier of a secret, after 4,096 iterations. The secret itself is never
+/// The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never
 /// sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessSecret {
     /// 16 bytes.
     pub salt: Bytes,
-    /// 32 bytes; empty in answers.
+    /// 32 bytes. Empty in responses.
     pub stored_key: Bytes,
-    /// 32 bytes; empty in answers.
+    /// 32 bytes. Empty in responses.
     pub server_key: Bytes,
-    /// Set by the broker, in Unix milliseconds.
+    /// Creation time in Unix milliseconds. Set by the broker.
     pub created_ms: u64,
-    /// Set by the broker: when a replaced secret ends.
+    /// When a replaced password expires. Set by the broker.
     pub expires_ms: u64,
 }
 
@@ -304,14 +306,14 @@ impl Structure for AccessSecret {
     }
 }
 
-/// The most that a principal may use of each broker; 0 is no bound.
+/// The limits of a principal on each broker. 0 means unlimited.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessQuota {
-    /// Bytes of batches sent in a second; at least 1,024.
+    /// Batch bytes produced per second. At least 1,024.
     pub produce_bytes: u64,
-    /// Bytes of batches read in a second; at least 1,024.
+    /// Batch bytes consumed per second. At least 1,024.
     pub fetch_bytes: u64,
-    /// Connections at one time.
+    /// Concurrent connections.
     pub connections: u32,
 }
 

@@ -6,54 +6,54 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// What ALTER_CLUSTER does. A value that is not known stays as it is.
+/// The operation that ALTER_CLUSTER starts. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ClusterAction(pub u8);
 
 impl ClusterAction {
     /// Spread replicas and leaders evenly.
     pub const BALANCE: Self = Self(0);
-    /// Move the leaders and replicas of node_id to other nodes, as far as these can take them.
+    /// Move as many leaders and replicas as possible off node_id.
     pub const DRAIN: Self = Self(1);
-    /// End a drain or decommission of node_id, and balance.
+    /// Cancel a drain or decommission of node_id, then balance.
     pub const UNDRAIN: Self = Self(2);
-    /// Drain node_id, and remove it for good.
+    /// Drain node_id and remove it permanently.
     pub const DECOMMISSION: Self = Self(3);
-    /// Give up the data folder of node_id, so that an empty one can take its place.
+    /// Declare the data directory of node_id lost, so that an empty one can replace it.
     pub const REPLACE: Self = Self(4);
     /// Move a partition of topic to the nodes in replicas.
     pub const MOVE_REPLICAS: Self = Self(5);
-    /// Let node_id lead a partition of topic.
+    /// Make node_id the leader of a partition of topic.
     pub const TRANSFER_LEADER: Self = Self(6);
-    /// Give each partition of topic factor replicas.
+    /// Set the replication factor of topic.
     pub const SET_FACTOR: Self = Self(7);
-    /// Finalize a feature level. Builds that do not read it cannot be started any more.
+    /// Finalize a feature level. Builds that do not support it can no longer start.
     pub const FINALIZE_LEVEL: Self = Self(8);
-    /// Replace the nodes in replicas, also where they are a majority. The moves are the
+    /// Replace the nodes in replicas, even where they form a majority. The returned moves are the
     /// partitions that may lose records.
     pub const ABANDON: Self = Self(9);
 }
 
-/// Says what to do. Fields that the action does not name are zero or empty.
+/// Describes the operation. Fields that the action does not use are zero or empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterClusterRequest {
-    /// What to do.
+    /// The operation.
     pub action: ClusterAction,
-    /// A node.
+    /// The node ID.
     pub node_id: u32,
-    /// A topic's name.
+    /// The topic name.
     pub topic: String,
-    /// A partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// Node ids in any order; for a move, as many as the topic has replicas.
+    /// Node IDs in any order. A move needs as many as the topic's replication factor.
     pub replicas: Vec<u32>,
-    /// A number of replicas: 1 to 7, and at most that of the nodes.
+    /// The replication factor: 1 to 7, and at most the number of nodes.
     pub factor: u16,
-    /// A feature level.
+    /// The feature level.
     pub level: u16,
-    /// Check everything and list the moves, change nothing.
+    /// Validate the request and list the moves without changing anything.
     pub validate_only: bool,
-    /// Milliseconds to wait for the change; 0 takes the broker's default.
+    /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
 }
 
@@ -98,10 +98,10 @@ impl crate::Request for AlterClusterRequest {
     type Response = AlterClusterResponse;
 }
 
-/// Says what follows from it.
+/// Lists the resulting moves.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterClusterResponse {
-    /// The first 10,000 moves that are to be expected, those of earlier orders included.
+    /// The first 10,000 expected moves, including those of earlier operations.
     pub moves: Vec<PartitionMove>,
 }
 

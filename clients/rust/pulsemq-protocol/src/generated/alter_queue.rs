@@ -9,16 +9,15 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the group and the changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterQueueRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
-    /// Settings to change. A key given twice, also once here and once in unset, is
-    /// INVALID_CONFIG.
+    /// Settings to change. A key that appears twice, in set or unset, returns INVALID_CONFIG.
     pub set: Vec<TopicConfig>,
-    /// Keys that go back to their default.
+    /// Keys to reset to their defaults.
     pub unset: Vec<String>,
-    /// Check everything, change nothing.
+    /// Validate the request without changing anything.
     pub validate_only: bool,
-    /// Milliseconds to wait for the change; 0 takes the broker's default.
+    /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
 }
 
@@ -55,7 +54,7 @@ impl crate::Request for AlterQueueRequest {
     type Response = AlterQueueResponse;
 }
 
-/// Says that the change is durable.
+/// Confirms that the change is durable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterQueueResponse {
 }

@@ -6,30 +6,30 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// What a recurring schedule delivers of the times that passed in a downtime. A value that is not
-/// known stays as it is.
+/// The policy for runs of a recurring schedule that were missed during downtime. Unknown values
+/// are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CatchUp(pub u8);
 
 impl CatchUp {
-    /// The last of them.
+    /// Deliver only the latest missed run.
     pub const LATEST: Self = Self(0);
-    /// Each of them, in order.
+    /// Deliver every missed run, in order.
     pub const ALL: Self = Self(1);
-    /// Nothing, unless the last of them is at most 10 seconds ago.
+    /// Deliver nothing, unless the latest missed run is at most 10 seconds old.
     pub const NONE: Self = Self(2);
 }
 
 /// Carries the schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterScheduleRequest {
-    /// The id of the schedule topic from METADATA.
+    /// The ID of the schedule topic, from METADATA.
     pub topic_id: [u8; 16],
-    /// Whether to delete the schedule; only its name is read then.
+    /// Delete the schedule. Only its name is read.
     pub remove: bool,
-    /// The schedule. The due_ms of its message is not read.
+    /// The schedule. The due_ms of its message is ignored.
     pub schedule: RecurringSchedule,
-    /// Milliseconds to wait until the change is durable; 0 takes the broker's default.
+    /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
 }
 
@@ -64,12 +64,12 @@ impl crate::Request for AlterScheduleRequest {
     type Response = AlterScheduleResponse;
 }
 
-/// Says what has changed.
+/// Reports the result.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterScheduleResponse {
-    /// Whether there was a schedule of that name.
+    /// True if a schedule with that name already existed.
     pub existed: bool,
-    /// Unix milliseconds of its next message; -1 after a deletion.
+    /// The next run time in Unix milliseconds, or -1 after a deletion.
     pub next_due_ms: i64,
 }
 

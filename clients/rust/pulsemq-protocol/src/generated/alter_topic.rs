@@ -9,21 +9,20 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the topic and the changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterTopicRequest {
-    /// The topic's name; empty when the id is given.
+    /// The topic name, or empty if the ID is given.
     pub name: String,
-    /// The topic's id; zeros when the name is given. Exactly one of the two is given.
+    /// The topic ID, or zeros if the name is given. Give exactly one of the two.
     pub topic_id: [u8; 16],
-    /// Settings to change. A key given twice, also once here and once in unset, is
-    /// INVALID_CONFIG.
+    /// Settings to change. A key that appears twice, in set or unset, returns INVALID_CONFIG.
     pub set: Vec<TopicConfig>,
-    /// Keys that go back to the broker's default.
+    /// Keys to reset to the broker's defaults.
     pub unset: Vec<String>,
-    /// Check everything, change nothing.
+    /// Validate the request without changing anything.
     pub validate_only: bool,
-    /// Milliseconds to wait for the change; 0 takes the broker's default.
+    /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
-    /// The new number of partitions, more than now; absent or 0 leaves it. Fewer is
-    /// INVALID_PARTITION_COUNT.
+    /// The new, higher partition count. Absent or 0 keeps the current count. A lower count
+    /// returns INVALID_PARTITION_COUNT.
     pub partitions: u32,
 }
 
@@ -73,10 +72,10 @@ impl crate::Request for AlterTopicRequest {
     type Response = AlterTopicResponse;
 }
 
-/// Says what the topic has now.
+/// Describes the topic after the change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterTopicResponse {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
     /// Number of partitions after the change.
     pub partitions: u32,

@@ -6,12 +6,12 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Carries one step of a login.
+/// Carries one authentication step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuthRequest {
-    /// SCRAM-SHA-256 or BEARER begins a login; empty goes on with the one that has begun.
+    /// SCRAM-SHA-256 or BEARER starts an exchange. Empty continues the current one.
     pub mechanism: String,
-    /// The message of the mechanism.
+    /// The mechanism's message.
     pub data: Bytes,
 }
 
@@ -45,15 +45,15 @@ impl crate::Request for AuthRequest {
 /// Carries the broker's step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuthResponse {
-    /// The connection is logged in.
+    /// True if the connection is now authenticated.
     pub done: bool,
-    /// The message of the mechanism; may be empty.
+    /// The mechanism's message. May be empty.
     pub data: Bytes,
-    /// With done: who the connection is, such as user:billing.
+    /// The authenticated principal, such as user:billing. Sent with done.
     pub principal: String,
-    /// With done: in how many milliseconds the token expires. Absent for other logins.
+    /// Milliseconds until the token expires. Sent with done, and only for tokens.
     pub lifetime_ms: u64,
-    /// With done: the release, which HELLO leaves empty before a login.
+    /// The broker's release, which HELLO omits before authentication. Sent with done.
     pub broker_version: String,
 }
 

@@ -6,14 +6,14 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Names 1 to 1,000 keys and ids, of at most 64 KiB together.
+/// Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CancelScheduledRequest {
-    /// The id of the schedule topic from METADATA.
+    /// The ID of the schedule topic, from METADATA.
     pub topic_id: [u8; 16],
-    /// What to cancel.
+    /// The keys and IDs to cancel.
     pub matches: Vec<ScheduledMatch>,
-    /// Milliseconds to wait until the change is durable; 0 takes the broker's default.
+    /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
 }
 
@@ -46,7 +46,7 @@ impl crate::Request for CancelScheduledRequest {
     type Response = CancelScheduledResponse;
 }
 
-/// Says that it is durable.
+/// Confirms that the cancellation is durable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CancelScheduledResponse {
 }
@@ -70,12 +70,12 @@ impl Message for CancelScheduledResponse {
     const ANSWER: bool = true;
 }
 
-/// A key or an id.
+/// A key or an ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledMatch {
-    /// Whether the value is compared with the header mq-id, and not with the key.
+    /// True to match the mq-id header, false to match the key.
     pub by_id: bool,
-    /// The key or id; not empty.
+    /// The key or ID. Must not be empty.
     pub value: Bytes,
 }
 

@@ -9,7 +9,7 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CloseConnectionRequest {
-    /// Its id in the report connections of DESCRIBE_BROKER.
+    /// The connection ID from the connections report of DESCRIBE_BROKER.
     pub connection: String,
 }
 
@@ -38,10 +38,10 @@ impl crate::Request for CloseConnectionRequest {
     type Response = CloseConnectionResponse;
 }
 
-/// Says whether it was there.
+/// Reports whether the connection existed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CloseConnectionResponse {
-    /// False when there is no such connection any more.
+    /// False if the connection was already gone.
     pub closed: bool,
 }
 

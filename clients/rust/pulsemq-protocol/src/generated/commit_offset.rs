@@ -6,13 +6,13 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Says how far the group has come.
+/// Lists the offsets to commit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommitOffsetRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
-    /// Set the offset whatever it is now. The owner epoch must be higher than any that has owned
-    /// the partition.
+    /// Set the offset even if it is lower. The owner epoch must be higher than that of every
+    /// previous owner.
     pub seek: bool,
     /// One item per partition.
     pub items: Vec<CommitOffsetItem>,
@@ -47,10 +47,10 @@ impl crate::Request for CommitOffsetRequest {
     type Response = CommitOffsetResponse;
 }
 
-/// Says what is committed.
+/// Reports the committed offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommitOffsetResponse {
-    /// One result per item of the request in the same order.
+    /// One result per request item, in the same order.
     pub items: Vec<CommitOffsetResult>,
 }
 
@@ -75,23 +75,23 @@ impl Message for CommitOffsetResponse {
     const ANSWER: bool = true;
 }
 
-/// How far one partition has been read.
+/// The offset to commit for one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommitOffsetItem {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// Epoch under which the partition was given to the member, or for a seek one of FENCE_GROUP.
-    /// Any but the owner's is STALE_EPOCH; for a seek, any that is not higher.
+    /// The epoch from the member's assignment, or from FENCE_GROUP for a seek. Returns
+    /// STALE_EPOCH if it is not the owner's or, for a seek, not higher.
     pub owner_epoch: i64,
-    /// Offset of the next record to read, from the log start offset to the high watermark. Others
-    /// are OFFSET_OUT_OF_RANGE.
+    /// Offset of the next record to read. Outside the range from the log start offset to the high
+    /// watermark, it returns OFFSET_OUT_OF_RANGE.
     pub offset: i64,
-    /// Leader epoch of the last record read; -1 when unknown. Who goes on from here names it in
-    /// FETCH or SUBSCRIBE.
+    /// Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here
+    /// passes it to FETCH or SUBSCRIBE.
     pub last_epoch: i32,
-    /// Anything, returned by FETCH_OFFSETS; at most 1024 bytes.
+    /// Any text of up to 1024 bytes. FETCH_OFFSETS returns it.
     pub metadata: String,
 }
 
@@ -120,12 +120,12 @@ impl Structure for CommitOffsetItem {
     }
 }
 
-/// What became of one partition.
+/// The result for one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommitOffsetResult {
-    /// Why nothing was stored; code NONE when the offset or a newer one is.
+    /// The error, or code NONE if this offset or a newer one is stored.
     pub error: Failure,
-    /// The committed offset now; -1 after an error.
+    /// The current committed offset, or -1 on error.
     pub committed: i64,
 }
 

@@ -6,24 +6,24 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Says what to create.
+/// Describes the topic to create.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CreateTopicRequest {
-    /// 1 to 249 characters out of a-z, A-Z, 0-9, ".", "_" and "-"; not "." and not "..". Names
-    /// beginning with "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state"
-    /// belong to the broker.
+    /// 1 to 249 characters from a-z, A-Z, 0-9, ".", "_" and "-", but not "." or "..". The
+    /// prefixes "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state" are
+    /// reserved.
     pub name: String,
-    /// Number of partitions; 0 takes the broker's default.
+    /// Number of partitions. 0 uses the broker's default.
     pub partitions: u32,
-    /// Replicas of each partition; 0 takes the broker's default, which may be more than there are
-    /// brokers. To ask for more than there are is INVALID_REPLICATION_FACTOR.
+    /// Replication factor. 0 uses the broker's default, which may exceed the number of brokers.
+    /// An explicit value that exceeds it returns INVALID_REPLICATION_FACTOR.
     pub replicas: u16,
-    /// Settings that differ from the defaults. A key given twice is INVALID_CONFIG.
+    /// Settings that override the defaults. A duplicate key returns INVALID_CONFIG.
     pub configs: Vec<TopicConfig>,
-    /// Check everything, create nothing. The answer then has an id of zeros.
+    /// Validate the request without creating the topic. The returned ID is all zeros.
     pub validate_only: bool,
-    /// Milliseconds to wait until the topic serves, else TIMED_OUT although it may still appear;
-    /// 0 takes the broker's default.
+    /// Milliseconds to wait until the topic is ready. 0 uses the broker's default. The topic may
+    /// still be created after TIMED_OUT.
     pub timeout_ms: u32,
 }
 
@@ -62,14 +62,14 @@ impl crate::Request for CreateTopicRequest {
     type Response = CreateTopicResponse;
 }
 
-/// Says what was created.
+/// Describes the new topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CreateTopicResponse {
-    /// The new topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
     /// Number of partitions.
     pub partitions: u32,
-    /// Replicas of each partition.
+    /// The replication factor.
     pub replicas: u16,
 }
 

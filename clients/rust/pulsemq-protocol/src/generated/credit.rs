@@ -6,13 +6,13 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Lets a subscription push more; the client sends it. Any request id may be used; a refusal
-/// comes as ERROR with that id.
+/// Adds credit to a subscription. Any request ID can be used. A failure returns an ERROR with
+/// that ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CreditRequest {
-    /// The request id of the SUBSCRIBE that made the subscription.
+    /// The request ID of the SUBSCRIBE that created the subscription.
     pub subscription: u64,
-    /// Record bytes added to the credit, at least 1. The sum saturates at 2^63-1.
+    /// Record bytes to add to the credit, at least 1. The total saturates at 2^63-1.
     pub bytes: u64,
 }
 
@@ -39,13 +39,13 @@ impl Message for CreditRequest {
     const ANSWER: bool = false;
 }
 
-/// Replaces the connection's window; the broker sends it. A smaller window counts from the next
-/// request; what is already on its way is not punished.
+/// Replaces the connection's window. A smaller window applies from the next request, not to
+/// requests already in flight.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CreditPush {
-    /// Payload bytes of requests that may be unanswered from now on.
+    /// Maximum payload bytes of requests in flight.
     pub window_bytes: u64,
-    /// Requests that may be unanswered from now on.
+    /// Maximum number of requests in flight.
     pub window_requests: u32,
 }
 

@@ -9,7 +9,7 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteGroupRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
 }
 
@@ -38,10 +38,10 @@ impl crate::Request for DeleteGroupRequest {
     type Response = DeleteGroupResponse;
 }
 
-/// Says that it is done.
+/// Confirms the deletion.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteGroupResponse {
-    /// The last epoch that the group had.
+    /// The group's last epoch.
     pub epoch: i64,
 }
 

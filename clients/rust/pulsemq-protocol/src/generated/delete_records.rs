@@ -6,19 +6,19 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Says what to drop.
+/// Names the partition and the offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteRecordsRequest {
-    /// The topic's id from METADATA.
+    /// The topic ID from METADATA.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The epoch the client believes the leader to have; -1 when it does not know.
+    /// The leader epoch that the client knows, or -1 if unknown.
     pub leader_epoch: i32,
-    /// First offset to keep; -1 means the high watermark. Above the high watermark is
-    /// OFFSET_OUT_OF_RANGE; at or below the log start it changes nothing.
+    /// First offset to keep, or -1 for the high watermark. A higher offset returns
+    /// OFFSET_OUT_OF_RANGE. One at or below the log start offset has no effect.
     pub before_offset: i64,
-    /// Milliseconds to wait until the change is durable; 0 takes the broker's default.
+    /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
 }
 
@@ -55,10 +55,10 @@ impl crate::Request for DeleteRecordsRequest {
     type Response = DeleteRecordsResponse;
 }
 
-/// Says where the log starts now.
+/// Reports the new start of the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteRecordsResponse {
-    /// Offset of the first record still kept.
+    /// Offset of the oldest retained record.
     pub log_start_offset: i64,
 }
 

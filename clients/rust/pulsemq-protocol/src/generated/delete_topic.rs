@@ -9,11 +9,11 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteTopicRequest {
-    /// The topic's name; empty when the id is given.
+    /// The topic name, or empty if the ID is given.
     pub name: String,
-    /// The topic's id; zeros when the name is given. Exactly one of the two is given.
+    /// The topic ID, or zeros if the name is given. Give exactly one of the two.
     pub topic_id: [u8; 16],
-    /// Milliseconds to wait for the deletion; 0 takes the broker's default.
+    /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
 }
 
@@ -46,10 +46,10 @@ impl crate::Request for DeleteTopicRequest {
     type Response = DeleteTopicResponse;
 }
 
-/// Says what was deleted.
+/// Identifies the deleted topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteTopicResponse {
-    /// The id of the deleted topic.
+    /// The topic ID.
     pub topic_id: [u8; 16],
 }
 

@@ -9,21 +9,21 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Carries records of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeliverPush {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The cookie of the SUBSCRIBE that added the partition.
+    /// The cookie from the SUBSCRIBE that added the partition.
     pub cookie: u32,
-    /// Epoch of the leader that sends.
+    /// The sender's leader epoch.
     pub leader_epoch: i32,
-    /// One more than the last offset that consumers may see.
+    /// The offset after the last record that consumers can read.
     pub high_watermark: i64,
-    /// Offset of the first record still kept.
+    /// Offset of the oldest retained record.
     pub log_start_offset: i64,
-    /// Why no more records of this partition will come. Absent when they will.
+    /// The error that ended delivery from this partition. Absent while delivery continues.
     pub error: Option<Failure>,
-    /// Whole record batches one after the other, in the order of their offsets.
+    /// Complete record batches in offset order.
     pub batches: Bytes,
 }
 

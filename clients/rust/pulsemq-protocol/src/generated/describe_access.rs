@@ -6,10 +6,10 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Says where to go on.
+/// Selects a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeAccessRequest {
-    /// The last name of the page before; empty for the first one.
+    /// The last name on the previous page, or empty for the first page.
     pub after: String,
 }
 
@@ -41,15 +41,15 @@ impl crate::Request for DescribeAccessRequest {
 /// Carries a page of principals.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeAccessResponse {
-    /// The principal of this connection; anonymous where no login is required.
+    /// The connection's principal, or anonymous if authentication is off.
     pub caller: String,
-    /// The groups of its token, as group:NAME.
+    /// The groups in the caller's token, as group:NAME.
     pub caller_groups: Vec<String>,
-    /// The caller has the right secure, so the pages hold every principal.
+    /// True if the caller has the secure permission, so that every principal is listed.
     pub complete: bool,
-    /// The page.
+    /// The principals on this page.
     pub principals: Vec<AccessPrincipal>,
-    /// Another page follows.
+    /// True if another page follows.
     pub more: bool,
 }
 
@@ -82,20 +82,20 @@ impl Message for DescribeAccessResponse {
     const ANSWER: bool = true;
 }
 
-/// A principal with all that is said of it.
+/// A principal with its passwords, roles, grants and quota.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessPrincipal {
-    /// With its kind.
+    /// The name, including its kind.
     pub name: String,
-    /// It cannot log in.
+    /// True if it cannot authenticate.
     pub disabled: bool,
-    /// Of a user: at most two, the newer one first.
+    /// A user's password verifiers: at most two, newest first.
     pub secrets: Vec<AccessSecret>,
-    /// As role:NAME.
+    /// Its roles, as role:NAME.
     pub roles: Vec<String>,
-    /// Its own, without those of its roles.
+    /// Its direct grants, excluding those of its roles.
     pub grants: Vec<AccessGrant>,
-    /// Its bounds.
+    /// Its quota.
     pub quota: AccessQuota,
 }
 

@@ -11,7 +11,7 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 pub struct DescribeBrokerRequest {
     /// One of status, history, connections, commands, events and settings.
     pub report: String,
-    /// A JSON object that narrows history and connections; empty for the others.
+    /// A JSON object that filters history and connections. Empty for other reports.
     pub query: Bytes,
 }
 

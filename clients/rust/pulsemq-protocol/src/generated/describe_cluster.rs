@@ -6,24 +6,24 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// What a node is meant to do. A value that is not known stays as it is.
+/// The administrative state of a node. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeState(pub u8);
 
 impl NodeState {
-    /// It keeps and leads partitions.
+    /// The node hosts and leads partitions.
     pub const ACTIVE: Self = Self(0);
-    /// It gets nothing new, and gives up what other nodes can take.
+    /// The node gets no new replicas and hands over those that other nodes can take.
     pub const DRAINING: Self = Self(1);
-    /// It is drained, and removed when it has nothing left.
+    /// The node is draining and will be removed when it is empty.
     pub const DECOMMISSIONING: Self = Self(2);
-    /// Its data folder is lost, and partitions still count on it.
+    /// The node's data directory is lost, but partitions still list it as a replica.
     pub const REPLACING: Self = Self(3);
-    /// The next empty data folder that starts under its id takes its place.
+    /// The next node that starts with this ID and an empty data directory takes its place.
     pub const VACANT: Self = Self(4);
 }
 
-/// Says how much to tell.
+/// Selects the level of detail.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeClusterRequest {
     /// Whether to list the moves.
@@ -58,18 +58,17 @@ impl crate::Request for DescribeClusterRequest {
 /// Describes the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeClusterResponse {
-    /// Version of the metadata, as in METADATA.
+    /// The metadata version, as in METADATA.
     pub metadata_epoch: u64,
-    /// The node that leads the metadata; 0 when the broker knows of none, and nothing can be
-    /// changed.
+    /// The controller's node ID. 0 means that none is known, so metadata cannot be changed.
     pub controller: u32,
     /// The finalized feature level.
     pub level: u16,
-    /// Whether replicas and leaders are being spread evenly.
+    /// True while replicas and leaders are being balanced.
     pub balancing: bool,
-    /// The nodes in the order of their ids.
+    /// The nodes, sorted by ID.
     pub nodes: Vec<ClusterNode>,
-    /// The first 10,000 moves that run or wait for their turn.
+    /// The first 10,000 running or queued moves.
     pub moves: Vec<PartitionMove>,
 }
 
@@ -107,19 +106,19 @@ impl Message for DescribeClusterResponse {
 /// A node of the cluster. METADATA has its address and rack.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterNode {
-    /// Its id.
+    /// The node ID.
     pub node_id: u32,
-    /// What it is meant to do.
+    /// Its administrative state.
     pub state: NodeState,
-    /// Whether the answering broker hears it.
+    /// True if this broker currently hears from the node.
     pub heard: bool,
-    /// Whether it is one of those of whom a majority decides about the metadata.
+    /// True if the node votes in the metadata quorum.
     pub voter: bool,
-    /// The newest feature level that it read at its last start.
+    /// The highest feature level that the node supported when it last started.
     pub level_max: u16,
-    /// How many partitions it leads, those of the broker's own topics included.
+    /// Number of partitions that it leads, including those of internal topics.
     pub leaders: u32,
-    /// How many partitions have a replica there, or are being copied there.
+    /// Number of replicas that it hosts or is receiving.
     pub replicas: u32,
 }
 

@@ -9,7 +9,7 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeGroupRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
 }
 
@@ -41,15 +41,15 @@ impl crate::Request for DescribeGroupRequest {
 /// Describes the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeGroupResponse {
-    /// 0 stream, 1 queue.
+    /// 0 stream (consumer group), 1 queue (queue group).
     pub kind: GroupKind,
     /// 0 empty, 1 settled, 2 moving.
     pub state: GroupState,
-    /// The group's epoch.
+    /// The group epoch.
     pub epoch: i64,
-    /// Since when it has no members, in Unix milliseconds; -1 while it has some.
+    /// When the group became empty, in Unix milliseconds, or -1 if it has members.
     pub empty_since_ms: i64,
-    /// The members in the order of their ids.
+    /// The members, sorted by ID.
     pub members: Vec<GroupMember>,
 }
 
@@ -82,28 +82,28 @@ impl Message for DescribeGroupResponse {
     const ANSWER: bool = true;
 }
 
-/// A member and what it has.
+/// A group member and its assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupMember {
-    /// As it joined.
+    /// As sent in JOIN_GROUP.
     pub member_id: String,
-    /// As it joined; empty for none.
+    /// As sent in JOIN_GROUP. May be empty.
     pub instance_id: String,
-    /// As it joined.
+    /// As sent in JOIN_GROUP.
     pub client_name: String,
-    /// The address that it joined from.
+    /// The address that the member joined from.
     pub host: String,
-    /// The epoch of its membership.
+    /// The member epoch.
     pub member_epoch: i64,
-    /// As it joined.
+    /// As sent in JOIN_GROUP.
     pub session_timeout_ms: u32,
-    /// As it joined.
+    /// As sent in JOIN_GROUP.
     pub rebalance_timeout_ms: u32,
-    /// Milliseconds since it was last heard of.
+    /// Milliseconds since the member's last contact.
     pub heard_ms: i64,
-    /// What it may read.
+    /// The partitions that the member may read.
     pub assignment: GroupAssignment,
-    /// What it was told to give up and has not yet.
+    /// Revoked partitions that the member has not given up yet.
     pub leaving: Vec<AssignedTopic>,
 }
 

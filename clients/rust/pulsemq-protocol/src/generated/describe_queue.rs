@@ -6,50 +6,51 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Where a record of a queue group stands. A value that is not known stays as it is.
+/// The state of a record in a queue group. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct QueueRecordState(pub u8);
 
 impl QueueRecordState {
-    /// It can be leased.
+    /// Ready to be leased.
     pub const AVAILABLE: Self = Self(0);
-    /// A member has it.
+    /// Leased to a member.
     pub const LEASED: Self = Self(1);
-    /// It waits for its delay.
+    /// Waiting for a retry delay.
     pub const DELAYED: Self = Self(2);
-    /// It is on its way to the dead-letter topic.
+    /// Being dead-lettered.
     pub const DYING: Self = Self(3);
-    /// Its attempts are used up, or it was rejected, and there is no dead-letter topic.
+    /// Out of attempts or rejected, and there is no dead-letter topic.
     pub const DEAD: Self = Self(4);
 }
 
-/// What holds the deliveries of a queue group back. A value that is not known stays as it is.
+/// The reason that a queue group's deliveries are held back. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct QueueHold(pub u8);
 
 impl QueueHold {
-    /// Nothing.
+    /// Deliveries are not held back.
     pub const NONE: Self = Self(0);
-    /// Somebody has paused the group.
+    /// The group is paused.
     pub const PAUSED: Self = Self(1);
-    /// The circuit breaker is open: too many deliveries have failed.
+    /// The circuit breaker is open because too many deliveries failed.
     pub const BREAKER: Self = Self(2);
     /// The group has max.in.flight records leased.
     pub const CONCURRENCY: Self = Self(3);
     /// The group has reached max.rate.
     pub const RATE: Self = Self(4);
-    /// The coordinator, which counts for the group's limits, is new or does not answer.
+    /// The coordinator, which enforces the group's limits, is new or not responding.
     pub const COORDINATOR: Self = Self(5);
 }
 
-/// Says what is asked for.
+/// Selects the group and partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeQueueRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
-    /// Every partition that this broker leads and the group has leased from; items must be empty.
+    /// Select every partition that this broker leads and the group has leased from. Requires
+    /// items to be empty.
     pub all: bool,
-    /// The partitions asked for.
+    /// The partitions to describe.
     pub items: Vec<TopicPartition>,
 }
 
@@ -82,11 +83,11 @@ impl crate::Request for DescribeQueueRequest {
     type Response = DescribeQueueResponse;
 }
 
-/// Says how the group stands.
+/// Reports the state of each partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeQueueResponse {
-    /// One result per item of the request in the same order; or one per partition in the order of
-    /// topic ids and numbers.
+    /// One result per request item, in the same order. With all, results are sorted by topic ID
+    /// and partition.
     pub items: Vec<QueuePartition>,
 }
 
@@ -111,46 +112,47 @@ impl Message for DescribeQueueResponse {
     const ANSWER: bool = true;
 }
 
-/// How a queue group stands in one partition.
+/// The state of a queue group in one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueuePartition {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// Why there is no answer; code NONE when there is one.
+    /// The error, or code NONE on success.
     pub error: Failure,
-    /// Everything below is settled. It is that of the oldest dead record when there is one, and
-    /// the group has come further.
+    /// All records below this offset are settled. If there are dead records, it stays at the
+    /// oldest one while the group moves on.
     pub low_offset: i64,
-    /// Nothing from here on has been leased yet.
+    /// No record at or above this offset has been leased yet.
     pub high_offset: i64,
-    /// One more than the last offset that consumers may see.
+    /// The offset after the last record that consumers can read.
     pub high_watermark: i64,
     /// Records that can be leased now.
     pub available: u64,
-    /// Records that are leased.
+    /// Records that are currently leased.
     pub leased: u64,
-    /// Records that wait for their delay.
+    /// Records waiting for a retry delay.
     pub delayed: u64,
-    /// Records that are on their way to the dead-letter topic.
+    /// Records that are being dead-lettered.
     pub dying: u64,
-    /// Records whose attempts are used up, or that were rejected, while the topic had no
-    /// dead-letter topic.
+    /// Records that exhausted their attempts or were rejected while the topic had no dead-letter
+    /// topic.
     pub dead: u64,
-    /// Records between the oldest that is neither settled nor dead, and the high offset.
+    /// Records from the oldest one that is neither settled nor dead up to high_offset.
     pub window_records: u64,
-    /// How many there may be; then nothing is leased until the oldest is settled.
+    /// The limit on window_records. At the limit, no new record is leased until the oldest is
+    /// settled.
     pub window_records_max: u64,
-    /// The oldest records that are not settled, at most 10, of which at least 5 are not dead if
-    /// there are as many.
+    /// Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist.
     pub blockers: Vec<QueueBlocker>,
-    /// Where dead records lie that the group has passed over, the oldest first; as many as the
-    /// answer has room for.
+    /// Ranges of dead records that the group has moved past, oldest first, as many as fit in the
+    /// response.
     pub dead_places: Vec<QueuePlace>,
-    /// What holds the group's deliveries back in the partition.
+    /// The reason that deliveries from this partition are held back.
     pub hold: QueueHold,
-    /// Records of the window that wait for earlier ones of their key, or for its rate.
+    /// Records in the window that are waiting for an earlier record with the same key, or for the
+    /// key's rate limit.
     pub key_waiting: u64,
 }
 
@@ -214,17 +216,17 @@ impl Structure for QueuePartition {
     }
 }
 
-/// Dead records one after the other, base up to but not including next. They hold nothing up, and
-/// can still be read from their topic.
+/// A range of consecutive dead records. They do not block the queue and can still be read from
+/// their topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueuePlace {
-    /// The first record.
+    /// Offset of the first record.
     pub base_offset: i64,
-    /// One more than the last record.
+    /// The offset after the last record.
     pub next_offset: i64,
-    /// How often they were delivered.
+    /// Number of deliveries.
     pub attempt: u32,
-    /// Why they died.
+    /// The failure reason.
     pub reason: String,
 }
 
@@ -249,20 +251,20 @@ impl Structure for QueuePlace {
     }
 }
 
-/// One of the oldest records that are not settled.
+/// One of the oldest unsettled records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QueueBlocker {
-    /// The record.
+    /// The record's offset.
     pub offset: i64,
-    /// How often it has been delivered.
+    /// Number of deliveries so far.
     pub attempt: u32,
-    /// What it waits for.
+    /// The record's state.
     pub state: QueueRecordState,
-    /// Who has it leased; empty when nobody has.
+    /// The member that has the lease, or empty if none does.
     pub member_id: String,
-    /// When the lease or the delay is over, in Unix milliseconds; -1 for neither.
+    /// When the lease or delay ends, in Unix milliseconds, or -1 if there is neither.
     pub until_ms: i64,
-    /// Why it is dying or dead, or was given back last; may be empty.
+    /// The reason for the latest failure or nack. May be empty.
     pub reason: String,
 }
 

@@ -9,8 +9,7 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeQueueConfigRequest {
-    /// The group's name; empty asks for the defaults and the names of the groups that differ from
-    /// them.
+    /// The group name. Empty returns the defaults and the names of the groups that override them.
     pub group: String,
 }
 
@@ -44,7 +43,7 @@ impl crate::Request for DescribeQueueConfigRequest {
 pub struct DescribeQueueConfigResponse {
     /// Every setting.
     pub configs: Vec<QueueConfigEntry>,
-    /// When no group was named: those with settings, ascending.
+    /// The groups with custom settings, sorted by name. Only set if no group was named.
     pub groups: Vec<String>,
 }
 
@@ -76,11 +75,11 @@ impl Message for DescribeQueueConfigResponse {
 pub struct QueueConfigEntry {
     /// The setting's key.
     pub key: String,
-    /// Its value in the written form that ALTER_QUEUE takes.
+    /// The value, in the format that ALTER_QUEUE accepts.
     pub value: String,
-    /// Whether it differs from the default.
+    /// True if the value differs from the default.
     pub changed: bool,
-    /// What the setting does.
+    /// A description of the setting.
     pub doc: String,
 }
 

@@ -6,10 +6,10 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Names a page.
+/// Selects a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeReplicasRequest {
-    /// The last topic of the previous page; empty for the first page.
+    /// The last topic on the previous page, or empty for the first page.
     pub after_topic: String,
 }
 
@@ -38,12 +38,12 @@ impl crate::Request for DescribeReplicasRequest {
     type Response = DescribeReplicasResponse;
 }
 
-/// One page.
+/// One page of results.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeReplicasResponse {
-    /// The topics of this page.
+    /// The topics on this page.
     pub topics: Vec<TopicReplicas>,
-    /// Whether another page follows.
+    /// True if another page follows.
     pub more: bool,
 }
 
@@ -73,11 +73,11 @@ impl Message for DescribeReplicasResponse {
 /// A topic with the replicas of its partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicReplicas {
-    /// The topic's name.
+    /// The topic name.
     pub name: String,
-    /// How many replicas each partition is to have with the nodes that there are.
+    /// The target number of replicas per partition, given the current nodes.
     pub factor: u16,
-    /// The partitions 0 to count-1 in order.
+    /// The partitions, indexed by partition number.
     pub partitions: Vec<PartitionReplicas>,
 }
 
@@ -100,19 +100,19 @@ impl Structure for TopicReplicas {
     }
 }
 
-/// The replicas of a partition. Its number is its place in the list.
+/// The replicas of a partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionReplicas {
-    /// Whether the answering broker leads and serves it. If not, the size is 0 and there are no
-    /// followers.
+    /// True if this broker leads and serves the partition. Otherwise, the size is 0 and there are
+    /// no followers.
     pub served: bool,
-    /// Epoch of its leader; -1 when unknown.
+    /// The leader epoch, or -1 if unknown.
     pub leader_epoch: i32,
-    /// Node ids of the replicas that count, ascending.
+    /// Node IDs of the voting replicas, in ascending order.
     pub replicas: Vec<u32>,
-    /// Bytes the partition occupies on the leader's disk.
+    /// The partition's size on the leader's disk.
     pub size_bytes: u64,
-    /// The other replicas, and those that are being filled.
+    /// The other replicas, including those that are still being copied.
     pub followers: Vec<FollowerLag>,
 }
 
@@ -139,20 +139,20 @@ impl Structure for PartitionReplicas {
     }
 }
 
-/// Says how far a replica is behind its leader.
+/// The lag of a follower behind its leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FollowerLag {
-    /// The node that has it.
+    /// The follower's node ID.
     pub node_id: u32,
-    /// Whether it counts for the majority; one that is being filled does not.
+    /// True if the follower counts toward the quorum. One that is still being copied does not.
     pub voter: bool,
-    /// Whether it gets new records as they come.
+    /// True if the follower receives new records as they arrive.
     pub in_sync: bool,
-    /// Records that it lacks.
+    /// Lag in records.
     pub lag_records: u64,
-    /// Bytes that it lacks; an estimate.
+    /// Estimated lag in bytes.
     pub lag_bytes: u64,
-    /// For how many milliseconds it has lacked some.
+    /// Milliseconds for which the follower has been behind.
     pub lag_ms: u64,
 }
 

@@ -6,15 +6,15 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Names a page.
+/// Selects a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeScheduledRequest {
-    /// The id of the schedule topic from METADATA.
+    /// The ID of the schedule topic, from METADATA.
     pub topic_id: [u8; 16],
-    /// How many messages to list; more than 1,000 is 1,000. With 0 the answer has no keys, values
-    /// or headers, of schedules neither.
+    /// Maximum number of messages to list, capped at 1,000. With 0, the response has no keys,
+    /// values or headers, even for schedules.
     pub messages_max: u32,
-    /// That of the previous page; empty for the first.
+    /// The cursor from the previous page, or empty for the first page.
     pub cursor: Bytes,
 }
 
@@ -47,28 +47,27 @@ impl crate::Request for DescribeScheduledRequest {
     type Response = DescribeScheduledResponse;
 }
 
-/// One page.
+/// One page of results.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeScheduledResponse {
-    /// Messages that wait. While cancels_pending is not 0 it may include cancelled ones.
+    /// Number of pending messages. It may include canceled ones while cancels_pending is not 0.
     pub waiting: u64,
-    /// About what they take.
+    /// Their approximate size.
     pub waiting_bytes: u64,
-    /// Cancelled keys and ids whose messages are not yet removed from the disk.
+    /// Canceled keys and IDs whose messages are still on disk.
     pub cancels_pending: u32,
-    /// Unix milliseconds at which the first message behind the cursor is due; -1 when there is
+    /// When the first message after the cursor is due, in Unix milliseconds, or -1 if there is
     /// none.
     pub next_due_ms: i64,
-    /// In the order of their delivery; never a cancelled one. A page ends early at 256 KiB.
+    /// The messages in delivery order, excluding canceled ones. A page ends early at 256 KiB.
     pub messages: Vec<ScheduledMessage>,
-    /// Names the next page; empty on the last.
+    /// The cursor for the next page, or empty on the last page.
     pub cursor: Bytes,
-    /// All recurring schedules in the order of their names, on the first page.
+    /// All recurring schedules, sorted by name. Only on the first page.
     pub schedules: Vec<RecurringSchedule>,
-    /// Present while messages that fell due are listed no more, and may not be in their topic
-    /// yet.
+    /// Present while due messages are no longer listed but may not have reached their topic yet.
     pub in_transit: Option<ScheduledTransit>,
-    /// Tells null from empty in `messages`. Absent when its lists are empty.
+    /// Distinguishes null from empty in `messages`. Absent if all of its lists are empty.
     pub nulls: Option<ScheduledNulls>,
 }
 
@@ -120,13 +119,13 @@ impl Message for DescribeScheduledResponse {
     const ANSWER: bool = true;
 }
 
-/// Bounds the messages on their way. They have arrived once a first page has neither a from_ms
-/// nor a next_due_ms up to this to_ms.
+/// The time range of the messages in transit. They have all arrived once a later first page has
+/// no from_ms or next_due_ms at or before this to_ms.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledTransit {
-    /// Unix milliseconds at which the earliest was due.
+    /// When the earliest message was due, in Unix milliseconds.
     pub from_ms: i64,
-    /// Unix milliseconds up to which to wait.
+    /// The end of the range, in Unix milliseconds.
     pub to_ms: i64,
 }
 
@@ -147,14 +146,14 @@ impl Structure for ScheduledTransit {
     }
 }
 
-/// Names places in a page, from 0 on and ascending.
+/// Lists zero-based positions within a page, in ascending order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledNulls {
-    /// The messages whose key is empty and not null.
+    /// Messages whose key is empty rather than null.
     pub empty_keys: Vec<u32>,
-    /// The messages whose value is null.
+    /// Messages whose value is null.
     pub null_values: Vec<u32>,
-    /// The headers whose value is null, counted through all messages.
+    /// Headers whose value is null, counted across all messages.
     pub null_headers: Vec<u32>,
 }
 

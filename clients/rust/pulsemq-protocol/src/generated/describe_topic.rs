@@ -6,7 +6,7 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Where a setting's value comes from. A value that is not known stays as it is.
+/// The source of a setting's value. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ConfigSource(pub u8);
 
@@ -20,9 +20,9 @@ impl ConfigSource {
 /// Names the topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeTopicRequest {
-    /// The topic's name; empty when the id is given.
+    /// The topic name, or empty if the ID is given.
     pub name: String,
-    /// The topic's id; zeros when the name is given. Exactly one of the two is given.
+    /// The topic ID, or zeros if the name is given. Give exactly one of the two.
     pub topic_id: [u8; 16],
 }
 
@@ -56,15 +56,15 @@ impl crate::Request for DescribeTopicRequest {
 /// Describes the topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeTopicResponse {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The topic's name.
+    /// The topic name.
     pub name: String,
-    /// Replicas of each partition.
+    /// The replication factor.
     pub replicas: u16,
-    /// The partitions 0 to count-1 in order.
+    /// The partitions, indexed by partition number.
     pub partitions: Vec<PartitionDescription>,
-    /// Every setting in the order of its key.
+    /// Every setting, sorted by key.
     pub configs: Vec<TopicConfigEntry>,
 }
 
@@ -97,27 +97,26 @@ impl Message for DescribeTopicResponse {
     const ANSWER: bool = true;
 }
 
-/// A partition with its offsets. Its number is its place in the list.
+/// A partition with its offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionDescription {
-    /// Why the offsets are not known here; code NONE when they are, else they are -1 and the size
-    /// is 0.
+    /// The error, or code NONE on success. On error, the offsets are -1 and the size is 0.
     pub error: Failure,
-    /// Node id of the leader; 0 when there is none now.
+    /// The leader's node ID, or 0 if there is no leader.
     pub leader: u32,
-    /// Epoch of that leader; -1 when unknown.
+    /// The leader epoch, or -1 if unknown.
     pub leader_epoch: i32,
-    /// Node ids of the replicas, ascending.
+    /// Node IDs of the replicas, in ascending order.
     pub replicas: Vec<u32>,
-    /// Offset of the first record still kept.
+    /// Offset of the oldest retained record.
     pub log_start_offset: i64,
-    /// One more than the last offset that consumers may see.
+    /// The offset after the last record that consumers can read.
     pub high_watermark: i64,
-    /// The next offset to be given out.
+    /// The offset that the next appended record will get.
     pub log_end_offset: i64,
-    /// Bytes the partition occupies on the leader's disk.
+    /// The partition's size on the leader's disk.
     pub size_bytes: u64,
-    /// How whole its stored records are known to be.
+    /// The integrity of the stored records.
     pub storage: Option<PartitionStorage>,
 }
 
@@ -161,19 +160,19 @@ impl Structure for PartitionDescription {
     }
 }
 
-/// Says what the leader knows of a partition's stored records.
+/// The integrity of a partition's stored records, as known to its leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionStorage {
-    /// All that was sealed then, in Unix milliseconds, has been read again and verified since; -1
-    /// when unknown.
+    /// All data that was sealed at this time, in Unix milliseconds, has since been verified. -1
+    /// if unknown.
     pub verified_ms: i64,
-    /// Whether a verification that VERIFY_TOPIC asked for has not ended yet.
+    /// True while a verification requested by VERIFY_TOPIC is pending or running.
     pub verifying: bool,
     /// Bytes that a verification reads.
     pub sealed_bytes: u64,
-    /// How many damaged ranges are known; more than are listed when there are very many.
+    /// Number of known corrupt ranges. It can exceed the number listed.
     pub damages_total: u32,
-    /// The damaged ranges in ascending order.
+    /// The corrupt ranges, in ascending order.
     pub damages: Vec<StoredDamage>,
 }
 
@@ -200,16 +199,17 @@ impl Structure for PartitionStorage {
     }
 }
 
-/// A range of offsets whose records the disk lost. Reads of it answer CORRUPT_RECORD.
+/// A range of offsets whose records are corrupt or missing on disk. Reading it returns
+/// CORRUPT_RECORD.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StoredDamage {
     /// The offsets.
     pub range: DamagedRange,
-    /// When the broker met it since its last start, in Unix milliseconds.
+    /// When the broker detected it in its current run, in Unix milliseconds.
     pub found_ms: i64,
-    /// The file that should hold them, in the data folder; empty when it is not known.
+    /// The affected file in the data directory, or empty if unknown.
     pub file: String,
-    /// What is wrong; for people.
+    /// A human-readable description of the problem.
     pub text: String,
 }
 
@@ -234,16 +234,16 @@ impl Structure for StoredDamage {
     }
 }
 
-/// One setting of a topic as the broker sees it.
+/// One topic setting with its effective value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicConfigEntry {
     /// The setting's key.
     pub key: String,
-    /// Its value in the written form that CREATE_TOPIC takes.
+    /// The value, in the format that CREATE_TOPIC accepts.
     pub value: String,
     /// 0 the broker's default, 1 set on the topic.
     pub source: ConfigSource,
-    /// What the setting does.
+    /// A description of the setting.
     pub doc: String,
 }
 

@@ -9,9 +9,9 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FenceGroupRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
-    /// Remove the members that there are; else they are GROUP_NOT_EMPTY.
+    /// Remove any members instead of returning GROUP_NOT_EMPTY.
     pub force: bool,
 }
 
@@ -45,7 +45,7 @@ impl crate::Request for FenceGroupRequest {
 /// Carries the epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FenceGroupResponse {
-    /// The epoch.
+    /// The new epoch.
     pub epoch: i64,
 }
 

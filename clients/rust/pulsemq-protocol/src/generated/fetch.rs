@@ -6,30 +6,30 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Says what to read.
+/// Selects the records to read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchRequest {
-    /// The topic's id from METADATA.
+    /// The topic ID from METADATA.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The epoch the client believes the leader to have; -1 when it does not know. -2 lets a
-    /// follower that keeps up answer, with what it knows to be committed; after any refusal of a
-    /// follower ask the leader.
+    /// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
+    /// return the records that it knows are committed. After any error from a follower, use the
+    /// leader.
     pub leader_epoch: i32,
-    /// Offset of the first record wanted, from the log start offset to the log end offset; from
-    /// the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
+    /// First offset to read. At or above the high watermark, the broker waits. Outside the range
+    /// from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
     pub offset: i64,
-    /// Leader epoch of the last record the client has read (in its batch's header); -1 when none.
-    /// When the log has diverged since, the answer is LOG_TRUNCATED.
+    /// Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED
+    /// if the log has since diverged.
     pub last_epoch: i32,
-    /// Answer as soon as this many record bytes are there; 0 answers at once.
+    /// Respond as soon as this many record bytes are available. 0 responds immediately.
     pub min_bytes: u32,
-    /// Answer after this many milliseconds with what is there, also with nothing.
+    /// Respond after this many milliseconds, even with no records.
     pub max_wait_ms: u32,
-    /// Most record bytes wanted over all frames of the answer; 0 takes the broker's limit.
+    /// Maximum record bytes across all frames of the response. 0 uses the broker's limit.
     pub max_bytes: u32,
-    /// Stop after the batch that reaches this many records; 0 takes the broker's limit.
+    /// Stop after the batch that reaches this many records. 0 uses the broker's limit.
     pub max_records: u32,
 }
 
@@ -74,20 +74,20 @@ impl crate::Request for FetchRequest {
     type Response = FetchResponse;
 }
 
-/// One chunk of the answer.
+/// One chunk of the response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchResponse {
-    /// Epoch of the leader that answers.
+    /// The leader epoch.
     pub leader_epoch: i32,
-    /// One more than the last offset that consumers may see.
+    /// The offset after the last record that consumers can read.
     pub high_watermark: i64,
-    /// Offset of the first record still kept.
+    /// Offset of the oldest retained record.
     pub log_start_offset: i64,
-    /// The next offset to be given out.
+    /// The offset that the next appended record will get.
     pub log_end_offset: i64,
-    /// True when another frame of this answer follows.
+    /// True if another frame of this response follows.
     pub more: bool,
-    /// Whole record batches one after the other, in the order of their offsets; may be empty.
+    /// Complete record batches in offset order. May be empty.
     pub batches: Bytes,
 }
 

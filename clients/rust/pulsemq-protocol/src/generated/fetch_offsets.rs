@@ -6,13 +6,13 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Says what is asked for.
+/// Selects the group and partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchOffsetsRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
-    /// Every partition that this broker leads and the group has committed or owned; items must be
-    /// empty.
+    /// Select every partition that this broker leads and the group has committed to or owned.
+    /// Requires items to be empty.
     pub all: bool,
     /// One item per partition.
     pub items: Vec<FetchOffsetsItem>,
@@ -47,11 +47,11 @@ impl crate::Request for FetchOffsetsRequest {
     type Response = FetchOffsetsResponse;
 }
 
-/// Says how far the group has come.
+/// Reports the committed offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchOffsetsResponse {
-    /// One result per item of the request in the same order; or one per partition in the order of
-    /// topic ids and numbers.
+    /// One result per request item, in the same order. With all, results are sorted by topic ID
+    /// and partition.
     pub items: Vec<FetchOffsetsResult>,
 }
 
@@ -76,15 +76,15 @@ impl Message for FetchOffsetsResponse {
     const ANSWER: bool = true;
 }
 
-/// One partition asked for.
+/// One requested partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchOffsetsItem {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// Epoch under which the partition is taken over; -1 only asks. A lower one than the
-    /// partition has seen for this group is STALE_EPOCH.
+    /// The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the
+    /// partition has seen a higher one for this group.
     pub owner_epoch: i64,
 }
 
@@ -107,30 +107,29 @@ impl Structure for FetchOffsetsItem {
     }
 }
 
-/// How far one partition has been read.
+/// The committed offset of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchOffsetsResult {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// Why there is no answer; code NONE when there is one. OFFSET_OUT_OF_RANGE says that the
-    /// partition was taken over and no longer holds the committed offset, which is told all the
-    /// same.
+    /// The error, or code NONE on success. OFFSET_OUT_OF_RANGE means that ownership was taken but
+    /// the committed offset is no longer in the log. The offset is still returned.
     pub error: Failure,
-    /// The committed offset; -1 when there is none.
+    /// The committed offset, or -1 if there is none.
     pub committed: i64,
-    /// As committed; -1 when unknown.
+    /// The committed last_epoch, or -1 if unknown.
     pub last_epoch: i32,
-    /// As committed.
+    /// The committed metadata.
     pub metadata: String,
-    /// When it was committed, in Unix milliseconds; -1 when nothing was.
+    /// The commit time in Unix milliseconds, or -1 if there is no commit.
     pub committed_ms: i64,
-    /// The highest epoch that has owned the partition; -1 for none.
+    /// The highest owner epoch so far, or -1 if there is none.
     pub owner_epoch: i64,
-    /// Offset of the first record still kept; -1 after an error.
+    /// Offset of the oldest retained record, or -1 on error.
     pub log_start_offset: i64,
-    /// One more than the last offset that consumers may see; -1 after an error.
+    /// The offset after the last record that consumers can read, or -1 on error.
     pub high_watermark: i64,
 }
 

@@ -6,21 +6,20 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Says who lives and what it has applied.
+/// Identifies the member and its applied assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeartbeatRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
     /// As in JOIN_GROUP.
     pub member_id: String,
-    /// As in JOIN_GROUP. When another process has joined under it the answer is STALE_EPOCH.
+    /// As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it.
     pub instance_id: String,
-    /// From JOIN_GROUP; an older one is STALE_EPOCH.
+    /// From JOIN_GROUP. An older epoch returns STALE_EPOCH.
     pub member_epoch: i64,
-    /// Version of the last assignment applied; -1 for none.
+    /// Version of the last applied assignment, or -1 if none.
     pub applied: i64,
-    /// Milliseconds to wait for another assignment; at most a third of the session time-out is
-    /// waited.
+    /// Milliseconds to wait for a new assignment, capped at a third of the session timeout.
     pub wait_ms: u32,
 }
 
@@ -59,12 +58,12 @@ impl crate::Request for HeartbeatRequest {
     type Response = HeartbeatResponse;
 }
 
-/// Says what the member has now.
+/// Carries the member's current assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeartbeatResponse {
-    /// Rises whenever the group is shared out anew.
+    /// Increases with every rebalance.
     pub group_epoch: i64,
-    /// The partitions; absent while the applied version is the newest.
+    /// The new assignment. Absent if the applied version is current.
     pub assignment: Option<GroupAssignment>,
 }
 

@@ -9,15 +9,14 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Introduces the client.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HelloRequest {
-    /// The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value is answered with
-    /// MALFORMED_REQUEST and the connection is closed.
+    /// The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value returns
+    /// MALFORMED_REQUEST and closes the connection.
     pub magic: u32,
-    /// What the client calls itself, for logs and metrics, for example "pulsemq-go". May be
-    /// empty; at most 255 bytes.
+    /// The client's name for logs and metrics, such as "pulsemq-go". 0 to 255 bytes.
     pub client_name: String,
-    /// The version of the client, for logs. May be empty; at most 255 bytes.
+    /// The client's version for logs. 0 to 255 bytes.
     pub client_version: String,
-    /// The command versions the client speaks. Absent when the client does not say.
+    /// The command versions that the client supports. Optional.
     pub commands: Vec<CommandRange>,
 }
 
@@ -61,38 +60,36 @@ impl crate::Request for HelloRequest {
     type Response = HelloResponse;
 }
 
-/// Introduces the broker and says what it allows.
+/// Introduces the broker and its limits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HelloResponse {
     /// The protocol marker 0x504D5131.
     pub magic: u32,
-    /// Identifies the cluster; brokers that answer with another cluster id do not belong
-    /// together.
+    /// The cluster ID. Brokers with different cluster IDs belong to different clusters.
     pub cluster_id: String,
-    /// The broker that answers. Node ids begin with 1; 0 means "no node" everywhere.
+    /// This broker's node ID. Node IDs start at 1, and 0 always means no node.
     pub node_id: u32,
-    /// The broker's release, for people and logs. Never branch on it, use the command list and
-    /// the features.
+    /// The broker's release, for display and logs. Detect capabilities with commands and features
+    /// instead.
     pub broker_version: String,
-    /// Every command the broker serves with its lowest and highest version.
+    /// Every supported command with its version range.
     pub commands: Vec<CommandRange>,
-    /// Names of features beyond the command list that the broker has: "attributes" when it knows
-    /// those of messages. A client ignores names it does not know.
+    /// Capabilities beyond the command list. "attributes" means support for message attributes.
+    /// Ignore unknown names.
     pub features: Vec<String>,
-    /// What this broker accepts. Larger requests are refused.
+    /// The broker's request limits.
     pub limits: Limits,
-    /// Milliseconds of silence after which the broker sends a PING. A connection that stays
-    /// silent is closed with CONNECTION_IDLE.
+    /// Idle milliseconds before the broker sends a PING. A connection that stays idle is closed
+    /// with CONNECTION_IDLE.
     pub keepalive_ms: u32,
-    /// Payload bytes of requests that may be unanswered on this connection at one time. CREDIT
-    /// changes it.
+    /// Maximum payload bytes of requests in flight on this connection. CREDIT changes it.
     pub window_bytes: u64,
-    /// Requests that may be unanswered on this connection at one time. CREDIT changes it.
+    /// Maximum number of requests in flight on this connection. CREDIT changes it.
     pub window_requests: u32,
-    /// The mechanisms of AUTH. Absent when the broker asks for no login.
+    /// The supported AUTH mechanisms. Absent if authentication is off.
     pub mechanisms: Vec<String>,
-    /// With mechanisms: who the connection is already, as by its client certificate. Absent when
-    /// it has to log in first.
+    /// The principal, if the connection is already authenticated, for example by a client
+    /// certificate. Sent only with mechanisms.
     pub principal: String,
 }
 
@@ -150,14 +147,14 @@ impl Message for HelloResponse {
     const ANSWER: bool = true;
 }
 
-/// Names the versions of one command that a peer speaks.
+/// The versions of one command that a peer supports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommandRange {
     /// The command number.
     pub command: u8,
-    /// Lowest version served.
+    /// Lowest supported version.
     pub version_min: u8,
-    /// Highest version served.
+    /// Highest supported version.
     pub version_max: u8,
 }
 
@@ -180,28 +177,29 @@ impl Structure for CommandRange {
     }
 }
 
-/// Lists the bounds that the broker holds each connection to.
+/// The limits that the broker enforces on each connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Limits {
-    /// Largest value of a frame's length field. Only PRODUCE may use it: the payload of any other
-    /// request has at most 2,035,712 bytes.
+    /// Maximum value of a frame's length field. Only PRODUCE can be this large. Other request
+    /// payloads are limited to 2,035,712 bytes.
     pub frame_bytes_max: u32,
-    /// Largest record batch in bytes with its header. A topic may allow less (max.message.bytes).
+    /// Maximum size of a record batch, including its header. A topic's max.message.bytes may be
+    /// lower.
     pub batch_bytes_max: u32,
-    /// Most records in one batch.
+    /// Maximum records per batch.
     pub batch_records_max: u32,
-    /// Most record bytes one FETCH asks for; larger values are treated as this one.
+    /// Maximum record bytes per FETCH. Larger values are capped.
     pub fetch_bytes_max: u32,
-    /// Most records one FETCH asks for; larger values are treated as this one.
+    /// Maximum records per FETCH. Larger values are capped.
     pub fetch_records_max: u32,
-    /// Longest long-poll in milliseconds; larger values are treated as this one.
+    /// Maximum long-poll time in milliseconds. Larger values are capped.
     pub fetch_wait_ms_max: u32,
-    /// Batches per producer and partition whose sequences the broker remembers. An idempotent
-    /// producer keeps at most this many unanswered per partition.
+    /// Number of batches whose sequences the broker remembers per producer and partition. An
+    /// idempotent producer must not have more in flight per partition.
     pub producer_batches_in_flight_max: u8,
-    /// Open subscriptions per connection.
+    /// Maximum open subscriptions per connection.
     pub subscriptions_max: u32,
-    /// Partitions per subscription.
+    /// Maximum partitions per subscription.
     pub subscription_partitions_max: u32,
 }
 

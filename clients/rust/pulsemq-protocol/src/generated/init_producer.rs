@@ -6,7 +6,7 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Asks for an id.
+/// Requests a producer ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InitProducerRequest {
 }
@@ -34,13 +34,13 @@ impl crate::Request for InitProducerRequest {
     type Response = InitProducerResponse;
 }
 
-/// Carries the id.
+/// Carries the producer ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InitProducerResponse {
-    /// The new producer id; never negative.
+    /// The new producer ID. Never negative.
     pub producer_id: i64,
-    /// The epoch to begin with. Only clients raise it: the first batch with a higher one fences
-    /// the lower ones, and begins at sequence 0 again.
+    /// The initial epoch. Only clients increase it. The first batch with a higher epoch fences
+    /// lower ones and restarts at sequence 0.
     pub producer_epoch: i16,
 }
 

@@ -6,45 +6,44 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// How the members of a group share partitions. A value that is not known stays as it is.
+/// The way that a group's members share partitions. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct GroupKind(pub u8);
 
 impl GroupKind {
-    /// Each partition has one owner, which commits how far it has come.
+    /// A consumer group. Each partition has one owner, which commits its offset.
     pub const STREAM: Self = Self(0);
-    /// Members share partitions; each message is leased to one of them and settled on its own.
+    /// A queue group. Members share partitions, and each record is leased to one member and
+    /// settled individually.
     pub const QUEUE: Self = Self(1);
 }
 
-/// Says who joins and what it wants to read.
+/// Identifies the member and its topics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JoinGroupRequest {
-    /// The group's name: 1 to 255 bytes of UTF-8 without control characters.
+    /// The group name: 1 to 255 bytes of UTF-8 without control characters.
     pub group: String,
-    /// 0 stream, 1 queue. A group has one kind while it exists; another is GROUP_KIND_MISMATCH.
+    /// 0 stream, 1 queue. Returns GROUP_KIND_MISMATCH if the group exists with the other kind.
     pub kind: GroupKind,
-    /// Chosen by the client, unlike any other, such as 128 random bits in hex: 1 to 64 bytes. A
-    /// process takes a new one each time it joins anew, and repeats a request that was not
-    /// answered under the same one: the broker may have heard it.
+    /// A unique ID of 1 to 64 bytes chosen by the client, such as 128 random bits in hex. Use a
+    /// new ID for each rejoin. Keep the same ID when retrying a request that got no response,
+    /// because the broker may have processed it.
     pub member_id: String,
-    /// A name that outlives the process, for a static member; empty for none. At most 255 bytes.
-    /// A member that joins under it within the session time-out gets the same partitions and
-    /// nobody else's move.
+    /// A static member's name, stable across restarts, or empty. At most 255 bytes. A member that
+    /// rejoins with it within the session timeout gets the same partitions without a rebalance.
     pub instance_id: String,
-    /// What to show to people, such as a host name; may be empty, at most 255 bytes.
+    /// A display name, such as a host name. 0 to 255 bytes.
     pub client_name: String,
-    /// The member is removed when nothing was heard of it for so long: 500 to 1800000. Others are
-    /// INVALID_TIMEOUT.
+    /// The member is removed after this long without contact. Values outside 500 to 1800000
+    /// return INVALID_TIMEOUT.
     pub session_timeout_ms: u32,
-    /// The member is removed when it has not given up what it was told to for so long. Outside of
-    /// the broker's range, and 0, is INVALID_TIMEOUT.
+    /// The member is removed if it takes longer than this to give up revoked partitions. 0, or a
+    /// value outside the broker's range, returns INVALID_TIMEOUT.
     pub rebalance_timeout_ms: u32,
-    /// Names of topics to read, at most 100. One that does not exist yet is picked up when it
-    /// does.
+    /// Up to 100 topics to read. A topic that does not exist yet is picked up when it is created.
     pub topics: Vec<String>,
-    /// A regular expression (RE2 syntax) that the whole name of a topic has to match; empty for
-    /// none, at most 255 bytes. Topics that match later are picked up.
+    /// An RE2 regular expression that must match the whole topic name, or empty. At most 255
+    /// bytes. Matching topics that are created later are picked up.
     pub pattern: String,
 }
 
@@ -89,14 +88,14 @@ impl crate::Request for JoinGroupRequest {
     type Response = JoinGroupResponse;
 }
 
-/// Says what the member has.
+/// Carries the member's epoch and assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JoinGroupResponse {
-    /// Names this membership in HEARTBEAT and LEAVE_GROUP.
+    /// Identifies this membership in HEARTBEAT and LEAVE_GROUP.
     pub member_epoch: i64,
-    /// Rises whenever the group is shared out anew.
+    /// Increases with every rebalance.
     pub group_epoch: i64,
-    /// The partitions.
+    /// The assigned partitions.
     pub assignment: GroupAssignment,
 }
 

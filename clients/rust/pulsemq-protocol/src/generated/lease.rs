@@ -6,31 +6,31 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Makes or changes a subscription.
+/// Creates or changes a subscription.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaseRequest {
-    /// 0 makes a new subscription; else the request id of the LEASE that made the one to change.
+    /// 0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to
+    /// change.
     pub subscription: u64,
-    /// The group's name; empty when subscription is not 0.
+    /// The group name. Empty unless subscription is 0.
     pub group: String,
-    /// As in JOIN_GROUP; empty when subscription is not 0.
+    /// As in JOIN_GROUP. Empty unless subscription is 0.
     pub member_id: String,
-    /// Partitions to lease from. One that is there already is refused with INVALID_REQUEST.
+    /// Partitions to add. One that is already subscribed returns INVALID_REQUEST.
     pub add: Vec<LeasePartition>,
-    /// Partitions to stop. Leases that are out stay until they are settled or over.
+    /// Partitions to remove. Their leases remain valid until they are settled or expire.
     pub remove: Vec<TopicPartition>,
-    /// Records added to the credit.
+    /// Records to add to the credit.
     pub credit_records: u32,
-    /// How long leases of the partitions of add last; 0 leaves it to the topic. Outside of the
-    /// broker's range is INVALID_TIMEOUT.
+    /// Lease duration for the added partitions. 0 uses the topic's setting. A value outside the
+    /// broker's range returns INVALID_TIMEOUT.
     pub ack_timeout_ms: u32,
-    /// Ends the subscription and gives its leases back, and the deliveries count; add and remove
-    /// must be empty.
+    /// Close the subscription and return its leases, each of which counts as an attempt. Requires
+    /// add and remove to be empty.
     pub close: bool,
-    /// For the partitions of add: on how many records the member works at a time; 0 does not say.
-    /// Of records on their last delivery it is leased no more than so many at a time from a
-    /// partition, whatever its credit: were it killed by one, all others that wait with it would
-    /// be dead too.
+    /// The member's concurrency for the added partitions, or 0 if unspecified. Regardless of
+    /// credit, each partition leases the member at most this many records that are on their final
+    /// attempt. A crash therefore cannot dead-letter records that were only prefetched.
     pub workers: u32,
 }
 
@@ -84,12 +84,12 @@ impl crate::Request for LeaseRequest {
     type Response = LeaseResponse;
 }
 
-/// Says what could not be subscribed. Partitions without an entry are.
+/// Lists the partitions that could not be added. All others were added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaseResponse {
-    /// The subscription's name.
+    /// The subscription ID.
     pub subscription: u64,
-    /// The partitions of add that were refused and why.
+    /// The rejected partitions with their errors.
     pub errors: Vec<PartitionError>,
 }
 
@@ -119,17 +119,17 @@ impl Message for LeaseResponse {
 /// A partition to lease from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeasePartition {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The epoch the client believes the leader to have; -1 when it does not know.
+    /// The leader epoch that the client knows, or -1 if unknown.
     pub leader_epoch: i32,
-    /// From the member's assignment. It is STALE_EPOCH when the group was set to another offset
-    /// since.
+    /// From the member's assignment. Returns STALE_EPOCH if the group's offset has since been
+    /// reset.
     pub owner_epoch: i64,
-    /// Where the group begins in this partition when it has not begun; -1 begins nothing. Then,
-    /// and when the partition does not hold the offset, the answer is OFFSET_OUT_OF_RANGE.
+    /// The start offset, used only if the group has no position in this partition yet. In that
+    /// case, -1 or an offset that is not in the log returns OFFSET_OUT_OF_RANGE.
     pub start_offset: i64,
 }
 

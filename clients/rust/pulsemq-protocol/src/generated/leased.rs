@@ -9,19 +9,19 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Carries leased records of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeasedPush {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// Epoch of the leader that sends.
+    /// The sender's leader epoch.
     pub leader_epoch: i32,
-    /// Milliseconds from the sending until the leases are over.
+    /// Lease duration in milliseconds, counted from when the frame was sent.
     pub timeout_ms: u32,
-    /// The records, in the order of their offsets.
+    /// The leased records in offset order.
     pub leases: Vec<LeasedRange>,
-    /// Why no more records of this partition will come. Absent when they will.
+    /// The error that ended delivery from this partition. Absent while delivery continues.
     pub error: Option<Failure>,
-    /// Record batches one after the other, in the order of their offsets.
+    /// Record batches in offset order.
     pub batches: Bytes,
 }
 
@@ -67,16 +67,17 @@ impl Message for LeasedPush {
     const ANSWER: bool = true;
 }
 
-/// Records that are leased together, base up to but not including next.
+/// A range of records that are leased together.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeasedRange {
-    /// The first record.
+    /// Offset of the first record.
     pub base_offset: i64,
-    /// One more than the last record.
+    /// The offset after the last record.
     pub next_offset: i64,
-    /// How often they have been delivered, with this time; 1 at first.
+    /// The attempt number of this delivery, starting at 1.
     pub attempt: u32,
-    /// This is their last delivery: when it fails, or the member goes away, they are dead.
+    /// True on the final attempt. If it fails or the member disconnects, the records fail
+    /// permanently.
     pub last: bool,
 }
 

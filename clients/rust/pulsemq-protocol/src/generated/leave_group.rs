@@ -6,10 +6,10 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Says who leaves.
+/// Identifies the member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaveGroupRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
     /// As in JOIN_GROUP.
     pub member_id: String,
@@ -17,8 +17,8 @@ pub struct LeaveGroupRequest {
     pub instance_id: String,
     /// From JOIN_GROUP.
     pub member_epoch: i64,
-    /// A static member that comes back: its partitions stay its own until the session time-out
-    /// has passed. Without an instance id it means nothing.
+    /// True for a static member that will return. It keeps its partitions until the session
+    /// timeout. Ignored without an instance ID.
     pub returning: bool,
 }
 
@@ -55,10 +55,10 @@ impl crate::Request for LeaveGroupRequest {
     type Response = LeaveGroupResponse;
 }
 
-/// Says that it is done.
+/// Confirms that the member has left.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaveGroupResponse {
-    /// The group's epoch after it.
+    /// The group epoch after the member left.
     pub group_epoch: i64,
 }
 

@@ -6,25 +6,25 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// What a group is doing. A value that is not known stays as it is.
+/// The state of a group. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct GroupState(pub u8);
 
 impl GroupState {
-    /// It has no members; what it has committed is kept.
+    /// The group has no members. Its committed offsets are kept.
     pub const EMPTY: Self = Self(0);
-    /// Every partition is with the member that it is meant for.
+    /// The group is stable: every partition is with its intended member.
     pub const SETTLED: Self = Self(1);
-    /// Partitions are on their way from one member to another.
+    /// The group is rebalancing.
     pub const MOVING: Self = Self(2);
 }
 
-/// Says where to go on.
+/// Selects a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListGroupsRequest {
-    /// From the page before; empty for the first one.
+    /// The cursor from the previous page, or empty for the first page.
     pub cursor: Bytes,
-    /// Most groups in the answer; 0 leaves it to the broker.
+    /// Maximum groups per page. 0 uses the broker's default.
     pub page_groups_max: u32,
 }
 
@@ -60,7 +60,7 @@ impl crate::Request for ListGroupsRequest {
 pub struct ListGroupsResponse {
     /// The groups.
     pub groups: Vec<ListedGroup>,
-    /// Where the next page begins; empty on the last one.
+    /// The cursor for the next page, or empty on the last page.
     pub cursor: Bytes,
 }
 
@@ -87,16 +87,16 @@ impl Message for ListGroupsResponse {
     const ANSWER: bool = true;
 }
 
-/// A group in short.
+/// A summary of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListedGroup {
-    /// The group's name.
+    /// The group name.
     pub group: String,
-    /// 0 stream, 1 queue.
+    /// 0 stream (consumer group), 1 queue (queue group).
     pub kind: GroupKind,
     /// 0 empty, 1 settled, 2 moving.
     pub state: GroupState,
-    /// The group's epoch.
+    /// The group epoch.
     pub epoch: i64,
     /// Number of members.
     pub members: u32,

@@ -6,25 +6,25 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Which offset is wanted. A value that is not known stays as it is.
+/// The kind of offset to look up. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct OffsetKind(pub u8);
 
 impl OffsetKind {
-    /// The first record still kept.
+    /// The oldest retained record.
     pub const EARLIEST: Self = Self(0);
-    /// The high watermark: where the next visible record will be.
+    /// The high watermark, which is the offset of the next visible record.
     pub const LATEST: Self = Self(1);
-    /// The first record whose time is at or after the one given, exact inside batches.
+    /// The first record at or after the given timestamp, even in the middle of a batch.
     pub const TIMESTAMP: Self = Self(2);
-    /// The record with the highest time; the first of several.
+    /// The first record with the highest timestamp.
     pub const MAX_TIMESTAMP: Self = Self(3);
 }
 
-/// Says which offsets are wanted.
+/// Lists the lookups.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListOffsetsRequest {
-    /// One item per offset wanted. The same partition may appear more than once.
+    /// One item per lookup. A partition may appear more than once.
     pub items: Vec<ListOffsetsItem>,
 }
 
@@ -56,7 +56,7 @@ impl crate::Request for ListOffsetsRequest {
 /// Carries the offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListOffsetsResponse {
-    /// One result per item of the request in the same order.
+    /// One result per request item, in the same order.
     pub items: Vec<ListOffsetsResult>,
 }
 
@@ -81,18 +81,18 @@ impl Message for ListOffsetsResponse {
     const ANSWER: bool = true;
 }
 
-/// One offset wanted.
+/// One offset lookup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListOffsetsItem {
-    /// The topic's id from METADATA.
+    /// The topic ID from METADATA.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The epoch the client believes the leader to have; -1 when it does not know.
+    /// The leader epoch that the client knows, or -1 if unknown.
     pub leader_epoch: i32,
     /// 0 earliest, 1 latest, 2 timestamp, 3 max timestamp.
     pub kind: OffsetKind,
-    /// Unix milliseconds; read only when kind is 2.
+    /// Unix milliseconds. Used only if kind is 2.
     pub timestamp_ms: i64,
 }
 
@@ -119,17 +119,17 @@ impl Structure for ListOffsetsItem {
     }
 }
 
-/// One offset found.
+/// The result of one lookup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListOffsetsResult {
-    /// Why there is no answer; code NONE when there is one.
+    /// The error, or code NONE on success.
     pub error: Failure,
-    /// The offset; -1 when no record matches.
+    /// The offset, or -1 if no record matches.
     pub offset: i64,
-    /// Time of the record at the offset for kinds 2 and 3, in Unix milliseconds; else -1.
+    /// The record's timestamp in Unix milliseconds for kinds 2 and 3. Otherwise -1.
     pub timestamp_ms: i64,
-    /// Leader epoch of the record at the offset; the current one when there is no record there;
-    /// -1 when no record matches.
+    /// Leader epoch of the record at the offset, or the current epoch if there is no record there
+    /// yet. -1 if no record matches.
     pub leader_epoch: i32,
 }
 

@@ -6,7 +6,7 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Which topics a METADATA request is about. A value that is not known stays as it is.
+/// The way that a METADATA request selects topics. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TopicSelection(pub u8);
 
@@ -19,19 +19,18 @@ impl TopicSelection {
     pub const IDS: Self = Self(2);
 }
 
-/// Asks about topics and brokers.
+/// Selects the topics.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataRequest {
-    /// Which topics: 0 all, 1 names, 2 ids. 1 with no names asks for the brokers alone.
+    /// 0 all, 1 names, 2 IDs. Use 1 with no names to get only the brokers.
     pub selection: TopicSelection,
     /// Topic names; empty unless selection is 1.
     pub names: Vec<String>,
-    /// Topic ids; empty unless selection is 2.
+    /// Topic IDs; empty unless selection is 2.
     pub ids: Vec<[u8; 16]>,
-    /// Where to go on: the cursor of the previous answer, empty for the first page. Opaque to
-    /// clients.
+    /// The opaque cursor from the previous page, or empty for the first page.
     pub cursor: Bytes,
-    /// Most topics in the answer; 0 leaves it to the broker.
+    /// Maximum topics per page. 0 uses the broker's default.
     pub page_topics_max: u32,
 }
 
@@ -68,20 +67,20 @@ impl crate::Request for MetadataRequest {
     type Response = MetadataResponse;
 }
 
-/// One page of the answer.
+/// One page of the response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataResponse {
-    /// Version of the metadata; it never falls. An answer with a lower one is older and is
-    /// dropped. When it changes between pages, start again for a consistent picture.
+    /// The metadata version, which never decreases. Discard a response with a lower version than
+    /// one already seen. If it changes between pages, restart for a consistent view.
     pub metadata_epoch: u64,
-    /// The cluster.
+    /// The cluster ID.
     pub cluster_id: String,
-    /// Every broker of the cluster; on each page.
+    /// Every broker in the cluster, repeated on each page.
     pub brokers: Vec<MetadataBroker>,
-    /// The topics of this page. A topic that was asked for and cannot be shown has its error set
-    /// and no partitions.
+    /// The topics on this page. A requested topic that is unavailable has an error and no
+    /// partitions.
     pub topics: Vec<MetadataTopic>,
-    /// Names the next page; empty on the last one.
+    /// The cursor for the next page, or empty on the last page.
     pub cursor: Bytes,
 }
 
@@ -114,16 +113,16 @@ impl Message for MetadataResponse {
     const ANSWER: bool = true;
 }
 
-/// A broker with the address where clients reach it.
+/// A broker and its client address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataBroker {
-    /// The broker's node id.
+    /// The broker's node ID.
     pub node_id: u32,
     /// Host name or IP address without brackets.
     pub host: String,
     /// TCP port.
     pub port: u16,
-    /// Its broker.rack; absent when it has none.
+    /// The broker.rack setting. Absent if it is not set.
     pub rack: String,
 }
 
@@ -160,14 +159,13 @@ impl Structure for MetadataBroker {
 /// A topic with its partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataTopic {
-    /// Why the topic cannot be shown; code NONE when it can.
+    /// The error, or code NONE on success.
     pub error: Failure,
-    /// The topic's name; empty when it was asked for by an id that is unknown.
+    /// The topic name, or empty if an unknown ID was requested.
     pub name: String,
-    /// The topic's id, which tells it from a deleted namesake; zeros when it was asked for by a
-    /// name that is unknown.
+    /// The topic ID, or zeros if an unknown name was requested. A recreated topic has a new ID.
     pub topic_id: [u8; 16],
-    /// The partitions 0 to count-1 in order.
+    /// The partitions, indexed by partition number.
     pub partitions: Vec<MetadataPartition>,
 }
 
@@ -192,15 +190,15 @@ impl Structure for MetadataTopic {
     }
 }
 
-/// Says who leads a partition. Its number is its place in the list.
+/// The leader and replicas of a partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataPartition {
-    /// Node id of the leader; 0 when there is none now.
+    /// The leader's node ID, or 0 if there is no leader.
     pub leader: u32,
-    /// Epoch of that leader; rises with each new leader. -1 when the broker does not say, as one
-    /// that is alone: then send -1, or the epoch that an answer of the leader has named.
+    /// The leader epoch, which increases with each new leader. A standalone broker reports -1. In
+    /// that case, send -1 or an epoch from one of the leader's responses.
     pub leader_epoch: i32,
-    /// Node ids of the replicas, ascending.
+    /// Node IDs of the replicas, in ascending order.
     pub replicas: Vec<u32>,
 }
 

@@ -6,10 +6,10 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Asks for an answer.
+/// Asks for a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PingRequest {
-    /// Any number, for example a time; the answer repeats it.
+    /// Any number, such as a timestamp. The response echoes it.
     pub opaque: u64,
 }
 
@@ -38,10 +38,10 @@ impl crate::Request for PingRequest {
     type Response = PingResponse;
 }
 
-/// Repeats the number.
+/// Echoes the number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PingResponse {
-    /// The number of the request.
+    /// The number from the request.
     pub opaque: u64,
 }
 

@@ -6,44 +6,44 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// When a PRODUCE is answered. A value that is not known stays as it is.
+/// The acknowledgment mode of a PRODUCE. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Acks(pub u8);
 
 impl Acks {
-    /// Success is not answered.
+    /// Do not respond on success.
     pub const NONE: Self = Self(0);
-    /// Answered once the topic's durability is reached.
+    /// Respond when the batch has reached the topic's durability level.
     pub const DURABLE: Self = Self(1);
 }
 
-/// How safe an acknowledged record is. A value that is not known stays as it is.
+/// The durability level of an acknowledged record. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Durability(pub u8);
 
 impl Durability {
     /// Accepted in memory.
     pub const NONE: Self = Self(0);
-    /// Written, on a majority when replicated; synced to disk within flush.ms or flush.bytes.
+    /// Written, by a quorum if replicated, and fsynced within flush.ms or flush.bytes.
     pub const BATCH: Self = Self(1);
-    /// Synced to disk, on a majority when replicated.
+    /// Fsynced, by a quorum if replicated.
     pub const SYNC: Self = Self(2);
 }
 
-/// Carries a batch and says where it goes.
+/// Carries a batch and its destination.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProduceRequest {
-    /// The topic's id from METADATA.
+    /// The topic ID from METADATA.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The epoch the client believes the leader to have; -1 when it does not know. A lower one
-    /// than the broker's is FENCED_LEADER_EPOCH, a higher one UNKNOWN_LEADER_EPOCH.
+    /// The leader epoch that the client knows, or -1 if unknown. An epoch below the broker's
+    /// returns FENCED_LEADER_EPOCH, and one above it returns UNKNOWN_LEADER_EPOCH.
     pub leader_epoch: i32,
-    /// 0 none, 1 durable. Other values are INVALID_REQUEST.
+    /// 0 none, 1 durable. Other values return INVALID_REQUEST.
     pub acks: Acks,
-    /// Milliseconds the broker may take to reach the durability; then it answers TIMED_OUT
-    /// although the batch may still be stored. 0 is 30 seconds.
+    /// Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored
+    /// after TIMED_OUT.
     pub timeout_ms: u32,
     /// Exactly one record batch, to the end of the frame.
     pub batch: Bytes,
@@ -85,22 +85,22 @@ impl crate::Request for ProduceRequest {
     type Response = ProduceResponse;
 }
 
-/// Says where the batch went.
+/// Reports where the batch was stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProduceResponse {
-    /// Offset of the batch's first record. For a duplicate it is where the first copy lies.
+    /// Offset of the batch's first record. For a duplicate, it is the offset of the original.
     pub base_offset: i64,
-    /// Unix milliseconds that the broker gave to all records when the topic has
-    /// message.timestamp.type=append; else -1 and the records keep their own times.
+    /// The timestamp that the broker gave all records, in Unix milliseconds, if
+    /// message.timestamp.type=append. Otherwise -1, and the records keep their own timestamps.
     pub append_time_ms: i64,
-    /// Offset of the first record that the partition still keeps.
+    /// Offset of the oldest retained record.
     pub log_start_offset: i64,
-    /// The level the batch has reached: 0 none, 1 batch, 2 sync.
+    /// The level that the batch has reached: 0 none, 1 batch, 2 sync.
     pub durability: Durability,
-    /// True when the batch had been stored before and was not stored again.
+    /// True if the batch was already stored and was not stored again.
     pub duplicate: bool,
-    /// The records that were not stored because their ids are known. They keep their offsets, as
-    /// gaps. Absent when there are none.
+    /// Records that were dropped because of duplicate IDs. Their offsets remain as gaps. Absent
+    /// if there are none.
     pub dropped: Option<DroppedRecords>,
 }
 
@@ -144,10 +144,10 @@ impl Message for ProduceResponse {
     const ANSWER: bool = true;
 }
 
-/// Lists the duplicates of a batch.
+/// Lists the duplicates in a batch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DroppedRecords {
-    /// In the order of the batch.
+    /// The duplicates in batch order.
     pub duplicates: Vec<DuplicateRecord>,
 }
 
@@ -166,12 +166,12 @@ impl Structure for DroppedRecords {
     }
 }
 
-/// Names a record whose id the partition had stored before.
+/// A record whose ID the partition had already stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DuplicateRecord {
-    /// Its place in the batch, from 0.
+    /// Its zero-based position in the batch.
     pub position: u32,
-    /// Where the first record with that id lies.
+    /// Offset of the original record with that ID.
     pub offset: i64,
 }
 

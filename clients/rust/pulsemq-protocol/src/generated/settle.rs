@@ -6,39 +6,38 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// What becomes of a leased record. A value that is not known stays as it is.
+/// The outcome of a leased record. Unknown values are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Settlement(pub u8);
 
 impl Settlement {
-    /// It is done.
+    /// The record was processed.
     pub const ACK: Self = Self(0);
-    /// It is delivered again after the delay, or goes to the dead-letter topic when its attempts
-    /// are used up.
+    /// Retry the record after a delay, or dead-letter it if it has no attempts left.
     pub const NACK: Self = Self(1);
-    /// It goes to the dead-letter topic, whatever attempts are left.
+    /// Dead-letter the record, even if it has attempts left.
     pub const REJECT: Self = Self(2);
-    /// Its lease begins anew.
+    /// Restart the lease.
     pub const EXTEND: Self = Self(3);
-    /// It was not looked at: it is available at once and the delivery does not count.
+    /// Return an unprocessed record. It is available immediately, and the attempt does not count.
     pub const RELEASE: Self = Self(4);
-    /// It is dead without a dead-letter topic, and is taken out. It needs no lease; records that
-    /// are not dead are passed over and not told.
+    /// Remove a dead record that was not dead-lettered. No lease is needed. Records that are not
+    /// dead are silently skipped.
     pub const DISCARD: Self = Self(5);
 }
 
 /// Carries the outcomes for one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettleRequest {
-    /// The group's name.
+    /// The group name.
     pub group: String,
-    /// As in JOIN_GROUP; empty when all outcomes are discard.
+    /// As in JOIN_GROUP. Empty if all outcomes are discard.
     pub member_id: String,
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The outcomes, 1 to 1024, in the order of their offsets; ranges may not overlap.
+    /// 1 to 1024 outcomes in offset order. Ranges must not overlap.
     pub ranges: Vec<SettledRange>,
 }
 
@@ -75,10 +74,10 @@ impl crate::Request for SettleRequest {
     type Response = SettleResponse;
 }
 
-/// Says what took effect.
+/// Reports which outcomes took effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettleResponse {
-    /// One result per range of the request in the same order.
+    /// One result per requested range, in the same order.
     pub ranges: Vec<SettledResult>,
 }
 
@@ -103,22 +102,23 @@ impl Message for SettleResponse {
     const ANSWER: bool = true;
 }
 
-/// Records with one outcome, base up to but not including next.
+/// A range of records with the same outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettledRange {
-    /// The first record.
+    /// Offset of the first record.
     pub base_offset: i64,
-    /// One more than the last record.
+    /// The offset after the last record.
     pub next_offset: i64,
-    /// As leased; 0 for discard.
+    /// The attempt number from LEASED, or 0 for discard.
     pub attempt: u32,
-    /// What becomes of them.
+    /// The outcome.
     pub outcome: Settlement,
-    /// For nack: milliseconds until they are available again; 0 leaves it to the topic's
-    /// back-off, and more than 604800000 is INVALID_TIMEOUT. For extend: the lease's new length;
-    /// 0 takes the one it had, and what is below 100 or above 86400000 is INVALID_TIMEOUT.
+    /// For nack, the retry delay in milliseconds, up to 604800000. 0 uses the topic's backoff.
+    /// For extend, the new lease duration, from 100 to 86400000. 0 keeps the previous duration.
+    /// Other values return INVALID_TIMEOUT.
     pub delay_ms: u32,
-    /// For nack and reject: why, for the dead-letter record; at most 1024 bytes.
+    /// For nack and reject, the reason to store with the dead-lettered record. At most 1024
+    /// bytes.
     pub reason: String,
 }
 
@@ -147,16 +147,15 @@ impl Structure for SettledRange {
     }
 }
 
-/// What became of one range.
+/// The result for one range.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettledResult {
-    /// LEASE_LOST when some of the records were not leased in that attempt; code NONE when all
-    /// were.
+    /// LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE.
     pub error: Failure,
-    /// Records for which the outcome took effect.
+    /// Number of records for which the outcome took effect.
     pub settled: u32,
-    /// Of them, those that are dead where they lie: nobody gets them any more, and their topic
-    /// has no dead-letter topic to keep them.
+    /// How many of those failed permanently in a topic without a dead-letter topic. They stay in
+    /// the log and are not delivered again.
     pub dead: u32,
 }
 

@@ -6,27 +6,27 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// A failure: of a whole request as the payload of an ERROR frame, or of one item inside an
-/// answer. The details are set where the table of errors says so.
+/// A failure of a whole request, as the payload of an ERROR frame, or of one item in a response.
+/// The error table lists the details that each code carries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Failure {
-    /// The number of the error.
+    /// The error code.
     pub code: Code,
-    /// What was given, what is allowed, what to do; for people. Never branch on it.
+    /// A human-readable description. Never branch on it.
     pub text: String,
-    /// Milliseconds to wait before trying again.
+    /// Milliseconds to wait before retrying.
     pub wait_ms: u32,
-    /// Who leads the partition now.
+    /// The partition's current leader.
     pub leader: Option<LeaderHint>,
-    /// Where the log that the client has read ends in this broker's log.
+    /// The point where the client's view diverges from this broker's log.
     pub truncation: Option<Truncation>,
-    /// The offsets that there are.
+    /// The valid offset range.
     pub offsets: Option<OffsetRange>,
-    /// The offsets that cannot be read.
+    /// The unreadable offsets.
     pub damage: Option<DamagedRange>,
-    /// The limit that was passed, in the unit the error's description names.
+    /// The limit that was exceeded, in the unit that the error's description gives.
     pub limit: u64,
-    /// The versions of the command that are served.
+    /// The supported versions of the command.
     pub versions: Option<VersionRange>,
 }
 
@@ -85,11 +85,11 @@ impl Structure for Failure {
 /// The leader of a partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaderHint {
-    /// Node id of the leader; 0 when there is none now.
+    /// The leader's node ID, or 0 if there is no leader.
     pub node_id: u32,
-    /// Its epoch; -1 when unknown.
+    /// The leader epoch, or -1 if unknown.
     pub leader_epoch: i32,
-    /// host:port where clients reach it, IPv6 hosts in brackets; empty when unknown.
+    /// The leader's client address as host:port, with IPv6 hosts in brackets. Empty if unknown.
     pub address: String,
 }
 
@@ -112,13 +112,13 @@ impl Structure for LeaderHint {
     }
 }
 
-/// The point where two logs part.
+/// The point where two logs diverge.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Truncation {
-    /// The largest epoch in the log that is not above the one the client has read.
+    /// The highest epoch in the log that does not exceed the client's last epoch.
     pub epoch: i32,
-    /// One more than the last offset of that epoch. Records the client has read from there on no
-    /// longer exist.
+    /// The offset after that epoch's last record. Records that the client read from this offset
+    /// on no longer exist.
     pub end_offset: i64,
 }
 
@@ -139,7 +139,7 @@ impl Structure for Truncation {
     }
 }
 
-/// Names the offsets a partition holds.
+/// The range of offsets in a partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OffsetRange {
     /// The log start offset.
@@ -165,12 +165,12 @@ impl Structure for OffsetRange {
     }
 }
 
-/// A range of offsets whose records are damaged, base up to but not including next.
+/// A range of offsets whose records are corrupt.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DamagedRange {
-    /// First offset that cannot be read.
+    /// First unreadable offset.
     pub base_offset: i64,
-    /// First offset after it that can be read again.
+    /// First readable offset after the range.
     pub next_offset: i64,
 }
 
@@ -191,7 +191,7 @@ impl Structure for DamagedRange {
     }
 }
 
-/// Names the versions of a command that are served.
+/// The range of supported versions of a command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VersionRange {
     /// Lowest version.
@@ -222,8 +222,8 @@ impl Structure for VersionRange {
 pub struct TopicConfig {
     /// The setting's key.
     pub key: String,
-    /// Its value as text: sizes as "1GB" or a number of bytes, times in milliseconds or as "5ms"
-    /// or "7d".
+    /// The value as text. Sizes are bytes or have a unit, as in "1GB". Durations are milliseconds
+    /// or have a unit, as in "5ms" or "7d".
     pub value: String,
 }
 
@@ -244,12 +244,12 @@ impl Structure for TopicConfig {
     }
 }
 
-/// Names a partition.
+/// Identifies a partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicPartition {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
 }
 
@@ -270,14 +270,14 @@ impl Structure for TopicPartition {
     }
 }
 
-/// Says why one partition was refused.
+/// The error for one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionError {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// What went wrong, with its details.
+    /// The error and its details.
     pub error: Failure,
 }
 
@@ -300,13 +300,13 @@ impl Structure for PartitionError {
     }
 }
 
-/// The partitions that a member of a group may read. Those that it has and that are not in here
-/// it gives up.
+/// The partitions that a group member may read. The member must give up any others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupAssignment {
-    /// Names this assignment in HEARTBEAT. It rises with each change.
+    /// Identifies this assignment in HEARTBEAT. It increases with each change.
     pub version: i64,
-    /// Whether these are all; false while others still have to give some up.
+    /// True if the assignment is complete, and false while other members still have to give up
+    /// partitions.
     pub settled: bool,
     /// The partitions by topic.
     pub topics: Vec<AssignedTopic>,
@@ -334,11 +334,11 @@ impl Structure for GroupAssignment {
 /// A topic with the partitions that a member may read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AssignedTopic {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The topic's name.
+    /// The topic name.
     pub name: String,
-    /// The partitions in the order of their numbers.
+    /// The partitions in ascending order.
     pub partitions: Vec<AssignedPartition>,
 }
 
@@ -364,10 +364,10 @@ impl Structure for AssignedTopic {
 /// A partition that a member may read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AssignedPartition {
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The epoch under which the member has it, for FETCH_OFFSETS and COMMIT_OFFSET. Whoever gets
-    /// it later has a higher one.
+    /// The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each later owner gets a
+    /// higher one.
     pub owner_epoch: i64,
 }
 
@@ -388,20 +388,20 @@ impl Structure for AssignedPartition {
     }
 }
 
-/// A partition that gets other replicas, or another leader.
+/// A change to a partition's replicas or leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionMove {
-    /// The topic's name.
+    /// The topic name.
     pub topic: String,
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The node that leads it now.
+    /// The current leader.
     pub leader: u32,
-    /// The node that is to lead it; 0 when replicas move.
+    /// The target leader, or 0 if replicas are moving.
     pub next_leader: u32,
-    /// The nodes that have it now, ascending.
+    /// The current replica nodes, in ascending order.
     pub replicas: Vec<u32>,
-    /// The nodes that are to have it, ascending.
+    /// The target replica nodes, in ascending order.
     pub next_replicas: Vec<u32>,
 }
 
@@ -430,12 +430,12 @@ impl Structure for PartitionMove {
     }
 }
 
-/// A header of a message that waits.
+/// A header of a scheduled message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledHeader {
-    /// Its name.
+    /// The header name.
     pub key: Bytes,
-    /// Its value.
+    /// The header value.
     pub value: Bytes,
 }
 
@@ -456,18 +456,18 @@ impl Structure for ScheduledHeader {
     }
 }
 
-/// A message that waits for its time.
+/// A message that is scheduled for later delivery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledMessage {
-    /// Unix milliseconds at which it is delivered.
+    /// The delivery time in Unix milliseconds.
     pub due_ms: i64,
-    /// The partition that it goes to; -1 leaves that to its key.
+    /// The target partition, or -1 to partition by key.
     pub partition: i32,
-    /// Its key; empty is none.
+    /// The message key. Empty means no key.
     pub key: Bytes,
-    /// Its value.
+    /// The message value.
     pub value: Bytes,
-    /// Its headers in order, mq-id and other attributes among them.
+    /// The headers in order, including mq-id and other attributes.
     pub headers: Vec<ScheduledHeader>,
 }
 
@@ -494,19 +494,19 @@ impl Structure for ScheduledMessage {
     }
 }
 
-/// Delivers a message at each time of a cron expression.
+/// A schedule that delivers a message whenever a cron expression matches.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecurringSchedule {
-    /// Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages have it in the
-    /// header mq-schedule.
+    /// A name that is unique within the topic: 1 to 128 characters from A-Z a-z 0-9 . _ -.
+    /// Delivered messages carry it in the mq-schedule header.
     pub name: String,
     /// Five fields, or six with seconds first, or a descriptor such as `@daily`.
     pub cron: String,
-    /// A name of the IANA database; empty is UTC.
+    /// An IANA time zone name. Empty means UTC.
     pub time_zone: String,
-    /// What becomes of times that were missed: 0 latest, 1 all, 2 none.
+    /// The policy for missed runs: 0 latest, 1 all, 2 none.
     pub catch_up: CatchUp,
-    /// The next message. Of the reserved headers it may have mq-priority.
+    /// The next message. The only reserved header that it may have is mq-priority.
     pub message: ScheduledMessage,
 }
 

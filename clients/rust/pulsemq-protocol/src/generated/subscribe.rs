@@ -6,20 +6,20 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Makes or changes a subscription.
+/// Creates or changes a subscription.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SubscribeRequest {
-    /// 0 makes a new subscription; else the request id of the SUBSCRIBE that made the one to
-    /// change.
+    /// 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the one
+    /// to change.
     pub subscription: u64,
-    /// Partitions to push from now on. One that is subscribed already and not in remove is
-    /// refused with INVALID_REQUEST.
+    /// Partitions to add. One that is already subscribed and not in remove returns
+    /// INVALID_REQUEST.
     pub add: Vec<SubscribePartition>,
-    /// Partitions to stop. One that is not subscribed is ignored.
+    /// Partitions to remove. One that is not subscribed is ignored.
     pub remove: Vec<TopicPartition>,
-    /// Record bytes added to the subscription's credit.
+    /// Record bytes to add to the credit.
     pub credit_bytes: u64,
-    /// Ends the subscription; add and remove must be empty.
+    /// Close the subscription. Requires add and remove to be empty.
     pub close: bool,
 }
 
@@ -56,12 +56,12 @@ impl crate::Request for SubscribeRequest {
     type Response = SubscribeResponse;
 }
 
-/// Says what could not be subscribed. Partitions without an entry are.
+/// Lists the partitions that could not be added. All others were added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SubscribeResponse {
-    /// The subscription's name.
+    /// The subscription ID.
     pub subscription: u64,
-    /// The partitions of add that were refused and why.
+    /// The rejected partitions with their errors.
     pub errors: Vec<PartitionError>,
 }
 
@@ -88,23 +88,23 @@ impl Message for SubscribeResponse {
     const ANSWER: bool = true;
 }
 
-/// A partition to be pushed.
+/// A partition to subscribe to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SubscribePartition {
-    /// The topic's id from METADATA.
+    /// The topic ID from METADATA.
     pub topic_id: [u8; 16],
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// The epoch the client believes the leader to have; -1 when it does not know. -2 lets a
-    /// follower that keeps up answer, with what it knows to be committed; after any refusal of a
-    /// follower ask the leader.
+    /// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
+    /// return the records that it knows are committed. After any error from a follower, use the
+    /// leader.
     pub leader_epoch: i32,
-    /// Offset of the first record wanted, from the log start offset to the log end offset; from
-    /// the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
+    /// First offset to read. At or above the high watermark, the broker waits. Outside the range
+    /// from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
     pub offset: i64,
-    /// Leader epoch of the last record read; -1 when none.
+    /// Leader epoch of the last record read, or -1 if none.
     pub last_epoch: i32,
-    /// Any number; each DELIVER of this partition repeats it.
+    /// Any number. Every DELIVER for this partition echoes it.
     pub cookie: u32,
 }
 

@@ -2,22 +2,22 @@
 use super::*;
 use crate::wire::{Malformed, recode_as};
 
-/// A command that this crate has layouts of.
+/// A command that this crate supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Command {
-    /// Its name in the documents.
+    /// The name in the protocol reference.
     pub name: &'static str,
-    /// Its number on the wire, without the answer bit.
+    /// The command number, without the response bit.
     pub number: u8,
     /// The lowest version.
     pub version_min: u8,
     /// The highest version.
     pub version_max: u8,
-    /// Whether brokers serve it.
+    /// Whether brokers implement the command.
     pub served: bool,
 }
 
-/// The commands in the order of their numbers.
+/// The commands in numeric order.
 pub const COMMANDS: &[Command] = &[
     Command { name: "HELLO", number: 0, version_min: 1, version_max: 1, served: true },
     Command { name: "AUTH", number: 1, version_min: 1, version_max: 1, served: true },
@@ -64,212 +64,212 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "ERROR", number: 127, version_min: 1, version_max: 1, served: true },
 ];
 
-/// An error code. One that is not known stays as it is, and is not to be tried again.
+/// An error code. Unknown codes are preserved and are not retriable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Code(pub u16);
 
 impl Code {
-    /// No error. Used inside items only; an ERROR frame never carries it.
+    /// No error. Used only inside items, never in an ERROR frame.
     pub const NONE: Self = Self(0);
-    /// The broker failed in a way it has no code for. A bug of the broker. It logs what happened.
+    /// Internal broker error. This is a bug in the broker. Its log has the details.
     pub const INTERNAL: Self = Self(1);
-    /// The broker does not serve this command. The connection stays open.
+    /// The broker does not support this command. The connection stays open.
     pub const UNKNOWN_COMMAND: Self = Self(2);
-    /// The broker does not serve this version of the command. The connection stays open.
+    /// The broker does not support this version of the command. The connection stays open.
     pub const UNSUPPORTED_VERSION: Self = Self(3);
-    /// The request's bytes do not follow the protocol. The text names the field and its place.
-    /// The connection is closed only when the framing itself is broken.
+    /// The request is malformed. The text names the field and its position. The connection is
+    /// closed only if the framing is broken.
     pub const MALFORMED_REQUEST: Self = Self(4);
-    /// The frame is larger than allowed. The limit is the largest value of the length field in
-    /// bytes. The connection is closed.
+    /// The frame is too large. The limit is the maximum value of the length field. The connection
+    /// is closed.
     pub const FRAME_TOO_LARGE: Self = Self(5);
-    /// HELLO has to come first. The connection is closed.
+    /// The first request must be HELLO. The connection is closed.
     pub const HANDSHAKE_REQUIRED: Self = Self(6);
-    /// The connection is not logged in. The broker requires a login, or has refused one. Its
-    /// audit log says why.
+    /// The connection is not authenticated. Authentication is required or has failed. The
+    /// broker's audit log has the reason.
     pub const UNAUTHENTICATED: Self = Self(7);
-    /// The connection has more unanswered than its window allows. The limit is the window in
-    /// bytes. The connection is closed.
+    /// The requests in flight exceed the connection's window. The limit is the window in bytes.
+    /// The connection is closed.
     pub const WINDOW_EXCEEDED: Self = Self(8);
-    /// The broker has no room for the request now. Nothing was done. Try again after the wait.
+    /// The broker is overloaded. The request had no effect. Retry after the wait.
     pub const OVERLOADED: Self = Self(9);
-    /// The request took longer than its timeout. What was asked for may still happen. An
-    /// idempotent producer may safely send again.
+    /// The request timed out. It may still take effect. An idempotent producer can safely resend.
     pub const TIMED_OUT: Self = Self(10);
-    /// The broker is shutting down. Connect to another broker or to this one later.
+    /// The broker is shutting down. Connect to another broker, or retry this one later.
     pub const SHUTTING_DOWN: Self = Self(11);
-    /// A field has a value that is not allowed. The text names the field and what is allowed.
+    /// The request has an invalid field. The text names the field and the allowed values.
     pub const INVALID_REQUEST: Self = Self(12);
-    /// The broker has as many connections as it allows. The limit is a number of connections. The
+    /// The broker has reached its connection limit. The limit is a number of connections. The
     /// connection is closed.
     pub const TOO_MANY_CONNECTIONS: Self = Self(13);
-    /// The connection has as many subscriptions or subscribed partitions as allowed. The limit is
-    /// the number allowed.
+    /// The connection has too many subscriptions or subscribed partitions. The limit is the
+    /// number allowed.
     pub const TOO_MANY_SUBSCRIPTIONS: Self = Self(14);
-    /// Nothing was heard from the client for too long. The connection is closed.
+    /// The connection was idle for too long. The connection is closed.
     pub const CONNECTION_IDLE: Self = Self(15);
-    /// The client does not read what it is sent. The limit is the number of bytes that may wait
-    /// to be read. The connection is closed.
+    /// The client is reading too slowly. The limit is the maximum number of unread bytes. The
+    /// connection is closed.
     pub const SLOW_CONSUMER: Self = Self(16);
-    /// The connection has no such subscription. It was never made or has been closed.
+    /// The subscription does not exist. It was never created on this connection, or it has been
+    /// closed.
     pub const UNKNOWN_SUBSCRIPTION: Self = Self(17);
-    /// The principal lacks a right. The text names the principal, the right and what it is needed
-    /// on. Nothing was done.
+    /// Permission denied. The text names the principal, the permission and the resource. The
+    /// request had no effect.
     pub const NOT_ALLOWED: Self = Self(18);
-    /// The login of the connection has ended. Credentials expired or were removed, or a right to
-    /// read was taken away. The connection is closed; connect and log in anew.
+    /// The connection's authentication is no longer valid. The credentials expired or were
+    /// removed, or a read permission was revoked. The connection is closed. Reconnect and
+    /// authenticate again.
     pub const LOGIN_ENDED: Self = Self(19);
-    /// The topic does not exist. Also answered for an id whose topic has been deleted, even when
-    /// a namesake exists. Refresh the metadata.
+    /// The topic does not exist. Also returned for the ID of a deleted topic, even if its name
+    /// has been reused. Refresh the metadata.
     pub const UNKNOWN_TOPIC: Self = Self(30);
-    /// A topic of this name exists. Nothing was changed.
+    /// The topic already exists. Nothing was changed.
     pub const TOPIC_EXISTS: Self = Self(31);
-    /// The name is not allowed. The text says which names are.
+    /// The name is invalid. The text describes the allowed names.
     pub const INVALID_NAME: Self = Self(32);
-    /// The topic has no such partition. The limit is the topic's number of partitions.
+    /// The topic has no such partition. The limit is the topic's partition count.
     pub const INVALID_PARTITION: Self = Self(33);
-    /// The number of partitions is not allowed. The limit is the largest number allowed.
+    /// The partition count is invalid. The limit is the maximum count.
     pub const INVALID_PARTITION_COUNT: Self = Self(34);
-    /// The number of replicas is not allowed. The limit is the number of brokers there are.
+    /// The replication factor is invalid. The limit is the number of brokers.
     pub const INVALID_REPLICATION_FACTOR: Self = Self(35);
-    /// A topic setting is not allowed. The text names each wrong key and value, and the nearest
-    /// known key.
+    /// A setting is invalid. The text lists each invalid key and value, and the closest known
+    /// key.
     pub const INVALID_CONFIG: Self = Self(36);
-    /// This broker does not lead the partition. Send to the leader; refresh the metadata when it
-    /// is not named.
+    /// This broker does not lead the partition. Send the request to the leader. Refresh the
+    /// metadata if the error does not name one.
     pub const NOT_LEADER: Self = Self(50);
-    /// The request names a leader epoch that has passed. Refresh the metadata and send again.
+    /// The request's leader epoch is out of date. Refresh the metadata and retry.
     pub const FENCED_LEADER_EPOCH: Self = Self(51);
-    /// The request names a leader epoch that this broker has not heard of yet. Send again after a
-    /// moment.
+    /// The request's leader epoch is newer than the broker's. Retry after a short wait.
     pub const UNKNOWN_LEADER_EPOCH: Self = Self(52);
-    /// Records that the client has read no longer exist. The client's policy decides: go on at
-    /// the end offset or tell the application.
+    /// The log was truncated, and messages that the client has read no longer exist. Depending on
+    /// its policy, the client continues at the end offset or reports the error.
     pub const LOG_TRUNCATED: Self = Self(53);
-    /// The partition does not hold this offset. The client's policy decides: go on at the
-    /// earliest or latest offset, or tell the application.
+    /// The offset is out of range. Depending on its policy, the client continues at the earliest
+    /// or latest offset, or reports the error.
     pub const OFFSET_OUT_OF_RANGE: Self = Self(54);
-    /// The partition cannot serve now. It has no leader, is still recovering, or was found
-    /// damaged and is set aside; the text says which.
+    /// The partition is unavailable. It has no leader, is still recovering, or is offline because
+    /// of corruption. The text says which.
     pub const PARTITION_UNAVAILABLE: Self = Self(55);
-    /// Stored records are damaged. The range cannot be read; what is before and after can. Go on
-    /// at its next offset.
+    /// Stored messages are corrupt. Only the reported range is unreadable. Continue at its next
+    /// offset.
     pub const CORRUPT_RECORD: Self = Self(56);
-    /// The batch that was sent is damaged or breaks the layout. Nothing was stored. When only the
-    /// checksum is wrong the bytes changed on the way: sending it a few times more may help.
+    /// The batch is corrupt or malformed. Nothing was stored. A checksum mismatch alone suggests
+    /// corruption in transit, so a few retries may help.
     pub const CORRUPT_BATCH: Self = Self(70);
-    /// The batch is larger than allowed. The limit is in bytes of the batch with its header, or
-    /// of its records after decompression; the text says which. Nothing was stored.
+    /// The batch is too large. The limit is in bytes, either of the batch with its header or of
+    /// its decompressed records. The text says which. Nothing was stored.
     pub const BATCH_TOO_LARGE: Self = Self(71);
-    /// A record's time is too far ahead or negative. The limit is message.timestamp.ahead.max.ms.
-    /// Nothing was stored.
+    /// A timestamp is negative or too far in the future. The limit is
+    /// message.timestamp.ahead.max.ms. Nothing was stored.
     pub const INVALID_TIMESTAMP: Self = Self(72);
-    /// The batch names a codec that does not exist. Nothing was stored.
+    /// The batch's compression is not supported. Nothing was stored.
     pub const UNSUPPORTED_COMPRESSION: Self = Self(73);
-    /// A newer producer with this id has taken over. Nothing was stored. The id is no longer its
-    /// own: it stops, or goes on under a new one.
+    /// A newer producer has taken over this producer ID. Nothing was stored. The producer must
+    /// stop or get a new ID.
     pub const INVALID_PRODUCER_EPOCH: Self = Self(74);
-    /// The batch's sequence does not follow the last one. A batch before it was lost or refused.
+    /// The batch's sequence number is out of order. An earlier batch was lost or rejected.
     /// Nothing was stored.
     pub const OUT_OF_ORDER_SEQUENCE: Self = Self(75);
-    /// The partition knows nothing of this producer and its sequence does not begin at 0. Its
-    /// state was dropped after long idleness. Ask for a new producer id. Whether earlier attempts
-    /// of the batch were stored is not known any more.
+    /// The partition does not know this producer, and its sequence does not start at 0. The
+    /// producer's state expired while it was idle. Get a new producer ID. Earlier attempts of the
+    /// batch may or may not have been stored.
     pub const UNKNOWN_PRODUCER: Self = Self(76);
-    /// The batch was stored before but so long ago that its offset is no longer known. It was not
-    /// stored again.
+    /// The batch is a duplicate, and its original offset is no longer known. It was not stored
+    /// again.
     pub const DUPLICATE_SEQUENCE: Self = Self(77);
     /// The disk is full. Nothing was stored. Reads, trims and deletes still work.
     pub const STORAGE_FULL: Self = Self(90);
     /// The disk failed. Nothing was acknowledged.
     pub const STORAGE_ERROR: Self = Self(91);
-    /// The group does not exist. It was never made, was deleted, or had neither members nor
-    /// commits for offsets.retention.
+    /// The group does not exist. It was never created, was deleted, or had no members or commits
+    /// for offsets.retention.
     pub const UNKNOWN_GROUP: Self = Self(110);
-    /// The group has no such member. It was removed: it was not heard of for its session
-    /// time-out, did not give partitions up in time, or somebody removed it. What it has is no
-    /// longer its own. It may join again, under a new id so that late words of the old membership
-    /// are told from it.
+    /// The group has no such member. The member missed its session timeout, did not give up
+    /// partitions in time, or was removed by an operator. It no longer owns its partitions. It
+    /// can rejoin with a new ID, which distinguishes it from late requests of the old membership.
     pub const UNKNOWN_MEMBER: Self = Self(111);
-    /// Somebody else has taken over. A later owner has the partition, or another process has
-    /// joined under the same instance id. Nothing was changed.
+    /// Another consumer has taken over. The partition has a newer owner, or another process
+    /// joined with the same instance ID. Nothing was changed.
     pub const STALE_EPOCH: Self = Self(112);
-    /// The group has members. Nothing was changed. Stop them first.
+    /// The group has members. Nothing was changed. Stop the members first.
     pub const GROUP_NOT_EMPTY: Self = Self(113);
-    /// The group is of the other kind. A group is a stream group or a queue group while it
-    /// exists.
+    /// The group is of a different kind. A group is either a consumer group or a queue group for
+    /// as long as it exists.
     pub const GROUP_KIND_MISMATCH: Self = Self(114);
-    /// No more fit. The text says what of: members of a group, groups of a coordinator, groups
-    /// that have committed to a partition. The limit is how many there may be.
+    /// A limit on groups or members has been reached. The text says which: members per group,
+    /// groups per coordinator, or groups with commits in a partition. The limit is the maximum
+    /// number.
     pub const GROUP_FULL: Self = Self(115);
-    /// A time-out is missing or outside of what is allowed. The text names the time-out and its
-    /// range in milliseconds; the limit is the nearest value that is allowed.
+    /// A timeout is missing or out of range. The text names the timeout and its range in
+    /// milliseconds. The limit is the closest allowed value.
     pub const INVALID_TIMEOUT: Self = Self(116);
-    /// The records are not leased to the member in this attempt any more. The lease was over, or
-    /// the records were settled before. The late word is harmless and changes nothing.
+    /// The lease for this attempt has ended. The lease expired or the records were already
+    /// settled. The late outcome has no effect.
     pub const LEASE_LOST: Self = Self(117);
 
     /// Its name, whether the same request may succeed later, and what it means.
     pub fn info(self) -> Option<(&'static str, bool, &'static str)> {
         Some(match self {
             Self::NONE => ("NONE", false, "no error"),
-            Self::INTERNAL => ("INTERNAL", false, "the broker failed in a way it has no code for"),
-            Self::UNKNOWN_COMMAND => ("UNKNOWN_COMMAND", false, "the broker does not serve this command"),
-            Self::UNSUPPORTED_VERSION => ("UNSUPPORTED_VERSION", false, "the broker does not serve this version of the command"),
-            Self::MALFORMED_REQUEST => ("MALFORMED_REQUEST", false, "the request's bytes do not follow the protocol"),
-            Self::FRAME_TOO_LARGE => ("FRAME_TOO_LARGE", false, "the frame is larger than allowed"),
-            Self::HANDSHAKE_REQUIRED => ("HANDSHAKE_REQUIRED", false, "HELLO has to come first"),
-            Self::UNAUTHENTICATED => ("UNAUTHENTICATED", false, "the connection is not logged in"),
-            Self::WINDOW_EXCEEDED => ("WINDOW_EXCEEDED", false, "the connection has more unanswered than its window allows"),
-            Self::OVERLOADED => ("OVERLOADED", true, "the broker has no room for the request now"),
-            Self::TIMED_OUT => ("TIMED_OUT", true, "the request took longer than its timeout"),
+            Self::INTERNAL => ("INTERNAL", false, "internal broker error"),
+            Self::UNKNOWN_COMMAND => ("UNKNOWN_COMMAND", false, "the broker does not support this command"),
+            Self::UNSUPPORTED_VERSION => ("UNSUPPORTED_VERSION", false, "the broker does not support this version of the command"),
+            Self::MALFORMED_REQUEST => ("MALFORMED_REQUEST", false, "the request is malformed"),
+            Self::FRAME_TOO_LARGE => ("FRAME_TOO_LARGE", false, "the frame is too large"),
+            Self::HANDSHAKE_REQUIRED => ("HANDSHAKE_REQUIRED", false, "the first request must be HELLO"),
+            Self::UNAUTHENTICATED => ("UNAUTHENTICATED", false, "the connection is not authenticated"),
+            Self::WINDOW_EXCEEDED => ("WINDOW_EXCEEDED", false, "the requests in flight exceed the connection's window"),
+            Self::OVERLOADED => ("OVERLOADED", true, "the broker is overloaded"),
+            Self::TIMED_OUT => ("TIMED_OUT", true, "the request timed out"),
             Self::SHUTTING_DOWN => ("SHUTTING_DOWN", true, "the broker is shutting down"),
-            Self::INVALID_REQUEST => ("INVALID_REQUEST", false, "a field has a value that is not allowed"),
-            Self::TOO_MANY_CONNECTIONS => ("TOO_MANY_CONNECTIONS", true, "the broker has as many connections as it allows"),
-            Self::TOO_MANY_SUBSCRIPTIONS => ("TOO_MANY_SUBSCRIPTIONS", false, "the connection has as many subscriptions or subscribed partitions as allowed"),
-            Self::CONNECTION_IDLE => ("CONNECTION_IDLE", true, "nothing was heard from the client for too long"),
-            Self::SLOW_CONSUMER => ("SLOW_CONSUMER", true, "the client does not read what it is sent"),
-            Self::UNKNOWN_SUBSCRIPTION => ("UNKNOWN_SUBSCRIPTION", false, "the connection has no such subscription"),
-            Self::NOT_ALLOWED => ("NOT_ALLOWED", false, "the principal lacks a right"),
-            Self::LOGIN_ENDED => ("LOGIN_ENDED", true, "the login of the connection has ended"),
+            Self::INVALID_REQUEST => ("INVALID_REQUEST", false, "the request has an invalid field"),
+            Self::TOO_MANY_CONNECTIONS => ("TOO_MANY_CONNECTIONS", true, "the broker has reached its connection limit"),
+            Self::TOO_MANY_SUBSCRIPTIONS => ("TOO_MANY_SUBSCRIPTIONS", false, "the connection has too many subscriptions or subscribed partitions"),
+            Self::CONNECTION_IDLE => ("CONNECTION_IDLE", true, "the connection was idle for too long"),
+            Self::SLOW_CONSUMER => ("SLOW_CONSUMER", true, "the client is reading too slowly"),
+            Self::UNKNOWN_SUBSCRIPTION => ("UNKNOWN_SUBSCRIPTION", false, "the subscription does not exist"),
+            Self::NOT_ALLOWED => ("NOT_ALLOWED", false, "permission denied"),
+            Self::LOGIN_ENDED => ("LOGIN_ENDED", true, "the connection's authentication is no longer valid"),
             Self::UNKNOWN_TOPIC => ("UNKNOWN_TOPIC", false, "the topic does not exist"),
-            Self::TOPIC_EXISTS => ("TOPIC_EXISTS", false, "a topic of this name exists"),
-            Self::INVALID_NAME => ("INVALID_NAME", false, "the name is not allowed"),
+            Self::TOPIC_EXISTS => ("TOPIC_EXISTS", false, "the topic already exists"),
+            Self::INVALID_NAME => ("INVALID_NAME", false, "the name is invalid"),
             Self::INVALID_PARTITION => ("INVALID_PARTITION", false, "the topic has no such partition"),
-            Self::INVALID_PARTITION_COUNT => ("INVALID_PARTITION_COUNT", false, "the number of partitions is not allowed"),
-            Self::INVALID_REPLICATION_FACTOR => ("INVALID_REPLICATION_FACTOR", false, "the number of replicas is not allowed"),
-            Self::INVALID_CONFIG => ("INVALID_CONFIG", false, "a topic setting is not allowed"),
+            Self::INVALID_PARTITION_COUNT => ("INVALID_PARTITION_COUNT", false, "the partition count is invalid"),
+            Self::INVALID_REPLICATION_FACTOR => ("INVALID_REPLICATION_FACTOR", false, "the replication factor is invalid"),
+            Self::INVALID_CONFIG => ("INVALID_CONFIG", false, "a setting is invalid"),
             Self::NOT_LEADER => ("NOT_LEADER", true, "this broker does not lead the partition"),
-            Self::FENCED_LEADER_EPOCH => ("FENCED_LEADER_EPOCH", true, "the request names a leader epoch that has passed"),
-            Self::UNKNOWN_LEADER_EPOCH => ("UNKNOWN_LEADER_EPOCH", true, "the request names a leader epoch that this broker has not heard of yet"),
-            Self::LOG_TRUNCATED => ("LOG_TRUNCATED", false, "records that the client has read no longer exist"),
-            Self::OFFSET_OUT_OF_RANGE => ("OFFSET_OUT_OF_RANGE", false, "the partition does not hold this offset"),
-            Self::PARTITION_UNAVAILABLE => ("PARTITION_UNAVAILABLE", true, "the partition cannot serve now"),
-            Self::CORRUPT_RECORD => ("CORRUPT_RECORD", false, "stored records are damaged"),
-            Self::CORRUPT_BATCH => ("CORRUPT_BATCH", false, "the batch that was sent is damaged or breaks the layout"),
-            Self::BATCH_TOO_LARGE => ("BATCH_TOO_LARGE", false, "the batch is larger than allowed"),
-            Self::INVALID_TIMESTAMP => ("INVALID_TIMESTAMP", false, "a record's time is too far ahead or negative"),
-            Self::UNSUPPORTED_COMPRESSION => ("UNSUPPORTED_COMPRESSION", false, "the batch names a codec that does not exist"),
-            Self::INVALID_PRODUCER_EPOCH => ("INVALID_PRODUCER_EPOCH", false, "a newer producer with this id has taken over"),
-            Self::OUT_OF_ORDER_SEQUENCE => ("OUT_OF_ORDER_SEQUENCE", false, "the batch's sequence does not follow the last one"),
-            Self::UNKNOWN_PRODUCER => ("UNKNOWN_PRODUCER", false, "the partition knows nothing of this producer and its sequence does not begin at 0"),
-            Self::DUPLICATE_SEQUENCE => ("DUPLICATE_SEQUENCE", false, "the batch was stored before but so long ago that its offset is no longer known"),
+            Self::FENCED_LEADER_EPOCH => ("FENCED_LEADER_EPOCH", true, "the request's leader epoch is out of date"),
+            Self::UNKNOWN_LEADER_EPOCH => ("UNKNOWN_LEADER_EPOCH", true, "the request's leader epoch is newer than the broker's"),
+            Self::LOG_TRUNCATED => ("LOG_TRUNCATED", false, "the log was truncated, and messages that the client has read no longer exist"),
+            Self::OFFSET_OUT_OF_RANGE => ("OFFSET_OUT_OF_RANGE", false, "the offset is out of range"),
+            Self::PARTITION_UNAVAILABLE => ("PARTITION_UNAVAILABLE", true, "the partition is unavailable"),
+            Self::CORRUPT_RECORD => ("CORRUPT_RECORD", false, "stored messages are corrupt"),
+            Self::CORRUPT_BATCH => ("CORRUPT_BATCH", false, "the batch is corrupt or malformed"),
+            Self::BATCH_TOO_LARGE => ("BATCH_TOO_LARGE", false, "the batch is too large"),
+            Self::INVALID_TIMESTAMP => ("INVALID_TIMESTAMP", false, "a timestamp is negative or too far in the future"),
+            Self::UNSUPPORTED_COMPRESSION => ("UNSUPPORTED_COMPRESSION", false, "the batch's compression is not supported"),
+            Self::INVALID_PRODUCER_EPOCH => ("INVALID_PRODUCER_EPOCH", false, "a newer producer has taken over this producer ID"),
+            Self::OUT_OF_ORDER_SEQUENCE => ("OUT_OF_ORDER_SEQUENCE", false, "the batch's sequence number is out of order"),
+            Self::UNKNOWN_PRODUCER => ("UNKNOWN_PRODUCER", false, "the partition does not know this producer, and its sequence does not start at 0"),
+            Self::DUPLICATE_SEQUENCE => ("DUPLICATE_SEQUENCE", false, "the batch is a duplicate, and its original offset is no longer known"),
             Self::STORAGE_FULL => ("STORAGE_FULL", true, "the disk is full"),
             Self::STORAGE_ERROR => ("STORAGE_ERROR", true, "the disk failed"),
             Self::UNKNOWN_GROUP => ("UNKNOWN_GROUP", false, "the group does not exist"),
             Self::UNKNOWN_MEMBER => ("UNKNOWN_MEMBER", false, "the group has no such member"),
-            Self::STALE_EPOCH => ("STALE_EPOCH", false, "somebody else has taken over"),
+            Self::STALE_EPOCH => ("STALE_EPOCH", false, "another consumer has taken over"),
             Self::GROUP_NOT_EMPTY => ("GROUP_NOT_EMPTY", false, "the group has members"),
-            Self::GROUP_KIND_MISMATCH => ("GROUP_KIND_MISMATCH", false, "the group is of the other kind"),
-            Self::GROUP_FULL => ("GROUP_FULL", false, "no more fit"),
-            Self::INVALID_TIMEOUT => ("INVALID_TIMEOUT", false, "a time-out is missing or outside of what is allowed"),
-            Self::LEASE_LOST => ("LEASE_LOST", false, "the records are not leased to the member in this attempt any more"),
+            Self::GROUP_KIND_MISMATCH => ("GROUP_KIND_MISMATCH", false, "the group is of a different kind"),
+            Self::GROUP_FULL => ("GROUP_FULL", false, "a limit on groups or members has been reached"),
+            Self::INVALID_TIMEOUT => ("INVALID_TIMEOUT", false, "a timeout is missing or out of range"),
+            Self::LEASE_LOST => ("LEASE_LOST", false, "the lease for this attempt has ended"),
             _ => return None,
         })
     }
 }
 
-/// Reads a message by its name in the golden vectors and writes it again; for tests.
+/// Decodes and re-encodes a message, given its name in the golden vectors. For tests.
 #[doc(hidden)]
 pub fn recode(name: &str, payload: bytes::Bytes) -> Option<Result<bytes::Bytes, Malformed>> {
     Some(match name {

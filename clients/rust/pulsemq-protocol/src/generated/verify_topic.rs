@@ -9,9 +9,9 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifyTopicRequest {
-    /// The topic's name; empty when the id is given.
+    /// The topic name, or empty if the ID is given.
     pub name: String,
-    /// The topic's id; zeros when the name is given. Exactly one of the two is given.
+    /// The topic ID, or zeros if the name is given. Give exactly one of the two.
     pub topic_id: [u8; 16],
 }
 
@@ -42,14 +42,14 @@ impl crate::Request for VerifyTopicRequest {
     type Response = VerifyTopicResponse;
 }
 
-/// Says what will be read.
+/// Describes the data to be verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifyTopicResponse {
-    /// The topic's id.
+    /// The topic ID.
     pub topic_id: [u8; 16],
-    /// The topic's name.
+    /// The topic name.
     pub name: String,
-    /// The partitions 0 to count-1 in order.
+    /// The partitions, indexed by partition number.
     pub partitions: Vec<VerifyPartition>,
 }
 
@@ -78,12 +78,12 @@ impl Message for VerifyTopicResponse {
     const ANSWER: bool = true;
 }
 
-/// A partition that is to be verified. Its number is its place in the list.
+/// A partition to be verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifyPartition {
-    /// Why it is not verified; code NONE when it is.
+    /// The error, or code NONE if verification was queued.
     pub error: Failure,
-    /// Bytes that are read.
+    /// Bytes to be read.
     pub sealed_bytes: u64,
 }
 

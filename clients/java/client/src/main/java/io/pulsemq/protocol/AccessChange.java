@@ -6,15 +6,15 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * One change.
+ * One change to a principal.
  *
- * @param op What is done.
- * @param principal To whom.
- * @param grant Of grant and revoke.
- * @param role Of assign and unassign: role:NAME.
- * @param secret Of set_secret.
- * @param keepOldMs Of set_secret; at most a year.
- * @param quota Of set_quota.
+ * @param op The operation.
+ * @param principal The principal to change.
+ * @param grant For grant and revoke.
+ * @param role For assign and unassign, as role:NAME.
+ * @param secret For set_secret.
+ * @param keepOldMs For set_secret. At most one year.
+ * @param quota For set_quota.
  */
 public record AccessChange(
     int op,
@@ -24,34 +24,34 @@ public record AccessChange(
     AccessSecret secret,
     long keepOldMs,
     AccessQuota quota) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public AccessChange(
       int op,
       String principal) {
     this(op, principal, null, "", null, 0, null);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AccessChange withGrant(AccessGrant grant) {
     return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AccessChange withRole(String role) {
     return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AccessChange withSecret(AccessSecret secret) {
     return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AccessChange withKeepOldMs(long keepOldMs) {
     return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AccessChange withQuota(AccessQuota quota) {
     return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
   }

@@ -6,14 +6,14 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * A right on a name, or on all names that begin with it.
+ * A permission on one name, or on all names with a prefix.
  *
- * @param right What may be done.
- * @param resource With what.
- * @param name Of the topic or group; empty for the cluster.
- * @param prefix It holds for every name that begins with name.
- * @param grantedBy Set by the broker: who gave it.
- * @param grantedMs Set by the broker: when, in Unix milliseconds.
+ * @param right The permission.
+ * @param resource The resource type.
+ * @param name The topic or group name. Empty for the cluster.
+ * @param prefix True if name is a prefix.
+ * @param grantedBy The principal that granted it. Set by the broker.
+ * @param grantedMs When it was granted, in Unix milliseconds. Set by the broker.
  */
 public record AccessGrant(
     int right,
@@ -22,7 +22,7 @@ public record AccessGrant(
     boolean prefix,
     String grantedBy,
     long grantedMs) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public AccessGrant(
       int right,
       int resource,
@@ -31,12 +31,12 @@ public record AccessGrant(
     this(right, resource, name, prefix, "", 0);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AccessGrant withGrantedBy(String grantedBy) {
     return new AccessGrant(right, resource, name, prefix, grantedBy, grantedMs);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AccessGrant withGrantedMs(long grantedMs) {
     return new AccessGrant(right, resource, name, prefix, grantedBy, grantedMs);
   }

@@ -6,14 +6,14 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * A principal with all that is said of it.
+ * A principal with its passwords, roles, grants and quota.
  *
- * @param name With its kind.
- * @param disabled It cannot log in.
- * @param secrets Of a user: at most two, the newer one first.
- * @param roles As role:NAME.
- * @param grants Its own, without those of its roles.
- * @param quota Its bounds.
+ * @param name The name, including its kind.
+ * @param disabled True if it cannot authenticate.
+ * @param secrets A user's password verifiers: at most two, newest first.
+ * @param roles Its roles, as role:NAME.
+ * @param grants Its direct grants, excluding those of its roles.
+ * @param quota Its quota.
  */
 public record AccessPrincipal(
     String name,

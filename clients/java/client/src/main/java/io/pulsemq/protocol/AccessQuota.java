@@ -5,11 +5,11 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * The most that a principal may use of each broker; 0 is no bound.
+ * The limits of a principal on each broker. 0 means unlimited.
  *
- * @param produceBytes Bytes of batches sent in a second; at least 1,024.
- * @param fetchBytes Bytes of batches read in a second; at least 1,024.
- * @param connections Connections at one time.
+ * @param produceBytes Batch bytes produced per second. At least 1,024.
+ * @param fetchBytes Batch bytes consumed per second. At least 1,024.
+ * @param connections Concurrent connections.
  */
 public record AccessQuota(
     long produceBytes,

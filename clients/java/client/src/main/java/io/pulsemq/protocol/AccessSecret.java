@@ -7,14 +7,14 @@ import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 
 /**
- * The SCRAM-SHA-256 verifier of a secret, after 4,096 iterations. The secret itself is never
+ * The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never
  * sent.
  *
  * @param salt 16 bytes.
- * @param storedKey 32 bytes; empty in answers.
- * @param serverKey 32 bytes; empty in answers.
- * @param createdMs Set by the broker, in Unix milliseconds.
- * @param expiresMs Set by the broker: when a replaced secret ends.
+ * @param storedKey 32 bytes. Empty in responses.
+ * @param serverKey 32 bytes. Empty in responses.
+ * @param createdMs Creation time in Unix milliseconds. Set by the broker.
+ * @param expiresMs When a replaced password expires. Set by the broker.
  */
 public record AccessSecret(
     ByteBuffer salt,
@@ -22,7 +22,7 @@ public record AccessSecret(
     ByteBuffer serverKey,
     long createdMs,
     long expiresMs) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public AccessSecret(
       ByteBuffer salt,
       ByteBuffer storedKey,
@@ -30,12 +30,12 @@ public record AccessSecret(
     this(salt, storedKey, serverKey, 0, 0);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AccessSecret withCreatedMs(long createdMs) {
     return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AccessSecret withExpiresMs(long expiresMs) {
     return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs);
   }

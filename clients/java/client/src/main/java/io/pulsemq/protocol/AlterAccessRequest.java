@@ -9,7 +9,7 @@ import java.util.List;
  * Lists the changes.
  *
  * @param changes 1 to 1,000 changes.
- * @param timeoutMs Milliseconds to wait; 0 takes the broker's default.
+ * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  */
 public record AlterAccessRequest(
     List<AccessChange> changes,

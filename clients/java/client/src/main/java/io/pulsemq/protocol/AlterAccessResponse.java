@@ -5,10 +5,10 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says that all were made.
+ * Confirms that all changes were applied.
  *
- * @param firstUser They made the first user: brokers with security.login=auto require logins
- *     from now on.
+ * @param firstUser True if the request created the first user. Brokers with
+ *     security.login=auto now require authentication.
  */
 public record AlterAccessResponse(
     boolean firstUser) {

@@ -6,17 +6,18 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says what to do. Fields that the action does not name are zero or empty.
+ * Describes the operation. Fields that the action does not use are zero or empty.
  *
- * @param action What to do.
- * @param nodeId A node.
- * @param topic A topic's name.
- * @param partition A partition's number.
- * @param replicas Node ids in any order; for a move, as many as the topic has replicas.
- * @param factor A number of replicas: 1 to 7, and at most that of the nodes.
- * @param level A feature level.
- * @param validateOnly Check everything and list the moves, change nothing.
- * @param timeoutMs Milliseconds to wait for the change; 0 takes the broker's default.
+ * @param action The operation.
+ * @param nodeId The node ID.
+ * @param topic The topic name.
+ * @param partition The partition number.
+ * @param replicas Node IDs in any order. A move needs as many as the topic's replication
+ *     factor.
+ * @param factor The replication factor: 1 to 7, and at most the number of nodes.
+ * @param level The feature level.
+ * @param validateOnly Validate the request and list the moves without changing anything.
+ * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  */
 public record AlterClusterRequest(
     int action,

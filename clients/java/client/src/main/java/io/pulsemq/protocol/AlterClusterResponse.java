@@ -6,10 +6,9 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says what follows from it.
+ * Lists the resulting moves.
  *
- * @param moves The first 10,000 moves that are to be expected, those of earlier orders
- *     included.
+ * @param moves The first 10,000 expected moves, including those of earlier operations.
  */
 public record AlterClusterResponse(
     List<PartitionMove> moves) {

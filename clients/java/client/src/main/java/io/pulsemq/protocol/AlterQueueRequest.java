@@ -8,12 +8,12 @@ import java.util.List;
 /**
  * Names the group and the changes.
  *
- * @param group The group's name.
- * @param set Settings to change. A key given twice, also once here and once in unset, is
+ * @param group The group name.
+ * @param set Settings to change. A key that appears twice, in set or unset, returns
  *     INVALID_CONFIG.
- * @param unset Keys that go back to their default.
- * @param validateOnly Check everything, change nothing.
- * @param timeoutMs Milliseconds to wait for the change; 0 takes the broker's default.
+ * @param unset Keys to reset to their defaults.
+ * @param validateOnly Validate the request without changing anything.
+ * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  */
 public record AlterQueueRequest(
     String group,

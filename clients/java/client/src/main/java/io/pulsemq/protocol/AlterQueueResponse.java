@@ -4,7 +4,7 @@ package io.pulsemq.protocol;
 import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
-/** Says that the change is durable. */
+/** Confirms that the change is durable. */
 public record AlterQueueResponse() {
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AlterQueueResponse read(Reader r) {

@@ -8,11 +8,10 @@ import java.util.UUID;
 /**
  * Carries the schedule.
  *
- * @param topicId The id of the schedule topic from METADATA.
- * @param remove Whether to delete the schedule; only its name is read then.
- * @param schedule The schedule. The due_ms of its message is not read.
- * @param timeoutMs Milliseconds to wait until the change is durable; 0 takes the broker's
- *     default.
+ * @param topicId The ID of the schedule topic, from METADATA.
+ * @param remove Delete the schedule. Only its name is read.
+ * @param schedule The schedule. The due_ms of its message is ignored.
+ * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  */
 public record AlterScheduleRequest(
     UUID topicId,

@@ -5,10 +5,10 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says what has changed.
+ * Reports the result.
  *
- * @param existed Whether there was a schedule of that name.
- * @param nextDueMs Unix milliseconds of its next message; -1 after a deletion.
+ * @param existed True if a schedule with that name already existed.
+ * @param nextDueMs The next run time in Unix milliseconds, or -1 after a deletion.
  */
 public record AlterScheduleResponse(
     boolean existed,

@@ -10,16 +10,15 @@ import java.util.UUID;
 /**
  * Names the topic and the changes.
  *
- * @param name The topic's name; empty when the id is given.
- * @param topicId The topic's id; zeros when the name is given. Exactly one of the two is
- *     given.
- * @param set Settings to change. A key given twice, also once here and once in unset, is
+ * @param name The topic name, or empty if the ID is given.
+ * @param topicId The topic ID, or zeros if the name is given. Give exactly one of the two.
+ * @param set Settings to change. A key that appears twice, in set or unset, returns
  *     INVALID_CONFIG.
- * @param unset Keys that go back to the broker's default.
- * @param validateOnly Check everything, change nothing.
- * @param timeoutMs Milliseconds to wait for the change; 0 takes the broker's default.
- * @param partitions The new number of partitions, more than now; absent or 0 leaves it.
- *     Fewer is INVALID_PARTITION_COUNT.
+ * @param unset Keys to reset to the broker's defaults.
+ * @param validateOnly Validate the request without changing anything.
+ * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
+ * @param partitions The new, higher partition count. Absent or 0 keeps the current count. A
+ *     lower count returns INVALID_PARTITION_COUNT.
  */
 public record AlterTopicRequest(
     String name,
@@ -29,7 +28,7 @@ public record AlterTopicRequest(
     boolean validateOnly,
     long timeoutMs,
     long partitions) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public AlterTopicRequest(
       String name,
       UUID topicId,
@@ -40,7 +39,7 @@ public record AlterTopicRequest(
     this(name, topicId, set, unset, validateOnly, timeoutMs, 0);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AlterTopicRequest withPartitions(long partitions) {
     return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions);
   }

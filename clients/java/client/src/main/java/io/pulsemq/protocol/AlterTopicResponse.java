@@ -6,9 +6,9 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * Says what the topic has now.
+ * Describes the topic after the change.
  *
- * @param topicId The topic's id.
+ * @param topicId The topic ID.
  * @param partitions Number of partitions after the change.
  */
 public record AlterTopicResponse(

@@ -7,9 +7,9 @@ import io.pulsemq.wire.Writer;
 /**
  * A partition that a member may read.
  *
- * @param partition The partition's number.
- * @param ownerEpoch The epoch under which the member has it, for FETCH_OFFSETS and
- *     COMMIT_OFFSET. Whoever gets it later has a higher one.
+ * @param partition The partition number.
+ * @param ownerEpoch The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each
+ *     later owner gets a higher one.
  */
 public record AssignedPartition(
     long partition,

@@ -9,9 +9,9 @@ import java.util.UUID;
 /**
  * A topic with the partitions that a member may read.
  *
- * @param topicId The topic's id.
- * @param name The topic's name.
- * @param partitions The partitions in the order of their numbers.
+ * @param topicId The topic ID.
+ * @param name The topic name.
+ * @param partitions The partitions in ascending order.
  */
 public record AssignedTopic(
     UUID topicId,

@@ -6,11 +6,11 @@ import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 
 /**
- * Carries one step of a login.
+ * Carries one authentication step.
  *
- * @param mechanism SCRAM-SHA-256 or BEARER begins a login; empty goes on with the one that
- *     has begun.
- * @param data The message of the mechanism.
+ * @param mechanism SCRAM-SHA-256 or BEARER starts an exchange. Empty continues the current
+ *     one.
+ * @param data The mechanism's message.
  */
 public record AuthRequest(
     String mechanism,

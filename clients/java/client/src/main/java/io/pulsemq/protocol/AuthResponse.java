@@ -9,12 +9,13 @@ import java.nio.ByteBuffer;
 /**
  * Carries the broker's step.
  *
- * @param done The connection is logged in.
- * @param data The message of the mechanism; may be empty.
- * @param principal With done: who the connection is, such as user:billing.
- * @param lifetimeMs With done: in how many milliseconds the token expires. Absent for other
- *     logins.
- * @param brokerVersion With done: the release, which HELLO leaves empty before a login.
+ * @param done True if the connection is now authenticated.
+ * @param data The mechanism's message. May be empty.
+ * @param principal The authenticated principal, such as user:billing. Sent with done.
+ * @param lifetimeMs Milliseconds until the token expires. Sent with done, and only for
+ *     tokens.
+ * @param brokerVersion The broker's release, which HELLO omits before authentication. Sent
+ *     with done.
  */
 public record AuthResponse(
     boolean done,
@@ -22,24 +23,24 @@ public record AuthResponse(
     String principal,
     long lifetimeMs,
     String brokerVersion) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public AuthResponse(
       boolean done,
       ByteBuffer data) {
     this(done, data, "", 0, "");
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AuthResponse withPrincipal(String principal) {
     return new AuthResponse(done, data, principal, lifetimeMs, brokerVersion);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AuthResponse withLifetimeMs(long lifetimeMs) {
     return new AuthResponse(done, data, principal, lifetimeMs, brokerVersion);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public AuthResponse withBrokerVersion(String brokerVersion) {
     return new AuthResponse(done, data, principal, lifetimeMs, brokerVersion);
   }

@@ -7,12 +7,11 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * Names 1 to 1,000 keys and ids, of at most 64 KiB together.
+ * Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
  *
- * @param topicId The id of the schedule topic from METADATA.
- * @param matches What to cancel.
- * @param timeoutMs Milliseconds to wait until the change is durable; 0 takes the broker's
- *     default.
+ * @param topicId The ID of the schedule topic, from METADATA.
+ * @param matches The keys and IDs to cancel.
+ * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  */
 public record CancelScheduledRequest(
     UUID topicId,

@@ -4,7 +4,7 @@ package io.pulsemq.protocol;
 import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
-/** Says that it is durable. */
+/** Confirms that the cancellation is durable. */
 public record CancelScheduledResponse() {
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static CancelScheduledResponse read(Reader r) {

@@ -2,18 +2,18 @@
 package io.pulsemq.protocol;
 
 /**
- * What a recurring schedule delivers of the times that passed in a downtime. A value that is not
- * known stays a number.
+ * The policy for runs of a recurring schedule that were missed during downtime. Unknown values
+ * are preserved as numbers.
  */
 public final class CatchUp {
   private CatchUp() {}
 
-  /** The last of them. */
+  /** Deliver only the latest missed run. */
   public static final int LATEST = 0;
 
-  /** Each of them, in order. */
+  /** Deliver every missed run, in order. */
   public static final int ALL = 1;
 
-  /** Nothing, unless the last of them is at most 10 seconds ago. */
+  /** Deliver nothing, unless the latest missed run is at most 10 seconds old. */
   public static final int NONE = 2;
 }

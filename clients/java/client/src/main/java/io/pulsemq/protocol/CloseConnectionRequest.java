@@ -7,7 +7,7 @@ import io.pulsemq.wire.Writer;
 /**
  * Names the connection.
  *
- * @param connection Its id in the report connections of DESCRIBE_BROKER.
+ * @param connection The connection ID from the connections report of DESCRIBE_BROKER.
  */
 public record CloseConnectionRequest(
     String connection) {

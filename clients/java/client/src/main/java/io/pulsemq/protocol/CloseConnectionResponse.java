@@ -5,9 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says whether it was there.
+ * Reports whether the connection existed.
  *
- * @param closed False when there is no such connection any more.
+ * @param closed False if the connection was already gone.
  */
 public record CloseConnectionResponse(
     boolean closed) {

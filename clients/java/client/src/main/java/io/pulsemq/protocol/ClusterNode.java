@@ -7,13 +7,13 @@ import io.pulsemq.wire.Writer;
 /**
  * A node of the cluster. METADATA has its address and rack.
  *
- * @param nodeId Its id.
- * @param state What it is meant to do.
- * @param heard Whether the answering broker hears it.
- * @param voter Whether it is one of those of whom a majority decides about the metadata.
- * @param levelMax The newest feature level that it read at its last start.
- * @param leaders How many partitions it leads, those of the broker's own topics included.
- * @param replicas How many partitions have a replica there, or are being copied there.
+ * @param nodeId The node ID.
+ * @param state Its administrative state.
+ * @param heard True if this broker currently hears from the node.
+ * @param voter True if the node votes in the metadata quorum.
+ * @param levelMax The highest feature level that the node supported when it last started.
+ * @param leaders Number of partitions that it leads, including those of internal topics.
+ * @param replicas Number of replicas that it hosts or is receiving.
  */
 public record ClusterNode(
     long nodeId,

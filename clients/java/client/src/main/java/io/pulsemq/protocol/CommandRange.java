@@ -5,11 +5,11 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Names the versions of one command that a peer speaks.
+ * The versions of one command that a peer supports.
  *
  * @param command The command number.
- * @param versionMin Lowest version served.
- * @param versionMax Highest version served.
+ * @param versionMin Lowest supported version.
+ * @param versionMax Highest supported version.
  */
 public record CommandRange(
     int command,

@@ -6,18 +6,17 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * How far one partition has been read.
+ * The offset to commit for one partition.
  *
- * @param topicId The topic's id.
- * @param partition The partition's number.
- * @param ownerEpoch Epoch under which the partition was given to the member, or for a seek
- *     one of FENCE_GROUP. Any but the owner's is STALE_EPOCH; for a seek, any that is not
- *     higher.
- * @param offset Offset of the next record to read, from the log start offset to the high
- *     watermark. Others are OFFSET_OUT_OF_RANGE.
- * @param lastEpoch Leader epoch of the last record read; -1 when unknown. Who goes on from
- *     here names it in FETCH or SUBSCRIBE.
- * @param metadata Anything, returned by FETCH_OFFSETS; at most 1024 bytes.
+ * @param topicId The topic ID.
+ * @param partition The partition number.
+ * @param ownerEpoch The epoch from the member's assignment, or from FENCE_GROUP for a seek.
+ *     Returns STALE_EPOCH if it is not the owner's or, for a seek, not higher.
+ * @param offset Offset of the next record to read. Outside the range from the log start
+ *     offset to the high watermark, it returns OFFSET_OUT_OF_RANGE.
+ * @param lastEpoch Leader epoch of the last record read, or -1 if unknown. A consumer that
+ *     resumes here passes it to FETCH or SUBSCRIBE.
+ * @param metadata Any text of up to 1024 bytes. FETCH_OFFSETS returns it.
  */
 public record CommitOffsetItem(
     UUID topicId,

@@ -6,11 +6,11 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says how far the group has come.
+ * Lists the offsets to commit.
  *
- * @param group The group's name.
- * @param seek Set the offset whatever it is now. The owner epoch must be higher than any
- *     that has owned the partition.
+ * @param group The group name.
+ * @param seek Set the offset even if it is lower. The owner epoch must be higher than that
+ *     of every previous owner.
  * @param items One item per partition.
  */
 public record CommitOffsetRequest(

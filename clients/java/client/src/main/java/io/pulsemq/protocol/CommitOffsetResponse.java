@@ -6,9 +6,9 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says what is committed.
+ * Reports the committed offsets.
  *
- * @param items One result per item of the request in the same order.
+ * @param items One result per request item, in the same order.
  */
 public record CommitOffsetResponse(
     List<CommitOffsetResult> items) {

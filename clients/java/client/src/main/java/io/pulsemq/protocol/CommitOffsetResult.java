@@ -5,10 +5,10 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * What became of one partition.
+ * The result for one partition.
  *
- * @param error Why nothing was stored; code NONE when the offset or a newer one is.
- * @param committed The committed offset now; -1 after an error.
+ * @param error The error, or code NONE if this offset or a newer one is stored.
+ * @param committed The current committed offset, or -1 on error.
  */
 public record CommitOffsetResult(
     Failure error,

@@ -6,19 +6,20 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says what to create.
+ * Describes the topic to create.
  *
- * @param name 1 to 249 characters out of a-z, A-Z, 0-9, ".", "_" and "-"; not "." and not
- *     "..". Names beginning with "__pulsemq", "__groups", "__consumer_offsets" and
- *     "__transaction_state" belong to the broker.
- * @param partitions Number of partitions; 0 takes the broker's default.
- * @param replicas Replicas of each partition; 0 takes the broker's default, which may be
- *     more than there are brokers. To ask for more than there are is INVALID_REPLICATION_FACTOR.
- * @param configs Settings that differ from the defaults. A key given twice is
+ * @param name 1 to 249 characters from a-z, A-Z, 0-9, ".", "_" and "-", but not "." or "..".
+ *     The prefixes "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state" are
+ *     reserved.
+ * @param partitions Number of partitions. 0 uses the broker's default.
+ * @param replicas Replication factor. 0 uses the broker's default, which may exceed the
+ *     number of brokers. An explicit value that exceeds it returns INVALID_REPLICATION_FACTOR.
+ * @param configs Settings that override the defaults. A duplicate key returns
  *     INVALID_CONFIG.
- * @param validateOnly Check everything, create nothing. The answer then has an id of zeros.
- * @param timeoutMs Milliseconds to wait until the topic serves, else TIMED_OUT although it
- *     may still appear; 0 takes the broker's default.
+ * @param validateOnly Validate the request without creating the topic. The returned ID is
+ *     all zeros.
+ * @param timeoutMs Milliseconds to wait until the topic is ready. 0 uses the broker's
+ *     default. The topic may still be created after TIMED_OUT.
  */
 public record CreateTopicRequest(
     String name,

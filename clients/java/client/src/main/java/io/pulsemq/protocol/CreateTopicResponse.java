@@ -6,11 +6,11 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * Says what was created.
+ * Describes the new topic.
  *
- * @param topicId The new topic's id.
+ * @param topicId The topic ID.
  * @param partitions Number of partitions.
- * @param replicas Replicas of each partition.
+ * @param replicas The replication factor.
  */
 public record CreateTopicResponse(
     UUID topicId,

@@ -5,11 +5,11 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Replaces the connection's window; the broker sends it. A smaller window counts from the next
- * request; what is already on its way is not punished.
+ * Replaces the connection's window. A smaller window applies from the next request, not to
+ * requests already in flight.
  *
- * @param windowBytes Payload bytes of requests that may be unanswered from now on.
- * @param windowRequests Requests that may be unanswered from now on.
+ * @param windowBytes Maximum payload bytes of requests in flight.
+ * @param windowRequests Maximum number of requests in flight.
  */
 public record CreditPush(
     long windowBytes,

@@ -5,11 +5,11 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Lets a subscription push more; the client sends it. Any request id may be used; a refusal
- * comes as ERROR with that id.
+ * Adds credit to a subscription. Any request ID can be used. A failure returns an ERROR with
+ * that ID.
  *
- * @param subscription The request id of the SUBSCRIBE that made the subscription.
- * @param bytes Record bytes added to the credit, at least 1. The sum saturates at 2^63-1.
+ * @param subscription The request ID of the SUBSCRIBE that created the subscription.
+ * @param bytes Record bytes to add to the credit, at least 1. The total saturates at 2^63-1.
  */
 public record CreditRequest(
     long subscription,

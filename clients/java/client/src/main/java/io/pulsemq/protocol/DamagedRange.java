@@ -5,10 +5,10 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * A range of offsets whose records are damaged, base up to but not including next.
+ * A range of offsets whose records are corrupt.
  *
- * @param baseOffset First offset that cannot be read.
- * @param nextOffset First offset after it that can be read again.
+ * @param baseOffset First unreadable offset.
+ * @param nextOffset First readable offset after the range.
  */
 public record DamagedRange(
     long baseOffset,

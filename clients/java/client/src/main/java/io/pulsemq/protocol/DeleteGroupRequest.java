@@ -7,7 +7,7 @@ import io.pulsemq.wire.Writer;
 /**
  * Names the group.
  *
- * @param group The group's name.
+ * @param group The group name.
  */
 public record DeleteGroupRequest(
     String group) {

@@ -5,9 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says that it is done.
+ * Confirms the deletion.
  *
- * @param epoch The last epoch that the group had.
+ * @param epoch The group's last epoch.
  */
 public record DeleteGroupResponse(
     long epoch) {

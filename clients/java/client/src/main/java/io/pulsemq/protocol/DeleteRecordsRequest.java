@@ -6,16 +6,14 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * Says what to drop.
+ * Names the partition and the offset.
  *
- * @param topicId The topic's id from METADATA.
- * @param partition The partition's number.
- * @param leaderEpoch The epoch the client believes the leader to have; -1 when it does not
- *     know.
- * @param beforeOffset First offset to keep; -1 means the high watermark. Above the high
- *     watermark is OFFSET_OUT_OF_RANGE; at or below the log start it changes nothing.
- * @param timeoutMs Milliseconds to wait until the change is durable; 0 takes the broker's
- *     default.
+ * @param topicId The topic ID from METADATA.
+ * @param partition The partition number.
+ * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown.
+ * @param beforeOffset First offset to keep, or -1 for the high watermark. A higher offset
+ *     returns OFFSET_OUT_OF_RANGE. One at or below the log start offset has no effect.
+ * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  */
 public record DeleteRecordsRequest(
     UUID topicId,

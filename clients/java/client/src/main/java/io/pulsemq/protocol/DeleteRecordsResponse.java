@@ -5,9 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says where the log starts now.
+ * Reports the new start of the log.
  *
- * @param logStartOffset Offset of the first record still kept.
+ * @param logStartOffset Offset of the oldest retained record.
  */
 public record DeleteRecordsResponse(
     long logStartOffset) {

@@ -6,9 +6,9 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * Says what was deleted.
+ * Identifies the deleted topic.
  *
- * @param topicId The id of the deleted topic.
+ * @param topicId The topic ID.
  */
 public record DeleteTopicResponse(
     UUID topicId) {

@@ -10,14 +10,15 @@ import java.util.UUID;
 /**
  * Carries records of one partition.
  *
- * @param topicId The topic's id.
- * @param partition The partition's number.
- * @param cookie The cookie of the SUBSCRIBE that added the partition.
- * @param leaderEpoch Epoch of the leader that sends.
- * @param highWatermark One more than the last offset that consumers may see.
- * @param logStartOffset Offset of the first record still kept.
- * @param error Why no more records of this partition will come. Absent when they will.
- * @param batches Whole record batches one after the other, in the order of their offsets.
+ * @param topicId The topic ID.
+ * @param partition The partition number.
+ * @param cookie The cookie from the SUBSCRIBE that added the partition.
+ * @param leaderEpoch The sender's leader epoch.
+ * @param highWatermark The offset after the last record that consumers can read.
+ * @param logStartOffset Offset of the oldest retained record.
+ * @param error The error that ended delivery from this partition. Absent while delivery
+ *     continues.
+ * @param batches Complete record batches in offset order.
  */
 public record DeliverPush(
     UUID topicId,
@@ -28,7 +29,7 @@ public record DeliverPush(
     long logStartOffset,
     Failure error,
     ByteBuffer batches) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public DeliverPush(
       UUID topicId,
       long partition,
@@ -40,7 +41,7 @@ public record DeliverPush(
     this(topicId, partition, cookie, leaderEpoch, highWatermark, logStartOffset, null, batches);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public DeliverPush withError(Failure error) {
     return new DeliverPush(topicId, partition, cookie, leaderEpoch, highWatermark, logStartOffset, error, batches);
   }

@@ -5,9 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says where to go on.
+ * Selects a page.
  *
- * @param after The last name of the page before; empty for the first one.
+ * @param after The last name on the previous page, or empty for the first page.
  */
 public record DescribeAccessRequest(
     String after) {

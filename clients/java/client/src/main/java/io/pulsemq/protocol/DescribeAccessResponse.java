@@ -8,11 +8,12 @@ import java.util.List;
 /**
  * Carries a page of principals.
  *
- * @param caller The principal of this connection; anonymous where no login is required.
- * @param callerGroups The groups of its token, as group:NAME.
- * @param complete The caller has the right secure, so the pages hold every principal.
- * @param principals The page.
- * @param more Another page follows.
+ * @param caller The connection's principal, or anonymous if authentication is off.
+ * @param callerGroups The groups in the caller's token, as group:NAME.
+ * @param complete True if the caller has the secure permission, so that every principal is
+ *     listed.
+ * @param principals The principals on this page.
+ * @param more True if another page follows.
  */
 public record DescribeAccessResponse(
     String caller,

@@ -9,7 +9,7 @@ import java.nio.ByteBuffer;
  * Names the report.
  *
  * @param report One of status, history, connections, commands, events and settings.
- * @param query A JSON object that narrows history and connections; empty for the others.
+ * @param query A JSON object that filters history and connections. Empty for other reports.
  */
 public record DescribeBrokerRequest(
     String report,

@@ -5,7 +5,7 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says how much to tell.
+ * Selects the level of detail.
  *
  * @param moves Whether to list the moves.
  */

@@ -8,13 +8,13 @@ import java.util.List;
 /**
  * Describes the cluster.
  *
- * @param metadataEpoch Version of the metadata, as in METADATA.
- * @param controller The node that leads the metadata; 0 when the broker knows of none, and
- *     nothing can be changed.
+ * @param metadataEpoch The metadata version, as in METADATA.
+ * @param controller The controller's node ID. 0 means that none is known, so metadata cannot
+ *     be changed.
  * @param level The finalized feature level.
- * @param balancing Whether replicas and leaders are being spread evenly.
- * @param nodes The nodes in the order of their ids.
- * @param moves The first 10,000 moves that run or wait for their turn.
+ * @param balancing True while replicas and leaders are being balanced.
+ * @param nodes The nodes, sorted by ID.
+ * @param moves The first 10,000 running or queued moves.
  */
 public record DescribeClusterResponse(
     long metadataEpoch,

@@ -8,12 +8,12 @@ import java.util.List;
 /**
  * Describes the group.
  *
- * @param kind 0 stream, 1 queue.
+ * @param kind 0 stream (consumer group), 1 queue (queue group).
  * @param state 0 empty, 1 settled, 2 moving.
- * @param epoch The group's epoch.
- * @param emptySinceMs Since when it has no members, in Unix milliseconds; -1 while it has
- *     some.
- * @param members The members in the order of their ids.
+ * @param epoch The group epoch.
+ * @param emptySinceMs When the group became empty, in Unix milliseconds, or -1 if it has
+ *     members.
+ * @param members The members, sorted by ID.
  */
 public record DescribeGroupResponse(
     int kind,

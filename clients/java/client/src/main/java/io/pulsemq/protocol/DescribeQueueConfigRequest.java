@@ -7,8 +7,8 @@ import io.pulsemq.wire.Writer;
 /**
  * Names the group.
  *
- * @param group The group's name; empty asks for the defaults and the names of the groups
- *     that differ from them.
+ * @param group The group name. Empty returns the defaults and the names of the groups that
+ *     override them.
  */
 public record DescribeQueueConfigRequest(
     String group) {

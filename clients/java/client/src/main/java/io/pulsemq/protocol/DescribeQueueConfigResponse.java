@@ -9,7 +9,8 @@ import java.util.List;
  * Lists the settings.
  *
  * @param configs Every setting.
- * @param groups When no group was named: those with settings, ascending.
+ * @param groups The groups with custom settings, sorted by name. Only set if no group was
+ *     named.
  */
 public record DescribeQueueConfigResponse(
     List<QueueConfigEntry> configs,

@@ -6,12 +6,12 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says what is asked for.
+ * Selects the group and partitions.
  *
- * @param group The group's name.
- * @param all Every partition that this broker leads and the group has leased from; items
- *     must be empty.
- * @param items The partitions asked for.
+ * @param group The group name.
+ * @param all Select every partition that this broker leads and the group has leased from.
+ *     Requires items to be empty.
+ * @param items The partitions to describe.
  */
 public record DescribeQueueRequest(
     String group,

@@ -6,10 +6,10 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says how the group stands.
+ * Reports the state of each partition.
  *
- * @param items One result per item of the request in the same order; or one per partition in
- *     the order of topic ids and numbers.
+ * @param items One result per request item, in the same order. With all, results are sorted
+ *     by topic ID and partition.
  */
 public record DescribeQueueResponse(
     List<QueuePartition> items) {

@@ -5,9 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Names a page.
+ * Selects a page.
  *
- * @param afterTopic The last topic of the previous page; empty for the first page.
+ * @param afterTopic The last topic on the previous page, or empty for the first page.
  */
 public record DescribeReplicasRequest(
     String afterTopic) {

@@ -6,10 +6,10 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * One page.
+ * One page of results.
  *
- * @param topics The topics of this page.
- * @param more Whether another page follows.
+ * @param topics The topics on this page.
+ * @param more True if another page follows.
  */
 public record DescribeReplicasResponse(
     List<TopicReplicas> topics,

@@ -7,12 +7,12 @@ import java.nio.ByteBuffer;
 import java.util.UUID;
 
 /**
- * Names a page.
+ * Selects a page.
  *
- * @param topicId The id of the schedule topic from METADATA.
- * @param messagesMax How many messages to list; more than 1,000 is 1,000. With 0 the answer
- *     has no keys, values or headers, of schedules neither.
- * @param cursor That of the previous page; empty for the first.
+ * @param topicId The ID of the schedule topic, from METADATA.
+ * @param messagesMax Maximum number of messages to list, capped at 1,000. With 0, the
+ *     response has no keys, values or headers, even for schedules.
+ * @param cursor The cursor from the previous page, or empty for the first page.
  */
 public record DescribeScheduledRequest(
     UUID topicId,

@@ -8,22 +8,22 @@ import java.nio.ByteBuffer;
 import java.util.List;
 
 /**
- * One page.
+ * One page of results.
  *
- * @param waiting Messages that wait. While cancels_pending is not 0 it may include cancelled
- *     ones.
- * @param waitingBytes About what they take.
- * @param cancelsPending Cancelled keys and ids whose messages are not yet removed from the
- *     disk.
- * @param nextDueMs Unix milliseconds at which the first message behind the cursor is due; -1
- *     when there is none.
- * @param messages In the order of their delivery; never a cancelled one. A page ends early
+ * @param waiting Number of pending messages. It may include canceled ones while
+ *     cancels_pending is not 0.
+ * @param waitingBytes Their approximate size.
+ * @param cancelsPending Canceled keys and IDs whose messages are still on disk.
+ * @param nextDueMs When the first message after the cursor is due, in Unix milliseconds, or
+ *     -1 if there is none.
+ * @param messages The messages in delivery order, excluding canceled ones. A page ends early
  *     at 256 KiB.
- * @param cursor Names the next page; empty on the last.
- * @param schedules All recurring schedules in the order of their names, on the first page.
- * @param inTransit Present while messages that fell due are listed no more, and may not be
- *     in their topic yet.
- * @param nulls Tells null from empty in `messages`. Absent when its lists are empty.
+ * @param cursor The cursor for the next page, or empty on the last page.
+ * @param schedules All recurring schedules, sorted by name. Only on the first page.
+ * @param inTransit Present while due messages are no longer listed but may not have reached
+ *     their topic yet.
+ * @param nulls Distinguishes null from empty in `messages`. Absent if all of its lists are
+ *     empty.
  */
 public record DescribeScheduledResponse(
     long waiting,
@@ -35,7 +35,7 @@ public record DescribeScheduledResponse(
     List<RecurringSchedule> schedules,
     ScheduledTransit inTransit,
     ScheduledNulls nulls) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public DescribeScheduledResponse(
       long waiting,
       long waitingBytes,
@@ -47,12 +47,12 @@ public record DescribeScheduledResponse(
     this(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules, null, null);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public DescribeScheduledResponse withInTransit(ScheduledTransit inTransit) {
     return new DescribeScheduledResponse(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules, inTransit, nulls);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public DescribeScheduledResponse withNulls(ScheduledNulls nulls) {
     return new DescribeScheduledResponse(waiting, waitingBytes, cancelsPending, nextDueMs, messages, cursor, schedules, inTransit, nulls);
   }

@@ -9,11 +9,11 @@ import java.util.UUID;
 /**
  * Describes the topic.
  *
- * @param topicId The topic's id.
- * @param name The topic's name.
- * @param replicas Replicas of each partition.
- * @param partitions The partitions 0 to count-1 in order.
- * @param configs Every setting in the order of its key.
+ * @param topicId The topic ID.
+ * @param name The topic name.
+ * @param replicas The replication factor.
+ * @param partitions The partitions, indexed by partition number.
+ * @param configs Every setting, sorted by key.
  */
 public record DescribeTopicResponse(
     UUID topicId,

@@ -6,9 +6,9 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Lists the duplicates of a batch.
+ * Lists the duplicates in a batch.
  *
- * @param duplicates In the order of the batch.
+ * @param duplicates The duplicates in batch order.
  */
 public record DroppedRecords(
     List<DuplicateRecord> duplicates) {

@@ -5,10 +5,10 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Names a record whose id the partition had stored before.
+ * A record whose ID the partition had already stored.
  *
- * @param position Its place in the batch, from 0.
- * @param offset Where the first record with that id lies.
+ * @param position Its zero-based position in the batch.
+ * @param offset Offset of the original record with that ID.
  */
 public record DuplicateRecord(
     long position,

@@ -6,18 +6,18 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * A failure: of a whole request as the payload of an ERROR frame, or of one item inside an
- * answer. The details are set where the table of errors says so.
+ * A failure of a whole request, as the payload of an ERROR frame, or of one item in a response.
+ * The error table lists the details that each code carries.
  *
- * @param code The number of the error.
- * @param text What was given, what is allowed, what to do; for people. Never branch on it.
- * @param waitMs Milliseconds to wait before trying again.
- * @param leader Who leads the partition now.
- * @param truncation Where the log that the client has read ends in this broker's log.
- * @param offsets The offsets that there are.
- * @param damage The offsets that cannot be read.
- * @param limit The limit that was passed, in the unit the error's description names.
- * @param versions The versions of the command that are served.
+ * @param code The error code.
+ * @param text A human-readable description. Never branch on it.
+ * @param waitMs Milliseconds to wait before retrying.
+ * @param leader The partition's current leader.
+ * @param truncation The point where the client's view diverges from this broker's log.
+ * @param offsets The valid offset range.
+ * @param damage The unreadable offsets.
+ * @param limit The limit that was exceeded, in the unit that the error's description gives.
+ * @param versions The supported versions of the command.
  */
 public record Failure(
     int code,
@@ -29,44 +29,44 @@ public record Failure(
     DamagedRange damage,
     long limit,
     VersionRange versions) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public Failure(
       int code,
       String text) {
     this(code, text, 0, null, null, null, null, 0, null);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public Failure withWaitMs(long waitMs) {
     return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public Failure withLeader(LeaderHint leader) {
     return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public Failure withTruncation(Truncation truncation) {
     return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public Failure withOffsets(OffsetRange offsets) {
     return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public Failure withDamage(DamagedRange damage) {
     return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public Failure withLimit(long limit) {
     return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public Failure withVersions(VersionRange versions) {
     return new Failure(code, text, waitMs, leader, truncation, offsets, damage, limit, versions);
   }

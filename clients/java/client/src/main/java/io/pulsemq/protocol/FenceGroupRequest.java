@@ -7,8 +7,8 @@ import io.pulsemq.wire.Writer;
 /**
  * Names the group.
  *
- * @param group The group's name.
- * @param force Remove the members that there are; else they are GROUP_NOT_EMPTY.
+ * @param group The group name.
+ * @param force Remove any members instead of returning GROUP_NOT_EMPTY.
  */
 public record FenceGroupRequest(
     String group,

@@ -7,7 +7,7 @@ import io.pulsemq.wire.Writer;
 /**
  * Carries the epoch.
  *
- * @param epoch The epoch.
+ * @param epoch The new epoch.
  */
 public record FenceGroupResponse(
     long epoch) {

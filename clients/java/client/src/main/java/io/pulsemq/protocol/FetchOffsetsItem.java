@@ -6,12 +6,12 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * One partition asked for.
+ * One requested partition.
  *
- * @param topicId The topic's id.
- * @param partition The partition's number.
- * @param ownerEpoch Epoch under which the partition is taken over; -1 only asks. A lower one
- *     than the partition has seen for this group is STALE_EPOCH.
+ * @param topicId The topic ID.
+ * @param partition The partition number.
+ * @param ownerEpoch The epoch for taking ownership, or -1 to only read the offset. Returns
+ *     STALE_EPOCH if the partition has seen a higher one for this group.
  */
 public record FetchOffsetsItem(
     UUID topicId,

@@ -6,11 +6,11 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says what is asked for.
+ * Selects the group and partitions.
  *
- * @param group The group's name.
- * @param all Every partition that this broker leads and the group has committed or owned;
- *     items must be empty.
+ * @param group The group name.
+ * @param all Select every partition that this broker leads and the group has committed to or
+ *     owned. Requires items to be empty.
  * @param items One item per partition.
  */
 public record FetchOffsetsRequest(

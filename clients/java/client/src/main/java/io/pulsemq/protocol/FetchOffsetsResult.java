@@ -6,20 +6,19 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * How far one partition has been read.
+ * The committed offset of one partition.
  *
- * @param topicId The topic's id.
- * @param partition The partition's number.
- * @param error Why there is no answer; code NONE when there is one. OFFSET_OUT_OF_RANGE says
- *     that the partition was taken over and no longer holds the committed offset, which is told
- *     all the same.
- * @param committed The committed offset; -1 when there is none.
- * @param lastEpoch As committed; -1 when unknown.
- * @param metadata As committed.
- * @param committedMs When it was committed, in Unix milliseconds; -1 when nothing was.
- * @param ownerEpoch The highest epoch that has owned the partition; -1 for none.
- * @param logStartOffset Offset of the first record still kept; -1 after an error.
- * @param highWatermark One more than the last offset that consumers may see; -1 after an
+ * @param topicId The topic ID.
+ * @param partition The partition number.
+ * @param error The error, or code NONE on success. OFFSET_OUT_OF_RANGE means that ownership
+ *     was taken but the committed offset is no longer in the log. The offset is still returned.
+ * @param committed The committed offset, or -1 if there is none.
+ * @param lastEpoch The committed last_epoch, or -1 if unknown.
+ * @param metadata The committed metadata.
+ * @param committedMs The commit time in Unix milliseconds, or -1 if there is no commit.
+ * @param ownerEpoch The highest owner epoch so far, or -1 if there is none.
+ * @param logStartOffset Offset of the oldest retained record, or -1 on error.
+ * @param highWatermark The offset after the last record that consumers can read, or -1 on
  *     error.
  */
 public record FetchOffsetsResult(

@@ -6,24 +6,25 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * Says what to read.
+ * Selects the records to read.
  *
- * @param topicId The topic's id from METADATA.
- * @param partition The partition's number.
- * @param leaderEpoch The epoch the client believes the leader to have; -1 when it does not
- *     know. -2 lets a follower that keeps up answer, with what it knows to be committed; after
- *     any refusal of a follower ask the leader.
- * @param offset Offset of the first record wanted, from the log start offset to the log end
- *     offset; from the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
- * @param lastEpoch Leader epoch of the last record the client has read (in its batch's
- *     header); -1 when none. When the log has diverged since, the answer is LOG_TRUNCATED.
- * @param minBytes Answer as soon as this many record bytes are there; 0 answers at once.
- * @param maxWaitMs Answer after this many milliseconds with what is there, also with
- *     nothing.
- * @param maxBytes Most record bytes wanted over all frames of the answer; 0 takes the
+ * @param topicId The topic ID from METADATA.
+ * @param partition The partition number.
+ * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown. -2 allows an
+ *     in-sync follower to return the records that it knows are committed. After any error from a
+ *     follower, use the leader.
+ * @param offset First offset to read. At or above the high watermark, the broker waits.
+ *     Outside the range from the log start offset to the log end offset, it returns
+ *     OFFSET_OUT_OF_RANGE.
+ * @param lastEpoch Leader epoch from the header of the last batch read, or -1 if none.
+ *     Returns LOG_TRUNCATED if the log has since diverged.
+ * @param minBytes Respond as soon as this many record bytes are available. 0 responds
+ *     immediately.
+ * @param maxWaitMs Respond after this many milliseconds, even with no records.
+ * @param maxBytes Maximum record bytes across all frames of the response. 0 uses the
  *     broker's limit.
- * @param maxRecords Stop after the batch that reaches this many records; 0 takes the
- *     broker's limit.
+ * @param maxRecords Stop after the batch that reaches this many records. 0 uses the broker's
+ *     limit.
  */
 public record FetchRequest(
     UUID topicId,

@@ -6,15 +6,14 @@ import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 
 /**
- * One chunk of the answer.
+ * One chunk of the response.
  *
- * @param leaderEpoch Epoch of the leader that answers.
- * @param highWatermark One more than the last offset that consumers may see.
- * @param logStartOffset Offset of the first record still kept.
- * @param logEndOffset The next offset to be given out.
- * @param more True when another frame of this answer follows.
- * @param batches Whole record batches one after the other, in the order of their offsets;
- *     may be empty.
+ * @param leaderEpoch The leader epoch.
+ * @param highWatermark The offset after the last record that consumers can read.
+ * @param logStartOffset Offset of the oldest retained record.
+ * @param logEndOffset The offset that the next appended record will get.
+ * @param more True if another frame of this response follows.
+ * @param batches Complete record batches in offset order. May be empty.
  */
 public record FetchResponse(
     int leaderEpoch,

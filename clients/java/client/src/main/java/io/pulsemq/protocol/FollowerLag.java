@@ -5,14 +5,15 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says how far a replica is behind its leader.
+ * The lag of a follower behind its leader.
  *
- * @param nodeId The node that has it.
- * @param voter Whether it counts for the majority; one that is being filled does not.
- * @param inSync Whether it gets new records as they come.
- * @param lagRecords Records that it lacks.
- * @param lagBytes Bytes that it lacks; an estimate.
- * @param lagMs For how many milliseconds it has lacked some.
+ * @param nodeId The follower's node ID.
+ * @param voter True if the follower counts toward the quorum. One that is still being copied
+ *     does not.
+ * @param inSync True if the follower receives new records as they arrive.
+ * @param lagRecords Lag in records.
+ * @param lagBytes Estimated lag in bytes.
+ * @param lagMs Milliseconds for which the follower has been behind.
  */
 public record FollowerLag(
     long nodeId,

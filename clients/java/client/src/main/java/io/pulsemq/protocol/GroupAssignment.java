@@ -6,11 +6,11 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * The partitions that a member of a group may read. Those that it has and that are not in here
- * it gives up.
+ * The partitions that a group member may read. The member must give up any others.
  *
- * @param version Names this assignment in HEARTBEAT. It rises with each change.
- * @param settled Whether these are all; false while others still have to give some up.
+ * @param version Identifies this assignment in HEARTBEAT. It increases with each change.
+ * @param settled True if the assignment is complete, and false while other members still
+ *     have to give up partitions.
  * @param topics The partitions by topic.
  */
 public record GroupAssignment(

@@ -6,18 +6,18 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * A member and what it has.
+ * A group member and its assignment.
  *
- * @param memberId As it joined.
- * @param instanceId As it joined; empty for none.
- * @param clientName As it joined.
- * @param host The address that it joined from.
- * @param memberEpoch The epoch of its membership.
- * @param sessionTimeoutMs As it joined.
- * @param rebalanceTimeoutMs As it joined.
- * @param heardMs Milliseconds since it was last heard of.
- * @param assignment What it may read.
- * @param leaving What it was told to give up and has not yet.
+ * @param memberId As sent in JOIN_GROUP.
+ * @param instanceId As sent in JOIN_GROUP. May be empty.
+ * @param clientName As sent in JOIN_GROUP.
+ * @param host The address that the member joined from.
+ * @param memberEpoch The member epoch.
+ * @param sessionTimeoutMs As sent in JOIN_GROUP.
+ * @param rebalanceTimeoutMs As sent in JOIN_GROUP.
+ * @param heardMs Milliseconds since the member's last contact.
+ * @param assignment The partitions that the member may read.
+ * @param leaving Revoked partitions that the member has not given up yet.
  */
 public record GroupMember(
     String memberId,

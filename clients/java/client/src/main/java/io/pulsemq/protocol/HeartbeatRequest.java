@@ -5,16 +5,16 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says who lives and what it has applied.
+ * Identifies the member and its applied assignment.
  *
- * @param group The group's name.
+ * @param group The group name.
  * @param memberId As in JOIN_GROUP.
- * @param instanceId As in JOIN_GROUP. When another process has joined under it the answer is
- *     STALE_EPOCH.
- * @param memberEpoch From JOIN_GROUP; an older one is STALE_EPOCH.
- * @param applied Version of the last assignment applied; -1 for none.
- * @param waitMs Milliseconds to wait for another assignment; at most a third of the session
- *     time-out is waited.
+ * @param instanceId As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with
+ *     it.
+ * @param memberEpoch From JOIN_GROUP. An older epoch returns STALE_EPOCH.
+ * @param applied Version of the last applied assignment, or -1 if none.
+ * @param waitMs Milliseconds to wait for a new assignment, capped at a third of the session
+ *     timeout.
  */
 public record HeartbeatRequest(
     String group,

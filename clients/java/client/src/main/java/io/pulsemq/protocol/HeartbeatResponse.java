@@ -6,21 +6,21 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says what the member has now.
+ * Carries the member's current assignment.
  *
- * @param groupEpoch Rises whenever the group is shared out anew.
- * @param assignment The partitions; absent while the applied version is the newest.
+ * @param groupEpoch Increases with every rebalance.
+ * @param assignment The new assignment. Absent if the applied version is current.
  */
 public record HeartbeatResponse(
     long groupEpoch,
     GroupAssignment assignment) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public HeartbeatResponse(
       long groupEpoch) {
     this(groupEpoch, null);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public HeartbeatResponse withAssignment(GroupAssignment assignment) {
     return new HeartbeatResponse(groupEpoch, assignment);
   }

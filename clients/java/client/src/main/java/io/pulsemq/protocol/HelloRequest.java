@@ -9,20 +9,19 @@ import java.util.List;
 /**
  * Introduces the client.
  *
- * @param magic The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value is answered
- *     with MALFORMED_REQUEST and the connection is closed.
- * @param clientName What the client calls itself, for logs and metrics, for example
- *     "pulsemq-go". May be empty; at most 255 bytes.
- * @param clientVersion The version of the client, for logs. May be empty; at most 255 bytes.
- * @param commands The command versions the client speaks. Absent when the client does not
- *     say.
+ * @param magic The protocol marker 0x504D5131 ("PMQ1" in ASCII). Any other value returns
+ *     MALFORMED_REQUEST and closes the connection.
+ * @param clientName The client's name for logs and metrics, such as "pulsemq-go". 0 to 255
+ *     bytes.
+ * @param clientVersion The client's version for logs. 0 to 255 bytes.
+ * @param commands The command versions that the client supports. Optional.
  */
 public record HelloRequest(
     long magic,
     String clientName,
     String clientVersion,
     List<CommandRange> commands) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public HelloRequest(
       long magic,
       String clientName,
@@ -30,7 +29,7 @@ public record HelloRequest(
     this(magic, clientName, clientVersion, List.of());
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public HelloRequest withCommands(List<CommandRange> commands) {
     return new HelloRequest(magic, clientName, clientVersion, commands);
   }

@@ -7,28 +7,27 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Introduces the broker and says what it allows.
+ * Introduces the broker and its limits.
  *
  * @param magic The protocol marker 0x504D5131.
- * @param clusterId Identifies the cluster; brokers that answer with another cluster id do
- *     not belong together.
- * @param nodeId The broker that answers. Node ids begin with 1; 0 means "no node"
- *     everywhere.
- * @param brokerVersion The broker's release, for people and logs. Never branch on it, use
- *     the command list and the features.
- * @param commands Every command the broker serves with its lowest and highest version.
- * @param features Names of features beyond the command list that the broker has:
- *     "attributes" when it knows those of messages. A client ignores names it does not know.
- * @param limits What this broker accepts. Larger requests are refused.
- * @param keepaliveMs Milliseconds of silence after which the broker sends a PING. A
- *     connection that stays silent is closed with CONNECTION_IDLE.
- * @param windowBytes Payload bytes of requests that may be unanswered on this connection at
- *     one time. CREDIT changes it.
- * @param windowRequests Requests that may be unanswered on this connection at one time.
- *     CREDIT changes it.
- * @param mechanisms The mechanisms of AUTH. Absent when the broker asks for no login.
- * @param principal With mechanisms: who the connection is already, as by its client
- *     certificate. Absent when it has to log in first.
+ * @param clusterId The cluster ID. Brokers with different cluster IDs belong to different
+ *     clusters.
+ * @param nodeId This broker's node ID. Node IDs start at 1, and 0 always means no node.
+ * @param brokerVersion The broker's release, for display and logs. Detect capabilities with
+ *     commands and features instead.
+ * @param commands Every supported command with its version range.
+ * @param features Capabilities beyond the command list. "attributes" means support for
+ *     message attributes. Ignore unknown names.
+ * @param limits The broker's request limits.
+ * @param keepaliveMs Idle milliseconds before the broker sends a PING. A connection that
+ *     stays idle is closed with CONNECTION_IDLE.
+ * @param windowBytes Maximum payload bytes of requests in flight on this connection. CREDIT
+ *     changes it.
+ * @param windowRequests Maximum number of requests in flight on this connection. CREDIT
+ *     changes it.
+ * @param mechanisms The supported AUTH mechanisms. Absent if authentication is off.
+ * @param principal The principal, if the connection is already authenticated, for example by
+ *     a client certificate. Sent only with mechanisms.
  */
 public record HelloResponse(
     long magic,
@@ -43,7 +42,7 @@ public record HelloResponse(
     long windowRequests,
     List<String> mechanisms,
     String principal) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public HelloResponse(
       long magic,
       String clusterId,
@@ -58,12 +57,12 @@ public record HelloResponse(
     this(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests, List.of(), "");
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public HelloResponse withMechanisms(List<String> mechanisms) {
     return new HelloResponse(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests, mechanisms, principal);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public HelloResponse withPrincipal(String principal) {
     return new HelloResponse(magic, clusterId, nodeId, brokerVersion, commands, features, limits, keepaliveMs, windowBytes, windowRequests, mechanisms, principal);
   }

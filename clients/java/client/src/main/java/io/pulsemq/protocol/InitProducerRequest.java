@@ -4,7 +4,7 @@ package io.pulsemq.protocol;
 import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
-/** Asks for an id. */
+/** Requests a producer ID. */
 public record InitProducerRequest() {
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static InitProducerRequest read(Reader r) {

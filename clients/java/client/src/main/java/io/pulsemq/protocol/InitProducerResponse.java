@@ -5,11 +5,11 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Carries the id.
+ * Carries the producer ID.
  *
- * @param producerId The new producer id; never negative.
- * @param producerEpoch The epoch to begin with. Only clients raise it: the first batch with
- *     a higher one fences the lower ones, and begins at sequence 0 again.
+ * @param producerId The new producer ID. Never negative.
+ * @param producerEpoch The initial epoch. Only clients increase it. The first batch with a
+ *     higher epoch fences lower ones and restarts at sequence 0.
  */
 public record InitProducerResponse(
     long producerId,

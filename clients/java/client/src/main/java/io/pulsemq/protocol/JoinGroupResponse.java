@@ -5,11 +5,11 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says what the member has.
+ * Carries the member's epoch and assignment.
  *
- * @param memberEpoch Names this membership in HEARTBEAT and LEAVE_GROUP.
- * @param groupEpoch Rises whenever the group is shared out anew.
- * @param assignment The partitions.
+ * @param memberEpoch Identifies this membership in HEARTBEAT and LEAVE_GROUP.
+ * @param groupEpoch Increases with every rebalance.
+ * @param assignment The assigned partitions.
  */
 public record JoinGroupResponse(
     long memberEpoch,

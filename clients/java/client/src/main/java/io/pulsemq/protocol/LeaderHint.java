@@ -7,10 +7,10 @@ import io.pulsemq.wire.Writer;
 /**
  * The leader of a partition.
  *
- * @param nodeId Node id of the leader; 0 when there is none now.
- * @param leaderEpoch Its epoch; -1 when unknown.
- * @param address host:port where clients reach it, IPv6 hosts in brackets; empty when
- *     unknown.
+ * @param nodeId The leader's node ID, or 0 if there is no leader.
+ * @param leaderEpoch The leader epoch, or -1 if unknown.
+ * @param address The leader's client address as host:port, with IPv6 hosts in brackets.
+ *     Empty if unknown.
  */
 public record LeaderHint(
     long nodeId,

@@ -8,14 +8,13 @@ import java.util.UUID;
 /**
  * A partition to lease from.
  *
- * @param topicId The topic's id.
- * @param partition The partition's number.
- * @param leaderEpoch The epoch the client believes the leader to have; -1 when it does not
- *     know.
- * @param ownerEpoch From the member's assignment. It is STALE_EPOCH when the group was set
- *     to another offset since.
- * @param startOffset Where the group begins in this partition when it has not begun; -1
- *     begins nothing. Then, and when the partition does not hold the offset, the answer is
+ * @param topicId The topic ID.
+ * @param partition The partition number.
+ * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown.
+ * @param ownerEpoch From the member's assignment. Returns STALE_EPOCH if the group's offset
+ *     has since been reset.
+ * @param startOffset The start offset, used only if the group has no position in this
+ *     partition yet. In that case, -1 or an offset that is not in the log returns
  *     OFFSET_OUT_OF_RANGE.
  */
 public record LeasePartition(

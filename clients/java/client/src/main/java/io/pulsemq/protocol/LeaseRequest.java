@@ -7,24 +7,24 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Makes or changes a subscription.
+ * Creates or changes a subscription.
  *
- * @param subscription 0 makes a new subscription; else the request id of the LEASE that made
- *     the one to change.
- * @param group The group's name; empty when subscription is not 0.
- * @param memberId As in JOIN_GROUP; empty when subscription is not 0.
- * @param add Partitions to lease from. One that is there already is refused with
- *     INVALID_REQUEST.
- * @param remove Partitions to stop. Leases that are out stay until they are settled or over.
- * @param creditRecords Records added to the credit.
- * @param ackTimeoutMs How long leases of the partitions of add last; 0 leaves it to the
- *     topic. Outside of the broker's range is INVALID_TIMEOUT.
- * @param close Ends the subscription and gives its leases back, and the deliveries count;
- *     add and remove must be empty.
- * @param workers For the partitions of add: on how many records the member works at a time;
- *     0 does not say. Of records on their last delivery it is leased no more than so many at a
- *     time from a partition, whatever its credit: were it killed by one, all others that wait
- *     with it would be dead too.
+ * @param subscription 0 creates a subscription. Otherwise, the request ID of the LEASE that
+ *     created the one to change.
+ * @param group The group name. Empty unless subscription is 0.
+ * @param memberId As in JOIN_GROUP. Empty unless subscription is 0.
+ * @param add Partitions to add. One that is already subscribed returns INVALID_REQUEST.
+ * @param remove Partitions to remove. Their leases remain valid until they are settled or
+ *     expire.
+ * @param creditRecords Records to add to the credit.
+ * @param ackTimeoutMs Lease duration for the added partitions. 0 uses the topic's setting. A
+ *     value outside the broker's range returns INVALID_TIMEOUT.
+ * @param close Close the subscription and return its leases, each of which counts as an
+ *     attempt. Requires add and remove to be empty.
+ * @param workers The member's concurrency for the added partitions, or 0 if unspecified.
+ *     Regardless of credit, each partition leases the member at most this many records that are
+ *     on their final attempt. A crash therefore cannot dead-letter records that were only
+ *     prefetched.
  */
 public record LeaseRequest(
     long subscription,
@@ -36,7 +36,7 @@ public record LeaseRequest(
     long ackTimeoutMs,
     boolean close,
     long workers) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public LeaseRequest(
       long subscription,
       String group,
@@ -49,7 +49,7 @@ public record LeaseRequest(
     this(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, 0);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public LeaseRequest withWorkers(long workers) {
     return new LeaseRequest(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, workers);
   }

@@ -6,10 +6,10 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says what could not be subscribed. Partitions without an entry are.
+ * Lists the partitions that could not be added. All others were added.
  *
- * @param subscription The subscription's name.
- * @param errors The partitions of add that were refused and why.
+ * @param subscription The subscription ID.
+ * @param errors The rejected partitions with their errors.
  */
 public record LeaseResponse(
     long subscription,

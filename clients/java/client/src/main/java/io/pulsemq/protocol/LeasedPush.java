@@ -11,13 +11,14 @@ import java.util.UUID;
 /**
  * Carries leased records of one partition.
  *
- * @param topicId The topic's id.
- * @param partition The partition's number.
- * @param leaderEpoch Epoch of the leader that sends.
- * @param timeoutMs Milliseconds from the sending until the leases are over.
- * @param leases The records, in the order of their offsets.
- * @param error Why no more records of this partition will come. Absent when they will.
- * @param batches Record batches one after the other, in the order of their offsets.
+ * @param topicId The topic ID.
+ * @param partition The partition number.
+ * @param leaderEpoch The sender's leader epoch.
+ * @param timeoutMs Lease duration in milliseconds, counted from when the frame was sent.
+ * @param leases The leased records in offset order.
+ * @param error The error that ended delivery from this partition. Absent while delivery
+ *     continues.
+ * @param batches Record batches in offset order.
  */
 public record LeasedPush(
     UUID topicId,
@@ -27,7 +28,7 @@ public record LeasedPush(
     List<LeasedRange> leases,
     Failure error,
     ByteBuffer batches) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public LeasedPush(
       UUID topicId,
       long partition,
@@ -38,7 +39,7 @@ public record LeasedPush(
     this(topicId, partition, leaderEpoch, timeoutMs, leases, null, batches);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public LeasedPush withError(Failure error) {
     return new LeasedPush(topicId, partition, leaderEpoch, timeoutMs, leases, error, batches);
   }

@@ -6,20 +6,20 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * Records that are leased together, base up to but not including next.
+ * A range of records that are leased together.
  *
- * @param baseOffset The first record.
- * @param nextOffset One more than the last record.
- * @param attempt How often they have been delivered, with this time; 1 at first.
- * @param last This is their last delivery: when it fails, or the member goes away, they are
- *     dead.
+ * @param baseOffset Offset of the first record.
+ * @param nextOffset The offset after the last record.
+ * @param attempt The attempt number of this delivery, starting at 1.
+ * @param last True on the final attempt. If it fails or the member disconnects, the records
+ *     fail permanently.
  */
 public record LeasedRange(
     long baseOffset,
     long nextOffset,
     long attempt,
     boolean last) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public LeasedRange(
       long baseOffset,
       long nextOffset,
@@ -27,7 +27,7 @@ public record LeasedRange(
     this(baseOffset, nextOffset, attempt, false);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public LeasedRange withLast(boolean last) {
     return new LeasedRange(baseOffset, nextOffset, attempt, last);
   }

@@ -5,14 +5,14 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says who leaves.
+ * Identifies the member.
  *
- * @param group The group's name.
+ * @param group The group name.
  * @param memberId As in JOIN_GROUP.
  * @param instanceId As in JOIN_GROUP.
  * @param memberEpoch From JOIN_GROUP.
- * @param returning A static member that comes back: its partitions stay its own until the
- *     session time-out has passed. Without an instance id it means nothing.
+ * @param returning True for a static member that will return. It keeps its partitions until
+ *     the session timeout. Ignored without an instance ID.
  */
 public record LeaveGroupRequest(
     String group,

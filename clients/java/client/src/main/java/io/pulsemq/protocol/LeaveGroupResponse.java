@@ -5,9 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says that it is done.
+ * Confirms that the member has left.
  *
- * @param groupEpoch The group's epoch after it.
+ * @param groupEpoch The group epoch after the member left.
  */
 public record LeaveGroupResponse(
     long groupEpoch) {

@@ -5,23 +5,21 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Lists the bounds that the broker holds each connection to.
+ * The limits that the broker enforces on each connection.
  *
- * @param frameBytesMax Largest value of a frame's length field. Only PRODUCE may use it: the
- *     payload of any other request has at most 2,035,712 bytes.
- * @param batchBytesMax Largest record batch in bytes with its header. A topic may allow less
- *     (max.message.bytes).
- * @param batchRecordsMax Most records in one batch.
- * @param fetchBytesMax Most record bytes one FETCH asks for; larger values are treated as
- *     this one.
- * @param fetchRecordsMax Most records one FETCH asks for; larger values are treated as this
- *     one.
- * @param fetchWaitMsMax Longest long-poll in milliseconds; larger values are treated as this
- *     one.
- * @param producerBatchesInFlightMax Batches per producer and partition whose sequences the
- *     broker remembers. An idempotent producer keeps at most this many unanswered per partition.
- * @param subscriptionsMax Open subscriptions per connection.
- * @param subscriptionPartitionsMax Partitions per subscription.
+ * @param frameBytesMax Maximum value of a frame's length field. Only PRODUCE can be this
+ *     large. Other request payloads are limited to 2,035,712 bytes.
+ * @param batchBytesMax Maximum size of a record batch, including its header. A topic's
+ *     max.message.bytes may be lower.
+ * @param batchRecordsMax Maximum records per batch.
+ * @param fetchBytesMax Maximum record bytes per FETCH. Larger values are capped.
+ * @param fetchRecordsMax Maximum records per FETCH. Larger values are capped.
+ * @param fetchWaitMsMax Maximum long-poll time in milliseconds. Larger values are capped.
+ * @param producerBatchesInFlightMax Number of batches whose sequences the broker remembers
+ *     per producer and partition. An idempotent producer must not have more in flight per
+ *     partition.
+ * @param subscriptionsMax Maximum open subscriptions per connection.
+ * @param subscriptionPartitionsMax Maximum partitions per subscription.
  */
 public record Limits(
     long frameBytesMax,

@@ -6,10 +6,10 @@ import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 
 /**
- * Says where to go on.
+ * Selects a page.
  *
- * @param cursor From the page before; empty for the first one.
- * @param pageGroupsMax Most groups in the answer; 0 leaves it to the broker.
+ * @param cursor The cursor from the previous page, or empty for the first page.
+ * @param pageGroupsMax Maximum groups per page. 0 uses the broker's default.
  */
 public record ListGroupsRequest(
     ByteBuffer cursor,

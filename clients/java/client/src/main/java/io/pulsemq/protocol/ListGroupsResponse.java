@@ -10,7 +10,7 @@ import java.util.List;
  * Carries a page of groups.
  *
  * @param groups The groups.
- * @param cursor Where the next page begins; empty on the last one.
+ * @param cursor The cursor for the next page, or empty on the last page.
  */
 public record ListGroupsResponse(
     List<ListedGroup> groups,

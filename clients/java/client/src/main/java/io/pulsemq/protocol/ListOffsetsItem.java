@@ -6,14 +6,13 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * One offset wanted.
+ * One offset lookup.
  *
- * @param topicId The topic's id from METADATA.
- * @param partition The partition's number.
- * @param leaderEpoch The epoch the client believes the leader to have; -1 when it does not
- *     know.
+ * @param topicId The topic ID from METADATA.
+ * @param partition The partition number.
+ * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown.
  * @param kind 0 earliest, 1 latest, 2 timestamp, 3 max timestamp.
- * @param timestampMs Unix milliseconds; read only when kind is 2.
+ * @param timestampMs Unix milliseconds. Used only if kind is 2.
  */
 public record ListOffsetsItem(
     UUID topicId,

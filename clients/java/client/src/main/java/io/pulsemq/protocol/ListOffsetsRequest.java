@@ -6,9 +6,9 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says which offsets are wanted.
+ * Lists the lookups.
  *
- * @param items One item per offset wanted. The same partition may appear more than once.
+ * @param items One item per lookup. A partition may appear more than once.
  */
 public record ListOffsetsRequest(
     List<ListOffsetsItem> items) {

@@ -8,7 +8,7 @@ import java.util.List;
 /**
  * Carries the offsets.
  *
- * @param items One result per item of the request in the same order.
+ * @param items One result per request item, in the same order.
  */
 public record ListOffsetsResponse(
     List<ListOffsetsResult> items) {

@@ -5,14 +5,14 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * One offset found.
+ * The result of one lookup.
  *
- * @param error Why there is no answer; code NONE when there is one.
- * @param offset The offset; -1 when no record matches.
- * @param timestampMs Time of the record at the offset for kinds 2 and 3, in Unix
- *     milliseconds; else -1.
- * @param leaderEpoch Leader epoch of the record at the offset; the current one when there is
- *     no record there; -1 when no record matches.
+ * @param error The error, or code NONE on success.
+ * @param offset The offset, or -1 if no record matches.
+ * @param timestampMs The record's timestamp in Unix milliseconds for kinds 2 and 3.
+ *     Otherwise -1.
+ * @param leaderEpoch Leader epoch of the record at the offset, or the current epoch if there
+ *     is no record there yet. -1 if no record matches.
  */
 public record ListOffsetsResult(
     Failure error,

@@ -5,12 +5,12 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * A group in short.
+ * A summary of a group.
  *
- * @param group The group's name.
- * @param kind 0 stream, 1 queue.
+ * @param group The group name.
+ * @param kind 0 stream (consumer group), 1 queue (queue group).
  * @param state 0 empty, 1 settled, 2 moving.
- * @param epoch The group's epoch.
+ * @param epoch The group epoch.
  * @param members Number of members.
  */
 public record ListedGroup(

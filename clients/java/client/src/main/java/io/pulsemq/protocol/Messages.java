@@ -7,15 +7,15 @@ import java.util.Map;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 
-/** How each message is read and written, by its name in the golden vectors. */
+/** The codec of each message, keyed by its name in the golden vectors. */
 public final class Messages {
   private Messages() {}
 
   /**
-   * The two ways of a message.
+   * The decoder and encoder of a message.
    *
-   * @param read from a payload
-   * @param write to a payload
+   * @param read decodes a payload
+   * @param write encodes a payload
    */
   public record Codec<T>(Function<Reader, T> read, BiConsumer<T, Writer> write) {}
 

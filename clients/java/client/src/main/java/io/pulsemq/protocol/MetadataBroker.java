@@ -6,19 +6,19 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * A broker with the address where clients reach it.
+ * A broker and its client address.
  *
- * @param nodeId The broker's node id.
+ * @param nodeId The broker's node ID.
  * @param host Host name or IP address without brackets.
  * @param port TCP port.
- * @param rack Its broker.rack; absent when it has none.
+ * @param rack The broker.rack setting. Absent if it is not set.
  */
 public record MetadataBroker(
     long nodeId,
     String host,
     int port,
     String rack) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public MetadataBroker(
       long nodeId,
       String host,
@@ -26,7 +26,7 @@ public record MetadataBroker(
     this(nodeId, host, port, "");
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public MetadataBroker withRack(String rack) {
     return new MetadataBroker(nodeId, host, port, rack);
   }

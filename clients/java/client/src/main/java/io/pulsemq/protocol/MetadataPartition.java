@@ -6,13 +6,12 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says who leads a partition. Its number is its place in the list.
+ * The leader and replicas of a partition.
  *
- * @param leader Node id of the leader; 0 when there is none now.
- * @param leaderEpoch Epoch of that leader; rises with each new leader. -1 when the broker
- *     does not say, as one that is alone: then send -1, or the epoch that an answer of the
- *     leader has named.
- * @param replicas Node ids of the replicas, ascending.
+ * @param leader The leader's node ID, or 0 if there is no leader.
+ * @param leaderEpoch The leader epoch, which increases with each new leader. A standalone
+ *     broker reports -1. In that case, send -1 or an epoch from one of the leader's responses.
+ * @param replicas Node IDs of the replicas, in ascending order.
  */
 public record MetadataPartition(
     long leader,

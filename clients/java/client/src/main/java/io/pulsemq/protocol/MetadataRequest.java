@@ -8,15 +8,13 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * Asks about topics and brokers.
+ * Selects the topics.
  *
- * @param selection Which topics: 0 all, 1 names, 2 ids. 1 with no names asks for the brokers
- *     alone.
+ * @param selection 0 all, 1 names, 2 IDs. Use 1 with no names to get only the brokers.
  * @param names Topic names; empty unless selection is 1.
- * @param ids Topic ids; empty unless selection is 2.
- * @param cursor Where to go on: the cursor of the previous answer, empty for the first page.
- *     Opaque to clients.
- * @param pageTopicsMax Most topics in the answer; 0 leaves it to the broker.
+ * @param ids Topic IDs; empty unless selection is 2.
+ * @param cursor The opaque cursor from the previous page, or empty for the first page.
+ * @param pageTopicsMax Maximum topics per page. 0 uses the broker's default.
  */
 public record MetadataRequest(
     int selection,

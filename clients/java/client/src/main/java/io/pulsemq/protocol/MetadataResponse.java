@@ -7,16 +7,16 @@ import java.nio.ByteBuffer;
 import java.util.List;
 
 /**
- * One page of the answer.
+ * One page of the response.
  *
- * @param metadataEpoch Version of the metadata; it never falls. An answer with a lower one
- *     is older and is dropped. When it changes between pages, start again for a consistent
- *     picture.
- * @param clusterId The cluster.
- * @param brokers Every broker of the cluster; on each page.
- * @param topics The topics of this page. A topic that was asked for and cannot be shown has
- *     its error set and no partitions.
- * @param cursor Names the next page; empty on the last one.
+ * @param metadataEpoch The metadata version, which never decreases. Discard a response with
+ *     a lower version than one already seen. If it changes between pages, restart for a
+ *     consistent view.
+ * @param clusterId The cluster ID.
+ * @param brokers Every broker in the cluster, repeated on each page.
+ * @param topics The topics on this page. A requested topic that is unavailable has an error
+ *     and no partitions.
+ * @param cursor The cursor for the next page, or empty on the last page.
  */
 public record MetadataResponse(
     long metadataEpoch,

@@ -9,11 +9,11 @@ import java.util.UUID;
 /**
  * A topic with its partitions.
  *
- * @param error Why the topic cannot be shown; code NONE when it can.
- * @param name The topic's name; empty when it was asked for by an id that is unknown.
- * @param topicId The topic's id, which tells it from a deleted namesake; zeros when it was
- *     asked for by a name that is unknown.
- * @param partitions The partitions 0 to count-1 in order.
+ * @param error The error, or code NONE on success.
+ * @param name The topic name, or empty if an unknown ID was requested.
+ * @param topicId The topic ID, or zeros if an unknown name was requested. A recreated topic
+ *     has a new ID.
+ * @param partitions The partitions, indexed by partition number.
  */
 public record MetadataTopic(
     Failure error,

@@ -5,7 +5,7 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Names the offsets a partition holds.
+ * The range of offsets in a partition.
  *
  * @param earliest The log start offset.
  * @param latest The high watermark.

@@ -7,18 +7,18 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * A partition with its offsets. Its number is its place in the list.
+ * A partition with its offsets.
  *
- * @param error Why the offsets are not known here; code NONE when they are, else they are -1
- *     and the size is 0.
- * @param leader Node id of the leader; 0 when there is none now.
- * @param leaderEpoch Epoch of that leader; -1 when unknown.
- * @param replicas Node ids of the replicas, ascending.
- * @param logStartOffset Offset of the first record still kept.
- * @param highWatermark One more than the last offset that consumers may see.
- * @param logEndOffset The next offset to be given out.
- * @param sizeBytes Bytes the partition occupies on the leader's disk.
- * @param storage How whole its stored records are known to be.
+ * @param error The error, or code NONE on success. On error, the offsets are -1 and the size
+ *     is 0.
+ * @param leader The leader's node ID, or 0 if there is no leader.
+ * @param leaderEpoch The leader epoch, or -1 if unknown.
+ * @param replicas Node IDs of the replicas, in ascending order.
+ * @param logStartOffset Offset of the oldest retained record.
+ * @param highWatermark The offset after the last record that consumers can read.
+ * @param logEndOffset The offset that the next appended record will get.
+ * @param sizeBytes The partition's size on the leader's disk.
+ * @param storage The integrity of the stored records.
  */
 public record PartitionDescription(
     Failure error,
@@ -30,7 +30,7 @@ public record PartitionDescription(
     long logEndOffset,
     long sizeBytes,
     PartitionStorage storage) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public PartitionDescription(
       Failure error,
       long leader,
@@ -43,7 +43,7 @@ public record PartitionDescription(
     this(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, null);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public PartitionDescription withStorage(PartitionStorage storage) {
     return new PartitionDescription(error, leader, leaderEpoch, replicas, logStartOffset, highWatermark, logEndOffset, sizeBytes, storage);
   }

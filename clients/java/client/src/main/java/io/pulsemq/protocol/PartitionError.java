@@ -6,11 +6,11 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * Says why one partition was refused.
+ * The error for one partition.
  *
- * @param topicId The topic's id.
- * @param partition The partition's number.
- * @param error What went wrong, with its details.
+ * @param topicId The topic ID.
+ * @param partition The partition number.
+ * @param error The error and its details.
  */
 public record PartitionError(
     UUID topicId,

@@ -6,14 +6,14 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * A partition that gets other replicas, or another leader.
+ * A change to a partition's replicas or leader.
  *
- * @param topic The topic's name.
- * @param partition The partition's number.
- * @param leader The node that leads it now.
- * @param nextLeader The node that is to lead it; 0 when replicas move.
- * @param replicas The nodes that have it now, ascending.
- * @param nextReplicas The nodes that are to have it, ascending.
+ * @param topic The topic name.
+ * @param partition The partition number.
+ * @param leader The current leader.
+ * @param nextLeader The target leader, or 0 if replicas are moving.
+ * @param replicas The current replica nodes, in ascending order.
+ * @param nextReplicas The target replica nodes, in ascending order.
  */
 public record PartitionMove(
     String topic,

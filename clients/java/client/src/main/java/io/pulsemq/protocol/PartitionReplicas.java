@@ -6,14 +6,14 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * The replicas of a partition. Its number is its place in the list.
+ * The replicas of a partition.
  *
- * @param served Whether the answering broker leads and serves it. If not, the size is 0 and
- *     there are no followers.
- * @param leaderEpoch Epoch of its leader; -1 when unknown.
- * @param replicas Node ids of the replicas that count, ascending.
- * @param sizeBytes Bytes the partition occupies on the leader's disk.
- * @param followers The other replicas, and those that are being filled.
+ * @param served True if this broker leads and serves the partition. Otherwise, the size is 0
+ *     and there are no followers.
+ * @param leaderEpoch The leader epoch, or -1 if unknown.
+ * @param replicas Node IDs of the voting replicas, in ascending order.
+ * @param sizeBytes The partition's size on the leader's disk.
+ * @param followers The other replicas, including those that are still being copied.
  */
 public record PartitionReplicas(
     boolean served,

@@ -6,15 +6,15 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says what the leader knows of a partition's stored records.
+ * The integrity of a partition's stored records, as known to its leader.
  *
- * @param verifiedMs All that was sealed then, in Unix milliseconds, has been read again and
- *     verified since; -1 when unknown.
- * @param verifying Whether a verification that VERIFY_TOPIC asked for has not ended yet.
+ * @param verifiedMs All data that was sealed at this time, in Unix milliseconds, has since
+ *     been verified. -1 if unknown.
+ * @param verifying True while a verification requested by VERIFY_TOPIC is pending or
+ *     running.
  * @param sealedBytes Bytes that a verification reads.
- * @param damagesTotal How many damaged ranges are known; more than are listed when there are
- *     very many.
- * @param damages The damaged ranges in ascending order.
+ * @param damagesTotal Number of known corrupt ranges. It can exceed the number listed.
+ * @param damages The corrupt ranges, in ascending order.
  */
 public record PartitionStorage(
     long verifiedMs,

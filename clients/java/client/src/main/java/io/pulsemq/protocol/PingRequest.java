@@ -5,9 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Asks for an answer.
+ * Asks for a response.
  *
- * @param opaque Any number, for example a time; the answer repeats it.
+ * @param opaque Any number, such as a timestamp. The response echoes it.
  */
 public record PingRequest(
     long opaque) {

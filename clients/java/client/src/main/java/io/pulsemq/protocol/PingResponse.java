@@ -5,9 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Repeats the number.
+ * Echoes the number.
  *
- * @param opaque The number of the request.
+ * @param opaque The number from the request.
  */
 public record PingResponse(
     long opaque) {

@@ -7,16 +7,16 @@ import java.nio.ByteBuffer;
 import java.util.UUID;
 
 /**
- * Carries a batch and says where it goes.
+ * Carries a batch and its destination.
  *
- * @param topicId The topic's id from METADATA.
- * @param partition The partition's number.
- * @param leaderEpoch The epoch the client believes the leader to have; -1 when it does not
- *     know. A lower one than the broker's is FENCED_LEADER_EPOCH, a higher one
+ * @param topicId The topic ID from METADATA.
+ * @param partition The partition number.
+ * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown. An epoch
+ *     below the broker's returns FENCED_LEADER_EPOCH, and one above it returns
  *     UNKNOWN_LEADER_EPOCH.
- * @param acks 0 none, 1 durable. Other values are INVALID_REQUEST.
- * @param timeoutMs Milliseconds the broker may take to reach the durability; then it answers
- *     TIMED_OUT although the batch may still be stored. 0 is 30 seconds.
+ * @param acks 0 none, 1 durable. Other values return INVALID_REQUEST.
+ * @param timeoutMs Milliseconds to wait for durability. 0 means 30 seconds. The batch may
+ *     still be stored after TIMED_OUT.
  * @param batch Exactly one record batch, to the end of the frame.
  */
 public record ProduceRequest(

@@ -6,17 +6,17 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * Says where the batch went.
+ * Reports where the batch was stored.
  *
- * @param baseOffset Offset of the batch's first record. For a duplicate it is where the
- *     first copy lies.
- * @param appendTimeMs Unix milliseconds that the broker gave to all records when the topic
- *     has message.timestamp.type=append; else -1 and the records keep their own times.
- * @param logStartOffset Offset of the first record that the partition still keeps.
- * @param durability The level the batch has reached: 0 none, 1 batch, 2 sync.
- * @param duplicate True when the batch had been stored before and was not stored again.
- * @param dropped The records that were not stored because their ids are known. They keep
- *     their offsets, as gaps. Absent when there are none.
+ * @param baseOffset Offset of the batch's first record. For a duplicate, it is the offset of
+ *     the original.
+ * @param appendTimeMs The timestamp that the broker gave all records, in Unix milliseconds,
+ *     if message.timestamp.type=append. Otherwise -1, and the records keep their own timestamps.
+ * @param logStartOffset Offset of the oldest retained record.
+ * @param durability The level that the batch has reached: 0 none, 1 batch, 2 sync.
+ * @param duplicate True if the batch was already stored and was not stored again.
+ * @param dropped Records that were dropped because of duplicate IDs. Their offsets remain as
+ *     gaps. Absent if there are none.
  */
 public record ProduceResponse(
     long baseOffset,
@@ -25,7 +25,7 @@ public record ProduceResponse(
     int durability,
     boolean duplicate,
     DroppedRecords dropped) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public ProduceResponse(
       long baseOffset,
       long appendTimeMs,
@@ -35,7 +35,7 @@ public record ProduceResponse(
     this(baseOffset, appendTimeMs, logStartOffset, durability, duplicate, null);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public ProduceResponse withDropped(DroppedRecords dropped) {
     return new ProduceResponse(baseOffset, appendTimeMs, logStartOffset, durability, duplicate, dropped);
   }

@@ -5,14 +5,15 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * One of the oldest records that are not settled.
+ * One of the oldest unsettled records.
  *
- * @param offset The record.
- * @param attempt How often it has been delivered.
- * @param state What it waits for.
- * @param memberId Who has it leased; empty when nobody has.
- * @param untilMs When the lease or the delay is over, in Unix milliseconds; -1 for neither.
- * @param reason Why it is dying or dead, or was given back last; may be empty.
+ * @param offset The record's offset.
+ * @param attempt Number of deliveries so far.
+ * @param state The record's state.
+ * @param memberId The member that has the lease, or empty if none does.
+ * @param untilMs When the lease or delay ends, in Unix milliseconds, or -1 if there is
+ *     neither.
+ * @param reason The reason for the latest failure or nack. May be empty.
  */
 public record QueueBlocker(
     long offset,

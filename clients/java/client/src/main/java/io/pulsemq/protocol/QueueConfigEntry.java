@@ -8,9 +8,9 @@ import io.pulsemq.wire.Writer;
  * One setting of a queue group.
  *
  * @param key The setting's key.
- * @param value Its value in the written form that ALTER_QUEUE takes.
- * @param changed Whether it differs from the default.
- * @param doc What the setting does.
+ * @param value The value, in the format that ALTER_QUEUE accepts.
+ * @param changed True if the value differs from the default.
+ * @param doc A description of the setting.
  */
 public record QueueConfigEntry(
     String key,

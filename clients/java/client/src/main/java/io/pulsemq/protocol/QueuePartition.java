@@ -8,32 +8,32 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * How a queue group stands in one partition.
+ * The state of a queue group in one partition.
  *
- * @param topicId The topic's id.
- * @param partition The partition's number.
- * @param error Why there is no answer; code NONE when there is one.
- * @param lowOffset Everything below is settled. It is that of the oldest dead record when
- *     there is one, and the group has come further.
- * @param highOffset Nothing from here on has been leased yet.
- * @param highWatermark One more than the last offset that consumers may see.
+ * @param topicId The topic ID.
+ * @param partition The partition number.
+ * @param error The error, or code NONE on success.
+ * @param lowOffset All records below this offset are settled. If there are dead records, it
+ *     stays at the oldest one while the group moves on.
+ * @param highOffset No record at or above this offset has been leased yet.
+ * @param highWatermark The offset after the last record that consumers can read.
  * @param available Records that can be leased now.
- * @param leased Records that are leased.
- * @param delayed Records that wait for their delay.
- * @param dying Records that are on their way to the dead-letter topic.
- * @param dead Records whose attempts are used up, or that were rejected, while the topic had
- *     no dead-letter topic.
- * @param windowRecords Records between the oldest that is neither settled nor dead, and the
- *     high offset.
- * @param windowRecordsMax How many there may be; then nothing is leased until the oldest is
- *     settled.
- * @param blockers The oldest records that are not settled, at most 10, of which at least 5
- *     are not dead if there are as many.
- * @param deadPlaces Where dead records lie that the group has passed over, the oldest first;
- *     as many as the answer has room for.
- * @param hold What holds the group's deliveries back in the partition.
- * @param keyWaiting Records of the window that wait for earlier ones of their key, or for
- *     its rate.
+ * @param leased Records that are currently leased.
+ * @param delayed Records waiting for a retry delay.
+ * @param dying Records that are being dead-lettered.
+ * @param dead Records that exhausted their attempts or were rejected while the topic had no
+ *     dead-letter topic.
+ * @param windowRecords Records from the oldest one that is neither settled nor dead up to
+ *     high_offset.
+ * @param windowRecordsMax The limit on window_records. At the limit, no new record is leased
+ *     until the oldest is settled.
+ * @param blockers Up to 10 of the oldest unsettled records. At least 5 are not dead, if that
+ *     many exist.
+ * @param deadPlaces Ranges of dead records that the group has moved past, oldest first, as
+ *     many as fit in the response.
+ * @param hold The reason that deliveries from this partition are held back.
+ * @param keyWaiting Records in the window that are waiting for an earlier record with the
+ *     same key, or for the key's rate limit.
  */
 public record QueuePartition(
     UUID topicId,
@@ -53,7 +53,7 @@ public record QueuePartition(
     List<QueuePlace> deadPlaces,
     int hold,
     long keyWaiting) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public QueuePartition(
       UUID topicId,
       long partition,
@@ -72,17 +72,17 @@ public record QueuePartition(
     this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public QueuePartition withDeadPlaces(List<QueuePlace> deadPlaces) {
     return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public QueuePartition withHold(int hold) {
     return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public QueuePartition withKeyWaiting(long keyWaiting) {
     return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
   }

@@ -5,13 +5,13 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Dead records one after the other, base up to but not including next. They hold nothing up, and
- * can still be read from their topic.
+ * A range of consecutive dead records. They do not block the queue and can still be read from
+ * their topic.
  *
- * @param baseOffset The first record.
- * @param nextOffset One more than the last record.
- * @param attempt How often they were delivered.
- * @param reason Why they died.
+ * @param baseOffset Offset of the first record.
+ * @param nextOffset The offset after the last record.
+ * @param attempt Number of deliveries.
+ * @param reason The failure reason.
  */
 public record QueuePlace(
     long baseOffset,

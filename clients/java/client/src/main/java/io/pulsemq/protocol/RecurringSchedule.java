@@ -5,14 +5,14 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Delivers a message at each time of a cron expression.
+ * A schedule that delivers a message whenever a cron expression matches.
  *
- * @param name Unique in its topic; 1 to 128 characters of A-Z a-z 0-9 . _ -. Its messages
- *     have it in the header mq-schedule.
+ * @param name A name that is unique within the topic: 1 to 128 characters from A-Z a-z 0-9 .
+ *     _ -. Delivered messages carry it in the mq-schedule header.
  * @param cron Five fields, or six with seconds first, or a descriptor such as `&#64;daily`.
- * @param timeZone A name of the IANA database; empty is UTC.
- * @param catchUp What becomes of times that were missed: 0 latest, 1 all, 2 none.
- * @param message The next message. Of the reserved headers it may have mq-priority.
+ * @param timeZone An IANA time zone name. Empty means UTC.
+ * @param catchUp The policy for missed runs: 0 latest, 1 all, 2 none.
+ * @param message The next message. The only reserved header that it may have is mq-priority.
  */
 public record RecurringSchedule(
     String name,

@@ -6,10 +6,10 @@ import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 
 /**
- * A header of a message that waits.
+ * A header of a scheduled message.
  *
- * @param key Its name.
- * @param value Its value.
+ * @param key The header name.
+ * @param value The header value.
  */
 public record ScheduledHeader(
     ByteBuffer key,

@@ -6,10 +6,10 @@ import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
 
 /**
- * A key or an id.
+ * A key or an ID.
  *
- * @param byId Whether the value is compared with the header mq-id, and not with the key.
- * @param value The key or id; not empty.
+ * @param byId True to match the mq-id header, false to match the key.
+ * @param value The key or ID. Must not be empty.
  */
 public record ScheduledMatch(
     boolean byId,

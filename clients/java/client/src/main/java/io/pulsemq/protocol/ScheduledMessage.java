@@ -7,13 +7,13 @@ import java.nio.ByteBuffer;
 import java.util.List;
 
 /**
- * A message that waits for its time.
+ * A message that is scheduled for later delivery.
  *
- * @param dueMs Unix milliseconds at which it is delivered.
- * @param partition The partition that it goes to; -1 leaves that to its key.
- * @param key Its key; empty is none.
- * @param value Its value.
- * @param headers Its headers in order, mq-id and other attributes among them.
+ * @param dueMs The delivery time in Unix milliseconds.
+ * @param partition The target partition, or -1 to partition by key.
+ * @param key The message key. Empty means no key.
+ * @param value The message value.
+ * @param headers The headers in order, including mq-id and other attributes.
  */
 public record ScheduledMessage(
     long dueMs,

@@ -6,11 +6,11 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Names places in a page, from 0 on and ascending.
+ * Lists zero-based positions within a page, in ascending order.
  *
- * @param emptyKeys The messages whose key is empty and not null.
- * @param nullValues The messages whose value is null.
- * @param nullHeaders The headers whose value is null, counted through all messages.
+ * @param emptyKeys Messages whose key is empty rather than null.
+ * @param nullValues Messages whose value is null.
+ * @param nullHeaders Headers whose value is null, counted across all messages.
  */
 public record ScheduledNulls(
     List<Long> emptyKeys,

@@ -5,11 +5,11 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Bounds the messages on their way. They have arrived once a first page has neither a from_ms
- * nor a next_due_ms up to this to_ms.
+ * The time range of the messages in transit. They have all arrived once a later first page has
+ * no from_ms or next_due_ms at or before this to_ms.
  *
- * @param fromMs Unix milliseconds at which the earliest was due.
- * @param toMs Unix milliseconds up to which to wait.
+ * @param fromMs When the earliest message was due, in Unix milliseconds.
+ * @param toMs The end of the range, in Unix milliseconds.
  */
 public record ScheduledTransit(
     long fromMs,

@@ -9,12 +9,11 @@ import java.util.UUID;
 /**
  * Carries the outcomes for one partition.
  *
- * @param group The group's name.
- * @param memberId As in JOIN_GROUP; empty when all outcomes are discard.
- * @param topicId The topic's id.
- * @param partition The partition's number.
- * @param ranges The outcomes, 1 to 1024, in the order of their offsets; ranges may not
- *     overlap.
+ * @param group The group name.
+ * @param memberId As in JOIN_GROUP. Empty if all outcomes are discard.
+ * @param topicId The topic ID.
+ * @param partition The partition number.
+ * @param ranges 1 to 1024 outcomes in offset order. Ranges must not overlap.
  */
 public record SettleRequest(
     String group,

@@ -6,9 +6,9 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Says what took effect.
+ * Reports which outcomes took effect.
  *
- * @param ranges One result per range of the request in the same order.
+ * @param ranges One result per requested range, in the same order.
  */
 public record SettleResponse(
     List<SettledResult> ranges) {

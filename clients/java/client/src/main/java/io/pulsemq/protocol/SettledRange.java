@@ -5,17 +5,17 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Records with one outcome, base up to but not including next.
+ * A range of records with the same outcome.
  *
- * @param baseOffset The first record.
- * @param nextOffset One more than the last record.
- * @param attempt As leased; 0 for discard.
- * @param outcome What becomes of them.
- * @param delayMs For nack: milliseconds until they are available again; 0 leaves it to the
- *     topic's back-off, and more than 604800000 is INVALID_TIMEOUT. For extend: the lease's new
- *     length; 0 takes the one it had, and what is below 100 or above 86400000 is
- *     INVALID_TIMEOUT.
- * @param reason For nack and reject: why, for the dead-letter record; at most 1024 bytes.
+ * @param baseOffset Offset of the first record.
+ * @param nextOffset The offset after the last record.
+ * @param attempt The attempt number from LEASED, or 0 for discard.
+ * @param outcome The outcome.
+ * @param delayMs For nack, the retry delay in milliseconds, up to 604800000. 0 uses the
+ *     topic's backoff. For extend, the new lease duration, from 100 to 86400000. 0 keeps the
+ *     previous duration. Other values return INVALID_TIMEOUT.
+ * @param reason For nack and reject, the reason to store with the dead-lettered record. At
+ *     most 1024 bytes.
  */
 public record SettledRange(
     long baseOffset,

@@ -6,26 +6,26 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * What became of one range.
+ * The result for one range.
  *
- * @param error LEASE_LOST when some of the records were not leased in that attempt; code
- *     NONE when all were.
- * @param settled Records for which the outcome took effect.
- * @param dead Of them, those that are dead where they lie: nobody gets them any more, and
- *     their topic has no dead-letter topic to keep them.
+ * @param error LEASE_LOST if any record was not leased for that attempt. Otherwise code
+ *     NONE.
+ * @param settled Number of records for which the outcome took effect.
+ * @param dead How many of those failed permanently in a topic without a dead-letter topic.
+ *     They stay in the log and are not delivered again.
  */
 public record SettledResult(
     Failure error,
     long settled,
     long dead) {
-  /** Without tagged fields. Unlike the canonical constructor it never changes. */
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public SettledResult(
       Failure error,
       long settled) {
     this(error, settled, 0);
   }
 
-  /** A copy with this tagged field. */
+  /** Returns a copy with this tagged field set. */
   public SettledResult withDead(long dead) {
     return new SettledResult(error, settled, dead);
   }

@@ -5,13 +5,13 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * A range of offsets whose records the disk lost. Reads of it answer CORRUPT_RECORD.
+ * A range of offsets whose records are corrupt or missing on disk. Reading it returns
+ * CORRUPT_RECORD.
  *
  * @param range The offsets.
- * @param foundMs When the broker met it since its last start, in Unix milliseconds.
- * @param file The file that should hold them, in the data folder; empty when it is not
- *     known.
- * @param text What is wrong; for people.
+ * @param foundMs When the broker detected it in its current run, in Unix milliseconds.
+ * @param file The affected file in the data directory, or empty if unknown.
+ * @param text A human-readable description of the problem.
  */
 public record StoredDamage(
     DamagedRange range,

@@ -6,17 +6,18 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * A partition to be pushed.
+ * A partition to subscribe to.
  *
- * @param topicId The topic's id from METADATA.
- * @param partition The partition's number.
- * @param leaderEpoch The epoch the client believes the leader to have; -1 when it does not
- *     know. -2 lets a follower that keeps up answer, with what it knows to be committed; after
- *     any refusal of a follower ask the leader.
- * @param offset Offset of the first record wanted, from the log start offset to the log end
- *     offset; from the high watermark on it waits. Others are OFFSET_OUT_OF_RANGE.
- * @param lastEpoch Leader epoch of the last record read; -1 when none.
- * @param cookie Any number; each DELIVER of this partition repeats it.
+ * @param topicId The topic ID from METADATA.
+ * @param partition The partition number.
+ * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown. -2 allows an
+ *     in-sync follower to return the records that it knows are committed. After any error from a
+ *     follower, use the leader.
+ * @param offset First offset to read. At or above the high watermark, the broker waits.
+ *     Outside the range from the log start offset to the log end offset, it returns
+ *     OFFSET_OUT_OF_RANGE.
+ * @param lastEpoch Leader epoch of the last record read, or -1 if none.
+ * @param cookie Any number. Every DELIVER for this partition echoes it.
  */
 public record SubscribePartition(
     UUID topicId,

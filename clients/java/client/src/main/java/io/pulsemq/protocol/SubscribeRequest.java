@@ -6,15 +6,15 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Makes or changes a subscription.
+ * Creates or changes a subscription.
  *
- * @param subscription 0 makes a new subscription; else the request id of the SUBSCRIBE that
- *     made the one to change.
- * @param add Partitions to push from now on. One that is subscribed already and not in
- *     remove is refused with INVALID_REQUEST.
- * @param remove Partitions to stop. One that is not subscribed is ignored.
- * @param creditBytes Record bytes added to the subscription's credit.
- * @param close Ends the subscription; add and remove must be empty.
+ * @param subscription 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE
+ *     that created the one to change.
+ * @param add Partitions to add. One that is already subscribed and not in remove returns
+ *     INVALID_REQUEST.
+ * @param remove Partitions to remove. One that is not subscribed is ignored.
+ * @param creditBytes Record bytes to add to the credit.
+ * @param close Close the subscription. Requires add and remove to be empty.
  */
 public record SubscribeRequest(
     long subscription,

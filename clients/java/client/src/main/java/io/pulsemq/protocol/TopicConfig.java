@@ -8,8 +8,8 @@ import io.pulsemq.wire.Writer;
  * One setting of a topic.
  *
  * @param key The setting's key.
- * @param value Its value as text: sizes as "1GB" or a number of bytes, times in milliseconds
- *     or as "5ms" or "7d".
+ * @param value The value as text. Sizes are bytes or have a unit, as in "1GB". Durations are
+ *     milliseconds or have a unit, as in "5ms" or "7d".
  */
 public record TopicConfig(
     String key,

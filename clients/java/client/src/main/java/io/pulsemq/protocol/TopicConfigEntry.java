@@ -5,12 +5,12 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * One setting of a topic as the broker sees it.
+ * One topic setting with its effective value.
  *
  * @param key The setting's key.
- * @param value Its value in the written form that CREATE_TOPIC takes.
+ * @param value The value, in the format that CREATE_TOPIC accepts.
  * @param source 0 the broker's default, 1 set on the topic.
- * @param doc What the setting does.
+ * @param doc A description of the setting.
  */
 public record TopicConfigEntry(
     String key,

@@ -6,10 +6,10 @@ import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
 /**
- * Names a partition.
+ * Identifies a partition.
  *
- * @param topicId The topic's id.
- * @param partition The partition's number.
+ * @param topicId The topic ID.
+ * @param partition The partition number.
  */
 public record TopicPartition(
     UUID topicId,

@@ -8,9 +8,9 @@ import java.util.List;
 /**
  * A topic with the replicas of its partitions.
  *
- * @param name The topic's name.
- * @param factor How many replicas each partition is to have with the nodes that there are.
- * @param partitions The partitions 0 to count-1 in order.
+ * @param name The topic name.
+ * @param factor The target number of replicas per partition, given the current nodes.
+ * @param partitions The partitions, indexed by partition number.
  */
 public record TopicReplicas(
     String name,

@@ -5,11 +5,11 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * The point where two logs part.
+ * The point where two logs diverge.
  *
- * @param epoch The largest epoch in the log that is not above the one the client has read.
- * @param endOffset One more than the last offset of that epoch. Records the client has read
- *     from there on no longer exist.
+ * @param epoch The highest epoch in the log that does not exceed the client's last epoch.
+ * @param endOffset The offset after that epoch's last record. Records that the client read
+ *     from this offset on no longer exist.
  */
 public record Truncation(
     int epoch,

@@ -5,10 +5,10 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * A partition that is to be verified. Its number is its place in the list.
+ * A partition to be verified.
  *
- * @param error Why it is not verified; code NONE when it is.
- * @param sealedBytes Bytes that are read.
+ * @param error The error, or code NONE if verification was queued.
+ * @param sealedBytes Bytes to be read.
  */
 public record VerifyPartition(
     Failure error,

@@ -8,9 +8,8 @@ import java.util.UUID;
 /**
  * Names the topic.
  *
- * @param name The topic's name; empty when the id is given.
- * @param topicId The topic's id; zeros when the name is given. Exactly one of the two is
- *     given.
+ * @param name The topic name, or empty if the ID is given.
+ * @param topicId The topic ID, or zeros if the name is given. Give exactly one of the two.
  */
 public record VerifyTopicRequest(
     String name,

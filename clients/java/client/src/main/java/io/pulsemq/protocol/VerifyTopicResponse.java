@@ -7,11 +7,11 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * Says what will be read.
+ * Describes the data to be verified.
  *
- * @param topicId The topic's id.
- * @param name The topic's name.
- * @param partitions The partitions 0 to count-1 in order.
+ * @param topicId The topic ID.
+ * @param name The topic name.
+ * @param partitions The partitions, indexed by partition number.
  */
 public record VerifyTopicResponse(
     UUID topicId,

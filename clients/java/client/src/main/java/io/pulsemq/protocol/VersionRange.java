@@ -5,7 +5,7 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * Names the versions of a command that are served.
+ * The range of supported versions of a command.
  *
  * @param versionMin Lowest version.
  * @param versionMax Highest version.
