@@ -12,7 +12,7 @@ import (
 // instead of a disk.
 type File struct{}
 
-var errNoDirect = errors.New("a disk's ceiling can be measured on Linux only")
+var errNoDirect = errors.New("disk baselines require Linux")
 
 // Open fails.
 func (d Disk) Open(context.Context) (*File, error) { return nil, errNoDirect }

@@ -136,7 +136,7 @@ func (*echoEvents) OnTraffic(c gnet.Conn) gnet.Action {
 	b, _ := c.Next(-1) // without an error: all that there is
 	at.conn = c
 	if err := at.take(b); err != nil {
-		slog.Error("the echo server ends a connection", "error", err)
+		slog.Error("the no-op server closed a connection", "error", err)
 		return gnet.Close
 	}
 	at.flush()
@@ -183,7 +183,7 @@ func (c *echoConn) take(b []byte) error {
 			}
 			c.head, c.body, c.left, c.inside = c.head[:0], c.body[:0], c.header.PayloadBytes(), true
 			if c.header.Command != proto.CommandProduce && c.left > echoBodyBytesMax {
-				return fmt.Errorf("%v of %d bytes: %d are allowed", c.header.Command, c.left,
+				return fmt.Errorf("%v of %d bytes: the limit is %d", c.header.Command, c.left,
 					echoBodyBytesMax)
 			}
 		}

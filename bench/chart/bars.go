@@ -9,7 +9,6 @@ import (
 type Bar struct {
 	Name             string
 	Value, Low, High float64
-	Floor            float64 // 0 for none
 }
 
 // Bars are figures of one unit below each other.
@@ -34,7 +33,7 @@ func WriteBars(w io.Writer, bars Bars) error {
 	c.text("ink title", "start", 20, 28, bars.Title)
 	most := 0.0
 	for _, b := range bars.Bars {
-		most = max(most, b.High, b.Value, b.Floor)
+		most = max(most, b.High, b.Value)
 	}
 	marks := ticks(most, 8)
 	right := float64(barsWidth - barsRight)
@@ -45,7 +44,7 @@ func WriteBars(w io.Writer, bars Bars) error {
 	}
 	c.line("axis", barsLeft, barsTop, barsLeft, bottom)
 	c.text("ink", "middle", (barsLeft+right)/2, bottom+38,
-		bars.Unit+" (bar: median; line: spread; dashes: floor)")
+		bars.Unit+" (bar: median; line: range)")
 	for i, b := range bars.Bars {
 		top := float64(barsTop + barStep*i + (barStep-barHeight)/2)
 		middle := top + barHeight/2
@@ -55,10 +54,7 @@ func WriteBars(w io.Writer, bars Bars) error {
 		for _, end := range []float64{b.Low, b.High} {
 			c.line("spread", x(end), middle-4, x(end), middle+4)
 		}
-		if b.Floor > 0 {
-			c.line("floor", x(b.Floor), top-4, x(b.Floor), top+barHeight+4)
-		}
-		c.text("ink small", "start", max(x(b.High), x(b.Value), x(b.Floor))+8, middle+textUp,
+		c.text("ink small", "start", max(x(b.High), x(b.Value))+8, middle+textUp,
 			strconv.FormatFloat(b.Value, 'f', 2, 64))
 	}
 	_, err := io.WriteString(w, c.end())

@@ -72,7 +72,7 @@ func TestCurveIsAPicture(t *testing.T) {
 				t.Errorf("%s: no %q among %q", name, want, texts)
 			}
 		}
-		if name == "usual" && (!has(texts, `a <b> & "c"`) || !has(texts, "knee, 40k") ||
+		if name == "usual" && (!has(texts, `a <b> & "c"`) || !has(texts, "saturation, 40k") ||
 			!has(texts, "20 ms") || !has(texts, "100")) {
 			t.Errorf("the texts are %q", texts)
 		}

@@ -69,8 +69,8 @@ func WriteCurve(w io.Writer, curve Curve) error {
 	}
 	c.line("axis", curveLeft, bottom, right, bottom)
 	c.line("axis", curveLeft, curveTop, curveLeft, bottom)
-	c.text("ink", "middle", (curveLeft+right)/2, curveHeight-14, "records/s that went through")
-	c.textUp("ink", 22, (curveTop+bottom)/2, "latency in ms, from when a batch was due")
+	c.text("ink", "middle", (curveLeft+right)/2, curveHeight-14, "achieved records/s")
+	c.textUp("ink", 22, (curveTop+bottom)/2, "latency in ms, from the scheduled send time")
 	if curve.Bound > 0 {
 		c.line("dash mark", curveLeft, y(curve.Bound), right, y(curve.Bound))
 		c.text("markink small", "start", curveLeft+6, y(curve.Bound)-6,
@@ -82,7 +82,7 @@ func WriteCurve(w io.Writer, curve Curve) error {
 		if at < curveLeft+150 {
 			anchor, at = "start", x(curve.Knee)+6
 		}
-		c.text("markink small", anchor, at, curveTop+14, "knee, "+short(curve.Knee)+" records/s")
+		c.text("markink small", anchor, at, curveTop+14, "saturation, "+short(curve.Knee)+" records/s")
 	}
 	for i, name := range curveNames {
 		var points [][2]float64

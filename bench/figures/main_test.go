@@ -3,103 +3,83 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 )
 
-const repository = "../.."
-
-const measured = `{"runs": 5, "seconds_of_each_run": 6, "environment": {"time": "2026-11-30T02:30:00Z", "cpu_model": "a processor", "cores": 2, "kernel": "Linux 6", "file_system": "ext4",
-	"pulsebench_version": "abc"}, "rows": [
-	{"name": "batch-sync", "figures": [{"what": "broker", "values": [1], "median": 1234567, "low": 1000000, "high": 2000000}, {"what": "of the echo ceiling", "values": [1], "median": 0.5}]},
-	{"name": "single-sync", "figures": [{"what": "broker", "values": [1], "median": 500, "low": 400, "high": 600}, {"what": "of the echo ceiling", "values": [1], "median": 0.4}]},
-	{"name": "one-sync", "figures": [{"what": "p50", "values": [1], "median": 0.5, "low": 0.4, "high": 0.6}, {"what": "p99", "values": [1], "median": 1.5}, {"what": "raw write+fdatasync, p50", "values": [1], "median": 0.3}]}]}`
-
-func put(t *testing.T, root, name, text string) {
+func read(t *testing.T, path ...string) string {
 	t.Helper()
-	name = filepath.Join(root, name)
-	if err := os.MkdirAll(filepath.Dir(name), 0o777); err != nil {
+	text, err := os.ReadFile(filepath.Join(path...))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(name, []byte(text), 0o666); err != nil {
+	return string(text)
+}
+
+func write(t *testing.T, file, text string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(file), 0o777); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestFiguresAreWrittenBetweenTheirMarks(t *testing.T) {
-	root := t.TempDir()
-	put(t, root, readme,
-		"# A\n\n<!-- figures: written by bench/figures -->\n\nold\n\n<!-- end of figures -->\n\nmore\n")
-	put(t, root, index,
-		"# B\n\n<!-- folders: written by bench/figures -->\n\nold\n\n<!-- end of folders -->\n")
-	put(t, root, "docs/benchmarks/2026-11/table.json", measured)
-	put(t, root, "docs/benchmarks/2026-11/peers.md", "x")
-	for range 2 { // again changes nothing
-		if err := write(root, "docs/benchmarks/2026-11"); err != nil {
-			t.Fatal(err)
+// copyDocuments copies the real documents, so that the tests also check their markers.
+func copyDocuments(t *testing.T) (root string) {
+	root = t.TempDir()
+	for _, name := range []string{readme, performance} {
+		write(t, filepath.Join(root, name), read(t, "../..", name))
+	}
+	return root
+}
+
+func TestPublishFillsTheBlocks(t *testing.T) {
+	root := copyDocuments(t)
+	if err := publish(root, "testdata"); err != nil {
+		t.Fatal(err)
+	}
+	front, page := read(t, root, readme), read(t, root, performance)
+	for _, want := range []string{"| Go SDK, one producer | 1,230,000 messages/s |",
+		"| p50 0.2 ms, p99 0.2 ms |", "2 cores (Test CPU)"} {
+		if !strings.Contains(front, want) {
+			t.Errorf("%s lacks %q", readme, want)
 		}
 	}
-	text, _ := os.ReadFile(filepath.Join(root, readme))
-	list, _ := os.ReadFile(filepath.Join(root, index))
-	for _, want := range []string{"1,234,567 messages/s (1,000,000 to 2,000,000) | 0.50 of",
-		"p50 0.50 ms (0.40 to 0.60), p99 1.50 ms", "a processor, 2 cores", "30 November 2026",
-		"(docs/benchmarks/2026-11/table.md)", "\n\nmore\n"} {
-		if !strings.Contains(string(text), want) {
-			t.Errorf("%q is not in\n%s", want, text)
+	for _, want := range []string{"PulseMQ 1.0, Apache Kafka 4.0, NATS 2.0", "## Latency",
+		"| PulseMQ | yes | 1,230,000 (1,000,000 to 2,000,000) |",
+		"| JetStream, default settings | no | 128 streams | 500 (400 to 600) |"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("%s lacks %q:\n%s", performance, want, page)
 		}
 	}
-	if strings.Contains(string(text), "old") ||
-		!strings.Contains(string(list), "(2026-11/table.md)") ||
-		!strings.Contains(string(list), "(2026-11/peers.md)") {
-		t.Errorf("the documents are\n%s\n%s", text, list)
+	if err := publish(root, "testdata"); err != nil {
+		t.Fatal(err)
 	}
-	put(t, root, "docs/benchmarks/2026-11/table.json",
-		strings.Replace(measured, `"one-sync"`, `"other"`, 1))
-	if err := write(root, "docs/benchmarks/2026-11"); err == nil ||
-		!strings.Contains(err.Error(), "one-sync") {
-		t.Errorf("a table without a row: %v", err)
-	}
-	if err := write(root, "elsewhere"); err == nil {
-		t.Error("figures come from anywhere")
+	if read(t, root, readme) != front || read(t, root, performance) != page {
+		t.Error("publishing the same results again changed the documents")
 	}
 }
 
-// What the documents of this repository say is what was measured.
-func TestDocumentsSayWhatWasMeasured(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(repository, readme))
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, after, err := around(string(text), "figures")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if folder := regexp.MustCompile(`\((docs/benchmarks/[^/)]+)/table\.md\)`).FindStringSubmatch(string(text)); folder != nil {
-		measured, err := readTable(repository, folder[1])
-		if err != nil {
-			t.Fatal(err)
+func TestMissingResultChangesNothing(t *testing.T) {
+	for _, missing := range []string{"cluster-one", "nats-always"} {
+		root, dir := copyDocuments(t), t.TempDir()
+		for _, name := range []string{"table.json", "peers.json"} {
+			write(t, filepath.Join(dir, name),
+				strings.ReplaceAll(read(t, "testdata", name), missing, "other"))
 		}
-		want, err := measured.headline(folder[1])
-		if err != nil {
-			t.Fatal(err)
+		if err := publish(root, dir); err == nil || !strings.Contains(err.Error(), missing) {
+			t.Errorf("got %v, want an error that names %s", err, missing)
 		}
-		if string(text) != before+want+after {
-			t.Errorf("README.md does not say what %s holds: go run ./bench/figures %s", folder[1],
-				folder[1])
+		if read(t, root, readme) != read(t, "../..", readme) {
+			t.Errorf("%s was changed although %s is missing", readme, missing)
 		}
 	}
-	list, err := folders(repository)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err = os.ReadFile(filepath.Join(repository, index))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if before, after, err = around(string(text), "folders"); err != nil ||
-		string(text) != before+list+after {
-		t.Errorf("%s does not list the folders of figures: go run ./bench/figures FOLDER (%v)",
-			index, err)
+}
+
+func TestBlockWithoutEndMarkerIsAnError(t *testing.T) {
+	if _, err := replaceBlock("<!-- a: written by bench/figures -->\ntext", "a", ""); err == nil {
+		t.Error("want an error")
 	}
 }

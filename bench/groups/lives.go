@@ -17,15 +17,15 @@ type lives struct {
 }
 
 func (l *lives) flags(set *flag.FlagSet) {
-	set.IntVar(&l.Groups, "groups", 100_000, "groups that live and die")
+	set.IntVar(&l.Groups, "groups", 100_000, "groups to create and delete")
 	set.IntVar(&l.Warm, "warm", 2_000,
-		"groups that do so before the first look, so that what the broker keeps once is there")
-	set.IntVar(&l.Side, "side", 64, "groups that live side by side")
+		"warmup groups before the baseline is measured")
+	set.IntVar(&l.Side, "side", 64, "concurrent groups")
 	set.DurationVar(&l.Expire, "expire", 0,
-		"how long offsets are kept, at least 1s; 0: groups are deleted instead")
+		"how long offsets are kept, at least 1s; 0 deletes the groups instead")
 	set.Int64Var(&l.heapMax, "heap-max", 4<<20,
-		"fail when the heap ends so many bytes above its base")
-	set.StringVar(&l.profile, "profile", "", "write a heap profile of the end to this file")
+		"fail if the heap grows by more than this many bytes")
+	set.StringVar(&l.profile, "profile", "", "write a final heap profile to this file")
 }
 
 func (l *lives) settings() []string { return l.Settings() }
@@ -45,7 +45,7 @@ func (l *lives) measure(ctx context.Context, b *measure.Broker, say measure.Say)
 		}
 	}
 	if more := m.After.Heap - m.Base.Heap; more > l.heapMax {
-		return fmt.Errorf("the heap ends %d bytes above its base, allowed are %d", more, l.heapMax)
+		return fmt.Errorf("the heap grew by %d bytes; the limit is %d", more, l.heapMax)
 	}
 	return nil
 }

@@ -5,7 +5,7 @@
 //	go run ./bench/groups lives       what memory the broker takes before, while and after many groups live and die
 //	go run ./bench/groups scrape      how long the page of metrics takes with many groups and partitions
 //
-// It fails when a promise is not kept. What is measured stands in docs/benchmarks/limits.md.
+// It fails if a result exceeds its threshold.
 package main
 
 import (
@@ -53,7 +53,7 @@ func run(ctx context.Context, out io.Writer, program string, args []string) erro
 	commands := map[string]measurement{"rebalance": new(rebalance), "lives": new(lives),
 		"scrape": new(scrape)}
 	if len(args) == 0 || commands[args[0]] == nil {
-		return fmt.Errorf("usage: groups rebalance|lives|scrape [flags]; %q is given", args)
+		return fmt.Errorf("usage: groups rebalance|lives|scrape [flags]; got %q", args)
 	}
 	command := commands[args[0]]
 	set := flag.NewFlagSet(args[0], flag.ContinueOnError)

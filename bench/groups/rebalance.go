@@ -18,14 +18,14 @@ type rebalance struct {
 
 func (r *rebalance) flags(set *flag.FlagSet) {
 	set.IntVar(&r.Members, "members", 200, "members of the group")
-	set.IntVar(&r.Partitions, "partitions", 1_000, "partitions that they read")
-	set.IntVar(&r.Rounds, "rounds", 5, "how often one joins and one leaves")
-	set.DurationVar(&r.Every, "every", 200*time.Millisecond, "between two records of a partition")
-	set.DurationVar(&r.Quiet, "quiet", 5*time.Second, "how long to watch a group at rest first")
+	set.IntVar(&r.Partitions, "partitions", 1_000, "partitions to read")
+	set.IntVar(&r.Rounds, "rounds", 5, "rounds in which one member joins and one leaves")
+	set.DurationVar(&r.Every, "every", 200*time.Millisecond, "interval between records in each partition")
+	set.DurationVar(&r.Quiet, "quiet", 5*time.Second, "how long to observe the stable group first")
 	set.DurationVar(&r.settleMax, "settle-max", 2*time.Second,
-		"fail when the group takes longer to settle")
+		"fail if a rebalance takes longer than this")
 	set.DurationVar(&r.pauseMax, "pause-max", 100*time.Millisecond,
-		"fail when a partition that stays pauses for longer")
+		"fail if a partition that does not move pauses longer than this")
 }
 
 func (r *rebalance) settings() []string { return nil }
@@ -34,12 +34,12 @@ func (r *rebalance) measure(ctx context.Context, b *measure.Broker, say measure.
 	changes, err := r.Run(ctx, b, say)
 	for _, c := range changes {
 		if c.Settled > r.settleMax {
-			err = errors.Join(err, fmt.Errorf("%s: settled in %v, allowed are %v", c.What,
+			err = errors.Join(err, fmt.Errorf("%s: stable after %v; the limit is %v", c.What,
 				c.Settled, r.settleMax))
 		}
 		if c.Stayed > r.pauseMax {
 			err = errors.Join(err,
-				fmt.Errorf("%s: a partition that stayed paused for %v, allowed are %v", c.What,
+				fmt.Errorf("%s: a partition that stayed paused for %v; the limit is %v", c.What,
 					c.Stayed, r.pauseMax))
 		}
 	}

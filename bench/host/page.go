@@ -77,7 +77,7 @@ func parsePage(r io.Reader) (Page, error) {
 		}
 		value, err := strconv.ParseFloat(line[at+1:], 64)
 		if err != nil {
-			return nil, fmt.Errorf("the metrics page says %q", line)
+			return nil, fmt.Errorf("cannot parse the metrics line %q", line)
 		}
 		name, _, _ := strings.Cut(line[:at], "{")
 		page[name] += value

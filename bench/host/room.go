@@ -10,7 +10,7 @@ import (
 func FreeBytes(folder string) (uint64, error) {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(folder, &stat); err != nil {
-		return 0, fmt.Errorf("the room on the disk of %s: %w", folder, err)
+		return 0, fmt.Errorf("read the free space of %s: %w", folder, err)
 	}
 	return uint64(stat.Bavail) * blockUnit(&stat), nil
 }

@@ -26,7 +26,7 @@ func parseStolen(text []byte) (time.Duration, error) {
 	line, _, _ := bytes.Cut(text, []byte("\n"))
 	fields := bytes.Fields(line)
 	if len(fields) <= stolenAt+1 || string(fields[0]) != "cpu" {
-		return 0, fmt.Errorf("%q is no beginning of /proc/stat", line)
+		return 0, fmt.Errorf("cannot parse %q from /proc/stat", line)
 	}
 	ticks, err := strconv.ParseInt(string(fields[stolenAt+1]), 10, 64)
 	return time.Duration(ticks) * (time.Second / ticksPerSecond), err

@@ -9,5 +9,5 @@ import (
 
 // Stolen is for Linux.
 func Stolen() (time.Duration, error) {
-	return 0, errors.New("what the host takes can be read on Linux only")
+	return 0, errors.New("reading CPU steal requires Linux")
 }

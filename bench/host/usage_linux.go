@@ -30,7 +30,7 @@ func UsageOf(pid int) (Usage, error) {
 func parseStat(text []byte) (Usage, error) {
 	fields := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
 	if len(fields) <= statRSSAt {
-		return Usage{}, fmt.Errorf("%q is no line of /proc/PID/stat", text)
+		return Usage{}, fmt.Errorf("cannot parse %q from /proc/PID/stat", text)
 	}
 	var numbers [3]int64
 	for i, at := range []int{statUserAt, statSystemAt, statRSSAt} {

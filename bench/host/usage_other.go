@@ -6,5 +6,5 @@ import "errors"
 
 // UsageOf is for Linux.
 func UsageOf(int) (Usage, error) {
-	return Usage{}, errors.New("what a process takes can be read on Linux only")
+	return Usage{}, errors.New("reading a process's resource use requires Linux")
 }

@@ -17,18 +17,18 @@ const recordBytes = 256
 func main() {
 	log.SetFlags(0)
 	var b bench
-	flag.StringVar(&b.broker, "broker", "bin/pulsemq", "the broker's program")
-	flag.StringVar(&b.dir, "dir", ".", "where the broker keeps its data")
-	flag.IntVar(&b.runs, "runs", 5, "how often each is measured")
-	flag.Float64Var(&b.scale, "scale", 1, "a factor for the number of records")
-	flag.BoolVar(&b.build, "build", true, "false takes the programs of the last run")
-	out := flag.String("out", "bench/results", "where sdks.md goes")
+	flag.StringVar(&b.broker, "broker", "bin/pulsemq", "path of the broker binary")
+	flag.StringVar(&b.dir, "dir", ".", "directory for the broker's data")
+	flag.IntVar(&b.runs, "runs", 5, "runs per client")
+	flag.Float64Var(&b.scale, "scale", 1, "multiplier for the number of records")
+	flag.BoolVar(&b.build, "build", true, "build the programs; false reuses the previous build")
+	out := flag.String("out", "bench/results", "directory for sdks.md")
 	flag.Parse()
 	chosen := slices.DeleteFunc(languages, func(l language) bool {
 		return flag.NArg() > 0 && !slices.Contains(flag.Args(), l.name)
 	})
 	if b.runs < 1 || b.scale <= 0 || len(chosen) < flag.NArg() {
-		log.Fatal("runs and scale are above 0; the languages are python, node, rust, java, dotnet")
+		log.Fatal("-runs and -scale must be positive; the languages are python, node, rust, java, dotnet")
 	}
 
 	page := fmt.Sprintf("Thousands of records of %d B per second: median (lowest to highest) of "+

@@ -100,7 +100,7 @@ func (b bench) run(l language, c client) (produce, consume float64, err error) {
 	}
 	ends, err := witness.Admin().ListOffsets(ctx, topic, pulsemq.OffsetLatest())
 	if err == nil && ends[0].Offset != count {
-		err = fmt.Errorf("%d records are stored, %d were to be sent", ends[0].Offset, count)
+		err = fmt.Errorf("%d records were stored, expected %d", ends[0].Offset, count)
 	}
 	return float64(count) / produce, float64(count) / consume, err
 }

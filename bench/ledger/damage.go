@@ -37,7 +37,7 @@ func (d *damage) repeat(at Place, offsets int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.again += uint64(offsets)
-	d.note("partition %d: offsets %d to %d once more", at.Partition, at.BaseOffset,
+	d.note("partition %d: offsets %d to %d are repeated", at.Partition, at.BaseOffset,
 		at.BaseOffset+offsets-1)
 }
 

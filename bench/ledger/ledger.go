@@ -138,8 +138,8 @@ func (v Verdict) String() string {
 		n    uint64
 		what string
 	}{
-		{v.Misplaced, "producers with records elsewhere than acknowledged"},
-		{v.Unknown, "that nobody sent"},
+		{v.Misplaced, "producers with misplaced records"},
+		{v.Unknown, "that were never sent"},
 		{v.Damaged, "batches damaged"},
 		{v.Holes, "offsets without a record"},
 	} {

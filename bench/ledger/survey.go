@@ -39,7 +39,7 @@ func NewSurvey() *Survey { return &Survey{streams: make(map[surveyKey]*surveyStr
 // Find writes down a mark, of any run.
 func (v *Survey) Find(mark payload.Mark, at Place) bool {
 	if mark.Counter > surveyCounterMax {
-		v.Damage(at, fmt.Sprintf("counter %d is no run's", mark.Counter))
+		v.Damage(at, fmt.Sprintf("counter %d belongs to no run", mark.Counter))
 		return true
 	}
 	v.mu.Lock()

@@ -75,12 +75,12 @@ func Open(ctx context.Context, conn net.Conn, version string) (*Link, error) {
 		return nil, err
 	}
 	if l.hello.Magic != proto.Magic {
-		return nil, fmt.Errorf("what answers is no broker: magic %#08x", l.hello.Magic)
+		return nil, fmt.Errorf("the server is not a PulseMQ broker: magic %#08x", l.hello.Magic)
 	}
 	for _, command := range []proto.Command{proto.CommandMetadata, proto.CommandProduce,
 		proto.CommandFetch, proto.CommandListOffsets} {
 		if !l.serves(command) {
-			return nil, fmt.Errorf("the broker does not serve %v in version %d", command,
+			return nil, fmt.Errorf("the broker does not support %v version %d", command,
 				command.Version())
 		}
 	}
@@ -280,11 +280,11 @@ func (l *Link) Call(ctx context.Context, request, answer proto.Message) error {
 		}
 		switch {
 		case f.RequestID != id:
-			return fmt.Errorf("an answer to request %d, asked was %d", f.RequestID, id)
+			return fmt.Errorf("got a response to request %d, expected %d", f.RequestID, id)
 		case f.Command == proto.CommandError:
 			return DecodeError(f.Payload)
 		case f.Command != request.Command() || !f.Answer:
-			return fmt.Errorf("%v is answered with %v", request.Command(), f.Command)
+			return fmt.Errorf("%v got an unexpected %v response", request.Command(), f.Command)
 		}
 		return answer.Decode(f.Payload)
 	}

@@ -70,7 +70,7 @@ func TestWhatIsNoBrokerIsRefused(t *testing.T) {
 		magic    uint32
 		commands []proto.CommandInfo
 		want     string
-	}{{7, proto.Commands(), "no broker"}, {proto.Magic, nil, "does not serve"}} {
+	}{{7, proto.Commands(), "not a PulseMQ broker"}, {proto.Magic, nil, "does not support"}} {
 		near, far := net.Pipe()
 		go (&peer{t, far}).hello(c.magic, c.commands)
 		if _, err := Open(t.Context(), near, "1"); err == nil ||

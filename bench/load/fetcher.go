@@ -118,7 +118,7 @@ func (f *Fetcher) Run(ctx context.Context) error {
 				}
 				fallthrough
 			case errors.Is(err, os.ErrDeadlineExceeded):
-				return fmt.Errorf("%d FETCH requests have had no answer for %v", f.inFlight,
+				return fmt.Errorf("%d FETCH requests got no response for %v", f.inFlight,
 					silenceMax)
 			}
 			return err
@@ -177,7 +177,7 @@ func (f *Fetcher) send() (wait time.Duration) {
 func (f *Fetcher) handle(ctx context.Context, frame *link.Frame) error {
 	index := int(frame.RequestID & slotMask)
 	if index >= len(f.spec.Cursors) || frame.RequestID>>slotBits == 0 {
-		return fmt.Errorf("the broker answers request %d, which is not waiting for an answer",
+		return fmt.Errorf("the broker responded to request %d, which is not in flight",
 			frame.RequestID)
 	}
 	c := f.spec.Cursors[index]
@@ -187,7 +187,7 @@ func (f *Fetcher) handle(ctx context.Context, frame *link.Frame) error {
 	}
 	var answer proto.FetchResponse
 	if frame.Command != proto.CommandFetch || !frame.Answer {
-		return fmt.Errorf("FETCH is answered with %v", frame.Command)
+		return fmt.Errorf("FETCH got an unexpected %v response", frame.Command)
 	}
 	if err := answer.Decode(frame.Payload); err != nil {
 		return err

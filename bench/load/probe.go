@@ -149,7 +149,7 @@ func probeSome(ctx context.Context, l *link.Link, topic *Topic, asking []*probed
 		}
 		p := waiting[f.RequestID]
 		if p == nil {
-			return 0, fmt.Errorf("an answer to request %d, which is not waiting for one",
+			return 0, fmt.Errorf("the broker responded to request %d, which is not in flight",
 				f.RequestID)
 		}
 		last, err := p.answered(&f)

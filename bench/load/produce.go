@@ -54,11 +54,11 @@ func OpenSending(ctx context.Context, spec SendingSpec) (*Sending, error) {
 	}
 	limits := &spec.Topic.Hello.Limits
 	if n := spec.Template.BatchBytes(); n > int(limits.BatchBytesMax) {
-		return nil, fmt.Errorf("batches of %d bytes: the broker takes at most %d; lower --batch-records or --record-size",
+		return nil, fmt.Errorf("batches of %d bytes: the broker accepts at most %d; lower --batch-records or --record-size",
 			n, limits.BatchBytesMax)
 	}
 	if n := spec.Template.Spec().Records; n > int(limits.BatchRecordsMax) {
-		return nil, fmt.Errorf("batches of %d records: the broker takes at most %d; lower --batch-records",
+		return nil, fmt.Errorf("batches of %d records: the broker accepts at most %d; lower --batch-records",
 			n, limits.BatchRecordsMax)
 	}
 	s := &Sending{spec: spec, shares: shares}

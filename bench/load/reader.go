@@ -98,12 +98,12 @@ func (r *Reader) record(c *Cursor, now int64) (more bool) {
 		r.Foreign++
 	case r.Template != nil && mark.Run == r.Template.Spec().Run:
 		r.Account.Damage(at,
-			"a batch of this run is not as it was sent, although its checksum is right")
+			"a batch of this run differs from what was sent, although its checksum matches")
 		return false
 	case r.Filler != nil && !bytes.Equal(record.Value[payload.MarkBytes:], r.Filler):
 		if r.found(mark, at, now) {
 			r.Account.Damage(at,
-				"the record's value is not as it was sent, although its checksum is right")
+				"the record's value differs from what was sent, although its checksum matches")
 		}
 	case mark.Index == 0:
 		r.found(mark, at, now)

@@ -209,7 +209,7 @@ func (s *Sender) take(readErr error) error {
 		case !errors.Is(readErr, os.ErrDeadlineExceeded):
 			return fmt.Errorf("%d requests were unanswered: %w", s.inFlight, readErr)
 		case s.inFlight > 0 || s.barrier != 0 && !s.passed:
-			return fmt.Errorf("%d requests have had no answer for %v", s.inFlight, silenceMax)
+			return fmt.Errorf("%d requests got no response for %v", s.inFlight, silenceMax)
 		}
 		s.deadlineAt = 0
 		return nil
@@ -329,7 +329,7 @@ func (s *Sender) handle(f *link.Frame, now int64) error {
 		return s.refused(f, now, now)
 	}
 	if index >= uint64(len(s.slots)) || !s.slots[index].used || s.slots[index].counter != counter {
-		return fmt.Errorf("the broker answers request %d, which is not waiting for an answer",
+		return fmt.Errorf("the broker responded to request %d, which is not in flight",
 			f.RequestID)
 	}
 	waiting := &s.slots[index]
@@ -341,7 +341,7 @@ func (s *Sender) handle(f *link.Frame, now int64) error {
 		return s.refused(f, waiting.due, now)
 	}
 	if f.Command != proto.CommandProduce || !f.Answer {
-		return fmt.Errorf("PRODUCE is answered with %v", f.Command)
+		return fmt.Errorf("PRODUCE got an unexpected %v response", f.Command)
 	}
 	if err := s.answer.Decode(f.Payload); err != nil {
 		return err

@@ -91,16 +91,16 @@ func OpenTopic(ctx context.Context, brokers, version string, spec TopicSpec) (*T
 	}
 	t.Configs, t.Replicas = described.Configs, described.Replicas
 	if n := uint32(len(t.Partitions)); spec.Partitions != 0 && spec.Partitions != n {
-		return nil, fmt.Errorf("topic %q has %d partitions, asked for were %d: leave that out or name another topic",
+		return nil, fmt.Errorf("topic %q has %d partitions, not %d: omit --partitions or name another topic",
 			spec.Name, n, spec.Partitions)
 	}
 	if spec.Replicas != 0 && spec.Replicas != t.Replicas {
-		return nil, fmt.Errorf("topic %q has %d replicas, asked for were %d: leave that out or name another topic",
+		return nil, fmt.Errorf("topic %q has %d replicas, not %d: omit --replicas or name another topic",
 			spec.Name, t.Replicas, spec.Replicas)
 	}
 	if has := t.Config(proto.TopicConfigDurability); spec.Durability != "" &&
 		spec.Durability != has {
-		return nil, fmt.Errorf("topic %q has durability %s, asked for was %s: leave that out or name another topic",
+		return nil, fmt.Errorf("topic %q has durability %s, not %s: omit --durability or name another topic",
 			spec.Name, has, spec.Durability)
 	}
 	return t, nil
@@ -178,7 +178,7 @@ func (t *Topic) metadata(ctx context.Context, l *link.Link) (leaderless int, err
 		return 0, err
 	}
 	if len(answer.Topics) != 1 {
-		return 0, fmt.Errorf("METADATA for one topic is answered with %d", len(answer.Topics))
+		return 0, fmt.Errorf("METADATA for one topic returned %d topics", len(answer.Topics))
 	}
 	if err := answer.Topics[0].Error.Err(); err != nil {
 		return 0, err
@@ -232,7 +232,7 @@ func (t *Topic) offsetsOf(ctx context.Context, leader, version string, kind prot
 		return err
 	}
 	if len(answer.Items) != len(request.Items) {
-		return fmt.Errorf("LIST_OFFSETS for %d partitions is answered with %d", len(request.Items),
+		return fmt.Errorf("LIST_OFFSETS for %d partitions returned %d results", len(request.Items),
 			len(answer.Items))
 	}
 	for i := range answer.Items {
@@ -255,7 +255,7 @@ type Share struct {
 func (t *Topic) SharesForSending(connections int) ([]Share, error) {
 	leaders := t.Leaders()
 	if connections < len(leaders) {
-		return nil, fmt.Errorf("%d connections: %d brokers lead partitions of topic %q, and each needs one",
+		return nil, fmt.Errorf("%d connections are too few: each of the %d leaders of topic %q needs one",
 			connections, len(leaders), t.Name)
 	}
 	shares := make([]Share, connections)

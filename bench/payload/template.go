@@ -50,11 +50,11 @@ type Template struct {
 // NewTemplate builds the batch.
 func NewTemplate(spec Spec) (*Template, error) {
 	if spec.RecordBytes < MarkBytes {
-		return nil, fmt.Errorf("records of %d bytes: each carries a mark of %d bytes to be verified by, so that is the least",
+		return nil, fmt.Errorf("records of %d bytes are too small for the verification mark of %d bytes",
 			spec.RecordBytes, MarkBytes)
 	}
 	if spec.Records < 1 {
-		return nil, fmt.Errorf("%d records in a batch: it has at least one", spec.Records)
+		return nil, fmt.Errorf("%d records in a batch: must be at least 1", spec.Records)
 	}
 	var builder proto.BatchBuilder
 	builder.Reset(proto.CodecNone)
@@ -75,7 +75,7 @@ func NewTemplate(spec Spec) (*Template, error) {
 	end := bytes.Index(whole.Records(), magic[:]) + MarkBytes
 	plain, tail := whole.Records()[:end], whole.Records()[end:]
 	if len(plain) > storedBytesMax {
-		return nil, fmt.Errorf("the first record's mark ends %d bytes into the batch: %d are allowed",
+		return nil, fmt.Errorf("the first record's mark ends %d bytes into the batch; the limit is %d",
 			len(plain), storedBytesMax)
 	}
 	t := &Template{spec: spec, tail: append([]byte(nil), tail...)}

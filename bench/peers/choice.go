@@ -35,7 +35,7 @@ func (s *Settings) choose(c choice) (chosen []Contest, _ error) {
 		name, own, hasOwn := strings.Cut(strings.TrimSpace(item), ":")
 		at, keys := slices.Index(names, name), common
 		if at < 0 {
-			faults = append(faults, fmt.Errorf("-contests %s: there are %s", name,
+			faults = append(faults, fmt.Errorf("-contests %s: must be one of %s", name,
 				strings.Join(names, ", ")))
 			continue
 		}
@@ -66,10 +66,10 @@ func (s *Settings) choosePeers(list string) (keys []string, err error) {
 	keys = strings.Split(list, ",")
 	for _, key := range keys {
 		if !slices.Contains(peerKeys, key) {
-			err = errors.Join(err, fmt.Errorf("peer %s: there are %s", key,
+			err = errors.Join(err, fmt.Errorf("peer %s: must be one of %s", key,
 				strings.Join(peerKeys, ", ")))
 		} else if lacking(key) {
-			err = errors.Join(err, fmt.Errorf("peer %s: name its folder with -%s", key,
+			err = errors.Join(err, fmt.Errorf("peer %s: give its directory with -%s", key,
 				strings.TrimSuffix(key, "-flush")))
 		}
 	}
@@ -82,18 +82,18 @@ func (s *Settings) complete(c choice) (faults []error) {
 		faults = append(faults, fmt.Errorf(format, args...))
 	}
 	if s.Runs < 1 || s.Runs > runsMax {
-		fault("-runs %d: 1 to %d is allowed", s.Runs, runsMax)
+		fault("-runs %d: must be 1 to %d", s.Runs, runsMax)
 	}
 	if min(s.Duration, s.Sustained) <= 0 {
-		fault("-duration %v, -sustained %v: each is more than 0", s.Duration, s.Sustained)
+		fault("-duration %v, -sustained %v: both must be positive", s.Duration, s.Sustained)
 	}
 	if min(s.Warmup, s.Kafka.warmup, s.Rest) < 0 {
-		fault("-warmup %v, -jvm-warmup %v, -rest %v: each is 0 or more", s.Warmup, s.Kafka.warmup,
+		fault("-warmup %v, -jvm-warmup %v, -rest %v: none may be negative", s.Warmup, s.Kafka.warmup,
 			s.Rest)
 	}
 	var err error
 	if s.Burst, err = core.ParseSize(c.burst); err != nil || s.Burst < 8<<20 {
-		fault("-burst %s: it is a size of at least 8MiB", c.burst)
+		fault("-burst %s: must be a size of at least 8MiB", c.burst)
 	}
 	if s.KeepFree, err = core.ParseSize(c.keepFree); err != nil {
 		fault("-keep-free: %w", err)
@@ -101,7 +101,7 @@ func (s *Settings) complete(c choice) (faults []error) {
 	for text := range strings.SplitSeq(c.streams, ",") {
 		n, err := strconv.Atoi(strings.TrimSpace(text))
 		if err != nil || n < 1 || n > 1000 {
-			fault("-streams %s: numbers of 1 to 1000, separated by commas", c.streams)
+			fault("-streams %s: must be comma-separated numbers from 1 to 1000", c.streams)
 			break
 		}
 		s.Streams = append(s.Streams, n)
@@ -117,11 +117,11 @@ func (s *Settings) complete(c choice) (faults []error) {
 	if s.Iggy != "" {
 		s.Iggy, err = filepath.Abs(s.Iggy)
 		faults = append(faults, err)
-		need("-iggy", s.Iggy, "name the folder of Iggy's programs", "iggy-server", "iggy-bench")
+		need("-iggy", s.Iggy, "give the directory with Iggy's binaries", "iggy-server", "iggy-bench")
 	}
 	if s.Kafka.clients != "" {
-		need("-kafka", s.Kafka.clients, "tools/kafka/install FOLDER java fetches it", "kafka")
-		need("-kafka", ".", "call this from the root of the repository", "tools/kafka/run-kafka")
+		need("-kafka", s.Kafka.clients, "tools/kafka/install DIR java installs it", "kafka")
+		need("-kafka", ".", "run this from the root of the repository", "tools/kafka/run-kafka")
 	}
 	return faults
 }

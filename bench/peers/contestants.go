@@ -58,7 +58,7 @@ func (s Settings) peer(key string, nodes, streams int) (name string, _ Peer) {
 	case "disk-sync":
 		return "the disk, writes with fdatasync", &disk{operation: ceiling.WriteSync}
 	case "echo":
-		return "echo over loopback", &echo{programs: s.Programs}
+		return "no-op server", &echo{programs: s.Programs}
 	}
 	panic("no contestant has the key " + key)
 }

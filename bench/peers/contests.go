@@ -44,7 +44,7 @@ func contests(s Settings) []Contest {
 				s.contestants(1, s.Streams, "nats-always", "nats")...),
 			[]Floor{{"sync", "nats-always", rateTimes, 100}, {"sync", "nats", rateTimes, 5},
 				{"sync", "echo", rateTimes, 0.5}, {"sync", "sync", p999Millis, 10}}},
-		{"batches", "256 B messages in batches: ours of 1000, theirs as their client makes them",
+		{"batches", "256 B messages in batches: 1000 per batch for PulseMQ, the client's default for others",
 			shape(1000, 8, 8),
 			append(single(partitions, "sync"), s.contestants(1, s.Streams, "nats-fast")...),
 			[]Floor{{"sync", "nats-fast", rateTimes, 15}}},

@@ -1,7 +1,7 @@
-// Peers measures PulseMQ beside other brokers: the same machine, the same message sizes, batches
-// and requests in flight, one after the other in one run.
+// Peers compares PulseMQ with other brokers. They run in alternation on one machine, with the same
+// message sizes, batches and requests in flight.
 //
-//	contests.go     the workloads, who takes part in which, and the floors
+//	contests.go     the workloads, who takes part in which, and the regression thresholds
 //	contestants.go  the brokers in their settings; choice.go those that were asked for
 //	contest.go      the runs of a contest; turn.go one of one contestant
 //	peer.go         what a broker has to be able to do to take part

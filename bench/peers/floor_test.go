@@ -15,14 +15,20 @@ func TestFloorsCompareFiguresOfTheSameRun(t *testing.T) {
 	judge(standings, []Floor{{"a", "b", rateTimes, 2}, {"a", "b", p50Times, 1},
 		{"a", "b", p99Times, 1}, {"b", "a", p50Above, 0.5}, {"a", "a", p999Millis, 10},
 		{"a", "c", rateTimes, 1}, {"absent", "b", rateTimes, 1}})
-	var page strings.Builder
+	var page, table strings.Builder
 	result := Result{Contests: []Table{{Standings: standings[:1]}, {Standings: standings[1:]}}}
 	if err := result.WriteMarkdown(&page); err != nil {
 		t.Fatal(err)
 	}
-	wantIn(t, page.String(), "| 40 % | 1,234 |",
-		"| 2 x (0.5 to 4), met; 0.5 x (0.5 to 3), met; 2 x (2 to 2), not met |",
-		"| 1 ms (-6 to 2), not met; 11 ms (9 to 12), not met |")
+	if err := result.WriteTable(&table); err != nil {
+		t.Fatal(err)
+	}
+	wantIn(t, page.String(), "| 40% | 1,234 |")
+	wantIn(t, table.String(), "2 x (0.5 to 4), met; 0.5 x (0.5 to 3), met; 2 x (2 to 2), not met",
+		"1 ms (-6 to 2), not met; 11 ms (9 to 12), not met")
+	if strings.Contains(page.String(), " met") {
+		t.Errorf("the published page shows thresholds:\n%s", &page)
+	}
 	if n := strings.Count(page.String(), "\n|---"); n != 1 {
 		t.Errorf("%d tables", n)
 	}

@@ -37,19 +37,19 @@ func runKafka(ctx context.Context, args []string, out, log io.Writer) (err error
 	flags := flag.NewFlagSet("peers kafka", flag.ContinueOnError)
 	flags.SetOutput(log)
 	var o kafkaOptions
-	flags.StringVar(&o.programs, "programs", "bin", "`folder` of pulsemq")
-	flags.StringVar(&o.folder, "dir", ".", "`folder` on the disk that is measured")
+	flags.StringVar(&o.programs, "programs", "bin", "`directory` with pulsemq")
+	flags.StringVar(&o.folder, "dir", ".", "`directory` on the disk to measure")
 	flags.StringVar(&o.clients, "clients", "bin/kafka",
-		"`folder` that tools/kafka/install has filled")
-	flags.IntVar(&o.runs, "runs", 5, "runs of each broker; the median counts")
+		"`directory` created by tools/kafka/install")
+	flags.IntVar(&o.runs, "runs", 5, "runs per broker; the median is reported")
 	flags.IntVar(&o.records, "records", 1_500_000, "records of 256 bytes in each measurement")
 	flags.IntVar(&o.idle, "idle", 100, "idle consumers, with ten partitions each")
-	flags.DurationVar(&o.idleTime, "idle-time", 10*time.Second, "how long a run watches them")
+	flags.DurationVar(&o.idleTime, "idle-time", 10*time.Second, "how long each run observes the idle consumers")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if o.runs < 1 || o.runs > runsMax || o.records < 1 || o.idle < 1 || o.idleTime <= 0 {
-		return fmt.Errorf("-runs %d, -records %d, -idle %d, -idle-time %v: each is above 0, and runs at most %d",
+		return fmt.Errorf("-runs %d, -records %d, -idle %d, -idle-time %v: all must be positive, and -runs at most %d",
 			o.runs, o.records, o.idle, o.idleTime, runsMax)
 	}
 	if o.folder, err = os.MkdirTemp(o.folder, "peers-"); err != nil {

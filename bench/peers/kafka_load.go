@@ -70,8 +70,8 @@ func (l *kafkaLoad) rate(name, summary string, command *exec.Cmd) {
 	if len(numbers) > 1 {
 		l.table.add(name+", p99 in ms", l.side, numbers[1])
 	}
-	l.table.add(name+", broker's ns a record", l.side, float64(broker)/float64(l.records))
-	l.table.add(name+", client's ns a record", l.side, float64(client)/float64(l.records))
+	l.table.add(name+", broker's CPU ns per record", l.side, float64(broker)/float64(l.records))
+	l.table.add(name+", client's CPU ns per record", l.side, float64(client)/float64(l.records))
 }
 
 // idleShare measures the percentage of a core that the broker takes for a group with nothing to
@@ -107,7 +107,7 @@ func (l *kafkaLoad) awaitIdleGroup(ctx context.Context, looks int) {
 			return
 		}
 	}
-	l.err = fmt.Errorf("the idle consumers are no stable group:\n%s", state)
+	l.err = fmt.Errorf("the idle consumers did not form a stable group:\n%s", state)
 }
 
 func (l *kafkaLoad) java(ctx context.Context, format string, args ...any) *exec.Cmd {

@@ -45,36 +45,36 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
 	flags.SetOutput(log)
 	s := Settings{Say: func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) }}
-	flags.StringVar(&s.Programs, "programs", "bin", "`folder` of pulsemq and pulsebench")
+	flags.StringVar(&s.Programs, "programs", "bin", "`directory` with pulsemq and pulsebench")
 	flags.StringVar(&s.Folder, "dir", ".",
-		"`folder` on the disk that is measured; what is written there is removed")
-	flags.IntVar(&s.Runs, "runs", 5, "runs of each broker; the median counts")
-	flags.DurationVar(&s.Duration, "duration", 6*time.Second, "`time` of each run")
+		"`directory` on the disk to measure; test data is removed afterward")
+	flags.IntVar(&s.Runs, "runs", 5, "runs per broker; the median is reported")
+	flags.DurationVar(&s.Duration, "duration", 6*time.Second, "duration of each run")
 	flags.DurationVar(&s.Rest, "rest", 3*time.Second,
-		"`time` before each turn in which the drive forgets what the one before has left")
+		"pause before each turn, to let the disk settle")
 	flags.DurationVar(&s.Warmup, "warmup", 2*time.Second,
-		"`time` of a run before each that does not count")
+		"duration of the untimed warmup before each run")
 	var c choice
 	flags.StringVar(&c.streams, "streams", "1,8,128",
-		"`numbers` of JetStream's streams to try, and of our partitions in a cluster; the best counts")
+		"stream `counts` to try for JetStream, and partition counts for a PulseMQ cluster")
 	flags.StringVar(&c.contests, "contests", "",
-		"`names` of contests, each with its own peers if written as burst:none+iggy "+
-			"(default: those of NATS; with -iggy or -kafka the short ones of these)")
+		"`names` of the contests to run, optionally with brokers, as in burst:none+iggy "+
+			"(default: the NATS contests, or the short ones with -iggy or -kafka)")
 	flags.StringVar(&c.peers, "peers", "",
-		"`keys` of those who take part (default: all): "+strings.Join(peerKeys, ","))
-	flags.StringVar(&c.burst, "burst", "4000000000", "`size` of the values of a burst")
+		"`keys` of the brokers to measure (default: all): "+strings.Join(peerKeys, ","))
+	flags.StringVar(&c.burst, "burst", "4000000000", "payload `size` of the burst contest")
 	flags.StringVar(&c.keepFree, "keep-free", "5GiB",
-		"stop when the disk has less than this `size`")
-	flags.DurationVar(&s.Sustained, "sustained", 5*time.Minute, "`time` of a sustained run")
-	flags.StringVar(&s.Iggy, "iggy", "", "`folder` of iggy-server and iggy-bench")
+		"stop if free disk space falls below this `size`")
+	flags.DurationVar(&s.Sustained, "sustained", 5*time.Minute, "duration of the sustained contest")
+	flags.StringVar(&s.Iggy, "iggy", "", "`directory` with iggy-server and iggy-bench")
 	s.Kafka = new(kafkaJVMs)
 	defer func() { err = errors.Join(err, s.Kafka.stop(), os.RemoveAll(s.spareFolder())) }()
-	flags.StringVar(&s.Kafka.clients, "kafka", "", "`folder` that tools/kafka/install has filled")
+	flags.StringVar(&s.Kafka.clients, "kafka", "", "`directory` created by tools/kafka/install")
 	flags.DurationVar(&s.Kafka.warmup, "jvm-warmup", 20*time.Second,
-		"`time` of load that Kafka and its client get once for each size of batch")
+		"JVM warmup for Kafka and its client, once per batch size")
 	set := flags.String("set", "", "`KEY=VALUE,...` for PulseMQ's brokers")
 	markdown := flags.Bool("markdown", false, "print peers.md instead of plain tables")
-	folder := flags.String("out", "", "`folder` for peers.md and peers.json")
+	folder := flags.String("out", "", "`directory` for peers.md and peers.json")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -125,7 +125,7 @@ func (p *pulsemq) Publish(ctx context.Context, w Workload) (Outcome, error) {
 		return Outcome{}, fmt.Errorf("pulsebench says %s: %w", text, err)
 	}
 	if result.Workload.Reached != p.durability {
-		return Outcome{}, fmt.Errorf("asked for durability %s, acknowledged was %q", p.durability,
+		return Outcome{}, fmt.Errorf("requested durability %s, but got %q", p.durability,
 			result.Workload.Reached)
 	}
 	p.light = p.nodes == 1 && w.BatchRecords == 1 && w.InFlight == 1

@@ -102,7 +102,7 @@ func (s *server) end(signal syscall.Signal) error {
 	}
 	select {
 	case <-s.exited:
-		return fmt.Errorf("%s ended by itself (%v):\n%s", s.command.Path, s.err,
+		return fmt.Errorf("%s exited unexpectedly (%v):\n%s", s.command.Path, s.err,
 			strings.Join(s.log, "\n"))
 	default:
 	}

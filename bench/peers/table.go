@@ -41,7 +41,7 @@ func newResult(s Settings, command string) *Result {
 
 // machine names what the figures were measured on, as far as this system says it.
 func machine() string {
-	model := "processor not known"
+	model := "unknown CPU"
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
 		for line := range strings.Lines(string(text)) {
 			if name, value, found := strings.Cut(line, ":"); found &&
@@ -82,7 +82,7 @@ func fileSystem(folder string) string {
 }
 
 // unknown stands for what this system does not say.
-const unknown = "file system not known"
+const unknown = "unknown file system"
 
 // WriteJSON writes everything as one object.
 func (r *Result) WriteJSON(w io.Writer) error {
@@ -101,10 +101,13 @@ func (r *Result) add(table Table) {
 	}
 }
 
-var heads = []string{"broker", "spread over", "messages/s", "spread", "p50 / p99 / p99.9",
-	"slowest second", "refused", "ours is", "floor", "measured"}
+var heads = []string{"broker", "spread over", "messages/s", "range", "p50 / p99 / p99.9",
+	"slowest second", "rejected", "PulseMQ ratio", "regression threshold", "measured"}
 
-// columns are a standing's cells, the same for people and Markdown.
+// published is the number of columns in the Markdown page, which omits the thresholds.
+const published = 8
+
+// columns returns a standing's cells, one for each of heads.
 func (s *Standing) columns() []string {
 	if s.Failed != "" {
 		reason, _, _ := strings.Cut(s.Failed, "\n")
@@ -117,7 +120,7 @@ func (s *Standing) columns() []string {
 		latency = fmt.Sprintf("%.3f / %.2f / %.1f ms", p50, median(s.P99), median(s.P999))
 	}
 	if shares := s.slowestSeconds(); len(shares) > 0 {
-		slowest = fmt.Sprintf("%.0f %%", 100*median(shares))
+		slowest = fmt.Sprintf("%.0f%%", 100*median(shares))
 	}
 	if s.Refused > 0 {
 		refused = grouped(float64(s.Refused))
@@ -161,19 +164,17 @@ func (r *Result) WriteTable(w io.Writer) error {
 func (r *Result) WriteMarkdown(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b,
-		"# Beside other brokers\n\n%s, %s; each broker shares this one machine with its load client.\n%s.\nMeasured %s, %s, taken in turns, of %g s unless the workload says otherwise.\n",
+		"# Comparison with other brokers\n\n%s, %s. Each broker shares this machine with its load generator.\n%s.\nMeasured %s, %s of %g s in alternation, unless the workload says otherwise.\n",
 		r.Machine, r.Files, r.Versions, r.Time.Format("2006-01-02 15:04 UTC"), medians(r.Runs),
 		r.Seconds)
-	b.WriteString("\"Ours is\" compares the first broker of a workload with the row, and a floor " +
-		"the durability that it names.\nBoth are medians of the ratios of each run; of several " +
-		"numbers of streams or partitions the best counts.\n" +
-		"The slowest second is a share of its run's rate.\n")
+	b.WriteString("The PulseMQ ratio is the workload's first row divided by this row, as the " +
+		"median over the runs.\nThe slowest second is a percentage of its run's average rate.\n")
 	fmt.Fprintf(&b, "\n```\n%s\n```\n\n| workload | %s |\n|%s\n", r.Command,
-		strings.Join(heads, " | "), strings.Repeat("---|", 1+len(heads)))
+		strings.Join(heads[:published], " | "), strings.Repeat("---|", 1+published))
 	for _, table := range r.Contests {
 		workload := table.Workload
 		for _, s := range table.Standings {
-			fmt.Fprintf(&b, "| %s | %s |\n", workload, strings.Join(s.columns(), " | "))
+			fmt.Fprintf(&b, "| %s | %s |\n", workload, strings.Join(s.columns()[:published], " | "))
 			workload = ""
 		}
 	}

@@ -18,7 +18,7 @@ const (
 	diskCheck = 250 * time.Millisecond
 )
 
-var errDiskShort = errors.New("the disk runs short")
+var errDiskShort = errors.New("low disk space")
 
 // turn is one run of one contestant: a new process with new data, a warm-up, and what counts.
 func turn(ctx context.Context, s Settings, p Peer, w Workload) (o Outcome, err error) {
@@ -76,7 +76,7 @@ func measure(ctx context.Context, s Settings, p Peer, w Workload) (Outcome, erro
 		return Outcome{}, errors.New("nothing was acknowledged")
 	}
 	if err := p.Verify(ctx, o); err != nil {
-		return Outcome{}, fmt.Errorf("what was acknowledged does not verify: %w", err)
+		return Outcome{}, fmt.Errorf("verification failed: %w", err)
 	}
 	return o, nil
 }
@@ -86,7 +86,7 @@ func watchDisk(ctx context.Context, s Settings, cancel context.CancelCauseFunc) 
 	for most := uint64(0); ; {
 		free, err := host.FreeBytes(s.Folder)
 		if err == nil && free < uint64(s.KeepFree) {
-			err = fmt.Errorf("%w: %.1f GB are free, -keep-free is %v; make room or name another -dir",
+			err = fmt.Errorf("%w: %.1f GB are free, -keep-free is %v; free some space or use another -dir",
 				errDiskShort, float64(free)/1e9, s.KeepFree)
 		}
 		if err != nil {

@@ -65,7 +65,7 @@ func (c *Comparison) WriteJSON(w io.Writer) error {
 // WriteTable prints the table for people.
 func (c *Comparison) WriteTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "workload\tfigure\tmedian of %d\tspread\tfloor\t\n", c.Runs)
+	fmt.Fprintf(t, "workload\tfigure\tmedian of %d\trange\tregression threshold\t\n", c.Runs)
 	for i := range c.Rows {
 		row := &c.Rows[i]
 		name := row.Name
@@ -74,7 +74,7 @@ func (c *Comparison) WriteTable(w io.Writer) error {
 		}
 		for k := range row.Figures {
 			f := &row.Figures[k]
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", name, f.What, f.value(), f.spread(),
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", name, f.label(), f.value(), f.spread(),
 				f.Floor.Text(f.Unit), f.verdict())
 			name = ""
 		}

@@ -49,17 +49,22 @@ func TestComparisonIsWrittenThreeWays(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"3,000,000 records/s", "2,000,000 to 4,000,000",
-		"at least 3,500,000", "0.50 x", "no broker of its own"} {
+		"ratio to the no-op server", "0.50 x", "no broker of its own"} {
 		if !strings.Contains(table.String(), want) || !strings.Contains(page.String(), want) {
 			t.Errorf("%q is not in\n%s\n%s", want, table.String(), page.String())
 		}
 	}
 	for _, want := range []string{"a processor, 2 cores", "![shares](shares.svg)",
-		"\nbin/pulsebench produce\n", "| `batch` | batches | broker | at least 3,500,000 records/s | 3,000,000 records/s |",
-		"| 0.50 x | not met |", "| at least 0.4 x | 0.50 x |",
-		"| `restart` | a restart | not measured"} {
+		"\nbin/pulsebench produce\n", "| `batch` | batches |", "| broker | 3,000,000 records/s |",
+		"| `restart` | a restart | | |\n| | not measured"} {
 		if !strings.Contains(page.String(), want) {
 			t.Errorf("%q is not in\n%s", want, page.String())
+		}
+	}
+	for _, threshold := range []string{"at least 3,500,000", "at least 0.4 x", "not met"} {
+		if !strings.Contains(table.String(), threshold) ||
+			strings.Contains(page.String(), threshold) {
+			t.Errorf("%q should be in the terminal table only:\n%s\n%s", threshold, &table, &page)
 		}
 	}
 	var back Comparison
@@ -83,8 +88,8 @@ func TestStepsAreJudged(t *testing.T) {
 	}{
 		{1000, 10, result(10_000, 9.99, 5), true, ""},
 		{2000, 10, result(19_900, 10.01, 19.9), true, ""},
-		{4000, 10, result(39_000, 10, 5), false, "97.5 %"},
-		{4000, 10, result(40_000, 11, 5), false, "90.9 %"}, // all of it, but late
+		{4000, 10, result(39_000, 10, 5), false, "97.5%"},
+		{4000, 10, result(40_000, 11, 5), false, "90.9%"}, // all of it, but late
 		{3000, 10, result(30_000, 10, 20), false, "p99"},
 		{1500, 10, result(15_000, 10, 3), true, ""},
 		{2500, 2, result(5_000, 2, 3), true, ""}, // good, but not for long enough to be the knee
@@ -100,9 +105,9 @@ func TestStepsAreJudged(t *testing.T) {
 	s.Omit(9000, 10, "no room")
 	var table bytes.Buffer
 	if err := s.WriteTable(&table); err != nil || s.Knee != 2000 ||
-		!strings.Contains(table.String(), "knee: 2,000 records/s, or more") ||
+		!strings.Contains(table.String(), "saturation point: 2,000 records/s or more") ||
 		!strings.Contains(table.String(), "no room") ||
-		!strings.Contains(table.String(), "97.5 % went through") {
+		!strings.Contains(table.String(), "achieved only 97.5%") {
 		t.Errorf("%v, the table is\n%s", err, table.String())
 	}
 }

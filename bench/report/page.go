@@ -12,19 +12,17 @@ type Picture struct {
 	Of   string
 }
 
-// WriteMarkdown writes a comparison, and what has to be said with it, as a page: first what is held
-// against a floor, then every figure. Commands stand between fences, because they are a record of
-// what was done and no example.
+// WriteMarkdown writes a comparison as a page for publication, without regression thresholds.
+// Commands are in plain fences so that documentation tests do not run them.
 func (c *Comparison) WriteMarkdown(w io.Writer, pictures ...Picture) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# %s\n\n", c.Title)
 	c.writeContext(&b)
-	c.writeFloors(&b)
 	for _, p := range pictures {
 		fmt.Fprintf(&b, "\n![%s](%s)\n", p.Of, p.Name)
 	}
 	c.writeFigures(&b)
-	b.WriteString("\n## The broker's side again\n\nWhat each row sends, for a broker that runs already; `--brokers` names it.\n\n```\n")
+	b.WriteString("\n## Commands\n\nTo repeat a workload against a running broker, add `--brokers`.\n\n```\n")
 	for i := range c.Rows {
 		for _, command := range c.Rows[i].Commands {
 			b.WriteString(command + "\n")
@@ -39,21 +37,21 @@ func (c *Comparison) WriteMarkdown(w io.Writer, pictures ...Picture) error {
 func (c *Comparison) writeContext(b *strings.Builder) {
 	env := &c.Environment
 	fmt.Fprintf(b,
-		"%s, %d cores, %s of memory, %s %s, %s; broker, ceiling and load client share this one machine.\n",
+		"%s, %d cores, %s of memory, %s %s, %s. The broker, baseline and load generator share this machine.\n",
 		or(env.CPUModel), env.Cores, bytesText(float64(env.Memory)), or(env.Kernel), env.Arch,
 		or(env.FileSystem))
 	fmt.Fprintf(b,
-		"Version %s, built with %s, measured %s. %s, each of %g s where a row says nothing else; a run's ceiling and its broker come\nright after each other.\n",
+		"Version %s, built with %s, measured %s. %s of %g s, unless a row says otherwise.\nThe broker alternates with its baseline.\n",
 		env.Version, env.Go, env.Time.Format("2006-01-02 15:04 UTC"), medians(c.Runs), c.Duration)
 	fmt.Fprintf(b,
-		"Every record that was produced was read back: none lost, none twice, none out of order, or the row has no figures. The\nbroker runs with %s.\n\n```\n%s\n```\n",
+		"Every produced record was read back and verified. The broker runs with %s.\n\n```\n%s\n```\n",
 		settings(c.BrokerArguments), env.Command)
 }
 
 // medians says how a figure comes about.
 func medians(runs int) string {
 	if runs == 1 {
-		return "One run of everything, so nothing says how far chance goes"
+		return "A single run"
 	}
 	return fmt.Sprintf("Medians of %d runs", runs)
 }
@@ -66,54 +64,21 @@ func settings(arguments []string) string {
 	return "`" + CommandLine(arguments) + "`"
 }
 
-// writeFloors writes a line for each figure that is held against a floor, with the share of its
-// row's ceiling.
-func (c *Comparison) writeFloors(b *strings.Builder) {
-	b.WriteString("\n| row | workload | figure | floor | median | spread | of the ceiling | |\n|---|---|---|---|---|---|---|---|\n")
-	for i := range c.Rows {
-		row := &c.Rows[i]
-		name, workload := "`"+row.Name+"`", row.Workload
-		if row.Skipped != "" {
-			fmt.Fprintf(b, "| %s | %s | not measured: %s | | | | | not met |\n", name, workload,
-				cell(row.Skipped))
-		}
-		share := ""
-		for k := range row.Figures {
-			if f := &row.Figures[k]; f.Unit == UnitShare && len(f.Values) > 0 {
-				share = f.value()
-				break
-			}
-		}
-		for k := range row.Figures {
-			f := &row.Figures[k]
-			if f.Floor == nil {
-				continue
-			}
-			of := share
-			if f.Unit == UnitShare {
-				of = ""
-			}
-			fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s | %s | %s |\n", name, workload, f.What,
-				f.Floor.Text(f.Unit), f.value(), f.spread(), of, f.verdict())
-			name, workload, share = "", "", ""
-		}
-	}
-}
-
 // writeFigures writes everything that was measured.
 func (c *Comparison) writeFigures(b *strings.Builder) {
-	b.WriteString("\n## Every figure\n\n| row | figure | median | spread |\n|---|---|---|---|\n")
+	b.WriteString("\n| row | figure | median | range |\n|---|---|---|---|\n")
 	for i := range c.Rows {
 		row := &c.Rows[i]
-		name := "`" + row.Name + "`"
+		fmt.Fprintf(b, "| `%s` | %s | | |\n", row.Name, cell(row.Workload))
+		if row.Skipped != "" {
+			fmt.Fprintf(b, "| | not measured: %s | | |\n", cell(row.Skipped))
+		}
 		for k := range row.Figures {
 			f := &row.Figures[k]
-			fmt.Fprintf(b, "| %s | %s | %s | %s |\n", name, f.What, f.value(), f.spread())
-			name = ""
+			fmt.Fprintf(b, "| | %s | %s | %s |\n", f.label(), f.value(), f.spread())
 		}
 		for _, note := range row.Notes {
-			fmt.Fprintf(b, "| %s | %s | | |\n", name, cell(note))
-			name = ""
+			fmt.Fprintf(b, "| | %s | | |\n", cell(note))
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (p *Progress) draw(what string, count func() (records, errors int64)) {
 				grouped(records),
 				grouped(int64(float64(records-before)/now.Sub(last).Seconds())))
 			if refused > 0 {
-				line += fmt.Sprintf("  %s refused", grouped(refused))
+				line += fmt.Sprintf("  %s rejected", grouped(refused))
 			}
 			fmt.Fprintf(p.out, "\r%-*s", width, line)
 			before, last, width = records, now, max(width, len(line))

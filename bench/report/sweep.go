@@ -39,7 +39,7 @@ func (s *Sweep) Judge(offered, seconds float64, result *Result) *Step {
 	step.Achieved = float64(result.Records) / (offered * max(seconds, result.Seconds))
 	switch {
 	case step.Achieved < s.AchievedMin:
-		step.Good, step.Why = false, fmt.Sprintf("%.1f %% went through", 100*step.Achieved)
+		step.Good, step.Why = false, fmt.Sprintf("achieved only %.1f%%", 100*step.Achieved)
 	case result.Latency == nil:
 		step.Good, step.Why = false, "no latency"
 	case result.Latency.P99 >= s.P99Max:
@@ -85,18 +85,18 @@ func (s *Sweep) WriteJSON(w io.Writer) error {
 func (s *Sweep) WriteTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t,
-		"offered/s\tfor s\twent through/s\tshare\tMB/s\tp50 ms\tp99 ms\tp99.9 ms\tp99.99 ms\t  ")
+		"offered/s\tseconds\tachieved/s\tachieved\tMB/s\tp50 ms\tp99 ms\tp99.9 ms\tp99.99 ms\t  ")
 	for i := range s.Steps {
 		step := &s.Steps[i]
 		l := step.Result.Latency
 		if l == nil {
 			l = new(Latency)
 		}
-		verdict := "good"
+		verdict := "passed"
 		if !step.Good {
 			verdict = step.Why
 		}
-		fmt.Fprintf(t, "%s\t%g\t%s\t%.1f %%\t%.1f\t%s\t%s\t%s\t%s\t  %s\n",
+		fmt.Fprintf(t, "%s\t%g\t%s\t%.1f%%\t%.1f\t%s\t%s\t%s\t%s\t  %s\n",
 			grouped(int64(step.Offered)), step.Seconds, grouped(int64(step.Offered*step.Achieved)),
 			100*step.Achieved,
 			step.Result.MegabytesPerSecond, millis(l.P50), millis(l.P99), millis(l.P999),
@@ -105,15 +105,15 @@ func (s *Sweep) WriteTable(w io.Writer) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	knee := "none of these rates is good"
+	knee := "no rate passed"
 	if s.Knee > 0 {
-		knee = fmt.Sprintf("knee: %s records/s", grouped(int64(s.Knee)))
+		knee = fmt.Sprintf("saturation point: %s records/s", grouped(int64(s.Knee)))
 	}
 	if s.Omitted {
-		knee += ", or more: higher rates do not fit on the disk"
+		knee += " or more (higher rates do not fit on the disk)"
 	}
 	_, err := fmt.Fprintf(w,
-		"%s; good is at least %.0f %% through and p99 under %s ms, over %g s\n", knee,
+		"%s; to pass, a step must achieve %.0f%% with p99 under %s ms for %g s\n", knee,
 		100*s.AchievedMin, millis(s.P99Max), s.StepSeconds)
 	return err
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // unknown stands for what could not be found out.
-const unknown = "not known"
+const unknown = "unknown"
 
 // WriteTable prints the result for people.
 func (r *Result) WriteTable(w io.Writer) error {
@@ -27,19 +27,19 @@ func (r *Result) WriteTable(w io.Writer) error {
 		size = " of " + bytesText(float64(load.RecordBytes))
 	}
 	row("records", "%s%s in %.2f s", grouped(r.Records), size, r.Seconds)
-	row("processor time", "%.2f s of pulsebench itself, %.0f %% of a core", r.CPUSeconds,
+	row("CPU time", "pulsebench %.2f s, %.0f%% of a core", r.CPUSeconds,
 		100*r.CPUSeconds/max(r.Seconds, 1e-9))
 	if r.BrokerCPUSeconds > 0 {
-		row("", "%.2f s of the broker, %.0f %% of a core", r.BrokerCPUSeconds,
+		row("", "broker %.2f s, %.0f%% of a core", r.BrokerCPUSeconds,
 			100*r.BrokerCPUSeconds/max(r.Seconds, 1e-9))
 	}
 	r.resourceRows(row)
 	if len(r.Timeline) > 1 {
-		row("second by second", "%s", r.Timeline.summary())
+		row("per second", "%s", r.Timeline.summary())
 	}
 	r.latencyRow(row, load.LatencyOf, r.Latency)
 	if r.ProduceLatency != nil {
-		r.latencyRow(row, "from the time a batch was due to its acknowledgement", r.ProduceLatency)
+		r.latencyRow(row, "from a batch's scheduled send time to its acknowledgment", r.ProduceLatency)
 	}
 	if r.ReadBack != nil {
 		row("read back", "%s records in %.2f s: %s records/s, %.1f MB/s",
@@ -49,7 +49,7 @@ func (r *Result) WriteTable(w io.Writer) error {
 	if r.Failure != "" {
 		row("not verified", "%s", r.Failure)
 	} else if load.CountOnly {
-		row("counted", "%d too few, %d too many by the offsets; nothing was read back",
+		row("counted", "%d too few, %d too many according to the offsets; records were not read back",
 			r.Verified.Lost, r.Verified.Duplicated)
 	} else {
 		row("verified", "%s", r.Verified)
@@ -60,10 +60,10 @@ func (r *Result) WriteTable(w io.Writer) error {
 	if r.ForeignRecords > 0 {
 		row("", "%s records that pulsebench did not send", grouped(r.ForeignRecords))
 	}
-	row("refused", "%s", r.refusals())
+	row("rejected", "%s", r.refusals())
 	if r.Unsent > 0 {
 		row("not sent",
-			"%s requests were due and could not be sent before the end; their wait counts in the latency",
+			"%s scheduled requests were still waiting at the end; their wait is included in the latency",
 			grouped(r.Unsent))
 	}
 
@@ -76,22 +76,22 @@ func (r *Result) WriteTable(w io.Writer) error {
 			bytesText(load.BatchBytes), or(load.Compression))
 	}
 	row("broker", "%s at %s", or(env.Broker.Version), env.Broker.Addresses)
-	row("topic's own settings", "%s", orNone(strings.Join(env.Broker.TopicConfigSet, " ")))
+	row("topic settings", "%s", orNone(strings.Join(env.Broker.TopicConfigSet, " ")))
 	if len(env.Broker.Settings) > 0 {
 		var some []string
 		for _, key := range settingsShown {
 			some = append(some, key+"="+env.Broker.Settings[key])
 		}
-		row("broker's settings", "%s", strings.Join(some, " "))
+		row("broker settings", "%s", strings.Join(some, " "))
 	}
-	row("window", "%s and %s requests for each connection",
+	row("window", "%s and %s requests per connection",
 		bytesText(float64(env.Broker.WindowBytes)), grouped(int64(env.Broker.WindowRequests)))
-	row("processor", "%s, %d cores", or(env.CPUModel), env.Cores)
+	row("CPU", "%s, %d cores", or(env.CPUModel), env.Cores)
 	row("memory", "%s", bytesText(float64(env.Memory)))
 	row("kernel", "%s %s", or(env.Kernel), env.Arch)
 	row("file system", "%s", or(env.FileSystem))
 	row("built with", "%s, pulsebench %s", env.Go, env.Version)
-	row("again", "%s", env.Command)
+	row("command", "%s", env.Command)
 	return t.Flush()
 }
 
@@ -103,26 +103,26 @@ var settingsShown = []string{"broker.shards", "broker.reactors", "memory.limit",
 func (r *Result) resourceRows(row func(string, string, ...any)) {
 	size := func(n int64) string { return bytesText(float64(n)) }
 	rate := func(n int64) float64 { return float64(n) / 1e6 / max(r.Seconds, 1e-9) }
-	row("resident", "%s of pulsebench itself at most", size(r.ResidentPeak))
+	row("resident memory", "pulsebench %s at peak", size(r.ResidentPeak))
 	lag := ""
 	if b := r.BrokerResources; b == nil {
-		row("", "the broker's memory, network and disk are read at the port that --admin names")
+		row("", "add --admin for the broker's memory, network and disk use")
 	} else {
-		row("", "%s of the broker at the end", size(b.Resident))
+		row("", "broker %s at the end", size(b.Resident))
 		row("network", "%.1f MB/s to the broker, %.1f MB/s from it", rate(b.NetworkReceived),
 			rate(b.NetworkSent))
 		row("disk", "%.1f MB/s written, %.1f MB/s read; %s not durable at the end",
 			rate(b.DiskWritten), rate(b.DiskRead), size(b.AtRisk))
 		if r.Workload.Replicas > 1 {
-			lag = fmt.Sprintf("; the broker's followers lack %s at the end", size(b.ReplicationLag))
+			lag = fmt.Sprintf("; follower lag %s at the end", size(b.ReplicationLag))
 		}
 	}
-	row("replicas", "%d of each partition%s", r.Workload.Replicas, lag)
+	row("replicas", "%d per partition%s", r.Workload.Replicas, lag)
 }
 
 func (r *Result) latencyRow(row func(string, string, ...any), of string, l *Latency) {
 	if l == nil {
-		row("latency", "not measured: nothing is answered")
+		row("latency", "not measured: there are no acknowledgments")
 		return
 	}
 	row("latency in ms", "p50 %s  p95 %s  p99 %s  p99.9 %s  p99.99 %s  max %s", millis(l.P50),
@@ -132,9 +132,9 @@ func (r *Result) latencyRow(row func(string, string, ...any), of string, l *Late
 
 func (r *Result) client() string {
 	load := &r.Workload
-	pace := "flat out"
+	pace := "unlimited rate"
 	if load.Rate > 0 {
-		pace = fmt.Sprintf("%s records/s asked for", grouped(int64(load.Rate)))
+		pace = fmt.Sprintf("%s records/s offered", grouped(int64(load.Rate)))
 	}
 	if load.Client == "sdk" {
 		var who []string
@@ -150,10 +150,10 @@ func (r *Result) client() string {
 			}
 			who = append(who, fmt.Sprintf("%d %s", load.Consumers, what))
 		}
-		return fmt.Sprintf("through the Go client record by record, %s, %s",
+		return fmt.Sprintf("Go SDK, %s, %s",
 			strings.Join(who, " and "), pace)
 	}
-	return fmt.Sprintf("raw, %d connections with %d requests in flight, %s", load.Connections,
+	return fmt.Sprintf("prebuilt batches over raw sockets, %d connections with %d requests in flight each, %s", load.Connections,
 		load.InFlight, pace)
 }
 
@@ -186,7 +186,7 @@ func or(text string) string {
 
 func orNone(text string) string {
 	if text == "" {
-		return "none, all are the broker's defaults"
+		return "broker defaults"
 	}
 	return text
 }

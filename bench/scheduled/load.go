@@ -72,14 +72,14 @@ func (l load) receive(ctx context.Context, c *pulsemq.Client,
 	for ; len(late) < l.count; progress(len(late)) {
 		records, err := consumer.Poll(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("%d of %d messages have come: %w", len(late), l.count, err)
+			return nil, fmt.Errorf("%d of %d messages arrived: %w", len(late), l.count, err)
 		}
 		now := time.Now()
 		for i := range records {
 			number := int(binary.BigEndian.Uint64(records[i].Key))
 			by := now.Sub(l.due(number))
 			if by < 0 || seen[number] {
-				return nil, fmt.Errorf("message %d comes %v after its time; it came before: %v",
+				return nil, fmt.Errorf("message %d arrived %v after its due time; duplicate: %v",
 					number, by, seen[number])
 			}
 			late, seen[number] = append(late, by), true

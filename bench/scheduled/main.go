@@ -28,11 +28,11 @@ func run(ctx context.Context, out io.Writer, args []string) (err error) {
 		return errors.New("usage: scheduled waiting|accuracy [flags] [-- arguments of the broker]")
 	}
 	b, flags := &broker{}, flag.NewFlagSet(args[0], flag.ContinueOnError)
-	flags.StringVar(&b.program, "broker", "", "the program; without it one is built")
+	flags.StringVar(&b.program, "broker", "", "path of the broker binary; built if omitted")
 	messages := flags.Int("messages", 10_000_000, "waiting: how many")
-	rate := flags.Int("rate", 50_000, "accuracy: messages that are due a second")
-	duration := flags.Duration("duration", 10*time.Second, "accuracy: for how long")
-	lead := flags.Duration("lead", 3*time.Second, "accuracy: the time to send them in")
+	rate := flags.Int("rate", 50_000, "accuracy: messages due per second")
+	duration := flags.Duration("duration", 10*time.Second, "accuracy: duration of the test")
+	lead := flags.Duration("lead", 3*time.Second, "accuracy: time allowed for scheduling the messages")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}

@@ -42,9 +42,9 @@ func waiting(ctx context.Context, out io.Writer, b *broker, count int) error {
 	took = time.Since(began)
 	left, err := b.client.Admin().DescribeScheduled(ctx, topic, 0, nil)
 	if err != nil || left.Waiting != int64(count) {
-		return fmt.Errorf("%d of %d messages wait after the start (%v)", left.Waiting, count, err)
+		return fmt.Errorf("%d of %d messages are pending after the restart (%v)", left.Waiting, count, err)
 	}
-	fmt.Fprintf(out, "after kill -9 it delivers again in %.2f s: all wait, %s\n",
+	fmt.Fprintf(out, "delivery resumed %.2f s after kill -9 with all messages pending, %s\n",
 		took.Seconds(), memory(b.process.PID()))
 	return nil
 }
@@ -79,7 +79,7 @@ func accuracy(ctx context.Context, out io.Writer, b *broker, l load) error {
 		return late[int(share*float64(len(late)-1))].Seconds() * 1e3
 	}
 	fmt.Fprintf(out,
-		"%d messages due in %v, late at the consumer: p50 %.1f ms, p99 %.1f ms, most %.1f ms\n",
+		"%d messages due in %v, delay at the consumer: p50 %.1f ms, p99 %.1f ms, max %.1f ms\n",
 		l.count, l.over, ms(.5), ms(.99), ms(1))
 	return nil
 }

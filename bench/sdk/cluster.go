@@ -22,7 +22,7 @@ func Settled(ctx context.Context, a *pulsemq.Admin) (controller uint32, err erro
 			return controller, nil
 		}
 		if ctx.Err() != nil || time.Now().After(deadline) {
-			return 0, fmt.Errorf("the cluster does not settle: %w", err)
+			return 0, fmt.Errorf("the cluster did not stabilize: %w", err)
 		}
 	}
 }

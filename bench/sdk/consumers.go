@@ -228,7 +228,7 @@ func (c *Consumers) poll(ctx context.Context, one *consumer) error {
 func (c *Consumers) take(one *consumer, records []pulsemq.Record, now int64) error {
 	first, last := &records[0], &records[len(records)-1]
 	if int(first.Partition) >= len(c.places) {
-		return fmt.Errorf("topic %q has gained partitions while it was read: %d of them were there",
+		return fmt.Errorf("topic %q gained partitions during the run; it started with %d",
 			c.spec.Topic, len(c.places))
 	}
 	p := &c.places[first.Partition]
@@ -270,7 +270,7 @@ func (c *Consumers) record(one *consumer, r *pulsemq.Record, now int64) {
 	}
 	if c.spec.Filler != nil && !bytes.Equal(r.Value[payload.MarkBytes:], c.spec.Filler) {
 		c.spec.Account.Damage(ledger.Place{Partition: r.Partition, BaseOffset: r.Offset},
-			"the record's value is not as it was sent")
+			"the record's value differs from what was sent")
 	}
 	if c.spec.EndToEnd {
 		load.Record(one.latency, now-mark.Sent)

@@ -43,7 +43,7 @@ func watchStall(ctx context.Context, cancel context.CancelCauseFunc, done *atomi
 		if n := done.Load(); n != last {
 			last, since = n, time.Now()
 		} else if time.Since(since) > stallWait {
-			cancel(fmt.Errorf("%s has come to %d of %d records, and no further for %v", who, last,
+			cancel(fmt.Errorf("%s reached %d of %d records and then stalled for %v", who, last,
 				of, stallWait))
 			return
 		}

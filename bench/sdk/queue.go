@@ -182,7 +182,7 @@ func (q *Queue) poll(ctx context.Context, m *queueMember) error {
 		at := ledger.Place{Partition: message.Partition, BaseOffset: message.Offset}
 		switch {
 		case !q.deliveries.Knows(at):
-			return fmt.Errorf("partition %d of topic %q: offset %d was delivered, which is not of this run",
+			return fmt.Errorf("partition %d of topic %q: offset %d was delivered, but is not part of this run",
 				at.Partition, q.spec.Topic, at.BaseOffset)
 		case q.deliveries.Deliver(at):
 			q.record(m, message, at, now)
@@ -204,7 +204,7 @@ func (q *Queue) record(m *queueMember, message *pulsemq.QueueMessage, at ledger.
 		return
 	}
 	if q.spec.Filler != nil && !bytes.Equal(message.Value[payload.MarkBytes:], q.spec.Filler) {
-		q.spec.Account.Damage(at, "the record's value is not as it was sent")
+		q.spec.Account.Damage(at, "the record's value differs from what was sent")
 	}
 	if q.spec.EndToEnd {
 		load.Record(m.latency, now-mark.Sent)

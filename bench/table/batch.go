@@ -42,7 +42,7 @@ func batched(durability string) func(context.Context, *Table, *report.Row) error
 			if err != nil {
 				if ctx.Err() == nil {
 					row.Notes = append(row.Notes,
-						"what the disk takes in new files could not be measured here")
+						"raw writes to new files could not be measured")
 				}
 				return ctx.Err()
 			}

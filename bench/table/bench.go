@@ -1,8 +1,8 @@
-// Package table measures PulseMQ by a fixed set of workloads, each against its floor and the
-// ceiling of the same machine in the same run.
+// Package table runs the standard benchmark workloads, each alongside a baseline such as the raw
+// disk or a no-op server.
 //
 //	rows.go      the workloads, one after the other; each row that is more than its arguments has a file
-//	floors.go    what they are held against
+//	floors.go    their regression thresholds
 //	table.go     measures rows and writes the page
 //	bench.go     one run of one side; pair.go echo and broker in turns
 //	ceiling.go   what the machine does without a broker

@@ -33,11 +33,11 @@ type Ceiling struct {
 
 // Measure measures the echo, then the disk.
 func (c *Ceiling) Measure(ctx context.Context) (*report.Comparison, error) {
-	out := report.NewComparison("Ceiling of this machine", c.Runs, c.Duration,
+	out := report.NewComparison("Hardware limits", c.Runs, c.Duration,
 		report.NewEnvironment(core.Version, c.Folder))
 	if !c.DiskOnly {
 		row := report.Row{Name: "echo",
-			Workload: "frames over loopback, acknowledged and forgotten"}
+			Workload: "frames over loopback to a no-op server"}
 		if err := c.echo(ctx, &row); err != nil {
 			return nil, fmt.Errorf("echo: %w", err)
 		}
@@ -86,7 +86,7 @@ func (c *Ceiling) disk(ctx context.Context, out *report.Comparison) error {
 	}
 	frame := ceiling.Align(shape.BatchRecords * (shape.RecordBytes + recordOverhead))
 	if int64(frame) > c.FileBytes {
-		return fmt.Errorf("a batch of %d bytes: --file-size %s is smaller", frame,
+		return fmt.Errorf("a batch of %d bytes does not fit in --file-size %s", frame,
 			core.Size(c.FileBytes))
 	}
 	file, err := (ceiling.Disk{Folder: c.Folder, FileBytes: c.FileBytes,

@@ -32,10 +32,10 @@ func clusterRows() []Row {
 		{Name: "cluster-wide", workload: singles + ", 1,000 partitions, `sync`, factor 3",
 			measure: factors(singleArgs, 1000)},
 		{Name: "cluster-one",
-			workload: "1 in flight, 256 B, `sync`, factor 3, against a raw write+fdatasync",
+			workload: "1 in flight, 256 B, `sync`, factor 3, compared with a raw write+fdatasync",
 			measure:  onCluster(measureClusterOne)},
 		{Name: "cluster-failover",
-			workload: "Go SDK producer, 128 partitions, factor 3: the longest that a message waits",
+			workload: "Go SDK producer, 128 partitions, factor 3: longest wait for a message",
 			measure:  onCluster(measureFailover)},
 		{Name: "cluster-idle", workload: "10,000 idle partitions, factor 3",
 			measure: onCluster(measureClusterIdle)},
@@ -160,7 +160,7 @@ func measureClusterOne(ctx context.Context, t *Table, c *cluster, row *report.Ro
 
 // measureClusterIdle looks at one node in each run, at each in its turn.
 func measureClusterIdle(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
-	row.Workload = fmt.Sprintf("%d idle partitions, each with a record, factor 3; of one node",
+	row.Workload = fmt.Sprintf("%d idle partitions, each with a record, factor 3, per node",
 		t.IdlePartitions)
 	if err := t.createIdle(ctx, c.server(0)); err != nil {
 		return err

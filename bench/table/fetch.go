@@ -127,7 +127,7 @@ func measureFetchTail(ctx context.Context, t *Table, row *report.Row) error {
 		broke = append(broke, (broker.ProcessorTime()-before).Seconds()/took.Seconds())
 		mine = append(mine, (report.ProcessorTime()-busy).Seconds()/took.Seconds())
 		shares = append(shares, values[i]/ceilings[i])
-		t.progress(row, i, "%.1f MB/s from the echo, %.1f MB/s from the broker", ceilings[i],
+		t.progress(row, i, "%.1f MB/s from the no-op server, %.1f MB/s from the broker", ceilings[i],
 			values[i])
 	}
 	row.Add(figureBroker, report.UnitBytes, values, floorOf(row.Name, figureBroker))
@@ -180,7 +180,7 @@ func (t *Table) readTail(ctx context.Context, broker *host.Server) (bytes int64,
 			return 0, 0, err
 		}
 		if verdict := account.Verdict(); !verdict.Clean() {
-			return 0, 0, fmt.Errorf("the log does not hold what was acknowledged: %v", verdict)
+			return 0, 0, fmt.Errorf("the log does not match the acknowledged records: %v", verdict)
 		}
 		if bytes == 0 {
 			return 0, 0, errors.New("nothing was read")
@@ -235,7 +235,7 @@ func measureFetchSDK(ctx context.Context, t *Table, row *report.Row) error {
 		results, kept = append(results, result), append(kept, keeper.RecordsPerSecond)
 		ceilings, shares = append(ceilings, memory.RecordsPerSecond),
 			append(shares, result.RecordsPerSecond/memory.RecordsPerSecond)
-		t.progress(row, i, "%.0f records/s from the echo, %.0f records/s from the broker",
+		t.progress(row, i, "%.0f records/s from the no-op server, %.0f records/s from the broker",
 			memory.RecordsPerSecond, result.RecordsPerSecond)
 	}
 	row.Add(figureClient, report.UnitRecords,

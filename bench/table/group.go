@@ -63,7 +63,7 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 			}
 			*s.to = append(*s.to, result)
 		}
-		t.progress(row, i, "%.0f records/s without a group, %.0f records/s through its members",
+		t.progress(row, i, "%.0f records/s without a group, %.0f records/s with a group",
 			alone[i].RecordsPerSecond, members[i].RecordsPerSecond)
 	}
 	row.Add(figureMembers, report.UnitRecords,
@@ -75,13 +75,13 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 		each(members, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
 	readers(row, members)
 	row.Notes = append(row.Notes,
-		"from the first member's JOIN_GROUP to the last record: the group is shared out while it reads; each member commits every second")
+		"timed from the first JOIN_GROUP to the last record, including rebalances; members commit every second")
 	return errors.Join(t.forget(ctx, broker, groupTopic), broker.Stop())
 }
 
 // measureRebalance has one member join and leave a large group again and again.
 func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
-	row.Workload = fmt.Sprintf("stream group, %d members, %s partitions: one joins, one leaves, %d times",
+	row.Workload = fmt.Sprintf("consumer group, %d members, %s partitions: one joins, one leaves, %d times",
 		t.GroupMembers, number(int64(t.GroupPartitions)), rebalanceRounds)
 	var settled, stayed, moved []float64
 	for i := range t.Runs {
@@ -101,7 +101,7 @@ func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 		}
 		settled, stayed, moved = append(settled, worst.Settled.Seconds()),
 			append(stayed, millis(worst.Stayed)), append(moved, millis(worst.Moved))
-		t.progress(row, i, "settled in %v, records of partitions that stay were %v late",
+		t.progress(row, i, "rebalanced in %v; partitions that did not move were delayed by %v",
 			worst.Settled, worst.Stayed)
 	}
 	row.Commands = append(row.Commands,
@@ -117,7 +117,7 @@ func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 
 // measureLives has many groups live and be deleted, and looks at what is left of them.
 func measureLives(ctx context.Context, t *Table, row *report.Row) error {
-	row.Workload = fmt.Sprintf("%s stream groups that join, read, commit, leave and are deleted",
+	row.Workload = fmt.Sprintf("%s consumer groups that join, read, commit, leave and are deleted",
 		number(int64(t.GroupLives)))
 	var left, living, base, resident []float64
 	for i := range t.Runs {
@@ -137,7 +137,7 @@ func measureLives(ctx context.Context, t *Table, row *report.Row) error {
 			append(living, megabytes(m.Living.Heap))
 		base, resident = append(base, megabytes(m.Base.Heap)),
 			append(resident, megabytes(m.After.Resident))
-		t.progress(row, i, "the heap ends %.1f MB above its base of %.1f MB", left[i], base[i])
+		t.progress(row, i, "the heap grew by %.1f MB from %.1f MB", left[i], base[i])
 	}
 	row.Commands = append(row.Commands,
 		again([]string{"table", "--rows=" + row.Name,

@@ -46,7 +46,7 @@ func (t *Table) watchIdle(ctx context.Context, broker *host.Server) (cores, mega
 	}
 	before, known := broker.Usage(ctx)
 	if !known {
-		return 0, 0, errors.New("nobody can say what the broker takes")
+		return 0, 0, errors.New("the broker's resource use is unavailable")
 	}
 	start := time.Now()
 	if err := t.letBe(ctx); err != nil {

@@ -33,7 +33,7 @@ func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	defer broker.Destroy()
 	if broker.Admin == "" {
-		return errors.New("the broker's metrics port is not known: give --admin")
+		return errors.New("the broker's admin port is unknown: pass --admin")
 	}
 	if err := t.fill(ctx, broker, t.FetchBytes, objectsBatchRecords); err != nil {
 		return err
@@ -66,7 +66,7 @@ func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 				return err
 			}
 			if a.requests == 0 {
-				return fmt.Errorf("%s: the broker has counted no request", s.name)
+				return fmt.Errorf("%s: the broker counted no requests", s.name)
 			}
 			values = append(values, a.objects/a.requests)
 			t.progress(row, run, "%s: %.0f objects for %.0f requests", s.name, a.objects,

@@ -56,7 +56,7 @@ func (t *Table) againstRaw(ctx context.Context, row *report.Row, broker *host.Se
 		}
 		rawLatency := report.LatencyOf(bare.Latency)
 		if rawLatency == nil {
-			return fmt.Errorf("not one write ended in %v", t.Duration)
+			return fmt.Errorf("no write completed in %v", t.Duration)
 		}
 		raw, above = append(raw, rawLatency.P50), append(above, result.Latency.P50-rawLatency.P50)
 		above99 = append(above99, result.Latency.P99-rawLatency.P99)

@@ -34,18 +34,18 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	sweep, err := t.Sweeper.Run(ctx, &t.Bench, broker, openArgs, t.Folder)
 	if err != nil {
-		return fmt.Errorf("find the knee: %w", err)
+		return fmt.Errorf("find the saturation point: %w", err)
 	}
 	sweepAgain := "bin/pulsebench " + report.CommandLine(append([]string{"sweep"}, openArgs[1:]...))
 	if err := t.file("open-loop.json", sweep.Public(sweepAgain).WriteJSON); err != nil {
 		return err
 	}
-	if err := t.picture(report.Picture{Name: "open-loop.svg", Of: "Throughput against latency"},
+	if err := t.picture(report.Picture{Name: "open-loop.svg", Of: "Latency by throughput"},
 		func(w io.Writer) error { return chart.WriteCurve(w, CurveOf(sweep)) }); err != nil {
 		return err
 	}
 	if sweep.Knee == 0 {
-		return errors.New("no rate is good, so there is no knee")
+		return errors.New("no rate passed, so there is no saturation point")
 	}
 	args := with(openArgs, fmt.Sprintf("--rate=%.0f", sweep.Knee/2),
 		"--duration="+(openTimes*t.Duration).String())
@@ -57,18 +57,18 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 			return err
 		}
 		if result.Latency == nil {
-			return errors.New("nothing was answered")
+			return errors.New("no requests were acknowledged")
 		}
 		results = append(results, result)
 		t.progress(row, i, "p99 %.3f ms, p99.9 %.3f ms", result.Latency.P99, result.Latency.P999)
 	}
 	row.Add("knee", report.UnitRecords, []float64{sweep.Knee}, nil)
 	row.Notes = append(row.Notes,
-		fmt.Sprintf("the knee: %.0f %% of what was offered went through and p99 stayed under %g ms for %g s; each run at half of it took %v",
+		fmt.Sprintf("at the saturation point, %.0f%% of the offered rate was achieved with p99 under %g ms for %g s; each run at half that rate took %v",
 			100*sweep.AchievedMin, sweep.P99Max, sweep.StepSeconds, openTimes*t.Duration))
 	if sweep.Omitted {
 		row.Notes = append(row.Notes,
-			"the knee may be higher: higher rates do not fit on the disk for so long")
+			"the saturation point may be higher: higher rates do not fit on the disk")
 	}
 	row.Add("rate", report.UnitRecords,
 		each(results, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)

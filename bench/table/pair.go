@@ -15,7 +15,7 @@ import (
 // Compare measures producing as a share of what the echo takes.
 func (b *Bench) Compare(ctx context.Context, args []string, partitions int) (*report.Comparison,
 	error) {
-	out := report.NewComparison("Broker against echo", b.Runs, b.Duration,
+	out := report.NewComparison("Broker compared with a no-op server", b.Runs, b.Duration,
 		report.NewEnvironment(core.Version, b.Folder))
 	out.BrokerArguments = b.BrokerArguments()
 	row := report.Row{Name: "produce", Workload: report.CommandLine(args)}
@@ -63,7 +63,7 @@ func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, parti
 			}
 			name := "broker"
 			if s.blind {
-				name = "echo"
+				name = "no-op server"
 				a = append(a, result)
 			} else {
 				o = append(o, result)

@@ -70,7 +70,7 @@ func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 			return err
 		}
 		late = append(late, result)
-		t.progress(row, i, "%.0f messages/s end to end, %.0f messages/s of a log",
+		t.progress(row, i, "%.0f messages/s end to end, %.0f messages/s from a backlog",
 			live[i].RecordsPerSecond, late[i].RecordsPerSecond)
 	}
 	row.Add(figureQueue, report.UnitRecords,
@@ -81,7 +81,7 @@ func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 	row.Add("catching up", report.UnitRecords,
 		each(late, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
 	row.Notes = append(row.Notes,
-		fmt.Sprintf("%d records/s were offered; end to end is from the first that was sent to the last acknowledgement on disk, "+
-			"and the latency from when a record was due until a member had it", queueRate))
+		fmt.Sprintf("%d records/s were offered; end to end runs from the first send to the last ack on disk, "+
+			"and latency from a record's scheduled send time until a worker received it", queueRate))
 	return errors.Join(t.forget(ctx, broker, queueTopic), broker.Stop())
 }

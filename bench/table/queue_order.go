@@ -56,7 +56,7 @@ func measureQueueOrder(ctx context.Context, t *Table, row *report.Row) error {
 	row.Add("unordered", report.UnitRecords, rates["none"], nil)
 	row.Add(figureOrdered, report.UnitShare, shares, floorOf(row.Name, figureOrdered))
 	row.Notes = append(row.Notes,
-		fmt.Sprintf("a log of %d records; the group has order=none and order=key in turns",
+		fmt.Sprintf("a log of %d records; the group alternates between order=none and order=key",
 			records))
 	return errors.Join(t.forget(ctx, broker, queueTopic), broker.Stop())
 }

@@ -57,7 +57,7 @@ func (r *restartTopic) arguments(batchRecords int, records int64, more ...string
 // FETCH. What the killed one had acknowledged last is read back then.
 func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 	topics := restartTopics(t.RestartPartitions, t.RestartBytes)
-	row.Workload = fmt.Sprintf("%d partitions, %v, %d of them with active segments of 72 MiB, the journal full; kill -9, start until every partition answers produce and fetch",
+	row.Workload = fmt.Sprintf("%d partitions, %v, %d of them with active segments of 72 MiB, a full journal; kill -9, time until every partition serves produce and fetch",
 		t.RestartPartitions, core.Size(t.RestartBytes), topics[0].partitions)
 	broker, err := t.broker()
 	if err != nil {
@@ -99,7 +99,7 @@ func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 			}
 		}
 		whole = append(whole, time.Since(start).Seconds())
-		t.progress(row, i, "ready after %.2f s, every partition answers after %.2f s", ready[i],
+		t.progress(row, i, "ready after %.2f s, every partition serves after %.2f s", ready[i],
 			whole[i])
 		for _, r := range runs {
 			if err := r.VerifyAt(ctx, broker.Address); err != nil {
@@ -129,7 +129,7 @@ func (b *Bench) sendBlind(ctx context.Context, server *host.Server, args []strin
 // probeAll returns once every partition of a topic has stored a record and shown it.
 func probeAll(ctx context.Context, server *host.Server, topic string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, restartAnswerMax,
-		errors.New("not every partition answers"))
+		errors.New("some partitions did not respond"))
 	defer cancel()
 	return load.Probe(ctx, server.Address, core.Version, topic)
 }

@@ -43,12 +43,12 @@ func rows() []Row {
 			workload: "256 B single-message requests, 64 connections x 32 in flight, 128 partitions, `sync`",
 			measure:  paired(singleArgs, "sync")},
 		{Name: "one-sync",
-			workload: "1 connection, 1 in flight, 256 B, `sync`, against a raw write+fdatasync",
+			workload: "1 connection, 1 in flight, 256 B, `sync`, compared with a raw write+fdatasync",
 			measure:  measureOne},
 		{Name: "sdk-sync",
 			workload: "Go SDK producer, 256 B records one by one through its API, `sync`",
 			measure:  paired(sdkArgs, "sync")},
-		{Name: "tls", workload: "TLS 1.3, a login and rights against none, 256 B, `none`",
+		{Name: "tls", workload: "TLS 1.3 with authentication and permissions, compared with plaintext, 256 B, `none`",
 			measure: measureTLS, alone: true},
 		{Name: "fetch-cold", workload: "catch-up fetch, one consumer, cold",
 			measure: measureFetchCold, alone: true},
@@ -57,19 +57,19 @@ func rows() []Row {
 		{Name: "fetch-sdk", workload: "fetch through the Go SDK, one consumer",
 			measure: measureFetchSDK},
 		{Name: "group",
-			workload: "stream group of the Go SDK, 16 members, 128 partitions, 256 B, commits every second",
+			workload: "Go SDK consumer group, 16 members, 128 partitions, 256 B, commits every second",
 			measure:  measureGroup},
-		{Name: "group-change", workload: "stream group, one of many members joins or leaves",
+		{Name: "group-change", workload: "consumer group rebalance when one member joins or leaves",
 			measure: measureRebalance, alone: true},
-		{Name: "group-lives", workload: "stream groups that live and are deleted",
+		{Name: "group-lives", workload: "consumer groups that are created and deleted",
 			measure: measureLives, alone: true},
 		{Name: "queue",
-			workload: "queue group of the Go SDK, 32 members, 16 partitions, 256 B, each message acknowledged on its own, `sync`",
+			workload: "Go SDK queue group, 32 workers, 16 partitions, 256 B, individual acks, `sync`",
 			measure:  measureQueue},
 		{Name: "queue-order",
-			workload: "the same queue group ordered by key, 100,000 keys, on a log that is there",
+			workload: "the same queue group ordered by key, 100,000 keys, draining a backlog",
 			measure:  measureQueueOrder},
-		{Name: "open-loop", workload: "open loop at half of the knee, `sync`, 1 kB",
+		{Name: "open-loop", workload: "open loop at half the saturation point, `sync`, 1 kB",
 			measure: measureOpenLoop},
 		{Name: "objects",
 			workload: "heap objects per produce and fetch request in the broker under load",
@@ -78,7 +78,7 @@ func rows() []Row {
 		{Name: "idle-partitions", workload: "10,000 idle partitions, each with a record",
 			measure: measureIdlePartitions, alone: true},
 		{Name: "restart",
-			workload: "2,000 partitions with data, kill -9, start until every partition answers produce and fetch",
+			workload: "2,000 partitions with data, kill -9, time until every partition serves produce and fetch",
 			measure:  measureRestart, alone: true},
 	}, clusterRows()...)
 }
@@ -114,7 +114,7 @@ func Rows(names []string) ([]Row, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("--rows %s: the rows are %s", name,
+			return nil, fmt.Errorf("--rows %s: unknown row; the rows are %s", name,
 				strings.Join(RowNames(), ", "))
 		}
 	}

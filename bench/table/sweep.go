@@ -49,7 +49,7 @@ func (sw *Sweeper) Run(ctx context.Context, b *Bench, server *host.Server, args 
 				return false, err
 			} else if why != "" {
 				out.Omit(rate, length.Seconds(), why)
-				b.say("sweep: %.0f records/s for %v is left out: %s", rate, length, why)
+				b.say("sweep: %.0f records/s for %v skipped: %s", rate, length, why)
 				return false, nil
 			}
 			result, err := b.measure(ctx, side{server: server, stall: true,
@@ -63,7 +63,7 @@ func (sw *Sweeper) Run(ctx context.Context, b *Bench, server *host.Server, args 
 			if !step.Good {
 				verdict = step.Why
 			}
-			b.say("sweep: %.0f records/s offered for %v, %.1f %% through: %s", rate, length,
+			b.say("sweep: %.0f records/s offered for %v, %.1f%% achieved: %s", rate, length,
 				100*step.Achieved, verdict)
 			return step.Good, nil
 		}
@@ -101,7 +101,7 @@ func (sw *Sweeper) checkRoom(ctx context.Context, b *Bench, server *host.Server,
 		return "", err
 	}
 	if needed > float64(free)*sweepRoomShare {
-		return fmt.Sprintf("it is %.1f GB, and the disk has %.1f GB free", needed/1e9,
+		return fmt.Sprintf("it needs %.1f GB, but only %.1f GB is free", needed/1e9,
 			float64(free)/1e9), nil
 	}
 	return "", nil
@@ -109,11 +109,11 @@ func (sw *Sweeper) checkRoom(ctx context.Context, b *Bench, server *host.Server,
 
 // CurveOf draws the steps of a sweep by their rate.
 func CurveOf(s *report.Sweep) chart.Curve {
-	curve := chart.Curve{Title: "Throughput against latency", Knee: s.Knee, Bound: s.P99Max}
+	curve := chart.Curve{Title: "Latency by throughput", Knee: s.Knee, Bound: s.P99Max}
 	if at := slices.IndexFunc(s.Steps,
 		func(step report.Step) bool { return step.Result.Latency != nil }); at >= 0 {
 		load := &s.Steps[at].Result.Workload
-		curve.Title = fmt.Sprintf("Throughput against latency: %d B x %.0f a batch, %d partitions, %s",
+		curve.Title = fmt.Sprintf("Latency by throughput: %d B x %.0f per batch, %d partitions, %s",
 			load.RecordBytes, load.BatchRecords, load.Partitions, load.Durability)
 	}
 	for _, step := range s.Steps {

@@ -42,7 +42,7 @@ type Table struct {
 // Run measures the rows one after the other. It returns what it could measure also when rows have
 // failed.
 func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error) {
-	page := report.NewComparison("The speed table", t.Runs, t.Duration,
+	page := report.NewComparison("Benchmark results", t.Runs, t.Duration,
 		report.NewEnvironment(core.Version, t.Folder).Public(t.Again))
 	page.BrokerArguments = t.BrokerArguments()
 	var failed []error
@@ -52,7 +52,7 @@ func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error)
 		stolen, stolenErr := host.Stolen()
 		var err error
 		if row.alone && t.Brokers != "" {
-			measured.Skipped = "it needs a broker that pulsebench starts itself"
+			measured.Skipped = "this row cannot use --brokers"
 		} else {
 			err = row.measure(ctx, t, &measured)
 		}
@@ -90,7 +90,7 @@ var filePath = regexp.MustCompile(`(\.{0,2}/[\w.@+-]+){2,}`)
 // save writes what there is so far.
 func (t *Table) save(page *report.Comparison) error {
 	if err := t.picture(report.Picture{Name: "shares.svg",
-		Of: "The broker as a share of its ceiling"}, func(w io.Writer) error {
+		Of: "Ratio of each workload to its baseline"}, func(w io.Writer) error {
 		return chart.WriteBars(w,
 			shareBars(page))
 	}); err != nil {
@@ -122,18 +122,15 @@ func (t *Table) file(name string, write func(io.Writer) error) error {
 
 // shareBars draws each row's broker as a share of its ceiling.
 func shareBars(page *report.Comparison) chart.Bars {
-	bars := chart.Bars{Title: "Broker as a share of the ceiling of the same run",
-		Unit: "of the ceiling"}
+	bars := chart.Bars{Title: "Ratio to the baseline in the same run",
+		Unit: "ratio"}
 	for i := range page.Rows {
 		for _, f := range page.Rows[i].Figures {
 			if f.Unit != report.UnitShare || len(f.Values) == 0 {
 				continue
 			}
-			bar := chart.Bar{Name: page.Rows[i].Name, Value: f.Median, Low: f.Low, High: f.High}
-			if f.Floor != nil && f.Floor.Least != nil {
-				bar.Floor = *f.Floor.Least
-			}
-			bars.Bars = append(bars.Bars, bar)
+			bars.Bars = append(bars.Bars,
+				chart.Bar{Name: page.Rows[i].Name, Value: f.Median, Low: f.Low, High: f.High})
 		}
 	}
 	return bars

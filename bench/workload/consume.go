@@ -74,19 +74,19 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 	result.SetRates(read.Records.Load(), bytes, took(read, r.began))
 	result.Usage = r.usage
 	result.Latency = report.LatencyOf(read.Latency)
-	result.Workload.LatencyOf = "from FETCH to the end of its answer"
+	result.Workload.LatencyOf = "from FETCH to the end of its response"
 	if w.Rate > 0 {
-		result.Workload.LatencyOf = "from the time a FETCH was due to the end of its answer"
+		result.Workload.LatencyOf = "from a FETCH's scheduled time to the end of its response"
 	}
 	if w.SDK {
-		result.Workload.LatencyOf = "one call of Poll, from when it was due"
+		result.Workload.LatencyOf = "one call of Poll, from its scheduled time"
 	}
 	if w.Queue != "" {
-		result.Workload.LatencyOf = "from taking a message to its acknowledgement on disk"
+		result.Workload.LatencyOf = "from receiving a message until its ack is on disk"
 	}
 	result.ForeignRecords = reading.Foreign()
 	if account == nil {
-		return nil, nil, fmt.Errorf("%d of %d records were read in %v: give it more time",
+		return nil, nil, fmt.Errorf("%d of %d records were read in %v: increase --duration",
 			read.Records.Load(), between(r.from, to), w.Duration)
 	}
 	result.Verified, result.Damages = account.Verdict(), account.Damages()
@@ -96,7 +96,7 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 // fillTopic produces what is to be read, and returns where the logs end then.
 func (r *Run) fillTopic(ctx context.Context, result *report.Result) ([]int64, error) {
 	if r.Records == 0 {
-		return nil, fmt.Errorf("topic %q is empty: say with --records how many to fill it with",
+		return nil, fmt.Errorf("topic %q is empty: use --records to fill it",
 			r.topic.Name)
 	}
 	duration, rate := r.Duration, r.Rate

@@ -43,9 +43,9 @@ func (r *Run) EndToEnd(ctx context.Context) (*report.Result, *hdrhistogram.Histo
 		took(read, sending.Start()))
 	result.Usage = r.usage
 	result.Latency = report.LatencyOf(read.EndToEnd)
-	result.Workload.LatencyOf = "from the time a batch was due to be sent until it was read"
+	result.Workload.LatencyOf = "from a batch's scheduled send time until it was read"
 	if w.SDK {
-		result.Workload.LatencyOf = "from the time a record was due to be sent until it was read"
+		result.Workload.LatencyOf = "from a record's scheduled send time until it was read"
 	}
 	if w.Acks != proto.AcksNone {
 		result.ProduceLatency = report.LatencyOf(sent.Latency)

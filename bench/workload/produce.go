@@ -26,9 +26,9 @@ func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histog
 	result.Usage = r.usage
 	result.SetRates(sent.Records.Load(), sent.Records.Load()*int64(w.RecordBytes), took)
 	result.Latency = report.LatencyOf(sent.Latency)
-	result.Workload.LatencyOf = "from the time a batch was due to its acknowledgement"
+	result.Workload.LatencyOf = "from a batch's scheduled send time to its acknowledgment"
 	if w.SDK {
-		result.Workload.LatencyOf = "from the time a record was due to its result"
+		result.Workload.LatencyOf = "from a record's scheduled send time to its result"
 	}
 	if w.Acks == proto.AcksNone {
 		result.Latency = nil
@@ -116,7 +116,7 @@ func (r *Run) VerifyAt(ctx context.Context, address string) (err error) {
 		return err
 	}
 	if verdict := r.ledger.Verdict(); !verdict.Clean() {
-		return fmt.Errorf("the log does not hold what was acknowledged: %v", verdict)
+		return fmt.Errorf("the log does not match the acknowledged records: %v", verdict)
 	}
 	return nil
 }

@@ -68,9 +68,9 @@ func batches(result *report.Result, t *load.Tally) {
 func Judge(result *report.Result) error {
 	switch {
 	case !result.Verified.Clean():
-		return fmt.Errorf("the log does not hold what was acknowledged: %v", result.Verified)
+		return fmt.Errorf("the log does not match the acknowledged records: %v", result.Verified)
 	case result.Records == 0:
-		return fmt.Errorf("not one record went through; %d requests were refused", result.Errors)
+		return fmt.Errorf("no records were transferred; %d requests were rejected", result.Errors)
 	}
 	return nil
 }

@@ -30,52 +30,52 @@ func newBench(s *session) table.Bench { return table.Bench{Log: s.err, Workload:
 func addBench(cmd *cobra.Command, b *table.Bench) {
 	flags := cmd.Flags()
 	flags.StringVar(&b.Program, "program", "",
-		"the broker's `program`, as bin/pulsemq: it is started on free ports with new data in --dir (default: pulsemq beside pulsebench)")
+		"`path` of the broker binary to start (default: pulsemq next to pulsebench)")
 	flags.StringVar(&b.Brokers, "brokers", "",
-		"measure a broker that runs already, at `HOST:PORT,...`; what needs one of its own is left out")
+		"measure the running broker at `HOST:PORT,...`, skipping rows that need their own")
 	flags.StringVar(&b.Admin, "admin", "",
-		"its metrics port, `HOST:PORT`: processor time is read there")
+		"the running broker's admin port, `HOST:PORT`, for reading its CPU time")
 	flags.StringArrayVar(&b.Settings, "set", nil,
-		"a setting of the broker that is started, as `key=value`; may be repeated, and is named in the result")
+		"a `key=value` setting for the broker that is started; repeatable")
 	addRuns(cmd, b)
 	flags.DurationVar(&b.Warmup, "warmup", warmupDefault,
-		"`time` of a run of each side that comes first and does not count")
+		"duration of the untimed warmup run")
 }
 
 // addRuns declares the flags of everything that takes a median.
 func addRuns(cmd *cobra.Command, b *table.Bench) {
 	flags := cmd.Flags()
 	flags.StringVar(&b.Folder, "dir", ".",
-		"`folder` on the disk that is measured; what is written there is removed at the end")
-	flags.IntVar(&b.Runs, "runs", runsDefault, "runs of each side; the median counts")
-	flags.DurationVar(&b.Duration, "duration", benchDurationDefault, "`time` of each run")
+		"`directory` on the disk to measure; test data is removed afterward")
+	flags.IntVar(&b.Runs, "runs", runsDefault, "number of runs; the median is reported")
+	flags.DurationVar(&b.Duration, "duration", benchDurationDefault, "duration of each run")
 }
 
 // validateBench reports every fault at once.
 func validateBench(b *table.Bench) error {
 	var faults []error
 	if b.Runs < 1 || b.Runs > runsMax {
-		faults = append(faults, fmt.Errorf("--runs %d: 1 to %d is allowed", b.Runs, runsMax))
+		faults = append(faults, fmt.Errorf("--runs %d: must be 1 to %d", b.Runs, runsMax))
 	}
 	if b.Duration <= 0 {
-		faults = append(faults, fmt.Errorf("--duration %v: it is more than 0", b.Duration))
+		faults = append(faults, fmt.Errorf("--duration %v: must be positive", b.Duration))
 	}
 	if b.Warmup < 0 {
-		faults = append(faults, fmt.Errorf("--warmup %v: it is 0 or more", b.Warmup))
+		faults = append(faults, fmt.Errorf("--warmup %v: must not be negative", b.Warmup))
 	}
 	if info, err := os.Stat(b.Folder); err != nil || !info.IsDir() {
-		faults = append(faults, fmt.Errorf("--dir %s: it is no folder", b.Folder))
+		faults = append(faults, fmt.Errorf("--dir %s: not a directory", b.Folder))
 	}
 	if b.Program != "" && b.Brokers != "" {
 		faults = append(faults,
-			errors.New("--program starts a broker, --brokers names one that runs: give one of them"))
+			errors.New("--program starts a broker and --brokers names a running one: use only one of them"))
 	}
 	if len(b.Settings) > 0 && b.Brokers != "" {
 		faults = append(faults,
-			errors.New("--set is for a broker that is started here, --brokers names one that runs: give one of them"))
+			errors.New("--set configures a new broker and --brokers names a running one: use only one of them"))
 	}
 	if b.Admin != "" && b.Brokers == "" {
-		faults = append(faults, errors.New("--admin belongs to --brokers"))
+		faults = append(faults, errors.New("--admin requires --brokers"))
 	}
 	if len(faults) > 0 {
 		return usageError{errors.Join(faults...)}
@@ -94,7 +94,7 @@ func findProgram(b *table.Bench) error {
 	}
 	b.Program = filepath.Join(filepath.Dir(self), "pulsemq")
 	if _, err := os.Stat(b.Program); err != nil {
-		return usagef("there is no broker at %s: name its program with --program, or one that runs with --brokers",
+		return usagef("no broker binary at %s: give its path with --program, or a running broker with --brokers",
 			b.Program)
 	}
 	return nil
@@ -114,7 +114,7 @@ func parseRun(args []string) (*workload.Workload, error) {
 		w.addSending(cmd)
 		w.addReading(cmd)
 	default:
-		return nil, fmt.Errorf("%q is no command of a side", args[0])
+		return nil, fmt.Errorf("%q is not a workload command", args[0])
 	}
 	if err := cmd.ParseFlags(args[1:]); err != nil {
 		return nil, usageError{err}

@@ -148,7 +148,7 @@ func TestSweepFindsAKneeAndDrawsIt(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if !strings.Contains(stderr, "knee: 20,000 records/s") {
+	if !strings.Contains(stderr, "saturation point: 20,000 records/s") {
 		t.Errorf("it says %s", stderr)
 	}
 	// Nothing is good when nothing may take any time.

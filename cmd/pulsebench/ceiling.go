@@ -27,17 +27,15 @@ func newCeiling(s *session) *cobra.Command {
 	c := &ceilingFlags{Ceiling: table.Ceiling{Bench: newBench(s)}}
 	cmd := &cobra.Command{
 		Use:   "ceiling",
-		Short: "Measure what this machine can do with the same frames and sizes, without a broker",
-		Long: `Measures, each --runs times and one after the other:
+		Short: "Measure this machine's disk and loopback limits without a broker",
+		Long: `Runs each of these tests --runs times:
 
-  echo over loopback   the frames that produce would send, to a server that reads them and
-                       acknowledges at once; same client, process of its own
-  write, O_DIRECT      blocks as large as such a frame
-  write+fdatasync      the same file, one at a time: how long one takes with a single record,
-                       and how much goes through in groups of several sizes
-  read, O_DIRECT       blocks of 1 MiB
+  loopback             sends the same frames as produce to a no-op server
+  write, O_DIRECT      writes blocks the size of one frame
+  write+fdatasync      measures latency for one record, and throughput for several group sizes
+  read, O_DIRECT       reads 1 MiB blocks
 
-The file is written once beforehand, and is gone afterwards.`,
+The test file is written in full first and removed afterward.`,
 		Example: `  pulsebench ceiling --dir /var/lib/pulsemq
   pulsebench ceiling --dir . --batch-records 1 --connections 64 --in-flight 32 --json ceiling.json`,
 		Args: cobra.NoArgs,
@@ -57,17 +55,17 @@ The file is written once beforehand, and is gone afterwards.`,
 	flags.StringVar(&c.shape.recordSize, "record-size", recordSizeDefault,
 		"`size` of each record's value")
 	flags.IntVar(&c.shape.BatchRecords, "batch-records", batchDefault, "records in each batch")
-	flags.IntVar(&c.shape.Connections, "connections", connectionsDefault, "connections of the echo")
+	flags.IntVar(&c.shape.Connections, "connections", connectionsDefault, "connections to the no-op server")
 	flags.IntVar(&c.shape.InFlight, "in-flight", inFlightDefault,
-		"requests in flight on each of them")
+		"requests in flight per connection")
 	flags.Uint32Var(&c.shape.Partitions, "partitions", 128,
-		"partitions that the echo's requests name in turns")
+		"partitions to spread the requests over")
 	flags.IntVar(&c.Loops, "loops", loopsDefault(),
-		"event loops of the echo server (default: as many as the broker has)")
-	flags.StringVar(&c.fileSize, "file-size", fileSizeDefault, "`size` of the file on the disk")
-	flags.BoolVar(&c.DiskOnly, "disk-only", false, "leave out the echo")
+		"event loops in the no-op server, by default as many as in the broker")
+	flags.StringVar(&c.fileSize, "file-size", fileSizeDefault, "`size` of the test file")
+	flags.BoolVar(&c.DiskOnly, "disk-only", false, "skip the loopback test")
 	flags.StringVar(&c.jsonFile, "json", "",
-		"`file` for the result as JSON; - is standard output, and the table goes to standard error")
+		"write the result as JSON to `file`; with -, JSON goes to stdout and the table to stderr")
 	return cmd
 }
 
@@ -77,7 +75,7 @@ func (c *ceilingFlags) validate() error {
 	}
 	size, err := core.ParseSize(c.fileSize)
 	if err != nil || size < fileBytesMin {
-		return usagef("--file-size %s: it is a size of at least %v", c.fileSize,
+		return usagef("--file-size %s: must be a size of at least %v", c.fileSize,
 			core.Size(fileBytesMin))
 	}
 	c.FileBytes, c.Partitions = int64(size), int(c.shape.Partitions)

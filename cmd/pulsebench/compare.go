@@ -11,16 +11,14 @@ func newCompare(s *session) *cobra.Command {
 	var jsonFile string
 	cmd := &cobra.Command{
 		Use:   "compare",
-		Short: "Measure producing as a share of what this machine can do",
-		Long: `Runs the same load in turns against an echo server, which reads every batch and acknowledges
-it without doing anything with it, and against a broker: echo, broker, echo, broker. Each
-pair is one ratio. The client is the same on both sides, and what the broker took is read
-back and verified.
+		Short: "Compare a broker's produce throughput with a no-op server",
+		Long: `Alternates the same load between a broker and a no-op server, which acknowledges batches
+without storing them. Each pair of runs gives one ratio. The broker's records are read back
+and verified.
 
-The echo server and, unless --brokers names one that runs, the broker are processes that
-compare starts and ends itself.
+The command starts and stops both servers, unless --brokers names a running broker.
 
-pulsebench table measures a whole set of such workloads.`,
+To run a standard set of workloads, use pulsebench table.`,
 		Example: `  pulsebench compare --partitions 128 --durability sync
   pulsebench compare --partitions 128 --durability sync --batch-records 1 --connections 64 --in-flight 32
   pulsebench compare --brokers 127.0.0.1:9090 --admin 127.0.0.1:9080 --runs 3`,
@@ -39,7 +37,7 @@ pulsebench table measures a whole set of such workloads.`,
 	})
 	addBench(cmd, &b)
 	cmd.Flags().StringVar(&jsonFile, "json", "",
-		"`file` for the result as JSON; - is standard output, and the table goes to standard error")
+		"write the result as JSON to `file`; with -, JSON goes to stdout and the table to stderr")
 	complete(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		args := []string{"produce"}

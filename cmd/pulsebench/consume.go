@@ -10,31 +10,27 @@ func newConsume(s *session) *cobra.Command {
 	w := new(runFlags)
 	cmd := &cobra.Command{
 		Use:   "consume",
-		Short: "Measure reading a topic from its start to its end",
-		Long: `Reads a topic from the first record kept to where it ended when the run began, and measures
-how fast that is. What can be verified is: no offset is missing, every checksum is right,
-and what earlier runs of pulsebench have sent is there once and in order.
+		Short: "Measure consuming a topic from start to end",
+		Long: `Reads a topic from its oldest record up to its current end, and measures throughput. It
+verifies offsets and checksums, and that records from earlier pulsebench runs appear once
+and in order.
 
-An empty or missing topic is filled first with --records records, as pulsebench produce
-would do it, and then all of them have to be found. Otherwise --records bounds how many are
-read, and --duration how long.
+An empty or missing topic is first filled with --records records, all of which must be read
+back. Otherwise, --records and --duration limit how much is read.
 
-With --group the consumers are members of a stream group, which is set to the first record
-kept; it may have no other members. They commit each second, as the Go client does by itself.
-What a member gets a second time counts as duplicated.
+With --group, the consumers join a consumer group and commit every second. The group is reset
+to the oldest record and must have no other members. Redeliveries count as duplicates.
 
-With --queue they are members of a queue group, set and checked in the same way, and each
-message is acknowledged on its own. Only what is acknowledged on disk counts, and messages
-may come in any order.
+With --queue, they join a queue group in the same way and ack each message individually. A
+message counts once its ack is on disk. Order is not checked.
 
-The latency is that of one request, from FETCH to the end of its answer; with --sdk it is
-that of one call of Poll, and with --queue the time from taking a message to its
-acknowledgement on disk.`,
+Latency is the duration of one FETCH, or of one Poll with --sdk. With --queue, it is the time
+from receiving a message until its ack is on disk.`,
 		Example: `  pulsebench consume --topic orders
   pulsebench consume --topic fresh --records 10000000 --partitions 16
   pulsebench consume --sdk --consumers 2
   pulsebench consume --sdk --group billing --consumers 16
-  pulsebench consume --sdk --queue mails --consumers 32 --prefetch 256`,
+  pulsebench consume --sdk --queue emails --consumers 32 --prefetch 256`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			w.Producers = 1

@@ -1,8 +1,7 @@
-// Pulsebench measures a PulseMQ broker: how much it takes, how long that takes, and whether
-// everything that it acknowledged is there.
+// Pulsebench measures a PulseMQ broker's throughput and latency, and verifies that every
+// acknowledged record was stored.
 //
-// It exits with 0 when all went well, with 1 when something failed or a record is lost, duplicated
-// or out of order, and with 2 when it was called wrongly.
+// It exits with 0 on success, 1 if the run or its verification failed, and 2 for invalid arguments.
 package main
 
 import (

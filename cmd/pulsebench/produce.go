@@ -10,13 +10,13 @@ func newProduce(s *session) *cobra.Command {
 	w := new(runFlags)
 	cmd := &cobra.Command{
 		Use:   "produce",
-		Short: "Measure producing, and read back what was stored",
-		Long: `Sends records and measures how many the broker acknowledges and how long that takes; then
-reads them back and verifies each of them.
+		Short: "Measure producing and verify the stored records",
+		Long: `Sends records, measures throughput and acknowledgment latency, and then reads the records
+back to verify them.
 
-Flat out, --in-flight requests are kept unanswered on each of --connections. With --rate
-they are sent on a schedule instead, and the latency of each counts from when it was due:
-a broker that stalls is seen in everything that had to wait for it.`,
+By default, each connection keeps --in-flight requests outstanding. With --rate, requests
+follow a fixed schedule and latency counts from the scheduled time, so a broker stall shows
+up in every request that it delayed.`,
 		Example: `  pulsebench produce --partitions 128 --durability sync --duration 30s
   pulsebench produce --batch-records 1 --connections 64 --in-flight 32
   pulsebench produce --batch-records 1 --connections 1 --in-flight 1 --hdr one.hgrm
@@ -32,7 +32,7 @@ a broker that stalls is seen in everything that had to wait for it.`,
 	w.addShared(cmd)
 	w.addSending(cmd)
 	cmd.Flags().BoolVar(&w.CountOnly, "count-only", false,
-		"compare offsets instead of reading back: for a run that outlasts the topic's retention")
+		"verify only the offsets, for runs that outlast the topic's retention")
 	complete(cmd)
 	return cmd
 }

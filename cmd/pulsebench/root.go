@@ -49,7 +49,7 @@ func execute(ctx context.Context, s streams, args []string) int {
 	}
 	fmt.Fprintf(s.err, "pulsebench: %v\n", err)
 	if usage := (usageError{}); errors.As(err, &usage) || !call.started {
-		fmt.Fprintln(s.err, "Run pulsebench with --help behind the command to see how it is used.")
+		fmt.Fprintln(s.err, "Add --help after the command to see its usage.")
 		return exitUsage
 	}
 	return exitFailure
@@ -58,16 +58,14 @@ func execute(ctx context.Context, s streams, args []string) int {
 func newRoot(call *session) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "pulsebench",
-		Short: "Load and latency of a PulseMQ broker, verified",
-		Long: `Pulsebench puts load on a broker, measures it, and reads the log back: every record that
-was acknowledged must be there once, in order, where it was acknowledged, with the bytes
-that were sent.
+		Short: "Measure a PulseMQ broker's throughput and latency",
+		Long: `Pulsebench generates load on a broker, measures it, and reads the log back. Every
+acknowledged record must be stored once, in order, at its acknowledged offset and unchanged.
 
-By default it sends batches that were built beforehand over raw connections, so that it
-costs little beside a broker on the same machine. With --sdk it goes through the Go client
-record by record, as an application does.
+By default it sends prebuilt batches over raw sockets, which uses little CPU. With --sdk it
+sends each record through the Go SDK, as an application would.
 
-Exit codes: 0 all went well, 1 something failed or did not verify, 2 the call was wrong.`,
+Exit codes: 0 success, 1 the run or its verification failed, 2 invalid arguments.`,
 		Example: `  pulsebench produce --records 1000000 --record-size 256 --partitions 16
   pulsebench produce --rate 100000 --duration 1m --json result.json --hdr result.hgrm
   pulsebench e2e --rate 50000 --batch-records 1
@@ -79,7 +77,7 @@ Exit codes: 0 all went well, 1 something failed or did not verify, 2 the call wa
 		SilenceErrors: true,
 		Args:          cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usagef("name a command: produce, consume, e2e, sweep, ceiling, compare or table")
+			return usagef("a command is required: produce, consume, e2e, sweep, ceiling, compare or table")
 		},
 		PersistentPreRun: func(*cobra.Command, []string) { call.started = true },
 	}

@@ -28,17 +28,16 @@ func newSweep(s *session) *cobra.Command {
 	var jsonFile, svgFile string
 	cmd := &cobra.Command{
 		Use:   "sweep",
-		Short: "Raise the rate until the knee, and draw throughput against latency",
-		Long: `Produces at one rate after the other, each for --step-duration and timed from when every
-batch was due. The rate doubles until a step is bad; then the distance between the last
-good and the first bad rate is halved until they are --precision apart. A step is good when
---achieved of what was offered went through in the time and p99 stayed under --p99-max. The
-knee is the highest good rate. With --scout-duration the way there is made of such shorter
-steps, and the rate that they find is tried for --step-duration; when it is bad then, lower
-ones are, each two times --precision below the one before.
+		Short: "Find the highest sustainable rate and plot latency against throughput",
+		Long: `Finds the saturation point, which is the highest rate that passes for --step-duration. A step
+passes if it reaches the --achieved fraction of its rate with a p99 below --p99-max. The rate
+doubles until a step fails, and a binary search then narrows it down to --precision.
 
-Every step is read back and verified. A topic that a step has created is deleted behind it,
-so that the disk has to hold one step; one that exists is filled and kept.`,
+With --scout-duration, the search uses shorter steps and only its result runs at full length.
+If that fails, the rate drops by twice --precision at a time until a step passes.
+
+Every step is verified. Each step creates and deletes its own topic, so the disk needs space
+for only one. If the topic already exists, it is used and kept.`,
 		Example: `  pulsebench sweep --partitions 128 --durability sync --record-size 1KB --batch-records 100 --svg sweep.svg
   pulsebench sweep --batch-records 1 --connections 64 --in-flight 32 --step-duration 10s --json sweep.json`,
 		Args: cobra.NoArgs,
@@ -56,8 +55,8 @@ so that the disk has to hold one step; one that exists is filled and kept.`,
 	flags := cmd.Flags()
 	addSweeper(cmd, &sw)
 	flags.StringVar(&jsonFile, "json", "",
-		"`file` for all steps as JSON; - is standard output, and the table goes to standard error")
-	flags.StringVar(&svgFile, "svg", "", "`file` for the picture")
+		"write all steps as JSON to `file`; with -, JSON goes to stdout and the table to stderr")
+	flags.StringVar(&svgFile, "svg", "", "write the chart to `file`")
 	complete(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		args := []string{"produce"}
@@ -86,32 +85,32 @@ so that the disk has to hold one step; one that exists is filled and kept.`,
 // addSweeper declares how the knee is looked for, and what a good step is.
 func addSweeper(cmd *cobra.Command, sw *table.Sweeper) {
 	flags := cmd.Flags()
-	flags.Float64Var(&sw.From, "from", sweepFromDefault, "the first `rate`, in records per second")
+	flags.Float64Var(&sw.From, "from", sweepFromDefault, "starting `rate` in records per second")
 	flags.Float64Var(&sw.Precision, "precision", sweepPrecisionDefault,
-		"how far a bad rate may be above the knee, as a share")
-	flags.IntVar(&sw.Steps, "steps", sweepStepsDefault, "rates that are tried at most")
+		"precision of the result, as a fraction")
+	flags.IntVar(&sw.Steps, "steps", sweepStepsDefault, "maximum number of rates to try")
 	flags.Float64Var(&sw.Achieved, "achieved", sweepAchievedDefault,
-		"share of what was offered that a good step gets through")
+		"fraction of the offered rate that a step must achieve")
 	flags.DurationVar(&sw.P99, "p99-max", sweepP99Default,
-		"what the p99 of a good step stays under")
+		"p99 latency limit for a step")
 	flags.DurationVar(&sw.StepDuration, "step-duration", stepDurationDefault,
-		"`time` that the knee has to last")
+		"how long a rate must be sustained")
 	flags.DurationVar(&sw.Scout, "scout-duration", sw.Scout,
-		"`time` of the steps that look for its neighbourhood; 0 makes all of them --step-duration")
+		"duration of the search steps; 0 uses --step-duration")
 }
 
 func validateSweeper(sw *table.Sweeper) error {
 	if sw.From <= 0 || sw.From > 1e12 || sw.Precision <= 0 || sw.Precision > 1 || sw.Steps < 1 ||
 		sw.Steps > 1000 {
-		return usagef("--from %v is more than 0, --precision %v is more than 0 and up to 1, --steps %d is 1 to 1000",
+		return usagef("--from %v must be positive, --precision %v must be above 0 and at most 1, and --steps %d must be 1 to 1000",
 			sw.From, sw.Precision, sw.Steps)
 	}
 	if sw.Achieved <= 0 || sw.Achieved > 1 || sw.P99 <= 0 || sw.StepDuration <= 0 {
-		return usagef("--achieved %v is more than 0 and up to 1, --p99-max %v and --step-duration %v are more than 0",
+		return usagef("--achieved %v must be above 0 and at most 1, and --p99-max %v and --step-duration %v must be positive",
 			sw.Achieved, sw.P99, sw.StepDuration)
 	}
 	if sw.Scout < 0 || sw.Scout > sw.StepDuration {
-		return usagef("--scout-duration %v: 0 to the %v of --step-duration is allowed", sw.Scout,
+		return usagef("--scout-duration %v: must be between 0 and --step-duration (%v)", sw.Scout,
 			sw.StepDuration)
 	}
 	return nil
@@ -145,7 +144,7 @@ func writeSweep(s *session, out *report.Sweep, jsonFile, svgFile string) error {
 		return err
 	}
 	if out.Knee == 0 {
-		return fmt.Errorf("none of %d rates is good: begin lower with --from, or allow more with --p99-max",
+		return fmt.Errorf("none of the %d rates passed: lower --from or raise --p99-max",
 			len(out.Steps))
 	}
 	return nil

@@ -52,16 +52,16 @@ func newTable(s *session) *cobra.Command {
 func newTableOf(s *session, t *tableFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "table",
-		Short: "Measure every row of the speed table, and write it as a page",
-		Long: `Measures a fixed set of workloads, each against its floor and, where there is one, against
-the ceiling of this machine in the same run. Each row has a broker of its own with new data
-in --dir, medians of --runs, and every record verified.
+		Short: "Run the standard benchmark workloads and write a report",
+		Long: `Runs a fixed set of workloads, called rows, and reports the median of --runs. Each row starts
+its own broker in --dir and verifies every record. Where possible, a row also measures a
+baseline, such as the raw disk or a no-op server.
 
-With --out it writes table.md, table.json and what belongs to them: shares.svg,
-open-loop.svg and open-loop.json. Nothing in them names this machine's folders or addresses.
-They are written anew after each row, so that what was measured is there when a later one
-fails. The flags of sweep say how open-loop looks for the knee. A row that fails is named,
-and the exit code is 1; a floor that is missed is not an error.
+With --out, it writes table.md, table.json, shares.svg, open-loop.svg and open-loop.json. The
+files are updated after each row and contain no local paths or addresses. The flags shared
+with sweep control the open-loop row.
+
+If a row fails, the exit code is 1. Missing a regression threshold is not an error.
 
 Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 		Example: `  pulsebench table --out results
@@ -84,31 +84,31 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	addBench(cmd, &t.Bench)
 	flags := cmd.Flags()
 	flags.StringSliceVar(&t.rows, "rows", nil,
-		"`names` of rows, separated by commas (default: all)")
+		"comma-separated `names` of the rows to run (default: all)")
 	flags.StringVar(&t.Out, "out", "",
-		"`folder` for the page, its JSON and its pictures; created when it is missing")
+		"`directory` for the report files; created if missing")
 	flags.StringVar(&t.fetchSize, "fetch-size", fetchSizeDefault,
-		"`size` of the log that fetch-cold, fetch-sdk, group and objects read, and queue a sixteenth of")
+		"log `size` for the fetch-cold, fetch-sdk, group and objects rows; queue uses a sixteenth")
 	flags.StringVar(&t.tailSize, "tail-size", tailSizeDefault,
-		"`size` of what fetch-tail reads again and again; it has to fit into the broker's tail cache")
+		"`size` that the fetch-tail row rereads; must fit in the broker's tail cache")
 	flags.StringVar(&t.restartSize, "restart-size", restartSizeDefault,
-		"`size` of the data that restart starts with")
+		"data `size` for the restart row")
 	flags.IntVar(&t.RestartPartitions, "restart-partitions", restartPartitions,
-		"partitions that restart starts with")
+		"partitions for the restart row")
 	flags.Int64Var(&t.RestartJournal, "restart-journal", restartJournal,
-		"single records that restart sends right before the kill, to fill the journal with")
+		"single records that the restart row sends just before the kill, to fill the journal")
 	flags.IntVar(&t.IdlePartitions, "idle-partitions", idlePartitionsDefault,
-		"partitions of idle-partitions")
-	flags.IntVar(&t.GroupMembers, "group-members", groupMembersDefault, "members of group-change")
+		"partitions for the idle-partitions row")
+	flags.IntVar(&t.GroupMembers, "group-members", groupMembersDefault, "members for the group-change row")
 	flags.IntVar(&t.GroupPartitions, "group-partitions", groupPartsDefault,
-		"partitions that they read")
-	flags.IntVar(&t.GroupLives, "group-lives", groupLivesDefault, "groups of group-lives")
+		"partitions for the group-change row")
+	flags.IntVar(&t.GroupLives, "group-lives", groupLivesDefault, "groups for the group-lives row")
 	flags.StringVar(&t.fileSize, "file-size", fileSizeDefault,
-		"`size` of the file that the disk's ceiling is measured on")
+		"`size` of the test file for disk baselines")
 	addSweeper(cmd, &t.Sweeper)
 	from := flags.Lookup("from") // a later flag of that name would be a fault
 	t.Sweeper.From, from.DefValue = tableFromDefault, fmt.Sprint(tableFromDefault)
-	flags.DurationVar(&t.Settle, "settle", settleDefault, "`time` that idle rows look at a broker")
+	flags.DurationVar(&t.Settle, "settle", settleDefault, "how long the idle rows observe the broker")
 	_ = cmd.RegisterFlagCompletionFunc("rows",
 		cobra.FixedCompletions(table.RowNames(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
@@ -136,22 +136,22 @@ func (t *tableFlags) validate() ([]table.Row, error) {
 	} {
 		n, err := core.ParseSize(size.text)
 		if err != nil || int64(n) < size.least {
-			fault(usagef("--%s %s: it is a size of at least %v", size.flag, size.text,
+			fault(usagef("--%s %s: must be a size of at least %v", size.flag, size.text,
 				core.Size(size.least)))
 		}
 		*size.to = int64(n)
 	}
 	if t.IdlePartitions < 1 || t.RestartPartitions < 1 || t.RestartJournal < 2 {
-		fault(usagef("--idle-partitions %d and --restart-partitions %d are at least 1, --restart-journal %d at least 2",
+		fault(usagef("--idle-partitions %d and --restart-partitions %d must be at least 1, and --restart-journal %d at least 2",
 			t.IdlePartitions, t.RestartPartitions, t.RestartJournal))
 	}
 	if t.GroupMembers < 2 || t.GroupPartitions < 2 || t.GroupLives < 1 {
-		fault(usagef("--group-members %d and --group-partitions %d are at least 2, --group-lives %d at least 1",
+		fault(usagef("--group-members %d and --group-partitions %d must be at least 2, and --group-lives %d at least 1",
 			t.GroupMembers, t.GroupPartitions, t.GroupLives))
 	}
 	fault(validateSweeper(&t.Sweeper))
 	if t.Settle <= 0 {
-		fault(usagef("--settle %v: it is more than 0", t.Settle))
+		fault(usagef("--settle %v: must be positive", t.Settle))
 	}
 	if len(faults) > 0 {
 		return nil, usageError{errors.Join(faults...)}

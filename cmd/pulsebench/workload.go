@@ -57,47 +57,47 @@ type runFlags struct {
 func (w *runFlags) addShared(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&w.Brokers, "brokers", brokersDefault,
-		"brokers to ask first: `HOST:PORT,HOST:PORT` or mq://HOST:PORT,...")
+		"bootstrap brokers: `HOST:PORT,HOST:PORT` or mq://HOST:PORT,...")
 	flags.StringVar(&w.TopicName, "topic", topicDefault,
-		"`name` of the topic; created when it is missing")
+		"topic `name`; created if missing")
 	flags.Uint32Var(&w.Partitions, "partitions", 0,
-		"partitions of the topic; one that exists must have as many (default: what it has, or the broker's default)")
+		"partition count; must match an existing topic (default: the topic's or broker's setting)")
 	flags.Uint16Var(&w.Replicas, "replicas", 0,
-		"replicas of each partition; a topic that exists must have as many (default: what it has, or the broker's default)")
+		"replication factor; must match an existing topic (default: the topic's or broker's setting)")
 	flags.StringVar(&w.Durability, "durability", "",
-		"sync, batch or none: setting of the topic; one that exists must have it (default: what it has, or the broker's default)")
+		"sync, batch or none; must match an existing topic (default: the topic's or broker's setting)")
 	flags.StringVar(&w.recordSize, "record-size", recordSizeDefault,
-		fmt.Sprintf("`size` of each record's value, as 256 or 1KB; at least %d", payload.MarkBytes))
+		fmt.Sprintf("`size` of each record's value, such as 256 or 1KB; at least %d", payload.MarkBytes))
 	flags.IntVar(&w.BatchRecords, "batch-records", batchDefault,
-		"records in each batch; with --sdk the most of them (there the default is the client's)")
+		"records per batch; with --sdk, a maximum that defaults to the SDK's")
 	flags.StringVar(&w.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
-	flags.IntVar(&w.Connections, "connections", connectionsDefault, "raw connections")
+	flags.IntVar(&w.Connections, "connections", connectionsDefault, "number of raw connections")
 	flags.IntVar(&w.InFlight, "in-flight", inFlightDefault,
-		"requests in flight on each connection; with --sdk batches per partition (there the default is the client's)")
+		"requests in flight per connection; with --sdk, batches per partition, defaulting to the SDK's")
 	flags.DurationVar(&w.Duration, "duration", durationDefault,
-		"`time` that the run takes; without it --records ends the run")
+		"duration of the run; the default does not apply if --records is given")
 	flags.Int64Var(&w.Records, "records", 0,
-		"`number` of records, rounded up to whole batches; the run ends with them, or with --duration when that is given")
+		"stop after this `number` of records, rounded up to whole batches, or earlier at an explicit --duration")
 	flags.StringVar(&w.jsonFile, "json", "",
-		"`file` for the result as JSON; - is standard output, and the table goes to standard error")
+		"write the result as JSON to `file`; with -, JSON goes to stdout and the table to stderr")
 	flags.StringVar(&w.hdrFile, "hdr", "",
-		"`file` for every percentile of the latency, in the text form of HdrHistogram")
+		"write the latency distribution to `file` in HdrHistogram text format")
 	flags.StringVar(&w.dataFolder, "data-dir", "",
-		"`folder` of the broker's data when it is on this machine: the report names its file system")
+		"the broker's data `directory`, if local; adds its file system to the report")
 	flags.StringVar(&w.Admin, "admin", "",
-		"the broker's metrics port, `HOST:PORT`: the report then has its settings and its use of processors, memory, network and disk")
-	flags.BoolVar(&w.SDK, "sdk", false, "go through the Go client record by record")
+		"the broker's admin port, `HOST:PORT`; adds its settings and resource use to the report")
+	flags.BoolVar(&w.SDK, "sdk", false, "use the Go SDK instead of prebuilt batches")
 }
 
 // addSending declares the flags of commands that measure producing.
 func (w *runFlags) addSending(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&w.acks, "acks", "durable",
-		"durable: batches are acknowledged; none: they are not, and have no latency")
+		"durable waits for acknowledgments; none does not, and reports no latency")
 	flags.Float64Var(&w.Rate, "rate", 0,
-		"records per second over all connections, timed from when each was due; 0 is flat out")
+		"total records per second; 0 is unlimited")
 	flags.IntVar(&w.Producers, "producers", 1,
-		"producers, with --sdk; each has a client of its own")
+		"number of producers, each with its own client (needs --sdk)")
 }
 
 // addReading declares the flags of commands that measure consuming.
@@ -105,21 +105,21 @@ func (w *runFlags) addReading(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	if flags.Lookup("rate") == nil { // a command that does not send
 		flags.StringVar(&w.acks, "acks", "durable",
-			"durable or none: how records are sent that an empty topic is filled with")
+			"durable or none, for filling an empty topic")
 		flags.Float64Var(&w.Rate, "rate", 0,
-			"records per second that are asked for over all connections, timed from when each request was due; 0 is flat out")
+			"total records per second to fetch; 0 is unlimited")
 	}
 	flags.IntVar(&w.Consumers, "consumers", 1,
-		"consumers, with --sdk, that share the partitions; each has a client of its own")
+		"number of consumers, each with its own client (needs --sdk)")
 	flags.StringVar(&w.Group, "group", "",
-		"`name` of a stream group whose members the consumers are, with --sdk")
+		"`name` of the consumer group to join (needs --sdk)")
 	flags.StringVar(&w.Queue, "queue", "",
-		"`name` of a queue group whose members the consumers are, with --sdk")
+		"`name` of the queue group to join (needs --sdk)")
 	flags.IntVar(&w.Prefetch, "prefetch", 0,
-		"messages that are leased to a member of --queue at a time (default: the client's)")
+		"maximum messages leased to each worker of --queue (default: the SDK's)")
 	flags.BoolVar(&w.Reuse, "reuse", false,
-		"use the memory of records again with the next call of Poll, with --sdk")
-	flags.StringVar(&w.fetchSize, "fetch-size", "4MiB", "`size` that one request asks for")
+		"reuse record memory on the next Poll (needs --sdk)")
+	flags.StringVar(&w.fetchSize, "fetch-size", "4MiB", "maximum `size` of one fetch")
 }
 
 // complete offers the values of flags to the shell.
@@ -147,31 +147,31 @@ func (w *runFlags) validate(cmd *cobra.Command) error {
 	if size, err := core.ParseSize(w.recordSize); err != nil {
 		fault("--record-size: %w", err)
 	} else if size < payload.MarkBytes || size > recordBytesMax {
-		fault("--record-size %s: %d bytes to %v are allowed; each record carries a mark of %d bytes to be verified by",
+		fault("--record-size %s: must be %d bytes to %v, because each record carries a verification mark of %d bytes",
 			w.recordSize, payload.MarkBytes, core.Size(recordBytesMax), payload.MarkBytes)
 	} else {
 		w.RecordBytes = int(size)
 	}
 	between := func(flag string, n, low, high int) {
 		if n < low || n > high {
-			fault("--%s %d: %d to %d is allowed", flag, n, low, high)
+			fault("--%s %d: must be %d to %d", flag, n, low, high)
 		}
 	}
 	between("batch-records", w.BatchRecords, 1, batchMax)
 	between("connections", w.Connections, 1, connectionsMax)
 	between("in-flight", w.InFlight, 1, load.InFlightMax)
 	if int64(w.BatchRecords)*int64(w.RecordBytes) > 1<<30 {
-		fault("--batch-records %d of --record-size %s: a batch is smaller than 1 GiB",
+		fault("--batch-records %d of --record-size %s: a batch must be smaller than 1 GiB",
 			w.BatchRecords, w.recordSize)
 	}
 	var err error
 	if w.Codec, err = proto.ParseCodec(w.compression); err != nil {
-		fault("--compression %q: allowed are none, gzip, snappy, lz4 and zstd", w.compression)
+		fault("--compression %q: must be none, gzip, snappy, lz4 or zstd", w.compression)
 	}
 	switch w.Durability {
 	case "", "sync", "batch", "none":
 	default:
-		fault("--durability %q: allowed are sync, batch and none", w.Durability)
+		fault("--durability %q: must be sync, batch or none", w.Durability)
 	}
 	switch w.acks {
 	case "durable", "": // a command without the flag
@@ -179,24 +179,24 @@ func (w *runFlags) validate(cmd *cobra.Command) error {
 	case "none":
 		w.Acks = proto.AcksNone
 	default:
-		fault("--acks %q: allowed are durable and none", w.acks)
+		fault("--acks %q: must be durable or none", w.acks)
 	}
 	if w.fetchSize != "" { // a command with the flag
 		size, err := core.ParseSize(w.fetchSize)
 		if err != nil || size < 1 || size > fetchBytesMax {
-			fault("--fetch-size %s: a size up to %v is allowed", w.fetchSize,
+			fault("--fetch-size %s: must be a size of at most %v", w.fetchSize,
 				core.Size(fetchBytesMax))
 		}
 		w.FetchBytes = int(size)
 	}
 	if w.Rate < 0 || w.Rate > 1e12 {
-		fault("--rate %v: 0 for flat out, or records per second up to a million million", w.Rate)
+		fault("--rate %v: must be 0 (unlimited) to 1e12 records per second", w.Rate)
 	}
 	if w.Records < 0 {
-		fault("--records %d: it is at least 1, or left out", w.Records)
+		fault("--records %d: must not be negative", w.Records)
 	}
 	if w.Duration <= 0 {
-		fault("--duration %v: it is more than 0", w.Duration)
+		fault("--duration %v: must be positive", w.Duration)
 	}
 	if w.TopicName == "" {
 		fault("--topic is empty: name a topic")
@@ -231,36 +231,36 @@ func (w *runFlags) validateClient() (faults []error) {
 		}
 	}
 	if !w.SDK {
-		refuse("producers", "is for --sdk: raw load has --connections")
-		refuse("consumers", "is for --sdk: raw load has --connections")
-		refuse("reuse", "is for --sdk: raw load keeps no records")
-		refuse("queue", "is for --sdk: members of a group are consumers of the Go client")
-		refuse("group", "is for --sdk: members of a group are consumers of the Go client")
+		refuse("producers", "requires --sdk; without it, use --connections")
+		refuse("consumers", "requires --sdk; without it, use --connections")
+		refuse("reuse", "requires --sdk")
+		refuse("queue", "requires --sdk")
+		refuse("group", "requires --sdk")
 		return faults
 	}
-	refuse("fetch-size", "is for raw load: the Go client has its own")
-	refuse("connections", "is for raw load: with --sdk it is --producers and --consumers")
+	refuse("fetch-size", "cannot be used with --sdk")
+	refuse("connections", "cannot be used with --sdk; use --producers and --consumers")
 	if w.Queue == "" {
-		refuse("prefetch", "is for --queue")
+		refuse("prefetch", "requires --queue")
 	} else {
 		if w.Prefetch < 0 || w.Prefetch > prefetchMax {
-			faults = append(faults, fmt.Errorf("--prefetch %d: up to %d is allowed", w.Prefetch,
+			faults = append(faults, fmt.Errorf("--prefetch %d: must be 0 to %d", w.Prefetch,
 				prefetchMax))
 		}
-		refuse("group", "is a stream group and --queue a queue group: give one of them")
+		refuse("group", "names a consumer group and --queue a queue group: use only one of them")
 		refuse("reuse",
-			"is for consumers that read in order: a message of --queue is good until it is settled")
+			"cannot be used with --queue")
 	}
 	if w.Acks == proto.AcksNone {
 		faults = append(faults,
-			errors.New("--acks none is for raw load: the Go client always waits for acknowledgements"))
+			errors.New("--acks none cannot be used with --sdk, which always waits for acknowledgments"))
 	}
 	for _, n := range []struct {
 		flag  string
 		value int
 	}{{"producers", w.Producers}, {"consumers", w.Consumers}} {
 		if w.changed(n.flag) && (n.value < 1 || n.value > connectionsMax) {
-			faults = append(faults, fmt.Errorf("--%s %d: 1 to %d is allowed", n.flag, n.value,
+			faults = append(faults, fmt.Errorf("--%s %d: must be 1 to %d", n.flag, n.value,
 				connectionsMax))
 		}
 	}

@@ -29,10 +29,10 @@ func startBroker(ctx context.Context, program, folder string) (*broker, error) {
 		return nil, err
 	}
 	ended := make(chan error, 1)
-	calledOff := context.AfterFunc(ctx, func() { ended <- b.Terminate() })
+	stopWatching := context.AfterFunc(ctx, func() { ended <- b.Terminate() })
 	err = b.Ready(readyWait)
-	if !calledOff() { // it was called off, and the broker is being stopped
-		return nil, errors.Join(errors.New("called off"), <-ended)
+	if !stopWatching() { // ctx ended, and the broker is being stopped
+		return nil, errors.Join(errors.New("interrupted"), <-ended)
 	}
 	if err != nil {
 		return nil, err

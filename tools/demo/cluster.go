@@ -56,19 +56,19 @@ func serveCluster(ctx context.Context, out io.Writer, bin string, c *process.Clu
 		return err
 	}
 	for _, n := range c.Nodes {
-		fmt.Fprintf(out, "node %d: clients %s, operators http://%s, process %d, log %s\n", n.ID,
+		fmt.Fprintf(out, "node %d: clients %s, admin http://%s, PID %d, log %s\n", n.ID,
 			n.Clients, n.Admin, n.PID(), n.Log)
 	}
 	fmt.Fprintf(out, `
-Try, in another terminal:
+Try this in another terminal:
   export PULSECTL_BROKERS=%[1]s
   %[2]s topic create orders --partitions 6
   seq 1000 | %[2]s produce orders
-  kill -9 %[3]d    # node 1; it is started again after %[4]v
+  kill -9 %[3]d    # node 1; it restarts after %[4]v
   %[2]s consume orders | wc -l
   %[2]s cluster partitions
   %[2]s cluster health --exit-when-healthy
-Ctrl-C stops the nodes; their data stays.
+Press Ctrl-C to stop the nodes. Their data is kept.
 `, c.Brokers(), filepath.Join(bin, "pulsectl"), c.Nodes[0].PID(), restartAfter)
 	failures := make([]error, len(c.Nodes))
 	var all sync.WaitGroup
@@ -85,7 +85,7 @@ func supervise(ctx context.Context, out io.Writer, c *process.Cluster, n *proces
 		case <-ctx.Done():
 			return n.Terminate()
 		case <-n.Exited():
-			fmt.Fprintf(out, "node %d has ended\n", n.ID)
+			fmt.Fprintf(out, "node %d exited\n", n.ID)
 		}
 		select {
 		case <-ctx.Done():
@@ -95,7 +95,7 @@ func supervise(ctx context.Context, out io.Writer, c *process.Cluster, n *proces
 		if err := c.Launch(n); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "node %d starts again as process %d\n", n.ID, n.PID())
+		fmt.Fprintf(out, "node %d restarted with PID %d\n", n.ID, n.PID())
 	}
 }
 
@@ -123,7 +123,7 @@ func demoFailover(ctx context.Context, out io.Writer, bin string) (err error) {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Three brokers are one cluster at %s.\n", c.Brokers())
+	fmt.Fprintf(out, "Started a three-node cluster at %s.\n", c.Brokers())
 	canary, err := sdk.StartCanary(ctx, client,
 		pulsemq.TopicSpec{Name: "demo", Partitions: partitions, Replicas: clusterNodes}, 0)
 	if err != nil {
@@ -131,10 +131,10 @@ func demoFailover(ctx context.Context, out io.Writer, bin string) (err error) {
 	}
 	defer canary.Stop()
 	fmt.Fprintf(out,
-		"Writing to %d partitions; a message counts once two of three nodes have synced it.\n",
+		"Producing to %d partitions. A message is acknowledged once two nodes have fsynced it.\n",
 		partitions)
 	time.Sleep(steadyFor)
-	fmt.Fprintf(out, "kill -9 of node %d, which leads partitions and is the controller too.\n",
+	fmt.Fprintf(out, "Running kill -9 on node %d, which is the controller and a partition leader.\n",
 		controller)
 	outage, err := canary.Outage(ctx, c.Nodes[controller-1].Kill)
 	if err != nil {
@@ -146,12 +146,12 @@ func demoFailover(ctx context.Context, out io.Writer, bin string) (err error) {
 		return err
 	}
 	fmt.Fprintf(out, `
-For %d ms nobody could write to its partitions; then the producer went on by itself.
-%d messages were acknowledged, and the other two nodes have each, once and in order: nothing was lost.
+Writes to its partitions paused for %d ms, and then the producer failed over automatically.
+All %d acknowledged messages were read back once and in order: nothing was lost.
 
-Look at next:
-  make cluster                  three brokers to try things with
-  docs/operations/cluster.md    running a cluster
+Next steps:
+  make cluster                  start a three-node cluster to experiment with
+  docs/operations/cluster.md    learn how to run a cluster
 `, outage.Milliseconds(), messages)
 	return nil
 }

@@ -85,7 +85,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 			bin, temporary := stage(t, c.broker, c.bench)
 			var out bytes.Buffer
 			err := demo(context.Background(), &out, bin, 100)
-			if c.want == "" && (err != nil || !strings.Contains(out.String(), "Look at next")) {
+			if c.want == "" && (err != nil || !strings.Contains(out.String(), "Next steps")) {
 				t.Errorf("%v\n%s", err, out.String())
 			}
 			if c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -113,7 +113,7 @@ func TestInterruptCleansUp(t *testing.T) {
 		}
 	}
 	cancel()
-	if err := <-ended; err == nil || !strings.Contains(err.Error(), "called off") {
+	if err := <-ended; err == nil || !strings.Contains(err.Error(), "interrupted") {
 		t.Errorf("the error is %v", err)
 	}
 	nothingLeft(t, bin, temporary)
@@ -134,7 +134,7 @@ func TestRealPrograms(t *testing.T) {
 	if err := demo(context.Background(), &out, bin, 20_000); err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
-	if !strings.Contains(out.String(), "20000 messages are stored") {
+	if !strings.Contains(out.String(), "20000 messages were stored and verified") {
 		t.Error(out.String())
 	}
 	if err := demoFailover(t.Context(), &out, bin); err != nil ||

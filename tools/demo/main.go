@@ -1,11 +1,10 @@
-// Demo shows on this machine what PulseMQ does: it starts a broker of its own on free ports with a
-// temporary data folder, sends it a million messages, reads all of them back and verifies each,
-// says how fast that was, and leaves nothing behind. It is what make demo runs after it has built
-// the programs. With -failover it kills a node of a cluster instead (make demo-cluster), and with
-// -cluster it runs three nodes to try things with (make cluster).
+// Demo starts a temporary broker, sends it a million messages, verifies them and prints the
+// throughput (make demo). With -failover it kills a cluster node under load (make demo-cluster).
+// With -cluster it runs a three-node cluster to experiment with (make cluster).
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,15 +27,15 @@ const (
 	messageBytes    = 256
 	partitions      = 8
 
-	// interruptWait is how long pulsebench has to end by itself when the demo is called off.
+	// interruptWait is how long pulsebench gets to exit after an interrupt.
 	interruptWait = 5 * time.Second
 )
 
 func main() {
-	bin := flag.String("bin", "bin", "`folder` of the programs pulsemq and pulsebench")
-	messages := flag.Int("messages", messagesDefault, "how many messages to move")
-	failover := flag.Bool("failover", false, "kill a leader of a cluster under a producer")
-	folder := flag.String("cluster", "", "run three nodes with their data in this `folder`")
+	bin := flag.String("bin", "bin", "`directory` with pulsemq and pulsebench")
+	messages := flag.Int("messages", messagesDefault, "number of messages to send")
+	failover := flag.Bool("failover", false, "kill a cluster node while producing")
+	folder := flag.String("cluster", "", "run three nodes with their data in this `directory`")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM,
 		syscall.SIGHUP)
@@ -74,18 +73,14 @@ func demo(ctx context.Context, out io.Writer, bin string, messages int) (err err
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out,
-		"A broker runs on %s, with its metrics on http://%s/metrics and its data in %s.\n",
-		b.Address, b.Admin, b.data)
-	fmt.Fprintf(out,
-		"Sending it %d messages of %d bytes; each counts once it is synced to disk. Then reading them back.\n\n",
-		messages, messageBytes)
-	moved, moveErr := move(ctx, out, bin, folder, b, messages)
+	fmt.Fprintf(out, "Sending %d messages of %d bytes to a temporary broker...\n", messages,
+		messageBytes)
+	moved, moveErr := move(ctx, bin, folder, b, messages)
 	stopErr := b.Terminate()
 	if err := errors.Join(moveErr, stopErr); err != nil {
 		return err
 	}
-	moved.tell(out)
+	moved.printSummary(out)
 	return nil
 }
 
@@ -95,9 +90,8 @@ type result struct {
 	MegabytesPerSecond float64 `json:"megabytes_per_second"`
 	Records            int     `json:"records"`
 	Latency            struct {
-		P50   float64 `json:"p50"`
-		P99   float64 `json:"p99"`
-		P9999 float64 `json:"p9999"`
+		P50 float64 `json:"p50"`
+		P99 float64 `json:"p99"`
 	} `json:"latency_ms"`
 	ReadBack struct {
 		Records          int     `json:"records"`
@@ -105,23 +99,23 @@ type result struct {
 	} `json:"read_back"`
 }
 
-// move lets pulsebench send and verify, and returns what it found.
-func move(ctx context.Context, out io.Writer, bin, folder string, b *broker, messages int) (*result,
-	error) {
+// move sends and verifies the messages with pulsebench. Its report is shown only if it fails.
+func move(ctx context.Context, bin, folder string, b *broker, messages int) (*result, error) {
 	file := filepath.Join(folder, "result.json")
 	bench := exec.CommandContext(ctx, filepath.Join(bin, "pulsebench"), "produce", "--brokers",
 		b.Address, "--topic", "demo",
 		"--partitions", strconv.Itoa(partitions), "--durability", "sync", "--record-size",
 		strconv.Itoa(messageBytes),
 		"--records", strconv.Itoa(messages), "--data-dir", b.data, "--json", file)
-	bench.Stdout, bench.Stderr = out, os.Stderr
+	var report bytes.Buffer
+	bench.Stdout, bench.Stderr = &report, os.Stderr
 	bench.Cancel = func() error { return bench.Process.Signal(os.Interrupt) }
 	bench.WaitDelay = interruptWait
 	if err := bench.Run(); err != nil {
 		if ctx.Err() != nil {
-			return nil, errors.New("called off")
+			return nil, errors.New("interrupted")
 		}
-		return nil, fmt.Errorf("pulsebench: %w", err)
+		return nil, fmt.Errorf("pulsebench: %w\n%s", err, &report)
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -129,29 +123,29 @@ func move(ctx context.Context, out io.Writer, bin, folder string, b *broker, mes
 	}
 	r := new(result)
 	if err := json.Unmarshal(text, r); err != nil {
-		return nil, fmt.Errorf("what pulsebench found: %w", err)
+		return nil, fmt.Errorf("parse the pulsebench result: %w", err)
 	}
 	if r.Records < messages || r.ReadBack.Records < messages {
-		return nil, fmt.Errorf("%d messages were stored and %d read back of %d", r.Records,
+		return nil, fmt.Errorf("%d messages were stored and %d read back, expected %d", r.Records,
 			r.ReadBack.Records, messages)
 	}
 	return r, nil
 }
 
-// tell says what came out, and what to look at next.
-func (r *result) tell(out io.Writer) {
+// printSummary prints the result and suggests next steps.
+func (r *result) printSummary(out io.Writer) {
 	fmt.Fprintf(out, `
-%d messages are stored, read back, and each is there once, in order, byte for byte.
-  producing     %.0f messages/s, %.1f MB/s, every acknowledgement after a sync
-  latency       p50 %.3f ms, p99 %.3f ms, p99.99 %.3f ms for a batch of a thousand, flat out
-  reading back  %.0f messages/s
-The broker was stopped and its data removed.
+%d messages were stored and verified: none lost, duplicated or out of order.
+  produce   %.0f messages/s (%.0f MB/s), with an fsync before every acknowledgment
+  latency   p50 %.1f ms, p99 %.1f ms per batch of 1,000 at full load
+  consume   %.0f messages/s
+The load was prebuilt batches over raw sockets. The broker and its data have been removed.
 
-Look at next:
-  make run                              a broker on 127.0.0.1:9090 that keeps its data in ./data
-  bin/pulsectl --help                   topics, and messages in and out
-  bin/pulsebench --help                 other loads: at a rate, single messages, end to end, through the Go client
-  docs/ARCHITECTURE.md                  how it works
-  docs/operations/durability.md         what an acknowledgement means
-`, r.Records, r.RecordsPerSecond, r.MegabytesPerSecond, r.Latency.P50, r.Latency.P99, r.Latency.P9999, r.ReadBack.RecordsPerSecond)
+Next steps:
+  make run                start a broker on 127.0.0.1:9090 with its data in ./data
+  bin/pulsectl --help     manage topics, and send and receive messages
+  bin/pulsebench --help   measure other workloads
+  docs/README.md          read the manual
+`, r.Records, r.RecordsPerSecond, r.MegabytesPerSecond, r.Latency.P50, r.Latency.P99,
+		r.ReadBack.RecordsPerSecond)
 }

@@ -16,7 +16,7 @@ type Lives struct {
 	// that do so before the first look, so that what the broker keeps once is there
 	Warm int
 	Side int // that live side by side
-	// how long the broker keeps offsets, at least 1s; 0: groups are deleted instead
+	// how long the broker keeps offsets, at least 1s; 0 deletes the groups instead
 	Expire time.Duration
 }
 
@@ -66,7 +66,7 @@ func (l *Lives) Run(ctx context.Context, b *Broker, say Say) (*Memories, error) 
 	if m.Living, err = b.memory(ctx, alive); err != nil {
 		return nil, err
 	}
-	say("%d groups have lived (%v): %v", l.Groups, took.Round(time.Millisecond), m.Living)
+	say("%d groups were created and used (%v): %v", l.Groups, took.Round(time.Millisecond), m.Living)
 	began = time.Now()
 	if err := l.end(ctx, b, client, "group", l.Groups); err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (l *Lives) Run(ctx context.Context, b *Broker, say Say) (*Memories, error) 
 	if m.After, err = b.memory(ctx, 0); err != nil {
 		return nil, err
 	}
-	say("all are gone (%v): %v", took.Round(time.Millisecond), m.After)
+	say("all groups are deleted (%v): %v", took.Round(time.Millisecond), m.After)
 	return &m, nil
 }
 

@@ -94,7 +94,7 @@ func (r *readers) settled(ctx context.Context, members int) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("the group has not settled: %d partitions are nobody's, %d of %d members read %d to %d",
+			return fmt.Errorf("the group is not stable: %d partitions are unassigned, %d of %d members read %d to %d",
 				free, reading, members, least, most)
 		}
 	}
@@ -218,7 +218,7 @@ func (r *Rebalance) Run(ctx context.Context, b *Broker, say Say) (changes []Chan
 	if err := all.settled(patience, r.Members); err != nil {
 		return nil, err
 	}
-	say("%d members join at once, %d partitions: settled in %v", r.Members, r.Partitions,
+	say("%d members join at once, %d partitions: stable after %v", r.Members, r.Partitions,
 		time.Since(began).Round(time.Millisecond))
 
 	sending, stop := context.WithCancel(ctx)

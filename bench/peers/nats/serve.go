@@ -37,7 +37,7 @@ func Serve(ctx context.Context, log io.Writer, folder, syncInterval string, rout
 		setting = "  sync_interval: always\n"
 	case SyncDefault:
 	default:
-		return fmt.Errorf("sync interval %q: allowed are %s and %s", syncInterval, SyncAlways,
+		return fmt.Errorf("sync interval %q: must be %s or %s", syncInterval, SyncAlways,
 			SyncDefault)
 	}
 	file := filepath.Join(folder, "server.conf")

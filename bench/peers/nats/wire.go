@@ -42,7 +42,7 @@ func (w *wire) shake() error {
 	_ = w.conn.SetDeadline(time.Now().Add(silenceMax))
 	info, err := w.in.ReadSlice('\n')
 	if err != nil || !bytes.HasPrefix(info, []byte("INFO ")) {
-		return errors.Join(fmt.Errorf("what answers is no NATS server: %q", info), err)
+		return errors.Join(fmt.Errorf("not a NATS server: %q", info), err)
 	}
 	hello := fmt.Sprintf("CONNECT {\"verbose\":false,\"pedantic\":false,\"lang\":\"go\",\"version\":\"0\",\"protocol\":1,\"headers\":true,\"no_responders\":true}\r\nSUB %s.* 1\r\nPING\r\n",
 		w.inbox)

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/bench/report"
+)
+
+// blocks are the generated parts of the documents.
+var blocks = []struct {
+	file, name string
+	render     func(*results) string
+}{
+	{readme, "figures", headline},
+	{performance, "setup", setup},
+	{performance, "sdk", sdk},
+	{performance, "broker", broker},
+	{performance, "latency", latency},
+	{performance, "replication", replication},
+	{performance, "kafka", kafka},
+	{performance, "nats", nats},
+}
+
+// rawSync is the figure of a write and fsync without a broker.
+const rawSync = "raw write+fdatasync, p50"
+
+func headline(r *results) string {
+	rate := func(f report.Figure) string { return number(f.Median) + " messages/s" }
+	env := r.table.Environment
+	return table(
+		row{"256-byte messages, fsync before every ack", "Result"},
+		row{"Go SDK, one producer", rate(r.peer("clients", "sync").throughput())},
+		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))},
+		row{"Prebuilt batches of 1,000 over raw sockets", rate(r.figure("batch-sync", "broker"))},
+		row{"Latency with one request in flight", fmt.Sprintf("p50 %s ms, p99 %s ms",
+			number(r.figure("one-sync", "p50").Median), number(r.figure("one-sync", "p99").Median))},
+	) + fmt.Sprintf("\n\nMedians of short runs on one broker, which shares %d cores (%s) with the client.\n"+
+		"[Performance](docs/performance.md) has the method, replication, and comparisons with Kafka and NATS.",
+		env.Cores, env.CPUModel)
+}
+
+var natsVersion = regexp.MustCompile(`nats-server/v2 v([^,]+)`)
+
+func setup(r *results) string {
+	env := r.table.Environment
+	versions := []string{"PulseMQ " + env.Version, r.peer("clients", "kafka").Version}
+	if match := natsVersion.FindStringSubmatch(r.peers.Versions); match != nil {
+		versions = append(versions, "NATS "+match[1])
+	}
+	return fmt.Sprintf("- **Machine:** %s, %d cores, %.0f GiB of memory, %s, %s\n"+
+		"- **Versions:** %s\n- **Runs:** %d per workload, %g s each, on %s",
+		env.CPUModel, env.Cores, float64(env.Memory)/(1<<30), env.Kernel, env.FileSystem,
+		strings.Join(versions, ", "), r.table.Runs, r.table.Duration,
+		env.Time.Format("January 2, 2006"))
+}
+
+func sdk(r *results) string {
+	return table(
+		row{"Workload", "Messages/s"},
+		row{"One producer, 4 partitions", spread(r.peer("clients", "sync").throughput())},
+		row{"One consumer", spread(r.figure("fetch-sdk", "records that may be kept"))},
+		row{"One consumer with `ConsumerReuse`", spread(r.figure("fetch-sdk", "broker and client"))},
+		row{"Work queue, 32 workers, 16 partitions", spread(r.figure("queue", "catching up"))},
+	)
+}
+
+func broker(r *results) string {
+	return table(
+		row{"Workload", "Messages/s", "MB/s"},
+		row{"Batches of 1,000, 8 connections with 8 in flight each",
+			spread(r.figure("batch-sync", "broker")), spread(r.figure("batch-sync", "broker, bytes"))},
+		row{"The disk alone: writes of the same size, each with an fsync", "",
+			spread(r.figure("batch-sync", "raw writes with fdatasync to new files"))},
+		row{"One message per request, 64 connections with 32 in flight each",
+			spread(r.peer("singles", "sync").throughput()), ""},
+	)
+}
+
+func latency(r *results) string {
+	percentiles := func(label, name string) row {
+		return row{label, spread(r.figure(name, "p50")), spread(r.figure(name, "p99"))}
+	}
+	return table(
+		row{"", "p50 (ms)", "p99 (ms)"},
+		row{"The disk alone: one write and fsync", spread(r.figure("one-sync", rawSync)), ""},
+		percentiles("One broker", "one-sync"),
+		percentiles("Three replicas", "cluster-one"),
+	)
+}
+
+func replication(r *results) string {
+	replicas := func(label, name string) row {
+		return row{label, spread(r.figure(name, "factor 1 on the same nodes")),
+			spread(r.figure(name, "factor 3"))}
+	}
+	return table(
+		row{"Messages/s on three nodes", "One replica", "Three replicas"},
+		replicas("Batches of 1,000", "cluster-batch"),
+		replicas("One message per request", "cluster-single"),
+	)
+}
+
+func kafka(r *results) string {
+	rate := func(key string) string { return spread(r.peer("clients", key).throughput()) }
+	return table(
+		row{"Broker", "fsync before ack", "Messages/s"},
+		row{"PulseMQ", "yes", rate("sync")},
+		row{"Kafka, default settings", "no", rate("kafka")},
+		row{"Kafka, `flush.messages=1`", "yes", rate("kafka-flush")},
+	)
+}
+
+func nats(r *results) string {
+	line := func(label, fsync, key string) row {
+		s := r.peer("singles", key)
+		return row{label, fsync, s.Detail, spread(s.throughput())}
+	}
+	return table(
+		row{"Broker", "fsync before ack", "Spread over", "Messages/s"},
+		line("PulseMQ", "yes", "sync"),
+		line("JetStream, default settings", "no", "nats"),
+		line("JetStream, `sync_interval: always`", "yes", "nats-always"),
+	)
+}
+
+type row []string
+
+// table formats a Markdown table.
+func table(header row, rows ...row) string {
+	line := func(cells row) string { return "| " + strings.Join(cells, " | ") + " |" }
+	lines := []string{line(header), strings.Repeat("|---", len(header)) + "|"}
+	for _, cells := range rows {
+		lines = append(lines, line(cells))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// spread formats a figure's median and range.
+func spread(f report.Figure) string {
+	return fmt.Sprintf("%s (%s to %s)", number(f.Median), number(f.Low), number(f.High))
+}
+
+// number rounds to three significant digits and adds thousands separators.
+func number(v float64) string {
+	if v < 100 {
+		return fmt.Sprintf("%.3g", v)
+	}
+	step := math.Pow(10, math.Floor(math.Log10(v))-2)
+	text := strconv.FormatFloat(math.Round(v/step)*step, 'f', 0, 64)
+	for at := len(text) - 3; at > 0; at -= 3 {
+		text = text[:at] + "," + text[at:]
+	}
+	return text
+}
