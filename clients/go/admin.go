@@ -318,7 +318,7 @@ func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32,
 		}
 		var live *conn.Conn
 		if leader := t.Partitions[partition].Leader; leader == 0 {
-			err = ErrPartitionUnavailable.Errorf("topic %q partition %d has no leader now", topic,
+			err = ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader", topic,
 				partition)
 		} else if live, err = c.Leader(ctx, cluster.RoleProduce, leader); err == nil {
 			err = a.client.answeredBy(leader, f(live, t))
@@ -345,7 +345,7 @@ func staleMetadata(err error) bool {
 
 func partitionError(topic string, partition uint32, partitions int) error {
 	return &proto.Error{Code: proto.CodeInvalidPartition, Limit: uint64(partitions),
-		Text: proto.CodeInvalidPartition.Errorf("partition %d of topic %q: it has %d, 0 to %d are allowed",
+		Text: proto.CodeInvalidPartition.Errorf("partition %d of topic %q does not exist; the partition count is %d, so use 0 to %d",
 			partition, topic, partitions, partitions-1).Text}
 }
 

@@ -15,7 +15,7 @@ import (
 const partialWait = 3 * time.Second
 
 // ErrPartial says that answers lack the partitions of brokers that could not be asked.
-var ErrPartial = errors.New("pulsemq: the answer is not whole")
+var ErrPartial = errors.New("pulsemq: the result is incomplete")
 
 // absences are the brokers that a partial Admin has left out.
 type absences struct {
@@ -43,7 +43,7 @@ func (a *Admin) Missing() error {
 	}
 	err := ErrPartial
 	for _, node := range slices.Sorted(slices.Values(a.absent.nodes)) {
-		err = fmt.Errorf("%w: node %d does not answer, and what it leads is left out", err, node)
+		err = fmt.Errorf("%w: node %d is not responding, so the partitions it leads are missing", err, node)
 	}
 	return err
 }

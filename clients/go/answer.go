@@ -248,7 +248,7 @@ func (q *queue) recover() bool {
 		b.retry = false
 		if q.uncertain && b.maybeStored && b.numbered {
 			q.finish(b,
-				fmt.Errorf("pulsemq: topic %q partition %d: the broker no longer knows whether it was stored: %w",
+				fmt.Errorf("pulsemq: topic %q partition %d: the broker can no longer determine whether the message was stored: %w",
 					q.topic.name, q.partition, q.lastErr))
 			continue
 		}

@@ -40,7 +40,7 @@ var attributeHeaderPool = sync.Pool{New: func() any { return new(attributeHeader
 // fill makes the headers of a message that is sent now, and returns at least the bytes they take.
 func (h *attributeHeaders) fill(m *Message, now time.Time) (size int, err error) {
 	if m.Delay < 0 || m.TTL < 0 || m.TTL != 0 && !m.ExpiresAt.IsZero() {
-		return 0, ErrInvalidRequest.Errorf("a message for topic %q has a delay of %v and a TTL of %v: neither may be negative, and a TTL excludes ExpiresAt",
+		return 0, ErrInvalidRequest.Errorf("a message for topic %q has Delay %v and TTL %v; neither can be negative, and TTL cannot be combined with ExpiresAt",
 			m.Topic, m.Delay, m.TTL)
 	}
 	// Never early: what is finer than a millisecond is rounded up.
@@ -59,7 +59,7 @@ func (h *attributeHeaders) fill(m *Message, now time.Time) (size int, err error)
 		a.ExpiresAt = max(1, m.ExpiresAt.UnixMilli())
 	}
 	if err := a.Validate(); err != nil {
-		return 0, ErrInvalidRequest.Errorf("a message for topic %q has %s", m.Topic,
+		return 0, ErrInvalidRequest.Errorf("invalid message for topic %q: %s", m.Topic,
 			proto.AsError(err).Text)
 	}
 	h.list = a.AppendHeaders(h.list[:0], h.text[:0])
@@ -70,7 +70,7 @@ func (h *attributeHeaders) fill(m *Message, now time.Time) (size int, err error)
 }
 
 var errNoAttributes = ErrUnsupportedVersion.Errorf(
-	"the broker knows no ids, schedules, expiry or priorities of messages: upgrade it")
+	"the broker does not support message IDs, delays, TTLs or priorities; upgrade the broker")
 
 // ID is the id that the message was sent with; empty when it has none.
 func (r *Record) ID() string { return string(r.header(proto.HeaderID)) }

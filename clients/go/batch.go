@@ -109,7 +109,7 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 		piece.need(b.kind)
 		for n := from; n < end; n++ {
 			if !it.Next() {
-				return nil, errors.Join(fmt.Errorf("pulsemq: a batch of %d records has only %d",
+				return nil, errors.Join(fmt.Errorf("pulsemq: corrupt batch: it declares %d records but contains %d",
 					b.count(), n), it.Err())
 			}
 			if err := piece.builder.Append(it.Record()); err != nil {

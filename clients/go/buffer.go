@@ -52,10 +52,10 @@ func (b *buffer) take(ctx context.Context, bytes int64, closed <-chan struct{}) 
 		if bytes > b.bytesMax {
 			return false, fmt.Errorf("%w: %w", ErrBufferFull,
 				&proto.Error{Code: ErrBatchTooLarge, Limit: uint64(b.bytesMax),
-					Text: fmt.Sprintf("the message takes %d bytes of it and it has %d: raise ProducerBufferBytes",
+					Text: fmt.Sprintf("the message needs %d bytes, but the whole buffer is %d bytes; increase ProducerBufferBytes",
 						bytes, b.bytesMax)})
 		}
-		return false, fmt.Errorf("%w: %d of %d bytes and %d of %d messages have no result yet",
+		return false, fmt.Errorf("%w: %d of %d bytes and %d of %d messages are waiting for acknowledgment",
 			ErrBufferFull,
 			b.bytes, b.bytesMax, b.messages, b.messagesMax)
 	}

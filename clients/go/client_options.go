@@ -121,7 +121,7 @@ func (c *clientConfig) validate() error {
 	for _, text := range []struct{ option, value string }{{"ClientName", c.name},
 		{"ClientVersion", c.version}} {
 		if len(text.value) > 255 {
-			faults = append(faults, fmt.Errorf("%s of %d bytes: at most 255 are allowed",
+			faults = append(faults, fmt.Errorf("%s is %d bytes long; the limit is 255",
 				text.option, len(text.value)))
 		}
 	}
@@ -134,18 +134,18 @@ func (c *clientConfig) validate() error {
 		{"ClientMetadataAge", c.metadataAge},
 	} {
 		if d.value < time.Millisecond {
-			faults = append(faults, fmt.Errorf("%s %v: at least 1ms is allowed", d.option, d.value))
+			faults = append(faults, fmt.Errorf("%s is %v; it must be at least 1ms", d.option, d.value))
 		}
 	}
 	if c.reconnectMax < c.reconnectMin {
-		faults = append(faults, fmt.Errorf("ClientReconnect max %v: it is at least min, %v",
+		faults = append(faults, fmt.Errorf("ClientReconnect max is %v; it must be at least min (%v)",
 			c.reconnectMax, c.reconnectMin))
 	}
 	if c.dial == nil {
-		faults = append(faults, errors.New("ClientDial nil: leave the option out for plain TCP"))
+		faults = append(faults, errors.New("ClientDial is nil; omit the option to use plain TCP"))
 	}
 	if c.logger == nil {
-		faults = append(faults, errors.New("ClientLogger nil: leave the option out to log nothing"))
+		faults = append(faults, errors.New("ClientLogger is nil; omit the option to use the default"))
 	}
 	return errors.Join(faults...)
 }

@@ -76,7 +76,7 @@ func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []str
 	}
 	scheme := conn.Scheme(brokers)
 	if s.encrypt && scheme == conn.SchemePlain {
-		return nil, fmt.Errorf("broker list %q is plain, and TLS is asked for: write mqs://",
+		return nil, fmt.Errorf("broker list %q uses mq://, but TLS is configured; use mqs://",
 			brokers)
 	}
 	if o.Login = s.login; s.encrypt || scheme == conn.SchemeTLS {
@@ -100,7 +100,7 @@ func (s *clientSecurity) tlsConfig() (*tls.Config, error) {
 			return nil, err
 		}
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s holds no PEM certificate", s.caFile)
+			return nil, fmt.Errorf("%s contains no PEM certificate", s.caFile)
 		}
 	}
 	if s.certFile != "" || s.keyFile != "" {

@@ -44,7 +44,7 @@ func TestConnectSaysWhyNot(t *testing.T) {
 	}
 	if _, err := Connect(context.Background(), "x", ClientKeepalive(0),
 		ClientReconnect(2, 1)); err == nil || !strings.Contains(err.Error(),
-		"ClientKeepalive 0s") || !strings.Contains(err.Error(), "max") {
+		"ClientKeepalive is 0s") || !strings.Contains(err.Error(), "max") {
 		t.Errorf("%v", err)
 	}
 }
@@ -251,7 +251,7 @@ func TestKeepalive(t *testing.T) {
 		t.Fatal("a silent broker keeps its connection")
 	}
 	if !errors.Is(live.Err(), ErrDisconnected) ||
-		!strings.Contains(live.Err().Error(), "nothing was heard") {
+		!strings.Contains(live.Err().Error(), "no data received") {
 		t.Error(live.Err())
 	}
 	c.Node(1).Resume()

@@ -88,7 +88,7 @@ func (a *Admin) PlanCluster(ctx context.Context, change ClusterChange) ([]Move, 
 
 func (a *Admin) alterCluster(ctx context.Context, change ClusterChange, dry bool) ([]Move, error) {
 	if change.request == nil {
-		return nil, ErrInvalidRequest.Errorf("an empty ClusterChange: make one with DrainNode, Balance or their like")
+		return nil, ErrInvalidRequest.Errorf("the ClusterChange is empty; create one with a function such as DrainNode or Balance")
 	}
 	request := *change.request
 	request.ValidateOnly, request.TimeoutMs = dry, timeoutMs(ctx)

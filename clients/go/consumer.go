@@ -109,7 +109,7 @@ func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, f
 		return err
 	}
 	if topic == "" {
-		return ErrInvalidName.Errorf("no topic was named")
+		return ErrInvalidName.Errorf("no topic was given")
 	}
 	whole := len(numbers) == 0
 	if !add && !k.assigned(topic, numbers[0]) {

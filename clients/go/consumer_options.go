@@ -162,7 +162,7 @@ func (c *consumerConfig) validate() error {
 	var faults []error
 	between := func(option string, n, low, high int) {
 		if n < low || n > high {
-			faults = append(faults, fmt.Errorf("%s %d: %d to %d is allowed", option, n, low, high))
+			faults = append(faults, fmt.Errorf("%s is %d; it must be between %d and %d", option, n, low, high))
 		}
 	}
 	between("ConsumerMode", int(c.mode), int(ConsumerPull), int(ConsumerPush))
@@ -180,11 +180,11 @@ func (c *consumerConfig) validate() error {
 	between("ConsumerPollRecords", c.pollRecords, 1, 1<<30)
 	between("ConsumerRecordBytesMax", c.recordBytesMax, 1, 1<<31-1)
 	if c.fetchWait < 0 || c.fetchWait > time.Hour {
-		faults = append(faults, fmt.Errorf("ConsumerFetchWait %v: 0 to 1h is allowed", c.fetchWait))
+		faults = append(faults, fmt.Errorf("ConsumerFetchWait is %v; it must be between 0 and 1h", c.fetchWait))
 	}
 	if c.retryMin < time.Millisecond || c.retryMax < c.retryMin {
 		faults = append(faults,
-			fmt.Errorf("ConsumerRetry %v, %v: min is at least 1ms and max at least min", c.retryMin,
+			fmt.Errorf("ConsumerRetry is (%v, %v); min must be at least 1ms, and max at least min", c.retryMin,
 				c.retryMax))
 	}
 	return errors.Join(faults...)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
@@ -99,7 +100,7 @@ var (
 
 	// ErrEndOfLog is returned by Poll of a consumer with ConsumerStopAtEnd once every partition is
 	// read to its end.
-	ErrEndOfLog = errors.New("pulsemq: the end of the log")
+	ErrEndOfLog = errors.New("pulsemq: reached the end of the log")
 )
 
 // Retriable reports whether the same call may succeed later: the broker was busy, moved or out of
@@ -133,7 +134,7 @@ type PartitionError struct {
 	Err error
 
 	// Stopped says that the partition is not read any more until Seek or Unassign. When it is false
-	// the error is only told, and reading goes on at Next.
+	// the error is only told, and reading continues at Next.
 	Stopped bool
 
 	// Base and Next are the offsets that are missing or were asked for, [Base, Next). When they are
@@ -142,9 +143,9 @@ type PartitionError struct {
 }
 
 func (e *PartitionError) Error() string {
-	fate := fmt.Sprintf("reading goes on at offset %d", e.Next)
+	fate := fmt.Sprintf("reading continues at offset %d", e.Next)
 	if e.Stopped {
-		fate = "the partition is stopped until it is sought or unassigned"
+		fate = "the partition is stopped until you call Seek or Unassign"
 	}
 	return fmt.Sprintf("pulsemq: topic %q partition %d at offset %d: %v; %s", e.Topic, e.Partition,
 		e.Base, e.Err, fate)
@@ -153,7 +154,10 @@ func (e *PartitionError) Error() string {
 // Unwrap lets errors.Is and errors.As see the cause.
 func (e *PartitionError) Unwrap() error { return e.Err }
 
-// wrapTopic says which topic an error is about, unless it does so already.
+// unprefixed returns the text of err without the package's name.
+func unprefixed(err error) string { return strings.TrimPrefix(err.Error(), "pulsemq: ") }
+
+// wrapTopic adds the topic's name to an error.
 func wrapTopic(topic string, err error) error {
 	return fmt.Errorf("pulsemq: topic %q: %w", topic, err)
 }

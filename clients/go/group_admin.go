@@ -113,7 +113,7 @@ func (c *Client) coordinator(ctx context.Context, group string) (*conn.Conn, err
 	}
 	leader := t.Partitions[proto.PartitionForKey([]byte(group), uint32(len(t.Partitions)))].Leader
 	if leader == 0 {
-		return nil, ErrPartitionUnavailable.Errorf("the coordinator of group %q has no leader now",
+		return nil, ErrPartitionUnavailable.Errorf("group %q currently has no coordinator",
 			group)
 	}
 	return c.cluster.Leader(ctx, cluster.RoleProduce, leader)
@@ -351,7 +351,7 @@ func byLeader[T any](ctx context.Context, c *Client, list []T, key func(T) partK
 		case int(k.number) >= len(t.Partitions):
 			fail(item, partitionError(k.topic, k.number, len(t.Partitions)))
 		case t.Partitions[k.number].Leader == 0:
-			fail(item, ErrPartitionUnavailable.Errorf("topic %q partition %d has no leader now",
+			fail(item, ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader",
 				k.topic, k.number))
 		default:
 			leader := t.Partitions[k.number].Leader
@@ -420,7 +420,7 @@ func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 				case err != nil:
 					fail(k, err)
 				case i >= len(answer.Items):
-					fail(k, ErrInternal.Errorf("the broker answered %d of %d commits",
+					fail(k, ErrInternal.Errorf("the broker returned %d results for %d commits",
 						len(answer.Items), len(list)))
 				default:
 					done(k, answer.Items[i].Committed,

@@ -288,7 +288,7 @@ func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 	}
 	answer, err := conn.Call[proto.FetchOffsetsResponse](ctx, live, request)
 	if err == nil && len(answer.Items) != len(list) {
-		err = ErrInternal.Errorf("the broker answered %d of %d partitions", len(answer.Items),
+		err = ErrInternal.Errorf("the broker returned %d results for %d partitions", len(answer.Items),
 			len(list))
 	}
 	return answer, err

@@ -62,7 +62,7 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 		case <-g.over:
 			return g.overErr
 		case <-patience.Done():
-			return fmt.Errorf("pulsemq: group %q is still being closed: %w", g.group,
+			return fmt.Errorf("pulsemq: group %q is still closing: %w", g.group,
 				patience.Err())
 		}
 	}
@@ -70,7 +70,7 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	g.event()
 	var unfinished error
 	if !inLoop && !g.finished(patience, drain) {
-		unfinished = fmt.Errorf("pulsemq: group %q: a record is still being processed, and comes again: %w",
+		unfinished = fmt.Errorf("pulsemq: group %q: a message is still being processed and will be redelivered: %w",
 			g.group, patience.Err())
 	}
 	g.cancel()
@@ -98,7 +98,7 @@ func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) err
 		g.tell(patience, g.config.revoked, g.revoke(keys))
 	}
 	if !inCallback && !g.callbacks.idle(patience) {
-		hangs = fmt.Errorf("pulsemq: group %q: a callback about partitions has not returned: %w",
+		hangs = fmt.Errorf("pulsemq: group %q: a rebalance callback has not returned: %w",
 			g.group, patience.Err())
 	}
 	if !joined {

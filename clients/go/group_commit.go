@@ -53,7 +53,7 @@ func (g *GroupConsumer) CommitOffset(ctx context.Context, topic string, partitio
 	offset int64) error {
 	defer g.committing()()
 	if offset < 0 {
-		return ErrInvalidRequest.Errorf("offset %d: an offset is 0 or more", offset)
+		return ErrInvalidRequest.Errorf("offset %d is negative", offset)
 	}
 	c, ok := g.commitOf(partKey{topic, partition}, offset, -1)
 	if !ok {
@@ -61,7 +61,7 @@ func (g *GroupConsumer) CommitOffset(ctx context.Context, topic string, partitio
 	}
 	at, err := g.commitExactly(ctx, c)
 	if err == nil && at != offset {
-		return ErrInvalidRequest.Errorf("topic %q partition %d: offset %d is not committed, for the group has committed %d already; SeekGroup sets a group back",
+		return ErrInvalidRequest.Errorf("topic %q partition %d: cannot commit offset %d because the group has already committed %d; use SeekGroup to rewind a group",
 			topic, partition, offset, at)
 	}
 	return err
@@ -97,10 +97,10 @@ func (g *GroupConsumer) commitOf(key partKey, offset int64, epoch int32) (commit
 func (g *GroupConsumer) astray(key partKey) error {
 	why := ""
 	if g.atHand.stuck {
-		why = fmt.Sprintf(", for the program has neither polled nor committed for %v (GroupMaxPollInterval)",
+		why = fmt.Sprintf(" because it did not poll or commit for %v (GroupMaxPollInterval)",
 			g.config.maxPoll)
 	}
-	return ErrStaleEpoch.Errorf("topic %q partition %d is not this member's any more%s: what was read of it is not committed",
+	return ErrStaleEpoch.Errorf("topic %q partition %d is no longer assigned to this consumer%s; its offset was not committed",
 		key.topic, key.number, why)
 }
 

@@ -103,7 +103,7 @@ func (s *signal) fire() {
 }
 
 // ErrNoOffset says that the group has never committed to a partition, with GroupStartNone.
-var ErrNoOffset = errors.New("pulsemq: the group has committed no offset")
+var ErrNoOffset = errors.New("pulsemq: the group has no committed offset")
 
 // groupRetry is between attempts that failed.
 var groupRetry = conn.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
@@ -168,14 +168,14 @@ func (g *GroupConsumer) WaitAssigned(ctx context.Context) ([]GroupPartition, err
 func (g *GroupConsumer) waitsFor() string {
 	switch {
 	case len(g.absent) > 0 && len(g.owned) == 0:
-		return fmt.Sprintf("there was no topic %s when the member came",
+		return fmt.Sprintf("topic %s did not exist when the consumer joined",
 			strings.Join(g.absent, ", "))
 	case !g.joined:
-		return "the member has not joined yet"
+		return "the consumer has not joined yet"
 	case !g.settled:
-		return "the member takes its partitions over"
+		return "the consumer is still taking over its partitions"
 	}
-	return "the member has no partition: others have them, or there are none"
+	return "no partitions are assigned to this consumer"
 }
 
 // Seek goes on at another place in a partition that the member has. In GroupOnAssigned it says
@@ -257,7 +257,7 @@ func (g *GroupConsumer) pause(topic string, partition uint32, paused bool) error
 }
 
 func (g *GroupConsumer) notOwned(topic string, partition uint32) error {
-	return ErrInvalidRequest.Errorf("partition %d of topic %q is not this member's", partition,
+	return ErrInvalidRequest.Errorf("partition %d of topic %q is not assigned to this consumer", partition,
 		topic)
 }
 

@@ -69,12 +69,12 @@ func (g *GroupConsumer) warnOfPattern(ctx context.Context) {
 			return
 		}
 	}
-	g.client.config.warn("a consumer group waits for a topic that matches its pattern, and there is none",
+	g.client.config.warn("no topic matches the consumer group's pattern; waiting for one",
 		"group", g.group, "pattern", g.config.pattern)
 }
 
 // errStuck says that the application has not polled for too long.
-var errStuck = errors.New("pulsemq: no Poll came within GroupMaxPollInterval")
+var errStuck = errors.New("pulsemq: Poll was not called within GroupMaxPollInterval")
 
 // waitForPoll waits, after the member was stuck, for the application to come back.
 func (g *GroupConsumer) waitForPoll() bool {
@@ -209,7 +209,7 @@ func (g *GroupConsumer) heartbeat(ctx context.Context) (*proto.HeartbeatResponse
 
 // leaveStuck leaves the group because the application does not come back.
 func (g *GroupConsumer) leaveStuck() {
-	g.client.config.warn("a consumer group's member leaves: its program has neither polled nor committed for too long",
+	g.client.config.warn("leaving the consumer group because the application did not poll or commit in time",
 		"group", g.group, "GroupMaxPollInterval", g.config.maxPoll)
 	g.mu.Lock()
 	g.atHand.stuck = true

@@ -157,7 +157,7 @@ func (c *groupConfig) validate(group string) error {
 		{"GroupMaxPollInterval", c.maxPoll, time.Second, 24 * time.Hour},
 		{"GroupAutoCommit", c.commit, 0, time.Hour}} {
 		if d.d < d.min || d.d > d.max {
-			faults = append(faults, fmt.Errorf("%s %v: %v to %v is allowed", d.option, d.d, d.min,
+			faults = append(faults, fmt.Errorf("%s is %v; it must be between %v and %v", d.option, d.d, d.min,
 				d.max))
 		}
 	}

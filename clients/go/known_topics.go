@@ -36,7 +36,7 @@ func (c *Client) lookAround(ctx context.Context, group string, member *memberCon
 		t, err := ask(ctx, name)
 		if errors.Is(err, ErrUnknownTopic) {
 			absent = append(absent, name)
-			c.config.warn("a consumer group waits for a topic that does not exist", "group", group,
+			c.config.warn("the group's topic does not exist; waiting for it to be created", "group", group,
 				"topic", name)
 		}
 		if err == nil && latest {

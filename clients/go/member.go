@@ -23,14 +23,14 @@ type memberConfig struct {
 // faults are what is wrong with it; options have the prefix.
 func (c *memberConfig) faults(group, prefix string) (faults []error) {
 	if group == "" || len(group) > 255 {
-		faults = append(faults, fmt.Errorf("group %q: a name has 1 to 255 bytes", group))
+		faults = append(faults, fmt.Errorf("group name %q must be 1 to 255 bytes long", group))
 	}
 	if len(c.topics) == 0 && c.pattern == "" {
 		faults = append(faults,
-			fmt.Errorf("neither %sTopics nor %sPattern is given: say what to read", prefix, prefix))
+			fmt.Errorf("no topics to consume; set %sTopics or %sPattern", prefix, prefix))
 	}
 	if c.session < 500*time.Millisecond || c.session > 30*time.Minute {
-		faults = append(faults, fmt.Errorf("%sSessionTimeout %v: %v to %v is allowed", prefix,
+		faults = append(faults, fmt.Errorf("%sSessionTimeout is %v; it must be between %v and %v", prefix,
 			c.session, 500*time.Millisecond, 30*time.Minute))
 	}
 	return faults

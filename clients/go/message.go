@@ -96,14 +96,14 @@ func (p PartitionChoice) Number() (uint32, bool) { return p.number, p.set }
 // in a batch.
 func (m *Message) validate() (size int, err error) {
 	if m.Topic == "" {
-		return 0, ErrInvalidName.Errorf("the message names no topic")
+		return 0, ErrInvalidName.Errorf("the message has no topic")
 	}
 	if len(m.Key) > messagePartBytesMax || len(m.Value) > messagePartBytesMax {
-		return 0, ErrBatchTooLarge.Errorf("a message for topic %q has a key of %d bytes and a value of %d: at most %d each are allowed",
+		return 0, ErrBatchTooLarge.Errorf("a message for topic %q has a %d-byte key and a %d-byte value; the limit for each is %d bytes",
 			m.Topic, len(m.Key), len(m.Value), messagePartBytesMax)
 	}
 	if !m.Timestamp.IsZero() && m.Timestamp.UnixMilli() < 0 {
-		return 0, ErrInvalidTimestamp.Errorf("a message for topic %q has the time %s: times begin with 1970",
+		return 0, ErrInvalidTimestamp.Errorf("a message for topic %q has the timestamp %s, which is before 1970",
 			m.Topic, m.Timestamp.UTC().Format(time.RFC3339))
 	}
 	size = recordBytesExtraMax + len(m.Key) + len(m.Value)
@@ -113,13 +113,13 @@ func (m *Message) validate() (size int, err error) {
 			if writtenByBroker(h.Key) || proto.IsAttribute(h.Key) {
 				continue
 			}
-			return 0, ErrInvalidRequest.Errorf("header %q of a message for topic %q: names that begin with %q are reserved, choose another",
+			return 0, ErrInvalidRequest.Errorf("header %q of a message for topic %q: the prefix %q is reserved; choose another name",
 				h.Key, m.Topic, HeaderPrefixReserved)
 		}
 		size += headerBytesExtraMax + len(h.Key) + len(h.Value)
 	}
 	if size > messagePartBytesMax {
-		return 0, ErrBatchTooLarge.Errorf("a message for topic %q takes %d bytes: at most %d are allowed",
+		return 0, ErrBatchTooLarge.Errorf("a message for topic %q is %d bytes; the limit is %d",
 			m.Topic, size, messagePartBytesMax)
 	}
 	return size, nil

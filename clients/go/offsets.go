@@ -67,7 +67,7 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role,
 		case number >= len(t.Partitions):
 			results[i].Err = partitionError(t.Name, results[i].Partition, len(t.Partitions))
 		case t.Partitions[number].Leader == 0:
-			results[i].Err = ErrPartitionUnavailable.Errorf("topic %q partition %d has no leader now",
+			results[i].Err = ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader",
 				t.Name, number)
 		default:
 			leader := t.Partitions[number].Leader
@@ -115,7 +115,7 @@ func listOffsetsOf(ctx context.Context, c *cluster.Cluster, role cluster.Role, l
 	}
 	answer, err := conn.Call[proto.ListOffsetsResponse](ctx, live, request)
 	if err == nil && len(answer.Items) != len(request.Items) {
-		err = ErrInternal.Errorf("the broker answered %d of %d offsets", len(answer.Items),
+		err = ErrInternal.Errorf("the broker returned %d results for %d offsets", len(answer.Items),
 			len(request.Items))
 	}
 	return answer, err

@@ -442,7 +442,7 @@ func (p *part) checkTopic() {
 // misses says why a topic is not what the partition belongs to; nil when it is.
 func (p *part) misses(t *cluster.Topic) error {
 	if t.ID != p.id {
-		return ErrUnknownTopic.Errorf("topic %q was deleted and one of the same name created: Seek reads that one",
+		return ErrUnknownTopic.Errorf("topic %q was deleted and recreated; call Seek to read the new topic",
 			p.topic)
 	}
 	if int(p.number) >= len(t.Partitions) {

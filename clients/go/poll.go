@@ -157,7 +157,7 @@ func (k *Consumer) positionOf(key partKey) int64 {
 }
 
 // errWoken says that a poll has ended because it was woken.
-var errWoken = errors.New("pulsemq: there is something else to see to")
+var errWoken = errors.New("pulsemq: the poll was interrupted")
 
 // poll takes the next records of the partition whose turn it is, most at most. While there are
 // none, wake ends it.

@@ -125,7 +125,7 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 		return result, err
 	case <-ctx.Done():
 		// w is not used again: its result is still to come.
-		return Result{}, fmt.Errorf("pulsemq: the message has no result yet and may be stored: %w",
+		return Result{}, fmt.Errorf("pulsemq: the message is not acknowledged yet and may still be stored: %w",
 			ctx.Err())
 	}
 }
@@ -279,7 +279,7 @@ func (p *Producer) checkSize(t *producerTopic, r *proto.Record, size int) error 
 	var b proto.BatchBuilder
 	if bytes := b.BytesWith(r); bytes > int(limits.BatchBytesMax) {
 		return &proto.Error{Code: proto.CodeBatchTooLarge, Limit: uint64(limits.BatchBytesMax),
-			Text: fmt.Sprintf("a message for topic %q takes %d bytes as a batch: the broker allows %d",
+			Text: fmt.Sprintf("a message for topic %q needs a batch of %d bytes; the broker's limit is %d",
 				t.name, bytes, limits.BatchBytesMax)}
 	}
 	return nil
@@ -348,7 +348,7 @@ func (p *Producer) Flush(ctx context.Context) error {
 	case <-p.deliverer.done:
 		return ErrClosed
 	case <-ctx.Done():
-		return fmt.Errorf("pulsemq: flush: %d messages have no result yet: %w", p.outstanding(),
+		return fmt.Errorf("pulsemq: flush: %d messages are not acknowledged yet: %w", p.outstanding(),
 			ctx.Err())
 	}
 }
@@ -405,7 +405,7 @@ func (p *Producer) Close(ctx context.Context) error {
 	case <-p.ended:
 		return p.closeErr
 	case <-ctx.Done():
-		return fmt.Errorf("pulsemq: close: another Close still waits for the results of %d messages: %w",
+		return fmt.Errorf("pulsemq: close: another Close call is still waiting for %d messages: %w",
 			p.outstanding(), ctx.Err())
 	}
 }
@@ -456,13 +456,13 @@ func (p *Producer) endClose(err error) error {
 	case <-p.deliverer.done:
 	case <-grace.C:
 		err = errors.Join(err,
-			fmt.Errorf("pulsemq: close: a callback has been running for over %v; the others run after it",
+			fmt.Errorf("pulsemq: close: a callback has been running for over %v; the remaining callbacks will run after it returns",
 				closeGrace))
 	}
 	p.goroutines.Wait()
 	p.client.leave(p)
 	if err != nil && left > 0 {
-		p.closeErr = fmt.Errorf("pulsemq: close: %d messages were given up: %w", left, err)
+		p.closeErr = fmt.Errorf("pulsemq: close: %d messages were not acknowledged: %w", left, err)
 	}
 	close(p.ended)
 	return p.closeErr

@@ -123,7 +123,7 @@ func (c *producerConfig) validate() error {
 	var faults []error
 	between := func(option string, n, low, high int) {
 		if n < low || n > high {
-			faults = append(faults, fmt.Errorf("%s %d: %d to %d is allowed", option, n, low, high))
+			faults = append(faults, fmt.Errorf("%s is %d; it must be between %d and %d", option, n, low, high))
 		}
 	}
 	between("ProducerBatchBytes", c.batchBytes, 1, 1<<30)
@@ -132,25 +132,25 @@ func (c *producerConfig) validate() error {
 	between("ProducerBufferBytes", c.bufferBytes, 1, 1<<40)
 	between("ProducerBufferMessages", c.bufferMessages, 1, 1<<31)
 	if c.linger < 0 {
-		faults = append(faults, fmt.Errorf("ProducerLinger %v: at least 0 is allowed", c.linger))
+		faults = append(faults, fmt.Errorf("ProducerLinger is %v; it cannot be negative", c.linger))
 	}
 	if c.deliveryTimeout < time.Millisecond {
-		faults = append(faults, fmt.Errorf("ProducerDeliveryTimeout %v: at least 1ms is allowed",
+		faults = append(faults, fmt.Errorf("ProducerDeliveryTimeout is %v; it must be at least 1ms",
 			c.deliveryTimeout))
 	}
 	if c.linger >= c.deliveryTimeout {
 		faults = append(faults,
-			fmt.Errorf("ProducerLinger %v: less than the delivery timeout, %v, is allowed",
+			fmt.Errorf("ProducerLinger is %v; it must be less than the delivery timeout (%v)",
 				c.linger, c.deliveryTimeout))
 	}
 	if c.retryMin < time.Millisecond || c.retryMax < c.retryMin {
 		faults = append(faults,
-			fmt.Errorf("ProducerRetry %v, %v: min is at least 1ms and max at least min", c.retryMin,
+			fmt.Errorf("ProducerRetry is (%v, %v); min must be at least 1ms, and max at least min", c.retryMin,
 				c.retryMax))
 	}
 	if !proto.Codec(c.compression).Valid() {
 		faults = append(faults,
-			ErrUnsupportedCompression.Errorf("ProducerCompression %d: none, gzip, snappy, lz4 and zstd are allowed",
+			ErrUnsupportedCompression.Errorf("ProducerCompression is %d; it must be none, gzip, snappy, lz4 or zstd",
 				uint8(c.compression)))
 	}
 	return errors.Join(faults...)

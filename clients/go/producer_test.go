@@ -891,8 +891,8 @@ func TestProducerOptionFaultsAllAtOnce(t *testing.T) {
 	c := fake(t, 1)
 	_, err := connect(t, c).NewProducer(ProducerInFlight(6), ProducerBatchBytes(0),
 		ProducerLinger(-1), ProducerCompression(9))
-	for _, part := range []string{"ProducerInFlight 6: 1 to 5", "ProducerBatchBytes 0",
-		"ProducerLinger -1ns", "ProducerCompression 9"} {
+	for _, part := range []string{"ProducerInFlight is 6; it must be between 1 and 5",
+		"ProducerBatchBytes is 0", "ProducerLinger is -1ns", "ProducerCompression is 9"} {
 		if err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("%q is missing in %v", part, err)
 		}

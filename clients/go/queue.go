@@ -148,7 +148,7 @@ func (q *queue) timeout(b *batch) error {
 
 // closed is the result of a message that Close gave up on.
 func (q *queue) closed(b *batch) error {
-	return q.unacknowledged(b, fmt.Errorf("%w before it was acknowledged", ErrClosed))
+	return q.unacknowledged(b, fmt.Errorf("%w before the message was acknowledged", ErrClosed))
 }
 
 // unacknowledged says why a message has no acknowledgement: what ended the waiting, how far the
@@ -158,17 +158,19 @@ func (q *queue) unacknowledged(b *batch, end error) error {
 	if cause == nil {
 		cause = b.cause
 	}
-	state := "it was never sent"
+	state := "the message was never sent"
 	if b.attempts > 0 {
-		state = fmt.Sprintf("it was sent %d times and may be stored", b.attempts)
+		state = fmt.Sprintf("the message may have been stored (send attempts: %d)", b.attempts)
 	}
 	if cause == nil && len(q.inFlight) > 0 {
-		cause = errors.New("the broker has not answered")
+		cause = errors.New("the broker did not respond")
 	}
 	if cause == nil {
 		return fmt.Errorf("%w: %s", end, state)
 	}
-	return fmt.Errorf("%w: %s: %w", end, state, cause)
+	// The cause leads the text. The order of the chain decides which code errors.As finds.
+	return conn.Reword(fmt.Sprintf("pulsemq: %s: %s: %s", unprefixed(cause), unprefixed(end), state),
+		end, cause)
 }
 
 // next is when step has something to do of its own accord.
@@ -253,7 +255,7 @@ func (q *queue) sendOne(now time.Time) bool {
 	}
 	leader := t.Partitions[q.partition]
 	if leader.Leader == 0 {
-		q.retryLater(now, ErrPartitionUnavailable.Errorf("topic %q partition %d has no leader now",
+		q.retryLater(now, ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader",
 			q.topic.name, q.partition))
 		p.client.cluster.RefreshLater(q.topic.name)
 		return false

@@ -140,7 +140,7 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 func (a *Admin) DiscardDead(ctx context.Context, group, topic string, partition uint32, base,
 	next int64) (int, error) {
 	if base < 0 || next <= base {
-		return 0, ErrInvalidRequest.Errorf("offsets %d up to %d: none are between", base, next)
+		return 0, ErrInvalidRequest.Errorf("the offset range [%d, %d) is empty", base, next)
 	}
 	return retried(ctx, a.client, func() (int, error) {
 		return a.discardDead(ctx, group, topic, partition, base, next)
@@ -170,7 +170,7 @@ func (a *Admin) discardDead(ctx context.Context, group, topic string, partition 
 	}
 	if len(answer.Ranges) != 1 {
 		return 0, fmt.Errorf("pulsemq: %w",
-			ErrInternal.Errorf("the broker answered %d of 1 range", len(answer.Ranges)))
+			ErrInternal.Errorf("the broker returned %d results for 1 range", len(answer.Ranges)))
 	}
 	return int(answer.Ranges[0].Settled), answer.Ranges[0].Error.Err()
 }

@@ -134,7 +134,7 @@ func (q *QueueConsumer) Poll(ctx context.Context) (*QueueMessage, error) {
 // leased to it.
 func (q *QueueConsumer) PollBatch(ctx context.Context, most int) ([]*QueueMessage, error) {
 	if most < 1 || most > paceMax {
-		return nil, ErrInvalidRequest.Errorf("PollBatch of %d messages: 1 to %d is allowed", most,
+		return nil, ErrInvalidRequest.Errorf("the PollBatch size is %d; it must be between 1 and %d", most,
 			paceMax)
 	}
 	q.mu.Lock()
@@ -335,7 +335,7 @@ func (q *QueueConsumer) giveBackLeft() {
 	q.left = nil
 	q.mu.Unlock()
 	for _, m := range left {
-		m.settleBy(proto.SettlementNack, 0, "its loop was left")
+		m.settleBy(proto.SettlementNack, 0, "the worker exited its message loop")
 	}
 }
 
@@ -544,7 +544,7 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 	var unfinished error
 	if !calledFrom("(*QueueMessage).handle") {
 		if err := waitFor(patience, done(&q.handling)); err != nil {
-			unfinished = fmt.Errorf("pulsemq: queue group %q: a message is still being worked on, and comes again: %w",
+			unfinished = fmt.Errorf("pulsemq: queue group %q: a job is still running and will be redelivered: %w",
 				q.group, err)
 		}
 	}

@@ -50,11 +50,11 @@ func TestQueueDelayOutsideFailsAlone(t *testing.T) {
 	m := messages[1]
 	first := messages[0].Ack()
 	for text, s := range map[string]*QueueOutcome{
-		"Nack with a delay of 192h0m0s: 0 to 168h0m0s is allowed": m.Nack(8*24*time.Hour, "bad"),
-		"Nack with a delay of -1s: 0 to 168h0m0s is allowed":      m.Nack(-time.Second, "bad"),
-		"Extend by 25h0m0s: 100ms to 24h0m0s is allowed":          m.Extend(25 * time.Hour),
-		"Extend by 1ms: 100ms to 24h0m0s is allowed":              m.Extend(time.Millisecond),
-		"Extend by -1ns: 100ms to 24h0m0s is allowed":             m.Extend(-1),
+		"Nack delay is 192h0m0s; it must be between 0 and 168h0m0s":        m.Nack(8*24*time.Hour, "bad"),
+		"Nack delay is -1s; it must be between 0 and 168h0m0s":             m.Nack(-time.Second, "bad"),
+		"Extend duration is 25h0m0s; it must be between 100ms and 24h0m0s": m.Extend(25 * time.Hour),
+		"Extend duration is 1ms; it must be between 100ms and 24h0m0s":     m.Extend(time.Millisecond),
+		"Extend duration is -1ns; it must be between 100ms and 24h0m0s":    m.Extend(-1),
 	} {
 		if err := s.Wait(within(t)); !errors.Is(err, ErrInvalidTimeout) ||
 			!strings.Contains(err.Error(), text) {

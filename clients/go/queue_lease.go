@@ -284,7 +284,7 @@ func unpack(d *proto.LeasedPush, topic string) (messages []*QueueMessage, others
 		}
 		if err = errors.Join(err, it.Err()); err != nil {
 			other(b.NextOffset(), proto.SettlementNack,
-				"the batch did not arrive whole: "+err.Error())
+				"the batch could not be decoded: "+err.Error())
 		}
 	}
 	if len(ranges) > 0 {
@@ -343,6 +343,6 @@ func (l *leasing) loseAll(err error, which func(*QueueMessage) bool) {
 		}
 		delete(l.held, m)
 		m.settled = m.begun.IsZero() // nobody has seen it
-		m.lose(ErrLeaseLost.Errorf("the broker has taken it back: %v", err))
+		m.lose(ErrLeaseLost.Errorf("the broker revoked the lease: %v", err))
 	}
 }

@@ -228,7 +228,7 @@ func (q *QueueConsumer) overdue(m *QueueMessage) {
 	if m.settled || m.lost != nil || time.Now().Before(m.until) {
 		return
 	}
-	m.lose(ErrLeaseLost.Errorf("it is worked on for longer than QueueHandleTimeout allows, %v",
+	m.lose(ErrLeaseLost.Errorf("the job ran longer than QueueHandleTimeout (%v)",
 		q.config.handleMax))
 	m.lease.drop(m)
 }

@@ -37,7 +37,7 @@ type QueueMessage struct {
 }
 
 // ErrSettled says that a message was given another outcome before.
-var ErrSettled = errors.New("pulsemq: the message has another outcome already")
+var ErrSettled = errors.New("pulsemq: the message was already settled with a different outcome")
 
 // Ack says that the message is done. Like every outcome it is sent in the background, together with
 // others; Wait of what it returns tells when it is on the broker's disk.
@@ -137,11 +137,11 @@ const (
 func delayFault(outcome proto.Settlement, d time.Duration) error {
 	switch {
 	case outcome == proto.SettlementNack && (d < 0 || d > nackDelayMax):
-		return ErrInvalidTimeout.Errorf("Nack with a delay of %v: 0 to %v is allowed", d,
+		return ErrInvalidTimeout.Errorf("the Nack delay is %v; it must be between 0 and %v", d,
 			nackDelayMax)
 	case outcome == proto.SettlementExtend && d != 0 &&
 		(d < leaseTimeoutMin || d > leaseTimeoutMax):
-		return ErrInvalidTimeout.Errorf("Extend by %v: %v to %v is allowed, or 0 for as long as it was",
+		return ErrInvalidTimeout.Errorf("the Extend duration is %v; it must be between %v and %v, or 0 to reuse the current lease duration",
 			d, leaseTimeoutMin, leaseTimeoutMax)
 	}
 	return nil

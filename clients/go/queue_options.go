@@ -120,20 +120,20 @@ func (c *queueConfig) validate(group string) error {
 		n, min int
 	}{{"QueueConcurrency", c.concurrency, 1}, {"QueuePrefetch", c.prefetch, 0}} {
 		if n.n < n.min || n.n > 100_000 {
-			faults = append(faults, fmt.Errorf("%s %d: %d to 100000 is allowed", n.option, n.n,
+			faults = append(faults, fmt.Errorf("%s is %d; it must be between %d and 100000", n.option, n.n,
 				n.min))
 		}
 	}
 	if c.ackTimeout != 0 && (c.ackTimeout < leaseTimeoutMin || c.ackTimeout > leaseTimeoutMax) {
 		faults = append(faults,
-			fmt.Errorf("QueueAckTimeout %v: 100ms to 24h is allowed, or 0 for the topic's",
+			fmt.Errorf("QueueAckTimeout is %v; it must be between 100ms and 24h, or 0 for the configured default",
 				c.ackTimeout))
 	}
 	if c.onDemand && c.atMostOnce {
-		faults = append(faults, errors.New("QueueOnDemand and QueueAtMostOnce exclude each other"))
+		faults = append(faults, errors.New("QueueOnDemand and QueueAtMostOnce cannot be combined"))
 	}
 	if c.handleMax < time.Second {
-		faults = append(faults, fmt.Errorf("QueueHandleTimeout %v: at least 1s is allowed",
+		faults = append(faults, fmt.Errorf("QueueHandleTimeout is %v; it must be at least 1s",
 			c.handleMax))
 	}
 	if err := c.start.validate(); err != nil {

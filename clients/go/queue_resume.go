@@ -146,10 +146,10 @@ func (q *QueueConsumer) forgetAdrift(now time.Time, all bool) {
 				left = append(left, s)
 			case s.resumes && !m.settled:
 				m.settled = m.begun.IsZero()
-				m.lose(ErrLeaseLost.Errorf("the connection has ended, and there was no other one in time"))
+				m.lose(ErrLeaseLost.Errorf("the connection was lost, and the client could not reconnect in time"))
 			case !s.resumes:
 				s.finish(errors.Join(s.again,
-					ErrLeaseLost.Errorf("the connection has ended, and there was no other one in time")))
+					ErrLeaseLost.Errorf("the connection was lost, and the client could not reconnect in time")))
 			}
 		}
 		if q.adrift[tp] = left; len(left) == 0 {

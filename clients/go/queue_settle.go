@@ -34,7 +34,7 @@ func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
 		return
 	}
 	if l.ended {
-		s.finish(ErrLeaseLost.Errorf("the subscription that leased it has ended"))
+		s.finish(ErrLeaseLost.Errorf("the subscription that leased the job has ended"))
 		return
 	}
 	t := l.settlers[tp]
@@ -132,7 +132,7 @@ func (t *settler) answered(request *proto.SettleRequest, payload []byte, err err
 		err = response.Decode(payload)
 	}
 	if err == nil && len(response.Ranges) != len(request.Ranges) {
-		err = ErrInternal.Errorf("the broker answered %d of %d ranges", len(response.Ranges),
+		err = ErrInternal.Errorf("the broker returned %d results for %d ranges", len(response.Ranges),
 			len(request.Ranges))
 	}
 	l := t.leasing
@@ -190,7 +190,7 @@ func (t *settler) fail(err error) {
 
 // ErrNoDeadLetterTopic says that a message is dead and stays where it lies, because its topic has
 // no dead-letter topic: nobody in the group gets it any more. Admin.DescribeQueue tells its place.
-var ErrNoDeadLetterTopic = errors.New("pulsemq: the message is dead, and its topic has no dead-letter topic (dead.letter.topic) to keep it")
+var ErrNoDeadLetterTopic = errors.New("pulsemq: the job failed permanently, and no dead-letter topic is configured (dead.letter.topic)")
 
 // deadInPlace has the program told that a message is dead, and the log of its client once for each
 // topic. It is called with the lock held.
@@ -203,6 +203,6 @@ func (q *QueueConsumer) deadInPlace(m *QueueMessage) {
 		q.warned = map[string]bool{}
 	}
 	q.warned[m.Topic] = true
-	q.client.config.warn("messages of a queue group are dead, and their topic has no dead-letter topic",
+	q.client.config.warn("jobs failed permanently, and no dead-letter topic is configured; set dead.letter.topic",
 		"group", q.group, "topic", m.Topic, "partition", m.Partition, "offset", m.Offset)
 }

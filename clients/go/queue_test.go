@@ -701,9 +701,9 @@ func TestQueueOptionsAreChecked(t *testing.T) {
 	if err == nil {
 		t.Fatal("all of it is wrong")
 	}
-	for _, want := range []string{"group", "QueueTopics nor QueuePattern", "QueueConcurrency 0",
-		"QueuePrefetch -1", "QueueAckTimeout 1ms", "QueueHandleTimeout 0s",
-		"QueueSessionTimeout 1ns", "start offset -1"} {
+	for _, want := range []string{"group", "QueueTopics or QueuePattern", "QueueConcurrency is 0",
+		"QueuePrefetch is -1", "QueueAckTimeout is 1ms", "QueueHandleTimeout is 0s",
+		"QueueSessionTimeout is 1ns", "start offset -1"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("the error does not name %q: %v", want, err)
 		}

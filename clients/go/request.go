@@ -24,7 +24,7 @@ const (
 // ReplyError is what a responder has answered in place of a value.
 type ReplyError struct{ Text string }
 
-func (e *ReplyError) Error() string { return "pulsemq: the request has failed: " + e.Text }
+func (e *ReplyError) Error() string { return "pulsemq: the request failed: " + e.Text }
 
 // Requester sends requests and waits for their replies. It is safe for use by many goroutines.
 type Requester struct {
@@ -72,11 +72,11 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 	deadline, has := ctx.Deadline()
 	if !has {
 		return Record{}, ErrInvalidRequest.Errorf(
-			"a request to topic %q has no deadline: use context.WithTimeout", m.Topic)
+			"a request to topic %q needs a deadline; use context.WithTimeout", m.Topic)
 	}
 	if m.Topic == r.topic {
 		return Record{}, ErrInvalidRequest.Errorf(
-			"a request to topic %q would be taken for its own reply: give replies another topic",
+			"a request to topic %q would be mistaken for its own reply; use a different topic for replies",
 			m.Topic)
 	}
 	select {
@@ -108,7 +108,7 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 	case <-ctx.Done():
 		// Not known earlier: a second try of this very request is a duplicate too.
 		if sent.Duplicate && m.ID != "" {
-			return Record{}, fmt.Errorf("pulsemq: no reply to a request to topic %q, which has seen its ID %q before: %w",
+			return Record{}, fmt.Errorf("pulsemq: no reply to a request to topic %q, which dropped it as a duplicate of ID %q: %w",
 				m.Topic, m.ID, ctx.Err())
 		}
 		return Record{}, fmt.Errorf("pulsemq: no reply to a request to topic %q: %w", m.Topic,

@@ -57,7 +57,7 @@ func (p *Producer) sendReply(ctx context.Context, m *Message, to reply.Address,
 	m.Headers = clientHeaders(to.ReplyHeaders(failure))
 	_, err := p.Send(ctx, m)
 	if errors.Is(err, ErrBatchTooLarge) {
-		failure = fmt.Errorf("its reply is too large: %w", err)
+		failure = fmt.Errorf("the reply is too large: %w", err)
 		m.Value, m.Headers = nil, clientHeaders(to.ReplyHeaders(failure))
 		_, err = p.Send(ctx, m)
 	}

@@ -50,11 +50,11 @@ func (s Start) String() string {
 // validate refuses places that no partition can have.
 func (s Start) validate() error {
 	if s.kind == startOffset && s.offset < 0 {
-		return ErrInvalidRequest.Errorf("start offset %d: an offset is 0 or more; use StartEarliest or StartLatest for the ends",
+		return ErrInvalidRequest.Errorf("start offset %d is negative; use StartEarliest or StartLatest to start at either end",
 			s.offset)
 	}
 	if s.kind == startTime && s.ms < 0 {
-		return ErrInvalidRequest.Errorf("start time %s: times begin with 1970",
+		return ErrInvalidRequest.Errorf("start time %s is before 1970",
 			time.UnixMilli(s.ms).UTC().Format(time.RFC3339))
 	}
 	return nil

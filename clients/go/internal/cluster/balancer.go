@@ -21,7 +21,7 @@ type otherBroker struct {
 }
 
 func (e *otherBroker) Error() string {
-	return fmt.Sprintf("%s is broker %d and not %d", e.address, e.is, e.wanted)
+	return fmt.Sprintf("%s belongs to node %d, not node %d", e.address, e.is, e.wanted)
 }
 
 // dialThrough connects to the link's broker at an address that may be a load balancer's: it tries

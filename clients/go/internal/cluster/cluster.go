@@ -135,7 +135,7 @@ func (c *Cluster) addresses(node uint32) (advertised, answered string, err error
 	defer c.mu.Unlock()
 	b, ok := c.brokers[node]
 	if !ok {
-		return "", "", fmt.Errorf("the address of broker %d is not known", node)
+		return "", "", fmt.Errorf("the address of node %d is unknown", node)
 	}
 	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), c.answered[node], nil
 }
@@ -156,17 +156,17 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	if c.id != "" && c.id != hello.ClusterID {
 		if l.node != 0 && c.answered[l.node] != new.Address {
 			c.mu.Unlock() // somebody else listens where this broker has never answered
-			return fmt.Errorf("%s, where broker %d tells clients to connect, belongs to cluster %q and not to %q: set network.advertised-host and network.advertised-port in its configuration",
+			return fmt.Errorf("%s, the advertised address of node %d, belongs to cluster %q instead of %q; check the node's network.advertised-host and network.advertised-port",
 				new.Address, l.node, hello.ClusterID, c.id)
 		}
 		if len(c.conns) > 0 {
 			c.mu.Unlock()
-			return fmt.Errorf("%s belongs to cluster %q, the other brokers to %q: the broker list names two clusters",
+			return fmt.Errorf("the broker list mixes two clusters: %s belongs to %q, and the other brokers belong to %q",
 				new.Address, hello.ClusterID, c.id)
 		}
 		// Nobody of the old cluster is left: it has been set up anew, and what was known of it
 		// means nothing.
-		c.options.Logger.Warn("the cluster has been replaced", "was", c.id, "is", hello.ClusterID)
+		c.options.Logger.Warn("the cluster ID changed; discarding cached metadata", "was", c.id, "is", hello.ClusterID)
 		c.epoch = 0
 		clear(c.topics)
 		clear(c.brokers)
@@ -206,7 +206,7 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 			if lastErr == nil {
 				return nil, err
 			}
-			return nil, fmt.Errorf("%w: %w", ctx.Err(), lastErr)
+			return nil, gaveUp(ctx.Err(), lastErr)
 		}
 		lastErr = err
 	}
@@ -293,7 +293,7 @@ func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
 			start()
 		}
 	}
-	return nil, errors.Join(errs...)
+	return nil, allFailed(errs)
 }
 
 // Limits are what the broker that was connected last accepts; nil before there was one.

@@ -275,7 +275,7 @@ func TestAnswerThatTellsNothing(t *testing.T) {
 	c.id = "another"
 	c.mu.Unlock()
 	if topic, err := c.Topic(within(t), "t"); topic != nil || err == nil ||
-		!strings.Contains(err.Error(), "tells nothing") {
+		!strings.Contains(err.Error(), "invalid metadata response") {
 		t.Errorf("topic %v, error %v", topic, err)
 	}
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -139,5 +138,5 @@ func (c *Cluster) Leader(ctx context.Context, role Role, node uint32) (*conn.Con
 	return l.get(ctx, c.Moved())
 }
 
-var errMoved = fmt.Errorf("%w: leaders have changed while a connection was being made",
+var errMoved = conn.Reword("pulsemq: a partition leader changed while the client was connecting",
 	ErrUnreachable)

@@ -2,16 +2,12 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 )
-
-// ErrUnreachable says that no connection could be made.
-var ErrUnreachable = errors.New("pulsemq: no broker could be reached")
 
 // Role is what a connection is used for.
 type Role uint8
@@ -99,7 +95,7 @@ func (l *Link) get(ctx context.Context, moved <-chan struct{}) (*conn.Conn, erro
 		return nil, errMoved
 	case <-ctx.Done():
 		if lastErr != nil {
-			return nil, fmt.Errorf("%w: %w: %w", ErrUnreachable, ctx.Err(), lastErr)
+			return nil, gaveUp(ctx.Err(), lastErr)
 		}
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, ctx.Err())
 	}
@@ -160,12 +156,14 @@ func (l *Link) try(ctx context.Context, a *attempt) {
 	if err != nil && ctx.Err() != nil {
 		err = conn.ErrClosed
 	}
+	if err != nil {
+		err = l.unreachable(err)
+	}
 	l.mu.Lock()
 	if err != nil {
 		l.failures++
 		l.notUntil = time.Now().Add(l.cluster.backoff.After(l.failures))
-		a.err = fmt.Errorf("%w: %w", ErrUnreachable, err)
-		l.lastErr = err
+		a.err, l.lastErr = err, err
 	} else {
 		l.failures, l.lastErr = 0, nil
 		// A broker that accepts and hangs up at once is not asked again without a pause either.
@@ -191,21 +189,14 @@ func (l *Link) dial(ctx context.Context) (*conn.Conn, error) {
 		return l.dialAt(ctx, advertised)
 	}
 	if answered == "" {
-		var c *conn.Conn
 		if balancer := l.cluster.balancer(); balancer != "" {
-			c, err = l.dialEither(ctx, advertised, balancer)
-		} else {
-			c, err = l.dialAt(ctx, advertised)
+			return l.dialEither(ctx, advertised, balancer)
 		}
-		if err != nil {
-			err = fmt.Errorf("broker %d tells clients to connect to %s and has not answered there yet; network.advertised-host and network.advertised-port in its configuration set this address: %w",
-				l.node, advertised, err)
-		}
-		return c, err
+		return l.dialAt(ctx, advertised)
 	}
 	c, err := l.dialEither(ctx, advertised, answered)
 	if err == nil && c.Address == answered {
-		l.cluster.options.Logger.Warn("a broker tells clients to connect to an address where it does not answer; set network.advertised-host and network.advertised-port in its configuration",
+		l.cluster.options.Logger.Warn("a node is unreachable at its advertised address; check its network.advertised-host and network.advertised-port",
 			"node", l.node, "advertised", advertised, "answers", answered)
 	}
 	return c, err
@@ -249,6 +240,9 @@ func (l *Link) dialEither(ctx context.Context, first, second string) (*conn.Conn
 		}
 	}
 	if err != nil {
+		if conn.Refused(err) {
+			return nil, conn.Reword(err.Error(), failed, err)
+		}
 		return nil, fmt.Errorf("%w; %w", failed, err)
 	}
 	return c, nil

@@ -50,7 +50,10 @@ func (c *Cluster) Refresh(ctx context.Context, name string) (*Topic, error) {
 		return l.topic, l.err
 	case <-ctx.Done():
 		// What keeps the answer is worth more than that time is up.
-		return nil, errors.Join(ctx.Err(), c.unreachable())
+		if err := c.unreachable(); err != nil {
+			return nil, gaveUp(ctx.Err(), err)
+		}
+		return nil, ctx.Err()
 	}
 }
 
@@ -76,7 +79,7 @@ func (c *Cluster) RefreshLater(name string) { c.lookup(name) }
 
 // unreachable is why no broker answers; nil when one is connected or nothing has failed yet.
 func (c *Cluster) unreachable() error {
-	var last error
+	var failures []error
 	for _, l := range c.candidates() {
 		l.mu.Lock()
 		live, err := l.currentLocked(), l.lastErr
@@ -85,13 +88,13 @@ func (c *Cluster) unreachable() error {
 			return nil
 		}
 		if err != nil {
-			last = err
+			failures = append(failures, err)
 		}
 	}
-	if last == nil {
+	if len(failures) == 0 {
 		return nil
 	}
-	return errors.Join(ErrUnreachable, last)
+	return allFailed(failures)
 }
 
 // lookup joins the question about a topic that is on its way or asks it; nil when the cluster is
@@ -151,7 +154,7 @@ func (c *Cluster) ask(ctx context.Context, name string) (*Topic, error) {
 	}
 	c.Learn(response)
 	if len(response.Topics) != 1 {
-		return nil, proto.CodeInternal.Errorf("the broker answered a question about topic %q with %d topics",
+		return nil, proto.CodeInternal.Errorf("invalid metadata response: asked for topic %q, got %d topics",
 			name, len(response.Topics))
 	}
 	answer := &response.Topics[0]
@@ -161,7 +164,7 @@ func (c *Cluster) ask(ctx context.Context, name string) (*Topic, error) {
 	if t := c.Cached(name); t != nil {
 		return t, nil
 	}
-	return nil, proto.CodeInternal.Errorf("the broker answered a question about topic %q with topic %q of cluster %q, which tells nothing of it",
+	return nil, proto.CodeInternal.Errorf("invalid metadata response: asked for topic %q, got topic %q of cluster %q",
 		name, answer.Name, response.ClusterID)
 }
 

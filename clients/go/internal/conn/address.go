@@ -35,7 +35,7 @@ func ParseAddresses(list string) ([]string, error) {
 	rest := list
 	if i := strings.Index(list, "://"); i >= 0 {
 		if s := Scheme(list); s != SchemePlain && s != SchemeTLS {
-			return nil, fmt.Errorf("broker list %q: the scheme is mq://, mqs:// for TLS, or none",
+			return nil, fmt.Errorf("broker list %q has an unknown scheme; use mq://, mqs:// for TLS, or no scheme",
 				list)
 		}
 		rest = strings.TrimSuffix(list[i+3:], "/")
@@ -58,7 +58,7 @@ func ParseAddresses(list string) ([]string, error) {
 // parseAddress reads host, host:port, [ipv6], [ipv6]:port or a bare ipv6.
 func parseAddress(s string) (string, error) {
 	if s == "" {
-		return "", fmt.Errorf("an address is empty: write host:port,host:port")
+		return "", fmt.Errorf("an address is empty; use host:port,host:port")
 	}
 	bare := s
 	if strings.HasPrefix(s, "[") && strings.HasSuffix(s, "]") {
@@ -72,15 +72,15 @@ func parseAddress(s string) (string, error) {
 	if strings.Contains(s, ":") {
 		var err error
 		if host, portText, err = net.SplitHostPort(s); err != nil {
-			return "", fmt.Errorf("address %q: write host:port, and IPv6 as [::1]:9090", s)
+			return "", fmt.Errorf("invalid address %q; use host:port, or [::1]:9090 for IPv6", s)
 		}
 	}
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil || port == 0 {
-		return "", fmt.Errorf("address %q: port %q is not one of 1 to 65535", s, portText)
+		return "", fmt.Errorf("address %q: port %q must be a number from 1 to 65535", s, portText)
 	}
 	if host == "" || strings.ContainsAny(host, hostNever) {
-		return "", fmt.Errorf("address %q: the host is empty or has characters that no host name has",
+		return "", fmt.Errorf("address %q: the host name is empty or contains invalid characters",
 			s)
 	}
 	return net.JoinHostPort(host, strconv.FormatUint(port, 10)), nil

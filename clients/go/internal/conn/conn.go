@@ -92,7 +92,7 @@ func (c *Conn) Start(r *Request) error {
 	r.payloadBytes = r.size()
 	if most := int(c.Hello.Limits.FrameBytesMax); r.payloadBytes+proto.FrameHeaderBytes-4 > most {
 		return &proto.Error{Code: proto.CodeFrameTooLarge, Limit: uint64(most),
-			Text: fmt.Sprintf("a %v request of %d bytes: the broker accepts frames of %d bytes",
+			Text: fmt.Sprintf("the %v request is %d bytes, but the broker's frame limit is %d bytes",
 				r.Message.Command(), r.payloadBytes, most)}
 	}
 	c.mu.Lock()

@@ -275,7 +275,7 @@ func TestBrokerThatDoesNotHear(t *testing.T) {
 	}()
 	_, outcome := start(t, c, "t")
 	if err := <-outcome; !errors.Is(err, ErrDisconnected) ||
-		!strings.Contains(err.Error(), "nothing was heard") {
+		!strings.Contains(err.Error(), "no data received") {
 		t.Error(err)
 	}
 }

@@ -40,7 +40,7 @@ func Dial(ctx context.Context, address string, o *Options) (*Conn, error) {
 	defer cancel()
 	nc, err := o.connect(ctx, address)
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", address, err)
+		return nil, failedAt(address, err)
 	}
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	hello, err := handshake(nc, o)
@@ -50,14 +50,17 @@ func Dial(ctx context.Context, address string, o *Options) (*Conn, error) {
 	if err != nil {
 		nc.Close()
 		if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
-			err = fmt.Errorf("no answer to HELLO in time: %w", ctx.Err())
+			err = ctx.Err()
 		}
-		return nil, fmt.Errorf("handshake with %s: %w", address, err)
+		return nil, failedAt(address, err)
 	}
 	c := newConn(nc, address, hello, o)
 	if err := c.logIn(ctx); err != nil {
 		c.Close()
-		return nil, fmt.Errorf("log in at %s: %w", address, err)
+		if errors.Is(err, proto.CodeUnauthenticated) {
+			return nil, err // The address doesn't matter: every node has the same users.
+		}
+		return nil, fmt.Errorf("%w (authenticating with %s)", err, address)
 	}
 	return c, nil
 }
@@ -79,7 +82,7 @@ func handshake(nc net.Conn, o *Options) (*proto.HelloResponse, error) {
 	}
 	h, _, err := proto.DecodeFrameHeader(head[:], helloBytesMax)
 	if err != nil {
-		return nil, fmt.Errorf("is this a PulseMQ broker? %w", err)
+		return nil, fmt.Errorf("the server is not a PulseMQ broker: %w", err)
 	}
 	payload := make([]byte, h.PayloadBytes())
 	if _, err := io.ReadFull(nc, payload); err != nil {
@@ -94,13 +97,13 @@ func handshake(nc net.Conn, o *Options) (*proto.HelloResponse, error) {
 	}
 	hello := new(proto.HelloResponse)
 	if h.Command != proto.CommandHello || !h.Answer {
-		return nil, fmt.Errorf("is this a PulseMQ broker? it answered HELLO with %v", h.Command)
+		return nil, fmt.Errorf("the server is not a PulseMQ broker: it responded to HELLO with %v", h.Command)
 	}
 	if err := hello.Decode(payload); err != nil {
 		return nil, err
 	}
 	if hello.Magic != proto.Magic {
-		return nil, fmt.Errorf("is this a PulseMQ broker? its marker is %#x and not %#x",
+		return nil, fmt.Errorf("the server is not a PulseMQ broker: its magic number is %#x instead of %#x",
 			hello.Magic, uint32(proto.Magic))
 	}
 	if err := versions(hello.Commands).check(proto.CommandMetadata); err != nil {
@@ -120,11 +123,11 @@ func (v versions) check(command proto.Command) error {
 			continue
 		}
 		if ours < theirs.VersionMin || ours > theirs.VersionMax {
-			return proto.CodeUnsupportedVersion.Errorf("this client speaks version %d of %v, the broker %d to %d: update the older of them",
+			return proto.CodeUnsupportedVersion.Errorf("this client uses version %d of %v, but the broker supports versions %d to %d; upgrade whichever is older",
 				ours, command, theirs.VersionMin, theirs.VersionMax)
 		}
 		return nil
 	}
-	return proto.CodeUnknownCommand.Errorf("the broker does not serve %v: it is older than this client needs",
+	return proto.CodeUnknownCommand.Errorf("the broker does not support %v; upgrade the broker",
 		command)
 }

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
@@ -17,7 +18,7 @@ func (c *Conn) logIn(ctx context.Context) error {
 		return nil
 	case c.options.Login == nil:
 		return proto.CodeUnauthenticated.Errorf(
-			"the broker requires a login: give the client a user and its secret, a token or a certificate")
+			"the broker requires authentication; provide a user name and password, a token or a client certificate")
 	}
 	answer, err := c.auth(ctx)
 	if err != nil {
@@ -30,9 +31,19 @@ func (c *Conn) logIn(ctx context.Context) error {
 	return nil
 }
 
+// auth runs one exchange. The broker never says why it rejects credentials, so the error is worded
+// after the mechanism that was used.
 func (c *Conn) auth(ctx context.Context) (*proto.AuthResponse, error) {
+	rejected := "wrong user name or password"
 	return c.options.Login(ctx, func(m *proto.AuthRequest) (*proto.AuthResponse, error) {
-		return Call[proto.AuthResponse](ctx, c, m)
+		if m.Mechanism == proto.MechanismBearer {
+			rejected = "the broker rejected the token; its audit log has the reason"
+		}
+		response, err := Call[proto.AuthResponse](ctx, c, m)
+		if errors.Is(err, proto.CodeUnauthenticated) {
+			err = Reword(rejected, err)
+		}
+		return response, err
 	})
 }
 
@@ -53,7 +64,7 @@ func (c *Conn) renew(end time.Time) {
 		answer, err := c.auth(ctx)
 		cancel()
 		if err != nil {
-			c.options.Logger.Warn("the login could not be renewed", "broker", c.Address, "error",
+			c.options.Logger.Warn("could not reauthenticate", "broker", c.Address, "error",
 				err)
 			continue
 		}

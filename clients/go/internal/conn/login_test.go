@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,4 +36,31 @@ func TestTokenIsRenewedBeforeItEnds(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRejectedCredentialsText(t *testing.T) {
+	secret := func(context.Context) (string, error) { return "mistyped", nil }
+	for want, login := range map[string]sasl.Login{
+		"wrong user name or password":                                 sasl.Secret("ops", secret),
+		"the broker rejected the token; its audit log has the reason": sasl.Token(secret),
+	} {
+		near, far := net.Pipe()
+		defer far.Close()
+		p := &peer{t, far}
+		go func() {
+			h, _ := p.frame()
+			p.send(h.RequestID, &proto.HelloResponse{Magic: proto.Magic, WindowBytes: 1 << 20,
+				WindowRequests: 1, Limits: proto.Limits{FrameBytesMax: 1 << 20},
+				Commands: commands(), Mechanisms: []string{proto.MechanismBearer}})
+			h, _ = p.frame()
+			p.send(h.RequestID, proto.CodeUnauthenticated.Errorf("authentication failed"))
+		}()
+		_, err := Dial(t.Context(), "peer:1", &Options{DialTimeout: time.Minute,
+			RequestTimeout: time.Minute, Patience: NewPatience(time.Minute, true), Login: login,
+			Dial:   func(context.Context, string, string) (net.Conn, error) { return near, nil },
+			Logger: slog.New(slog.DiscardHandler)})
+		if !errors.Is(err, proto.CodeUnauthenticated) || err.Error() != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
 }

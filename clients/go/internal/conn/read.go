@@ -126,12 +126,12 @@ func (c *Conn) answered(h proto.FrameHeader, r *Request, payload []byte) error {
 			}
 			return nil
 		}
-		return c.disconnected(fmt.Errorf("an answer to %v with id %d that nobody asked for",
+		return c.disconnected(fmt.Errorf("unexpected %v response with request ID %d",
 			h.Command, h.RequestID))
 	}
 	command := r.Message.Command()
 	if refusal == nil && (h.Command != command || h.Version != command.Version()) {
-		return c.disconnected(fmt.Errorf("request %d was %v version %d, its answer is %v version %d",
+		return c.disconnected(fmt.Errorf("request %d was %v version %d, but the response is %v version %d",
 			h.RequestID, command, command.Version(), h.Command, h.Version))
 	}
 	more := r.Done(payload, refusal) && refusal == nil

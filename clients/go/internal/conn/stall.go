@@ -38,5 +38,5 @@ func (c *Conn) Stalled() bool { return c.stalled.Load() }
 
 // GiveUp ends a stalled connection as if it had broken.
 func (c *Conn) GiveUp() {
-	c.fail(c.disconnected(errors.New("it is silent, and other brokers answer")))
+	c.fail(c.disconnected(errors.New("the broker stopped responding while other brokers are reachable")))
 }

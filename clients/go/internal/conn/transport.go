@@ -39,7 +39,7 @@ func (o *Options) connect(ctx context.Context, address string) (net.Conn, error)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		nc.Close()
 		if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
-			err = fmt.Errorf("this port does not speak TLS: use mq://, or give the broker tls.cert-file: %w",
+			err = fmt.Errorf("this port does not use TLS; connect with mq://, or set tls.cert-file on the broker: %w",
 				err)
 		}
 		return nil, err

@@ -80,7 +80,7 @@ func (c *Conn) watch() {
 			c.noteSilence(silent, now)
 			keepalive := c.options.Patience.Keepalive()
 			if silent > silentKeepalives*keepalive {
-				c.fail(c.disconnected(fmt.Errorf("nothing was heard for %v",
+				c.fail(c.disconnected(fmt.Errorf("no data received for %v",
 					silent.Round(time.Millisecond))))
 				return
 			}
