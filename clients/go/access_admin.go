@@ -23,17 +23,17 @@ type (
 	Principal = proto.AccessPrincipal
 )
 
-// Access is who the client is, and what principals may do.
+// Access describes the client's identity and the permissions of the principals it can see.
 type Access struct {
 	Caller       string
 	CallerGroups []string
-	// Complete says that the caller has the right secure, and Principals are all. Otherwise they
-	// are the caller, its groups and its roles.
+	// Complete is true if the caller has the secure permission and Principals lists every
+	// principal. Otherwise Principals lists only the caller, its groups and its roles.
 	Complete   bool
 	Principals []Principal
 }
 
-// NewSecret makes up a secret of 256 random bits.
+// NewSecret generates a password from 256 random bits.
 func NewSecret() string {
 	return proto.SecretPrefix + base64.RawURLEncoding.EncodeToString(random(32))
 }
@@ -44,7 +44,7 @@ func random(bytes int) []byte {
 	return b
 }
 
-// AlterAccess makes up to 1,000 changes, all or none. It needs the right secure.
+// AlterAccess applies up to 1,000 changes atomically. It requires the secure permission.
 func (a *Admin) AlterAccess(ctx context.Context, changes ...AccessChange) error {
 	_, err := a.alterAccess(ctx, changes)
 	return err
@@ -56,9 +56,10 @@ func (a *Admin) alterAccess(ctx context.Context, changes []AccessChange) (firstU
 	return err == nil && answer.FirstUser, err
 }
 
-// CreateUser makes a user with a secret of at least 20 characters, of which only a verifier is
-// sent, and with roles such as "role:admin". first says that it is the cluster's first one, from
-// which on brokers require logins unless they are told not to.
+// CreateUser creates a user with roles such as "role:admin". The password (secret) must have at
+// least 20 characters, and only a verifier derived from it is sent to the broker. first reports
+// whether this is the cluster's first user, which turns on authentication unless the brokers are
+// configured otherwise.
 func (a *Admin) CreateUser(ctx context.Context, name, secret string, roles ...string) (first bool,
 	err error) {
 	verifier, err := sasl.Verifier(secret, random(proto.ScramSaltBytes))
@@ -75,8 +76,8 @@ func (a *Admin) CreateUser(ctx context.Context, name, secret string, roles ...st
 	return a.alterAccess(ctx, changes)
 }
 
-// RotateSecret gives a user a new secret. The one before stays valid for keepOld; then the
-// connections that have used it are closed.
+// RotateSecret changes a user's password. The old password stays valid for keepOld, after which the
+// connections that used it are closed.
 func (a *Admin) RotateSecret(ctx context.Context, name, secret string,
 	keepOld time.Duration) error {
 	user, salt := "user:"+name, random(proto.ScramSaltBytes)
@@ -99,7 +100,7 @@ func (a *Admin) RotateSecret(ctx context.Context, name, secret string,
 		Secret: verifier, KeepOldMs: uint64(max(0, keepOld.Milliseconds()))})
 }
 
-// DescribeAccess lists the principals that the client may know of, in the order of their names.
+// DescribeAccess lists the principals that the client is allowed to see, sorted by name.
 func (a *Admin) DescribeAccess(ctx context.Context) (*Access, error) {
 	var principals []Principal
 	for after := ""; ; after = principals[len(principals)-1].Name {

@@ -13,25 +13,26 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Admin creates, changes and looks at topics. It has no state of its own and is safe for use by
-// many goroutines. Its calls connect when there is no connection, for as long as their context
-// allows. In a cluster those that need a partition's leader wait for one, as long as the request
-// timeout at most. They do not repeat a change of a topic that may have been carried out: Retriable
-// tells whether trying again makes sense.
+// Admin manages topics, groups, schedules, users and the cluster. It is safe for concurrent use.
+//
+// Its methods connect on demand and keep trying until their context is done. In a cluster, a method
+// that needs a partition's leader waits up to the request timeout for one. A topic change that may
+// already have taken effect is never retried automatically; use [Retriable] to decide whether to
+// try again.
 type Admin struct {
 	client *Client
 	absent *absences // nil unless it is partial
 }
 
-// TopicCreated is what CreateTopic made.
+// TopicCreated describes the topic that [Admin.CreateTopic] created.
 type TopicCreated struct {
 	Name       string
-	ID         TopicID // zeros with ValidateOnly
+	ID         TopicID // all zeros with ValidateOnly
 	Partitions uint32
 	Replicas   uint16
 }
 
-// CreateTopic creates a topic. When it returns, the topic is durable and can be used.
+// CreateTopic creates a topic. When it returns, the topic is durable and ready to use.
 func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) (TopicCreated, error) {
 	answer, err := ask[proto.CreateTopicResponse](ctx, a, &proto.CreateTopicRequest{
 		Name: spec.Name, Partitions: spec.Partitions, Replicas: spec.Replicas,
@@ -44,8 +45,8 @@ func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) (TopicCreated, 
 		Replicas: answer.Replicas}, nil
 }
 
-// DeleteTopic deletes a topic with its records. When it returns, the deletion is durable and the
-// name free.
+// DeleteTopic deletes a topic and its messages. When it returns, the deletion is durable and the
+// name can be reused.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) (TopicID, error) {
 	answer, err := ask[proto.DeleteTopicResponse](ctx, a,
 		&proto.DeleteTopicRequest{Name: name, TimeoutMs: timeoutMs(ctx)})
@@ -55,15 +56,16 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string) (TopicID, error) {
 	return answer.TopicID, nil
 }
 
-// DeleteTopicID deletes the topic that has this id, never a namesake that was created meanwhile.
+// DeleteTopicID deletes the topic with the given ID. It never deletes a newer topic that has the
+// same name.
 func (a *Admin) DeleteTopicID(ctx context.Context, id TopicID) error {
 	_, err := ask[proto.DeleteTopicResponse](ctx, a,
 		&proto.DeleteTopicRequest{TopicID: id, TimeoutMs: timeoutMs(ctx)})
 	return err
 }
 
-// AlterTopic changes a topic's settings or adds partitions, and returns the number of partitions it
-// has now. When it returns, this client's producers can send to them.
+// AlterTopic changes a topic's settings or adds partitions, and returns the new partition count.
+// This client's producers can use the new partitions as soon as it returns.
 func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange) (partitions uint32,
 	err error) {
 	answer, err := ask[proto.AlterTopicResponse](ctx, a, &proto.AlterTopicRequest{
@@ -83,8 +85,9 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange)
 	return answer.Partitions, nil
 }
 
-// DescribeTopic asks every leader of the topic for its partitions. Those whose leader does not
-// answer have their Err set, and in a cluster the leader 0, after an election has had its time.
+// DescribeTopic returns a topic's settings and the state of each partition, as reported by its
+// leader. If a leader does not respond, the partition's Err is set. In a cluster, DescribeTopic
+// first allows time for an election and then reports the leader as 0.
 func (a *Admin) DescribeTopic(ctx context.Context, name string) (TopicDescription, error) {
 	election, cancel := context.WithTimeout(ctx, electionWait)
 	defer cancel()
@@ -171,9 +174,10 @@ func describeStorage(s *proto.PartitionStorage) *PartitionStorage {
 	return d
 }
 
-// VerifyTopic has everything stored of a topic read again from the disk and verified, ahead of the
-// brokers' own passes and within their budget. It returns when that has been put down, with one
-// entry per partition. DescribeTopic tells how far it is and what is damaged.
+// VerifyTopic starts rereading a topic's stored data from disk to check it for corruption. The
+// check runs before the brokers' background checks and shares their I/O budget. VerifyTopic returns
+// one entry per partition once the check is scheduled. [Admin.DescribeTopic] reports its progress
+// and any corrupt ranges.
 func (a *Admin) VerifyTopic(ctx context.Context, name string) ([]Verification, error) {
 	answer, err := ask[proto.VerifyTopicResponse](ctx, a, &proto.VerifyTopicRequest{Name: name})
 	if err != nil {
@@ -212,8 +216,8 @@ func verification(number int, p *proto.VerifyPartition) Verification {
 	return Verification{Partition: uint32(number), SealedBytes: p.SealedBytes, Err: p.Error.Err()}
 }
 
-// Topics walks over all topics in the order of their names, page by page. Topics that are created
-// or deleted meanwhile may be there or not.
+// Topics iterates over all topics in name order, fetching them page by page. Topics that are
+// created or deleted during the iteration may or may not appear.
 func (a *Admin) Topics(ctx context.Context) iter.Seq2[Topic, error] {
 	return func(yield func(Topic, error) bool) {
 		var cursor []byte
@@ -249,7 +253,7 @@ func (a *Admin) Topics(ctx context.Context) iter.Seq2[Topic, error] {
 	}
 }
 
-// ListTopics is all of Topics, or the first error.
+// ListTopics collects the results of [Admin.Topics]. It stops at the first error.
 func (a *Admin) ListTopics(ctx context.Context) ([]Topic, error) {
 	var all []Topic
 	for t, err := range a.Topics(ctx) {
@@ -261,7 +265,7 @@ func (a *Admin) ListTopics(ctx context.Context) ([]Topic, error) {
 	return all, nil
 }
 
-// Broker is a broker of the cluster and where clients reach it.
+// Broker identifies a broker and the address that clients use to reach it.
 type Broker struct {
 	NodeID uint32
 	Host   string
@@ -283,11 +287,12 @@ func (a *Admin) Brokers(ctx context.Context) ([]Broker, error) {
 	return brokers, nil
 }
 
-// BeforeHighWatermark makes DeleteRecords drop everything that consumers can see.
+// BeforeHighWatermark tells [Admin.DeleteRecords] to delete every message that is visible to
+// consumers.
 const BeforeHighWatermark int64 = -1
 
-// DeleteRecords drops the records of a partition below an offset, and returns where its log starts
-// now.
+// DeleteRecords deletes a partition's messages below an offset and returns the new log start
+// offset.
 func (a *Admin) DeleteRecords(ctx context.Context, topic string, partition uint32,
 	before int64) (logStart int64, err error) {
 	err = a.withLeader(ctx, topic, partition, func(live *conn.Conn, t *cluster.Topic) error {

@@ -14,7 +14,7 @@ import (
 // partialWait is how long a partial Admin waits for one broker of a cluster.
 const partialWait = 3 * time.Second
 
-// ErrPartial says that answers lack the partitions of brokers that could not be asked.
+// ErrPartial means that a result is missing the partitions of unreachable brokers.
 var ErrPartial = errors.New("pulsemq: the result is incomplete")
 
 // absences are the brokers that a partial Admin has left out.
@@ -23,15 +23,17 @@ type absences struct {
 	nodes []uint32
 }
 
-// Partial returns an Admin for one look at a cluster that may have lost a broker. Its GroupOffsets,
-// GroupOffsetsIn and DescribeQueue leave out the partitions of a broker that does not answer, and
-// do not ask it again. Any other Admin waits for their next leader, which a partition with one
-// replica never gets. Missing tells afterwards whether something was left out.
+// Partial returns an Admin for a single inspection of a cluster in which a broker may be down. Its
+// GroupOffsets, GroupOffsetsIn and DescribeQueue methods skip the partitions of an unresponsive
+// broker and do not contact that broker again. A regular Admin waits for a new leader instead,
+// which a partition with one replica never gets. Call [Admin.Missing] afterward to find out whether
+// anything was skipped.
 func (a *Admin) Partial() *Admin {
 	return &Admin{client: a.client, absent: &absences{}}
 }
 
-// Missing is an ErrPartial that names the brokers which a partial Admin has left out, or nil.
+// Missing returns an [ErrPartial] that lists the brokers that a partial Admin skipped, or nil if it
+// skipped none.
 func (a *Admin) Missing() error {
 	if a.absent == nil {
 		return nil

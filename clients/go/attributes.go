@@ -72,10 +72,11 @@ func (h *attributeHeaders) fill(m *Message, now time.Time) (size int, err error)
 var errNoAttributes = ErrUnsupportedVersion.Errorf(
 	"the broker does not support message IDs, delays, TTLs or priorities; upgrade the broker")
 
-// ID is the id that the message was sent with; empty when it has none.
+// ID returns the message's deduplication ID, or "" if it has none.
 func (r *Record) ID() string { return string(r.header(proto.HeaderID)) }
 
-// ExpiresAt is when the message expires by its own word; zero when it does not.
+// ExpiresAt returns the expiration time that the producer set on the message, or the zero time if
+// it set none.
 func (r *Record) ExpiresAt() time.Time {
 	if ms := r.number(proto.HeaderExpiresAt); ms > 0 {
 		return time.UnixMilli(ms)
@@ -83,7 +84,7 @@ func (r *Record) ExpiresAt() time.Time {
 	return time.Time{}
 }
 
-// Priority is the priority that the message was sent with.
+// Priority returns the priority that the message was sent with.
 func (r *Record) Priority() uint8 { return uint8(r.number(proto.HeaderPriority)) }
 
 // header is the value of the last header of a name.

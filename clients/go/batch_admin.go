@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// AppendBatch stores a record batch as it is, also with headers that only brokers write, and
-// returns the offset of its first record. It is for tools that restore data; programs use a
-// Producer. After an error the batch may be stored all the same.
+// AppendBatch stores a record batch unchanged, including headers that normally only brokers write,
+// and returns the offset of its first record. It is intended for restore tools; applications should
+// use a [Producer]. The batch may have been stored even if an error is returned.
 func (a *Admin) AppendBatch(ctx context.Context, topic string, partition uint32,
 	batch proto.Batch) (base int64, err error) {
 	err = a.withLeader(ctx, topic, partition, func(live *conn.Conn, t *cluster.Topic) error {

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// DescribeBroker asks one of Brokers for a report about itself. Query and report are JSON;
-// docs/protocol/describe_broker.md names the reports.
+// DescribeBroker requests a report from one of the brokers that [Admin.Brokers] lists. The query
+// and the report are JSON. The reports are listed in docs/protocol/describe_broker.md.
 func (a *Admin) DescribeBroker(ctx context.Context, node uint32, report string,
 	query []byte) ([]byte, error) {
 	// Who asks how a broker is must not wait out the back-off of one that is down.
@@ -25,8 +25,8 @@ func (a *Admin) DescribeBroker(ctx context.Context, node uint32, report string,
 	return answer.Document, nil
 }
 
-// CloseConnection has one of Brokers close a client's connection, and says whether it was open.
-// The id is from the report "connections".
+// CloseConnection closes a client's connection on the given broker and reports whether it was open.
+// Connection IDs come from the "connections" report of [Admin.DescribeBroker].
 func (a *Admin) CloseConnection(ctx context.Context, node uint32, id string) (bool, error) {
 	answer, err := askNode[proto.CloseConnectionResponse](ctx, a, node,
 		&proto.CloseConnectionRequest{Connection: id})

@@ -10,9 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 )
 
-// Client is a connection to a cluster: what it knows of the brokers, topics and leaders, and the
-// connections that its producers, consumers and Admin share. It is safe for use by many goroutines;
-// a program needs one.
+// Client holds a cluster's metadata and the connections that its producers, consumers and Admin
+// share. It is safe for concurrent use, and a program normally needs only one.
 type Client struct {
 	config   clientConfig
 	cluster  *cluster.Cluster
@@ -28,15 +27,18 @@ type Client struct {
 // returns when it has ended, also when somebody else closes it.
 type user interface{ abandon() }
 
-// Connect finds the cluster. brokers is mq://host:port,host:port or the list alone; an IPv6 address
-// is written [::1]:9090; without a port it is 9090. Any broker of the cluster will do, the others
-// are learned from it. Names are resolved again for each attempt, and every address of a name is
-// tried. mqs:// speaks TLS. unix:PATH is the socket in a broker's data folder, which reaches that
-// broker alone and needs no login.
+// Connect connects to a cluster. brokers is a list such as "mq://host:port,host:port". The scheme
+// is optional, the default port is 9090, and an IPv6 address is written as [::1]:9090. One broker
+// is enough, because the client discovers the others from it. Each connection attempt resolves the
+// host name again and tries all of its addresses.
 //
-// Connect returns once a broker has answered, or when ctx ends, or the dial timeout for a ctx
-// without a deadline: the error is ErrUnreachable with what failed. With ClientLazy it returns at
-// once, and only its arguments can fail. A refused login or certificate is not tried again.
+// Use mqs:// for TLS. Use unix:PATH for the socket in a broker's data directory, which reaches only
+// that broker and needs no authentication.
+//
+// Connect returns as soon as a broker responds. If ctx is done first, it returns an
+// [ErrUnreachable] that wraps the cause. If ctx has no deadline, the dial timeout applies. Rejected
+// credentials and certificates are not retried. With [ClientLazy], Connect only validates its
+// arguments and returns immediately.
 func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Client, error) {
 	config := clientConfigDefault()
 	for _, option := range options {
@@ -82,14 +84,15 @@ func Connect(ctx context.Context, brokers string, options ...ClientOption) (*Cli
 	return c, nil
 }
 
-// ClusterID names the cluster; it is empty before the first connection.
+// ClusterID returns the cluster's ID, or "" before the first connection.
 func (c *Client) ClusterID() string { return c.cluster.ID() }
 
-// Close ends every connection, and what is still open of this client's producers, consumers and
-// members of groups: messages without a result get ErrClosed as theirs, and members commit and
-// leave within about a second. Close the producers first to have their messages sent; a Close of
-// theirs that is under way is waited for. Every Close returns when all has ended. It must not be
-// called from a callback.
+// Close closes all connections and any of the client's producers and consumers that are still open.
+// Unacknowledged messages fail with [ErrClosed], so close producers first to flush them. Group
+// consumers commit and leave their groups within about a second.
+//
+// Every call returns only when the shutdown is complete, including any [Producer.Close] in
+// progress. Do not call Close from a callback.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	first := !c.closed
@@ -120,7 +123,7 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Admin is for creating, changing and looking at topics.
+// Admin returns the administration API for this client's cluster.
 func (c *Client) Admin() *Admin { return &Admin{client: c} }
 
 // member is a user that is removed from its group when its broker hears nothing of it for a time.

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// ClientOption changes how a client connects.
+// A ClientOption configures [Connect].
 type ClientOption func(*clientConfig)
 
 // clientConfig is what the options change. Every field has a value; none means "unlimited".
@@ -46,55 +46,57 @@ func clientConfigDefault() clientConfig {
 	}
 }
 
-// ClientName is what the client calls itself in the broker's logs, at most 255 bytes; "pulsemq-go"
-// by default.
+// ClientName sets the name that identifies the client in broker logs, up to 255 bytes. The default
+// is "pulsemq-go".
 func ClientName(name string) ClientOption { return func(c *clientConfig) { c.name = name } }
 
-// ClientVersion is the application's version for the broker's logs, at most 255 bytes; empty by
-// default.
+// ClientVersion sets the application version shown in broker logs, up to 255 bytes. The default is
+// empty.
 func ClientVersion(version string) ClientOption {
 	return func(c *clientConfig) { c.version = version }
 }
 
-// ClientLazy makes Connect return without connecting: the first request connects.
+// ClientLazy makes [Connect] return immediately. The client connects on its first request.
 func ClientLazy() ClientOption { return func(c *clientConfig) { c.lazy = true } }
 
-// ClientDialTimeout bounds one attempt to connect, all addresses of a name and the handshake
-// together; 5 s by default.
+// ClientDialTimeout limits one connection attempt, including every address of the host and the
+// handshake. The default is 5 seconds.
 func ClientDialTimeout(d time.Duration) ClientOption {
 	return func(c *clientConfig) { c.dialTimeout = d }
 }
 
-// ClientRequestTimeout is how long a broker may take to answer one request, on top of what the
-// request itself lets it wait; 30 s by default. A connection that is later than this is closed:
-// what it would still say cannot be trusted to come.
+// ClientRequestTimeout sets how long a broker may take to respond, in addition to any wait that the
+// request itself allows. The client closes a connection that misses this deadline. The default is
+// 30 seconds.
 func ClientRequestTimeout(d time.Duration) ClientOption {
 	return func(c *clientConfig) { c.requestTimeout = d }
 }
 
-// ClientKeepalive is the silence after which the client asks whether the broker lives; after three
-// times as long the connection is closed. By default it is 3 s, and down to 1 s when a delivery or
-// session timeout below 30 s asks for it: what a firewall or a load balancer has swallowed without
-// a word is sent at least twice more before its time is over.
+// ClientKeepalive sets how long a connection may be silent before the client pings the broker. The
+// client closes the connection after three such intervals.
+//
+// The default is 3 seconds. It drops to as little as 1 second when a delivery or session timeout is
+// under 30 seconds, so that a request that a firewall or load balancer silently dropped can be
+// retried at least twice.
 func ClientKeepalive(d time.Duration) ClientOption {
 	return func(c *clientConfig) { c.keepalive, c.keepaliveFixed = d, true }
 }
 
-// ClientReconnect bounds the wait between attempts to connect to one broker. It doubles from min to
-// max and is jittered by half; 50 ms and 2 s by default.
+// ClientReconnect sets the backoff between attempts to connect to a broker. The delay doubles from
+// min to max, with 50% jitter. The defaults are 50 ms and 2 seconds.
 func ClientReconnect(min, max time.Duration) ClientOption {
 	return func(c *clientConfig) { c.reconnectMin, c.reconnectMax = min, max }
 }
 
-// ClientMetadataAge is how old the knowledge about topics and leaders may become before it is asked
-// for again without cause; 1 min by default. Errors that tell of a change refresh it at once.
+// ClientMetadataAge sets how long topic and leader metadata is cached. An error that indicates
+// stale metadata refreshes it immediately. The default is 1 minute.
 func ClientMetadataAge(d time.Duration) ClientOption {
 	return func(c *clientConfig) { c.metadataAge = d }
 }
 
-// ClientLogger receives what happens to connections, which is not logged by default, and warnings
-// about the program's own doing, such as a group that waits for a topic that does not exist, which
-// go to slog.Default() without it.
+// ClientLogger sets the logger for connection events and for warnings about the application, such
+// as a group waiting for a topic that does not exist. By default, connection events are not logged
+// and warnings go to [slog.Default].
 func ClientLogger(l *slog.Logger) ClientOption {
 	return func(c *clientConfig) { c.logger, c.warnings = l, l }
 }
@@ -108,8 +110,8 @@ func (c *clientConfig) warn(message string, args ...any) {
 	l.Warn(message, args...)
 }
 
-// ClientDial replaces how TCP connections are made: for proxies and tests. It is called with "tcp"
-// and host:port, and has to resolve the host each time.
+// ClientDial replaces the TCP dialer, for example to use a proxy or in tests. dial is called with
+// "tcp" and host:port, and must resolve the host on every call.
 func ClientDial(dial func(ctx context.Context, network, address string) (net.Conn,
 	error)) ClientOption {
 	return func(c *clientConfig) { c.dial = dial }

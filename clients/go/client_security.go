@@ -21,46 +21,48 @@ type clientSecurity struct {
 	login             sasl.Login
 }
 
-// ClientTLS has the client speak TLS with a configuration of the application's; nil is the default
-// one, as mqs:// gives it. An empty ServerName is the host of each broker.
+// ClientTLS enables TLS with the given configuration. A nil config selects the defaults, as mqs://
+// does. If ServerName is empty, each broker's host name is used.
 func ClientTLS(config *tls.Config) ClientOption {
 	return func(c *clientConfig) { c.security.encrypt, c.security.base = true, config.Clone() }
 }
 
-// ClientCA has the client speak TLS and trust the authorities of a PEM file in place of the
-// system's. The file is read for each connection.
+// ClientCA enables TLS and trusts the CA certificates in a PEM file instead of the system's. The
+// file is reread for each connection.
 func ClientCA(file string) ClientOption {
 	return func(c *clientConfig) { c.security.encrypt, c.security.caFile = true, file }
 }
 
-// ClientCertificate has the client speak TLS and log in with a certificate. The PEM files are read
-// for each connection, so they can be renewed while it runs.
+// ClientCertificate enables TLS and authenticates with a client certificate. The PEM files are
+// reread for each connection, so you can renew them without a restart.
 func ClientCertificate(certFile, keyFile string) ClientOption {
 	return func(c *clientConfig) {
 		c.security.encrypt, c.security.certFile, c.security.keyFile = true, certFile, keyFile
 	}
 }
 
-// ClientUser logs in as a user, by SCRAM-SHA-256: the secret is never sent. A broker that asks for
-// no login is used without one, so clients can get their secrets before logins are turned on.
+// ClientUser authenticates with a user name and password. It uses SCRAM-SHA-256, so the password is
+// never sent. If the broker does not require authentication, the client connects without it, which
+// lets you roll out credentials before you turn authentication on.
 func ClientUser(name, secret string) ClientOption {
 	return ClientUserFunc(name, func(context.Context) (string, error) { return secret, nil })
 }
 
-// ClientUserFunc is ClientUser with a secret that is asked for at each login, by any goroutine.
+// ClientUserFunc is like [ClientUser], but calls secret to get the password each time the client
+// authenticates. secret may be called from any goroutine.
 func ClientUserFunc(name string, secret func(context.Context) (string, error)) ClientOption {
 	return func(c *clientConfig) { c.security.login = sasl.Secret(name, secret) }
 }
 
-// ClientToken logs in with a bearer token of the brokers' OpenID Connect issuer. token is called by
-// any goroutine, for each connection and when 80 % of a token's time have passed. Use it with TLS:
-// whoever reads a token can use it.
+// ClientToken authenticates with a bearer token from the brokers' OpenID Connect issuer. token is
+// called for each connection and again after 80% of a token's lifetime, from any goroutine. Use
+// TLS, because anyone who intercepts a token can use it.
 func ClientToken(token func(context.Context) (string, error)) ClientOption {
 	return func(c *clientConfig) { c.security.login = sasl.Token(token) }
 }
 
-// FromFile reads a secret or a token anew at each login, for ClientUserFunc and ClientToken. White
-// space around it is left out.
+// FromFile returns a function for [ClientUserFunc] or [ClientToken] that reads the password or
+// token from a file on every call and trims surrounding white space.
 func FromFile(file string) func(context.Context) (string, error) {
 	return func(context.Context) (string, error) {
 		text, err := os.ReadFile(file)

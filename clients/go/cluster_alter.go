@@ -6,82 +6,86 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Move is a partition that gets other replicas, or another leader.
+// Move describes a change to a partition's replicas or leader.
 type Move struct {
 	Topic                  string
 	Partition              uint32
-	Leader, NextLeader     uint32 // NextLeader is 0 when it is replicas that move
+	Leader, NextLeader     uint32 // NextLeader is 0 if replicas are moving
 	Replicas, NextReplicas []uint32
 }
 
-// ClusterChange is an order for AlterCluster and PlanCluster. The functions below make one.
+// ClusterChange is an operation for [Admin.AlterCluster] or [Admin.PlanCluster]. Create one with a
+// function such as [Balance] or [DrainNode].
 type ClusterChange struct{ request *proto.AlterClusterRequest }
 
 func nodeChange(action proto.ClusterAction, node uint32) ClusterChange {
 	return ClusterChange{&proto.AlterClusterRequest{Action: action, NodeID: node}}
 }
 
-// Balance spreads replicas and leaders evenly, as happens by itself when a node joins.
+// Balance spreads replicas and leaders evenly across the nodes. The cluster also does this
+// automatically when a node joins.
 func Balance() ClusterChange { return nodeChange(proto.ClusterActionBalance, 0) }
 
-// DrainNode moves a node's leaders and replicas to the others, as far as these can take them.
+// DrainNode moves as many of a node's leaders and replicas as possible to other nodes.
 func DrainNode(node uint32) ClusterChange { return nodeChange(proto.ClusterActionDrain, node) }
 
-// UndrainNode ends a drain, or a decommission that is not through, and balances.
+// UndrainNode cancels a drain or an unfinished decommission and rebalances the cluster.
 func UndrainNode(node uint32) ClusterChange { return nodeChange(proto.ClusterActionUndrain, node) }
 
-// DecommissionNode drains a node, living or not, and removes it for good. It is refused when a
-// topic would be left with fewer replicas.
+// DecommissionNode drains a node, whether it is up or down, and removes it permanently. The cluster
+// rejects the change if a topic would be left with fewer replicas.
 func DecommissionNode(node uint32) ClusterChange {
 	return nodeChange(proto.ClusterActionDecommission, node)
 }
 
-// ReplaceNode gives up the data folder of a node that is down. Once its state is NodeVacant it can
-// be started with an empty one, and is filled from the others.
+// ReplaceNode declares the data directory of a stopped node lost. Once the node's state is
+// [NodeVacant], start it with an empty directory, and it copies its data from the other nodes.
 func ReplaceNode(node uint32) ClusterChange { return nodeChange(proto.ClusterActionReplace, node) }
 
-// AbandonNodes is ReplaceNode for nodes without which partitions have no majority. These go on with
-// what the other nodes have, so acknowledged messages may be lost. They are the moves of the order.
+// AbandonNodes is like [ReplaceNode], for nodes whose loss has left partitions without a majority.
+// Those partitions resume with the data on the remaining nodes, so acknowledged messages may be
+// lost. The returned moves list the affected partitions.
 func AbandonNodes(nodes ...uint32) ClusterChange {
 	return ClusterChange{&proto.AlterClusterRequest{Action: proto.ClusterActionAbandon,
 		Replicas: nodes}}
 }
 
-// MovePartition puts a partition on the given nodes, as many as its topic has replicas. Those that
-// have it now call a move off.
+// MovePartition moves a partition's replicas to the given nodes. The number of nodes must equal the
+// topic's replication factor. To cancel a move, pass the partition's current nodes.
 func MovePartition(topic string, partition uint32, nodes []uint32) ClusterChange {
 	return ClusterChange{&proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas,
 		Topic: topic, Partition: partition, Replicas: nodes}}
 }
 
-// TransferLeader lets another replica lead a partition. It is tried once: DescribeReplicas tells
-// whether it has happened.
+// TransferLeader makes another replica the leader of a partition. The transfer is attempted once;
+// use [Admin.DescribeReplicas] to see whether it succeeded.
 func TransferLeader(topic string, partition, node uint32) ClusterChange {
 	return ClusterChange{&proto.AlterClusterRequest{Action: proto.ClusterActionTransferLeader,
 		Topic: topic, Partition: partition, NodeID: node}}
 }
 
-// SetReplicas raises or lowers the number of replicas of each partition of a topic.
+// SetReplicas changes a topic's replication factor.
 func SetReplicas(topic string, replicas uint16) ClusterChange {
 	return ClusterChange{&proto.AlterClusterRequest{Action: proto.ClusterActionSetFactor,
 		Topic: topic, Factor: replicas}}
 }
 
-// FinalizeLevel lets the brokers write what a feature level brings. Releases that do not read it
-// cannot be started on their data any more.
+// FinalizeLevel enables the data formats of a feature level. Afterward, releases that do not
+// support that level can no longer open the brokers' data.
 func FinalizeLevel(level uint16) ClusterChange {
 	return ClusterChange{&proto.AlterClusterRequest{Action: proto.ClusterActionFinalizeLevel,
 		Level: level}}
 }
 
-// AlterCluster gives the cluster an order, which it carries out by itself: DescribeCluster lists
-// what is left. It returns the first 10,000 moves that are to be expected, those of earlier orders
-// included.
+// AlterCluster starts a change, which the cluster completes in the background. It returns the first
+// 10,000 expected moves, including those of earlier changes. [Admin.DescribeCluster] lists the
+// moves that remain.
 func (a *Admin) AlterCluster(ctx context.Context, change ClusterChange) ([]Move, error) {
 	return a.alterCluster(ctx, change, false)
 }
 
-// PlanCluster is the dry run of AlterCluster: the same checks and moves, and no change.
+// PlanCluster is a dry run of [Admin.AlterCluster]. It runs the same checks and returns the same
+// moves without changing anything.
 func (a *Admin) PlanCluster(ctx context.Context, change ClusterChange) ([]Move, error) {
 	return a.alterCluster(ctx, change, true)
 }

@@ -19,72 +19,74 @@ import (
 // nodeAnswerMax is how long a node may take to answer before it counts as down.
 const nodeAnswerMax = 3 * time.Second
 
-// NodeState says what a node is meant to do.
+// NodeState is a node's administrative state, such as active or draining.
 type NodeState = proto.NodeState
 
-// The states of nodes.
+// These are the node states.
 const (
 	NodeActive          = proto.NodeStateActive
 	NodeDraining        = proto.NodeStateDraining
 	NodeDecommissioning = proto.NodeStateDecommissioning
-	NodeReplacing       = proto.NodeStateReplacing // partitions still count on its lost data folder
-	NodeVacant          = proto.NodeStateVacant    // it waits to be started with an empty one
+	NodeReplacing       = proto.NodeStateReplacing // partitions still depend on its lost data directory
+	NodeVacant          = proto.NodeStateVacant    // waiting to be started with an empty data directory
 )
 
-// ClusterDescription is the nodes of a cluster, and what moves between them. A broker that is alone
-// is the only node of its cluster.
+// ClusterDescription describes a cluster's nodes and pending moves. A standalone broker appears as
+// a cluster of one node.
 type ClusterDescription struct {
 	ID string
-	// Controller leads the metadata. While it is 0 nothing can be changed and no leader is
-	// replaced.
+	// Controller is the ID of the node that leads the metadata, or 0 if there is none. Without a
+	// controller, metadata cannot change and failed leaders are not replaced.
 	Controller uint32
 	Level      uint16 // the finalized feature level
 	Balancing  bool
-	Nodes      []Node // by their ids
-	Moves      []Move // the first 10,000 that run or wait
+	Nodes      []Node // sorted by ID
+	Moves      []Move // the first 10,000 running or queued moves
 }
 
-// Node is a broker as a member of its cluster.
+// Node describes a broker's membership in the cluster.
 type Node struct {
 	ID            uint32
 	Address, Rack string
 	State         NodeState
-	// Up says that it answers this client, and that the controller hears it. Err is why it does not
-	// answer.
+	// Up is true if both this client and the controller can reach the node. If the client cannot,
+	// Err holds the reason.
 	Up  bool
 	Err error
-	// Voter says that it is one of those of whom a majority decides about the metadata.
+	// Voter is true if the node is part of the metadata quorum.
 	Voter    bool
-	Version  string // empty when it does not answer
-	LevelMax uint16 // the newest feature level that it reads
-	// Leaders and Replicas count partitions, those that keep the groups included.
+	Version  string // empty if the node is unreachable
+	LevelMax uint16 // the highest feature level that the node supports
+	// Leaders and Replicas count the node's partitions, including the internal ones that store
+	// groups.
 	Leaders, Replicas int
 }
 
-// PartitionReplicas is how the replicas of a partition stand.
+// PartitionReplicas describes a partition's replication state.
 type PartitionReplicas struct {
 	Topic     string
 	Partition uint32
-	// Leader is 0 when no node serves it; there is no size then, and no followers.
+	// Leader is 0 if the partition has no leader. Its size and followers are then unknown.
 	Leader      uint32
 	LeaderEpoch int32
-	Factor      int      // how many replicas it is to have
-	Replicas    []uint32 // that count for a majority
+	Factor      int      // the configured replication factor
+	Replicas    []uint32 // the nodes that count toward a majority
 	SizeBytes   uint64
 	Followers   []Follower
 }
 
-// Follower is a replica that copies from a leader.
+// Follower describes a replica that copies from the leader.
 type Follower struct {
 	Node       uint32
-	Voter      bool // else it is being filled
+	Voter      bool // false while a new replica is catching up
 	InSync     bool
 	LagRecords uint64
 	LagBytes   uint64 // an estimate
 	Lag        time.Duration
 }
 
-// InSync are the leader and the voters that keep up with it, ascending.
+// InSync returns the IDs of the leader and of the voters that are caught up with it, in ascending
+// order.
 func (p *PartitionReplicas) InSync() []uint32 {
 	return slices.DeleteFunc(slices.Clone(p.Replicas), func(node uint32) bool {
 		return node != p.Leader && !slices.ContainsFunc(p.Followers, func(f Follower) bool {
@@ -93,11 +95,11 @@ func (p *PartitionReplicas) InSync() []uint32 {
 	})
 }
 
-// UnderReplicated says whether fewer replicas are in sync than it is to have.
+// UnderReplicated reports whether fewer replicas are in sync than the replication factor requires.
 func (p *PartitionReplicas) UnderReplicated() bool { return len(p.InSync()) < p.Factor }
 
-// DescribeCluster asks every node, and believes the controller, or else the node that knows most.
-// It works while any node answers.
+// DescribeCluster queries every node and returns the controller's view, or the most up-to-date view
+// if the controller is unreachable. It works as long as one node responds.
 func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error) {
 	answers, err := askEach(ctx, a, func(live *conn.Conn) (*proto.DescribeClusterResponse, error) {
 		return askPromptly[proto.DescribeClusterResponse](ctx, live,
@@ -133,8 +135,9 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 	return d, nil
 }
 
-// DescribeReplicas lists every partition by topic and number, those that keep the groups included,
-// as its leader sees it. It works while any node answers.
+// DescribeReplicas returns the replication state of every partition as its leader sees it, sorted
+// by topic and partition. The internal partitions that store groups are included. It works as long
+// as one node responds.
 func (a *Admin) DescribeReplicas(ctx context.Context) ([]PartitionReplicas, error) {
 	answers, err := askEach(ctx, a, func(live *conn.Conn) (topics []proto.TopicReplicas, _ error) {
 		for after := ""; ; after = topics[len(topics)-1].Name {

@@ -2,10 +2,11 @@ package pulsemq
 
 import "github.com/pulsemq/pulsemq/proto"
 
-// Compression is how a producer packs the records of a batch. Consumers unpack whatever they meet.
+// Compression is the codec that a producer uses for its batches. Consumers decompress all codecs
+// automatically.
 type Compression = proto.Codec
 
-// The kinds of compression.
+// These are the supported codecs.
 const (
 	CompressionNone   = proto.CodecNone
 	CompressionGzip   = proto.CodecGzip
@@ -14,5 +15,5 @@ const (
 	CompressionZstd   = proto.CodecZstd
 )
 
-// ParseCompression finds a compression by its name: none, gzip, snappy, lz4 or zstd.
+// ParseCompression returns the codec with the given name: none, gzip, snappy, lz4 or zstd.
 func ParseCompression(name string) (Compression, error) { return proto.ParseCodec(name) }

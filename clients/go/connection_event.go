@@ -6,18 +6,19 @@ import (
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 )
 
-// ConnectionEventKind is what has happened to a connection.
+// ConnectionEventKind identifies what happened to a connection.
 type ConnectionEventKind uint8
 
-// The kinds of ConnectionEvent.
+// These are the kinds of [ConnectionEvent].
 const (
-	ConnectionMade  ConnectionEventKind = iota // a broker has answered
-	ConnectionEnded                            // a connection has ended
-	// an attempt to connect has failed; the client tries on while somebody needs the broker
+	ConnectionMade  ConnectionEventKind = iota // a connection was established
+	ConnectionEnded                            // a connection was closed or lost
+	// ConnectionFailed means that a connection attempt failed. The client keeps trying for as long
+	// as it needs the broker.
 	ConnectionFailed
 )
 
-// String is made, ended or failed.
+// String returns "made", "ended" or "failed".
 func (k ConnectionEventKind) String() string {
 	switch k {
 	case ConnectionMade:
@@ -30,20 +31,22 @@ func (k ConnectionEventKind) String() string {
 	return fmt.Sprintf("ConnectionEventKind(%d)", uint8(k))
 }
 
-// ConnectionEvent is what ClientOnConnection is told.
+// ConnectionEvent is passed to the callback of [ClientOnConnection].
 type ConnectionEvent struct {
 	Kind    ConnectionEventKind
-	Address string // host:port that was connected to
-	NodeID  uint32 // of the broker; 0 when it is not known
-	// why a connection has ended or was not made; ErrClosed when the client closed it
+	Address string // the host:port that was dialed
+	NodeID  uint32 // the broker's ID, or 0 if unknown
+	// Err is the reason that the connection ended or failed. It is [ErrClosed] if the client closed
+	// the connection.
 	Err error
 }
 
-// ClientOnConnection calls f whenever a connection was made or has ended, and when an attempt has
-// failed: for metrics, health pages, or to tell a person that the program waits for a broker. A
-// broker has up to two connections, one for producers and one for consumers. f is called with one
-// event at a time, from goroutines of the client that wait for it: it has to return soon, and must
-// not call Close. Every connection that was told has its end told before Client.Close returns.
+// ClientOnConnection calls f when a connection is established or ends, and when a connection
+// attempt fails. Use it for metrics, health checks or progress messages. The client has up to two
+// connections per broker: one for producers and one for consumers.
+//
+// Calls to f never overlap, and they block the client, so f must return quickly and must not call
+// Close. The end of every reported connection is reported before [Client.Close] returns.
 func ClientOnConnection(f func(ConnectionEvent)) ClientOption {
 	return func(c *clientConfig) { c.onConnection = f }
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Consumer reads the partitions that it is given. It is safe for use by many goroutines, but
-// records are in order only for one that polls alone. Where it stands is kept by nobody but itself:
-// a program that wants to go on after a restart stores the positions with its results.
+// Consumer reads explicitly assigned partitions, without a consumer group. It does not commit
+// offsets: to resume after a restart, store [Consumer.Positions] with your results. It is safe for
+// concurrent use, but messages arrive in order only if a single goroutine polls.
 type Consumer struct {
 	subscriber
 	config  consumerConfig
@@ -49,7 +49,8 @@ type partKey struct {
 	number uint32
 }
 
-// NewConsumer makes a consumer that reads nothing yet: see AssignTopic and AssignPartition.
+// NewConsumer creates a consumer with no partitions. Call [Consumer.AssignTopic] or
+// [Consumer.AssignPartition] to start reading.
 func (c *Client) NewConsumer(options ...ConsumerOption) (*Consumer, error) {
 	config := consumerConfigDefault()
 	for _, option := range options {
@@ -81,23 +82,23 @@ func (c *Client) NewConsumer(options ...ConsumerOption) (*Consumer, error) {
 	return k, nil
 }
 
-// AssignTopic reads every partition of a topic from a place on. Partitions that the topic gains
-// later are read from their beginning. A partition that is assigned already is sought. It waits
-// until the place is known, or ctx ends.
+// AssignTopic starts reading every partition of a topic at the given position, including partitions
+// that are already assigned. Partitions that are added to the topic later are read from the
+// beginning. It blocks until the position is resolved or ctx is done.
 func (k *Consumer) AssignTopic(ctx context.Context, topic string, from Start) error {
 	return k.assign(ctx, topic, nil, from, true)
 }
 
-// AssignPartition reads one partition from a place on. It waits until the place is known, or ctx
-// ends.
+// AssignPartition starts reading one partition at the given position. It blocks until the position
+// is resolved or ctx is done.
 func (k *Consumer) AssignPartition(ctx context.Context, topic string, partition uint32,
 	from Start) error {
 	return k.assign(ctx, topic, []uint32{partition}, from, true)
 }
 
-// Seek goes on at another place. Nothing that was read from the old place is returned after it. It
-// also starts a partition again that has stopped with an error. It waits until the place is known,
-// or ctx ends.
+// Seek moves to another position in a partition and discards messages that were prefetched from the
+// old one. It also restarts a partition that an error stopped. It blocks until the position is
+// resolved or ctx is done.
 func (k *Consumer) Seek(ctx context.Context, topic string, partition uint32, to Start) error {
 	return k.assign(ctx, topic, []uint32{partition}, to, false)
 }
@@ -251,7 +252,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 	}
 }
 
-// Unassign stops reading a partition. Nothing of it is returned any more.
+// Unassign stops reading a partition and discards its prefetched messages.
 func (k *Consumer) Unassign(topic string, partition uint32) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -264,7 +265,7 @@ func (k *Consumer) Unassign(topic string, partition uint32) {
 	}
 }
 
-// UnassignTopic stops reading all partitions of a topic, and those it gains later.
+// UnassignTopic stops reading all current and future partitions of a topic.
 func (k *Consumer) UnassignTopic(topic string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -279,13 +280,14 @@ func (k *Consumer) UnassignTopic(topic string) {
 	k.signal()
 }
 
-// Pause keeps a partition from being returned until Resume. What has been read ahead is kept for as
-// long as the others have room without it; then it is read again after Resume.
+// Pause stops returning a partition's messages until [Consumer.Resume] is called. Prefetched
+// messages are kept unless other partitions need the buffer space, in which case they are fetched
+// again later.
 func (k *Consumer) Pause(topic string, partition uint32) error {
 	return k.pause(topic, partition, true)
 }
 
-// Resume undoes Pause.
+// Resume resumes a paused partition.
 func (k *Consumer) Resume(topic string, partition uint32) error {
 	return k.pause(topic, partition, false)
 }
@@ -311,18 +313,18 @@ func (k *Consumer) pause(topic string, number uint32, paused bool) error {
 	return nil
 }
 
-// PartitionPosition is where a consumer stands in a partition.
+// PartitionPosition is a consumer's position in a partition.
 type PartitionPosition struct {
 	Topic         string
 	Partition     uint32
 	Position      int64 // offset of the next record that Poll returns
-	HighWatermark int64 // as of the last answer; -1 until there was one
+	HighWatermark int64 // as of the last response; -1 before the first
 	Paused        bool
-	Stopped       bool // after a PartitionError that said so
+	Stopped       bool // true after a PartitionError stopped the partition
 }
 
-// Lag is the number of offsets between the position and the high watermark; -1 when it is not known
-// yet.
+// Lag returns the number of offsets between the position and the high watermark, or -1 if it is not
+// known yet.
 func (p PartitionPosition) Lag() int64 {
 	if p.HighWatermark < 0 {
 		return -1
@@ -330,7 +332,7 @@ func (p PartitionPosition) Lag() int64 {
 	return max(p.HighWatermark-p.Position, 0)
 }
 
-// Positions are those of all assigned partitions, by topic and number.
+// Positions returns the position in each assigned partition, sorted by topic and partition.
 func (k *Consumer) Positions() []PartitionPosition {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -346,7 +348,7 @@ func (k *Consumer) Positions() []PartitionPosition {
 	return all
 }
 
-// Buffered is what has been read ahead of the application, in bytes as they came over the wire.
+// Buffered returns the number of prefetched bytes, before decompression.
 func (k *Consumer) Buffered() int64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -399,7 +401,8 @@ func (k *Consumer) signal() {
 	k.some = make(chan struct{})
 }
 
-// Close stops reading. A Poll that waits returns ErrClosed. Every Close returns when all has ended.
+// Close stops the consumer and waits for it to shut down. A blocked Poll returns [ErrClosed]. It is
+// safe to call Close more than once.
 func (k *Consumer) Close() error {
 	k.mu.Lock()
 	if k.closed {

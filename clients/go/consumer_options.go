@@ -6,30 +6,29 @@ import (
 	"time"
 )
 
-// ConsumerOption changes how a consumer reads.
+// A ConsumerOption configures [Client.NewConsumer].
 type ConsumerOption func(*consumerConfig)
 
-// ConsumerModeKind is how records come to a consumer.
+// ConsumerModeKind selects whether a consumer pulls messages or the broker pushes them.
 type ConsumerModeKind uint8
 
 const (
-	// ConsumerPull asks each partition for records and waits at the broker while there are none. It
-	// is the default: the consumer decides what it reads next, and a pause costs nothing.
+	// ConsumerPull long-polls each partition. The consumer controls what it reads next, and pausing
+	// a partition is free. This is the default.
 	ConsumerPull ConsumerModeKind = iota
 
-	// ConsumerPush subscribes once per broker and is sent records as long as it has room for them.
-	// A thousand idle partitions cost nothing, and a new record arrives without having been asked
-	// for.
+	// ConsumerPush subscribes once per broker, and the broker sends messages while the consumer has
+	// buffer space. Idle partitions cost nothing, and new messages arrive without a request.
 	ConsumerPush
 )
 
-// ConsumerResetPolicy says where a consumer goes on when the offset it wants does not exist.
+// ConsumerResetPolicy determines what a consumer does when its offset is out of range.
 type ConsumerResetPolicy uint8
 
 const (
-	ConsumerResetError    ConsumerResetPolicy = iota // stop the partition and tell; the default
-	ConsumerResetEarliest                            // tell, and go on at the first record kept
-	ConsumerResetLatest                              // tell, and go on behind the last record
+	ConsumerResetError    ConsumerResetPolicy = iota // stop the partition (the default)
+	ConsumerResetEarliest                            // continue at the oldest retained message
+	ConsumerResetLatest                              // continue after the newest message
 	// tell, and go on at a time: see ConsumerResetAt
 	consumerResetAt
 )
@@ -72,87 +71,89 @@ func consumerConfigDefault() consumerConfig {
 	}
 }
 
-// ConsumerMode chooses between ConsumerPull, the default, and ConsumerPush.
+// ConsumerMode selects [ConsumerPull] (the default) or [ConsumerPush].
 func ConsumerMode(mode ConsumerModeKind) ConsumerOption {
 	return func(c *consumerConfig) { c.mode = mode }
 }
 
-// ConsumerFetchBytes is the most record bytes that one FETCH asks for; 1 MiB by default. A larger
-// batch still comes.
+// ConsumerFetchBytes limits the bytes requested in one fetch. A batch that exceeds the limit is
+// still delivered. The default is 1 MiB.
 func ConsumerFetchBytes(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchBytes = n }
 }
 
-// ConsumerFetchBytesMin lets the broker wait until so many record bytes are there; 1 by default.
+// ConsumerFetchBytesMin makes the broker delay a fetch response until n bytes are available. The
+// default is 1.
 func ConsumerFetchBytesMin(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchBytesMin = n }
 }
 
-// ConsumerFetchRecords is the most records that one FETCH asks for; 1,048,576 by default, whole
-// batches still come.
+// ConsumerFetchRecords limits the messages requested in one fetch. Batches are always delivered
+// whole. The default is 1,048,576.
 func ConsumerFetchRecords(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchRecords = n }
 }
 
-// ConsumerFetchWait is how long the broker holds a FETCH that finds nothing; 500 ms by default.
+// ConsumerFetchWait sets how long the broker waits for messages before it returns an empty fetch
+// response. The default is 500 ms.
 func ConsumerFetchWait(d time.Duration) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchWait = d }
 }
 
-// ConsumerFetchConcurrency is the number of partitions that are asked at one time when pulling; 64
-// by default. More partitions than this take turns.
+// ConsumerFetchConcurrency sets how many partitions are fetched at once in pull mode. Additional
+// partitions take turns. The default is 64.
 func ConsumerFetchConcurrency(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.fetchConcurrency = n }
 }
 
-// ConsumerBufferBytes bounds what is read ahead of the application, as it came over the wire; 32
-// MiB by default. One batch that is larger than all of it still comes, alone.
+// ConsumerBufferBytes limits prefetched data, measured before decompression. A batch that is larger
+// than the whole buffer is still delivered, by itself. The default is 32 MiB.
 func ConsumerBufferBytes(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.bufferBytes = n }
 }
 
-// ConsumerPollRecords is the most records that Poll returns at one time; 8192 by default.
+// ConsumerPollRecords limits the messages returned by one Poll. The default is 8,192.
 func ConsumerPollRecords(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.pollRecords = n }
 }
 
-// ConsumerRecordBytesMax bounds what one batch may become when it is decompressed; 128 MiB by
-// default.
+// ConsumerRecordBytesMax limits the decompressed size of one batch. The default is 128 MiB.
 func ConsumerRecordBytesMax(n int) ConsumerOption {
 	return func(c *consumerConfig) { c.recordBytesMax = n }
 }
 
-// ConsumerReset says what happens when the offset wanted does not exist any more or not yet;
-// ConsumerResetError by default. The application is told in every case, by a PartitionError from
-// Poll.
+// ConsumerReset sets what happens when the requested offset is out of range. With every policy,
+// Poll also returns a [PartitionError]. The default is [ConsumerResetError].
 func ConsumerReset(policy ConsumerResetPolicy) ConsumerOption {
 	return func(c *consumerConfig) { c.reset = policy }
 }
 
-// ConsumerResetAt is ConsumerReset for a time: the consumer tells, and goes on at the first record
-// whose time is at or after t, or behind the last record when there is none.
+// ConsumerResetAt is like [ConsumerReset], but continues at the first message whose timestamp is at
+// or after t. If there is no such message, it continues at the end of the partition.
 func ConsumerResetAt(t time.Time) ConsumerOption {
 	return func(c *consumerConfig) { c.reset, c.resetAt = consumerResetAt, t }
 }
 
-// ConsumerSkipCorrupt makes the consumer go on behind records that are damaged on the broker's
-// disk. Poll tells which ones, by a PartitionError. Without it the partition stops there.
+// ConsumerSkipCorrupt skips messages that are corrupt on the broker's disk and reports them with a
+// [PartitionError]. By default, the partition stops at the first corrupt message.
 func ConsumerSkipCorrupt(skip bool) ConsumerOption {
 	return func(c *consumerConfig) { c.skipCorrupt = skip }
 }
 
-// ConsumerStopAtEnd makes Poll return ErrEndOfLog, and Records end, once each partition has been
-// read to where its end was when it was first asked.
+// ConsumerStopAtEnd makes Poll return [ErrEndOfLog], and ends Records, once every partition has
+// been read up to the end offset that it had at its first fetch.
 func ConsumerStopAtEnd() ConsumerOption { return func(c *consumerConfig) { c.stopAtEnd = true } }
 
-// ConsumerReuse has the consumer use the memory of records again: what Poll has returned, keys,
-// values and headers included, is good until the next Poll, and a record of a loop over Records
-// until the loop asks for the next one. Clone what is to be kept. It spares the collector most of
-// its work, and is for one goroutine that polls. Up to ConsumerBufferBytes of memory more are kept.
+// ConsumerReuse reuses the memory of returned records, which eliminates most garbage collection
+// work. Records, including their keys, values and headers, are then valid only until the next Poll
+// or the next iteration of Records. Use [Record.Clone] to keep one.
+//
+// Only one goroutine may poll. The consumer retains up to [ConsumerBufferBytes] of additional
+// memory.
 func ConsumerReuse() ConsumerOption { return func(c *consumerConfig) { c.reuse = true } }
 
-// ConsumerRetry bounds the wait before a partition that failed is asked again. It doubles from min
-// to max and is jittered by half; 20 ms and 1 s by default.
+// ConsumerRetry sets the backoff before a failed partition is fetched again. The delay doubles from
+// min to max, with 50% jitter. The defaults are 20 ms and 1 second.
 func ConsumerRetry(min, max time.Duration) ConsumerOption {
 	return func(c *consumerConfig) { c.retryMin, c.retryMax = min, max }
 }

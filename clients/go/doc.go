@@ -1,9 +1,78 @@
-// Package pulsemq is the Go client of the PulseMQ message broker.
+// Package pulsemq is the Go client for the PulseMQ message broker.
 //
-// A [Client] knows a cluster. From it come a [Producer] that sends messages, a [Consumer] that
-// reads partitions, members of groups ([GroupConsumer], [QueueConsumer]), and [Admin] for topics.
-// One Client per program is enough; it, its producers and its consumers are safe for use by many
-// goroutines.
+// [Connect] returns a [Client], from which you create everything else:
+//
+//   - A [Producer] sends messages.
+//   - A [GroupConsumer] reads topics as a member of a consumer group.
+//   - A [QueueConsumer] processes jobs as a worker in a queue group.
+//   - A [Consumer] reads explicitly assigned partitions, without a group.
+//   - [Admin] manages topics, groups, schedules, users and the cluster.
+//
+// A program normally needs one Client. The client, its producers and its consumers are safe for
+// concurrent use, except that only one goroutine may poll a GroupConsumer.
+//
+// # Connections
+//
+// The client opens up to two connections per broker: one for producers and Admin, and one for
+// consumers. This keeps large fetches and long polls from delaying acknowledgments. Requests are
+// pipelined, up to a window that the broker grants.
+//
+// The client closes a connection that is silent for three [ClientKeepalive] intervals or exceeds
+// [ClientRequestTimeout]. It then reconnects and resends the requests that are safe to retry. Each
+// attempt resolves the host name again, and tries both the broker's advertised address and the
+// address that last worked.
+//
+// # Send results
+//
+// Every message that SendAsync accepts gets exactly one result, within the delivery timeout. On
+// success, the [Result] has the message's offset and durability. If the broker rejected the
+// message, it was not stored. After [ErrDeliveryTimeout], or [ErrClosed] from Close, it may or may
+// not have been stored.
+//
+// # Idempotence and ordering
+//
+// Each batch carries a producer ID and a sequence number, and the broker stores each sequence
+// once. After a retriable failure, the producer waits for the partition's in-flight batches and
+// resends the failed ones in their original order. Retries therefore neither duplicate nor reorder
+// messages.
+//
+// A sequence number is never reused for other messages. An abandoned batch leaves a gap, so the
+// broker rejects the following batches with OUT_OF_ORDER_SEQUENCE. That proves that they were not
+// stored, and the producer resends them under a new producer ID. UNKNOWN_PRODUCER gives no such
+// proof, because the broker has forgotten the producer. In that case, batches that were never sent
+// or always rejected are resent under a new ID, and batches that got no response fail with
+// [ErrUnknownProducer]. The application decides whether to risk a duplicate.
+//
+// These guarantees last for the life of a Producer. To deduplicate across restarts, set
+// Message.ID.
+//
+// # Consuming
+//
+// A Consumer either polls each partition ([ConsumerPull]) or has the broker push to it
+// ([ConsumerPush]). Problems with a partition are returned as a [PartitionError], in order with
+// its messages. They include offsets that are no longer retained, corrupt messages, and a
+// truncated log, after which the consumer continues at the point of divergence. Data that fails
+// its checksum is fetched again before it is reported as corrupt.
+//
+// Records are never overwritten, so you can keep them. A high-volume consumer that keeps none can
+// save CPU time with [ConsumerReuse], or GroupConsumerOptions(ConsumerReuse()) in a group.
+//
+// # Work queues
+//
+// A QueueConsumer subscribes to each broker that leads one of its partitions and leases up to
+// [QueuePrefetch] jobs from it. Acks and nacks are batched per partition. If a worker loses its
+// leases, it drops the prefetched jobs and cancels the contexts of the running ones. A worker that
+// was removed from its group rejoins immediately and can still settle the jobs it had started.
+//
+// # Errors
+//
+// Test for a protocol error code with errors.Is(err, pulsemq.ErrUnknownTopic), and get its details
+// with errors.As and [Error]. [Retriable] reports whether the same call may succeed later. Context
+// errors are wrapped, so errors.Is finds them too.
+package pulsemq
+
+// The package is structured as follows. Pushed messages and leased jobs both go through
+// subscription.go.
 //
 //	Client ── cluster: brokers, topics, leaders ───────────────┐
 //	  ├─ Producer ─────── queue per partition ───── scheduler ─├─ link per broker and role ── connection
@@ -11,83 +80,15 @@
 //	  ├─ QueueConsumer ── queuePart per partition ─ scheduler ─┤
 //	  └─ Admin ────────────────────────────────────────────────┘
 //
-// What brokers push, records to a Consumer and leased ones to a QueueConsumer, goes through one
-// mechanism: subscription.go.
+// To debug a symptom, start with these files:
 //
-// # Connections
-//
-// A broker has one connection for all producers and Admin, and one for all consumers: a fetched
-// megabyte must not stand in front of acknowledgements, nor long polls in the window that producing
-// needs. Requests are pipelined, up to the window that the broker grants. A connection that is
-// silent for three keepalives, or later with an answer than [ClientRequestTimeout], ends; its
-// requests are repeated on the next one where that is safe. That leaves time for at least two more
-// tries before a message, a member or a lease has run out of it: see [ClientKeepalive]. Names are
-// resolved again for each attempt to connect. A broker is looked for where the metadata says, and
-// where it has answered before.
-//
-// # What a result means
-//
-// Each message that SendAsync takes has exactly one result. Without an error it is stored at the
-// offset that the result names, with the durability that it names. With an error it is not stored
-// if the error is the broker's refusal, and may be stored if nobody answered in time:
-// [ErrDeliveryTimeout], or [ErrClosed] from Close. The delivery timeout holds whatever the broker
-// does.
-//
-// # Once and in order
-//
-// Records carry a producer id and a sequence, and the broker stores each sequence once. When a
-// batch fails in a way that can be repeated, everything of its partition that is in flight comes
-// back first, and then all that failed is sent again in the same order with the same sequences. So
-// a retry neither doubles nor reorders.
-//
-// A sequence is never given to other records. A batch that is given up leaves a gap, and the broker
-// refuses the next ones with OUT_OF_ORDER_SEQUENCE: its word that none of them is stored. Only then
-// are they numbered anew, under another producer id. UNKNOWN_PRODUCER is no such word, because a
-// broker that has forgotten the producer cannot tell what it stored: batches that were never sent,
-// or whose every attempt was refused, go on under another id, and one whose attempt ended without
-// an answer fails with that error. The application knows whether its messages may come twice.
-//
-// This holds for the life of a Producer. A program that starts again and sends the same messages
-// again stores them again.
-//
-// # Consuming
-//
-// A consumer reads the partitions it is told to, by asking each ([ConsumerPull]) or by being sent
-// to ([ConsumerPush]). Nothing keeps its place but [Consumer.Positions]. What happens to a
-// partition is told by [PartitionError], in line with the records: offsets that do not exist any
-// more, records that a broker lost (LOG_TRUNCATED: the consumer goes on where the logs part),
-// damaged records. Bytes that fail their checksum are asked for again before they are reported.
-//
-// Records may be kept, for nothing writes over them. A program that reads much and keeps none
-// spares the collector most of its work, and itself more than half of its processor time, with
-// [ConsumerReuse], or GroupConsumerOptions(ConsumerReuse()) in a group: then they are good until
-// the next Poll.
-//
-// # Queues
-//
-// A [QueueConsumer] has one subscription with each broker that leads partitions of its group, and
-// is leased as many messages as [QueuePrefetch] says. Outcomes gather for each partition while one
-// SETTLE is on its way. When a connection ends, the broker takes back what was leased over it:
-// messages that wait here are dropped, and the context of those that are worked on ends. A member
-// that was removed joins anew at once; what it had begun may still be settled under the id that it
-// was leased to.
-//
-// # Errors
-//
-// Every code of the protocol is a value here: errors.Is(err, pulsemq.ErrUnknownTopic). Details are
-// in [Error], found with errors.As. [Retriable] tells whether the same call may succeed later. An
-// error of the caller's context stays one.
-//
-// # Where to look
-//
-//	a message is late, twice or out of order   queue.go, answer.go
-//	the buffer is full                         buffer.go, deliver.go
-//	a message is refused, its neighbours not   sift.go
-//	a consumer stands still                    part.go, then pull.go or push.go
-//	records are stale after a seek             part.go (generation), poll.go
-//	a group's record comes twice or never      group_poll.go (ask), group_commit.go
-//	a group's partition stands still           group_assign.go, then group_member.go and group_callbacks.go
-//	a queue's message is late or comes twice   queue_lease.go, queue_settle.go, queue_member.go (extend)
-//	a connection ends or none is made          internal/conn, internal/cluster/link.go
-//	the wrong leader is asked                  internal/cluster/metadata.go
-package pulsemq
+//	a message is late, duplicated or reordered   queue.go, answer.go
+//	the buffer is full                           buffer.go, deliver.go
+//	one message of a batch is rejected           sift.go
+//	a consumer hangs                             part.go, then pull.go or push.go
+//	records are stale after a seek               part.go (generation), poll.go
+//	a group repeats or skips a message           group_poll.go (ask), group_commit.go
+//	a group's partition hangs                    group_assign.go, group_member.go, group_callbacks.go
+//	a job is late or runs twice                  queue_lease.go, queue_settle.go, queue_member.go (extend)
+//	a connection drops or fails                  internal/conn, internal/cluster/link.go
+//	a request goes to the wrong leader           internal/cluster/metadata.go

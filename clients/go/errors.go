@@ -12,13 +12,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Error is a refusal as the broker sent it: its code, a text that says what was given and what is
-// allowed, and the details that its code has. Find it with errors.As; compare codes with
-// errors.Is(err, pulsemq.ErrUnknownTopic).
+// Error is an error response from a broker, with a code, a message and any details specific to the
+// code. Use errors.As to get it, or test for a code with errors.Is(err, pulsemq.ErrUnknownTopic).
 type Error = proto.Error
 
-// The codes of the protocol. Each of them is an error that errors.Is finds in whatever this package
-// returns.
+// These are the protocol's error codes. Use errors.Is to test any error from this package for them.
 const (
 	ErrInternal                 = proto.CodeInternal
 	ErrUnknownCommand           = proto.CodeUnknownCommand
@@ -73,38 +71,40 @@ const (
 	ErrLeaseLost                = proto.CodeLeaseLost
 )
 
-// Errors that no broker sends: they happen on this side.
+// These errors originate in the client.
 var (
-	// ErrClosed is the answer of a client, producer or consumer that has been closed.
+	// ErrClosed is returned by a client, producer or consumer that has been closed.
 	ErrClosed = conn.ErrClosed
 
-	// ErrBufferFull is returned by Send and SendAsync of a producer with
-	// ProducerBufferBlock(false).
+	// ErrBufferFull is returned by Send and SendAsync when the buffer is full and the producer was
+	// created with ProducerBufferBlock(false).
 	ErrBufferFull = errors.New("pulsemq: the producer's buffer is full")
 
-	// ErrDeliveryTimeout is the result of a message that had no answer within the delivery timeout.
-	// It may be stored all the same when it had been sent; the cause in the chain says what kept
-	// it.
+	// ErrDeliveryTimeout means that a message was not acknowledged within the delivery timeout. If
+	// the message was sent, it may have been stored anyway. The error also wraps the underlying
+	// cause.
 	ErrDeliveryTimeout = errors.New("pulsemq: not acknowledged within the delivery timeout")
 
-	// ErrUnreachable says that no broker could be connected to; the chain says why.
+	// ErrUnreachable means that the client could not connect to a broker. The error also wraps the
+	// underlying cause.
 	ErrUnreachable = cluster.ErrUnreachable
 
-	// ErrDisconnected says that a connection ended before the answer came: the request may have
-	// been carried out.
+	// ErrDisconnected means that the connection was lost before the response arrived. The request
+	// may have taken effect.
 	ErrDisconnected = conn.ErrDisconnected
 
-	// ErrRequestTimeout says that a broker did not answer in time: the request may have been
-	// carried out.
+	// ErrRequestTimeout means that a broker did not respond in time. The request may have taken
+	// effect.
 	ErrRequestTimeout = conn.ErrRequestTimeout
 
-	// ErrEndOfLog is returned by Poll of a consumer with ConsumerStopAtEnd once every partition is
-	// read to its end.
+	// ErrEndOfLog is returned by Poll when a consumer with [ConsumerStopAtEnd] has read every
+	// partition to its end.
 	ErrEndOfLog = errors.New("pulsemq: reached the end of the log")
 )
 
-// Retriable reports whether the same call may succeed later: the broker was busy, moved or out of
-// reach. An error of the call's own context is not retriable, because the caller's time is over.
+// Retriable reports whether the same call may succeed later, for example because the broker was
+// busy or unreachable, or the leader moved. An error caused only by the caller's own context is not
+// retriable.
 func Retriable(err error) bool {
 	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, ErrClosed) {
 		return false
@@ -123,22 +123,22 @@ func Retriable(err error) bool {
 	return errors.As(err, &n) && !errors.Is(err, context.DeadlineExceeded)
 }
 
-// PartitionError is what Poll reports about one partition. The records before it have been returned
-// before it, those after it come after it.
+// PartitionError reports a problem with one partition. Poll returns it in order with that
+// partition's messages.
 type PartitionError struct {
 	Topic     string
 	Partition uint32
 
-	// Err has the code and its details: ErrOffsetOutOfRange, ErrLogTruncated, ErrCorruptRecord,
-	// ErrUnknownTopic, ...
+	// Err is the cause, such as [ErrOffsetOutOfRange], [ErrLogTruncated], [ErrCorruptRecord] or
+	// [ErrUnknownTopic].
 	Err error
 
-	// Stopped says that the partition is not read any more until Seek or Unassign. When it is false
-	// the error is only told, and reading continues at Next.
+	// Stopped is true if the consumer has stopped reading the partition until Seek or Unassign is
+	// called. Otherwise the error is informational, and reading continues at Next.
 	Stopped bool
 
-	// Base and Next are the offsets that are missing or were asked for, [Base, Next). When they are
-	// equal it is the place where the partition stands.
+	// Base and Next are the missing or requested offsets, [Base, Next). If they are equal, they are
+	// the consumer's position.
 	Base, Next int64
 }
 
@@ -151,7 +151,7 @@ func (e *PartitionError) Error() string {
 		e.Base, e.Err, fate)
 }
 
-// Unwrap lets errors.Is and errors.As see the cause.
+// Unwrap returns the cause.
 func (e *PartitionError) Unwrap() error { return e.Err }
 
 // unprefixed returns the text of err without the package's name.

@@ -14,11 +14,9 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// The loop over Records commits in the background what was processed: a record counts as processed
-// when the loop asks for the next one. One at which the loop is left, by break or return, comes
-// again. So the end of its context ends the loop in good order, which signal.NotifyContext does
-// when the program is told to end. A program that dies processes again what was not committed yet,
-// a second's worth at most.
+// A Records loop commits processed messages in the background. A message counts as processed when
+// the next iteration starts, so a break or return causes the current one to be redelivered. To shut
+// down cleanly, cancel the context instead. After a crash, about a second of messages is repeated.
 func ExampleGroupConsumer_Records() {
 	ctx := begin("invoices", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -33,17 +31,17 @@ func ExampleGroupConsumer_Records() {
 		log.Fatal(err)
 	}
 	running, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-	for record, err := range group.Records(running) { // ends with the record at hand
+	for record, err := range group.Records(running) { // ends after the current message
 		if err != nil {
-			log.Print(err) // what became of a partition; a final error ends the loop
+			log.Print(err) // a partition error; a permanent error ends the loop
 			continue
 		}
 		fmt.Printf("%s\n", record.Value)
-		if record.Offset == 2 { // a program that runs on does not end here
+		if record.Offset == 2 { // a real service keeps running
 			stop()
 		}
 	}
-	if err := group.Close(running); err != nil { // commits, and leaves: others go on at once
+	if err := group.Close(running); err != nil { // commits and leaves the group
 		log.Fatal(err)
 	}
 
@@ -51,16 +49,16 @@ func ExampleGroupConsumer_Records() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("the group goes on at offset", offsets[0].Committed)
+	fmt.Println("the group resumes at offset", offsets[0].Committed)
 	// Output:
 	// one
 	// two
 	// three
-	// the group goes on at offset 3
+	// the group resumes at offset 3
 }
 
-// At least once: process, then commit. When the program dies in between, or the commit fails, the
-// records are processed again, by this member or another.
+// For at-least-once delivery, process and then commit. If the program crashes in between or the
+// commit fails, the messages are redelivered.
 func ExampleGroupConsumer_Commit_atLeastOnce() {
 	ctx := begin("shipments", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -72,25 +70,25 @@ func ExampleGroupConsumer_Commit_atLeastOnce() {
 
 	group, err := client.NewGroupConsumer("warehouse",
 		pulsemq.GroupTopics("shipments"),
-		pulsemq.GroupAutoCommit(0), // Commit says when
+		pulsemq.GroupAutoCommit(0), // commit manually
 	)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer group.Close(ctx)
-	// ends Poll, and no commit
+	// A signal interrupts Poll, but not Commit.
 	running, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	for n := 0; n < 2; {
 		records, err := group.Poll(running)
 		if running.Err() != nil {
-			break // the program is told to end
+			break // shutting down
 		}
 		if err != nil {
 			log.Fatal(err)
 		}
 		for _, record := range records {
-			fmt.Printf("packing %s\n", record.Value) // it may come twice: make it harmless
+			fmt.Printf("packing %s\n", record.Value) // must be idempotent
 			n++
 		}
 		if err := group.Commit(ctx); err != nil {
@@ -102,8 +100,8 @@ func ExampleGroupConsumer_Commit_atLeastOnce() {
 	// packing table
 }
 
-// At most once: commit, then process, and only what was committed. When the program dies in
-// between, the records are left out.
+// For at-most-once delivery, commit first and process only what was committed. If the program
+// crashes in between, the messages are lost.
 func ExampleGroupConsumer_Commit_atMostOnce() {
 	ctx := begin("alarms", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -125,11 +123,11 @@ func ExampleGroupConsumer_Commit_atMostOnce() {
 			log.Fatal(err)
 		}
 		if err := group.Commit(ctx); err != nil {
-			log.Print("left out, for nobody knows whether it is committed: ", err)
+			log.Print("skipping messages that may not be committed: ", err)
 			continue
 		}
 		for _, record := range records {
-			fmt.Printf("sounding for %s\n", record.Value) // it never comes twice
+			fmt.Printf("sounding for %s\n", record.Value) // never redelivered
 			n++
 		}
 	}
@@ -138,9 +136,8 @@ func ExampleGroupConsumer_Commit_atMostOnce() {
 	// sounding for water
 }
 
-// Callbacks keep something for each partition while the member has it, here a sum, and store it
-// with what it belongs to when the partition goes. They are called in the background, while records
-// of other partitions are processed.
+// Rebalance callbacks can keep state per partition, here a sum, and save it when the partition is
+// revoked. They run in the background while messages from other partitions are being processed.
 func ExampleGroupOnRevoked() {
 	ctx := begin("meters", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -154,7 +151,7 @@ func ExampleGroupOnRevoked() {
 	bytes := map[uint32]int{}
 	group, err := client.NewGroupConsumer("sums", pulsemq.GroupTopics("meters"),
 		pulsemq.GroupOnAssigned(func(partitions []pulsemq.GroupPartition) {
-			// before their first record
+			// This runs before the partitions' first message.
 			mu.Lock()
 			defer mu.Unlock()
 			for _, p := range partitions {
@@ -163,7 +160,7 @@ func ExampleGroupOnRevoked() {
 			}
 		}),
 		pulsemq.GroupOnRevoked(func(partitions []pulsemq.GroupPartition) {
-			// after their last record
+			// This runs after the partitions' last message.
 			mu.Lock()
 			defer mu.Unlock()
 			for _, p := range partitions {
@@ -173,7 +170,7 @@ func ExampleGroupOnRevoked() {
 			}
 		}),
 		pulsemq.GroupOnLost(func(partitions []pulsemq.GroupPartition) {
-			// others may have them: nothing may be stored
+			// Another consumer may own the partitions, so nothing can be saved.
 			mu.Lock()
 			defer mu.Unlock()
 			for _, p := range partitions {
@@ -207,8 +204,8 @@ func ExampleGroupOnRevoked() {
 	// partition 0 up to offset 3 has 6 bytes
 }
 
-// A group that has never committed begins nowhere with GroupStartNone: the program decides, and is
-// told that it has to.
+// With GroupStartNone, a partition without a committed offset reports an error, and the application
+// chooses where to start.
 func ExampleGroupStartNone() {
 	ctx := begin("journal", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -248,9 +245,8 @@ func ExampleGroupStartNone() {
 	// new
 }
 
-// Effects exactly once: the offset is kept with the effects, in one transaction of a database, and
-// the partition begins there when it is assigned. What the group itself has committed does not
-// matter then.
+// For exactly-once effects, store the offset in the same database transaction as the results, and
+// seek to it when the partition is assigned. The group's committed offset is then irrelevant.
 func ExampleGroupOnRebalance() {
 	ctx := begin("transfers", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -260,12 +256,12 @@ func ExampleGroupOnRebalance() {
 	defer client.Close()
 	fill(ctx, client, "transfers", "10", "20", "30")
 
-	var database struct { // stands for a real one
+	var database struct { // stands in for a real database
 		sync.Mutex
 		balance string
 		next    int64
 	}
-	database.balance, database.next = "10", 1 // by an earlier life of the program
+	database.balance, database.next = "10", 1 // left by an earlier run
 	group, err := client.NewGroupConsumer("balances",
 		pulsemq.GroupTopics("transfers"),
 		pulsemq.GroupAutoCommit(0),
@@ -308,8 +304,8 @@ func ExampleGroupOnRebalance() {
 	// balance 10+20+30 and next offset 3
 }
 
-// A record is committed by itself, with all before it in its partition: here each third, for it is
-// a round trip.
+// CommitRecord commits a message and all earlier ones in its partition. Each call is a round trip,
+// so this example commits every third message.
 func ExampleGroupConsumer_CommitRecord() {
 	ctx := begin("letters", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -326,7 +322,7 @@ func ExampleGroupConsumer_CommitRecord() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	partitions, err := group.WaitAssigned(ctx) // what is sent from here on comes
+	partitions, err := group.WaitAssigned(ctx) // messages sent after this are received
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -351,14 +347,14 @@ func ExampleGroupConsumer_CommitRecord() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("the group goes on at offset", offsets[0].Committed)
+	fmt.Println("the group resumes at offset", offsets[0].Committed)
 	// Output:
 	// reading 1 partition
-	// the group goes on at offset 3
+	// the group resumes at offset 3
 }
 
-// A program that polls is ended by Drain, from another goroutine: no more records come, and it
-// waits until those of the last Poll are processed and committed.
+// To stop a Poll loop, call Drain from another goroutine. It stops deliveries and waits until the
+// messages from the last Poll are processed and committed.
 func ExampleGroupConsumer_Drain() {
 	ctx := begin("parcels", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -382,7 +378,7 @@ func ExampleGroupConsumer_Drain() {
 			log.Fatal(err)
 		}
 		for _, record := range records {
-			if n++; n == 1 { // as a signal handler does
+			if n++; n == 1 { // simulates a signal handler
 				go func() { drained <- group.Drain(ctx) }()
 			}
 			fmt.Printf("%s\n", record.Value)
@@ -395,9 +391,9 @@ func ExampleGroupConsumer_Drain() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("the group goes on at offset", offsets[0].Committed)
+	fmt.Println("the group resumes at offset", offsets[0].Committed)
 	// Output:
 	// small
 	// large
-	// the group goes on at offset 2
+	// the group resumes at offset 2
 }

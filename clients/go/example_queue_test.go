@@ -9,18 +9,27 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Handle runs a function for each message. Its error says what becomes of the message: here one
-// fails once, and another can never be processed.
+// Handle calls a handler for each job, and the handler's error decides the outcome. Here one job
+// fails once and is retried, and another is dead-lettered.
 func ExampleQueueConsumer_Handle() {
-	ctx := begin("mails", 1)
+	ctx := begin("emails.dead", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	fill(ctx, client, "mails", "anna", "nobody", "bert")
 
-	queue, err := client.NewQueueConsumer("senders", pulsemq.QueueTopics("mails"))
+	_, err = client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{
+		Name:       "emails",
+		Partitions: 1,
+		Config:     map[string]string{"dead.letter.topic": "emails.dead"}, // must already exist
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fill(ctx, client, "emails", "anna", "nobody", "bert")
+
+	queue, err := client.NewQueueConsumer("senders", pulsemq.QueueTopics("emails"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -28,31 +37,30 @@ func ExampleQueueConsumer_Handle() {
 	err = queue.Handle(ctx, func(ctx context.Context, m *pulsemq.QueueMessage) error {
 		switch {
 		case string(m.Value) == "nobody":
-			return pulsemq.Rejected(errors.New("no such user")) // to the dead-letter topic
+			return pulsemq.Rejected(errors.New("no such user")) // dead-letter it now
 		case string(m.Value) == "anna" && m.Attempt == 1:
-			fmt.Println("the mail to anna is tried again")
-			return errors.New("the server is busy") // again, after the topic's back-off
+			fmt.Println("retrying the email to anna")
+			return errors.New("the server is busy") // retry after the topic's backoff
 		}
 		fmt.Printf("sent to %s\n", m.Value)
-		if string(m.Value) == "bert" { // a program that runs on does not end here
+		if string(m.Value) == "bert" { // a real worker keeps running
 			stop()
 		}
-		return nil // acknowledged: it does not come again
+		return nil // ack
 	})
 	if !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
-	if err := queue.Close(context.WithoutCancel(ctx)); err != nil {
-		// what was not begun goes to others at once
+	if err := queue.Close(context.WithoutCancel(ctx)); err != nil { // releases prefetched jobs
 		log.Fatal(err)
 	}
 	// Output:
-	// the mail to anna is tried again
+	// retrying the email to anna
 	// sent to anna
 	// sent to bert
 }
 
-// Messages is a loop. What is not settled in it is acknowledged when it asks for the next message.
+// A Messages loop acks each job when the next iteration starts, unless the body has settled it.
 func ExampleQueueConsumer_Messages() {
 	ctx := begin("thumbnails", 1)
 	client, err := pulsemq.Connect(ctx, brokers)
@@ -72,7 +80,7 @@ func ExampleQueueConsumer_Messages() {
 		}
 		fmt.Printf("scaling %s\n", m.Value)
 		if m.Offset == 1 {
-			if err := m.Ack().Wait(ctx); err != nil { // when it has to be known that it is on disk
+			if err := m.Ack().Wait(ctx); err != nil { // wait until the ack is durable
 				log.Fatal(err)
 			}
 			break

@@ -93,13 +93,13 @@ func ExampleProducer_SendAsync() {
 		message := &pulsemq.Message{Topic: "clicks", Value: fmt.Appendf(nil, "click %d", i)}
 		err := producer.SendAsync(ctx, message, func(result pulsemq.Result, err error) {
 			if err != nil {
-				log.Print("not stored: ", err)
+				log.Print("send failed: ", err)
 				return
 			}
-			stored++ // callbacks run one after the other
+			stored++ // callbacks never overlap
 		})
 		if err != nil {
-			log.Fatal("not taken: ", err)
+			log.Fatal("not accepted: ", err)
 		}
 	}
 	if err := producer.Close(ctx); err != nil { // waits for every result
@@ -148,7 +148,7 @@ func ExampleConsumer_Poll() {
 	fill(ctx, client, "readings", "20.5", "20.7", "20.6")
 
 	consumer, err := client.NewConsumer(
-		pulsemq.ConsumerMode(pulsemq.ConsumerPush), // the broker sends as it comes
+		pulsemq.ConsumerMode(pulsemq.ConsumerPush), // the broker pushes new messages
 		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest),
 	)
 	if err != nil {
@@ -162,7 +162,7 @@ func ExampleConsumer_Poll() {
 		records, err := consumer.Poll(ctx)
 		var about *pulsemq.PartitionError
 		if errors.As(err, &about) && !about.Stopped {
-			log.Print("went on at ", about.Next, ": ", err)
+			log.Print("continuing at offset ", about.Next, ": ", err)
 			continue
 		}
 		if err != nil {

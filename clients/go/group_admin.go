@@ -17,13 +17,13 @@ import (
 // groupsTopic is the topic whose partitions keep the groups.
 const groupsTopic = "__groups"
 
-// GroupKind says how the members of a group share partitions.
+// GroupKind distinguishes consumer groups from queue groups.
 type GroupKind = proto.GroupKind
 
-// GroupState says what a group is doing.
+// GroupState is a group's rebalancing state.
 type GroupState = proto.GroupState
 
-// The kinds and states of groups.
+// These are the group kinds and states. GroupStream is a consumer group.
 const (
 	GroupStream = proto.GroupKindStream
 	GroupQueue  = proto.GroupKindQueue
@@ -33,7 +33,7 @@ const (
 	GroupMoving  = proto.GroupStateMoving
 )
 
-// GroupListing is a group in short.
+// GroupListing summarizes a group.
 type GroupListing struct {
 	Group   string
 	Kind    GroupKind
@@ -42,27 +42,27 @@ type GroupListing struct {
 	Members int
 }
 
-// GroupDescription is a group with its members.
+// GroupDescription describes a group and its members.
 type GroupDescription struct {
 	Group      string
 	Kind       GroupKind
 	State      GroupState
 	Epoch      int64
-	EmptySince time.Time // zero while it has members
+	EmptySince time.Time // zero while the group has members
 	Members    []GroupMember
 }
 
-// GroupMember is a member and what it has.
+// GroupMember describes a group member and its partitions.
 type GroupMember struct {
 	ID, Instance, ClientName, Host string
 	SessionTimeout                 time.Duration
 	RebalanceTimeout               time.Duration
-	Heard                          time.Duration // since it was last heard of
+	Heard                          time.Duration // time since the member's last heartbeat
 	Partitions                     []GroupPlace
-	Leaving                        []GroupPlace // told to be given up, and not given up yet
+	Leaving                        []GroupPlace // partitions that are being revoked
 }
 
-// GroupPlace is a partition with the epoch under which a member has it.
+// GroupPlace identifies a partition and the epoch in which it was assigned to a member.
 type GroupPlace struct {
 	Topic      string
 	TopicID    TopicID
@@ -70,21 +70,22 @@ type GroupPlace struct {
 	OwnerEpoch int64
 }
 
-// GroupOffset is how far a group has come in a partition.
+// GroupOffset is a group's progress in one partition.
 type GroupOffset struct {
-	Topic          string // empty when the topic's name could not be found out
+	Topic          string // empty if the topic's name could not be resolved
 	TopicID        TopicID
 	Partition      uint32
-	Committed      int64 // -1: nothing, it only owns the partition
+	Committed      int64 // -1 if the group has not committed an offset
 	Metadata       string
-	CommittedAt    time.Time // zero when nothing was
+	CommittedAt    time.Time // zero if the group has not committed an offset
 	OwnerEpoch     int64
 	LogStartOffset int64
 	HighWatermark  int64
 	Err            error
 }
 
-// Lag is how many offsets are between what was committed, or the log start, and the end.
+// Lag returns the number of offsets from the committed offset, or from the log start, to the end of
+// the partition.
 func (o GroupOffset) Lag() int64 {
 	return max(0, o.HighWatermark-max(o.Committed, o.LogStartOffset))
 }
@@ -119,8 +120,8 @@ func (c *Client) coordinator(ctx context.Context, group string) (*conn.Conn, err
 	return c.cluster.Leader(ctx, cluster.RoleProduce, leader)
 }
 
-// ListGroups lists the groups of the cluster, page by page. The loop gets an error as its last
-// element when it could not go on.
+// ListGroups iterates over the cluster's groups, fetching them page by page. If a request fails,
+// the last element carries the error.
 func (a *Admin) ListGroups(ctx context.Context) iter.Seq2[GroupListing, error] {
 	return func(yield func(GroupListing, error) bool) {
 		seen := map[string]bool{} // after a failover the list is read anew
@@ -182,7 +183,7 @@ func (a *Admin) groupNodes(ctx context.Context) (nodes []uint32, err error) {
 	return nodes, nil
 }
 
-// DescribeGroup tells who is in a group and what each has.
+// DescribeGroup returns a group's members and their partitions.
 func (a *Admin) DescribeGroup(ctx context.Context, group string) (GroupDescription, error) {
 	answer, err := askCoordinator[proto.DescribeGroupResponse](ctx, a.client, group,
 		&proto.DescribeGroupRequest{Group: group})
@@ -215,7 +216,7 @@ func groupPlaces(topics []proto.AssignedTopic) (places []GroupPlace) {
 	return places
 }
 
-// DeleteGroup deletes a group without members, with everything that it has committed.
+// DeleteGroup deletes a group and its committed offsets. The group must have no members.
 func (a *Admin) DeleteGroup(ctx context.Context, group string) error {
 	_, err := askCoordinator[proto.DeleteGroupResponse](ctx, a.client, group,
 		&proto.DeleteGroupRequest{Group: group})
@@ -242,15 +243,16 @@ func (a *Admin) leaders(ctx context.Context, only string) (names map[TopicID]str
 	return names, leaders, nil
 }
 
-// GroupOffsets is how far a group has come in every partition that it has ever owned or committed
-// to, by topic.
+// GroupOffsets returns a group's progress in every partition that it has ever owned or committed
+// to, sorted by topic.
 func (a *Admin) GroupOffsets(ctx context.Context, group string) ([]GroupOffset, error) {
 	return retried(ctx, a.client, func() ([]GroupOffset, error) {
 		return a.groupOffsets(ctx, group, "")
 	})
 }
 
-// GroupOffsetsIn is GroupOffsets for one topic. It needs only the brokers that lead its partitions.
+// GroupOffsetsIn is like [Admin.GroupOffsets] for one topic. Only the brokers that lead that
+// topic's partitions need to be up.
 func (a *Admin) GroupOffsetsIn(ctx context.Context, group, topic string) ([]GroupOffset, error) {
 	all, err := retried(ctx, a.client, func() ([]GroupOffset, error) {
 		return a.groupOffsets(ctx, group, topic)
@@ -292,9 +294,9 @@ func groupOffset(r *proto.FetchOffsetsResult) GroupOffset {
 	return o
 }
 
-// SeekGroup sets what a group has committed to partitions of one topic, also back. The group must
-// have no members, unless force is set: then they are removed first, and their late commits are
-// refused.
+// SeekGroup resets a group's committed offsets in one topic, forward or backward. The group must
+// have no members unless force is true, in which case the members are removed first and their late
+// commits are rejected.
 func (a *Admin) SeekGroup(ctx context.Context, group, topic string, offsets map[uint32]int64,
 	force bool) error {
 	fence, err := askCoordinator[proto.FenceGroupResponse](ctx, a.client, group,

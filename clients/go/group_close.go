@@ -19,20 +19,22 @@ const closeLeast = time.Second
 // asked again.
 const closeRetries = 5 * time.Second
 
-// Close ends the member: no more records are handed out, and once the loop over Records has
-// finished the record at hand, the partitions are given up, what was processed is committed, unless
-// that is left to Commit, and the member leaves, so that others go on at once. What the last Poll
-// returned counts as processed only after Commit or another Poll; Drain waits for that.
+// Close shuts the consumer down gracefully. It waits for a Records loop to finish its current
+// message, commits the processed offsets if auto-commit is on, and leaves the group so that other
+// consumers take over immediately. Messages from the last Poll count as processed only after a
+// Commit or another Poll; use [GroupConsumer.Drain] to wait for that.
 //
-// It waits until ctx ends, GroupRebalanceTimeout at most, and then commits and leaves all the same,
-// for which it has a second or two also when ctx has ended before. A record that is not finished by
-// then comes again. A static member keeps its place for its session time-out. Every further Close
-// waits for the first. In a loop over Records, or in a callback, Close does not wait for it.
+// Close waits until ctx is done, or for [GroupRebalanceTimeout] at most. It then commits and leaves
+// anyway, which can take another second or two. An unfinished message is redelivered. A static
+// member keeps its partitions until its session times out.
+//
+// Additional calls wait for the first one. When called from a Records loop or a callback, Close
+// does not wait for that loop or callback.
 func (g *GroupConsumer) Close(ctx context.Context) error { return g.end(ctx, false) }
 
-// Drain is Close for a program that polls: it waits, too, until what the last Poll returned is
-// processed, which is when that program commits it or polls again, and is told ErrClosed. Call it
-// from another goroutine than the one that polls.
+// Drain is like [GroupConsumer.Close], but also waits until the messages from the last Poll are
+// processed, that is, until the application commits or polls again. That Poll returns [ErrClosed].
+// Do not call Drain from the polling goroutine.
 func (g *GroupConsumer) Drain(ctx context.Context) error { return g.end(ctx, true) }
 
 // abandon is for a client that is closed.

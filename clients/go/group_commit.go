@@ -15,9 +15,10 @@ import (
 // else. The order in which commits arrive does not matter: the broker leaves out one that is below
 // what it has.
 
-// Commit commits what was processed, and with it what the last Poll returned, or the record that a
-// loop over Records has or was left at. It waits until that is durable. When the partition was lost
-// or given up meanwhile, it returns an ErrStaleEpoch: others may have the same records.
+// Commit commits all processed messages and waits until the commit is durable. It includes the
+// messages from the last Poll, or the message that a Records loop is on or exited at. It returns
+// [ErrStaleEpoch] if a partition has been revoked or lost, in which case another consumer may
+// process the same messages.
 func (g *GroupConsumer) Commit(ctx context.Context) error {
 	defer g.committing()()
 	g.mu.Lock()
@@ -28,9 +29,9 @@ func (g *GroupConsumer) Commit(ctx context.Context) error {
 	return errors.Join(errors.Join(failed...), g.commit(ctx, nil))
 }
 
-// CommitRecord commits that a record was processed, with all that came before it in its partition,
-// and waits until that is durable. When the partition was lost or given up meanwhile, it returns an
-// ErrStaleEpoch: others may have the record.
+// CommitRecord commits a message and all earlier ones in its partition, and waits until the commit
+// is durable. It returns [ErrStaleEpoch] if the partition has been revoked or lost, in which case
+// another consumer may process the message.
 func (g *GroupConsumer) CommitRecord(ctx context.Context, record *Record) error {
 	defer g.committing()()
 	key := partKey{record.Topic, record.Partition}
@@ -46,9 +47,9 @@ func (g *GroupConsumer) CommitRecord(ctx context.Context, record *Record) error 
 	return nil
 }
 
-// CommitOffset commits one partition by hand: offset is that of the next record to process, and
-// exactly that is committed. When the group has committed more already, or the partition does not
-// have the offset, nothing is changed and the error says so. To go back, see Admin.SeekGroup.
+// CommitOffset commits exactly the given offset, which is that of the next message to process. It
+// fails without changing anything if the offset is out of range or the group has already committed
+// a later one. To rewind a group, use [Admin.SeekGroup].
 func (g *GroupConsumer) CommitOffset(ctx context.Context, topic string, partition uint32,
 	offset int64) error {
 	defer g.committing()()

@@ -15,13 +15,13 @@ import (
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 )
 
-// GroupConsumer is a member of a stream group: it reads the partitions that the group gives it,
-// each of which is read by one member at a time, and commits how far they were processed. The group
-// goes on where it has committed, with this member or another: a record is processed at least once,
-// and again when a member ends between processing and commit.
+// GroupConsumer is a member of a consumer group. The group assigns each partition to one consumer
+// at a time and stores the committed offsets. Delivery is at least once: a message is redelivered
+// if its consumer stops after processing it but before committing.
 //
-// Membership runs in the background: a slow record costs nothing as long as the next Poll comes
-// within GroupMaxPollInterval. One goroutine polls; every other method may be called by many.
+// Heartbeats run in the background, so slow processing is fine as long as Poll is called within
+// [GroupMaxPollInterval]. Only one goroutine may poll. All other methods are safe for concurrent
+// use.
 type GroupConsumer struct {
 	client *Client
 	group  string
@@ -102,14 +102,16 @@ func (s *signal) fire() {
 	}
 }
 
-// ErrNoOffset says that the group has never committed to a partition, with GroupStartNone.
+// ErrNoOffset means that the group has no committed offset for a partition. It occurs only with
+// [GroupStartNone] or [QueueStartNone].
 var ErrNoOffset = errors.New("pulsemq: the group has no committed offset")
 
 // groupRetry is between attempts that failed.
 var groupRetry = conn.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
 
-// NewGroupConsumer joins a group. It returns at once: what keeps it from joining is told by Poll
-// when it is final, and tried again when it is not. WaitAssigned waits until it reads.
+// NewGroupConsumer creates a consumer that joins a consumer group in the background. Temporary
+// failures to join are retried, and permanent ones are returned by Poll. Use
+// [GroupConsumer.WaitAssigned] to wait for partitions.
 func (c *Client) NewGroupConsumer(group string, options ...GroupOption) (*GroupConsumer, error) {
 	config := groupConfigDefault()
 	config.clientName = c.config.name
@@ -140,8 +142,9 @@ func (c *Client) NewGroupConsumer(group string, options ...GroupOption) (*GroupC
 	return g, nil
 }
 
-// WaitAssigned waits until the member has partitions and reads them: what is sent from then on
-// comes to a group that begins at the latest record, too. Its error says what the member waits for.
+// WaitAssigned waits until the consumer is reading its assigned partitions. Messages sent after it
+// returns are received even by a group that starts at the latest offset. If ctx is done first, the
+// error says what the consumer was waiting for.
 func (g *GroupConsumer) WaitAssigned(ctx context.Context) ([]GroupPartition, error) {
 	for {
 		g.mu.Lock()
@@ -178,8 +181,9 @@ func (g *GroupConsumer) waitsFor() string {
 	return "no partitions are assigned to this consumer"
 }
 
-// Seek goes on at another place in a partition that the member has. In GroupOnAssigned it says
-// where the partition begins. What is committed does not go back: see Admin.SeekGroup.
+// Seek moves to another position in an assigned partition. Call it from [GroupOnAssigned] to choose
+// where the partition starts. It never rewinds the committed offset; use [Admin.SeekGroup] for
+// that.
 func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32, to Start) error {
 	key := partKey{topic, partition}
 	g.mu.Lock()
@@ -230,12 +234,13 @@ func (g *GroupConsumer) beginAt(ctx context.Context, key partKey, p *groupPart, 
 	return true, nil
 }
 
-// Pause keeps a partition from being returned until Resume; it stays the member's.
+// Pause stops returning a partition's messages until [GroupConsumer.Resume] is called. The
+// partition stays assigned to this consumer.
 func (g *GroupConsumer) Pause(topic string, partition uint32) error {
 	return g.pause(topic, partition, true)
 }
 
-// Resume undoes Pause.
+// Resume resumes a paused partition.
 func (g *GroupConsumer) Resume(topic string, partition uint32) error {
 	return g.pause(topic, partition, false)
 }
@@ -261,17 +266,17 @@ func (g *GroupConsumer) notOwned(topic string, partition uint32) error {
 		topic)
 }
 
-// MemberID is the member's id in the group; it changes when the member has to join anew.
+// MemberID returns the consumer's ID in the group. The ID changes when the consumer rejoins.
 func (g *GroupConsumer) MemberID() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.memberID
 }
 
-// Positions are those of the partitions that the member has.
+// Positions returns the position in each assigned partition.
 func (g *GroupConsumer) Positions() []PartitionPosition { return g.reader.Positions() }
 
-// Assignment is what the member has, by topic and number.
+// Assignment returns the assigned partitions, sorted by topic and partition.
 func (g *GroupConsumer) Assignment() []GroupPartition {
 	g.mu.Lock()
 	defer g.mu.Unlock()

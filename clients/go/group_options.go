@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// GroupOption changes how a group consumer takes part in its group.
+// A GroupOption configures [Client.NewGroupConsumer].
 type GroupOption func(*groupConfig)
 
-// GroupPartition is a partition that a member of a group reads.
+// GroupPartition is a partition that is assigned to a group member.
 type GroupPartition struct {
 	Topic     string
 	Partition uint32
-	Offset    int64 // where it goes on; in OnRevoked and OnLost where it stopped
+	Offset    int64 // where reading starts; in OnRevoked and OnLost, where it stopped
 }
 
 // groupConfig is what the options change.
@@ -36,114 +36,123 @@ func groupConfigDefault() groupConfig {
 		consumer: []ConsumerOption{ConsumerReset(ConsumerResetEarliest)}}
 }
 
-// GroupTopics are the topics to read. A topic that does not exist yet is read once it does.
+// GroupTopics sets the topics to consume. If a topic does not exist yet, the consumer picks it up
+// when it is created.
 func GroupTopics(topics ...string) GroupOption {
 	return func(c *groupConfig) { c.topics = append(c.topics, topics...) }
 }
 
-// GroupPattern reads every topic whose whole name matches a regular expression, also those that
-// come later.
+// GroupPattern consumes every current and future topic whose entire name matches a regular
+// expression.
 func GroupPattern(pattern string) GroupOption {
 	return func(c *groupConfig) { c.pattern = pattern }
 }
 
-// GroupInstance makes a static member: a process that joins under the same name within the session
-// time-out gets the partitions that the last one had, and nobody else's move.
+// GroupInstance enables static membership. A process that rejoins with the same name within the
+// session timeout gets its partitions back without a rebalance.
 func GroupInstance(name string) GroupOption { return func(c *groupConfig) { c.instance = name } }
 
-// GroupClientName is shown to people who look at the group; by default it is that of ClientName.
+// GroupClientName sets the name shown for this consumer in group descriptions. The default is the
+// [ClientName].
 func GroupClientName(name string) GroupOption {
 	return func(c *groupConfig) { c.clientName = name }
 }
 
-// GroupSessionTimeout is after how long without a sign of life the member is removed; 30 s by
-// default. Signs of life are sent in the background, however long a record takes.
+// GroupSessionTimeout sets how long the broker waits for a heartbeat before it removes the consumer
+// from the group. Heartbeats are sent in the background, regardless of processing time. The default
+// is 30 seconds.
 func GroupSessionTimeout(d time.Duration) GroupOption {
 	return func(c *groupConfig) { c.session = d }
 }
 
-// GroupRebalanceTimeout is how long the member may take to give partitions up; 1 minute by default.
-// It waits for the records that are being processed.
+// GroupRebalanceTimeout sets how long the consumer may take to finish its current messages and
+// release revoked partitions. The default is 1 minute.
 func GroupRebalanceTimeout(d time.Duration) GroupOption {
 	return func(c *groupConfig) { c.rebalance = d }
 }
 
-// GroupMaxPollInterval is the longest time for which the program may neither poll nor commit; 5
-// minutes by default. In a loop over Records it is the time for one record; Poll returns no more
-// records than fit in by how long those before took. A member that takes longer is stuck: it leaves
-// the group, so that others go on with its partitions, and joins anew with its next Poll.
+// GroupMaxPollInterval sets how long the application may go without polling or committing. After
+// that, the consumer leaves the group so that others can take over its partitions, and rejoins on
+// the next Poll. The default is 5 minutes.
+//
+// In a Records loop, the limit applies to each message. Poll limits its batch size to fit the
+// interval, based on recent processing times.
 func GroupMaxPollInterval(d time.Duration) GroupOption {
 	return func(c *groupConfig) { c.maxPoll = d }
 }
 
-// GroupMaxPoll is GroupMaxPollInterval under its first name. How many records a Poll returns is
-// ConsumerPollRecords.
+// GroupMaxPoll is an older name for [GroupMaxPollInterval]. To limit the number of messages per
+// Poll, use [ConsumerPollRecords].
 func GroupMaxPoll(d time.Duration) GroupOption { return GroupMaxPollInterval(d) }
 
-// GroupAutoCommit is how often what has been processed is committed; every second by default. A
-// record counts as processed when the next Poll, or the next step of the loop over Records, asks
-// for more. 0 leaves it to Commit, also when partitions are given up and in Close: GroupOnRevoked
-// is the place to commit what was processed of them.
+// GroupAutoCommit sets how often processed messages are committed. A message counts as processed at
+// the next Poll or the next iteration of Records. The default is 1 second.
+//
+// An interval of 0 disables all automatic commits, including those during a rebalance and in Close.
+// In that case, call Commit yourself, including from [GroupOnRevoked].
 func GroupAutoCommit(every time.Duration) GroupOption {
 	return func(c *groupConfig) { c.commit = every }
 }
 
-// GroupStart is where the group begins in a partition that it has never committed to; StartEarliest
-// by default. It may be a time. StartLatest is about what there is when the member is made: topics
-// and partitions that come later are read from their first record.
+// GroupStart sets where the group starts in a partition that has no committed offset. The default
+// is [StartEarliest]. [StartLatest] applies only to partitions that exist when the consumer is
+// created; later topics and partitions are read from the beginning.
 func GroupStart(at Start) GroupOption {
 	return func(c *groupConfig) { c.start, c.startNone = at, false }
 }
 
-// GroupStartNone stops a partition that the group has never committed to, and tells it by a
-// PartitionError with ErrNoOffset: Seek begins it.
+// GroupStartNone stops any partition that has no committed offset and reports a [PartitionError]
+// that wraps [ErrNoOffset]. Call Seek to start the partition.
 func GroupStartNone() GroupOption { return func(c *groupConfig) { c.startNone = true } }
 
-// GroupOnAssigned is called with the partitions that came, before their first record: Seek has them
-// begin elsewhere, and Pause not yet. Callbacks are called one at a time and in the background,
-// never from Poll or Commit.
+// GroupOnAssigned sets a callback for newly assigned partitions. It runs before their first message
+// is returned and may call Seek or Pause. Rebalance callbacks run one at a time in the background,
+// never inside Poll or Commit.
 func GroupOnAssigned(f func([]GroupPartition)) GroupOption {
 	return func(c *groupConfig) { c.assigned.plain = f }
 }
 
-// GroupOnRevoked is called with the partitions that are given up, after their last record was
-// processed and before what was processed is committed and others get them.
+// GroupOnRevoked sets a callback for partitions that are being revoked. It runs after their last
+// message is processed, and before their offsets are committed and another consumer takes over.
 func GroupOnRevoked(f func([]GroupPartition)) GroupOption {
 	return func(c *groupConfig) { c.revoked.plain = f }
 }
 
-// GroupOnLost is called with partitions that others may have already: the member was removed.
-// Nothing of them can be committed any more.
+// GroupOnLost sets a callback for partitions that were lost because the consumer was removed from
+// the group. Other consumers may already own them, so their offsets can no longer be committed.
 func GroupOnLost(f func([]GroupPartition)) GroupOption {
 	return func(c *groupConfig) { c.lost.plain = f }
 }
 
-// GroupHooks are what GroupOnAssigned, GroupOnRevoked and GroupOnLost are, for functions that ask
-// others: they get the consumer, and a context that ends when nobody waits for them any more. Those
-// that are nil are not called.
+// GroupHooks holds callbacks like those of [GroupOnAssigned], [GroupOnRevoked] and [GroupOnLost]
+// that also receive the consumer and a context. The context is canceled when the consumer stops
+// waiting for the callback. Nil fields are skipped.
 type GroupHooks struct {
 	Assigned func(ctx context.Context, group *GroupConsumer, partitions []GroupPartition)
 	Revoked  func(ctx context.Context, group *GroupConsumer, partitions []GroupPartition)
 	Lost     func(ctx context.Context, group *GroupConsumer, partitions []GroupPartition)
 }
 
-// GroupOnRebalance calls hooks when partitions come and go.
+// GroupOnRebalance sets the hooks that run when partitions are assigned, revoked or lost.
 func GroupOnRebalance(hooks GroupHooks) GroupOption {
 	return func(c *groupConfig) {
 		c.assigned.hook, c.revoked.hook, c.lost.hook = hooks.Assigned, hooks.Revoked, hooks.Lost
 	}
 }
 
-// GroupConsumerOptions are options of the consumer that reads the partitions. Two mean something
-// else in a group: ConsumerReset says what happens when the committed offset does not exist any
-// more, and is ConsumerResetEarliest by default; ConsumerStopAtEnd ends the loop when all that the
-// member was given is read to its end. A member that was given nothing waits until others have
-// left, or until ctx ends.
+// GroupConsumerOptions passes options to the underlying [Consumer]. Two options behave differently
+// in a group.
+//
+// [ConsumerReset] applies when the committed offset is no longer retained, and defaults to
+// [ConsumerResetEarliest].
+//
+// [ConsumerStopAtEnd] ends the loop when all assigned partitions have been read to the end. A
+// consumer with no partitions waits until other consumers leave or ctx is done.
 func GroupConsumerOptions(options ...ConsumerOption) GroupOption {
 	return func(c *groupConfig) { c.consumer = append(c.consumer, options...) }
 }
 
-// GroupReads is GroupConsumerOptions under its first name.
+// GroupReads is an older name for [GroupConsumerOptions].
 func GroupReads(options ...ConsumerOption) GroupOption { return GroupConsumerOptions(options...) }
 
 // validate reports every fault at once.

@@ -60,10 +60,11 @@ func (h *atHand) pace(took, pollInterval time.Duration) {
 	h.returned = 0
 }
 
-// Poll waits for records and returns those of one partition, in order and at least one. With it,
-// the records of the Poll before count as processed. It returns as many as the application has
-// shown to process well within GroupMaxPollInterval, and ConsumerPollRecords at most. Errors are
-// those of Consumer.Poll, and what keeps the member from its group for good.
+// Poll waits for messages and returns one or more from a single partition, in order. It also marks
+// the messages from the previous Poll as processed. The batch is sized to finish well within
+// [GroupMaxPollInterval] and never exceeds [ConsumerPollRecords].
+//
+// Poll returns the same errors as [Consumer.Poll], as well as permanent failures to join the group.
 func (g *GroupConsumer) Poll(ctx context.Context) ([]Record, error) {
 	for {
 		t, err := g.take(ctx, true)
@@ -77,13 +78,12 @@ func (g *GroupConsumer) Poll(ctx context.Context) ([]Record, error) {
 	}
 }
 
-// Records calls Poll for as long as the loop goes on. A record is processed when the loop asks for
-// the next one. A loop that is left by break or return, or by a panic, leaves the record at hand
-// unprocessed: unless it is committed by Commit or CommitRecord, it comes again, to the next loop
-// or to the member that has its partition then.
+// Records returns an iterator that polls for messages. A message counts as processed when the next
+// iteration starts. If the loop exits by break, return or panic, its current message is redelivered
+// unless it is committed with Commit or CommitRecord.
 //
-// The loop ends by itself when the consumer is closed, and with the record at hand when ctx ends. A
-// PartitionError is handed to it, and it goes on if it wants to.
+// The iteration ends when the consumer is closed, or after the current message when ctx is done. A
+// [PartitionError] is yielded to the loop, which may continue.
 func (g *GroupConsumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) { g.loop(ctx, yield) }
 }

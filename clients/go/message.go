@@ -7,59 +7,58 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Message is what a producer sends. Its bytes are copied before Send or SendAsync returns, so the
-// message and its slices may be used again at once.
+// Message is a message to send. Send and SendAsync copy it, so you can reuse it and its slices as
+// soon as they return.
 type Message struct {
-	// Topic names the topic. It has to exist, unless the broker creates topics by itself.
+	// Topic is the destination. It must exist unless the broker creates topics automatically.
 	Topic string
 
-	// Partition fixes the partition: PartitionNumber(3). The zero value leaves the choice to the
-	// producer's partitioner.
+	// Partition selects a partition explicitly, as in PartitionNumber(3). If it is the zero value,
+	// the producer's partitioner chooses.
 	Partition PartitionChoice
 
-	// Key and Value are any bytes. A nil slice is null, an empty one is empty: the two come back as
-	// they were sent.
+	// Key and Value hold arbitrary bytes. A nil slice (null) and an empty slice are distinct, and
+	// consumers receive them as they were sent.
 	Key   []byte
 	Value []byte
 
-	// Headers travel with the message in their order; several may have one name. Names that begin
-	// with "mq-" are reserved and refused, but for those that a broker writes: a record that was
-	// read, a dead letter for instance, can be sent again with its Headers, and what a broker wrote
-	// about its past stays behind, as do the attributes that it had.
+	// Headers keep their order, and names may repeat. Names that start with "mq-" are reserved and
+	// rejected, except for those that brokers and message attributes use, which are dropped. You
+	// can therefore resend a consumed message, such as a dead-lettered one, with its Headers.
 	Headers []Header
 
-	// Timestamp is the message's own time, kept in milliseconds. The zero value means the time of
-	// sending.
+	// Timestamp is the message's event time, with millisecond precision. The zero value means the
+	// time of sending.
 	Timestamp time.Time
 
 	// The fields below are attributes, on which the broker acts: docs/queues.md. A batch with any
 	// is not compressed, and fails with ErrUnsupportedVersion below feature level 3.
 
-	// ID names the message, in at most 255 bytes. Of those with one id a partition stores the first
-	// within the topic's dedup.window.ms. Without a key the id chooses the partition.
+	// ID is a deduplication ID of up to 255 bytes. A partition drops messages that repeat an ID
+	// within the topic's dedup.window.ms. If there is no key, the ID selects the partition.
 	ID string
 
-	// DeliverAt is the time before which nobody gets the message. Delay says the same from its
-	// arrival at the broker on. At most one of them is set.
+	// DeliverAt holds the message back until the given time. Delay holds it back for a duration
+	// after it reaches the broker. Set at most one of them.
 	DeliverAt time.Time
 	Delay     time.Duration
 
-	// ExpiresAt is the time from which on nobody gets the message. TTL says the same from when it
-	// is due, by this machine's clock. At most one of them is set.
+	// ExpiresAt is the time after which the message is no longer delivered. TTL sets that time
+	// relative to the delivery time, using the producer's clock. Set at most one of them.
 	ExpiresAt time.Time
 	TTL       time.Duration
 
-	// Priority is for queue groups, from 0 to 3: higher goes first.
+	// Priority ranges from 0 to 3. Queue groups deliver higher priorities first.
 	Priority uint8
 }
 
-// Header is a name and a value. A nil value is null, which is not the same as empty.
+// Header is a message header. A nil value (null) is distinct from an empty one.
 type Header struct {
 	Key   string
 	Value []byte
 }
 
-// HeaderPrefixReserved begins the header names that applications cannot set.
+// HeaderPrefixReserved is the prefix of header names that applications cannot set.
 const HeaderPrefixReserved = "mq-"
 
 // writtenByBroker reports whether brokers give dead letters a header of this name.
@@ -80,16 +79,16 @@ const (
 	headerBytesExtraMax = 10
 )
 
-// PartitionChoice is a partition number, or no choice when it is zero.
+// PartitionChoice is an optional partition number. The zero value selects no partition.
 type PartitionChoice struct {
 	set    bool
 	number uint32
 }
 
-// PartitionNumber chooses a partition. Numbers begin with 0.
+// PartitionNumber selects partition n. Partitions are numbered from 0.
 func PartitionNumber(n uint32) PartitionChoice { return PartitionChoice{set: true, number: n} }
 
-// Number is the partition chosen; false when none was.
+// Number returns the selected partition, or false if none is selected.
 func (p PartitionChoice) Number() (uint32, bool) { return p.number, p.set }
 
 // validate refuses what no broker takes, and returns at least the bytes that the message will take

@@ -11,9 +11,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// ListOffsets finds an offset in each of the partitions, or in all of them when none is named. A
-// partition that cannot be asked has its Err set; the error returned is about the topic or the
-// request as a whole.
+// ListOffsets looks up an offset in each of the given partitions, or in all partitions if none are
+// given. Failures of individual partitions are reported in their Err fields. The returned error
+// applies to the whole topic or request.
 func (a *Admin) ListOffsets(ctx context.Context, topic string, spec OffsetSpec,
 	partitions ...uint32) ([]PartitionOffset, error) {
 	return listOffsets(ctx, a.client, cluster.RoleProduce, topic, spec, partitions)

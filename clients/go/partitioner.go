@@ -6,23 +6,23 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Partitioner chooses the partition of a message that names none.
+// A Partitioner chooses the partition for a message that does not specify one. It must be safe for
+// concurrent use. partitions is at least 1, and a result outside that range fails the message with
+// [ErrInvalidPartition].
 //
-// It is called by every goroutine that sends, at the same time. partitions is at least 1. A number
-// that is not below partitions fails the message with ErrInvalidPartition. Returning
-// StickyPartition leaves the choice to the producer, which stays with one partition until its batch
-// is full or sent and then takes another at random: small messages without a key share batches
-// instead of spreading over many small ones. Messages with one ID need one partition, or each is
-// stored.
+// If it returns [StickyPartition], the producer uses one partition until its batch is full or sent,
+// and then picks another at random. This lets messages without a key share batches.
+//
+// Deduplication works within a partition, so messages with the same ID must go to the same one.
 type Partitioner func(m *Message, partitions uint32) uint32
 
-// StickyPartition is what a Partitioner returns to leave the choice to the producer.
+// StickyPartition is returned by a [Partitioner] to let the producer choose.
 const StickyPartition uint32 = 1<<32 - 1
 
-// PartitionByKey is the default: the murmur2 hash of the key decides, as with Kafka's Java client,
-// so that a key has the same partition whichever client sends it. librdkafka and sarama hash
-// otherwise by default: docs/protocol/partitioner.md. A null key is StickyPartition. An empty key
-// is a key.
+// PartitionByKey is the default partitioner. It uses the murmur2 hash of the key, as Kafka's Java
+// client and all PulseMQ SDKs do. librdkafka and sarama use other hashes by default; see
+// docs/protocol/partitioner.md. An empty key is hashed like any other, and a nil key returns
+// [StickyPartition].
 func PartitionByKey(m *Message, partitions uint32) uint32 {
 	if m.Key == nil {
 		return StickyPartition
@@ -30,8 +30,8 @@ func PartitionByKey(m *Message, partitions uint32) uint32 {
 	return proto.PartitionForKey(m.Key, partitions)
 }
 
-// PartitionAtRandom spreads messages evenly whatever their keys. One with an ID goes where it
-// does by default, since its duplicates have to meet it.
+// PartitionAtRandom spreads messages evenly and ignores their keys. A message with an ID is
+// partitioned as by [PartitionByKey], so that deduplication still works.
 func PartitionAtRandom(m *Message, partitions uint32) uint32 {
 	if m != nil && m.ID != "" {
 		return partitionByID(m, partitions)

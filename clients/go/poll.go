@@ -9,9 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Poll waits for records and returns those of one partition, in order and at least one. It returns
-// a PartitionError when something is to be told about a partition; ErrEndOfLog with
-// ConsumerStopAtEnd; ErrClosed; or the error of ctx.
+// Poll waits for messages and returns one or more from a single partition, in order. Its error is a
+// [PartitionError], [ErrEndOfLog] (with [ConsumerStopAtEnd]), [ErrClosed] or the error of ctx.
 func (k *Consumer) Poll(ctx context.Context) ([]Record, error) {
 	t, err := k.pollTraced(ctx, "", k.config.pollRecords, nil)
 	if err != nil {
@@ -25,11 +24,13 @@ func (k *Consumer) Poll(ctx context.Context) ([]Record, error) {
 	return t.records, nil
 }
 
-// Records calls Poll for as long as the loop goes on. It ends by itself at ErrEndOfLog, at
-// ErrClosed, and with the record at hand when ctx ends; with ConsumerStopAtEnd the error of ctx
-// then comes last, for the end was not reached. A PartitionError is handed to the loop, which goes
-// on if it wants to. A loop that is left early loses nothing: the next Poll begins behind the
-// record it had last. Each record may be kept.
+// Records returns an iterator that polls for messages. The iteration ends at [ErrEndOfLog] or
+// [ErrClosed], or after the current message when ctx is done. With [ConsumerStopAtEnd], the error
+// of ctx is yielded last to show that the end was not reached.
+//
+// A [PartitionError] is yielded to the loop, which may continue. Exiting the loop early loses
+// nothing: the next Poll resumes after the last message yielded. Records remain valid after the
+// loop unless [ConsumerReuse] is set.
 func (k *Consumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 	return func(yield func(*Record, error) bool) {
 		for {

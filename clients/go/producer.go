@@ -19,9 +19,8 @@ import (
 // ended.
 const closeGrace = time.Second
 
-// Producer sends messages. It is safe for use by many goroutines, and one producer used by all of
-// them batches better than many. The messages that one goroutine sends to one partition are stored
-// in their order.
+// Producer sends messages. It is safe for concurrent use, and one shared producer batches better
+// than several. Messages that one goroutine sends to one partition are stored in order.
 type Producer struct {
 	client    *Client
 	config    producerConfig
@@ -51,7 +50,7 @@ type Producer struct {
 	identityWaiters []*queue
 }
 
-// NewProducer makes a producer. Close it to be sure that everything has been sent.
+// NewProducer creates a producer. Close it before the program exits to flush buffered messages.
 func (c *Client) NewProducer(options ...ProducerOption) (*Producer, error) {
 	config := producerConfigDefault()
 	for _, option := range options {
@@ -109,8 +108,8 @@ var sendWaits = sync.Pool{New: func() any {
 	return w
 }}
 
-// Send sends a message and waits for its result. When ctx ends first, the error is that of ctx, and
-// the message may still be stored.
+// Send sends a message and waits for its result. If ctx is done first, Send returns the error of
+// ctx, and the message may still be stored.
 func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 	w := sendWaits.Get().(*sendWait)
 	if err := p.SendAsync(ctx, m, w.tell); err != nil {
@@ -130,15 +129,14 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 	}
 }
 
-// SendAsync takes a message and returns; done is called once with the result. When SendAsync
-// returns an error it has not taken the message and done is never called. ctx bounds the wait for
-// room in the buffer and for the topic's metadata, not the delivery. done may be nil.
+// SendAsync buffers a message for sending and calls done, which may be nil, exactly once with the
+// result. If SendAsync returns an error, the message was not accepted and done is never called. ctx
+// limits the wait for buffer space and topic metadata, not the delivery.
 //
-// The callbacks of a producer run one after the other on a goroutine of its own, those of one
-// partition in the order of their messages unless some fail. A callback must not block, nor call
-// Flush or Close. It may call SendAsync; that blocks only when the buffer is full, and then perhaps
-// for ever if it is full of results that wait for this very callback: give it a context that ends,
-// or use ProducerBufferBlock(false).
+// A producer's callbacks run one at a time on a dedicated goroutine, in send order per partition
+// unless some messages fail. A callback must not block or call Flush or Close. It may call
+// SendAsync, but that can deadlock when the buffer is full, so pass a context with a deadline or
+// use ProducerBufferBlock(false).
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Result, error)) error {
 	if p.client.config.tracer != nil {
 		return p.sendTraced(ctx, m, done)
@@ -322,11 +320,11 @@ func (p *Producer) connected(t task, err error) {
 	p.look(q)
 }
 
-// Buffered is what the producer holds: bytes and messages without a result.
+// Buffered returns the size and number of the messages that are waiting for a result.
 func (p *Producer) Buffered() (bytes, messages int64) { return p.buffer.held() }
 
-// Flush waits until every message taken before the call has its result, and its callback has run.
-// Messages that linger are sent at once.
+// Flush sends lingering batches immediately and waits until every message accepted before the call
+// has a result and its callback has run.
 func (p *Producer) Flush(ctx context.Context) error {
 	f := newFlush()
 	p.mu.Lock()
@@ -393,10 +391,10 @@ func (p *Producer) outstanding() int64 {
 	return messages
 }
 
-// Close takes no more messages, waits until those taken have their results, and gives up on the
-// rest when ctx ends: each of them gets ErrClosed as its result, and Close says how many they were.
-// A further Close waits for the end of the first one, for as long as its own ctx allows, and
-// returns the same. It must not be called from a callback.
+// Close stops accepting messages and waits for the results of the buffered ones. If ctx is done
+// first, the remaining messages fail with [ErrClosed], and the returned error counts them.
+// Additional calls wait for the first one, up to their own deadline, and return the same result. Do
+// not call Close from a callback.
 func (p *Producer) Close(ctx context.Context) error {
 	if p.beginClose() {
 		return p.endClose(p.Flush(ctx))

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// ProducerOption changes how a producer gathers, sends and repeats.
+// A ProducerOption configures [Client.NewProducer].
 type ProducerOption func(*producerConfig)
 
 // producerInFlightMax is how many batches of one producer and partition a broker remembers, and so
@@ -49,71 +49,74 @@ func producerConfigDefault() producerConfig {
 	}
 }
 
-// ProducerLinger is how long a record may wait for others to share its batch while an earlier batch
-// of its partition is unanswered; 1 ms by default, 0 sends whatever is there. A record that finds
-// its partition idle never waits: there is nothing to gain for the ones behind it, they gather
-// while it is on its way.
+// ProducerLinger sets how long a batch may wait for more messages while an earlier batch for the
+// same partition is in flight. A message for an idle partition is always sent immediately. The
+// default is 1 ms, and 0 disables lingering.
 func ProducerLinger(d time.Duration) ProducerOption {
 	return func(c *producerConfig) { c.linger = d }
 }
 
-// ProducerBatchBytes is the size at which a batch is full, before compression; 256 KiB by default.
-// A larger message is a batch of its own, up to the broker's limit.
+// ProducerBatchBytes sets the maximum batch size before compression. A larger message is sent in
+// its own batch, up to the broker's limit. The default is 256 KiB.
 func ProducerBatchBytes(n int) ProducerOption {
 	return func(c *producerConfig) { c.batchBytes = n }
 }
 
-// ProducerBatchRecords is the number of records at which a batch is full; 8192 by default.
+// ProducerBatchRecords sets the maximum number of messages in a batch. The default is 8,192.
 func ProducerBatchRecords(n int) ProducerOption {
 	return func(c *producerConfig) { c.batchRecords = n }
 }
 
-// ProducerCompression packs batches; CompressionNone by default.
+// ProducerCompression sets the codec for batches. The default is [CompressionNone].
 func ProducerCompression(codec Compression) ProducerOption {
 	return func(c *producerConfig) { c.compression = codec }
 }
 
-// ProducerIdempotence numbers records so that a retry stores them once and in order; on by default.
-// Without it a retry may store twice, and with more than one batch in flight also out of order.
+// ProducerIdempotence adds sequence numbers so that retries neither duplicate nor reorder messages.
+// It is on by default. Without it, a retry can store a message twice, and can reorder messages if
+// more than one batch is in flight.
 func ProducerIdempotence(on bool) ProducerOption {
 	return func(c *producerConfig) { c.idempotent = on }
 }
 
-// ProducerInFlight is the number of unanswered batches per partition, 1 to 5; 5 by default. The
-// broker may allow less.
+// ProducerInFlight sets the number of unacknowledged batches per partition, from 1 to 5. The broker
+// may impose a lower limit. The default is 5.
 func ProducerInFlight(n int) ProducerOption { return func(c *producerConfig) { c.inFlight = n } }
 
-// ProducerBufferBytes bounds the bytes of messages without a result; 64 MiB by default.
+// ProducerBufferBytes limits the total size of the messages that are waiting for a result. The
+// default is 64 MiB.
 func ProducerBufferBytes(n int) ProducerOption {
 	return func(c *producerConfig) { c.bufferBytes = n }
 }
 
-// ProducerBufferMessages bounds the number of messages without a result; 1,048,576 by default.
+// ProducerBufferMessages limits the number of messages that are waiting for a result. The default
+// is 1,048,576.
 func ProducerBufferMessages(n int) ProducerOption {
 	return func(c *producerConfig) { c.bufferMessages = n }
 }
 
-// ProducerBufferBlock says what a full buffer does: true, the default, makes Send and SendAsync
-// wait until there is room or their context ends; false makes them return ErrBufferFull at once.
+// ProducerBufferBlock sets what Send and SendAsync do when the buffer is full. If block is true
+// (the default), they wait until there is space or their context is done. Otherwise they return
+// [ErrBufferFull] immediately.
 func ProducerBufferBlock(block bool) ProducerOption {
 	return func(c *producerConfig) { c.bufferBlock = block }
 }
 
-// ProducerDeliveryTimeout bounds the time from when a message is taken into the buffer to its
-// result, retries and all, whatever the broker does; 30 s by default. A message is given up at most
-// a sixteenth of this early, because the records of a batch share its clock.
+// ProducerDeliveryTimeout limits the time from when a message is buffered until its result,
+// including all retries. The messages in a batch share a deadline, so a message can time out up to
+// one sixteenth early. The default is 30 seconds.
 func ProducerDeliveryTimeout(d time.Duration) ProducerOption {
 	return func(c *producerConfig) { c.deliveryTimeout = d }
 }
 
-// ProducerRetry bounds the wait before a batch is sent again. It doubles from min to max and is
-// jittered by half; 20 ms and 1 s by default. A longer wait that the broker asks for is kept.
+// ProducerRetry sets the backoff before a batch is resent. The delay doubles from min to max, with
+// 50% jitter, unless the broker asks for a longer one. The defaults are 20 ms and 1 second.
 func ProducerRetry(min, max time.Duration) ProducerOption {
 	return func(c *producerConfig) { c.retryMin, c.retryMax = min, max }
 }
 
-// ProducerPartitioner chooses partitions for messages that name none; by default a key decides by
-// its murmur2 hash and messages without a key stay with one partition per batch.
+// ProducerPartitioner sets the partitioner for messages that do not specify a partition. The
+// default is [PartitionByKey].
 func ProducerPartitioner(p Partitioner) ProducerOption {
 	return func(c *producerConfig) { c.partitioner = p }
 }

@@ -12,75 +12,77 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// QueueState says where a record of a queue group stands.
+// QueueState is the state of a job in a queue group.
 type QueueState = proto.QueueRecordState
 
-// The states of records.
+// These are the job states.
 const (
 	QueueAvailable = proto.QueueRecordStateAvailable
 	QueueLeased    = proto.QueueRecordStateLeased
 	QueueDelayed   = proto.QueueRecordStateDelayed
-	QueueDying     = proto.QueueRecordStateDying // on its way to the dead-letter topic
-	// its deliveries are used up, or it was rejected, and there is no dead-letter topic
+	QueueDying     = proto.QueueRecordStateDying // being moved to the dead-letter topic
+	// QueueDead means that the job was rejected or exhausted its attempts, and there is no
+	// dead-letter topic.
 	QueueDead = proto.QueueRecordStateDead
 )
 
-// QueueHold says what holds the deliveries of a queue group back.
+// QueueHold identifies what is holding back a queue group's deliveries.
 type QueueHold = proto.QueueHold
 
-// What can hold them back.
+// These are the reasons that deliveries are held back.
 const (
 	QueueHoldNone        = proto.QueueHoldNone
 	QueueHoldPaused      = proto.QueueHoldPaused
-	QueueHoldBreaker     = proto.QueueHoldBreaker     // too many deliveries have failed
+	QueueHoldBreaker     = proto.QueueHoldBreaker     // the circuit breaker is open
 	QueueHoldConcurrency = proto.QueueHoldConcurrency // max.in.flight
 	QueueHoldRate        = proto.QueueHoldRate        // max.rate
-	QueueHoldCoordinator = proto.QueueHoldCoordinator // it is new, or does not answer
+	QueueHoldCoordinator = proto.QueueHoldCoordinator // the coordinator is new or unreachable
 )
 
-// QueuePartition is how a queue group stands in a partition. Counts are of records.
+// QueuePartition describes a queue group's state in one partition. All counts are numbers of jobs.
 type QueuePartition struct {
-	Topic     string // empty when the topic's name could not be found out
+	Topic     string // empty if the topic's name could not be resolved
 	TopicID   TopicID
 	Partition uint32
-	// everything below is settled; that of the oldest dead record when there is one
+	// LowOffset is the offset below which every job is finished. It does not advance past a dead
+	// job.
 	LowOffset     int64
-	HighOffset    int64 // nothing from here on has been leased
+	HighOffset    int64 // no job at or after this offset has been leased
 	HighWatermark int64
 	Available     uint64
 	Leased        uint64
 	Delayed       uint64
 	Dying         uint64
 	Dead          uint64
-	Window        uint64 // between the oldest that is neither settled nor dead, and the high offset
-	WindowMax     uint64 // then nothing is leased until the oldest is settled
+	Window        uint64 // offsets from the oldest unfinished job that is not dead to HighOffset
+	WindowMax     uint64 // at this size, leasing waits for the oldest job to finish
 	Blockers      []QueueBlocker
-	DeadPlaces    []QueuePlace // of dead records that the group has passed over, the oldest first
+	DeadPlaces    []QueuePlace // dead jobs that the group has moved past, oldest first
 	Err           error
 	Hold          QueueHold
-	KeyWaiting    uint64 // of the window: for earlier records of their key, or for its rate
+	KeyWaiting    uint64 // jobs in the window that wait for their key's order or rate limit
 }
 
-// QueuePlace is where dead records lie, from Base up to but not including Next. They hold nothing
-// up, and can still be read from their topic.
+// QueuePlace is a range of dead jobs, [Base, Next). They do not block the queue and can still be
+// read from their topic.
 type QueuePlace struct {
 	Base, Next int64
 	Attempt    int
 	Reason     string
 }
 
-// QueueBlocker is one of the oldest records that are not settled.
+// QueueBlocker describes one of the oldest unfinished jobs.
 type QueueBlocker struct {
 	Offset   int64
 	Attempt  int
 	State    QueueState
-	MemberID string    // who has it leased; empty when nobody has
-	Until    time.Time // end of its lease or delay; zero for neither
+	MemberID string    // the worker that holds the lease, if any
+	Until    time.Time // when the lease or retry delay ends; zero if there is neither
 	Reason   string
 }
 
-// DescribeQueue tells how a queue group stands in every partition that it has begun in, by topic
-// and number.
+// DescribeQueue returns a queue group's state in every partition that it has started consuming,
+// sorted by topic and partition.
 func (a *Admin) DescribeQueue(ctx context.Context, group string) ([]QueuePartition, error) {
 	return retried(ctx, a.client, func() ([]QueuePartition, error) {
 		return a.describeQueue(ctx, group)
@@ -135,8 +137,8 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 	return p
 }
 
-// DiscardDead takes dead records of a partition out, from base up to but not including next; others
-// stay as they are. It returns how many it were.
+// DiscardDead discards a partition's dead jobs in the offset range [base, next) and returns their
+// number. Other jobs are not affected.
 func (a *Admin) DiscardDead(ctx context.Context, group, topic string, partition uint32, base,
 	next int64) (int, error) {
 	if base < 0 || next <= base {

@@ -6,14 +6,14 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// QueueChange says what AlterQueue changes. The keys are order, max.in.flight, max.rate,
-// key.max.in.flight, key.max.rate, paused, breaker.failure.percent, breaker.deliveries and
-// breaker.pause.ms; QueueConfig tells what each does.
+// QueueChange lists the changes for [Admin.AlterQueue]. The settings are order, max.in.flight,
+// max.rate, key.max.in.flight, key.max.rate, paused, breaker.failure.percent, breaker.deliveries
+// and breaker.pause.ms. [Admin.QueueConfig] returns a description of each.
 type QueueChange struct {
 	Set   map[string]string // settings to change
-	Unset []string          // settings that go back to their default
+	Unset []string          // settings to reset to their defaults
 
-	// ValidateOnly checks everything and changes nothing.
+	// ValidateOnly checks the change without applying it.
 	ValidateOnly bool
 }
 
@@ -21,12 +21,13 @@ type QueueChange struct {
 type QueueConfigEntry struct {
 	Key     string
 	Value   string
-	Changed bool // from the default
+	Changed bool // true if the value differs from the default
 	Doc     string
 }
 
-// AlterQueue changes the settings of a queue group, all together, while its members run or before
-// it has any. The broker keeps and enforces them; they stay when the group is deleted.
+// AlterQueue changes a queue group's settings atomically. It works while workers are running and
+// before the group exists. The broker stores and enforces the settings, and keeps them when the
+// group is deleted.
 func (a *Admin) AlterQueue(ctx context.Context, group string, change QueueChange) error {
 	_, err := ask[proto.AlterQueueResponse](ctx, a, &proto.AlterQueueRequest{Group: group,
 		Set: topicConfigs(change.Set), Unset: change.Unset, ValidateOnly: change.ValidateOnly,
@@ -34,17 +35,19 @@ func (a *Admin) AlterQueue(ctx context.Context, group string, change QueueChange
 	return err
 }
 
-// PauseQueue stops the deliveries to a queue group. What its members have they can still settle.
+// PauseQueue stops deliveries to a queue group. Workers can still ack or nack the jobs that they
+// hold.
 func (a *Admin) PauseQueue(ctx context.Context, group string) error {
 	return a.AlterQueue(ctx, group, QueueChange{Set: map[string]string{"paused": "true"}})
 }
 
-// ResumeQueue undoes PauseQueue.
+// ResumeQueue resumes a paused queue group.
 func (a *Admin) ResumeQueue(ctx context.Context, group string) error {
 	return a.AlterQueue(ctx, group, QueueChange{Unset: []string{"paused"}})
 }
 
-// QueueConfig lists every setting of a queue group; a name without any has the defaults.
+// QueueConfig lists every setting of a queue group. For a group that was never configured, it
+// returns the defaults.
 func (a *Admin) QueueConfig(ctx context.Context, group string) ([]QueueConfigEntry, error) {
 	answer, err := ask[proto.DescribeQueueConfigResponse](ctx, a,
 		&proto.DescribeQueueConfigRequest{Group: group})
@@ -58,7 +61,7 @@ func (a *Admin) QueueConfig(ctx context.Context, group string) ([]QueueConfigEnt
 	return entries, nil
 }
 
-// ConfiguredQueues names the groups whose settings differ from the defaults, in ascending order.
+// ConfiguredQueues returns the sorted names of the groups whose settings differ from the defaults.
 func (a *Admin) ConfiguredQueues(ctx context.Context) ([]string, error) {
 	answer, err := ask[proto.DescribeQueueConfigResponse](ctx, a,
 		&proto.DescribeQueueConfigRequest{})

@@ -13,13 +13,12 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// QueueConsumer is a member of a queue group: the members share the partitions of the topics, each
-// message is leased to one of them, and is acknowledged, tried again or put aside on its own. A
-// message that was not settled when its consumer died comes again: each is processed at least once,
-// or with QueueAtMostOnce at most once.
+// QueueConsumer is a worker in a queue group. Each job is leased to one worker and is acked,
+// retried or dead-lettered individually. If a worker crashes, its unfinished jobs are redelivered.
+// Delivery is at least once, or at most once with [QueueAtMostOnce].
 //
-// Handle runs a function for each message, Messages is a loop, Poll leaves everything to the
-// caller. All methods may be called by many goroutines.
+// Use [QueueConsumer.Handle] to run a function for each job, [QueueConsumer.Messages] for a loop,
+// or [QueueConsumer.Poll] for full control. All methods are safe for concurrent use.
 type QueueConsumer struct {
 	subscriber // its context ends at the end of Close
 	group      string
@@ -83,8 +82,8 @@ type queuePart struct {
 	start    int64 // where the group begins if it has not; -1 until it was found out
 }
 
-// NewQueueConsumer joins a queue group. It returns at once: what keeps it from joining is told by
-// Poll when it is final, and tried again when it is not.
+// NewQueueConsumer creates a worker that joins a queue group in the background. Temporary failures
+// to join are retried, and permanent ones are returned by Poll.
 func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueConsumer, error) {
 	config := queueConfigDefault()
 	config.clientName = c.config.name
@@ -118,9 +117,9 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 	return q, nil
 }
 
-// Poll waits for a message. It is this consumer's until it is settled: with Ack, Nack, Reject or
-// Release. Poll returns a PartitionError when something is to be told about a partition; ErrClosed;
-// what keeps the member from its group for good; or the error of ctx.
+// Poll waits for a job. The job stays leased to this worker until you settle it with Ack, Nack,
+// Reject or Release. The error is a [PartitionError], [ErrClosed], a permanent failure to join the
+// group, or the error of ctx.
 func (q *QueueConsumer) Poll(ctx context.Context) (*QueueMessage, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -129,9 +128,8 @@ func (q *QueueConsumer) Poll(ctx context.Context) (*QueueMessage, error) {
 	return q.wait(ctx)
 }
 
-// PollBatch waits as Poll does, and returns all messages that are there, at most so many. A program
-// that works on several at a time says so with it: without QueuePrefetch at least as many are
-// leased to it.
+// PollBatch waits like [QueueConsumer.Poll] and returns up to most of the available jobs. Unless
+// [QueuePrefetch] is set, it also raises the prefetch to at least that number.
 func (q *QueueConsumer) PollBatch(ctx context.Context, most int) ([]*QueueMessage, error) {
 	if most < 1 || most > paceMax {
 		return nil, ErrInvalidRequest.Errorf("the PollBatch size is %d; it must be between 1 and %d", most,
@@ -284,13 +282,13 @@ func (q *QueueConsumer) ackedAhead(m *QueueMessage, err error) {
 	q.signal()
 }
 
-// Messages calls Poll for as long as the loop goes on. A message that was not settled in the loop
-// is acknowledged when the loop asks for the next one. Leaving the loop by break or return leaves
-// the message at hand undone: it may still be settled, and is given back, to be delivered again,
-// when another loop begins or the consumer is closed.
+// Messages returns an iterator that polls for jobs. A job that the loop body does not settle is
+// acked when the next iteration starts. If the loop exits by break or return, its current job is
+// not acked. You can still settle that job; otherwise it is returned to the queue when another loop
+// starts or the consumer closes.
 //
-// The loop ends by itself when the consumer is closed, and behind the message at hand when ctx
-// ends. A PartitionError is handed to the loop, which goes on if it wants to.
+// The iteration ends when the consumer is closed, or after the current job when ctx is done. A
+// [PartitionError] is yielded to the loop, which may continue.
 func (q *QueueConsumer) Messages(ctx context.Context) iter.Seq2[*QueueMessage, error] {
 	return func(yield func(*QueueMessage, error) bool) {
 		q.giveBackLeft()
@@ -495,15 +493,15 @@ func (q *QueueConsumer) beginAt(p *queuePart, start Start) {
 	})
 }
 
-// MemberID is the member's id in the group; it changes when the member has to join anew.
+// MemberID returns the worker's ID in the group. The ID changes when the worker rejoins.
 func (q *QueueConsumer) MemberID() string {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.memberID
 }
 
-// Assignment is what the consumer may be given messages of, by topic and number. Offsets are -1:
-// what others of the group have done is not known here.
+// Assignment returns the partitions that this worker can receive jobs from, sorted by topic and
+// partition. Their offsets are -1, because a worker does not know the whole group's progress.
 func (q *QueueConsumer) Assignment() []GroupPartition {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -515,12 +513,12 @@ func (q *QueueConsumer) Assignment() []GroupPartition {
 	return all
 }
 
-// Close gives back what was not begun, waits until the messages that Handle works on are settled,
-// and leaves the group. Messages that Poll or a loop has returned and nobody has settled go to
-// others at once; they count as delivered. It waits until ctx ends, and then sends the outcomes
-// that there are and leaves all the same, for which it has a second or two also when ctx has ended
-// before. A static member keeps its place for its session time-out. Another Close waits for the
-// same end. In a function that Handle runs, Close does not wait for it.
+// Close releases prefetched jobs, waits for running handlers to finish, and leaves the group.
+// Unsettled jobs from Poll or Messages are redelivered immediately, and the attempt counts.
+//
+// If ctx is done first, Close sends the pending acks and nacks and leaves anyway, which can take
+// another second or two. A static member stays in the group until its session times out. Additional
+// calls wait for the first one. When called from a handler, Close does not wait for that handler.
 func (q *QueueConsumer) Close(ctx context.Context) error {
 	patience, cancel := atLeast(ctx, closeLeast)
 	defer cancel()

@@ -9,15 +9,17 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Handle runs a function for each message, QueueConcurrency of them at a time, until ctx or the
-// consumer ends: then it waits for those that run. A message whose function returns nil is
-// acknowledged. With an error it is given back to be delivered again, or to go to the dead-letter
-// topic when its deliveries are used up, with the error as reason; RetryAfter and Rejected say
-// more. The function may also settle the message itself. Its context ends when the message's lease
-// is lost, with the reason as its cause.
+// Handle calls a handler for each job, running up to [QueueConcurrency] at a time. When ctx is done
+// or the consumer is closed, it waits for the running handlers and returns.
 //
-// Handle returns nil when the consumer was closed, else the error of ctx or what keeps the member
-// from its group for good.
+// If the handler returns nil, the job is acked. If it returns an error, the job is retried, or
+// dead-lettered after its final attempt, with the error as the reason. Wrap the error with
+// [RetryAfter] to set the delay, or with [Rejected] to skip retries. The handler may also settle
+// the job itself. If the lease is lost, the handler's context is canceled, and context.Cause
+// returns the reason.
+//
+// Handle returns nil if the consumer was closed. Otherwise it returns the error of ctx or a
+// permanent failure to join the group.
 func (q *QueueConsumer) Handle(ctx context.Context,
 	handle func(context.Context, *QueueMessage) error) error {
 	q.mu.Lock()
@@ -122,8 +124,7 @@ func (m *QueueMessage) handle(ctx context.Context,
 	}
 }
 
-// Rejected makes an error that Handle does not try again for: the message goes to the dead-letter
-// topic at once.
+// Rejected wraps err so that [QueueConsumer.Handle] dead-letters the job without retrying it.
 func Rejected(err error) error { return &rejection{err} }
 
 type rejection struct{ err error }
@@ -131,9 +132,8 @@ type rejection struct{ err error }
 func (r *rejection) Error() string { return r.err.Error() }
 func (r *rejection) Unwrap() error { return r.err }
 
-// RetryAfter makes an error that Handle tries again for after a delay; 0 and less leave that to the
-// topic's queue.backoff.ms. More than 7 days, as of a back-off that has grown for long, become 7
-// days.
+// RetryAfter wraps err so that [QueueConsumer.Handle] retries the job after the given delay. A
+// delay of 0 or less uses the topic's queue.backoff.ms. Delays are capped at 7 days.
 func RetryAfter(delay time.Duration, err error) error { return &retry{delay, err} }
 
 type retry struct {

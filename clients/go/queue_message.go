@@ -9,17 +9,16 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// QueueMessage is a record that is leased to this consumer: nobody else in the group gets it until
-// it is settled, or the consumer does not give a sign of life any more. Its methods may be called
-// from any goroutine.
+// QueueMessage is a job that is leased to this worker. No other worker in the group receives it
+// until it is settled (acked, nacked, rejected or released) or the lease expires. Its methods are
+// safe for concurrent use.
 type QueueMessage struct {
 	Record
 
-	// Attempt is how often the group has been given the message, with this time; 1 at first.
+	// Attempt is the number of this delivery attempt, starting at 1.
 	Attempt int
 
-	// Last says that this is the last delivery: when it fails, the message goes to the dead-letter
-	// topic.
+	// Last is true on the final attempt. If this attempt fails, the job is dead-lettered.
 	Last bool
 
 	consumer *QueueConsumer
@@ -36,41 +35,41 @@ type QueueMessage struct {
 	ended    func(error)
 }
 
-// ErrSettled says that a message was given another outcome before.
+// ErrSettled means that the job was already settled with a different outcome.
 var ErrSettled = errors.New("pulsemq: the message was already settled with a different outcome")
 
-// Ack says that the message is done. Like every outcome it is sent in the background, together with
-// others; Wait of what it returns tells when it is on the broker's disk.
+// Ack marks the job as done. Like all outcomes, acks are batched and sent in the background. Call
+// Wait on the result to block until the ack is durable.
 func (m *QueueMessage) Ack() *QueueOutcome { return m.settle(proto.SettlementAck, 0, "") }
 
-// Nack gives the message back, to be delivered again after a delay; 0 leaves that to the topic's
-// queue.backoff.ms. When its deliveries are used up it goes to the dead-letter topic, with the
-// reason. A delay below 0 or above 7 days is not sent and does not settle the message: Wait, and
-// QueueOnError, say ErrInvalidTimeout. Handle and Messages then give the message back, with the
-// topic's back-off, rather than acknowledge it, unless it is settled before.
+// Nack fails this attempt and schedules a retry after delay. A delay of 0 uses the topic's
+// queue.backoff.ms. After the final attempt, the job is dead-lettered with the given reason.
+//
+// If delay is negative or more than 7 days, the job is not settled, and Wait and [QueueOnError]
+// report [ErrInvalidTimeout]. Unless you then settle the job another way, Handle and Messages nack
+// it with the topic's backoff instead of acking it.
 func (m *QueueMessage) Nack(delay time.Duration, reason string) *QueueOutcome {
 	return m.settle(proto.SettlementNack, delay, reason)
 }
 
-// Reject says that the message can never be processed: it goes to the dead-letter topic, whatever
-// deliveries are left.
+// Reject dead-letters the job immediately, even if it has attempts left.
 func (m *QueueMessage) Reject(reason string) *QueueOutcome {
 	return m.settle(proto.SettlementReject, 0, reason)
 }
 
-// Release gives the message back as if it had not been delivered.
+// Release returns the job to the queue without counting the attempt.
 func (m *QueueMessage) Release() *QueueOutcome { return m.settle(proto.SettlementRelease, 0, "") }
 
-// Extend makes the lease begin anew; with 0 as long as it was. The consumer does that by itself
-// while the message is worked on; it is for those that need more at once than QueueAckTimeout: 100
-// ms to 24 hours. Anything else but 0 is not sent, and the lease stays as it is: Wait, and
-// QueueOnError, say ErrInvalidTimeout.
+// Extend renews the lease for d, or for its previous duration if d is 0. The consumer renews leases
+// automatically, so you need Extend only to get a lease longer than [QueueAckTimeout].
+//
+// A nonzero d must be between 100 ms and 24 hours. Otherwise the lease is unchanged, and Wait and
+// [QueueOnError] report [ErrInvalidTimeout].
 func (m *QueueMessage) Extend(d time.Duration) *QueueOutcome {
 	return m.settle(proto.SettlementExtend, d, "")
 }
 
-// Lost says why the message is not leased to this consumer any more although it was not settled;
-// nil while it is.
+// Lost returns the reason that this worker lost the job's lease, or nil if it has not lost it.
 func (m *QueueMessage) Lost() error {
 	m.consumer.mu.Lock()
 	defer m.consumer.mu.Unlock()
@@ -178,10 +177,10 @@ func (m *QueueMessage) lose(err error) {
 	}
 }
 
-// Settling is another name of QueueOutcome.
+// Settling is an alias for [QueueOutcome].
 type Settling = QueueOutcome
 
-// QueueOutcome is what becomes of a message, on its way to the broker.
+// QueueOutcome tracks an ack, nack or other outcome that is being sent to the broker.
 type QueueOutcome struct {
 	consumer *QueueConsumer
 	message  *QueueMessage // nil for records that nobody was handed
@@ -201,9 +200,9 @@ type QueueOutcome struct {
 	done    chan struct{} // made by who waits
 }
 
-// Wait waits until the broker has the outcome on disk. ErrLeaseLost says that the message was
-// somebody else's by then, or is delivered once more; another error that the outcome may or may not
-// have reached the broker.
+// Wait blocks until the outcome is durable on the broker. [ErrLeaseLost] means that the lease had
+// already ended, so the job has been or will be redelivered. After any other error, the outcome may
+// or may not have reached the broker.
 func (s *QueueOutcome) Wait(ctx context.Context) error {
 	s.consumer.mu.Lock()
 	if s.over {

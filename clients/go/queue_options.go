@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// QueueOption changes how a queue consumer takes part in its group.
+// A QueueOption configures [Client.NewQueueConsumer].
 type QueueOption func(*queueConfig)
 
 // queueConfig is what the options change.
@@ -30,84 +30,87 @@ func queueConfigDefault() queueConfig {
 	}
 }
 
-// QueueTopics are the topics to read. A topic that does not exist yet is read once it does.
+// QueueTopics sets the topics to consume. If a topic does not exist yet, the worker picks it up
+// when it is created.
 func QueueTopics(topics ...string) QueueOption {
 	return func(c *queueConfig) { c.topics = append(c.topics, topics...) }
 }
 
-// QueuePattern reads every topic whose whole name matches a regular expression, also those that
-// come later.
+// QueuePattern consumes every current and future topic whose entire name matches a regular
+// expression.
 func QueuePattern(pattern string) QueueOption {
 	return func(c *queueConfig) { c.pattern = pattern }
 }
 
-// QueueInstance makes a static member: a process that joins under the same name within the session
-// time-out takes the last one's place.
+// QueueInstance enables static membership. A process that joins with the same name within the
+// session timeout replaces the previous one.
 func QueueInstance(name string) QueueOption { return func(c *queueConfig) { c.instance = name } }
 
-// QueueClientName is shown to people who look at the group; by default it is that of ClientName.
+// QueueClientName sets the name shown for this worker in group descriptions. The default is the
+// [ClientName].
 func QueueClientName(name string) QueueOption {
 	return func(c *queueConfig) { c.clientName = name }
 }
 
-// QueueSessionTimeout is after how long without a sign of life the member is removed; 30 s by
-// default.
+// QueueSessionTimeout sets how long the broker waits for a heartbeat before it removes the worker
+// from the group. The default is 30 seconds.
 func QueueSessionTimeout(d time.Duration) QueueOption {
 	return func(c *queueConfig) { c.session = d }
 }
 
-// QueueConcurrency is how many messages Handle works on at a time; 1 by default.
+// QueueConcurrency sets how many handlers [QueueConsumer.Handle] runs at a time. The default is 1.
 func QueueConcurrency(n int) QueueOption { return func(c *queueConfig) { c.concurrency = n } }
 
-// QueuePrefetch is how many messages each broker leases to this consumer at a time, those that are
-// worked on included. By default the consumer finds out: it begins with as many as QueueConcurrency
-// says, and when they are quick to handle it has as many more as it handles in a tenth of a second,
-// so that none waits here for long while another member is idle. When the process dies each of them
-// counts as delivered, begun or not; but none that is on its last delivery waits behind another.
+// QueuePrefetch sets how many jobs each broker leases to this worker at a time, including running
+// ones. By default, the worker leases [QueueConcurrency] jobs plus about 100 ms of work, so that
+// jobs do not sit in its buffer while other workers are idle.
+//
+// If the process crashes, every leased job uses up an attempt, even if it had not started. For that
+// reason, a job on its final attempt never waits in the buffer behind other jobs.
 func QueuePrefetch(n int) QueueOption { return func(c *queueConfig) { c.prefetch = n } }
 
-// QueueOnDemand leases nothing ahead: only as many messages as calls of Poll and PollBatch wait
-// for, however many are worked on. It costs a round trip for each call, and is for gateways, whose
-// workers may never ask again. It takes the place of QueuePrefetch.
+// QueueOnDemand disables prefetching and overrides [QueuePrefetch]. Jobs are leased only for Poll
+// and PollBatch calls that are waiting, which costs a round trip per call. It is intended for
+// gateways whose workers may never poll again.
 func QueueOnDemand() QueueOption { return func(c *queueConfig) { c.onDemand = true } }
 
-// QueueAckTimeout is how long the broker waits for a sign of life about a message before it gives
-// it to somebody else; the topic's queue.ack.timeout.ms by default. Leases of messages that are
-// worked on are extended by themselves.
+// QueueAckTimeout sets the lease duration: how long the broker waits to hear about a job before it
+// redelivers it. The worker renews the leases of running jobs automatically. The default is the
+// topic's queue.ack.timeout.ms.
 func QueueAckTimeout(d time.Duration) QueueOption {
 	return func(c *queueConfig) { c.ackTimeout = d }
 }
 
-// QueueHandleTimeout is how long a message may be worked on; 1 hour by default. Then its lease is
-// not extended any more: when it is over the handler's context ends, and somebody else gets the
-// message. A handler that hangs does not keep it for ever.
+// QueueHandleTimeout limits how long one job may run, so that a hung handler cannot hold it
+// forever. After this time, the lease is no longer renewed. When the lease expires, the handler's
+// context is canceled and the job is redelivered. The default is 1 hour.
 func QueueHandleTimeout(d time.Duration) QueueOption {
 	return func(c *queueConfig) { c.handleMax = d }
 }
 
-// QueueHandleMax is another name of QueueHandleTimeout.
+// QueueHandleMax is another name for [QueueHandleTimeout].
 func QueueHandleMax(d time.Duration) QueueOption { return QueueHandleTimeout(d) }
 
-// QueueStart is where the group begins in a partition that it has not begun; StartEarliest by
-// default. StartLatest is about what there is when the member is made: topics and partitions that
-// come later are read from their first record.
+// QueueStart sets where the group starts in a partition that it has never consumed. The default is
+// [StartEarliest]. [StartLatest] applies only to partitions that exist when the worker is created;
+// later topics and partitions are read from the beginning.
 func QueueStart(at Start) QueueOption {
 	return func(c *queueConfig) { c.start, c.startNone = at, false }
 }
 
-// QueueStartNone stops a partition that the group has not begun, and tells it by a PartitionError
-// with ErrNoOffset.
+// QueueStartNone stops any partition that the group has never consumed and reports a
+// [PartitionError] that wraps [ErrNoOffset].
 func QueueStartNone() QueueOption { return func(c *queueConfig) { c.startNone = true } }
 
-// QueueAtMostOnce acknowledges messages before they are handed out: one that is lost with the
-// process never comes again, and none comes twice. Without it each message comes at least once.
+// QueueAtMostOnce acks each job before handing it to the application. If the worker crashes, the
+// job is lost instead of redelivered. By default, delivery is at least once.
 func QueueAtMostOnce() QueueOption { return func(c *queueConfig) { c.atMostOnce = true } }
 
-// QueueOnError is called with a message whose lease was lost (ErrLeaseLost), whose outcome may not
-// have reached the broker, whose Nack or Extend was not sent because of its time
-// (ErrInvalidTimeout), or that is dead and has no dead-letter topic to go to
-// (ErrNoDeadLetterTopic), and with what Handle has to tell about a partition, which is a
-// PartitionError and has no message. Calls come one at a time.
+// QueueOnError sets a callback for background errors. Calls never overlap. The callback receives
+// the job when its lease was lost ([ErrLeaseLost]), when its outcome may not have reached the
+// broker, when Nack or Extend was given an invalid duration ([ErrInvalidTimeout]), and when it
+// failed permanently without a dead-letter topic ([ErrNoDeadLetterTopic]). For a [PartitionError]
+// that Handle encounters, the job is nil.
 func QueueOnError(f func(*QueueMessage, error)) QueueOption {
 	return func(c *queueConfig) { c.onError = f }
 }

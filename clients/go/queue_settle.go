@@ -188,8 +188,9 @@ func (t *settler) fail(err error) {
 	}
 }
 
-// ErrNoDeadLetterTopic says that a message is dead and stays where it lies, because its topic has
-// no dead-letter topic: nobody in the group gets it any more. Admin.DescribeQueue tells its place.
+// ErrNoDeadLetterTopic means that a job failed permanently and its topic has no dead-letter topic.
+// The job stays in the topic but is no longer delivered to the group. [Admin.DescribeQueue] reports
+// its offset.
 var ErrNoDeadLetterTopic = errors.New("pulsemq: the job failed permanently, and no dead-letter topic is configured (dead.letter.topic)")
 
 // deadInPlace has the program told that a message is dead, and the log of its client once for each

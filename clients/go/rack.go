@@ -11,10 +11,9 @@ import (
 // followerPause is how long a partition is read from its leader after its follower has failed.
 const followerPause = 5 * time.Second
 
-// ConsumerRack has the consumer read from a replica on a broker with this broker.rack where there
-// is one, which saves traffic between zones. A follower learns what is committed with the next
-// batch, or within 200 ms, so records may come that much later. While it is down or behind, the
-// leader is read.
+// ConsumerRack prefers replicas on brokers whose broker.rack matches, which reduces cross-zone
+// traffic. Reading from a follower can add up to 200 ms of latency. The consumer falls back to the
+// leader while the follower is down or lagging.
 func ConsumerRack(rack string) ConsumerOption { return func(c *consumerConfig) { c.rack = rack } }
 
 // source is subscriber.leader, or the follower that stands in for the leader.

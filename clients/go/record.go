@@ -6,18 +6,18 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// TimestampType says whose clock a record's time comes from.
+// TimestampType identifies whose clock set a message's timestamp.
 type TimestampType = proto.TimestampType
 
-// The types of timestamps.
+// These are the timestamp types.
 const (
-	TimestampCreate = proto.TimestampCreate // the producer's
-	TimestampAppend = proto.TimestampAppend // the broker's, at append
+	TimestampCreate = proto.TimestampCreate // set by the producer
+	TimestampAppend = proto.TimestampAppend // set by the broker when it stored the message
 )
 
-// Record is a message as a consumer reads it. Its bytes are never written over: it may be kept, and
-// then keeps the chunk alive that it came in (up to about 1 MiB). Clone a record that is to live
-// long.
+// Record is a consumed message. Unless [ConsumerReuse] is set, its bytes are never overwritten, so
+// you can keep it. A retained Record pins the buffer that it arrived in (up to about 1 MiB); use
+// [Record.Clone] for long-lived ones.
 type Record struct {
 	Topic         string
 	Partition     uint32
@@ -30,7 +30,7 @@ type Record struct {
 	Headers       []Header
 }
 
-// Clone copies the record with all its bytes.
+// Clone returns a deep copy of the record.
 func (r *Record) Clone() Record {
 	c := *r
 	c.Key, c.Value = clone(r.Key), clone(r.Value)

@@ -12,21 +12,21 @@ import (
 	"github.com/pulsemq/pulsemq/proto/reply"
 )
 
-// The headers of requests and replies. They are not reserved, so that any client can take either
-// side.
+// These headers implement request/reply. They are not reserved, so any client can act as requester
+// or responder.
 const (
-	HeaderReplyTo        = reply.HeaderTopic         // of a request: the topic for its reply
-	HeaderReplyPartition = reply.HeaderPartition     // and the partition, in decimal
-	HeaderCorrelationID  = reply.HeaderCorrelationID // of a request, repeated by its reply
-	HeaderReplyError     = reply.HeaderError         // of a reply: why the request has failed
+	HeaderReplyTo        = reply.HeaderTopic         // request: the topic for the reply
+	HeaderReplyPartition = reply.HeaderPartition     // request: the reply partition, in decimal
+	HeaderCorrelationID  = reply.HeaderCorrelationID // request: an ID that the reply repeats
+	HeaderReplyError     = reply.HeaderError         // reply: why the request failed
 )
 
-// ReplyError is what a responder has answered in place of a value.
+// ReplyError is an error that a responder returned instead of a value.
 type ReplyError struct{ Text string }
 
 func (e *ReplyError) Error() string { return "pulsemq: the request failed: " + e.Text }
 
-// Requester sends requests and waits for their replies. It is safe for use by many goroutines.
+// Requester sends requests and waits for their replies. It is safe for concurrent use.
 type Requester struct {
 	producer *Producer
 	consumer *Consumer
@@ -38,9 +38,9 @@ type Requester struct {
 	inbox *reply.Inbox[chan Record]
 }
 
-// NewRequester makes a requester whose replies come through a topic, of which it reads one
-// partition. Any number of requesters may share the topic; each passes over the replies to others.
-// ctx bounds only this call.
+// NewRequester creates a requester that receives its replies on one partition of replyTopic. Any
+// number of requesters can share the topic, and each skips the others' replies. ctx applies only to
+// this call.
 func (c *Client) NewRequester(ctx context.Context, replyTopic string,
 	options ...ProducerOption) (*Requester, error) {
 	t, err := c.cluster.Refresh(ctx, replyTopic)
@@ -65,9 +65,9 @@ func (c *Client) NewRequester(ctx context.Context, replyTopic string,
 	return r, nil
 }
 
-// Request sends a message and returns the first reply to it, or a *ReplyError. ctx has to have a
-// deadline: then the request expires, in place of its own TTL or ExpiresAt, so that nobody begins
-// to work on it. After an error of ctx it may have been worked on.
+// Request sends a message and returns the first reply, or a [*ReplyError]. ctx must have a
+// deadline. The deadline replaces the message's TTL or ExpiresAt, so that no responder starts the
+// request afterward. If ctx is done first, the request may still have been processed.
 func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 	deadline, has := ctx.Deadline()
 	if !has {
@@ -150,7 +150,7 @@ func (r *Requester) read() {
 	}
 }
 
-// Close ends the requests that wait, with ErrClosed.
+// Close fails all pending requests with [ErrClosed].
 func (r *Requester) Close() error {
 	err := r.consumer.Close()
 	r.producer.abandon()

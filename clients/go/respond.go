@@ -8,15 +8,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto/reply"
 )
 
-// Responder makes a handler for QueueConsumer.Handle that answers the requests of a Requester. A
-// request is acknowledged when its reply is stored, so after a crash respond may see it again.
+// Responder returns a handler for [QueueConsumer.Handle] that replies to a [Requester]. A request
+// is acked once its reply is stored, so respond may see it again after a crash.
 //
-// The context of respond ends at the request's deadline. Its error goes to the requester as text,
-// but one of RetryAfter has the request delivered again, and one of Rejected also rejects it. A
-// reply that is too large for its topic becomes an error.
+// The context passed to respond expires at the request's deadline. An error from respond is sent to
+// the requester as text, as is the error for an oversized reply. A [RetryAfter] error retries the
+// request instead, and a [Rejected] error also rejects it.
 //
-// A request that wants its reply elsewhere than in the topics given is rejected: who may send
-// requests could otherwise write wherever this producer may.
+// A request whose reply topic is not one of the given topics is rejected. Otherwise, anyone who can
+// send requests could write to any topic that this producer can.
 func (p *Producer) Responder(respond func(context.Context, *Record) ([]byte, error),
 	replyTopic string, more ...string) func(context.Context, *QueueMessage) error {
 	allowed := append([]string{replyTopic}, more...)

@@ -6,28 +6,28 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Durability says how safe an acknowledged message is.
+// Durability is the guarantee that an acknowledgment gives.
 type Durability = proto.Durability
 
-// The levels of durability. The topic's setting "durability" chooses one; the result names the one
-// that was reached.
+// These are the durability levels. The topic setting "durability" selects one, and [Result] reports
+// the level reached.
 const (
 	DurabilityNone  = proto.DurabilityNone  // accepted in memory
-	DurabilityBatch = proto.DurabilityBatch // written; synced within flush.ms or flush.bytes
-	DurabilitySync  = proto.DurabilitySync  // synced to disk, on a majority when replicated
+	DurabilityBatch = proto.DurabilityBatch // written; fsynced within flush.ms or flush.bytes
+	DurabilitySync  = proto.DurabilitySync  // fsynced, on a majority of replicas if replicated
 )
 
-// OffsetUnknown is the offset of a message that is stored, but so long ago that the broker no
-// longer knows where.
+// OffsetUnknown is reported for a message whose offset the broker does not know, such as a retry of
+// one that was stored long ago.
 const OffsetUnknown int64 = -1
 
-// Result says where a message was stored.
+// Result describes where a message was stored.
 type Result struct {
 	Topic      string
 	Partition  uint32
 	Offset     int64     // OffsetUnknown only when Duplicate or Scheduled
-	Timestamp  time.Time // the message's own time, or the broker's when the topic says so
+	Timestamp  time.Time // the producer's or the broker's time, depending on the topic
 	Durability Durability
-	Duplicate  bool // an earlier try, or a message with its ID, is stored at Offset
-	Scheduled  bool // it waits for its time, and has no partition and offset yet
+	Duplicate  bool // an earlier attempt, or a message with the same ID, is at Offset
+	Scheduled  bool // the message is delayed and has no partition or offset yet
 }

@@ -12,53 +12,56 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// CatchUp says what a recurring schedule delivers of the times that passed in a downtime.
+// CatchUp determines which runs a recurring schedule delivers after it missed some during downtime.
 type CatchUp = proto.CatchUp
 
-// The ways to catch up.
+// These are the catch-up policies.
 const (
-	CatchUpLatest = proto.CatchUpLatest // the last of them; the default
-	CatchUpAll    = proto.CatchUpAll    // each of them, in order
-	CatchUpNone   = proto.CatchUpNone   // nothing that is more than 10 seconds late
+	CatchUpLatest = proto.CatchUpLatest // only the most recent run (the default)
+	CatchUpAll    = proto.CatchUpAll    // every missed run, in order
+	CatchUpNone   = proto.CatchUpNone   // no run that is more than 10 seconds late
 )
 
-// Schedule delivers a message at each time of a cron expression, once in the whole cluster. Its
-// records have that time as their Timestamp, and the schedule's name in the header mq-schedule.
+// Schedule delivers a message on a cron schedule, once per run across the whole cluster. Each
+// message has the scheduled time as its Timestamp and the schedule's name in the mq-schedule
+// header.
 type Schedule struct {
-	Name     string // unique in its topic
-	Cron     string // five fields, six with seconds first, or one such as @daily
+	Name     string // unique within the topic
+	Cron     string // five fields, six with leading seconds, or a shortcut such as @daily
 	TimeZone string // an IANA name such as Europe/Berlin; empty is UTC
 	CatchUp  CatchUp
-	// Message is what is delivered, and to which Topic. Of its attributes only Priority may be set.
+	// Message is the message to deliver, including its Topic. Its ID, delivery time and expiration
+	// must not be set; its Priority may be.
 	Message Message
-	Next    time.Time // said by the broker
+	Next    time.Time // the next run, set by the broker
 }
 
-// Scheduled is what waits to be delivered to a topic.
+// Scheduled describes a topic's delayed messages and recurring schedules.
 type Scheduled struct {
-	// Waiting counts the messages and Bytes is about what they take. While CancelsPending is not 0,
-	// both may include cancelled ones.
+	// Waiting is the number of delayed messages, and Bytes is their approximate size. While
+	// CancelsPending is nonzero, both may include canceled messages.
 	Waiting, Bytes int64
 	CancelsPending int
 
-	Next      time.Time  // when the first message from this page on is due; zero without one
-	Messages  []Message  // in the order of their DeliverAt; never a cancelled one
-	Cursor    []byte     // names the next page; empty on the last
-	Schedules []Schedule // by name, on the first page
+	Next      time.Time  // when the first message on or after this page is due; zero if none
+	Messages  []Message  // sorted by DeliverAt; excludes canceled messages
+	Cursor    []byte     // identifies the next page; empty on the last page
+	Schedules []Schedule // sorted by name; only on the first page
 
-	// Messages that fell due are not listed while they are on their way to the topic. They have
-	// arrived once a first page has neither a TransitFrom nor a Next up to this TransitTo. Both are
-	// zero when none is on its way.
+	// TransitFrom and TransitTo cover the due messages that are being moved to the topic and are
+	// therefore not listed. Both are zero if there are none. Those messages have arrived once a
+	// later first page has neither a TransitFrom nor a Next at or before this TransitTo.
 	TransitFrom, TransitTo time.Time
 }
 
-// CancelByKey cancels the scheduled messages with one of up to 1,000 keys that were acknowledged
-// before the call and are not due yet. It does not tell whether there were any.
+// CancelByKey cancels the delayed messages that have one of the given keys (up to 1,000). It
+// affects only messages that were acknowledged before the call and are not due yet. It does not
+// report whether any matched.
 func (a *Admin) CancelByKey(ctx context.Context, topic string, keys ...[]byte) error {
 	return cancelScheduled(ctx, a, topic, false, keys)
 }
 
-// CancelByID is CancelByKey for the ids of messages.
+// CancelByID is like [Admin.CancelByKey], but matches message IDs.
 func (a *Admin) CancelByID(ctx context.Context, topic string, ids ...string) error {
 	return cancelScheduled(ctx, a, topic, true, ids)
 }
@@ -77,8 +80,9 @@ func cancelScheduled[T string | []byte](ctx context.Context, a *Admin, topic str
 	return err
 }
 
-// SetSchedule adds or replaces a recurring schedule, and returns its next time. That stays as it is
-// when Cron and TimeZone do, so every instance of an application may set it at its start.
+// SetSchedule creates or replaces a recurring schedule and returns its next run time. That time is
+// unchanged if Cron and TimeZone are, so every instance of an application can call SetSchedule at
+// startup.
 func (a *Admin) SetSchedule(ctx context.Context, s Schedule) (next time.Time, err error) {
 	m := &s.Message
 	var attributes attributeHeaders
@@ -106,7 +110,7 @@ func (a *Admin) SetSchedule(ctx context.Context, s Schedule) (next time.Time, er
 	return time.UnixMilli(answer.NextDueMs), nil
 }
 
-// DeleteSchedule ends a recurring schedule, and says whether there was one.
+// DeleteSchedule deletes a recurring schedule and reports whether it existed.
 func (a *Admin) DeleteSchedule(ctx context.Context, topic, name string) (existed bool, err error) {
 	if used, err := a.schedules(ctx, topic); !used {
 		return false, err
@@ -118,9 +122,9 @@ func (a *Admin) DeleteSchedule(ctx context.Context, topic, name string) (existed
 	return err == nil && answer.Existed, err
 }
 
-// DescribeScheduled says what waits for a topic, with up to limit messages, at most 1,000, from a
-// Cursor on; nil is the first page. A limit of 0 needs no right to consume, and shows no keys,
-// values or headers, of schedules neither.
+// DescribeScheduled returns a topic's schedules and a page of up to limit (at most 1,000) delayed
+// messages. Pass a nil cursor for the first page. A limit of 0 does not require the consume
+// permission and omits all keys, values and headers, including those of schedules.
 func (a *Admin) DescribeScheduled(ctx context.Context, topic string, limit int,
 	cursor []byte) (Scheduled, error) {
 	if used, err := a.schedules(ctx, topic); !used {

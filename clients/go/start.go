@@ -14,27 +14,28 @@ const (
 	startTime
 )
 
-// Start is a place in a partition. The zero value is the earliest record.
+// Start is a position in a partition. The zero value is the oldest retained message.
 type Start struct {
 	kind   startKind
 	offset int64
 	ms     int64
 }
 
-// StartEarliest is the first record that the partition still keeps.
+// StartEarliest returns the position of the oldest retained message.
 func StartEarliest() Start { return Start{} }
 
-// StartLatest is behind the last record: only what comes from now on.
+// StartLatest returns the position after the newest message, so that only new messages are read.
 func StartLatest() Start { return Start{kind: startLatest} }
 
-// StartOffset is an offset; at the end of the log the consumer waits there for the next record.
+// StartOffset returns the position of an offset. At the end of the log, the consumer waits for the
+// next message.
 func StartOffset(offset int64) Start { return Start{kind: startOffset, offset: offset} }
 
-// StartTime is the first record whose time is at or after t, exact to the record. When there is
-// none it is the end.
+// StartTime returns the position of the first message whose timestamp is at or after t, or the end
+// of the partition if there is none.
 func StartTime(t time.Time) Start { return Start{kind: startTime, ms: t.UnixMilli()} }
 
-// String says the place in words.
+// String describes the position.
 func (s Start) String() string {
 	switch s.kind {
 	case startLatest:

@@ -7,105 +7,104 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// TopicID tells a topic from a deleted namesake.
+// TopicID distinguishes a topic from a deleted one that had the same name.
 type TopicID [16]byte
 
-// String is the id in hexadecimal digits.
+// String returns the ID in hexadecimal.
 func (id TopicID) String() string { return hex.EncodeToString(id[:]) }
 
-// TopicSpec is what CreateTopic creates.
+// TopicSpec describes a topic for [Admin.CreateTopic].
 type TopicSpec struct {
 	Name       string
-	Partitions uint32            // 0 takes the broker's default
-	Replicas   uint16            // 0 takes the broker's default
+	Partitions uint32            // 0 uses the broker's default
+	Replicas   uint16            // 0 uses the broker's default
 	Config     map[string]string // settings that differ from the broker's defaults
 
-	// ValidateOnly checks everything and creates nothing.
+	// ValidateOnly checks the request without creating the topic.
 	ValidateOnly bool
 }
 
-// TopicChange is what AlterTopic changes; all of it or nothing.
+// TopicChange lists the changes that [Admin.AlterTopic] applies atomically.
 type TopicChange struct {
 	Set        map[string]string // settings to change
-	Unset      []string          // settings that go back to the broker's default
-	Partitions uint32            // the new number of partitions, more than now; 0 leaves it
+	Unset      []string          // settings to reset to the broker's defaults
+	Partitions uint32            // the new, higher partition count; 0 keeps the current one
 
-	// ValidateOnly checks everything and changes nothing.
+	// ValidateOnly checks the change without applying it.
 	ValidateOnly bool
 }
 
-// Topic is a topic as the list shows it.
+// Topic summarizes a topic.
 type Topic struct {
 	Name       string
 	ID         TopicID
-	Partitions []TopicPartition // by their number
+	Partitions []TopicPartition // sorted by partition number
 }
 
-// TopicPartition is where a partition lives.
+// TopicPartition describes a partition's leader and replicas.
 type TopicPartition struct {
 	Number      uint32
-	Leader      uint32 // node id; 0 when there is none now
+	Leader      uint32 // node ID; 0 if there is no leader
 	LeaderEpoch int32  // -1 when unknown
 	Replicas    []uint32
 }
 
-// TopicDescription is everything there is to know about a topic.
+// TopicDescription describes a topic's partitions and settings.
 type TopicDescription struct {
 	Name       string
 	ID         TopicID
 	Replicas   uint16
-	Partitions []PartitionDescription // by their number
-	Config     []ConfigEntry          // by their key
+	Partitions []PartitionDescription // sorted by partition number
+	Config     []ConfigEntry          // sorted by key
 }
 
-// PartitionDescription is a partition with its offsets. Err says why its leader could not be asked;
-// the offsets are then -1.
+// PartitionDescription describes a partition and its offsets. If its leader could not be queried,
+// Err holds the reason and the offsets are -1.
 type PartitionDescription struct {
 	TopicPartition
-	LogStartOffset int64 // the first record still kept
+	LogStartOffset int64 // the oldest retained offset
 	HighWatermark  int64 // one more than the last offset that consumers may see
-	LogEndOffset   int64 // the next offset to be given out
+	LogEndOffset   int64 // the next offset to be assigned
 	SizeBytes      uint64
-	Storage        *PartitionStorage // nil when the broker does not tell
+	Storage        *PartitionStorage // nil if the broker does not report it
 	Err            error
 }
 
-// PartitionStorage is how whole a partition's stored records are known to be.
+// PartitionStorage describes the integrity of a partition's stored data.
 type PartitionStorage struct {
-	// VerifiedSince is a moment: all that was sealed then has been read again and verified after
-	// it. Zero when unknown.
+	// VerifiedSince is a time such that all data sealed by then has since been verified. It is zero
+	// if unknown.
 	VerifiedSince time.Time
-	// Verifying says that a VerifyTopic has not ended yet.
+	// Verifying is true while a check started by [Admin.VerifyTopic] is running.
 	Verifying bool
-	// SealedBytes is what a verification reads.
+	// SealedBytes is the amount of data that a verification reads.
 	SealedBytes uint64
-	// DamagesTotal is how many damaged ranges are known; more than are listed when there are very
-	// many.
+	// DamagesTotal is the number of known corrupt ranges. It can exceed len(Damages).
 	DamagesTotal uint32
 	Damages      []StoredDamage // in ascending order
 }
 
-// StoredDamage is a range of records that the broker's disk lost. A consumer is told
-// ErrCorruptRecord there.
+// StoredDamage is a range of messages that are corrupt on the broker's disk. A consumer that
+// reaches it gets [ErrCorruptRecord].
 type StoredDamage struct {
 	Base, Next int64     // the offsets, [Base, Next)
-	Found      time.Time // when the broker met it since its last start
-	// that should hold them, in the broker's data folder; empty when it is not known
+	Found      time.Time // when the broker detected it, since its last startup
+	// File is the affected file in the broker's data directory, or "" if unknown.
 	File string
-	Text string // what is wrong; for people
+	Text string // a human-readable description
 }
 
-// Verification is what VerifyTopic set going in one partition, or why not.
+// Verification is the result of starting [Admin.VerifyTopic] in one partition.
 type Verification struct {
 	Partition   uint32
-	SealedBytes uint64 // that are read
+	SealedBytes uint64 // bytes to be verified
 	Err         error
 }
 
-// ConfigSource says where a setting's value comes from.
+// ConfigSource identifies where a setting's value comes from.
 type ConfigSource = proto.ConfigSource
 
-// The sources of settings.
+// These are the sources of settings.
 const (
 	ConfigSourceDefault = proto.ConfigSourceDefault // the broker's default
 	ConfigSourceTopic   = proto.ConfigSourceTopic   // set on the topic
@@ -119,34 +118,35 @@ type ConfigEntry struct {
 	Doc    string
 }
 
-// OffsetSpec names the offsets that ListOffsets finds.
+// OffsetSpec selects the offset that [Admin.ListOffsets] looks up.
 type OffsetSpec struct {
 	kind proto.OffsetKind
 	ms   int64
 }
 
-// OffsetEarliest is the first record still kept.
+// OffsetEarliest selects the oldest retained message.
 func OffsetEarliest() OffsetSpec { return OffsetSpec{kind: proto.OffsetKindEarliest} }
 
-// OffsetLatest is the high watermark: where the next visible record will be.
+// OffsetLatest selects the high watermark, which is the offset of the next message to become
+// visible.
 func OffsetLatest() OffsetSpec { return OffsetSpec{kind: proto.OffsetKindLatest} }
 
-// OffsetAtTime is the first record whose time is at or after t.
+// OffsetAtTime selects the first message whose timestamp is at or after t.
 func OffsetAtTime(t time.Time) OffsetSpec {
 	return OffsetSpec{kind: proto.OffsetKindTimestamp, ms: t.UnixMilli()}
 }
 
-// OffsetMaxTimestamp is the record with the highest time, the first of several.
+// OffsetMaxTimestamp selects the first message with the highest timestamp.
 func OffsetMaxTimestamp() OffsetSpec { return OffsetSpec{kind: proto.OffsetKindMaxTimestamp} }
 
-// PartitionOffset is what ListOffsets found in one partition.
+// PartitionOffset is the result of [Admin.ListOffsets] for one partition.
 type PartitionOffset struct {
 	Partition   uint32
 	Offset      int64     // -1 when no record matches
-	Timestamp   time.Time // of the record, for OffsetAtTime and OffsetMaxTimestamp; else zero
+	Timestamp   time.Time // set only for OffsetAtTime and OffsetMaxTimestamp
 	LeaderEpoch int32     // -1 when no record matches
 	Err         error
 }
 
-// Found reports whether there is such an offset.
+// Found reports whether a matching offset exists.
 func (o PartitionOffset) Found() bool { return o.Err == nil && o.Offset >= 0 }

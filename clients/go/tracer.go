@@ -5,27 +5,27 @@ import (
 	"time"
 )
 
-// Tracer is told what a client's producers and consumers do. Package otel has one for
+// A Tracer observes a client's producers and consumers. Package otel implements it for
 // OpenTelemetry. Its methods and the functions that they return are called from several goroutines,
 // and must neither block nor call the client.
 type Tracer interface {
-	// Send is called before a message is taken. It returns the headers to send in place of the
-	// message's own, and a function that gets the result.
+	// Send is called before a message is buffered. It returns the headers that replace the
+	// message's own, and a function that receives the result.
 	Send(ctx context.Context, m *Message) ([]Header, func(Result, error))
 
-	// Receive is called with the records that a poll of a Consumer or GroupConsumer has waited for
-	// since began. They are of one partition; group is empty for a Consumer.
+	// Receive is called with the result of a Consumer or GroupConsumer poll that started at began.
+	// The records are from one partition. For a Consumer, group is empty.
 	Receive(ctx context.Context, group string, began time.Time, records []Record)
 
-	// Process is called before the function of QueueConsumer.Handle, which gets the context.
+	// Process is called before a QueueConsumer.Handle handler, which gets the returned context.
 	Process(ctx context.Context, group string, r *Record) (context.Context, func(error))
 
-	// Settle is called when a message of a queue group gets an outcome, such as "ack". The function
-	// gets the broker's answer.
+	// Settle is called when a job gets an outcome, such as "ack". The returned function receives
+	// the broker's response.
 	Settle(group string, r *Record, outcome string) func(error)
 }
 
-// ClientTracer traces all producers and consumers of the client; by default nothing is traced.
+// ClientTracer traces all of the client's producers and consumers. Tracing is off by default.
 func ClientTracer(t Tracer) ClientOption { return func(c *clientConfig) { c.tracer = t } }
 
 func (p *Producer) sendTraced(ctx context.Context, m *Message, done func(Result, error)) error {

@@ -1,10 +1,10 @@
-// Package otel makes spans and metrics of OpenTelemetry for a PulseMQ client:
+// Package otel records OpenTelemetry spans and metrics for a PulseMQ client:
 //
 //	tracer, err := otel.New(otel.Options{})
 //	client, err := pulsemq.Connect(ctx, brokers, pulsemq.ClientTracer(tracer))
 //
-// A message carries the context of its send span in the headers traceparent and tracestate, and the
-// spans of its consumers link to that.
+// Each message carries its send span's context in the traceparent and tracestate headers. Consumer
+// spans link to that span.
 package otel
 
 import (
@@ -32,7 +32,7 @@ const (
 	linksMax = 128
 )
 
-// Options makes a Tracer. The zero value takes the global providers and W3C Trace Context.
+// Options configures a [Tracer]. The zero value uses the global providers and W3C Trace Context.
 type Options struct {
 	Traces     trace.TracerProvider
 	Metrics    metric.MeterProvider
@@ -42,7 +42,7 @@ type Options struct {
 	ContinueTrace bool
 }
 
-// Tracer is a pulsemq.Tracer.
+// Tracer implements [pulsemq.Tracer] with OpenTelemetry.
 type Tracer struct {
 	options                    Options
 	spans                      trace.Tracer
@@ -52,7 +52,7 @@ type Tracer struct {
 
 var _ pulsemq.Tracer = (*Tracer)(nil)
 
-// New fails when the provider of metrics refuses an instrument.
+// New creates a Tracer. It fails if the meter provider cannot create an instrument.
 func New(o Options) (*Tracer, error) {
 	if o.Traces == nil {
 		o.Traces = global.GetTracerProvider()
@@ -74,7 +74,7 @@ func New(o Options) (*Tracer, error) {
 	return t, errors.Join(errs[:]...)
 }
 
-// Send makes the span "send TOPIC", which lasts until the message has its result.
+// Send starts the span "send TOPIC", which ends when the message is acknowledged or fails.
 func (t *Tracer) Send(ctx context.Context, m *pulsemq.Message) ([]pulsemq.Header,
 	func(pulsemq.Result, error)) {
 	op := operation{name: typeSend, kind: typeSend, topic: m.Topic, began: time.Now()}
@@ -89,7 +89,7 @@ func (t *Tracer) Send(ctx context.Context, m *pulsemq.Message) ([]pulsemq.Header
 	}
 }
 
-// Receive makes the span "receive TOPIC".
+// Receive records the span "receive TOPIC".
 func (t *Tracer) Receive(ctx context.Context, group string, began time.Time,
 	records []pulsemq.Record) {
 	first := &records[0]
@@ -102,8 +102,8 @@ func (t *Tracer) Receive(ctx context.Context, group string, began time.Time,
 	t.consumed.Add(ctx, int64(len(records)), op.end(ctx, t.operationTime, nil))
 }
 
-// Process makes the span "process TOPIC". QueueConsumer.Handle calls it; a program that polls calls
-// it around its work on a record.
+// Process starts the span "process TOPIC". QueueConsumer.Handle calls it automatically. An
+// application that polls should call it around the processing of each message.
 func (t *Tracer) Process(ctx context.Context, group string, r *pulsemq.Record) (context.Context,
 	func(error)) {
 	op := operation{name: typeProcess, kind: typeProcess, group: group}
@@ -111,7 +111,8 @@ func (t *Tracer) Process(ctx context.Context, group string, r *pulsemq.Record) (
 	return ctx, func(err error) { op.end(ctx, t.processTime, err) }
 }
 
-// Settle makes a span such as "ack TOPIC". A message of a queue group counts as consumed here.
+// Settle starts a span such as "ack TOPIC". A queue group's job is counted as consumed at this
+// point.
 func (t *Tracer) Settle(group string, r *pulsemq.Record, outcome string) func(error) {
 	op := operation{name: outcome, kind: typeSettle, group: group}
 	ctx := t.startOn(context.Background(), &op, r, trace.SpanKindClient)
