@@ -57,7 +57,7 @@ func (p *program) read(output *bufio.Reader) {
 		if answer, ok := p.waiting.LoadAndDelete(id); ok {
 			answer.(chan line.Fields) <- line.Parse(fields)
 		} else {
-			fmt.Fprint(os.Stderr, "the adapter says: ", text)
+			fmt.Fprint(os.Stderr, "adapter: ", text)
 		}
 	}
 }

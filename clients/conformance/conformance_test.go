@@ -38,23 +38,23 @@ func TestPitfallsNameScenarios(t *testing.T) {
 	names := regexp.MustCompile(`\w+/[\w-]+`).FindAllString(strings.Join(rows, ""), -1)
 	for _, name := range names {
 		if !slices.ContainsFunc(scenarios(), func(s scenario) bool { return s.name == name }) {
-			t.Errorf("the README names %s, which is no scenario", name)
+			t.Errorf("the README names %s, which is not a scenario", name)
 		}
 	}
 }
 
 // Each title is what the runner has to complain of.
 const wrongScenarios = `
-== value: values=two is wanted
+== value: expected values=two
 ref create_topic partitions=1
 ref send values=one
 ref log -> values=two
-== error: there is UNKNOWN_TOPIC
+== error: unexpected error UNKNOWN_TOPIC
 ref send values=one
-== fault: has happened 0 times
+== fault: was triggered 0 times
 a connect
 a fault command=PRODUCE do=drop-after
-== waits: it does not wait
+== waits: expected the request to be pending
 ref create_topic partitions=1
 ref send values=one
 a connect

@@ -1,4 +1,4 @@
-// Conformance runs the scenarios against one SDK; the README says how.
+// Conformance runs the conformance scenarios against one SDK. See README.md for usage.
 package main
 
 import (
@@ -21,7 +21,7 @@ import (
 const sideBySide = 16
 
 func main() {
-	sdk := flag.String("sdk", "go", "whose adapter the command behind -- is")
+	sdk := flag.String("sdk", "go", "the SDK to test; its adapter command follows --")
 	only := flag.String("run", "", "run only the scenarios whose name matches")
 	verbose := flag.Bool("v", false, "print the steps of scenarios that pass, too")
 	write := flag.Bool("write", false, "record the results and write docs/sdks.md")
@@ -34,7 +34,7 @@ func main() {
 
 func conform(sdk string, command []string, only string, verbose, write bool) error {
 	if !slices.Contains(sdks, sdk) || (sdk == "go") != (len(command) == 0) {
-		return fmt.Errorf("-sdk is one of %v; all but go need their adapter behind --", sdks)
+		return fmt.Errorf("-sdk must be one of %v; every SDK except go needs an adapter command after --", sdks)
 	}
 	pattern, err := regexp.Compile(only)
 	if err != nil {
@@ -114,7 +114,7 @@ func (k *kit) runAll(tested adapter, all []scenario, out io.Writer, verbose bool
 	fmt.Fprintf(out, "%d passed, %d failed, %d unsupported\n", counts[passed], counts[failed],
 		counts[unsupported])
 	if counts[failed] > 0 {
-		return nil, errors.New("scenarios have failed")
+		return nil, errors.New("some scenarios failed")
 	}
 	return found, nil
 }

@@ -19,7 +19,7 @@ import (
 // stepTimeout only ends what hangs: no step is meant to come near it.
 const stepTimeout = time.Minute
 
-var errUnsupported = errors.New("the SDK does not have it")
+var errUnsupported = errors.New("the SDK does not support this")
 
 // run is one scenario at work.
 type run struct {
@@ -139,10 +139,10 @@ func await(answer chan line.Fields) (line.Fields, error) {
 		case "UNSUPPORTED":
 			return nil, errUnsupported
 		case adapterEnded:
-			return nil, errors.New("the adapter has ended")
+			return nil, errors.New("the adapter exited")
 		}
 		return got, nil
 	case <-time.After(stepTimeout):
-		return nil, fmt.Errorf("no answer within %v", stepTimeout)
+		return nil, fmt.Errorf("no response within %v", stepTimeout)
 	}
 }

@@ -58,7 +58,7 @@ func parseStep(text string) (s step) {
 // check holds an answer to what is wanted. An error that is not wanted fails.
 func check(got, want line.Fields) error {
 	if got.Has("error") && !want.Has("error") {
-		return fmt.Errorf("no error is wanted, and there is %s", got["error"])
+		return fmt.Errorf("unexpected error %s", got["error"])
 	}
 	for name, wanted := range want {
 		field := strings.TrimRight(name, "<>~")
@@ -77,7 +77,7 @@ func check(got, want line.Fields) error {
 			ok = ok && got[field] == strings.Join(expand(want.List(name)), ",")
 		}
 		if !ok {
-			return fmt.Errorf("%s=%s is wanted, and it is %q", name, wanted, got[field])
+			return fmt.Errorf("expected %s=%s, got %q", name, wanted, got[field])
 		}
 	}
 	return nil

@@ -70,7 +70,7 @@ func (r *run) doBroker(verb string, f line.Fields) (err error) {
 	case verb == "restart" && r.broker != r.kit.shared:
 		err = cmp.Or(r.broker.kill(), r.broker.start())
 	default:
-		err = fmt.Errorf("this broker cannot %q", verb)
+		err = fmt.Errorf("this broker does not support the step %q", verb)
 	}
 	return err
 }
@@ -169,7 +169,7 @@ func (o *object) send(f line.Fields, lists ...string) (line.Fields, error) {
 func (o *object) results(f line.Fields, c columns) error {
 	if o.pending != nil {
 		if got, err := o.finish(); err != nil || got.Has("error") {
-			return cmp.Or(err, fmt.Errorf("submit has failed as a whole: %v", got))
+			return cmp.Or(err, fmt.Errorf("the whole submit failed: %v", got))
 		}
 	}
 	got, err := o.call("results", line.Fields{"topic": f["topic"]})
@@ -180,11 +180,11 @@ func (o *object) results(f line.Fields, c columns) error {
 // waits fails when the request that was begun is answered within a time.
 func (o *object) waits(d time.Duration) error {
 	if o.pending == nil {
-		return fmt.Errorf("%s has begun nothing", o.name)
+		return fmt.Errorf("%s has no pending request", o.name)
 	}
 	select {
 	case got := <-o.pending:
-		return fmt.Errorf("it does not wait: %v", got)
+		return fmt.Errorf("expected the request to be pending, got %v", got)
 	case <-time.After(d):
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-var errUnsupported = errors.New("the Go client has no such thing")
+var errUnsupported = errors.New("the Go client does not support this")
 
 // Adapter keeps objects by their names. Its zero value is ready.
 type Adapter struct{ objects sync.Map }
@@ -59,7 +59,7 @@ func (a *Adapter) call(name, verb string, f line.Fields) (line.Fields, error) {
 	}
 	found, ok := a.objects.Load(name)
 	if !ok {
-		return nil, errors.New("there is no object " + name)
+		return nil, errors.New("unknown object " + name)
 	}
 	return found.(object).call(ctx, verb, f)
 }

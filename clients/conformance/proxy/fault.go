@@ -59,7 +59,7 @@ func (p *Proxy) Fault(order line.Fields) error {
 		return err
 	}
 	if requestFaults[order["do"]] == nil && answerFaults[order["do"]] == nil {
-		return fmt.Errorf("%q is no fault that the README lists", order["do"])
+		return fmt.Errorf("unknown fault %q; see the README", order["do"])
 	}
 	f := &fault{order: order, command: command, every: max(order.Int("every"), 1), times: 1}
 	if order.Has("times") {
@@ -77,7 +77,7 @@ func commandNamed(name string) (proto.Command, error) {
 			return c.Command, nil
 		}
 	}
-	return 0, fmt.Errorf("%q is no command of the protocol", name)
+	return 0, fmt.Errorf("unknown protocol command %q", name)
 }
 
 // hurt applies the first fault of the frame's command that is not used up.
@@ -111,7 +111,7 @@ func drop(l *link, _ *frame, _ *fault) bool {
 
 func refuse(l *link, f *frame, ordered *fault) bool {
 	order := ordered.order
-	refusal := &proto.Error{Code: proto.Code(order.Int("code")), Text: "ordered by the scenario",
+	refusal := &proto.Error{Code: proto.Code(order.Int("code")), Text: "injected by the scenario",
 		WaitMs: uint32(order.Int("wait"))}
 	for _, c := range proto.Codes() {
 		if c.Name == order["code"] {

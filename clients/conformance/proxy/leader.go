@@ -31,7 +31,7 @@ func (l *link) lead(f *frame) bool {
 		binary.BigEndian.PutUint32(f.payload[16+4:], math.MaxUint32)
 		return true
 	}
-	refusal := proto.CodeNotLeader.Errorf("node %d does not lead it", l.node)
+	refusal := proto.CodeNotLeader.Errorf("node %d is not the leader", l.node)
 	if l.leader.hint {
 		refusal.Leader = &proto.LeaderHint{NodeID: l.leader.node, LeaderEpoch: l.leader.epoch,
 			Address: l.address(l.leader.node).String()}

@@ -87,7 +87,7 @@ func (p *Proxy) Mend() (err error) {
 	defer p.mu.Unlock()
 	for _, f := range p.faults {
 		if f.hits < max(f.times, 1) {
-			err = fmt.Errorf("the fault %v has happened %d times", f.order, f.hits)
+			err = fmt.Errorf("the fault %v was triggered %d times", f.order, f.hits)
 		}
 	}
 	for l := range p.links {
