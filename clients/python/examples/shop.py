@@ -1,4 +1,4 @@
-"""A small shop: orders, a billing group, a mail queue with retries and replayed dead letters.
+"""A small shop with a billing consumer group and an email queue that retries and dead-letters.
 
 python examples/shop.py mq://localhost:9090
 """
@@ -13,7 +13,7 @@ ORDERS = {"anna": "two chairs", "bert": "a table"}
 
 async def bill(client: pulsemq.Client, producer: pulsemq.Producer) -> None:
     async with client.group_consumer("billing", "orders") as billing:
-        for _ in ORDERS:  # a service would say: async for order in billing
+        for _ in ORDERS:  # a real service would use: async for order in billing
             order = await anext(billing)
             print("billed", (order.key or b"").decode(), "for", (order.value or b"").decode())
             await producer.send("mails", order.key)

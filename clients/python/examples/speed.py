@@ -1,4 +1,4 @@
-"""Sends records to an empty topic, reads them back, and prints the seconds that each took.
+"""Send messages to an empty topic, read them back, and print the seconds that each phase took.
 
 python examples/speed.py BROKERS TOPIC COUNT SIZE
 """

@@ -157,7 +157,7 @@ async def test_more_partitions(broker: Broker) -> None:
 
 
 async def test_nobody_there(nobody: str) -> None:
-    with pytest.raises(pulsemq.Unreachable, match=nobody):
+    with pytest.raises(pulsemq.Unreachable, match=f"connection refused at {nobody}$"):
         await pulsemq.connect(nobody, timeout=0.5)
 
 
@@ -181,6 +181,16 @@ async def test_fork(client: pulsemq.Client, monkeypatch: pytest.MonkeyPatch) -> 
     """A copy of the client in another process would wait for ever: it refuses at once."""
     producer = client.producer()
     monkeypatch.setattr("os.getpid", lambda: -1)
-    with pytest.raises(pulsemq.Closed, match="forked"):
+    with pytest.raises(pulsemq.Closed, match="after a fork"):
         await producer.send("t", b"")
     monkeypatch.undo()
+
+
+async def test_killed_node_is_reported_as_down(broker: Broker) -> None:
+    async with await pulsemq.connect(broker.address) as client:
+        await client.admin.topics()
+        broker.kill()
+        (node,) = client._cluster.brokers
+        with pytest.raises(pulsemq.Unreachable) as failure:
+            await client._cluster.node("consume", node)
+    assert str(failure.value) == f"node {node} is down (connection refused at {broker.address})"

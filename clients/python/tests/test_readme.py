@@ -23,7 +23,7 @@ def run(*arguments: str) -> str:
 def test_readme(broker: Broker) -> None:
     text = (FOLDER / "README.md").read_text().replace("localhost:9090", broker.address)
     printed = [run("-c", block.split("```")[0]) for block in text.split("```python\n")[1:]]
-    assert printed == ["b'anna' b'two chairs'\n", "bill b'anna'\nmail b'anna' 1\n"]
+    assert printed == ["b'anna' b'two chairs'\n", "sent to b'anna' in attempt 2\n"]
 
 
 def test_shop(broker: Broker) -> None:

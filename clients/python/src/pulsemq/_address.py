@@ -13,12 +13,12 @@ Address = tuple[str, int]
 def parse(text: str) -> list[Address]:
     """Read mq://host:port,host:port, or the list without the scheme."""
     if "@" in text:  # the text is not repeated: it may hold a secret
-        raise ValueError("a broker list has no user: set credentials")
+        raise ValueError("a broker list cannot contain a user name; use the credentials option")
     rest = text
     if "://" in text:
         scheme, _, rest = text.removesuffix("/").partition("://")
         if scheme.lower() not in ("mq", "mqs"):
-            raise ValueError(f"broker list {text!r}: the scheme is mq://, mqs://, or none")
+            raise ValueError(f"broker list {text!r} must start with mq://, mqs:// or no scheme")
     addresses: list[Address] = []
     for part in rest.split(","):
         try:
@@ -42,7 +42,7 @@ def _one(text: str) -> Address:
     if host.startswith("[") and host.endswith("]"):
         host = str(ipaddress.IPv6Address(host[1:-1]))
     elif not host or ":" in host or _NEVER & set(host):
-        raise ValueError(f"address {text!r}: write host:port, and IPv6 as [::1]:9090")
+        raise ValueError(f"invalid address {text!r}; use host:port, or [::1]:9090 for IPv6")
     if not (port.isascii() and port.isdigit() and 0 < int(port) < 1 << 16):
-        raise ValueError(f"address {text!r}: port {port!r} is not one of 1 to 65535")
+        raise ValueError(f"address {text!r}: port {port!r} must be a number from 1 to 65535")
     return host, int(port)

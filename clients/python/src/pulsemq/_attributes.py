@@ -23,11 +23,11 @@ def encode(
     priority: int = 0,
 ) -> list[Header]:
     if (deliver_at and delay) or (expires_at and ttl):
-        raise ValueError("deliver_at excludes delay, and expires_at excludes ttl: give one of each")
+        raise ValueError("cannot combine deliver_at with delay, or expires_at with ttl")
     if id and len(id.encode()) > _ID_BYTES_MAX:
-        raise ValueError(f"id has {len(id.encode())} bytes: {_ID_BYTES_MAX} are allowed")
+        raise ValueError(f"id is {len(id.encode())} bytes long; the limit is {_ID_BYTES_MAX}")
     if priority not in range(_PRIORITY_MAX + 1):
-        raise ValueError(f"priority is {priority}: 0 to {_PRIORITY_MAX} are allowed")
+        raise ValueError(f"priority is {priority}; it must be between 0 and {_PRIORITY_MAX}")
     at, wait = _time("deliver_at", deliver_at), _span("delay", delay)
     end = _time("expires_at", expires_at)
     if ttl:
@@ -39,7 +39,7 @@ def encode(
 
 def _span(name: str, seconds: float) -> int:
     if not 0 <= seconds * 1000 <= _MS_MAX:
-        raise ValueError(f"{name} is {seconds}: 0 to {_MS_MAX // 1000} seconds are allowed")
+        raise ValueError(f"{name} is {seconds}; it must be 0 to {_MS_MAX // 1000} seconds")
     return _rounded_up(timedelta(seconds=seconds))
 
 
@@ -47,7 +47,7 @@ def _time(name: str, time: datetime | None) -> int:
     if time is None:
         return 0
     if time.tzinfo is None or time - _EPOCH > _MS_MAX * _MS:
-        raise ValueError(f"{name} is {time}: it needs a time zone, and a year before 2255")
+        raise ValueError(f"{name} is {time}; it must have a time zone and be before 2255")
     return max(_rounded_up(time - _EPOCH), 1)
 
 

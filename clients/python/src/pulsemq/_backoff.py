@@ -52,4 +52,4 @@ async def retry(
                 await backoff.wait(cause)
     except TimeoutError:
         pass
-    raise cause or Unreachable(f"{who} has not answered within {seconds:.3g} s")
+    raise cause or Unreachable(f"{who} did not respond within {seconds:.3g} s")

@@ -152,9 +152,9 @@ class Batch:
     def __init__(self, data: memoryview) -> None:
         self.base, _, self.epoch, magic, crc = _HEAD.unpack_from(data)
         if magic != 2:
-            raise Malformed(f"a batch of format {magic}: this client reads 2")
+            raise Malformed(f"unsupported batch format {magic}; this client reads format 2")
         if crc32c(data[_CRC_FROM:]) != crc:
-            raise Malformed(f"the checksum of the batch at offset {self.base} is wrong")
+            raise Malformed(f"checksum mismatch in the batch at offset {self.base}")
         self._attributes, last, self._base_time, self._times, _, _, _, self._count = (
             _BODY.unpack_from(data, _CRC_FROM)
         )
@@ -191,15 +191,15 @@ class Batch:
                 else:
                     headers, at = (), at + 1
                 if at != end:
-                    raise Malformed(f"a record of the batch at offset {base} breaks off")
+                    raise Malformed(f"a record in the batch at offset {base} is truncated")
                 if delta != last_delta:
                     last_delta, stamp = delta, time + delta * scale
                 fields = (topic, partition, base + offset, stamp, key, value, headers)
                 records.append(new(Record, fields))
         except IndexError as e:
-            raise Malformed(f"the batch at offset {base} ends too early") from e
+            raise Malformed(f"the batch at offset {base} is truncated") from e
         if at != len(area):
-            raise Malformed(f"the batch at offset {base} has bytes behind its last record")
+            raise Malformed(f"the batch at offset {base} has bytes after its last record")
         return records
 
 
@@ -223,7 +223,7 @@ def _read_varint(area: bytes, at: int) -> tuple[int, int]:
         width += 1
         if byte < 0x80:
             return n >> 1 ^ -(n & 1), width
-    raise Malformed("a number is too long")
+    raise Malformed("a varint is too long")
 
 
 def _read_sized(area: bytes, at: int) -> tuple[bytes | None, int]:
@@ -244,8 +244,8 @@ def split(data: Data) -> Iterator[Batch]:
         try:
             end = _LENGTH_FROM + _HEAD.unpack_from(view)[1]
         except struct_error as e:
-            raise Malformed("a batch ends too early") from e
+            raise Malformed("a batch is truncated") from e
         if end < HEADER_BYTES or end > len(view):
-            raise Malformed(f"a batch claims {end} bytes, {len(view)} are there")
+            raise Malformed(f"a batch declares {end} bytes but has {len(view)}")
         yield Batch(view[:end])
         view = view[end:]

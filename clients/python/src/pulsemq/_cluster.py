@@ -14,7 +14,7 @@ from typing import NamedTuple
 from pulsemq import _address
 from pulsemq._address import Address
 from pulsemq._connection import Connection, M
-from pulsemq._dialer import Dialer, Role, Settings
+from pulsemq._dialer import Dialer, Role, Settings, was_refused
 from pulsemq._partitioner import partition_for
 from pulsemq._protocol.hello import Limits
 from pulsemq._protocol.list_offsets import (
@@ -59,6 +59,11 @@ class Topic:
         self.places = [Place(found.name, self.id, n) for n in range(len(self.leaders))]
 
 
+def _node_failure(node: int, failure: Unreachable) -> Unreachable:
+    state = "down" if was_refused(failure.__cause__) else "unreachable"
+    return Unreachable(f"node {node} is {state} ({failure})")
+
+
 class Cluster:
     limits: Limits  # once a broker has answered
 
@@ -75,7 +80,7 @@ class Cluster:
         if self.dialer.closed:
             raise Closed("the client is closed")
         if os.getpid() != self._process:
-            raise Closed("the client was made before this process was forked: make another")
+            raise Closed("a client cannot be used after a fork; create one in the child process")
 
     async def any(self, role: Role = "produce") -> Connection:
         """Give a connection to the broker that answers first."""
@@ -90,19 +95,22 @@ class Cluster:
                 return await attempt
             except Unreachable as e:
                 failures.append(str(e))
-        raise Unreachable("no broker could be reached: " + "; ".join(failures))
+        raise Unreachable("no broker could be reached: " + "; ".join(sorted(failures)))
 
     async def node(self, role: Role, node: int) -> Connection:
         self.check()
         if node not in self.brokers:
-            raise Refused.of(Code.PARTITION_UNAVAILABLE, "the partition has no leader now")
+            raise Refused.of(Code.PARTITION_UNAVAILABLE, "the partition currently has no leader")
         try:
             return await self.dialer.connect(role, self.brokers[node])
-        except Unreachable:
+        except Unreachable as e:
             before = self.dialer.answered.get(node, self.brokers[node])
             if before == self.brokers[node]:
-                raise
-        live = await self.dialer.connect(role, before)
+                raise _node_failure(node, e) from e.__cause__
+        try:
+            live = await self.dialer.connect(role, before)
+        except Unreachable as e:
+            raise _node_failure(node, e) from e.__cause__
         self.brokers[node] = before
         return live
 
@@ -147,9 +155,9 @@ class Cluster:
         topic = await self.topic(place.topic)
         try:
             if topic.id != place.topic_id:
-                raise Refused.of(Code.UNKNOWN_TOPIC, f"topic {place.topic!r} is another one by now")
+                raise Refused.of(Code.UNKNOWN_TOPIC, f"topic {place.topic!r} was recreated")
             if not 0 <= place.number < len(topic.leaders):
-                raise Refused.of(Code.INVALID_PARTITION, f"it has {len(topic.leaders)} partitions")
+                raise Refused.of(Code.INVALID_PARTITION, f"the topic has {len(topic.leaders)} partitions")
             yield await self.node(role, topic.leaders[place.number])
         except Error as e:
             self._learn(place, e)

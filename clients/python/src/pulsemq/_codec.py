@@ -26,13 +26,13 @@ def _library(codec: str, module: str, package: str) -> Any:
     try:
         return importlib.import_module(module)
     except ImportError as e:
-        raise ImportError(f"compression {codec} needs the package {package}") from e
+        raise ImportError(f"compression {codec} requires the {package} package") from e
 
 
 def require(codec: str) -> None:
     """Refuse a codec that cannot be written, before records wait for it."""
     if codec not in NAMES:
-        raise ValueError(f"compression {codec!r}: it is one of {', '.join(NAMES)}")
+        raise ValueError(f"compression is {codec!r}; it must be one of {', '.join(NAMES)}")
     compress(codec, b"")
 
 
@@ -62,7 +62,7 @@ def compress(codec: str, data: bytes) -> bytes:
 def decompress(codec: int, data: Data) -> bytes:
     """Unpack records. What does not hold together, or is too large, is Malformed."""
     if codec >= len(NAMES):
-        raise Malformed(f"codec {codec} does not exist")
+        raise Malformed(f"unknown compression codec {codec}")
     name = NAMES[codec]
     if name == "none":
         return bytes(data)
@@ -101,7 +101,7 @@ def _members(data: bytes, begin: Any, failure: type[Exception]) -> bytes:
             raise Malformed(str(e)) from e
         _bounded(out)
         if not member.eof:
-            raise Malformed("compressed records end too early")
+            raise Malformed("compressed records are truncated")
         data = member.unused_data or b""
     return bytes(out)
 
@@ -115,7 +115,7 @@ def _snappy(data: bytes) -> bytes:
         size = int.from_bytes(data[at : at + 4], "big")
         at += 4
         if size > len(data) - at:
-            raise Malformed("a snappy block ends too early")
+            raise Malformed("a snappy block is truncated")
         out += _snappy_block(data[at : at + size])
         _bounded(out)
         at += size
@@ -135,7 +135,7 @@ def _snappy_block(data: bytes) -> bytes:
             if byte < 0x80:
                 break
         if size > _DECOMPRESSED_MAX:
-            raise Malformed(f"a snappy block claims {size} bytes")
+            raise Malformed(f"a snappy block declares {size} bytes")
         while at < len(data):
             tag = data[at]
             at += 1
@@ -156,14 +156,14 @@ def _snappy_block(data: bytes) -> bytes:
                 length, back = (tag >> 2) + 1, int.from_bytes(data[at : at + width], "little")
                 at += width
             if back == 0 or back > len(out) or len(out) + length > size:
-                raise Malformed("a snappy copy leads outside of its block")
+                raise Malformed("a snappy copy points outside its block")
             start = len(out) - back
             while length > 0:  # a copy may read what it writes
                 piece = out[start : start + length]
                 out += piece
                 length -= len(piece)
     except IndexError as e:
-        raise Malformed("a snappy block ends too early") from e
+        raise Malformed("a snappy block is truncated") from e
     if len(out) != size:
-        raise Malformed(f"a snappy block has {len(out)} bytes and claims {size}")
+        raise Malformed(f"a snappy block has {len(out)} bytes but declares {size}")
     return bytes(out)

@@ -78,7 +78,7 @@ class Connection(asyncio.Protocol):
         commands = [CommandRange(*served) for served in SERVED]
         self.hello = await self.ask(HelloRequest(_MAGIC, name, VERSION, commands), HelloResponse)
         if self.hello.magic != _MAGIC:
-            raise Malformed(f"is this a PulseMQ broker? its marker is {self.hello.magic:#x}")
+            raise Malformed(f"not a PulseMQ broker: its magic number is {self.hello.magic:#x}")
 
     def ask(self, request: Message, kind: type[M], wait: float = 0) -> asyncio.Future[M]:
         """Send a request as soon as the window has room, whether its answer is awaited or not.
@@ -92,7 +92,7 @@ class Connection(asyncio.Protocol):
             fail(answer, self.failure)
         elif len(frame) - 4 > most:
             code = Code.BATCH_TOO_LARGE if kind.COMMAND == Command.PRODUCE else Code.FRAME_TOO_LARGE
-            fail(answer, Refused.of(code, f"{len(frame)} bytes: {most} are allowed"))
+            fail(answer, Refused.of(code, f"request is {len(frame)} bytes; the limit is {most}"))
         else:
             call = _Call(answer, kind, len(frame) - _HEADER.size, self._request_timeout + wait)
             self._backlog.append((self.last_id, frame, call))
@@ -123,7 +123,7 @@ class Connection(asyncio.Protocol):
             while len(self._input) >= _HEADER.size and not self.failure:
                 length, _, command, request_id = _HEADER.unpack_from(self._input)
                 if not _LENGTH_MIN <= length <= _FRAME_BYTES_MAX:
-                    raise Malformed(f"is this a PulseMQ broker? a frame claims {length} bytes")
+                    raise Malformed(f"invalid frame length {length}; is this a PulseMQ broker?")
                 if len(self._input) < length + 4:
                     break
                 payload = bytes(memoryview(self._input)[_HEADER.size : length + 4])
@@ -150,7 +150,7 @@ class Connection(asyncio.Protocol):
                 fail(self._finish(request_id), refusal)
         elif call := self._calls.get(request_id):
             if command != call.kind.COMMAND | _ANSWER:
-                raise Malformed(f"command {call.kind.COMMAND} is answered with {command}")
+                raise Malformed(f"command {call.kind.COMMAND} got a response for command {command}")
             self._answered(request_id, call, call.kind.decode(payload))
 
     def _answered(self, request_id: int, call: _Call, message: Message) -> None:
@@ -177,9 +177,9 @@ class Connection(asyncio.Protocol):
         # Time is counted in steps: an event loop that was blocked is not the broker's fault.
         step = self._keepalive / 4
         if self._silence >= 3 * self._keepalive:
-            self.end(Disconnected(f"nothing was heard from {self._peer}"))
+            self.end(Disconnected(f"no data received from {self._peer}"))
         elif any(call.seconds_left < 0 for call in self._calls.values()):
-            self.end(Disconnected(f"{self._peer} has not answered in time"))
+            self.end(Disconnected(f"{self._peer} did not respond in time"))
         elif self._silence >= self._keepalive:
             self.tell(PingRequest(0))
         self._silence += step
@@ -189,7 +189,7 @@ class Connection(asyncio.Protocol):
             self._loop.call_later(step, self._watch)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        failure = Disconnected(f"the connection to {self._peer} has ended: {exc or 'it closed'}")
+        failure = Disconnected(f"connection to {self._peer} lost: {exc or 'closed by the broker'}")
         failure.__cause__ = exc
         self.end(failure)
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import errno
+import socket
 import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -47,6 +49,24 @@ class _Link:
     backoff: Backoff = field(default_factory=lambda: Backoff(0.05, 2.0))
 
 
+def was_refused(e: BaseException | None) -> bool:
+    # If a host has several addresses, asyncio joins their errors into the text of a plain OSError.
+    return isinstance(e, ConnectionRefusedError) or f"[Errno {errno.ECONNREFUSED}]" in str(e)
+
+
+def _describe(e: Exception, peer: str) -> str:
+    """Describe a failed connection attempt, with the cause first."""
+    if was_refused(e):
+        return f"connection refused at {peer}"
+    if isinstance(e, TimeoutError):
+        return f"connection timed out at {peer}"
+    if isinstance(e, socket.gaierror):
+        return f"cannot resolve the host name of {peer}"
+    if isinstance(e, ssl.SSLError) and e.reason == "WRONG_VERSION_NUMBER":
+        return f"{peer} does not use TLS; connect with mq://"
+    return f"{str(e) or type(e).__name__} (connecting to {peer})"
+
+
 class Dialer:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
@@ -76,9 +96,7 @@ class Dialer:
             link.retry_at = monotonic() + link.backoff.next()
             if isinstance(e, Error) and (self.closed or e.code == Code.UNAUTHENTICATED):
                 raise
-            plain = isinstance(e, ssl.SSLError) and e.reason == "WRONG_VERSION_NUMBER"
-            hint = "; it does not speak TLS: try mq://" if plain else ""
-            raise Unreachable(f"{peer}: {str(e) or type(e).__name__}{hint}") from e
+            raise Unreachable(_describe(e, peer)) from e
         link.backoff.reset()
         self.answered[link.live.hello.node_id] = address
         return link.live
@@ -91,7 +109,7 @@ class Dialer:
         try:
             await live.greet(s.name)
             if any(c.hello.cluster_id != live.hello.cluster_id for c in self.connections()):
-                raise Unreachable(f"it belongs to another cluster, {live.hello.cluster_id}")
+                raise Unreachable(f"the broker belongs to another cluster, {live.hello.cluster_id}")
             if live.hello.mechanisms and s.credentials:
                 await _login.with_secret(live, *s.credentials)
             elif live.hello.mechanisms and s.token:
@@ -99,7 +117,7 @@ class Dialer:
             if self.closed:
                 raise Closed("the client is closed")
         except BaseException:
-            live.end(Closed("the attempt to connect was given up"))
+            live.end(Closed("the connection attempt was abandoned"))
             raise
         return live
 

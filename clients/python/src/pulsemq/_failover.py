@@ -45,4 +45,4 @@ async def _leave_if_deposed(cluster: Cluster, node: int) -> None:
         return
     for live in cluster.dialer.connections():
         if live.hello.node_id == node and live.silent_ticks >= _STALLED_TICKS:
-            live.end(Disconnected(f"broker {node} is silent, and others answer"))
+            live.end(Disconnected(f"node {node} stopped responding"))

@@ -90,7 +90,7 @@ class Fetcher:
         require_one_of("reset", reset, "stop", "earliest", "latest")
         require_one_of("mode", mode, "pull", "push")
         if not 0 < fetch_bytes <= buffer_bytes:
-            raise ValueError("fetch_bytes is above 0, and buffer_bytes no less")
+            raise ValueError("fetch_bytes must be positive and no larger than buffer_bytes")
         self._cluster, self._locate, self.start_at = cluster, locate, start
         self._reset, self._mode, self._skip_damaged = reset, mode, skip_damaged
         self._fetch_bytes, self.buffer_bytes = fetch_bytes, buffer_bytes

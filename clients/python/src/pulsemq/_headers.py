@@ -29,5 +29,5 @@ def own(headers: Headers) -> list[Header]:
         if not name.startswith("mq-"):
             listed.append((name, value.encode() if isinstance(value, str) else value))
         elif name not in _LEFT_OUT:
-            raise ValueError(f"header {name!r}: names that begin with mq- are reserved")
+            raise ValueError(f"header {name!r}: the prefix mq- is reserved; choose another name")
     return listed

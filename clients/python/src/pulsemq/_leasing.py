@@ -98,7 +98,7 @@ class LeasedPartition:
             batches = _batch.split(push.batches)
             records = {r.offset: r for batch in batches for r in batch.records(topic, number)}
         except (Malformed, ImportError) as e:  # the attempts count, so that it ends as dead
-            absent, reason = Settlement.NACK, f"it cannot be read: {e}"[:256]
+            absent, reason = Settlement.NACK, f"the message could not be decoded: {e}"[:256]
             self._queue._report(Error(f"topic {topic!r} partition {number}: {reason}"))
         for lease in push.leases:
             for offset in range(lease.base_offset, lease.next_offset):
@@ -136,7 +136,7 @@ class LeasedPartition:
             request.remove = [TopicPartition(*self.place[1:])]
             # Before that is done, what is released would be leased to this member again.
             self.settler.after = self.subscription.change(request)
-            self.subscription.end(self, Error("the partition is given up"))
+            self.subscription.end(self, Error("the partition was revoked"))
         give_back(self.held)
 
 
@@ -168,7 +168,7 @@ class Leasing(Subscription[LeasedPartition]):
         push = LeasedPush.decode(payload)
         count = sum(max(lease.next_offset - lease.base_offset, 0) for lease in push.leases)
         if count > self._credit:
-            raise Malformed(f"{count} records are leased on a credit of {self._credit}")
+            raise Malformed(f"the broker leased {count} jobs on a credit of {self._credit}")
         self._credit -= count
         if partition := self.partitions.get((bytes(push.topic_id), push.partition)):
             partition.receive(push)

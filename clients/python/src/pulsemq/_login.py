@@ -14,6 +14,8 @@ from pulsemq._protocol.auth import AuthRequest, AuthResponse
 from pulsemq.errors import Code, Refused, Unreachable
 from pulsemq.options import Token
 
+_WRONG_PASSWORD = "wrong user name or password"
+_WRONG_TOKEN = "the broker rejected the token; its audit log has the reason"
 _ITERATIONS = range(4096, 65536 + 1)
 _CHALLENGE = re.compile(rb"r=([^,]+),s=([A-Za-z0-9+/]+=*),i=(\d{1,9})(?:,.*)?")
 
@@ -30,7 +32,7 @@ class Scram:
         """Give the final message, and what a broker that knows the secret answers to it."""
         found = _CHALLENGE.fullmatch(challenge)
         if not found or not found[1].startswith(self._nonce) or int(found[3]) not in _ITERATIONS:
-            raise Refused.of(Code.UNAUTHENTICATED, "the broker's SCRAM challenge is not safe")
+            raise Refused.of(Code.UNAUTHENTICATED, "the broker's SCRAM challenge is unsafe")
         salted = hashlib.pbkdf2_hmac("sha256", self._secret, b64decode(found[2]), int(found[3]))
         final = b"c=biws,r=" + found[1]
         signed = b",".join((self._bare, challenge, final))
@@ -41,13 +43,23 @@ class Scram:
         return final + b",p=" + b64encode(proof), b"v=" + b64encode(expected)
 
 
+async def _step(live: Connection, request: AuthRequest, rejected: str) -> AuthResponse:
+    """Send one AUTH request. The broker never says why it rejects one, so the caller words it."""
+    try:
+        return await live.ask(request, AuthResponse)
+    except Refused as e:
+        if e.code == Code.UNAUTHENTICATED:
+            raise Refused.of(Code.UNAUTHENTICATED, rejected) from None
+        raise
+
+
 async def with_secret(live: Connection, user: str, secret: str) -> None:
     scram = Scram(user, secret, secrets.token_hex(16))
-    challenge = await live.ask(AuthRequest("SCRAM-SHA-256", scram.first), AuthResponse)
+    challenge = await _step(live, AuthRequest("SCRAM-SHA-256", scram.first), _WRONG_PASSWORD)
     final, expected = scram.answer(bytes(challenge.data))
-    last = await live.ask(AuthRequest("", final), AuthResponse)
+    last = await _step(live, AuthRequest("", final), _WRONG_PASSWORD)
     if not last.done or not hmac.compare_digest(last.data, expected):
-        raise Refused.of(Code.UNAUTHENTICATED, "the broker has not proved that it knows the secret")
+        raise Refused.of(Code.UNAUTHENTICATED, "the broker's SCRAM signature is invalid")
 
 
 async def with_token(live: Connection, token: Token) -> None:
@@ -55,5 +67,5 @@ async def with_token(live: Connection, token: Token) -> None:
         given = token if isinstance(token, str) else token()
         text = await given if inspect.isawaitable(given) else given
     except Exception as e:  # its issuer may be back at the next attempt
-        raise Unreachable(f"the function for tokens has failed: {e}") from e
-    await live.ask(AuthRequest("BEARER", text.encode()), AuthResponse)
+        raise Unreachable(f"the token callback failed: {e}") from e
+    await _step(live, AuthRequest("BEARER", text.encode()), _WRONG_TOKEN)

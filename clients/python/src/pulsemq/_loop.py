@@ -35,9 +35,9 @@ class Loop:
             return await begin()
 
         if os.getpid() != self._process:
-            raise Closed("the client was made before this process was forked: make another")
+            raise Closed("a client cannot be used after a fork; create one in the child process")
         if threading.current_thread() is self._thread:
-            raise RuntimeError("a call that waits was made by a callback on the client's thread")
+            raise RuntimeError("a callback on the client's thread cannot make blocking calls")
         with self._lock:
             if self.ended:
                 raise Closed("the client is closed")

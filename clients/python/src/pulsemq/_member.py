@@ -56,7 +56,7 @@ class Member:
         rebalance: float,
     ) -> None:
         if not topics and not pattern:
-            raise ValueError("neither a topic nor a pattern was named")
+            raise ValueError("no topic or pattern was given")
         require_positive(session_timeout=session, rebalance_timeout=rebalance)
         self._cluster, self._owner, self._session = cluster, owner, session
         self.group, self._instance, self.id = group, instance, ""

@@ -147,7 +147,7 @@ class Reading(Closing):
         if not self._begun and not self._closed:
             await self.begin()
         if (topic, number) not in self._partitions:
-            raise Error(f"topic {topic!r} partition {number} is not read by this consumer")
+            raise Error(f"topic {topic!r} partition {number} is not assigned to this consumer")
         return self._partitions[topic, number]
 
     async def seek(self, topic: str, partition: int, offset: int) -> None:
@@ -157,7 +157,7 @@ class Reading(Closing):
         does not go back.
         """
         if not 0 <= offset < 1 << 63:
-            raise ValueError(f"offset {offset}: it is 0 to 2**63-1")
+            raise ValueError(f"offset is {offset}; it must be between 0 and 2**63-1")
         p = await self._partition(topic, partition)
         self._fetcher.stop(p)
         if self._group is None and (known := self._cluster.topics.get(topic)):

@@ -89,10 +89,10 @@ class Sender:
             if left > 0:
                 self._timer = asyncio.get_running_loop().call_later(left, self._expire)
                 return
-            fate = "may be stored" if head.unsure else "is not stored"
+            fate = "may have been stored" if head.unsure else "was not stored"
             late = DeliveryTimeout(
-                f"not acknowledged in time: it was sent {head.attempts} times and {fate}: "
-                f"{self._cause or 'no answer'}"
+                f"{self._cause or 'the broker did not respond'}: delivery timed out, and "
+                f"the message {fate} (send attempts: {head.attempts})"
             )
             late.__cause__ = self._cause
             self._finish(head, late)
@@ -160,7 +160,7 @@ class Sender:
             answer = live.ask(request, ProduceResponse)
         else:
             answer = asyncio.Future()
-            text = "the broker knows no attributes of messages: upgrade it"
+            text = "the broker does not support IDs, delays, TTLs or priorities; upgrade it"
             fail(answer, Refused.of(Code.UNSUPPORTED_VERSION, text))
         answer.add_done_callback(lambda _: self._changed.notify())
         self._flight.append((batch, answer))
@@ -246,7 +246,7 @@ class Sender:
         if batch is self.open:
             self.open = None
         if isinstance(result, Exception):
-            log.warning("%d records for topic %r: %s", batch.count, self.place.topic, result)
+            log.warning("%d messages for topic %r failed: %s", batch.count, self.place.topic, result)
             self._producer._failed += batch.count
         batch.outcome.set(range(batch.first, batch.first + batch.count), result)
         self._producer._held -= len(batch.area)

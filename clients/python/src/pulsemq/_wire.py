@@ -74,7 +74,7 @@ class Reader:
     def _take(self, size: int, field: str) -> int:
         at = self.at
         if size > self.end - at:
-            raise Malformed(f"{field} at byte {at} needs {size} bytes, {self.end - at} are left")
+            raise Malformed(f"{field} at byte {at} needs {size} bytes; {self.end - at} remain")
         self.at = at + size
         return at
 
@@ -88,7 +88,7 @@ class Reader:
     def bool(self, field: str) -> bool:
         value = self.data[self._take(1, field)]
         if value > 1:
-            raise Malformed(f"{field} is {value}: a bool is 0 or 1")
+            raise Malformed(f"{field} is {value}; a bool must be 0 or 1")
         return value == 1
 
     def uvarint(self, field: str) -> int:
@@ -97,10 +97,10 @@ class Reader:
             byte = self.data[self._take(1, field)]
             value |= (byte & 0x7F) << shift
             if value > UVARINT_MAX or shift > 28:
-                raise Malformed(f"{field}: a number is above {UVARINT_MAX}")
+                raise Malformed(f"{field}: a varint exceeds {UVARINT_MAX}")
             if byte < 0x80:
                 if byte == 0 and shift > 0:
-                    raise Malformed(f"{field}: a number is longer than it needs to be")
+                    raise Malformed(f"{field}: a varint is not minimally encoded")
                 return value
             shift += 7
 
@@ -135,7 +135,7 @@ class Reader:
             self.at, self.end = start, start + size
             yield tag
             if self.at != self.end:
-                raise Malformed(f"{owner}: the value of tag {tag} is longer than it should be")
+                raise Malformed(f"{owner}: the value of tag {tag} has trailing bytes")
             self.end = outer
 
     def skip_value(self) -> None:
@@ -152,7 +152,7 @@ class Reader:
 
     def done(self, what: str) -> None:
         if self.at != self.end:
-            raise Malformed(f"{what}: {self.end - self.at} bytes are behind the last field")
+            raise Malformed(f"{what}: {self.end - self.at} bytes remain after the last field")
 
 
 def put_uvarint(b: bytearray, value: int) -> None:

@@ -48,14 +48,17 @@ _BY_NAME = bytes(16)
 
 
 class GroupOffset(NamedTuple):
-    """How far a group has come in a partition. committed is -1 when it only owns it."""
+    """A group's progress in one partition. committed is -1 if nothing has been committed."""
 
     committed: int
     lag: int
 
 
 class Admin:
-    """Questions are repeated until the request timeout; changes are sent once."""
+    """Manages topics and groups.
+
+    Queries are retried until the request timeout. Changes are sent only once.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -80,7 +83,7 @@ class Admin:
         replicas: int = 0,
         config: Mapping[str, str] | None = None,
     ) -> int:
-        """Create a topic and return its number of partitions. 0 takes the broker's default."""
+        """Create a topic and return its partition count. A count of 0 uses the broker's default."""
         settings = [TopicConfig(key, value) for key, value in (config or {}).items()]
         request = CreateTopicRequest(name, partitions, replicas, settings, False, 0)
         return (await self._change_topic(name, request, CreateTopicResponse)).partitions
@@ -88,17 +91,17 @@ class Admin:
     async def alter_topic(
         self, name: str, *, partitions: int = 0, config: Mapping[str, str | None] | None = None
     ) -> None:
-        """Give a topic more partitions, or other settings; None sets one back to the default."""
+        """Add partitions or change a topic's settings. None resets a setting to its default."""
         settings, unset = _changes(config or {})
         request = AlterTopicRequest(name, _BY_NAME, settings, unset, False, 0, partitions)
         await self._change_topic(name, request, AlterTopicResponse)
 
     async def delete_topic(self, name: str) -> None:
-        """Delete a topic with all of its records."""
+        """Delete a topic and all of its messages."""
         await self._change_topic(name, DeleteTopicRequest(name, _BY_NAME, 0), DeleteTopicResponse)
 
     async def describe_topic(self, name: str) -> DescribeTopicResponse:
-        """Give a topic's settings, and its partitions as their leaders see them."""
+        """Return a topic's settings and the state of each partition, as reported by its leader."""
         ask = partial(self._ask, DescribeTopicRequest(name, _BY_NAME), DescribeTopicResponse)
         found = await self._retry(ask)
         for node in {p.leader for p in found.partitions if p.leader and p.error.code}:
@@ -109,7 +112,7 @@ class Admin:
         return found
 
     async def topics(self) -> dict[str, int]:
-        """List all topics with their numbers of partitions."""
+        """Return all topics and their partition counts."""
         return {topic.name: len(topic.partitions) for topic in await self._retry(self._topics)}
 
     async def _topics(self) -> list[MetadataTopic]:
@@ -125,24 +128,24 @@ class Admin:
         return (await self._retry(lambda: self._cluster.topic(topic, refresh=True))).places
 
     async def offsets(self, topic: str, at: Start = "latest") -> list[int]:
-        """Give the offset at which a consumer would start, for each partition."""
+        """Return the offset that a start position resolves to in each partition."""
         require_start(at)
         places = await self._places(topic)
         return [await self._retry(partial(self._cluster.offset, place, at)) for place in places]
 
     async def delete_records(self, topic: str, partition: int, before: int) -> int:
-        """Drop the records before an offset, and return the first offset that is left."""
+        """Delete the messages before an offset and return the new log start offset."""
         place = (await self._places(topic))[0]._replace(number=partition)
         async with self._cluster.leader("produce", place) as live:
             request = DeleteRecordsRequest(place.topic_id, partition, -1, before, 0)
             return (await live.ask(request, DeleteRecordsResponse)).log_start_offset
 
     def scheduler(self, topic: str) -> Scheduler:
-        """Give the scheduled records and recurring schedules of a topic."""
+        """Return the API for a topic's delayed messages and recurring schedules."""
         return Scheduler(self._cluster, topic)
 
     async def groups(self) -> list[ListedGroup]:
-        """List all groups, by their names."""
+        """Return all groups, sorted by name."""
         try:
             return sorted(await self._retry(self._groups), key=lambda found: found.group)
         except Refused as e:
@@ -161,7 +164,7 @@ class Admin:
         return groups
 
     async def describe_group(self, group: str) -> DescribeGroupResponse:
-        """Give a group's state, and its members with their partitions."""
+        """Return a group's state, its members and their partitions."""
         ask = partial(self._cluster.ask_coordinator, group, DescribeGroupRequest(group))
         return await self._retry(lambda: ask(DescribeGroupResponse))
 
@@ -175,7 +178,7 @@ class Admin:
         return names, [await self._ask(request, kind, node) for node in nodes]
 
     async def group_offsets(self, group: str) -> dict[tuple[str, int], GroupOffset]:
-        """Say how far a group has come, by topic and partition."""
+        """Return a group's committed offsets by topic and partition."""
         request = FetchOffsetsRequest(group, True, [])
         names, answers = await self._retry(lambda: self._ask_leaders(request, FetchOffsetsResponse))
         return {
@@ -187,33 +190,36 @@ class Admin:
         }
 
     async def describe_queue(self, group: str) -> dict[tuple[str, int], QueuePartition]:
-        """Count what a queue group has available, leased and dead, by topic and partition."""
+        """Return a queue group's counts of ready, leased and dead jobs by topic and partition."""
         request = DescribeQueueRequest(group, True, [])
         names, found = await self._retry(lambda: self._ask_leaders(request, DescribeQueueResponse))
         return {(names.get(bytes(p.topic_id), ""), p.partition): p for a in found for p in a.items}
 
     async def alter_queue(self, group: str, config: Mapping[str, str | None]) -> None:
-        """Change settings of a queue group, such as order or max.rate; None is the default."""
+        """Change a queue group's settings, such as order or max.rate. None resets a setting."""
         request = AlterQueueRequest(group, *_changes(config), False, 0)
         await (await self._retry(self._cluster.any)).ask(request, AlterQueueResponse)
 
     async def pause_queue(self, group: str) -> None:
-        """Stop the deliveries to all members. What is leased can still be settled."""
+        """Stop deliveries to a queue group. Workers can still ack or nack the jobs they hold."""
         await self.alter_queue(group, {"paused": "true"})
 
     async def resume_queue(self, group: str) -> None:
-        """End a pause."""
+        """Resume a paused queue group."""
         await self.alter_queue(group, {"paused": None})
 
     async def queue_config(self, group: str) -> dict[str, str]:
-        """Give every setting of a queue group."""
+        """Return every setting of a queue group."""
         ask = partial(self._ask, DescribeQueueConfigRequest(group), DescribeQueueConfigResponse)
         return {entry.key: entry.value for entry in (await self._retry(ask)).configs}
 
     async def seek_group(
         self, group: str, topic: str, offsets: Mapping[int, int], *, force: bool = False
     ) -> None:
-        """Set where a group goes on, by partition. It has no members, or force removes them."""
+        """Reset a group's committed offsets, by partition.
+
+        The group must have no members unless force is true, which removes them first.
+        """
         first = (await self._places(topic))[0]
         ask = partial(self._cluster.ask_coordinator, group, FenceGroupRequest(group, force))
         fence = await self._retry(lambda: ask(FenceGroupResponse))  # twice does no harm
@@ -224,7 +230,7 @@ class Admin:
                 Refused.check((await live.ask(request, CommitOffsetResponse)).items[0].error)
 
     async def delete_group(self, group: str) -> None:
-        """Delete a group without members, and what it has committed."""
+        """Delete a group and its committed offsets. The group must have no members."""
         await self._cluster.ask_coordinator(group, DeleteGroupRequest(group), DeleteGroupResponse)
 
 

@@ -1,4 +1,4 @@
-"""The way into a cluster."""
+"""Connecting to a cluster."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from pulsemq.queue import QueueConsumer
 
 
 class Client(Closing):
-    """Knows a cluster, and makes producers and consumers. One per event loop is enough."""
+    """Creates producers and consumers that share its connections. Use one per event loop."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -36,27 +36,30 @@ class Client(Closing):
         self._failover = spawn(_failover.watch(cluster))
 
     def producer(self, **options: Unpack[ProducerOptions]) -> Producer:
-        """Make a producer. What is retried is stored once."""
+        """Create a producer. It is idempotent, so retries do not duplicate messages."""
         return Producer(self._cluster, **options)
 
     def consumer(self, *topics: str, **options: Unpack[ConsumerOptions]) -> Consumer:
-        """Make a consumer of all partitions of some topics. It keeps no offsets at the broker."""
+        """Create a consumer that reads all partitions of the topics and commits no offsets."""
         return Consumer(self._cluster, topics, options)
 
     def group_consumer(
         self, group: str, *topics: str, **options: Unpack[GroupOptions]
     ) -> GroupConsumer:
-        """Make a member of a group, which shares the partitions of some topics."""
+        """Create a member of a consumer group. The members divide the partitions among them."""
         return GroupConsumer(self._cluster, group, topics, **options)
 
     def queue_consumer(
         self, group: str, *topics: str, **options: Unpack[QueueOptions]
     ) -> QueueConsumer:
-        """Make a member of a queue group, which shares the messages of some topics."""
+        """Create a worker in a queue group. Each job goes to one of the group's workers."""
         return QueueConsumer(self._cluster, group, topics, **options)
 
     async def close(self, timeout: float = 30.0) -> None:
-        """Close producers within so many seconds, consumers at once, and then all connections."""
+        """Close all producers, consumers and connections.
+
+        Producers get timeout seconds to flush. Consumers are closed immediately.
+        """
         users = self._cluster.users
         try:
             await asyncio.gather(
@@ -68,18 +71,18 @@ class Client(Closing):
 
 
 async def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
-    """Connect to a cluster, named as mq://host:port,host:port, or mqs:// for TLS.
+    """Connect to a cluster at mq://host:port,host:port, or mqs://host:port for TLS.
 
-    One broker of it is enough. It raises Unreachable with the reason when none has answered in
-    time, and Refused at once when the login fails.
+    One broker is enough, because the client discovers the others. Raises Unreachable if no broker
+    responds in time, and raises Refused immediately if authentication fails.
     """
     seeds, s = _address.parse(brokers), Settings(**options)
     require_positive(timeout=s.timeout, connect_timeout=s.connect_timeout, keepalive=s.keepalive)
     require_positive(request_timeout=s.request_timeout, metadata_age=s.metadata_age)
     if s.credentials and s.token:
-        raise ValueError("both credentials and a token are given: a login takes one of them")
+        raise ValueError("credentials and token cannot be combined; pass one of them")
     if s.tls and brokers.lower().startswith("mq://"):
-        raise ValueError(f"tls is given, and {brokers!r} asks for none: write mqs://")
+        raise ValueError(f"tls is set, but {brokers!r} is not a TLS address; use mqs://")
     if brokers.lower().startswith("mqs://"):
         s.tls = s.tls or ssl.create_default_context()
     cluster = Cluster(seeds, s)

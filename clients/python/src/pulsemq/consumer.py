@@ -16,22 +16,22 @@ from pulsemq.options import ConsumerOptions
 
 
 class Consumer(Reading):
-    """Reads all partitions of some topics: async for record in consumer.
+    """Reads all partitions of its topics. Use it as `async for record in consumer`.
 
-    The records of a partition come in order. Where it stands is kept by nobody but itself: a
-    program that wants to go on after a restart stores offsets with its results, and seeks.
+    Each partition's messages arrive in order. The consumer does not commit offsets: to resume after
+    a restart, store the offsets with your results and call seek.
     """
 
     def __init__(self, cluster: Cluster, topics: tuple[str, ...], options: ConsumerOptions) -> None:
         if not topics:
-            raise ValueError("no topic was named")
+            raise ValueError("no topic was given")
         super().__init__(cluster, None, options)
         self._topics = topics
         self._starting = asyncio.Lock()
         self._growing: asyncio.Task[None] | None = None
 
     async def begin(self) -> None:
-        """Find the places to begin at; the first record that is asked for does so, too."""
+        """Resolve the start offsets now. Otherwise this happens on the first read."""
         async with self._starting:
             if self._begun:
                 return
@@ -60,7 +60,7 @@ class Consumer(Reading):
                     await self._add(name)
 
     async def close(self, timeout: float = 0) -> None:
-        """Stop reading; a loop over the consumer ends. There is nothing to wait for."""
+        """Stop reading immediately and end any loop over the consumer."""
         if self._growing:
             self._growing.cancel()
         self._stop_reading()

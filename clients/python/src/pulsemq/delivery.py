@@ -1,4 +1,4 @@
-"""The result of a record that is on its way."""
+"""The pending result of a send."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pulsemq.record import Result
 
 
 class Outcome:
-    """What became of the records of one batch. They share it: a future each would cost too much."""
+    """The result of one batch. Its messages share it, because a future each would be too slow."""
 
     def __init__(self) -> None:
         # By the index of their first record; there are several when the batch was split.
@@ -41,7 +41,10 @@ class Outcome:
 
 
 class Delivery:
-    """A record that a producer has taken. Await it for its Result; it is sent either way."""
+    """A message that a producer has accepted.
+
+    Await it to get its Result. The message is sent whether or not you do.
+    """
 
     __slots__ = ("_index", "_outcome")
 
@@ -57,7 +60,7 @@ class Delivery:
         return result
 
     def when_done(self, callback: Callable[[Result | Exception], None]) -> None:
-        """Have a function called with the result or the error."""
+        """Register a callback that receives the result or the error."""
         if result := self._outcome.get(self._index):
             callback(result)
         else:

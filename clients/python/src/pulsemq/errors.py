@@ -1,4 +1,4 @@
-"""What can go wrong. Every error of this package is an Error."""
+"""Exceptions. Apart from invalid arguments, every failure raises a subclass of Error."""
 
 from __future__ import annotations
 
@@ -19,11 +19,12 @@ __all__ = [
 
 
 class Error(Exception):
-    """The root of all errors here.
+    """The base class of this package's exceptions.
 
-    code: one of Code when a broker has refused.
-    retriable: the same call may succeed later.
-    redirected: the refusal has named a new leader, which the next call goes to.
+    Attributes:
+        code: The Code that the broker returned, or None if the error originated in the client.
+        retriable: Whether the same call may succeed later.
+        redirected: Whether the broker named a new leader, which the next call will use.
     """
 
     code: int | None = None
@@ -40,7 +41,7 @@ def _restore(kind: type[Error], args: tuple[object, ...]) -> Error:
 
 
 class Refused(Error):
-    """A broker's refusal. Compare code with those of Code; details has what came with it."""
+    """An error response from a broker. Compare code with the Code values; details has more."""
 
     def __init__(self, details: Failure) -> None:
         name, self.retriable, text = CODES.get(details.code, (f"code {details.code}", False, ""))
@@ -54,31 +55,31 @@ class Refused(Error):
 
     @classmethod
     def check(cls, item: Failure) -> None:
-        """Raise the error that an item of an answer has."""
+        """Raise the error in a response item, if there is one."""
         if item.code != Code.NONE:
             raise cls(item)
 
 
 class Disconnected(Error):
-    """The connection ended before the answer came: the request may have been carried out."""
+    """The connection was lost before the response arrived. The request may have taken effect."""
 
     retriable = True
 
 
 class Unreachable(Error):
-    """No broker could be connected to; the cause says why."""
+    """The client could not connect to a broker. The message says why."""
 
     retriable = True
 
 
 class DeliveryTimeout(Error):
-    """A record had no acknowledgement in time. The text says whether it may be stored."""
+    """A message was not acknowledged in time. The text says whether it may have been stored."""
 
     retriable = True
 
 
 class BufferFull(Error):
-    """The producer has no room for the record, and was told not to wait."""
+    """The producer's buffer is full and when_full is "refuse"."""
 
     retriable = True
 
@@ -88,15 +89,16 @@ class Closed(Error):
 
 
 class PartitionError(Error):
-    """Something is to be told about one partition that is read; the cause says what.
+    """A problem with one partition. The exception's cause describes it.
 
-    stopped: the partition is read no more until seek is called. Else reading goes on at offset.
+    If stopped is true, the partition is not read until you call seek. Otherwise reading continues
+    at offset.
     """
 
     def __init__(
         self, topic: str, partition: int, offset: int, stopped: bool, cause: Exception
     ) -> None:
-        fate = "it is read no more until it is sought" if stopped else f"it goes on at {offset}"
+        fate = "stopped until you call seek" if stopped else f"continuing at offset {offset}"
         super().__init__(f"topic {topic!r} partition {partition}: {cause}; {fate}")
         self.topic, self.partition, self.offset, self.stopped = topic, partition, offset, stopped
         self.code = cause.code if isinstance(cause, Error) else None

@@ -1,4 +1,4 @@
-"""Reading as a member of a group, which shares partitions and remembers how far they were read."""
+"""Consumer groups, which divide partitions among their members and store committed offsets."""
 
 from __future__ import annotations
 
@@ -33,10 +33,10 @@ _TOLD_OTHERWISE = {Code.STALE_EPOCH, *TOPIC_GONE}
 
 
 class GroupConsumer(Reading):
-    """Reads the partitions that its group gives it: async for record in consumer.
+    """A member of a consumer group. Use it as `async for record in consumer`.
 
-    A record counts as processed when the next one is asked for. What was processed is committed
-    from time to time, when partitions are given up and at the end, and the group goes on there.
+    A message counts as processed when you ask for the next one. Processed messages are committed
+    periodically, during a rebalance and on close. The group resumes from the committed offsets.
     """
 
     def __init__(
@@ -73,7 +73,7 @@ class GroupConsumer(Reading):
         self._ending: asyncio.Task[None] | None = None
 
     async def begin(self) -> None:
-        """Join the group; the first record that is asked for does so, too."""
+        """Join the group now. Otherwise this happens on the first read."""
         if not self._begun and not self._closed:
             self._begun, self._heard = True, monotonic()
             self._member.start()
@@ -81,7 +81,7 @@ class GroupConsumer(Reading):
                 self._committer = spawn(self._commit_often(self._commit_interval))
 
     def __aiter__(self) -> Self:
-        """Begin a loop. The record at which the last one was left comes again."""
+        """Start a loop. If the previous loop exited early, its current message is redelivered."""
         if (p := self._at_hand) and p.position != p.processed:
             self._fetcher.stop(p)
             p.move(p.processed, p.processed_epoch)
@@ -113,7 +113,7 @@ class GroupConsumer(Reading):
         if self._commit_interval:
             commits = (retry(partial(self._commit, p), seconds) for p in gone)
             for error in filter(None, await asyncio.gather(*commits, return_exceptions=True)):
-                log.warning("records will come again to group %r: %s", self._group, error)
+                log.warning("group %r could not commit, so messages will be redelivered: %s", self._group, error)
 
     def _owned(self, partitions: list[Partition]) -> list[Partition]:
         return [p for p in partitions if self._partitions.get(_key(p)) is p]
@@ -153,14 +153,16 @@ class GroupConsumer(Reading):
         await super()._locate(p)
 
     async def commit(self) -> None:
-        """Commit all that was returned, the last record too, and wait until that is durable."""
+        """Commit every message returned so far, including the current one, and wait until the
+        commit is durable.
+        """
         self._heard, p = monotonic(), self._at_hand
         if p:
             p.processed, p.processed_epoch = p.position, p.position_epoch
         for error in await self._commit_all():
             raise error
         if p and p.committed < p.processed and not self._owned([p]):
-            raise Refused.of(Code.STALE_EPOCH, "the partition of the last record has been lost")
+            raise Refused.of(Code.STALE_EPOCH, "the last message's partition was reassigned")
 
     async def _commit_all(self) -> list[BaseException]:
         commits = map(self._commit, self._partitions.values())
@@ -190,11 +192,11 @@ class GroupConsumer(Reading):
                     self._raise_later(e)
 
     async def close(self, timeout: float = 30.0) -> None:
-        """Give up all partitions, commit what was processed, and leave the group.
+        """Commit the processed messages and leave the group.
 
-        It waits for the record at hand, unless the task that has it closes or has ended. Then that
-        record comes again, if it was not committed. A member with an instance name keeps its
-        partitions until its session ends.
+        This waits for the current message to be processed, unless the task that holds it is the
+        caller or has ended. In that case, the message is redelivered if it was not committed. A
+        static member (see the instance option) keeps its partitions until its session times out.
         """
         if not self._reader or self._reader is asyncio.current_task() or timeout == 0:
             self._abandon()

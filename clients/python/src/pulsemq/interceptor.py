@@ -9,16 +9,22 @@ from pulsemq.record import Header, Record, Result
 
 
 class Interceptor:
-    """Sees the records of a client, on the task that sends or receives. Override what is needed."""
+    """Observes a client's messages. Override the methods you need.
+
+    The methods run on the task that sends or receives the message.
+    """
 
     def on_send(
         self, topic: str, headers: list[Header]
     ) -> Callable[[Result | Exception], None] | None:
-        """May add headers, such as traceparent, and return a function that gets the result."""
+        """Observe a message before it is sent.
+
+        This method may add headers, such as traceparent, and return a callback for the result.
+        """
         return None
 
     def on_receive(self, record: Record, group: str | None) -> None:
-        """Sees a record just before the application does."""
+        """Observe a message just before the application receives it."""
 
 
 def notify_received(interceptors: Sequence[Interceptor], record: Record, group: str | None) -> None:
@@ -26,4 +32,4 @@ def notify_received(interceptors: Sequence[Interceptor], record: Record, group: 
         try:
             interceptor.on_receive(record, group)
         except Exception:  # the record counts as returned: it must reach the application
-            log.exception("an interceptor has failed")
+            log.exception("an interceptor raised an exception")

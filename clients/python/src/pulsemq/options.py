@@ -1,4 +1,4 @@
-"""The keyword arguments of connect and of what a client makes. Times are in seconds."""
+"""Keyword arguments for connect, producers and consumers. Durations are in seconds."""
 
 from __future__ import annotations
 
@@ -16,134 +16,145 @@ Reset = Literal["stop", "earliest", "latest"]
 Mode = Literal["pull", "push"]
 Token = str | Callable[[], str | Awaitable[str]]
 
-# Is told of partitions by topic and number, and may be a coroutine function.
+# Receives (topic, partition) pairs. It may be a coroutine function.
 Callback = Callable[[list[tuple[str, int]]], Awaitable[None] | None]
 
 
 class ConnectOptions(TypedDict, total=False):
     name: str
-    """What brokers show to operators."""
+    """The client name that brokers show to operators."""
     timeout: float
-    """For how long connect tries; 10."""
+    """How long connect keeps trying. Default: 10."""
     connect_timeout: float
-    """Of one attempt, with TLS and login; 5."""
+    """The limit for one connection attempt, including TLS and authentication. Default: 5."""
     request_timeout: float
-    """Of one answer, after which the connection is ended; 30."""
+    """How long to wait for a response before closing the connection. Default: 30."""
     keepalive: float
-    """Silence after which a broker is asked for a sign of life; 3."""
+    """How long a connection may be silent before the client pings the broker. Default: 3."""
     metadata_age: float
-    """After which it is asked whether topics have changed; 60."""
+    """How long topic metadata is cached. Default: 60."""
     tls: SSLContext | None
-    """For mqs://: whom to trust, and a client certificate. The system's authorities by default."""
+    """The trusted CAs and client certificate for mqs://. Default: the system's CAs."""
     credentials: tuple[str, str] | None
-    """A user's name and secret, for SCRAM-SHA-256."""
+    """A user name and password for SCRAM-SHA-256."""
     token: Token | None
-    """A JSON Web Token, or a function that is asked for one at each new connection."""
+    """A JSON Web Token, or a function that returns one for each new connection."""
     interceptors: Sequence[Interceptor]
-    """They see every record that is sent or received."""
+    """Hooks that observe every message sent or received."""
 
 
 class ProducerOptions(TypedDict, total=False):
     compression: Compression
-    """Of each batch; snappy, lz4 and zstd need the extra of that name."""
+    """The codec for batches. snappy, lz4 and zstd require the extra of the same name."""
     linger: float
-    """How long a record waits for others while its partition has a batch unanswered; 0.001."""
+    """How long a batch waits for more messages while an earlier one is in flight. Default: 0.001.
+    """
     batch_bytes: int
-    """At which a batch is full; 256 KiB. A larger record goes alone."""
+    """The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB."""
     batch_records: int
-    """The same in records; 8192."""
+    """The maximum number of messages in a batch. Default: 8192."""
     buffer_bytes: int
-    """Of records without a result; 64 MiB."""
+    """The maximum total size of unacknowledged messages. Default: 64 MiB."""
     when_full: Literal["wait", "refuse"]
-    """What sending does when the buffer is full; it waits."""
+    """Whether a send waits or raises BufferFull when the buffer is full. Default: "wait"."""
     delivery_timeout: float
-    """Until a record that was taken has its result; 30."""
+    """The limit from accepting a message to its result, including retries. Default: 30."""
 
 
 class Attributes(TypedDict, total=False):
-    """What the broker acts on of a record. A batch with any of them is not compressed."""
+    """Message attributes that the broker acts on. A batch that uses any is not compressed."""
 
     id: str | None
-    """Within dedup.window.ms only the first is stored. Without a key it chooses the partition."""
+    """A deduplication ID. Repeats within the topic's dedup.window.ms are dropped.
+
+    If there is no key, the ID selects the partition.
+    """
     deliver_at: datetime | None
-    """Before which nobody gets it."""
+    """The time before which the message is not delivered."""
     delay: float
-    """The same, from its arrival at the broker."""
+    """How long to hold the message back after it reaches the broker."""
     expires_at: datetime | None
-    """From which on nobody gets it."""
+    """The time after which the message is no longer delivered."""
     ttl: float
-    """The same, from when it is due, by this machine's clock."""
+    """The time to live, counted from the delivery time by the producer's clock."""
     priority: int
-    """For queue groups, 0 to 3; higher goes first."""
+    """The priority, from 0 to 3. Queue groups deliver higher priorities first."""
 
 
 class ConsumerOptions(TypedDict, total=False):
     start: Start
-    """Where to begin, in a group when nothing is committed; "earliest". A time needs its zone."""
+    """Where to start if there is no committed offset. Default: "earliest".
+
+    A datetime must have a time zone.
+    """
     reset: Reset
-    """When the next offset is gone: "stop" the partition, or in a group go on at the "earliest"."""
+    """What to do when the offset is out of range. Default: "stop", or "earliest" in a group."""
     mode: Mode
-    """Whether records are asked for ("pull") or pushed, which suits many quiet partitions."""
+    """Whether to poll ("pull", the default) or subscribe ("push", best for many idle partitions).
+    """
     skip_damaged: bool
-    """Leave out records that a disk has damaged, and tell, instead of stopping."""
+    """Whether to report and skip messages that are corrupt on disk instead of stopping."""
     fetch_bytes: int
-    """Of one request; 1 MiB."""
+    """The maximum size of one fetch. Default: 1 MiB."""
     buffer_bytes: int
-    """Of all that is read ahead, when pushed from each broker; 32 MiB."""
+    """The limit for prefetched data, per broker in push mode. Default: 32 MiB."""
 
 
 class MemberOptions(TypedDict, total=False):
     pattern: str
-    """A regular expression; topics whose whole name matches are read, too."""
+    """A regular expression. Topics whose entire name matches are also consumed."""
     instance: str
-    """A name that outlives the process: started again within its session, it keeps its place."""
+    """A name for static membership.
+
+    A process that rejoins with the same name within the session timeout keeps its partitions.
+    """
     session_timeout: float
-    """After which a member that nobody hears of is removed; 30."""
+    """How long the broker waits for a heartbeat before it removes the member. Default: 30."""
 
 
 class GroupOptions(ConsumerOptions, MemberOptions, total=False):
     rebalance_timeout: float
-    """In which the application finishes what it has of partitions that go to others; 60."""
+    """How long the application may take to finish work on revoked partitions. Default: 60."""
     poll_interval: float
-    """After which a member leaves whose application asks for no record; 300."""
+    """How long the application may go without polling before it leaves the group. Default: 300."""
     commit_interval: float | None
-    """Between commits of what was processed; 1. With None only commit commits."""
+    """The interval between automatic commits. None disables them. Default: 1."""
     on_assigned: Callback | None
-    """Is told of new partitions before they are read; it may seek and pause."""
+    """Called with newly assigned partitions before they are read. It may seek or pause them."""
     on_revoked: Callback | None
-    """Is told of partitions that are given up, before their last commit."""
+    """Called with partitions that are being revoked, before their final commit."""
     on_lost: Callback | None
-    """Is told of partitions that others may have already."""
+    """Called with lost partitions, which other consumers may already own."""
 
 
 class QueueOptions(MemberOptions, total=False):
     start: Start
-    """Where a new group begins; "earliest"."""
+    """Where a new group starts. Default: "earliest"."""
     concurrency: int
-    """On how many messages the application works at a time; 1."""
+    """How many jobs the worker processes at a time. Default: 1."""
     prefetch: int
-    """How many each broker leases at a time; concurrency and those handled in 0.1 s by default."""
+    """How many jobs each broker leases at a time. Default: concurrency plus 100 ms of work."""
     ack_timeout: float
-    """How long a lease lasts; the topic's by default."""
+    """The lease duration. Default: the topic's queue.ack.timeout.ms."""
     handle_timeout: float
-    """For how long the lease of a message at work is extended; 3600."""
+    """How long the worker keeps renewing the lease of a running job. Default: 3600."""
     on_error: Callable[[Error], None]
-    """Is told of outcomes that failed and that nobody could wait for; they are logged otherwise."""
+    """Called with background failures, such as a failed automatic ack. Default: log them."""
 
 
 def require_positive(**options: float) -> None:
     for name, value in options.items():
         if not value > 0:
-            raise ValueError(f"{name} is {value}: it has to be above 0")
+            raise ValueError(f"{name} is {value}; it must be greater than 0")
 
 
 def require_one_of(name: str, value: object, *allowed: str) -> None:
     if value not in allowed:
-        raise ValueError(f"{name} is {value!r}: it is one of {', '.join(allowed)}")
+        raise ValueError(f"{name} is {value!r}; it must be one of {', '.join(allowed)}")
 
 
 def require_start(start: Start) -> None:
     if not isinstance(start, datetime):
         require_one_of("start", start, "earliest", "latest")
     elif start.tzinfo is None:
-        raise ValueError("start has no time zone")
+        raise ValueError("start must have a time zone")

@@ -1,4 +1,4 @@
-"""Spans for OpenTelemetry: connect(..., interceptors=[Tracing()]). It needs the extra otel."""
+"""OpenTelemetry tracing: connect(..., interceptors=[Tracing()]). Requires the otel extra."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from pulsemq.record import Header, Record, Result
 
 
 def context_of(record: Record) -> Context:
-    """Give the context in which a record was sent, as the parent of the application's spans."""
+    """Return the trace context that a message was sent in, to use as a parent for your spans."""
     return propagate.extract({k: v.decode(errors="replace") for k, v in record.headers if v})
 
 
 class Tracing(Interceptor):
-    """Makes a span for each record that is sent or received, and carries it in the headers."""
+    """Records a span for each message sent or received, and propagates it in the headers."""
 
     def __init__(self, provider: trace.TracerProvider | None = None) -> None:
         self._tracer = trace.get_tracer("pulsemq", tracer_provider=provider)

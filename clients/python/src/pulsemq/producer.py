@@ -1,4 +1,4 @@
-"""Sending records."""
+"""Sending messages."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _TURN_MAX = 0.002
 
 
 class Producer(Closing):
-    """Sends records. Those of a partition are stored once, in the order in which they were sent."""
+    """Sends messages. Within a partition, they are stored once and in the order they were sent."""
 
     def __init__(
         self,
@@ -76,7 +76,7 @@ class Producer(Closing):
         timestamp: int | None = None,
         **attributes: Unpack[Attributes],
     ) -> Result:
-        """Send a record and wait until it is stored; submit waits for less."""
+        """Send a message and wait until it is stored. Use submit to send without waiting."""
         return await (
             await self.submit(
                 topic,
@@ -100,10 +100,10 @@ class Producer(Closing):
         timestamp: int | None = None,
         **attributes: Unpack[Attributes],
     ) -> Delivery:
-        """Take a record to be sent, and return its result to come.
+        """Buffer a message for sending and return a Delivery to await later.
 
-        It waits only while the topic is not known or the buffer is full. Records with one key go to
-        one partition. The time is in Unix milliseconds, now by default.
+        This waits only for topic metadata and buffer space. Messages with the same key go to the
+        same partition. timestamp is in Unix milliseconds and defaults to the current time.
         """
         if key is not None and isinstance(key, str):
             key = key.encode()
@@ -134,7 +134,7 @@ class Producer(Closing):
         if timestamp is None:
             timestamp = time_ns() // 1_000_000
         elif not 0 <= timestamp < 1 << 62:
-            raise ValueError(f"timestamp is {timestamp}: it is in Unix milliseconds")
+            raise ValueError(f"timestamp is {timestamp}; it must be in Unix milliseconds")
         if headers or self._interceptors:
             listed = [*_headers.own(headers), *listed]
             callbacks = self._intercept(named, listed)
@@ -177,14 +177,14 @@ class Producer(Closing):
                     topic = await self._look_up(name, deadline - monotonic())
                 while self._held >= self._buffer_bytes and not self._closed:
                     if self._when_full == "refuse":
-                        raise BufferFull(f"{self._held} bytes wait for their results")
+                        raise BufferFull(f"the buffer is full: {self._held} bytes are unacknowledged")
                     await self._changed.wait()
         finally:
             self._queued -= 1
         if self._closed or not topic:
             raise Closed("the producer is closed")
         if not 0 <= (partition or 0) < len(topic.leaders):
-            text = f"topic {name!r} has {len(topic.leaders)} partitions, {partition} is none"
+            text = f"topic {name!r} has no partition {partition}; it has {len(topic.leaders)}"
             raise Refused.of(Code.INVALID_PARTITION, text)
         return topic
 
@@ -193,7 +193,7 @@ class Producer(Closing):
             return await retry(lambda: self._cluster.topic(name, refresh=True), seconds)
         except Error as e:
             if e.retriable:
-                raise DeliveryTimeout(f"nobody has told of topic {name!r} in time: {e}") from e
+                raise DeliveryTimeout(f"{e}: timed out looking up topic {name!r}") from e
             raise
 
     def _choose(self, name: str, topic: Topic, key: bytes | None, number: int | None) -> Sender:
@@ -217,7 +217,7 @@ class Producer(Closing):
             return self._identity
 
     async def flush(self) -> int:
-        """Wait for the results of all records so far; say how many failed since the last flush."""
+        """Wait for all pending results and return the number of failures since the last flush."""
         began = monotonic()
         for sender in list(self._senders.values()):
             while sender.batches and sender.batches[0].opened <= began:
@@ -226,11 +226,11 @@ class Producer(Closing):
         return failed
 
     async def close(self, timeout: float = 30.0) -> int:
-        """Take no more records, and flush. What has no result in time fails with Closed."""
+        """Stop accepting messages and flush. Messages left at the timeout fail with Closed."""
         self._closed = True
         self._changed.notify()
         await within(timeout, self._changed.until(lambda: self._held == 0))
         for sender in self._senders.values():
-            sender.fail_all(Closed("the producer was closed before the record was acknowledged"))
+            sender.fail_all(Closed("the producer was closed before the message was acknowledged"))
         self._cluster.users.discard(self)
         return await self.flush()

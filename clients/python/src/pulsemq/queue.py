@@ -1,4 +1,4 @@
-"""Working on messages as a member of a queue group, where each one is settled on its own."""
+"""Work queues, in which each job goes to one worker and is acked individually."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ _FIRST_ALONE = 32
 
 
 class QueueConsumer(Closing):
-    """Is leased messages: async for message in consumer, or handle, or poll.
+    """A worker in a queue group. Use handle, poll or `async for message in consumer`.
 
-    In a loop a message is acknowledged when the next one is asked for, unless it was settled.
+    In a loop, a job that you have not settled is acked when you ask for the next one.
     """
 
     def __init__(
@@ -73,7 +73,7 @@ class QueueConsumer(Closing):
         cluster.users.add(self)
 
     async def poll(self) -> QueueMessage | None:
-        """Wait for a message, which the caller has to settle; None when the consumer is closed."""
+        """Wait for a job, which you must then settle. Return None if the consumer is closed."""
         await asyncio.sleep(0)  # for outcomes and heartbeats, if the application never waits
         while not self._ending:
             self._cluster.check()
@@ -92,19 +92,19 @@ class QueueConsumer(Closing):
         return None
 
     async def __aiter__(self) -> AsyncIterator[QueueMessage]:
-        """Loop over messages. The one at which a loop is left comes again."""
+        """Iterate over jobs. If the loop exits early, its current job is redelivered."""
         while message := await self.poll():
             try:
                 yield message
                 message._settle(Settlement.ACK, self._report)
             finally:
-                message._settle(Settlement.NACK, self._report, 0, "the loop was left")
+                message._settle(Settlement.NACK, self._report, 0, "the worker exited its loop")
 
     async def handle(self, handler: Callable[[QueueMessage], Awaitable[object]]) -> None:
-        """Call a function for each message, concurrency at a time, until the consumer is closed.
+        """Call a handler for each job, up to concurrency at a time, until the consumer is closed.
 
-        A message that it does not settle is acknowledged when it returns, and comes again when it
-        raises.
+        Unless the handler settles the job itself, the job is acked when the handler returns and
+        retried when it raises.
         """
 
         async def work() -> None:
@@ -112,7 +112,7 @@ class QueueConsumer(Closing):
                 try:
                     await handler(message)
                 except Exception as e:
-                    log.warning("the handler of group %r has raised", self._group, exc_info=True)
+                    log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
                     message._settle(Settlement.NACK, self._report, 0, repr(e))
 
         workers = [spawn(work()) for _ in range(self._concurrency)]
@@ -196,7 +196,7 @@ class QueueConsumer(Closing):
             self._idle.notify()
 
     async def close(self, timeout: float = 30.0) -> None:
-        """Give back what was not begun, wait until what is worked on is settled, and leave."""
+        """Release prefetched jobs, wait for the running ones to finish, and leave the group."""
         self._ending = self._ending or spawn(self._end(monotonic() + timeout))
         await asyncio.shield(self._ending)
 

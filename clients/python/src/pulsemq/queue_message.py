@@ -1,4 +1,4 @@
-"""A record that is leased to the member of a queue group."""
+"""A job that is leased to a worker."""
 
 from __future__ import annotations
 
@@ -22,13 +22,15 @@ _REASON_BYTES_MAX = 1024
 
 
 class QueueMessage:
-    """A message that is this member's until it is settled. Its lease is extended meanwhile.
+    """A job that is leased to this worker. The lease is renewed until you settle the job.
 
-    Each way to settle it takes effect by itself, and may be awaited for the broker's answer.
+    ack, nack, reject and release take effect without being awaited. Await them to wait for the
+    broker's confirmation.
 
-    attempt: how often it has been delivered, with this time.
-    last: when this attempt fails it is dead.
-    lost: its lease could not be extended; somebody else may have it.
+    Attributes:
+        attempt: The number of this delivery attempt, starting at 1.
+        last: Whether this is the final attempt. If it fails, the job is dead-lettered.
+        lost: Whether the lease was lost, in which case another worker may have the job.
     """
 
     def __init__(
@@ -43,29 +45,30 @@ class QueueMessage:
         self._begun: float | None = None
 
     def ack(self) -> asyncio.Future[None]:
-        """It is done."""
+        """Mark the job as done."""
         return self._awaited(Settlement.ACK)
 
     def nack(self, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
-        """It comes again after so many seconds, at most 7 days; 0 takes the topic's back-off."""
+        """Retry the job after delay seconds, up to 7 days. A delay of 0 uses the topic's backoff.
+        """
         return self._awaited(Settlement.NACK, min(max(delay, 0), 7 * _DAY), reason)
 
     def reject(self, reason: str = "") -> asyncio.Future[None]:
-        """It goes to the dead-letter topic, whatever attempts are left."""
+        """Dead-letter the job immediately, even if it has attempts left."""
         return self._awaited(Settlement.REJECT, 0, reason)
 
     def release(self) -> asyncio.Future[None]:
-        """It was not looked at: it is available at once, and this attempt does not count."""
+        """Return the job to the queue immediately, without counting the attempt."""
         return self._awaited(Settlement.RELEASE)
 
     def extend(self, seconds: float = 0) -> asyncio.Future[None]:
-        """Its lease begins anew, for 0.1 s to a day; 0 takes the length that it had."""
+        """Renew the lease for 0.1 seconds to 1 day. A value of 0 reuses its previous duration."""
         self._lease_seconds = min(max(seconds or self._lease_seconds, 0.1), _DAY)
         return self._awaited(Settlement.EXTEND, self._lease_seconds)
 
     def _awaited(self, how: int, delay: float = 0, reason: str = "") -> asyncio.Future[None]:
         if self.settled:
-            raise Error("the message has an outcome already")
+            raise Error("the message was already settled")
         answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
         def done(error: Error | None) -> None:

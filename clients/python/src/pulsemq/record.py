@@ -1,4 +1,4 @@
-"""What is sent and read."""
+"""Consumed messages and send results."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ Header = tuple[str, bytes | None]
 
 
 class Record(NamedTuple):
-    """A record as it was read. timestamp is in Unix milliseconds."""
+    """A consumed message. timestamp is in Unix milliseconds."""
 
     topic: str
     partition: int
@@ -20,12 +20,13 @@ class Record(NamedTuple):
 
 
 class Result(NamedTuple):
-    """Where a record is stored, and how safely.
+    """Describes where a message was stored.
 
-    offset: None when the broker knows that it has the record, and no longer where.
-    durability: "sync" (on disk), "batch" (written) or "none" (in memory), as the topic demands.
-    duplicate: an earlier attempt, or a record with its id, is stored at the offset.
-    scheduled: it waits for its time, and has no partition and offset yet.
+    Attributes:
+        offset: The message's offset, or None if the broker no longer knows it.
+        durability: "sync" (fsynced), "batch" (written) or "none" (in memory), as the topic sets.
+        duplicate: Whether an earlier attempt, or a message with the same ID, is at offset.
+        scheduled: Whether the message is delayed and has no partition or offset yet.
     """
 
     topic: str

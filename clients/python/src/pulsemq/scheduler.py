@@ -1,4 +1,4 @@
-"""What waits to be delivered to a topic: scheduled records, and recurring schedules."""
+"""Delayed messages and recurring schedules."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ CatchUp = Literal["latest", "all", "none"]  # in the order of their numbers
 
 
 class WaitingRecord(NamedTuple):
-    """A record that is not due yet. Without a partition its key decides."""
+    """A delayed message that is not due yet. If it has no partition, its key selects one."""
 
     due: datetime
     partition: int | None
@@ -38,7 +38,7 @@ class WaitingRecord(NamedTuple):
 
 
 class Schedule(NamedTuple):
-    """A recurring schedule, and what it delivers next."""
+    """A recurring schedule and its next message."""
 
     name: str
     cron: str
@@ -48,11 +48,12 @@ class Schedule(NamedTuple):
 
 
 class Scheduled(NamedTuple):
-    """One page of what waits.
+    """One page of a topic's delayed messages.
 
-    waiting: all records; for a while it may include cancelled ones.
-    cursor: names the next page; empty on the last.
-    schedules: on the first page.
+    Attributes:
+        waiting: The total number of delayed messages. It may briefly include canceled ones.
+        cursor: Identifies the next page. It is empty on the last page.
+        schedules: The recurring schedules. Only the first page has them.
     """
 
     waiting: int
@@ -62,17 +63,20 @@ class Scheduled(NamedTuple):
 
 
 class Scheduler:
-    """Of one topic. Calls are repeated until the request timeout."""
+    """Manages one topic's delayed messages and schedules.
+
+    Calls are retried until the request timeout.
+    """
 
     def __init__(self, cluster: Cluster, topic: str) -> None:
         self._cluster, self._topic, self._name = cluster, topic, _attributes.SCHEDULE_PREFIX + topic
 
     async def cancel_by_key(self, *keys: bytes | str) -> None:
-        """Cancel what was stored with one of up to 1,000 keys and is not due yet."""
+        """Cancel the messages that are not due yet and have one of the keys (up to 1,000)."""
         await self._cancel([ScheduledMatch(False, _bytes(key)) for key in keys])
 
     async def cancel_by_id(self, *ids: str) -> None:
-        """The same for ids."""
+        """Cancel the messages that are not due yet and have one of the IDs (up to 1,000)."""
         await self._cancel([ScheduledMatch(True, one.encode()) for one in ids])
 
     async def _cancel(self, matches: list[ScheduledMatch]) -> None:
@@ -82,7 +86,10 @@ class Scheduler:
             )
 
     async def describe(self, limit: int = 100, cursor: bytes = b"") -> Scheduled:
-        """List up to 1,000 records by their times. A limit of 0 needs no right to consume."""
+        """Return a page of up to 1,000 delayed messages, sorted by delivery time.
+
+        A limit of 0 does not require the consume permission.
+        """
         if not await self._in_use():
             return Scheduled(0, [], b"", [])
         page = await self._ask(
@@ -109,10 +116,11 @@ class Scheduler:
         partition: int | None = None,
         priority: int = 0,
     ) -> datetime:
-        """Have a record delivered at each time of a cron expression, and give the next time.
+        """Create or replace a cron schedule and return its next run time.
 
-        That stays when expression and zone (UTC by default) do, so every instance may set it at
-        its start. catch_up says which of the times that passed in a downtime are delivered.
+        That time is unchanged if the expression and time zone (UTC by default) are, so every
+        instance of an application can call this at startup. catch_up selects which of the runs
+        missed during downtime are delivered.
         """
         require_one_of("catch_up", catch_up, *get_args(CatchUp))
         listed = _headers.own(headers) + _attributes.encode(priority=priority)
@@ -124,7 +132,7 @@ class Scheduler:
         return _time(answer.next_due_ms)
 
     async def delete_schedule(self, name: str) -> bool:
-        """End a recurring schedule, and say whether there was one."""
+        """Delete a recurring schedule and return whether it existed."""
         named = RecurringSchedule(name, "", "", 0, ScheduledMessage(0, -1, b"", b"", []))
         return await self._in_use() and (await self._alter(True, named)).existed
 

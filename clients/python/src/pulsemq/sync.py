@@ -1,9 +1,8 @@
-"""The same client for programs without an event loop: every call waits for its outcome.
+"""A blocking client for programs without an event loop.
 
-The connections live on a thread of their own, so that a program that is busy does not lose them.
-Each call is handed to that thread: who needs speed takes many records at a time, with send_all and
-poll. Clients, producers and queue consumers may be used by any threads; other consumers belong to
-one, and only their close may be called by another.
+The connections run on a background thread, so a busy program does not lose them. Each call is
+handed to that thread, so use send_all and poll for high throughput. Clients, producers and queue
+consumers are thread-safe. Other consumers belong to one thread, although any thread may close them.
 """
 
 from __future__ import annotations
@@ -75,7 +74,7 @@ def _with_future(
 
 
 class Producer(_Closing):
-    """Sends records: see pulsemq.Producer."""
+    """The blocking version of pulsemq.Producer."""
 
     def __init__(self, loop: Loop, producer: pulsemq.Producer) -> None:
         super().__init__(loop, producer)
@@ -87,7 +86,7 @@ class Producer(_Closing):
     def send_all(
         self, topic: str, records: Iterable[tuple[bytes | str | None, bytes | str | None]]
     ) -> list[Result]:
-        """Send pairs of key and value, and wait until all are stored or one has failed."""
+        """Send (key, value) pairs and wait until all are stored or one fails."""
         pairs = list(records)
 
         async def send() -> list[Result]:
@@ -97,12 +96,12 @@ class Producer(_Closing):
         return self._loop.wait(send)
 
     def close(self, timeout: float = 30.0) -> int:
-        """Take no more records, flush, and say how many failed since the last flush."""
+        """Flush and close the producer. Return the number of failures since the last flush."""
         return 0 if self._loop.ended else self._loop.wait(lambda: self._producer.close(timeout))
 
 
 class Consumer(_Closing):
-    """Reads records: see pulsemq.Consumer. for record in consumer."""
+    """The blocking version of pulsemq.Consumer. Use it as `for record in consumer`."""
 
     def __init__(self, loop: Loop, consumer: Reading) -> None:
         super().__init__(loop, consumer)
@@ -122,17 +121,17 @@ class Consumer(_Closing):
         raise StopIteration
 
     def poll(self, most: int = 8192, timeout: float | None = None) -> list[Record]:
-        """Wait for records; none come after so many seconds, or when the consumer is closed."""
+        """Wait for messages. The result is empty after the timeout or if the consumer is closed."""
         self._reader = threading.current_thread()
         return self._loop.wait(lambda: _or_none(self._consumer.poll(most), timeout)) or []
 
     def positions(self) -> dict[tuple[str, int], int]:
-        """Give the offset of the next record of each partition, by topic and number."""
+        """Return the offset of the next message by topic and partition."""
         return self._loop.call(self._consumer.positions)
 
 
 class GroupConsumer(Consumer):
-    """A member of a group: see pulsemq.GroupConsumer. Callbacks run on threads of their own."""
+    """The blocking version of pulsemq.GroupConsumer. Callbacks run on their own threads."""
 
     def __init__(self, loop: Loop, consumer: pulsemq.GroupConsumer) -> None:
         super().__init__(loop, consumer)
@@ -144,7 +143,7 @@ class GroupConsumer(Consumer):
         return iter(self.__next__, None)  # iter() of this begins no further loop
 
     def close(self, timeout: float = 30.0) -> None:
-        """Commit and leave. Another thread than the reader's waits for the record at hand."""
+        """Commit and leave the group. From another thread, wait for the current message first."""
         reader = self._reader
         if not reader or reader is threading.current_thread() or not reader.is_alive():
             self._loop.post(self._member._abandon)
@@ -153,7 +152,7 @@ class GroupConsumer(Consumer):
 
 
 class QueueMessage:
-    """A leased message: see pulsemq.QueueMessage. Settling it waits for the broker's answer."""
+    """The blocking version of pulsemq.QueueMessage. Its methods wait for the broker's response."""
 
     def __init__(self, loop: Loop, message: pulsemq.QueueMessage) -> None:
         self._message = message
@@ -167,14 +166,14 @@ class QueueMessage:
 
 
 class QueueConsumer(_Closing):
-    """A member of a queue group: see pulsemq.QueueConsumer. Each thread may have its own loop."""
+    """The blocking version of pulsemq.QueueConsumer. Each thread may run its own loop."""
 
     def __init__(self, loop: Loop, consumer: pulsemq.QueueConsumer) -> None:
         super().__init__(loop, consumer)
         self._consumer = consumer
 
     def poll(self, timeout: float | None = None) -> QueueMessage | None:
-        """Wait for a message, which the caller has to settle."""
+        """Wait for a job, which you must then settle."""
         message = self._loop.wait(lambda: _or_none(self._consumer.poll(), timeout))
         return QueueMessage(self._loop, message) if message else None
 
@@ -189,7 +188,7 @@ class QueueConsumer(_Closing):
 
 
 class Scheduler:
-    """What waits for a topic: see pulsemq.Scheduler."""
+    """The blocking version of pulsemq.Scheduler."""
 
     def __init__(self, loop: Loop, scheduler: pulsemq.Scheduler) -> None:
         self.cancel_by_key = loop.blocking(scheduler.cancel_by_key)
@@ -200,7 +199,7 @@ class Scheduler:
 
 
 class Admin:
-    """Topics and groups: see pulsemq.Admin."""
+    """The blocking version of pulsemq.Admin."""
 
     def __init__(self, loop: Loop, admin: pulsemq.Admin) -> None:
         self.create_topic = loop.blocking(admin.create_topic)
@@ -237,7 +236,7 @@ def _on_thread(callback: Callback | None) -> Callback | None:
 
 
 class Client(_Closing):
-    """Knows a cluster: see pulsemq.Client, whose producers and consumers take the same options."""
+    """The blocking version of pulsemq.Client. Its methods take the same options."""
 
     def __init__(self, loop: Loop, client: pulsemq.Client) -> None:
         super().__init__(loop, client)
@@ -267,13 +266,13 @@ class Client(_Closing):
         return QueueConsumer(self._loop, made)
 
     def close(self, timeout: float = 30.0) -> None:
-        """Close every producer and consumer, and all connections. It may be called twice."""
+        """Close all producers, consumers and connections. It is safe to call this twice."""
         super().close(timeout)
         self._loop.end()
 
 
 def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
-    """Connect to a cluster, with the options of pulsemq.connect."""
+    """Connect to a cluster. The options are those of pulsemq.connect."""
     if callable(token := options.get("token")):  # it may wait for its issuer
         options["token"] = lambda: asyncio.to_thread(lambda: str(token()))
     loop = Loop()
