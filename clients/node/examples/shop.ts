@@ -1,4 +1,4 @@
-// A small shop: orders, a billing group, a mail queue with retries and replayed dead letters.
+// A small shop with a billing consumer group and an email queue that retries and dead-letters.
 // node build/examples/shop.js mq://localhost:9090
 import { connect } from 'pulsemq';
 
@@ -11,7 +11,7 @@ async function bill(orders: number): Promise<void> {
     console.log(`billed ${String(order.key)} for ${String(order.value)}`);
     await producer.send('mails', order.key);
     await billing.commit();
-    if (--orders === 0) break; // a service would go on
+    if (--orders === 0) break; // a real service would keep running
   }
 }
 

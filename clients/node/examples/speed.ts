@@ -1,4 +1,4 @@
-// Sends records to an empty topic, reads them back, and prints the seconds that each took.
+// Sends messages to an empty topic, reads them back, and prints the seconds that each phase took.
 // node build/examples/speed.js BROKERS TOPIC COUNT SIZE
 import { connect } from 'pulsemq';
 

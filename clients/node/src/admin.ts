@@ -20,11 +20,11 @@ const byName = { topicId: '0'.repeat(32), validateOnly: false, timeoutMs: 0 };
 
 export interface TopicOptions {
   partitions?: number;
-  /** Settings such as retention.ms; null is the broker's default. */
+  /** Topic settings such as retention.ms. null selects the broker's default. */
   config?: Record<string, string | null>;
 }
 
-/** How far a group has come in a partition. */
+/** A group's progress in one partition. */
 export type GroupOffset = FetchOffsetsResult & { topic: string };
 
 const settings = (config: TopicOptions['config'] = {}): TopicConfig[] =>
@@ -45,7 +45,10 @@ async function pages<Page extends { cursor: Uint8Array }>(
   return all;
 }
 
-/** Questions are repeated until the request timeout; changes are sent once. */
+/**
+ * Manages topics and groups. Queries are retried until the request timeout. Changes are sent only
+ * once.
+ */
 export class Admin {
   /** @internal */
   constructor(private readonly cluster: Cluster) {}
@@ -71,24 +74,24 @@ export class Admin {
     return this.retry(() => this.cluster.topic(name, true));
   }
 
-  /** Creates a topic. What is left out is the broker's default. */
+  /** Creates a topic. Omitted options use the broker's defaults. */
   createTopic(name: string, options: TopicOptions & { replicas?: number } = {}): Promise<void> {
     const { partitions = 0, replicas = 0, config } = options;
     const configs = settings(config);
     return this.change(calls.createTopic, { ...byName, name, partitions, replicas, configs });
   }
 
-  /** Gives a topic more partitions, or other settings. */
+  /** Adds partitions to a topic or changes its settings. */
   alterTopic(name: string, { partitions = 0, config = {} }: TopicOptions): Promise<void> {
     return this.change(calls.alterTopic, { ...byName, name, partitions, ...changes(config) });
   }
 
-  /** Deletes a topic with all of its records. */
+  /** Deletes a topic and all of its messages. */
   deleteTopic(name: string): Promise<void> {
     return this.change(calls.deleteTopic, { ...byName, name });
   }
 
-  /** Gives a topic's settings, and its partitions as their leaders see them. */
+  /** Returns a topic's settings and the state of each partition, as reported by its leader. */
   async describeTopic(name: string): Promise<DescribeTopicResponse> {
     const found = await this.retry(() => this.ask(calls.describeTopic, { ...byName, name }));
     for (const node of new Set(found.partitions.filter((p) => p.error.code).map((p) => p.leader))) {
@@ -107,14 +110,14 @@ export class Admin {
     return all.flatMap((page) => page.topics);
   }
 
-  /** Gives the offset at which a consumer would start, for each partition. */
+  /** Returns the offset that a start position resolves to in each partition. */
   async offsets(topic: string, at: Start = 'latest'): Promise<bigint[]> {
     const found = await this.topic(topic);
     const places = found.partitions.map((_, number) => placeIn(found, number));
     return Promise.all(places.map((place) => this.retry(() => this.cluster.offset(place, at))));
   }
 
-  /** Drops the records before an offset, and gives the first offset that is left. */
+  /** Deletes the messages before an offset and returns the new log start offset. */
   async deleteRecords(topic: string, partition: number, before: bigint | number): Promise<bigint> {
     const place = placeIn(await this.topic(topic), partition);
     const request = { ...place, leaderEpoch: -1, beforeOffset: toOffset(before), timeoutMs: 0 };
@@ -124,7 +127,7 @@ export class Admin {
     return (await answer).logStartOffset;
   }
 
-  /** Gives the scheduled records and recurring schedules of a topic. */
+  /** Returns the API for a topic's delayed messages and recurring schedules. */
   scheduler(topic: string): Scheduler {
     return new Scheduler(this.cluster, topic);
   }
@@ -141,7 +144,7 @@ export class Admin {
     });
   }
 
-  /** Gives a group's state, and its members with their partitions. */
+  /** Returns a group's state, its members and their partitions. */
   describeGroup(group: string): Promise<DescribeGroupResponse> {
     return this.retry(() => this.cluster.askCoordinator(calls.describeGroup, { group }));
   }
@@ -150,18 +153,18 @@ export class Admin {
     return this.askLeaders(calls.fetchOffsets, { group, all: true, items: [] });
   }
 
-  /** Counts what a queue group has available, leased and dead in each partition. */
+  /** Returns a queue group's counts of ready, leased and dead jobs in each partition. */
   describeQueue(group: string): Promise<(QueuePartition & { topic: string })[]> {
     return this.askLeaders(calls.describeQueue, { group, all: true, items: [] });
   }
 
-  /** Changes settings of a queue group, such as order or max.rate; null is the default. */
+  /** Changes a queue group's settings, such as order or max.rate. null resets a setting. */
   async alterQueue(group: string, config: Record<string, string | null>): Promise<void> {
     const request = { group, ...changes(config), validateOnly: false, timeoutMs: 0 };
     await (await this.retry(() => this.cluster.any())).ask(calls.alterQueue, request);
   }
 
-  /** Stops the deliveries to all members. What is leased can still be settled. */
+  /** Stops deliveries to a queue group. Workers can still ack or nack the jobs they hold. */
   pauseQueue(group: string): Promise<void> {
     return this.alterQueue(group, { paused: 'true' });
   }
@@ -170,7 +173,7 @@ export class Admin {
     return this.alterQueue(group, { paused: null });
   }
 
-  /** Gives every setting of a queue group. */
+  /** Returns every setting of a queue group. */
   async queueConfig(group: string): Promise<Record<string, string>> {
     const { configs } = await this.retry(() => this.ask(calls.describeQueueConfig, { group }));
     return Object.fromEntries(configs.map(({ key, value }) => [key, value]));
@@ -192,7 +195,10 @@ export class Admin {
     });
   }
 
-  /** Sets where a group goes on, by partition. It has no members, or force removes them. */
+  /**
+   * Resets a group's committed offsets, by partition. The group must have no members unless `force`
+   * is set, which removes them first.
+   */
   async seekGroup(
     group: string,
     topic: string,
@@ -217,7 +223,7 @@ export class Admin {
     }
   }
 
-  /** Deletes a group without members, and what it has committed. */
+  /** Deletes a group and its committed offsets. The group must have no members. */
   async deleteGroup(group: string): Promise<void> {
     await this.cluster.askCoordinator(calls.deleteGroup, { group });
   }

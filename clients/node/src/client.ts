@@ -1,4 +1,4 @@
-/** The way into a cluster. */
+/** Connecting to a cluster. */
 
 import { Admin } from './admin.js';
 import { Consumer } from './consume/consumer.js';
@@ -20,7 +20,7 @@ import { retry } from './waiting.js';
 
 type Topics = string | string[];
 
-/** Knows a cluster, and makes producers and consumers. One per process is enough. */
+/** Creates producers and consumers that share its connections. One per process is enough. */
 export class Client {
   readonly admin: Admin;
 
@@ -33,22 +33,25 @@ export class Client {
     return new Producer(this.cluster, options);
   }
 
-  /** Makes a consumer of all partitions of some topics, and finds where each begins. */
+  /** Creates a consumer that reads all partitions of the topics and commits no offsets. */
   consumer(topics: Topics, options: ConsumerOptions = {}): Promise<Consumer> {
     return Consumer.open(this.cluster, [topics].flat(), options);
   }
 
-  /** Makes a member of a group, which shares the partitions of some topics. */
+  /** Creates a member of a consumer group. The members divide the partitions among them. */
   groupConsumer(group: string, topics: Topics, options: GroupOptions = {}): GroupConsumer {
     return new GroupConsumer(this.cluster, group, [topics].flat(), options);
   }
 
-  /** Makes a member of a queue group, which shares the messages of some topics. */
+  /** Creates a worker in a queue group. Each job goes to one of the group's workers. */
   queueConsumer(group: string, topics: Topics, options: QueueOptions = {}): QueueConsumer {
     return new QueueConsumer(this.cluster, group, [topics].flat(), options);
   }
 
-  /** Closes producers within a time, consumers at once, and then all connections. */
+  /**
+   * Closes all producers, consumers and connections. Producers get `timeout` milliseconds to flush.
+   * Consumers are closed immediately.
+   */
   async close(timeout = 30_000): Promise<void> {
     const users = [...this.cluster.users];
     await Promise.all(users.map((user) => user.close(user instanceof Producer ? timeout : 0)));
@@ -61,9 +64,11 @@ export class Client {
 }
 
 /**
- * Connects to a cluster, named as mq://host:port,host:port, or mqs:// for TLS; one broker of it is
- * enough. It throws UNREACHABLE with the reason when none has answered in time, and UNAUTHENTICATED
- * at once.
+ * Connects to a cluster at mq://host:port,host:port, or mqs://host:port for TLS. One broker is
+ * enough, because the client discovers the others.
+ *
+ * Rejects with UNREACHABLE if no broker responds in time, and with UNAUTHENTICATED immediately if
+ * authentication fails.
  */
 export async function connect(brokers: string, options: ConnectOptions = {}): Promise<Client> {
   const { scheme, seeds } = parseBrokers(brokers);
@@ -80,9 +85,9 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
     },
   });
   if (settings.credentials && settings.token)
-    throw new TypeError('both credentials and a token are given: a login takes one of them');
+    throw new TypeError('credentials and token cannot be combined; pass one of them');
   if (settings.tls && scheme === 'mq')
-    throw new TypeError(`tls is given, and "${brokers}" asks for none: write mqs://`);
+    throw new TypeError(`tls is set, but "${brokers}" is not a TLS address; use mqs://`);
   if (scheme === 'mqs') settings.tls ??= {};
   const cluster = new Cluster(seeds, settings);
   try {

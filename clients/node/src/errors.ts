@@ -1,18 +1,18 @@
-/** What can go wrong, beside a wrong argument or an AbortSignal. */
+/** Errors other than invalid arguments and aborted signals. */
 
 import type { Failure } from './protocol/shared.js';
 import { codes } from './protocol/tables.js';
 
-/** A broker's code, or one of the client's own. */
+/** An error code from a broker or from the client itself. */
 export type Code =
   | keyof typeof codes
-  | 'UNKNOWN' // a code of a newer broker
+  | 'UNKNOWN' // a code from a newer broker
   | 'UNREACHABLE'
-  | 'DISCONNECTED' // before the answer came: the request may have been carried out
+  | 'DISCONNECTED' // the connection was lost; the request may have taken effect
   | 'DELIVERY_TIMEOUT'
   | 'BUFFER_FULL'
   | 'CLOSED'
-  | 'UNREADABLE'; // records that fail their checksum or cannot be unpacked
+  | 'UNREADABLE'; // messages that fail their checksum or cannot be decompressed
 
 const names = new Map<number, Code>();
 const retriable = new Set(['UNREACHABLE', 'DISCONNECTED', 'DELIVERY_TIMEOUT', 'BUFFER_FULL']);
@@ -21,14 +21,14 @@ for (const [name, code] of Object.entries(codes)) {
   if (code.retriable) retriable.add(name);
 }
 
-/** The root of all errors here. Branch on its code. */
+/** The base class of this package's errors. Use `code` to distinguish them. */
 export class PulseError extends Error {
   override name = 'PulseError';
-  /** The same call may succeed later. */
+  /** Whether the same call may succeed later. */
   readonly retriable: boolean;
-  /** What came with a broker's refusal. */
+  /** The details of a broker's error response. */
   details: Failure | undefined;
-  /** The refusal has named a new leader, which the next call goes to. */
+  /** Whether the broker named a new leader, which the next call will use. */
   redirected = false;
 
   constructor(
@@ -49,7 +49,7 @@ export class PulseError extends Error {
 
   /** @internal Throws the error that an item of an answer has. */
   static check<T extends { error: Failure }>(item: T | undefined, ...harmless: Code[]): T {
-    if (!item) throw new PulseError('INTERNAL', 'the answer lacks an item');
+    if (!item) throw new PulseError('INTERNAL', 'the response is missing an item');
     const error = item.error.code ? PulseError.refused(item.error) : undefined;
     if (error && !harmless.includes(error.code)) throw error;
     return item;
@@ -61,7 +61,7 @@ export class PulseError extends Error {
   }
 }
 
-/** Something is to be told about one partition. A loop that has thrown it may begin anew. */
+/** A problem with one partition. After a loop throws it, you can start a new loop. */
 export class PartitionError extends PulseError {
   override name = 'PartitionError';
   readonly topic: string;
@@ -69,16 +69,16 @@ export class PartitionError extends PulseError {
 
   constructor(
     place: { topic: string; partition: number },
-    /** Where reading goes on, unless it has stopped. */
+    /** The offset at which reading continues, unless the partition is stopped. */
     readonly offset: bigint,
-    /** The partition is read no more until seek is called. */
+    /** Whether the partition is stopped until you call `seek`. */
     readonly stopped: boolean,
     cause: PulseError,
   ) {
     super(cause.code, '', cause);
     this.topic = place.topic;
     this.partition = place.partition;
-    const fate = stopped ? 'it is read no more' : `it goes on at ${String(offset)}`;
+    const fate = stopped ? 'stopped until you call seek' : `continuing at offset ${String(offset)}`;
     this.message = `topic "${place.topic}" partition ${place.partition}: ${cause.message}; ${fate}`;
   }
 }

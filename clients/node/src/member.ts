@@ -52,7 +52,7 @@ export class Member {
       sessionTimeout: 30_000,
       rebalanceTimeout: 60_000,
     });
-    if (!who.topics.length && !o.pattern) throw new RangeError('no topic or pattern was named');
+    if (!who.topics.length && !o.pattern) throw new RangeError('no topic or pattern was given');
     this.join = {
       ...who,
       memberId: '',

@@ -1,4 +1,4 @@
-/** The options of connect and of what a client makes. Times are in milliseconds. */
+/** Options for connect, producers and consumers. Durations are in milliseconds. */
 
 import type { ConnectionOptions } from 'node:tls';
 
@@ -13,102 +13,108 @@ export interface Abortable {
   signal?: AbortSignal | undefined;
 }
 
-/** Hooks for tracing and metrics. They run in the context of who sends or receives. */
+/** Hooks for tracing and metrics. They run in the async context of the sender or receiver. */
 export interface Interceptor {
-  /** May add headers, such as traceparent, and return a function that gets the result. */
+  /**
+   * Observes a message before it is sent. It may add headers, such as traceparent, and return a
+   * callback for the result.
+   */
   onSend?(topic: string, headers: Header[]): ((result: Result | PulseError) => void) | undefined;
-  /** Sees a record just before the application does. */
+  /** Observes a message just before the application receives it. */
   onReceive?(record: ConsumerRecord, group: string | undefined): void;
 }
 
 export interface ConnectOptions extends Abortable {
-  /** What brokers show to operators. */
+  /** The client name that brokers show to operators. */
   name?: string;
-  /** For how long connect tries; 10 s. */
+  /** How long `connect` keeps trying. Default: 10 s. */
   timeout?: number;
-  /** Of one attempt, with TLS and login; 5 s. */
+  /** The limit for one connection attempt, including TLS and authentication. Default: 5 s. */
   connectTimeout?: number;
-  /** Of one answer, after which the connection is ended; 30 s. */
+  /** How long to wait for a response before closing the connection. Default: 30 s. */
   requestTimeout?: number;
-  /** Silence after which a broker is asked for a sign of life; 3 s. */
+  /** How long a connection may be silent before the client pings the broker. Default: 3 s. */
   keepalive?: number;
-  /** After which it is asked whether topics have changed; 1 min. */
+  /** How long topic metadata is cached. Default: 1 min. */
   metadataAge?: number;
-  /** For mqs://, as in node:tls: `ca` to trust, `cert` and `key` to log in with. */
+  /** node:tls options for mqs://: `ca` for trusted CAs, `cert` and `key` to authenticate. */
   tls?: ConnectionOptions;
-  /** For SCRAM-SHA-256. */
+  /** A user name and password (`secret`) for SCRAM-SHA-256. */
   credentials?: { user: string; secret: string };
-  /** A JSON Web Token, or a function that is asked for one at each new connection. */
+  /** A JSON Web Token, or a function that returns one for each new connection. */
   token?: string | (() => string | Promise<string>);
   interceptors?: Interceptor[];
-  /** Is told of failures that no call can throw, such as of a loop's acknowledgements. */
+  /** Called with background failures, such as a failed automatic ack. */
   onError?: (error: Error) => void;
 }
 
 export interface ProducerOptions {
   compression?: Compression;
-  /** How long a record waits for others while its partition has a batch unanswered; 1 ms. */
+  /** How long a batch waits for more messages while an earlier one is in flight. Default: 1 ms. */
   linger?: number;
-  /** At which a batch is full; 256 KiB. A larger record goes alone. */
+  /** The maximum batch size. A larger message is sent in its own batch. Default: 256 KiB. */
   batchBytes?: number;
-  /** The same in records; 8192. */
+  /** The maximum number of messages in a batch. Default: 8192. */
   batchRecords?: number;
-  /** Of records without a result; 64 MiB. */
+  /** The maximum total size of unacknowledged messages. Default: 64 MiB. */
   bufferBytes?: number;
-  /** What sending does when the buffer is full; it waits. */
+  /** Whether a send waits or fails with BUFFER_FULL when the buffer is full. Default: 'wait'. */
   whenFull?: 'wait' | 'refuse';
-  /** Until a record that was taken has its result; 30 s. */
+  /** The limit from accepting a message to its result, including retries. Default: 30 s. */
   deliveryTimeout?: number;
 }
 
 export interface ConsumerOptions {
-  /** Where to begin, in a group when nothing is committed; earliest. */
+  /** Where to start if there is no committed offset. Default: 'earliest'. */
   start?: Start;
-  /** When the next offset is gone: stop the partition, or in a group go on at the earliest. */
+  /** What to do when the offset is out of range. Default: 'stop', or 'earliest' in a group. */
   reset?: 'stop' | 'earliest' | 'latest';
-  /** Whether records are asked for (pull) or pushed, which suits many quiet partitions. */
+  /** Whether to poll ('pull', the default) or subscribe ('push', best for many idle partitions). */
   mode?: 'pull' | 'push';
-  /** Leave out records that a disk has damaged, and tell, instead of stopping. */
+  /** Whether to report and skip messages that are corrupt on disk instead of stopping. */
   skipDamaged?: boolean;
-  /** Of one request; 1 MiB. */
+  /** The maximum size of one fetch. Default: 1 MiB. */
   fetchBytes?: number;
-  /** Of all that is read ahead, when pushed from each broker; 32 MiB. */
+  /** The limit for prefetched data, per broker in push mode. Default: 32 MiB. */
   bufferBytes?: number;
 }
 
 export interface MemberOptions {
-  /** A regular expression (RE2); topics whose whole name matches are read, too. */
+  /** A regular expression (RE2). Topics whose entire name matches are also consumed. */
   pattern?: string;
-  /** A name that outlives the process: started again within its session, it keeps its place. */
+  /**
+   * A name for static membership. A process that rejoins with the same name within the session
+   * timeout keeps its partitions.
+   */
   instance?: string;
-  /** After which a member that nobody hears of is removed; 30 s. */
+  /** How long the broker waits for a heartbeat before it removes the member. Default: 30 s. */
   sessionTimeout?: number;
-  /** In which the application finishes what it has of partitions that go to others; 1 min. */
+  /** How long the application may take to finish work on revoked partitions. Default: 1 min. */
   rebalanceTimeout?: number;
 }
 
 export interface GroupOptions extends ConsumerOptions, MemberOptions {
-  /** After which a member leaves whose application asks for no record; 5 min. */
+  /** How long the application may go without polling before it leaves the group. Default: 5 min. */
   pollInterval?: number;
-  /** Between commits of what was processed; 1 s. With false only commit commits. */
+  /** The interval between automatic commits. false disables them. Default: 1 s. */
   commitInterval?: number | false;
-  /** Is told of new partitions before they are read; it may seek and pause. */
+  /** Called with newly assigned partitions before they are read. It may seek or pause them. */
   onAssigned?: PartitionCallback;
-  /** Is told of partitions that are given up, before their last commit. */
+  /** Called with partitions that are being revoked, before their final commit. */
   onRevoked?: PartitionCallback;
-  /** Is told of partitions that others may have already. */
+  /** Called with lost partitions, which other consumers may already own. */
   onLost?: PartitionCallback;
 }
 
 export interface QueueOptions extends Omit<MemberOptions, 'rebalanceTimeout'> {
-  /** Where a new group begins; earliest. */
+  /** Where a new group starts. Default: 'earliest'. */
   start?: Start;
-  /** On how many messages the application works at a time; 1. */
+  /** How many jobs the worker processes at a time. Default: 1. */
   concurrency?: number;
-  /** How many each broker leases at a time; concurrency and those handled in 0.1 s by default. */
+  /** How many jobs each broker leases at a time. Default: `concurrency` plus 100 ms of work. */
   prefetch?: number;
-  /** How long a lease lasts; the topic's by default. */
+  /** The lease duration. Default: the topic's queue.ack.timeout.ms. */
   ackTimeout?: number;
-  /** For how long the lease of a message at work is extended; 1 h. */
+  /** How long the worker keeps renewing the lease of a running job. Default: 1 h. */
   handleTimeout?: number;
 }

@@ -1,11 +1,11 @@
-/** Spans for OpenTelemetry: connect(..., { interceptors: [tracing()] }). */
+/** OpenTelemetry tracing: connect(..., { interceptors: [tracing()] }). */
 
 import * as otel from '@opentelemetry/api';
 
 import type { Interceptor } from './options.js';
 import type { ConsumerRecord, Header, Result } from './records/record.js';
 
-/** The context in which a record was sent, as the parent of the application's spans. */
+/** Returns the trace context that a message was sent in, to use as a parent for your spans. */
 export function contextOf(record: ConsumerRecord): otel.Context {
   return otel.propagation.extract(otel.ROOT_CONTEXT, record, {
     keys: () => record.headers.map(([name]) => name),
@@ -13,7 +13,10 @@ export function contextOf(record: ConsumerRecord): otel.Context {
   });
 }
 
-/** Makes a span for each record sent or received. The global propagator writes the headers. */
+/**
+ * Returns an interceptor that records a span for each message sent or received. The global
+ * propagator writes the headers.
+ */
 export function tracing(
   provider: otel.TracerProvider = otel.trace.getTracerProvider(),
 ): Interceptor {

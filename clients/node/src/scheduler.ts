@@ -1,4 +1,4 @@
-/** What waits to be delivered to a topic: scheduled records, and recurring schedules. */
+/** Delayed messages and recurring schedules. */
 
 import { withDefaults } from './defaults.js';
 import { PulseError } from './errors.js';
@@ -18,33 +18,33 @@ export interface ScheduleOptions extends Pick<
   SendOptions,
   'key' | 'headers' | 'partition' | 'priority'
 > {
-  /** An IANA name; UTC by default. */
+  /** An IANA time zone name. Default: UTC. */
   timeZone?: string;
-  /** Which of the times that passed in a downtime are delivered; the latest by default. */
+  /** Which of the runs missed during downtime are delivered. Default: 'latest'. */
   catchUp?: keyof typeof CatchUp;
 }
 
-/** A record that is not due yet. Without a partition its key decides. */
+/** A delayed message that is not due yet. If it has no partition, its key selects one. */
 export interface WaitingRecord extends Pick<ConsumerRecord, 'key' | 'value' | 'headers'> {
   due: Date;
   partition: number | null;
 }
 
-/** A recurring schedule, and what it delivers next. */
+/** A recurring schedule and its next message. */
 export interface Schedule extends Required<Pick<ScheduleOptions, 'timeZone' | 'catchUp'>> {
   name: string;
   cron: string;
   next: WaitingRecord;
 }
 
-/** One page of what waits. */
+/** One page of a topic's delayed messages. */
 export interface Scheduled {
-  /** All records; for a while it may include cancelled ones. */
+  /** The total number of delayed messages. It may briefly include canceled ones. */
   waiting: bigint;
   records: WaitingRecord[];
-  /** Names the next page; null on the last. */
+  /** Identifies the next page. It is null on the last page. */
   cursor: Uint8Array | null;
-  /** On the first page. */
+  /** The recurring schedules. Only the first page has them. */
   schedules: Schedule[];
 }
 
@@ -72,7 +72,9 @@ function encode(
   return { name, cron, timeZone, catchUp: CatchUp[catchUp], message };
 }
 
-/** Of one topic. Calls are repeated until the request timeout. */
+/**
+ * Manages one topic's delayed messages and schedules. Calls are retried until the request timeout.
+ */
 export class Scheduler {
   /** @internal */
   constructor(
@@ -80,12 +82,12 @@ export class Scheduler {
     private readonly topic: string,
   ) {}
 
-  /** Cancels what was stored with one of up to 1,000 keys and is not due yet. */
+  /** Cancels the messages that are not due yet and have one of the keys (up to 1,000). */
   cancelByKey(...keys: (Uint8Array | string)[]): Promise<void> {
     return this.cancel(false, keys);
   }
 
-  /** The same for ids. */
+  /** Cancels the messages that are not due yet and have one of the IDs (up to 1,000). */
   cancelById(...ids: string[]): Promise<void> {
     return this.cancel(true, ids);
   }
@@ -95,7 +97,10 @@ export class Scheduler {
     if (matches.length) await this.ask(calls.cancelScheduled, { matches, timeoutMs: 0 });
   }
 
-  /** Lists up to 1,000 records by their times. A limit of 0 needs no right to consume. */
+  /**
+   * Returns a page of up to 1,000 delayed messages, sorted by delivery time. A limit of 0 does not
+   * require the consume permission.
+   */
   async describe(limit = 100, cursor?: Uint8Array): Promise<Scheduled> {
     if (!(await this.inUse())) return { waiting: 0n, records: [], cursor: null, schedules: [] };
     const request = { messagesMax: limit, cursor: bytes(cursor) };
@@ -113,8 +118,8 @@ export class Scheduler {
   }
 
   /**
-   * Has a record delivered at each time of a cron expression, and gives the next time. That stays
-   * when expression and zone do, so every instance may set it at its start.
+   * Creates or replaces a cron schedule and returns its next run time. That time is unchanged if
+   * the expression and time zone are, so every instance of an application can call this at startup.
    */
   async setSchedule(
     name: string,
@@ -126,7 +131,7 @@ export class Scheduler {
     return new Date(Number((await this.ask(calls.alterSchedule, request)).nextDueMs));
   }
 
-  /** Ends a recurring schedule, and says whether there was one. */
+  /** Deletes a recurring schedule and returns whether it existed. */
   async deleteSchedule(name: string): Promise<boolean> {
     const request = { remove: true, schedule: encode(name, '', null, {}), timeoutMs: 0 };
     return (await this.inUse()) && (await this.ask(calls.alterSchedule, request)).existed;

@@ -39,7 +39,7 @@ export async function limited<T>(
   const limit = new AbortController();
   const timer = globalThis.setTimeout(
     () => {
-      limit.abort(new PulseError('UNREACHABLE', `no answer within ${Math.round(ms)} ms`));
+      limit.abort(new PulseError('UNREACHABLE', `no response within ${Math.round(ms)} ms`));
     },
     Math.min(Math.max(ms, 0), 2 ** 31 - 1),
   );

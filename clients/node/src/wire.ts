@@ -28,7 +28,7 @@ export class Reader {
   private take(size: number, field: string): number {
     const at = this.at;
     if (size > this.end - at) {
-      throw new Malformed(`${field} at byte ${at} needs ${size} bytes, ${this.end - at} are left`);
+      throw new Malformed(`${field} at byte ${at} needs ${size} bytes; ${this.end - at} remain`);
     }
     this.at = at + size;
     return at;
@@ -36,7 +36,7 @@ export class Reader {
 
   bool(field: string): boolean {
     const value = this.u8(field);
-    if (value > 1) throw new Malformed(`${field} is ${value}: a bool is 0 or 1`);
+    if (value > 1) throw new Malformed(`${field} is ${value}; a bool must be 0 or 1`);
     return value === 1;
   }
 
@@ -80,11 +80,11 @@ export class Reader {
       const byte = this.u8(field);
       value += (byte & 0x7f) * 2 ** shift;
       if (shift > 28 || value > uvarintMax) {
-        throw new Malformed(`${field}: a number is above ${uvarintMax}`);
+        throw new Malformed(`${field}: a varint exceeds ${uvarintMax}`);
       }
       if (byte < 0x80) {
         if (byte === 0 && shift > 0) {
-          throw new Malformed(`${field}: a number is longer than it needs to be`);
+          throw new Malformed(`${field}: a varint is not minimally encoded`);
         }
         return value;
       }
@@ -128,7 +128,7 @@ export class Reader {
       this.at = this.end - size;
       if (!known(tag)) this.at = this.end;
       if (this.at !== this.end) {
-        throw new Malformed(`${owner}: the value of tag ${tag} is longer than it should be`);
+        throw new Malformed(`${owner}: the value of tag ${tag} has trailing bytes`);
       }
       this.end = outer;
     }
@@ -147,7 +147,7 @@ export class Reader {
   /** Refuses what is behind the last field. */
   done(): void {
     if (this.at !== this.end) {
-      throw new Malformed(`${this.end - this.at} bytes are behind the last field`);
+      throw new Malformed(`${this.end - this.at} bytes remain after the last field`);
     }
   }
 }
@@ -212,7 +212,7 @@ export class Writer {
   topicId(value: string): void {
     const bytes = Buffer.from(value, 'hex');
     if (bytes.length !== topicIdBytes) {
-      throw new RangeError(`topic id "${value}": it has 32 hexadecimal digits`);
+      throw new RangeError(`topic ID "${value}" must be 32 hexadecimal digits`);
     }
     this.rest(bytes);
   }

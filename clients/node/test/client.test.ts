@@ -84,6 +84,6 @@ void test('wrong arguments are refused by name', async () => {
   assert.throws(() => client.producer({ compression: 'rar' as never }), /one of none, gzip/);
   await assert.rejects(client.producer().send('wrong', {} as never), /bytes, a string or null/);
   await assert.rejects(client.admin.deleteRecords('wrong', 0, 2 ** 53), /a bigint/);
-  await assert.rejects(connect(`mq://${broker.address}`, { tls: {} }), /write mqs/);
+  await assert.rejects(connect(`mq://${broker.address}`, { tls: {} }), /use mqs/);
   await assert.rejects(connect('mq://me:hush@127.0.0.1'), (e) => !String(e).includes('hush'));
 });

@@ -27,7 +27,7 @@ void test('the package is installed and used', async (t) => {
   run(`${modules}/.bin/tsc`, ...strict, '--typeRoots', `${modules}/@types`, 'shop.mts');
 
   const blocks = readFileSync('README.md', 'utf8').match(/(?<=```js\n)[^]*?(?=```)/g) ?? [];
-  assert.deepEqual(blocks.flatMap(program), ['0n two chairs', 'bill anna', 'mail anna 1']);
+  assert.deepEqual(blocks.flatMap(program), ['0n two chairs', 'sent to anna in attempt 2']);
   assert.deepEqual(program(readFileSync('build/examples/shop.js', 'utf8')), [
     'billed anna for two chairs',
     'billed bert for a table',

@@ -42,7 +42,7 @@ void test('batches are read', () => {
     }));
     const golden = vector.records?.map((r) => ({ ...r, headers: r.headers ?? [] }));
     if (golden) assert.deepEqual(records, golden);
-    assert.throws(() => Batch.split(bytes.subarray(0, -1)), /too early/);
+    assert.throws(() => Batch.split(bytes.subarray(0, -1)), /truncated/);
   }
 });
 
@@ -80,7 +80,7 @@ void test('SCRAM follows RFC 7677, and believes no broker that does not', async 
     return scram(step, 'user', 'pencil', 'rOprNGfwEbeRWgbNEkqO');
   };
   await exchange('', '');
-  await assert.rejects(exchange('i=4096', 'i=4095'), /not safe/);
-  await assert.rejects(exchange('r=rO', 'r=xx'), /not safe/);
-  await assert.rejects(exchange('v=6', 'v=7'), /not proved/);
+  await assert.rejects(exchange('i=4096', 'i=4095'), /unsafe/);
+  await assert.rejects(exchange('r=rO', 'r=xx'), /unsafe/);
+  await assert.rejects(exchange('v=6', 'v=7'), /signature is invalid/);
 });

@@ -7,8 +7,8 @@ import { at, Partition } from './partition.js';
 import { keyOf, Reading } from './reading.js';
 
 /**
- * Reads all partitions of some topics, each in order. Where it stands is kept by nobody but itself:
- * a program that wants to go on after a restart stores offsets with its results, and seeks.
+ * Reads all partitions of its topics, each in order. It does not commit offsets: to resume after a
+ * restart, store the offsets with your results and call `seek`.
  */
 export class Consumer extends Reading {
   private growing: NodeJS.Timeout | undefined;
@@ -19,7 +19,7 @@ export class Consumer extends Reading {
     topics: string[],
     options: ConsumerOptions,
   ): Promise<Consumer> {
-    if (!topics.length) throw new RangeError('no topic was named');
+    if (!topics.length) throw new RangeError('no topic was given');
     const consumer = new Consumer(cluster, undefined, options);
     const addAll = (): Promise<unknown> => Promise.all(topics.map((name) => consumer.add(name)));
     cluster.users.add(consumer);
@@ -49,7 +49,7 @@ export class Consumer extends Reading {
     }
   }
 
-  /** Stops reading; a loop over the consumer ends. */
+  /** Stops reading and ends any loop over the consumer. */
   close(): Promise<void> {
     clearInterval(this.growing);
     this.stopReading();

@@ -46,7 +46,7 @@ export class Fetcher {
       Math.floor(this.options.bufferBytes / this.options.fetchBytes),
       fetchesMax,
     );
-    if (!this.room) throw new RangeError('bufferBytes is no less than fetchBytes');
+    if (!this.room) throw new RangeError('bufferBytes must be at least fetchBytes');
   }
 
   /** Reads on from its position. */

@@ -1,4 +1,4 @@
-/** Reading as a member of a group, which shares partitions and remembers how far they were read. */
+/** Consumer groups, which divide partitions among their members and store committed offsets. */
 
 import { setTimeout } from 'node:timers/promises';
 
@@ -14,9 +14,9 @@ import { at, Partition } from './partition.js';
 import { keyOf, Reading } from './reading.js';
 
 /**
- * Reads the partitions that its group gives it. A record counts as processed when the next one is
- * asked for. What was processed is committed from time to time, when partitions are given up and at
- * the end. The record at which a loop is left comes again, unless it was committed.
+ * A member of a consumer group. A message counts as processed when you ask for the next one.
+ * Processed messages are committed periodically, during a rebalance and on close. If a loop exits
+ * early, its current message is redelivered unless you committed it.
  */
 export class GroupConsumer extends Reading {
   private readonly options: Filled<GroupOptions, 'pollInterval' | 'commitInterval'>;
@@ -130,14 +130,17 @@ export class GroupConsumer extends Reading {
     await super.locate(p, signal);
   }
 
-  /** Commits all that was returned, the last record too, and waits until that is durable. */
+  /**
+   * Commits every message returned so far, including the current one, and waits until the commit is
+   * durable.
+   */
   async commit(): Promise<void> {
     const last = this.atHand;
     if (last) last.processed = last.position;
     this.committedAt = performance.now();
     await Promise.all(this.all().map((p) => this.commitOne(p)));
     if (last && last.committed < last.processed.offset && !this.owns(last)) {
-      throw new PulseError('STALE_EPOCH', 'the partition of the last record has been lost');
+      throw new PulseError('STALE_EPOCH', "the last message's partition was reassigned");
     }
   }
 
@@ -171,9 +174,9 @@ export class GroupConsumer extends Reading {
   }
 
   /**
-   * Waits for the record that a loop has at hand, commits what was processed, and leaves the group:
-   * do not await it inside the loop. A member with an instance name keeps its partitions until its
-   * session ends.
+   * Waits for a loop to finish its current message, commits the processed messages and leaves the
+   * group. Do not await it inside the loop. A static member (see the `instance` option) keeps its
+   * partitions until its session times out.
    */
   close(timeout = 30_000): Promise<void> {
     return (this.ending ??= this.end(performance.now() + timeout));

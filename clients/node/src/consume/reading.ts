@@ -1,4 +1,4 @@
-/** Handing records to the application: what a consumer and the member of a group have in common. */
+/** The reading API that Consumer and GroupConsumer share. */
 
 import { setImmediate } from 'node:timers/promises';
 
@@ -13,7 +13,7 @@ import { at, type Chunk, type Partition } from './partition.js';
 
 export const keyOf = (p: TopicPartition): string => `${p.topic} ${p.partition}`;
 
-/** Reads partitions that a subclass chooses. */
+/** Reads the partitions that a subclass assigns. */
 export abstract class Reading {
   protected readonly fetcher: Fetcher;
   protected readonly partitions = new Map<string, Partition>();
@@ -48,8 +48,8 @@ export abstract class Reading {
   }
 
   /**
-   * Loops over records until the consumer is closed or the signal aborts. It throws a
-   * PartitionError when something is to be told about a partition, and may begin anew after it.
+   * Iterates over messages until the consumer is closed or the signal aborts. A problem with one
+   * partition throws a PartitionError, after which you can start a new loop.
    */
   async *records({ signal }: Abortable = {}): AsyncGenerator<ConsumerRecord, void> {
     this.loops++;
@@ -67,7 +67,7 @@ export abstract class Reading {
     }
   }
 
-  /** Gives records of one batch; none when the consumer is closed or the signal aborts. */
+  /** Returns messages from one batch, or none if the consumer is closed or the signal aborts. */
   async poll(options: Abortable & { most?: number } = {}): Promise<ConsumerRecord[]> {
     const { most, signal } = withDefaults(options, { most: 8192 });
     this.finishAtHand();
@@ -157,12 +157,12 @@ export abstract class Reading {
   private find(topic: string, partition: number): Partition {
     const found = this.partitions.get(keyOf({ topic, partition }));
     if (found) return found;
-    throw new RangeError(`topic "${topic}" partition ${partition} is not read by this consumer`);
+    throw new RangeError(`topic "${topic}" partition ${partition} is not assigned to this consumer`);
   }
 
   /**
-   * Goes on at another offset, also after the partition has stopped. Nothing that was read from the
-   * old place is returned after it. What a group has committed does not go back.
+   * Moves to another offset and discards messages that were prefetched from the old one. It also
+   * restarts a stopped partition. It never rewinds a group's committed offset.
    */
   seek(topic: string, partition: number, offset: bigint | number): void {
     const p = this.find(topic, partition);
@@ -173,7 +173,7 @@ export abstract class Reading {
     this.fetcher.start(p);
   }
 
-  /** Returns nothing of a partition until resume. What was read ahead is dropped. */
+  /** Stops returning a partition's messages until `resume`, and discards prefetched ones. */
   pause(topic: string, partition: number): void {
     const p = this.find(topic, partition);
     p.paused = true;
@@ -186,7 +186,7 @@ export abstract class Reading {
     this.fetcher.start(p);
   }
 
-  /** Gives the offset of the next record of each partition. */
+  /** Returns the offset of the next message in each partition. */
   positions(): (TopicPartition & { offset: bigint })[] {
     return [...this.partitions.values()].map(({ place: { topic, partition }, position }) => ({
       topic,

@@ -36,6 +36,14 @@ export const placeIn = ({ name, topicId }: Topic, partition: number): Place => (
 
 export const idOf = (p: Omit<Place, 'topic'>): string => `${p.topicId} ${p.partition}`;
 
+/** Adds the node's ID to a failure to connect. Other errors are returned unchanged. */
+function nodeFailure(node: number, e: unknown): unknown {
+  if (!(e instanceof PulseError) || e.code !== 'UNREACHABLE') return e;
+  const reason = e.message.replace('UNREACHABLE: ', '');
+  const state = reason.startsWith('connection refused') ? 'down' : 'unreachable';
+  return new PulseError('UNREACHABLE', `node ${node} is ${state} (${reason})`, e.cause);
+}
+
 export const topicGone = (e: PulseError): boolean =>
   e.code === 'UNKNOWN_TOPIC' || e.code === 'INVALID_PARTITION';
 
@@ -83,13 +91,15 @@ export class Cluster {
 
   async node(role: Role, node: number): Promise<Connection> {
     const address = this.brokers.get(node);
-    if (!address) throw new PulseError('PARTITION_UNAVAILABLE', 'the partition has no leader now');
+    if (!address) throw new PulseError('PARTITION_UNAVAILABLE', 'the partition currently has no leader');
     try {
       return await this.dialer.connect(role, address);
     } catch (e) {
       const before = this.dialer.answered.get(node);
-      if (!before || show(before) === show(address)) throw e;
-      const live = await this.dialer.connect(role, before);
+      if (!before || show(before) === show(address)) throw nodeFailure(node, e);
+      const live = await this.dialer.connect(role, before).catch((again: unknown) => {
+        throw nodeFailure(node, again);
+      });
       this.brokers.set(node, before);
       return live;
     }
@@ -151,8 +161,8 @@ export class Cluster {
     const { topicId, partitions } = await this.topic(place.topic);
     try {
       const found = partitions[place.partition];
-      if (topicId !== place.topicId) throw new PulseError('UNKNOWN_TOPIC', 'it has been made anew');
-      if (!found) throw new PulseError('INVALID_PARTITION', `the topic has ${partitions.length}`);
+      if (topicId !== place.topicId) throw new PulseError('UNKNOWN_TOPIC', 'the topic was recreated');
+      if (!found) throw new PulseError('INVALID_PARTITION', `the topic has ${partitions.length} partitions`);
       return await work(await this.node(role, found.leader));
     } catch (e) {
       if (e instanceof PulseError) this.learn(place, e);

@@ -80,7 +80,7 @@ export class Connection {
       this.disconnect(error);
     });
     socket.on('close', () => {
-      this.disconnect('it closed');
+      this.disconnect('the broker closed the connection');
     });
     this.watcher = setInterval(() => {
       this.watch();
@@ -90,7 +90,7 @@ export class Connection {
   async greet(clientName: string): Promise<void> {
     const known = Object.values(commands).map((c) => ({ ...c, command: c.number }));
     this.hello = await this.ask(calls.hello, { magic, clientName, clientVersion, commands: known });
-    if (this.hello.magic !== magic) throw new Malformed('this is no PulseMQ broker');
+    if (this.hello.magic !== magic) throw new Malformed('the server is not a PulseMQ broker');
     this.requestBytesMax = this.hello.limits.frameBytesMax;
   }
 
@@ -109,7 +109,7 @@ export class Connection {
       const frame = encode(call, id, request);
       if (frame.length - 4 > this.requestBytesMax) {
         const code = call.command === calls.produce.command ? 'BATCH_TOO_LARGE' : 'FRAME_TOO_LARGE';
-        throw new PulseError(code, `${frame.length} bytes: ${this.requestBytesMax} are allowed`);
+        throw new PulseError(code, `the request is ${frame.length} bytes; the limit is ${this.requestBytesMax}`);
       }
       const msLeft = this.times.requestTimeout + wait;
       this.backlog.add({ call, id, frame, msLeft, chunks: [], resolve, reject });
@@ -144,7 +144,7 @@ export class Connection {
       while (!this.failure) {
         const size = rest.length < headerBytes ? headerBytes : rest.readUInt32BE(0) + 4;
         if (size < headerBytes || size - 4 > frameBytesMax) {
-          throw new Malformed(`is this a PulseMQ broker? a frame claims ${size} bytes`);
+          throw new Malformed(`invalid frame length ${size}; is this a PulseMQ broker?`);
         }
         if ((this.missing = size - rest.length) > 0) break;
         const payload = new Reader(rest.subarray(headerBytes, size));
@@ -183,7 +183,7 @@ export class Connection {
   }
 
   private answered(pending: Pending, command: number, r: Reader): void {
-    if (command !== pending.call.command) throw new Malformed(`an answer of command ${command}`);
+    if (command !== pending.call.command) throw new Malformed(`unexpected response for command ${command}`);
     const answer = pending.call.read(r);
     r.done();
     // Here, since a CREDIT may be the next frame.
@@ -206,11 +206,11 @@ export class Connection {
   /** Time is counted in steps: an event loop that was blocked is not the broker's fault. */
   private watch(): void {
     const { keepalive } = this.times;
-    if (this.silence >= 3 * keepalive) this.disconnect('nothing was heard');
+    if (this.silence >= 3 * keepalive) this.disconnect('no data received');
     if (this.silence >= keepalive) this.tell(calls.ping, { opaque: 0n });
     this.silence += keepalive / 4;
     for (const pending of this.pending.values()) {
-      if (pending.msLeft < 0) this.disconnect('a request was not answered in time');
+      if (pending.msLeft < 0) this.disconnect('a request timed out');
       pending.msLeft -= keepalive / 4;
     }
   }

@@ -28,6 +28,19 @@ interface Link {
   attempt?: Promise<Connection>; // the last one, which all callers share
 }
 
+/** Describes a failed connection attempt, with the cause first. */
+function describe(error: PulseError, peer: string): string {
+  const code = (error.cause as NodeJS.ErrnoException | undefined)?.code;
+  if (code === 'ECONNREFUSED') return `connection refused at ${peer}`;
+  if (code === 'ENOTFOUND') return `cannot resolve the host name of ${peer}`;
+  const reason = error.message
+    .replace(/^\w+: /, '')
+    .replace(`${peer}: `, '')
+    .trim();
+  const plain = reason.includes('wrong version number');
+  return plain ? `${peer} does not use TLS; connect with mq://` : `${reason} (connecting to ${peer})`;
+}
+
 export class Dialer {
   /** Where each node was found last. */
   readonly answered = new Map<number, Address>();
@@ -76,14 +89,7 @@ export class Dialer {
       link.retryAt = performance.now() + link.backoff.next();
       live.end(error);
       if (error.code === 'UNAUTHENTICATED' || error.code === 'CLOSED') throw error;
-      const reason = error.message
-        .replace(/^\w+: /, '')
-        .replace(`${show(address)}: `, '')
-        .trim();
-      const hint = reason.includes('wrong version number')
-        ? '; it does not speak TLS: try mq://'
-        : '';
-      throw new PulseError('UNREACHABLE', `${show(address)}: ${reason}${hint}`, error.cause);
+      throw new PulseError('UNREACHABLE', describe(error, show(address)), error.cause);
     }
     Object.assign(link, { ready: true, retryAt: 0 });
     link.backoff.reset();
@@ -94,7 +100,7 @@ export class Dialer {
   private async shakeHands(live: Connection): Promise<void> {
     await live.greet(this.settings.name);
     if (this.connections().some((other) => other.hello.clusterId !== live.hello.clusterId)) {
-      throw new PulseError('UNREACHABLE', `it belongs to another cluster, ${live.hello.clusterId}`);
+      throw new PulseError('UNREACHABLE', `the broker belongs to another cluster, ${live.hello.clusterId}`);
     }
     await logIn(live, this.settings);
   }

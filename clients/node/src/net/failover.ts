@@ -42,6 +42,6 @@ async function leaveIfDeposed(cluster: Cluster, node: number): Promise<void> {
   if (partitions.some((p) => p.leader === node && p.replicas.length > 1)) return;
   for (const live of cluster.dialer.connections()) {
     if (live.hello.nodeId === node && live.silentTicks >= stalledTicks)
-      live.end(new PulseError('DISCONNECTED', `broker ${node} is silent, and others answer`));
+      live.end(new PulseError('DISCONNECTED', `node ${node} stopped responding`));
   }
 }

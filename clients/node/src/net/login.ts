@@ -17,8 +17,19 @@ export async function logIn(
 ): Promise<void> {
   if (!live.hello.mechanisms?.length) return;
   const step: Step = async (mechanism, text) => {
-    const { data } = await live.ask(calls.auth, { mechanism, data: Buffer.from(text) });
-    return Buffer.from(data).toString();
+    try {
+      const { data } = await live.ask(calls.auth, { mechanism, data: Buffer.from(text) });
+      return Buffer.from(data).toString();
+    } catch (e) {
+      // The broker never says why it rejects credentials.
+      if (e instanceof PulseError && e.code === 'UNAUTHENTICATED') {
+        const text = credentials
+          ? 'wrong user name or password'
+          : 'the broker rejected the token; its audit log has the reason';
+        throw Object.assign(new PulseError(e.code, text), { details: e.details });
+      }
+      throw e;
+    }
   };
   if (credentials) await scram(step, credentials.user, credentials.secret, randomUUID());
   else if (token) await step('BEARER', typeof token === 'string' ? token : await token());
@@ -38,7 +49,7 @@ export async function scram(
   const [, nonces = '', salt = '', count] = /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(challenge) ?? [];
   const rounds = Number(count);
   if (!nonces.startsWith(nonce) || rounds < 4096 || rounds > 65536) {
-    throw new PulseError('UNAUTHENTICATED', "the broker's SCRAM challenge is not safe");
+    throw new PulseError('UNAUTHENTICATED', "the broker's SCRAM challenge is unsafe");
   }
   const salted = await promisify(pbkdf2)(secret, Buffer.from(salt, 'base64'), rounds, 32, 'sha256');
   const final = `c=biws,r=${nonces}`;
@@ -49,6 +60,6 @@ export async function scram(
   const got = Buffer.from(await step('', `${final},p=${proof.toString('base64')}`));
   const expected = Buffer.from(`v=${hmac(hmac(salted, 'Server Key'), signed).toString('base64')}`);
   if (got.length !== expected.length || !timingSafeEqual(got, expected)) {
-    throw new PulseError('UNAUTHENTICATED', 'the broker has not proved that it knows the secret');
+    throw new PulseError('UNAUTHENTICATED', "the broker's SCRAM signature is invalid");
   }
 }

@@ -51,7 +51,7 @@ export abstract class Subscription<Request extends { subscription: bigint; close
     return { ended };
   }
 
-  end(key: object, why: unknown = new PulseError('CLOSED', 'the partition is given up')): void {
+  end(key: object, why: unknown = new PulseError('CLOSED', 'the partition was revoked')): void {
     this.ends.get(key)?.(why);
     this.ends.delete(key);
   }

@@ -1,9 +1,9 @@
-/** The result of a record that is on its way. */
+/** The pending result of a send. */
 
 import { PulseError } from '../errors.js';
 import type { Result } from '../records/record.js';
 
-/** What became of the records of one batch. They share it: a promise each would cost too much. */
+/** The result of one batch. Its messages share it, because a promise each would be too slow. */
 export class Outcome {
   /** By index: the offset of the first record with its id. */
   readonly duplicates = new Map<number, bigint>();
@@ -34,7 +34,7 @@ export class Outcome {
   }
 }
 
-/** A record that a producer has taken. It is sent whether its result is asked for or not. */
+/** A message that a producer has accepted. It is sent whether or not you await its result. */
 export class Delivery {
   constructor(
     private readonly outcome: Outcome,

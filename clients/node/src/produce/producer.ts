@@ -1,4 +1,4 @@
-/** Sending records. */
+/** Sending messages. */
 
 import { setImmediate } from 'node:timers/promises';
 
@@ -28,7 +28,7 @@ interface Senders {
   sticky?: Sender | undefined;
 }
 
-/** Sends records. Those of a partition are stored once, in the order of the calls. */
+/** Sends messages. Within a partition, they are stored once and in the order of the calls. */
 export class Producer {
   private readonly shared: Shared;
   private readonly topics = new Map<string, Senders>();
@@ -58,12 +58,12 @@ export class Producer {
     cluster.users.add(this);
   }
 
-  /** Sends a record and waits until it is stored; submit waits for less. */
+  /** Sends a message and waits until it is stored. Use `submit` to send without waiting. */
   async send(topic: string, value: Data, options: SendOptions = {}): Promise<Result> {
     return race((await this.submit(topic, value, options)).result(), options.signal);
   }
 
-  /** Takes a record to be sent. It waits only while the topic is unknown or the buffer is full. */
+  /** Buffers a message for sending. It waits only for topic metadata and buffer space. */
   async submit(topic: string, value: Data, options: SendOptions = {}): Promise<Delivery> {
     if (this.closed) throw new PulseError('CLOSED', 'the producer is closed');
     options.signal?.throwIfAborted();
@@ -98,7 +98,7 @@ export class Producer {
       if (!topic?.partitions[partitionOf(options) ?? 0]) topic = await this.lookUp(name, since);
       while (shared.held >= shared.bufferBytes) {
         if (shared.whenFull === 'refuse')
-          throw new PulseError('BUFFER_FULL', `${shared.held} bytes wait for their results`);
+          throw new PulseError('BUFFER_FULL', `the buffer is full: ${shared.held} bytes are unacknowledged`);
         await shared.changed.wait(options.signal);
       }
       this.ended.signal.throwIfAborted();
@@ -115,14 +115,14 @@ export class Producer {
       return await retry(() => this.cluster.topic(name, true), left, this.ended.signal);
     } catch (e) {
       if (!(e instanceof PulseError && e.retriable)) throw e;
-      throw new PulseError('DELIVERY_TIMEOUT', `nobody has told of "${name}": ${e.message}`, e);
+      throw new PulseError('DELIVERY_TIMEOUT', `${e.message}: timed out looking up topic "${name}"`, e);
     }
   }
 
   private take(topic: Topic, value: Data, options: SendOptions, now: number): Delivery {
     const { key: given = null, partition, timestamp = Date.now() } = options;
     if (!Number.isInteger(timestamp) || timestamp < 0 || timestamp > 2 ** 52) {
-      throw new RangeError(`timestamp is ${timestamp}: it is in Unix milliseconds`);
+      throw new RangeError(`timestamp is ${timestamp}; it must be in Unix milliseconds`);
     }
     const key = typeof given === 'string' ? Buffer.from(given) : given;
     const headers = addAttributes(ownHeaders(options), options);
@@ -152,7 +152,7 @@ export class Producer {
     }
     if (!topic.partitions[partition]) {
       const has = `topic "${topic.name}" has ${topic.partitions.length} partitions`;
-      throw new PulseError('INVALID_PARTITION', `${has}, ${partition} is none of them`);
+      throw new PulseError('INVALID_PARTITION', `${has}, so partition ${partition} does not exist`);
     }
     let sender = senders.all.get(partition);
     if (!sender)
@@ -181,7 +181,7 @@ export class Producer {
     return [...this.topics.values()].flatMap(({ all }) => [...all.values()]);
   }
 
-  /** Waits for the results of all records so far, and says how many failed since the last flush. */
+  /** Waits for all pending results and returns the number of failures since the last flush. */
   async flush({ signal }: Abortable = {}): Promise<number> {
     await race(this.admission, signal);
     const began = performance.now();
@@ -193,13 +193,13 @@ export class Producer {
     return failed;
   }
 
-  /** Takes no more records, and flushes. What has no result in time fails with CLOSED. */
+  /** Stops accepting messages and flushes. Messages left at the timeout fail with CLOSED. */
   async close(timeout = 30_000): Promise<number> {
     this.closed = true;
     try {
       return await limited(timeout, (signal) => this.flush({ signal }));
     } catch {
-      const error = new PulseError('CLOSED', 'the producer was closed before the acknowledgement');
+      const error = new PulseError('CLOSED', 'the producer was closed before the message was acknowledged');
       this.ended.abort(error);
       for (const sender of this.senders()) sender.failAll(error);
       return await this.flush();

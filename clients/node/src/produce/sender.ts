@@ -122,8 +122,8 @@ export class Sender {
         }, left).unref();
         return;
       }
-      const fate = `sent ${head.attempts} times and ${head.unsure ? 'may be' : 'is not'} stored`;
-      const text = `it was ${fate}: ${this.cause?.message ?? 'no answer'}`;
+      const fate = `${head.unsure ? 'may have been' : 'was not'} stored (send attempts: ${head.attempts})`;
+      const text = `${this.cause?.message ?? 'the broker did not respond'}; the message ${fate}`;
       this.finish(head, new PulseError('DELIVERY_TIMEOUT', text, this.cause));
     }
   }
@@ -225,7 +225,7 @@ export class Sender {
     if (pending.hasAttributes && !live.hello.features.includes('attributes'))
       return new PulseError(
         'UNSUPPORTED_VERSION',
-        'the broker knows no attributes of messages: upgrade it',
+        'the broker does not support IDs, delays, TTLs or priorities; upgrade it',
       );
     const { topic, topicId, partition } = this.place;
     const where = { topic: this.destination, partition, scheduled: topic !== this.destination };

@@ -1,4 +1,4 @@
-/** Working on messages as a member of a queue group, where each one is settled on its own. */
+/** Work queues, in which each job goes to one worker and is acked individually. */
 
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
@@ -14,7 +14,7 @@ import { ignore, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
 import type { QueueMessage } from './message.js';
 
-/** Is leased messages: for await, or handle, or poll. */
+/** A worker in a queue group. Use `handle`, `poll` or a `for await` loop. */
 export class QueueConsumer {
   private readonly leases: Leases;
   private readonly member: Member;
@@ -44,7 +44,10 @@ export class QueueConsumer {
     cluster.users.add(this);
   }
 
-  /** Gives a message that the caller has to settle; none when closed or when the signal aborts. */
+  /**
+   * Waits for a job, which you must then settle. It returns no job if the consumer is closed or the
+   * signal aborts.
+   */
   async poll({ signal }: Abortable = {}): Promise<QueueMessage | undefined> {
     if (performance.now() > this.turnEnds) {
       await setImmediate(); // for outcomes and heartbeats, if the application never waits
@@ -69,8 +72,8 @@ export class QueueConsumer {
   }
 
   /**
-   * Loops over messages. One that was not settled is acknowledged when the next one is asked for,
-   * and comes again when the loop is left at it.
+   * Iterates over jobs. A job that you have not settled is acked when you ask for the next one. If
+   * the loop exits early, its current job is redelivered.
    */
   async *messages(options: Abortable = {}): AsyncGenerator<QueueMessage, void> {
     for (let message; (message = await this.poll(options));) {
@@ -78,14 +81,15 @@ export class QueueConsumer {
         yield message;
         message.settle(Settlement.ack, this.report);
       } finally {
-        message.settle(Settlement.nack, this.report, 0, 'the loop was left');
+        message.settle(Settlement.nack, this.report, 0, 'the worker exited its loop');
       }
     }
   }
 
   /**
-   * Calls a function for each message, concurrency at a time, until the consumer is closed or the
-   * signal aborts. A message that it does not settle is acknowledged, or comes again if it throws.
+   * Calls a handler for each job, up to `concurrency` at a time, until the consumer is closed or
+   * the signal aborts. Unless the handler settles the job itself, the job is acked when the handler
+   * returns and retried when it throws.
    */
   async handle(
     handler: (message: QueueMessage) => unknown,
@@ -115,7 +119,7 @@ export class QueueConsumer {
     if (error) this.cluster.settings.onError(error);
   };
 
-  /** Gives back what was not begun, waits until what is worked on is settled, and leaves. */
+  /** Releases prefetched jobs, waits for the running ones to finish, and leaves the group. */
   close(timeout = 30_000): Promise<void> {
     return (this.ending ??= this.end(performance.now() + timeout));
   }

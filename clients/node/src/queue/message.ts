@@ -1,4 +1,4 @@
-/** A record that is leased to the member of a queue group. */
+/** A job that is leased to a worker. */
 
 import type { LeasedRange } from '../protocol/leased.js';
 import { Settlement } from '../protocol/settle.js';
@@ -10,18 +10,20 @@ const day = 86_400_000;
 const reasonMax = 341; // characters, of three bytes at most: the broker takes 1024 bytes
 
 /**
- * A message that is this member's until it is settled. Its lease is extended meanwhile. Each way to
- * settle it takes effect by itself, and may be awaited for the broker's answer.
+ * A job that is leased to this worker. The lease is renewed until you settle the job.
+ *
+ * `ack`, `nack`, `reject` and `release` take effect without being awaited. Await them to wait for
+ * the broker's confirmation.
  */
 export class QueueMessage {
   readonly key: Buffer | null;
   readonly value: Buffer | null;
-  /** How often it has been delivered, with this time. */
+  /** The number of this delivery attempt, starting at 1. */
   readonly attempt: number;
-  /** When this attempt fails it is dead. */
+  /** Whether this is the final attempt. If it fails, the job is dead-lettered. */
   readonly last: boolean;
   settled = false;
-  /** Its lease could not be extended; somebody else may have it. */
+  /** Whether the lease was lost, in which case another worker may have the job. */
   lost = false;
   /** @internal When the application was given it. */
   begun: number | undefined;
@@ -41,27 +43,27 @@ export class QueueMessage {
     this.extendAt = performance.now() + leaseMs / 2;
   }
 
-  /** It is done. */
+  /** Marks the job as done. */
   ack(): Promise<void> {
     return this.awaited(Settlement.ack);
   }
 
-  /** It comes again after so many milliseconds, at most 7 days; 0 takes the topic's back-off. */
+  /** Retries the job after `delay` milliseconds, up to 7 days. 0 uses the topic's backoff. */
   nack(delay = 0, reason = ''): Promise<void> {
     return this.awaited(Settlement.nack, Math.min(Math.max(delay, 0), 7 * day), reason);
   }
 
-  /** It goes to the dead-letter topic, whatever attempts are left. */
+  /** Dead-letters the job immediately, even if it has attempts left. */
   reject(reason = ''): Promise<void> {
     return this.awaited(Settlement.reject, 0, reason);
   }
 
-  /** It was not looked at: it is available at once, and this attempt does not count. */
+  /** Returns the job to the queue immediately, without counting the attempt. */
   release(): Promise<void> {
     return this.awaited(Settlement.release);
   }
 
-  /** Its lease begins anew, for 100 ms to a day; by default for the length that it had. */
+  /** Renews the lease for 100 ms to 1 day. By default, it reuses the previous duration. */
   extend(ms = 0): Promise<void> {
     this.leaseMs = Math.min(Math.max(ms || this.leaseMs, 100), day);
     this.extendAt = performance.now() + this.leaseMs / 2;
@@ -69,7 +71,7 @@ export class QueueMessage {
   }
 
   private awaited(outcome: number, delayMs = 0, reason = ''): Promise<void> {
-    if (this.settled) throw new TypeError('the message has an outcome already');
+    if (this.settled) throw new TypeError('the message was already settled');
     const answer = new Promise<void>((resolve, reject) => {
       const done: Done = (error) => {
         if (error) reject(error);

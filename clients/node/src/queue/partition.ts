@@ -98,7 +98,7 @@ export class LeasedPartition {
         for (const record of batch.records(this.place)) records.set(record.offset, record);
       }
     } catch (e) {
-      absent = { outcome: Settlement.nack, reason: 'it cannot be read' }; // and ends as dead
+      absent = { outcome: Settlement.nack, reason: 'the message could not be decoded' }; // and ends as dead
       this.leases.cluster.settings.onError(PulseError.from(e, 'UNREADABLE'));
     }
     for (const lease of push.leases) {

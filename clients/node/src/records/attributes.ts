@@ -20,7 +20,7 @@ export const isScheduled = (a: Attributes): boolean => Boolean(a.deliverAt ?? a.
 /** Rounds up, so that nothing comes early. */
 function whole(name: string, value = 0, most = msMax): number {
   if (value >= 0 && value <= most) return Math.ceil(value);
-  throw new RangeError(`${name} is ${value}: 0 to ${most} are allowed`);
+  throw new RangeError(`${name} is ${value}; it must be between 0 and ${most}`);
 }
 
 const time = (name: string, at?: Date): number => (at ? whole(name, Math.max(at.getTime(), 1)) : 0);
@@ -32,7 +32,7 @@ export function addAttributes(headers: Header[], a: Attributes): Header[] {
   const ttl = whole('ttl', a.ttl);
   const priority = whole('priority', a.priority, priorityMax);
   if ((at && delay) || (end && ttl))
-    throw new TypeError('deliverAt excludes delay, and expiresAt excludes ttl: give one of each');
+    throw new TypeError('cannot combine deliverAt with delay, or expiresAt with ttl');
   if (a.id) {
     whole('the size of id', Buffer.byteLength(a.id), idBytesMax);
     headers.push(['mq-id', a.id]);

@@ -36,7 +36,7 @@ export class Batch {
     this.epoch = data.readInt32BE(layout.epoch);
     const crc = crc32c(data.subarray(layout.attributes));
     if (data[layout.magic] !== 2 || crc !== data.readUInt32BE(layout.crc)) {
-      throw new Malformed(`the checksum of the batch at offset ${String(this.base)} is wrong`);
+      throw new Malformed(`checksum mismatch in the batch at offset ${String(this.base)}`);
     }
   }
 
@@ -46,7 +46,7 @@ export class Batch {
     let rest = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     while (rest.length) {
       const end = rest.length < layout.records ? 0 : layout.epoch + rest.readInt32BE(layout.length);
-      if (end < layout.records || end > rest.length) throw new Malformed('a batch ends too early');
+      if (end < layout.records || end > rest.length) throw new Malformed('a batch is truncated');
       batches.push(new Batch(rest.subarray(0, end)));
       rest = rest.subarray(end);
     }
@@ -70,12 +70,12 @@ export class Batch {
       const value = r.bytes();
       const headers: ConsumerRecord['headers'] = [];
       for (let n = r.varint(); n > 0; n--) headers.push([r.bytes()?.toString() ?? '', r.bytes()]);
-      if (r.at !== end) throw new Malformed('a record is not as long as it claims');
+      if (r.at !== end) throw new Malformed('a record has the wrong length');
       const offset = this.base + BigInt(delta);
       if (delta >= skipped)
         records.push({ topic, partition, offset, timestamp, key, value, headers });
     }
-    if (r.at !== r.data.length) throw new Malformed('a batch does not end with its last record');
+    if (r.at !== r.data.length) throw new Malformed('a batch has bytes after its last record');
     return records;
   }
 }
@@ -92,7 +92,7 @@ class Cursor {
       n += (byte & 0x7f) * scale;
       if (byte < 0x80) return n & 1 ? -(n + 1) / 2 : n / 2;
     }
-    throw new Malformed('a number of a record does not end');
+    throw new Malformed('a varint in a record is too long');
   }
 
   bytes(): Buffer | null {

@@ -29,7 +29,7 @@ function library<Name extends keyof Libraries>(name: Name): Libraries[Name] {
   try {
     return require(name) as Libraries[Name];
   } catch (e) {
-    throw new PulseError('UNSUPPORTED_COMPRESSION', `the package ${name} is needed`, e);
+    throw new PulseError('UNSUPPORTED_COMPRESSION', `this codec requires the ${name} package`, e);
   }
 }
 
@@ -88,7 +88,7 @@ export function decompress(codec: number, data: Buffer): Buffer {
   const parts: Uint8Array[] = [];
   let room = decompressedMax;
   const add = (part: Uint8Array): void => {
-    if ((room -= part.length) < 0) throw new Malformed(`more than ${decompressedMax} bytes`);
+    if ((room -= part.length) < 0) throw new Malformed(`a batch decompresses to more than ${decompressedMax} bytes`);
     parts.push(part);
   };
   switch (names[codec]) {
@@ -106,7 +106,7 @@ export function decompress(codec: number, data: Buffer): Buffer {
       new (library('fzstd').Decompress)(add).push(data, true);
       break;
     default:
-      throw new Malformed(`codec ${codec} does not exist`);
+      throw new Malformed(`unknown compression codec ${codec}`);
   }
   return Buffer.concat(parts);
 }

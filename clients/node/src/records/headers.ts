@@ -21,6 +21,6 @@ export function ownHeaders({ headers }: SendOptions): Header[] {
   return (Array.isArray(headers) ? headers : Object.entries(headers)).filter(([name]) => {
     if (!name.startsWith('mq-')) return true;
     if (leftOut.has(name)) return false;
-    throw new RangeError(`header "${name}": names that begin with mq- are reserved`);
+    throw new RangeError(`header "${name}": the prefix mq- is reserved; choose another name`);
   });
 }

@@ -1,6 +1,6 @@
-/** What is sent and read. */
+/** Messages, send options and send results. */
 
-/** Text is sent as UTF-8. */
+/** A key, value or header value. Strings are sent as UTF-8. */
 export type Data = Uint8Array | string | null;
 
 export type Header = [name: string, value: Data];
@@ -10,50 +10,53 @@ export interface TopicPartition {
   partition: number;
 }
 
-/** What the broker acts on of a record. A batch with any of them is not compressed. */
+/** Message attributes that the broker acts on. A batch that uses any is not compressed. */
 export interface Attributes {
-  /** Within dedup.window.ms only the first is stored. Without a key it chooses the partition. */
+  /**
+   * A deduplication ID. Repeats within the topic's dedup.window.ms are dropped. If there is no key,
+   * the ID selects the partition.
+   */
   id?: string;
-  /** Before which nobody gets it. */
+  /** The time before which the message is not delivered. */
   deliverAt?: Date;
-  /** The same, in milliseconds from its arrival at the broker. */
+  /** How many milliseconds to hold the message back after it reaches the broker. */
   delay?: number;
-  /** From which on nobody gets it. */
+  /** The time after which the message is no longer delivered. */
   expiresAt?: Date;
-  /** The same, in milliseconds from when it is due, by this machine's clock. */
+  /** The time to live in milliseconds, counted from the delivery time by the producer's clock. */
   ttl?: number;
-  /** For queue groups, 0 to 3; higher goes first. */
+  /** The priority, from 0 to 3. Queue groups deliver higher priorities first. */
   priority?: number;
 }
 
-/** What a record may have beside its topic and value. */
+/** The optional parts of a message. */
 export interface SendOptions extends Attributes {
-  /** Records with one key go to one partition. */
+  /** Messages with the same key go to the same partition. */
   key?: Data;
   headers?: Header[] | Record<string, Data>;
   partition?: number;
-  /** Unix milliseconds; now by default. */
+  /** The event time in Unix milliseconds. Default: now. */
   timestamp?: number;
-  /** Ends the waiting. A record that was taken is sent all the same. */
+  /** Stops waiting. A message that the producer has already accepted is still sent. */
   signal?: AbortSignal | undefined;
 }
 
-/** Where a record is stored, and how safely. */
+/** Describes where a message was stored. */
 export interface Result extends TopicPartition {
-  /** Null when the broker knows that it has the record, and no longer where. */
+  /** The message's offset, or null if the broker no longer knows it. */
   offset: bigint | null;
-  /** On disk, written, or in memory, as the topic demands. */
+  /** 'sync' (fsynced), 'batch' (written) or 'none' (in memory), as the topic is configured. */
   durability: 'sync' | 'batch' | 'none';
-  /** An earlier attempt, or a record with its id, is stored at the offset. */
+  /** Whether an earlier attempt, or a message with the same ID, is stored at `offset`. */
   duplicate: boolean;
-  /** It waits for its time, and has no partition and offset yet. */
+  /** Whether the message is delayed and has no partition or offset yet. */
   scheduled: boolean;
 }
 
-/** A record as it was read. Its buffers are views of what came with it: copy what is kept long. */
+/** A consumed message. Its buffers share memory with its batch, so copy any you keep long. */
 export interface ConsumerRecord extends TopicPartition {
   offset: bigint;
-  /** Unix milliseconds. */
+  /** The message's time in Unix milliseconds. */
   timestamp: number;
   key: Buffer | null;
   value: Buffer | null;
