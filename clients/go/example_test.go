@@ -28,6 +28,48 @@ func begin(topic string, partitions uint32) context.Context {
 	return ctx
 }
 
+// This example creates a topic, sends a message and reads it back.
+func Example() {
+	ctx := begin("", 0)
+
+	client, err := pulsemq.Connect(ctx, brokers)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+
+	_, err = client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: "sales", Partitions: 3})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	producer, err := client.NewProducer()
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer producer.Close(ctx)
+	message := &pulsemq.Message{Topic: "sales", Key: []byte("anna"), Value: []byte("two chairs")}
+	if _, err := producer.Send(ctx, message); err != nil {
+		log.Fatal(err)
+	}
+
+	consumer, err := client.NewConsumer(pulsemq.ConsumerStopAtEnd())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer consumer.Close()
+	if err := consumer.AssignTopic(ctx, "sales", pulsemq.StartEarliest()); err != nil {
+		log.Fatal(err)
+	}
+	for record, err := range consumer.Records(ctx) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%s: %s\n", record.Key, record.Value)
+	}
+	// Output: anna: two chairs
+}
+
 func ExampleConnect() {
 	ctx := begin("", 0)
 
