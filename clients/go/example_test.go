@@ -28,6 +28,48 @@ func begin(topic string, partitions uint32) context.Context {
 	return ctx
 }
 
+// This example creates a topic, sends a message and reads it back.
+func Example() {
+	ctx := begin("", 0)
+
+	client, err := pulsemq.Connect(ctx, brokers)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+
+	_, err = client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: "sales", Partitions: 3})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	producer, err := client.NewProducer()
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer producer.Close(ctx)
+	message := &pulsemq.Message{Topic: "sales", Key: []byte("anna"), Value: []byte("two chairs")}
+	if _, err := producer.Send(ctx, message); err != nil {
+		log.Fatal(err)
+	}
+
+	consumer, err := client.NewConsumer(pulsemq.ConsumerStopAtEnd())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer consumer.Close()
+	if err := consumer.AssignTopic(ctx, "sales", pulsemq.StartEarliest()); err != nil {
+		log.Fatal(err)
+	}
+	for record, err := range consumer.Records(ctx) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%s: %s\n", record.Key, record.Value)
+	}
+	// Output: anna: two chairs
+}
+
 func ExampleConnect() {
 	ctx := begin("", 0)
 
@@ -93,13 +135,13 @@ func ExampleProducer_SendAsync() {
 		message := &pulsemq.Message{Topic: "clicks", Value: fmt.Appendf(nil, "click %d", i)}
 		err := producer.SendAsync(ctx, message, func(result pulsemq.Result, err error) {
 			if err != nil {
-				log.Print("not stored: ", err)
+				log.Print("send failed: ", err)
 				return
 			}
-			stored++ // callbacks run one after the other
+			stored++ // callbacks never overlap
 		})
 		if err != nil {
-			log.Fatal("not taken: ", err)
+			log.Fatal("not accepted: ", err)
 		}
 	}
 	if err := producer.Close(ctx); err != nil { // waits for every result
@@ -148,7 +190,7 @@ func ExampleConsumer_Poll() {
 	fill(ctx, client, "readings", "20.5", "20.7", "20.6")
 
 	consumer, err := client.NewConsumer(
-		pulsemq.ConsumerMode(pulsemq.ConsumerPush), // the broker sends as it comes
+		pulsemq.ConsumerMode(pulsemq.ConsumerPush), // the broker pushes new messages
 		pulsemq.ConsumerReset(pulsemq.ConsumerResetEarliest),
 	)
 	if err != nil {
@@ -162,7 +204,7 @@ func ExampleConsumer_Poll() {
 		records, err := consumer.Poll(ctx)
 		var about *pulsemq.PartitionError
 		if errors.As(err, &about) && !about.Stopped {
-			log.Print("went on at ", about.Next, ": ", err)
+			log.Print("continuing at offset ", about.Next, ": ", err)
 			continue
 		}
 		if err != nil {

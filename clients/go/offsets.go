@@ -11,9 +11,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// ListOffsets finds an offset in each of the partitions, or in all of them when none is named. A
-// partition that cannot be asked has its Err set; the error returned is about the topic or the
-// request as a whole.
+// ListOffsets looks up an offset in each of the given partitions, or in all partitions if none are
+// given. Failures of individual partitions are reported in their Err fields. The returned error
+// applies to the whole topic or request.
 func (a *Admin) ListOffsets(ctx context.Context, topic string, spec OffsetSpec,
 	partitions ...uint32) ([]PartitionOffset, error) {
 	return listOffsets(ctx, a.client, cluster.RoleProduce, topic, spec, partitions)
@@ -67,7 +67,7 @@ func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role,
 		case number >= len(t.Partitions):
 			results[i].Err = partitionError(t.Name, results[i].Partition, len(t.Partitions))
 		case t.Partitions[number].Leader == 0:
-			results[i].Err = ErrPartitionUnavailable.Errorf("topic %q partition %d has no leader now",
+			results[i].Err = ErrPartitionUnavailable.Errorf("topic %q partition %d currently has no leader",
 				t.Name, number)
 		default:
 			leader := t.Partitions[number].Leader
@@ -115,7 +115,7 @@ func listOffsetsOf(ctx context.Context, c *cluster.Cluster, role cluster.Role, l
 	}
 	answer, err := conn.Call[proto.ListOffsetsResponse](ctx, live, request)
 	if err == nil && len(answer.Items) != len(request.Items) {
-		err = ErrInternal.Errorf("the broker answered %d of %d offsets", len(answer.Items),
+		err = ErrInternal.Errorf("the broker returned %d results for %d offsets", len(answer.Items),
 			len(request.Items))
 	}
 	return answer, err
