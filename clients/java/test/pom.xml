@@ -9,5 +9,5 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>pulsemq-test</artifactId>
-  <description>A real broker as a process, for tests</description>
+  <description>Runs a real broker process in tests</description>
 </project>

@@ -1,6 +1,6 @@
 package io.pulsemq;
 
-/** The codecs of a batch, in the order of their numbers on the wire. */
+/** The compression codec of a batch. The constants are in the order of their protocol numbers. */
 public enum Compression {
   NONE,
   GZIP,

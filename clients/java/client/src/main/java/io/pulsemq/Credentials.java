@@ -2,19 +2,27 @@ package io.pulsemq;
 
 import java.util.function.Supplier;
 
-/** What a client logs in with. A client certificate is part of the SSLContext instead. */
+/**
+ * The credentials that a client authenticates with. Client certificates are set through TLS
+ * instead.
+ */
 public sealed interface Credentials {
-  /** A user of the broker, by SCRAM-SHA-256: the secret itself is never sent. */
+  /**
+   * Returns credentials for SCRAM-SHA-256 authentication. The password is never sent to the broker.
+   */
   static Credentials user(String name, String secret) {
     return new User(name, secret);
   }
 
-  /** A token of an OIDC issuer. The provider is asked for each login, also before a token ends. */
+  /**
+   * Returns credentials for an OIDC bearer token. The client calls the provider for each new
+   * connection, and again before a token expires.
+   */
   static Credentials token(Supplier<String> provider) {
     return new Token(provider);
   }
 
-  /** A user's name and secret. */
+  /** A user name and password. */
   record User(String name, String secret) implements Credentials {
     @Override
     public String toString() {
@@ -22,6 +30,6 @@ public sealed interface Credentials {
     }
   }
 
-  /** A source of tokens. */
+  /** A provider of bearer tokens. */
   record Token(Supplier<String> provider) implements Credentials {}
 }

@@ -1,8 +1,8 @@
 package io.pulsemq;
 
-/** Processes one record or message. */
+/** A function that processes one message or job. */
 @FunctionalInterface
 public interface Handler<T> {
-  /** Returning says that it is done; throwing, that it is not. */
+  /** Processes the item. Returning normally reports success, and throwing reports failure. */
   void handle(T item) throws Exception;
 }

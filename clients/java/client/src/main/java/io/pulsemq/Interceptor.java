@@ -6,29 +6,38 @@ import io.pulsemq.producer.SendResult;
 import java.util.concurrent.CompletionStage;
 import org.jspecify.annotations.Nullable;
 
-/** Hooks for tracing and metrics. They run on the thread that sends, polls or handles. */
+/**
+ * Hooks for tracing and metrics. Each hook runs on the thread that sends, polls or handles the
+ * message. Hooks should not throw: an exception from {@code onReceive} skips the messages of that
+ * poll.
+ */
 public interface Interceptor {
-  /** Sees a record before it is buffered, and returns the one to send in its place. */
+  /** Intercepts a message before it is buffered, and returns the message to send. */
   default ProducerRecord onSend(ProducerRecord record, CompletionStage<SendResult> result) {
     return record;
   }
 
-  /** Sees a record before the application does. The group is null for a plain consumer. */
+  /**
+   * Observes a message before the application receives it. The group is null for a {@code
+   * PartitionConsumer}.
+   */
   default void onReceive(ConsumerRecord record, @Nullable String group) {}
 
-  /** Surrounds the handler of a consumer's {@code handle}; it has to call {@code next} once. */
+  /**
+   * Wraps each call to the handler passed to {@code handle}. It must run {@code next} exactly once.
+   */
   default void onProcess(ConsumerRecord record, String group, Step next) throws Exception {
     next.run();
   }
 
-  /** The handler, or the next interceptor. */
+  /** The next interceptor in the chain, or the handler itself. */
   @FunctionalInterface
   interface Step {
-    /** Processes the record. */
+    /** Processes the message. */
     void run() throws Exception;
   }
 
-  /** This interceptor, and within it the other. */
+  /** Returns an interceptor that runs this one first and then {@code inner}. */
   default Interceptor andThen(Interceptor inner) {
     Interceptor outer = this;
     return new Interceptor() {

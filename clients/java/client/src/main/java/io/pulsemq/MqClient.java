@@ -18,7 +18,7 @@ import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
-/** The connections to one cluster. Thread-safe; an application needs one. */
+/** A client for one PulseMQ cluster. It is thread-safe, so an application needs only one. */
 public final class MqClient implements AutoCloseable {
   private final Cluster cluster;
 
@@ -27,28 +27,33 @@ public final class MqClient implements AutoCloseable {
   }
 
   /**
-   * Connects to {@code mq://host:port,host:port}, or {@code mqs://} for TLS; fails with the reason.
+   * Connects to a cluster with the default settings. The address is {@code
+   * mq://host:port,host:port}, or {@code mqs://} for TLS.
+   *
+   * @throws MqException if no broker is reachable or authentication fails
    */
   public static MqClient connect(String brokers) {
     return builder(brokers).connect();
   }
 
-  /** Begins a client with other settings than the defaults. */
+  /** Returns a builder for a client with custom settings. */
   public static Builder builder(String brokers) {
     return new Builder(brokers);
   }
 
-  /** A producer with the default settings, for records that name no topic of their own. */
+  /** Creates a producer with the default settings and the given default topic. */
   public Producer producer(String topic) {
     return newProducer().topic(topic).build();
   }
 
-  /** Begins a producer. */
+  /** Returns a builder for a producer. */
   public Producer.Builder newProducer() {
     return new Producer.Builder(cluster);
   }
 
-  /** A consumer of all partitions that the topic has now. It keeps no offsets. */
+  /**
+   * Creates a consumer that reads all current partitions of a topic. It does not commit offsets.
+   */
   public PartitionConsumer consumer(String topic, Position from) {
     List<Partition> partitions = admin().partitions(topic);
     PartitionConsumer consumer = newConsumer().build();
@@ -56,48 +61,51 @@ public final class MqClient implements AutoCloseable {
     return consumer;
   }
 
-  /** Begins a consumer whose partitions the application assigns. */
+  /** Returns a builder for a consumer whose partitions the application assigns. */
   public PartitionConsumer.Builder newConsumer() {
     return new PartitionConsumer.Builder(cluster);
   }
 
-  /** A member of a stream group, with the default settings. */
+  /** Joins a consumer group with the default settings. */
   public GroupConsumer groupConsumer(String group, String... topics) {
     return newGroupConsumer(group).topics(topics).build();
   }
 
-  /** Begins a member of a stream group. */
+  /** Returns a builder for a consumer in a consumer group. */
   public GroupConsumer.Builder newGroupConsumer(String group) {
     return new GroupConsumer.Builder(cluster, group);
   }
 
-  /** A member of a queue group, with the default settings. */
+  /** Joins a queue group as a worker with the default settings. */
   public QueueConsumer queueConsumer(String group, String... topics) {
     return newQueueConsumer(group).topics(topics).build();
   }
 
-  /** Begins a member of a queue group. */
+  /** Returns a builder for a worker in a queue group. */
   public QueueConsumer.Builder newQueueConsumer(String group) {
     return new QueueConsumer.Builder(cluster, group);
   }
 
-  /** Administration, with the request timeout as the limit of each call. */
+  /** Returns the admin API. Its calls use the client's request timeout. */
   public Admin admin() {
     return new Admin(cluster, cluster.settings().requestTimeout());
   }
 
-  /** Closes within 30 seconds. */
+  /** Closes the client, waiting up to 30 seconds. */
   @Override
   public void close() {
     close(Deadline.CLOSE_TIMEOUT);
   }
 
-  /** Closes producers and consumers, without waiting for handlers, and then the connections. */
+  /**
+   * Closes the client's producers and consumers, and then its connections. It does not wait for
+   * running handlers; close a consumer first if you need that.
+   */
   public void close(Duration timeout) {
     cluster.close(Deadline.after(timeout));
   }
 
-  /** The settings of a client. */
+  /** A builder for {@link MqClient}. */
   public static final class Builder {
     private final Address.Seeds seeds;
     private String name = "pulsemq-java";
@@ -113,53 +121,59 @@ public final class MqClient implements AutoCloseable {
       tls = seeds.tls() ? Tls::system : null;
     }
 
-    /** What the broker's logs and its lists of members call this client. */
+    /** Sets the client name that appears in broker logs and group listings. */
     public Builder name(String name) {
-      Require.range("the length of name", name.getBytes(UTF_8).length, 0, 255);
+      Require.range("the client name's length in bytes", name.getBytes(UTF_8).length, 0, 255);
       this.name = name;
       return this;
     }
 
-    /** The limit of one attempt to connect, with TLS and login; 5 seconds by default. */
+    /**
+     * Sets the timeout for one connection attempt, including TLS and authentication. The default is
+     * 5 seconds.
+     */
     public Builder connectTimeout(Duration timeout) {
       connectTimeout = Require.positive("connectTimeout", timeout);
       return this;
     }
 
-    /** How long an answer may take; 30 seconds by default. */
+    /** Sets how long to wait for a response. The default is 30 seconds. */
     public Builder requestTimeout(Duration timeout) {
       requestTimeout = Require.positive("requestTimeout", timeout);
       return this;
     }
 
-    /** The silence after which a broker is pinged, 3 seconds by default; three of them end it. */
+    /**
+     * Sets how long a connection can be idle before the client pings the broker. The connection is
+     * closed after three such intervals without a response. The default is 3 seconds.
+     */
     public Builder keepalive(Duration silence) {
       keepalive = Require.positive("keepalive", silence);
       return this;
     }
 
     /**
-     * Turns TLS on, whatever the scheme. The supplier is asked for each connection; see {@link
-     * Tls}.
+     * Enables TLS, even for an {@code mq://} address. The client calls the supplier for each new
+     * connection. See {@link Tls}.
      */
     public Builder tls(Supplier<SSLContext> context) {
       tls = context;
       return this;
     }
 
-    /** What to log in with. */
+    /** Sets the credentials to authenticate with. */
     public Builder credentials(Credentials credentials) {
       this.credentials = credentials;
       return this;
     }
 
-    /** Adds an interceptor, within those that were added before. */
+    /** Adds an interceptor. Interceptors run in the order they were added. */
     public Builder interceptor(Interceptor added) {
       interceptor = interceptor.andThen(added);
       return this;
     }
 
-    /** Makes a client that connects when it is first used. */
+    /** Creates a client that connects on first use. */
     public MqClient build() {
       return new MqClient(
           new Cluster(
@@ -174,7 +188,11 @@ public final class MqClient implements AutoCloseable {
                   interceptor)));
     }
 
-    /** Makes a client and tries each address once; fails with the reasons if none answers. */
+    /**
+     * Creates a client and connects it, trying each address once.
+     *
+     * @throws MqException if no broker is reachable or authentication fails
+     */
     public MqClient connect() {
       MqClient client = build();
       try {

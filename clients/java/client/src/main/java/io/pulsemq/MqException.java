@@ -7,27 +7,33 @@ import java.util.Map;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** The root of everything that the client throws, apart from wrong arguments. */
+/**
+ * The base class of the client's exceptions. Invalid arguments and API misuse throw the standard
+ * Java exceptions instead.
+ */
 public class MqException extends RuntimeException {
   private static final long serialVersionUID = 1;
 
-  /** What went wrong. */
+  /** The category of an error. */
   public enum Kind {
-    /** A broker refused, or would: {@link MqException#code()} says why. */
+    /**
+     * The broker rejected the request, or the client knows that it would. The error code gives the
+     * reason.
+     */
     REFUSED,
-    /** No broker could be reached, or the connection ended before the answer. */
+    /** No broker was reachable, or the connection was lost before the response arrived. */
     CONNECTION,
-    /** The TLS handshake failed, or the broker did not prove who it is. */
+    /** The TLS handshake failed, or the broker's identity could not be verified. */
     SECURITY,
-    /** The time ran out; the cause is the last failure, if there was one. */
+    /** The operation timed out. The cause is the last error, if there was one. */
     TIMEOUT,
-    /** The producer's buffer has no room. */
+    /** The producer's buffer is full. */
     BUFFER_FULL,
     /** The client, producer or consumer is closed. */
     CLOSED,
-    /** The thread was interrupted; its interrupt flag is set again. */
+    /** The thread was interrupted. Its interrupt flag has been restored. */
     INTERRUPTED,
-    /** Bytes do not follow the protocol. */
+    /** The client received data that violates the protocol. */
     PROTOCOL
   }
 
@@ -37,53 +43,58 @@ public class MqException extends RuntimeException {
   private final Kind kind;
   private final transient Failure details;
 
-  /** A failure that is not a broker's refusal. */
+  /** Creates an exception for an error that did not come from a broker. */
   public MqException(Kind kind, String message) {
-    this(kind, message, null);
-  }
-
-  /** A failure that is not a broker's refusal, and what led to it. */
-  public MqException(Kind kind, String message, @Nullable Throwable cause) {
-    super(cause == null ? message : message + ": " + describe(cause), cause);
+    super(message);
     this.kind = kind;
     this.details = failure(Code.NONE, message);
   }
 
-  /** A broker's refusal. */
+  /** Creates an exception with a cause, for an error that did not come from a broker. */
+  public MqException(Kind kind, String message, @Nullable Throwable cause) {
+    super(describe(message, cause), cause);
+    this.kind = kind;
+    this.details = failure(Code.NONE, message);
+  }
+
+  /** Creates an exception for a broker's error response. */
   public MqException(Failure refusal) {
     super(describe(refusal));
     this.kind = Kind.REFUSED;
     this.details = refusal;
   }
 
-  /** A refusal that needs no broker to tell it. */
+  /** Creates an exception for a request that the client rejects on the broker's behalf. */
   public MqException(Code code, String text) {
     this(failure(code, text));
   }
 
-  /** The same failure, with what was being done. */
+  /** Creates a copy of {@code failure} with {@code context} appended to its message. */
   public MqException(String context, MqException failure) {
-    super(context + ": " + failure.getMessage(), failure.getCause());
+    super(describe(context, failure), failure.getCause());
     this.kind = failure.kind;
     this.details = failure.details;
   }
 
-  /** What went wrong. */
+  /** Returns the category of this error. */
   public Kind kind() {
     return kind;
   }
 
-  /** The refusal's code; NONE for other kinds, and for a code that is newer than this client. */
+  /**
+   * Returns the broker's error code. It is {@code NONE} if the kind is not {@code REFUSED}, or if
+   * this client does not know the code.
+   */
   public Code code() {
     return CODES.getOrDefault(details.code(), Code.NONE);
   }
 
-  /** The refusal as the broker sent it: number, text, limits, offsets. */
+  /** Returns the broker's full error response, including any limits and offsets. */
   public Failure details() {
     return details;
   }
 
-  /** Whether the same call may succeed later. */
+  /** Returns whether retrying the same call may succeed. */
   public boolean retriable() {
     return switch (kind) {
       case CONNECTION, TIMEOUT, BUFFER_FULL -> true;
@@ -95,8 +106,12 @@ public class MqException extends RuntimeException {
     return new Failure(code.number, text);
   }
 
-  private static String describe(Throwable cause) {
-    return cause instanceof MqException ? cause.getMessage() : cause.toString();
+  /** Puts the innermost of the client's own errors first, followed by what it led to. */
+  private static String describe(String message, @Nullable Throwable cause) {
+    if (cause instanceof MqException) {
+      return cause.getMessage() + "; " + message;
+    }
+    return cause == null ? message : message + ": " + cause;
   }
 
   private static String describe(Failure refusal) {

@@ -1,6 +1,6 @@
 package io.pulsemq;
 
-/** A partition of a topic. */
+/** A topic name and partition number. */
 public record Partition(String topic, int number) implements Comparable<Partition> {
   @Override
   public int compareTo(Partition other) {

@@ -3,33 +3,36 @@ package io.pulsemq;
 import io.pulsemq.internal.Require;
 import java.time.Instant;
 
-/** A place in a partition. */
+/** A position in a partition. */
 public sealed interface Position {
-  /** The first record that is still kept. */
+  /** The oldest retained message. */
   Position EARLIEST = Edge.EARLIEST;
 
-  /** Where the next record will be. */
+  /** The end of the partition, where the next message will be written. */
   Position LATEST = Edge.LATEST;
 
-  /** The record with this offset. */
+  /** Returns the position of the message at this offset. */
   static Position offset(long offset) {
     return new Offset(Require.range("offset", offset, 0, Long.MAX_VALUE));
   }
 
-  /** The first record at or after this time; the end if there is none. */
+  /**
+   * Returns the position of the first message at or after this time, or the end of the partition if
+   * there is none.
+   */
   static Position time(Instant time) {
     return new Time(time);
   }
 
-  /** One of the two ends. */
+  /** The start or the end of a partition. */
   enum Edge implements Position {
     EARLIEST,
     LATEST
   }
 
-  /** A place by offset. */
+  /** A position given as an offset. */
   record Offset(long offset) implements Position {}
 
-  /** A place by time. */
+  /** A position given as a timestamp. */
   record Time(Instant time) implements Position {}
 }

@@ -5,14 +5,14 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
-/** A header of a record. Headers keep their order, and names may repeat. */
+/** A message header. Headers keep their order, and a name can appear more than once. */
 public record RecordHeader(String name, byte @Nullable [] value) {
-  /** A header whose value is text in UTF-8. */
+  /** Creates a header with a UTF-8 string value. */
   public static RecordHeader of(String name, String value) {
     return new RecordHeader(name, value.getBytes(UTF_8));
   }
 
-  /** The value as UTF-8. */
+  /** Returns the value decoded as UTF-8, or null if there is no value. */
   public @Nullable String text() {
     return value == null ? null : new String(value, UTF_8);
   }

@@ -22,9 +22,7 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 import org.jspecify.annotations.Nullable;
 
-/**
- * TLS settings from PEM files, for {@link MqClient.Builder#tls}. Host names are always verified.
- */
+/** Factory methods for {@link MqClient.Builder#tls}. Host names are always verified. */
 public final class Tls {
   private static final Pattern PKCS8 =
       Pattern.compile("-----BEGIN PRIVATE KEY-----([^-]+)-----END PRIVATE KEY-----");
@@ -32,21 +30,27 @@ public final class Tls {
 
   private Tls() {}
 
-  /** The JVM's own context, which is what {@code mqs://} takes. */
+  /** Returns the JVM's default context, which {@code mqs://} uses unless you set another. */
   public static SSLContext system() {
     try {
       return SSLContext.getDefault();
     } catch (GeneralSecurityException e) {
-      throw new MqException(Kind.SECURITY, "the JVM has no default SSLContext", e);
+      throw new MqException(Kind.SECURITY, "cannot load the JVM's default SSLContext", e);
     }
   }
 
-  /** Trusts these authorities alone. The file is read anew for each connection. */
+  /**
+   * Returns TLS settings that trust only the CA certificates in a PEM file. The file is reread for
+   * each new connection.
+   */
   public static Supplier<SSLContext> pem(Path authorities) {
     return () -> context(authorities, () -> null);
   }
 
-  /** The same, and shows a client certificate. Its key is in PKCS #8, not encrypted. */
+  /**
+   * Returns TLS settings that trust only the given CA certificates and present a client
+   * certificate. The key must be in unencrypted PKCS #8 format.
+   */
   public static Supplier<SSLContext> pem(Path authorities, Path certificate, Path key) {
     return () -> context(authorities, () -> identity(certificate, key));
   }
@@ -63,7 +67,7 @@ public final class Tls {
       context.init(identity.call(), trust.getTrustManagers(), null);
       return context;
     } catch (Exception e) {
-      throw new MqException(Kind.SECURITY, "cannot read the files for TLS", e);
+      throw new MqException(Kind.SECURITY, "cannot load the TLS files", e);
     }
   }
 
@@ -71,7 +75,8 @@ public final class Tls {
       throws IOException, GeneralSecurityException {
     Matcher pem = PKCS8.matcher(Files.readString(key));
     if (!pem.find()) {
-      throw new IOException(key + " is not PKCS #8: convert it with openssl pkcs8 -topk8 -nocrypt");
+      throw new IOException(
+          key + " is not a PKCS #8 key: convert it with openssl pkcs8 -topk8 -nocrypt");
     }
     Certificate[] chain = certificates(certificate);
     var encoded = new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(pem.group(1)));
@@ -88,7 +93,7 @@ public final class Tls {
     try (InputStream in = Files.newInputStream(file)) {
       var found = CertificateFactory.getInstance("X.509").generateCertificates(in);
       if (found.isEmpty()) {
-        throw new IOException(file + " holds no certificate");
+        throw new IOException(file + " contains no certificate");
       }
       return found.toArray(Certificate[]::new);
     }

@@ -1,4 +1,4 @@
-/** The client of PulseMQ. Everything begins at {@link io.pulsemq.MqClient}. */
+/** The PulseMQ client. Start with {@link io.pulsemq.MqClient}. */
 @NullMarked
 package io.pulsemq;
 

@@ -82,7 +82,7 @@ class ClientTest {
     var early =
         producer.send(ProducerRecord.of(topic, "ahead").withKey("b").withTimestamp(1L << 45));
     assertThat(producer.send("c", "last").join().offset()).isOne();
-    assertThatThrownBy(keyless::join).hasMessageContainingAll("INVALID_REQUEST", "is not stored");
+    assertThatThrownBy(keyless::join).hasMessageContainingAll("INVALID_REQUEST", "was not stored");
     assertThatThrownBy(early::join).hasMessageContaining("INVALID_TIMESTAMP");
   }
 

@@ -73,8 +73,10 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
- * Topics and groups. Calls block. Questions are repeated until the timeout while a leader is away;
- * a change of a topic is sent once, so after a retriable failure it may have happened.
+ * The admin API for topics and groups. All methods block.
+ *
+ * <p>Read requests are retried while a partition has no leader. A topic change is sent only once,
+ * so it may have taken effect even if it fails with a retriable error.
  */
 public final class Admin {
   private static final ByteBuffer FIRST_PAGE = ByteBuffer.allocate(0);
@@ -82,18 +84,18 @@ public final class Admin {
   private final Cluster cluster;
   private final Duration timeout;
 
-  /** Applications call {@link io.pulsemq.MqClient#admin}. */
+  /** Creates an instance for internal use. Applications call {@link io.pulsemq.MqClient#admin}. */
   public Admin(Cluster cluster, Duration timeout) {
     this.cluster = cluster;
     this.timeout = Require.positive("timeout", timeout);
   }
 
-  /** The same with another limit for each request. */
+  /** Returns a copy that uses a different timeout for each request. */
   public Admin withTimeout(Duration limit) {
     return new Admin(cluster, limit);
   }
 
-  /** The cluster and its brokers. */
+  /** Returns the cluster ID and the addresses of its brokers. */
   public ClusterInfo describeCluster() {
     MetadataResponse answer =
         ask(() -> cluster.metadata().ask(TopicSelection.NAMES, List.of(), FIRST_PAGE));
@@ -110,7 +112,10 @@ public final class Admin {
     createTopic(new NewTopic(name, partitions));
   }
 
-  /** Creates a topic; TOPIC_EXISTS if there is one. It takes records when this returns. */
+  /**
+   * Creates a topic, which accepts messages as soon as this method returns. It fails with {@code
+   * TOPIC_EXISTS} if the name is taken.
+   */
   public void createTopic(NewTopic topic) {
     var request =
         new CreateTopicRequest(
@@ -124,37 +129,46 @@ public final class Admin {
         topic.name(), new Call<>(Command.CREATE_TOPIC, request::write, CreateTopicResponse::read));
   }
 
-  /** Changes settings, and sets others back to the broker's defaults; all or none. */
+  /**
+   * Atomically applies the topic settings in {@code set} and resets those in {@code unset} to the
+   * broker's defaults.
+   */
   public void alterTopic(String name, Map<String, String> set, String... unset) {
     alter(
         new AlterTopicRequest(
             name, Topic.NO_ID, configs(set), List.of(unset), false, timeout.toMillis()));
   }
 
-  /** Raises the number of partitions. Keys move to other partitions; records stay. */
+  /**
+   * Increases a topic's partition count. Existing messages stay where they are, but a key may map
+   * to a different partition from then on.
+   */
   public void growTopic(String name, int partitions) {
     alter(
         new AlterTopicRequest(name, Topic.NO_ID, List.of(), List.of(), false, timeout.toMillis())
             .withPartitions(Require.positive("partitions", partitions)));
   }
 
-  /** Deletes a topic and its records. */
+  /** Deletes a topic and all of its messages. */
   public void deleteTopic(String name) {
     var request = new DeleteTopicRequest(name, Topic.NO_ID, timeout.toMillis());
     change(name, new Call<>(Command.DELETE_TOPIC, request::write, DeleteTopicResponse::read));
   }
 
-  /** The names of all topics, in order. */
+  /** Returns the names of all topics, sorted. */
   public List<String> topics() {
     return allTopics().stream().map(MetadataTopic::name).toList();
   }
 
-  /** The partitions of a topic; UNKNOWN_TOPIC if it does not exist. */
+  /**
+   * Returns the partitions of a topic. It fails with {@code UNKNOWN_TOPIC} if the topic does not
+   * exist.
+   */
   public List<Partition> partitions(String topic) {
     return IntStream.range(0, lookUp(topic).size()).mapToObj(n -> new Partition(topic, n)).toList();
   }
 
-  /** A topic and its settings. */
+  /** Returns a topic's partition count, replica count and settings. */
   public TopicInfo describeTopic(String name) {
     var request = new DescribeTopicRequest(name, Topic.NO_ID);
     DescribeTopicResponse answer =
@@ -169,12 +183,15 @@ public final class Admin {
         name, answer.topicId(), answer.partitions().size(), answer.replicas(), settings);
   }
 
-  /** The offset of a position. */
+  /** Resolves a position to an offset. */
   public long offset(Partition partition, Position position) {
     return cluster.retry(partition, deadline(), () -> cluster.offset(partition, position));
   }
 
-  /** Drops the records below an offset for good, and returns where the partition starts then. */
+  /**
+   * Permanently deletes the messages before an offset, and returns the partition's new start
+   * offset.
+   */
   public long deleteRecords(Partition partition, long before) {
     Require.range("before", before, 0, Long.MAX_VALUE);
     var request =
@@ -190,12 +207,12 @@ public final class Admin {
         .logStartOffset();
   }
 
-  /** The scheduled records and recurring schedules of a topic. */
+  /** Returns the API for a topic's delayed messages and cron schedules. */
   public Scheduler scheduler(String topic) {
     return new Scheduler(cluster, this, topic);
   }
 
-  /** The names of all groups, in order. */
+  /** Returns the names of all groups, sorted. */
   public List<String> groups() {
     Set<String> names = new TreeSet<>();
     for (long node :
@@ -221,7 +238,7 @@ public final class Admin {
     return List.copyOf(names);
   }
 
-  /** A group and its members. */
+  /** Returns a group's state, its consumers and their partitions. */
   public GroupInfo describeGroup(String group) {
     DescribeGroupResponse answer =
         cluster.retryCoordinator(
@@ -243,7 +260,7 @@ public final class Admin {
         group, answer.kind() == GroupKind.QUEUE, answer.state() == GroupState.MOVING, members);
   }
 
-  /** What a group has committed, in the order of topics and partitions. */
+  /** Returns a group's committed offsets, sorted by topic and partition. */
   public List<GroupOffset> groupOffsets(String group) {
     var request = new FetchOffsetsRequest(group, true, List.of());
     List<GroupOffset> offsets = new ArrayList<>();
@@ -266,7 +283,7 @@ public final class Admin {
     return offsets;
   }
 
-  /** How a queue group stands, in the order of topics and partitions. */
+  /** Returns a queue group's job counts, sorted by topic and partition. */
   public List<QueueInfo> describeQueue(String group) {
     var request = new DescribeQueueRequest(group, true, List.of());
     List<QueueInfo> found = new ArrayList<>();
@@ -294,8 +311,8 @@ public final class Admin {
   }
 
   /**
-   * Sets what a group has committed, also backwards. Members are GROUP_NOT_EMPTY, unless forced
-   * out.
+   * Resets a group's committed offsets, forward or backward. If the group has active consumers,
+   * this fails with {@code GROUP_NOT_EMPTY} unless {@code force} is true, which removes them.
    */
   public void seekGroup(String group, Map<Partition, Position> positions, boolean force) {
     Map<Partition, Long> offsets = new TreeMap<>();
@@ -335,7 +352,10 @@ public final class Admin {
         });
   }
 
-  /** Sets settings of a queue group, such as order or max.rate, and others back to default. */
+  /**
+   * Applies the queue group settings in {@code set}, such as {@code order} or {@code max.rate}, and
+   * resets those in {@code unset} to their defaults.
+   */
   public void alterQueue(String group, Map<String, String> set, String... unset) {
     var request =
         new AlterQueueRequest(group, configs(set), List.of(unset), false, timeout.toMillis());
@@ -343,17 +363,20 @@ public final class Admin {
     deadline().await(cluster.callAny(call));
   }
 
-  /** Stops the deliveries to all members. What is leased can still be settled. */
+  /**
+   * Pauses delivery to all workers of a queue group. Workers can still ack or nack the jobs they
+   * have.
+   */
   public void pauseQueue(String group) {
     alterQueue(group, Map.of("paused", "true"));
   }
 
-  /** Ends a pause. */
+  /** Resumes delivery for a paused queue group. */
   public void resumeQueue(String group) {
     alterQueue(group, Map.of(), "paused");
   }
 
-  /** Every setting of a queue group. */
+  /** Returns all settings of a queue group. */
   public Map<String, String> queueConfig(String group) {
     var call =
         new Call<>(
@@ -364,7 +387,7 @@ public final class Admin {
         .collect(Collectors.toMap(QueueConfigEntry::key, QueueConfigEntry::value));
   }
 
-  /** Deletes a group without members, and what it has committed. */
+  /** Deletes a group and its committed offsets. The group must have no active consumers. */
   public void deleteGroup(String group) {
     cluster.retryCoordinator(
         group,
@@ -374,8 +397,9 @@ public final class Admin {
   }
 
   /**
-   * Sends the letters of a dead-letter topic back to where they died, and returns how many. It goes
-   * on where the last replay ended, also one of {@code pulsectl dlq replay}. Run one at a time.
+   * Sends the messages in a dead-letter topic back to their original topics, and returns how many
+   * it sent. It resumes where the last replay ended, including one by {@code pulsectl dlq replay}.
+   * Run only one replay at a time.
    */
   public long replayDeadLetters(String topic) {
     return new DeadLetterReplay(cluster, this, topic).run(timeout);

@@ -2,5 +2,5 @@ package io.pulsemq.admin;
 
 import java.util.Map;
 
-/** A cluster, with the addresses of its brokers by their ids. */
+/** A cluster's ID and its broker addresses, keyed by node ID. */
 public record ClusterInfo(String id, Map<Long, String> brokers) {}

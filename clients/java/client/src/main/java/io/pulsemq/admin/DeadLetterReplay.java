@@ -65,7 +65,7 @@ final class DeadLetterReplay {
           List<ConsumerRecord> letters = consumer.poll(RECORDS_PER_COMMIT, patience);
           if (letters.isEmpty()) {
             throw new MqException(
-                Kind.TIMEOUT, "could not read " + partition + " from offset " + next);
+                Kind.TIMEOUT, "timed out reading " + partition + " from offset " + next);
           }
           var results =
               letters.stream()

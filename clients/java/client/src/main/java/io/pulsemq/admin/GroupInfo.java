@@ -3,9 +3,15 @@ package io.pulsemq.admin;
 import io.pulsemq.Partition;
 import java.util.List;
 
-/** A stream group or a queue group. It is rebalancing while partitions move between members. */
+/**
+ * The state of a consumer group or queue group. A group is rebalancing while partitions move
+ * between its consumers.
+ */
 public record GroupInfo(String name, boolean queue, boolean rebalancing, List<Member> members) {
-  /** A member and its partitions. The instance id is empty unless it is static. */
+  /**
+   * A consumer and its assigned partitions. The instance ID is empty unless the consumer uses
+   * static membership.
+   */
   public record Member(
       String id, String instanceId, String clientName, String host, List<Partition> partitions) {}
 }

@@ -2,9 +2,9 @@ package io.pulsemq.admin;
 
 import io.pulsemq.Partition;
 
-/** How far a group has come in a partition, and where the partition ends. */
+/** A group's committed offset in a partition, and the partition's end offset. */
 public record GroupOffset(Partition partition, long committed, long highWatermark) {
-  /** The records that are not committed. */
+  /** Returns the distance from the committed offset to the end of the partition. */
   public long lag() {
     return highWatermark - committed;
   }

@@ -1,21 +1,24 @@
 package io.pulsemq.admin;
 
 /**
- * When a recurring schedule delivers, once in the whole cluster.
+ * A cron schedule. Each occurrence sends one message in the whole cluster.
  *
- * @param name unique in its topic
- * @param cron five fields, six with seconds first, or one such as {@code @daily}
- * @param timeZone an IANA name; empty is UTC
+ * @param name the schedule's name, unique within its topic
+ * @param cron a cron expression: five fields, six with seconds first, or a shortcut such as
+ *     {@code @daily}
+ * @param timeZone an IANA time zone name, or an empty string for UTC
  */
 public record Schedule(String name, String cron, String timeZone, CatchUp catchUp) {
-  /** Which of the times that passed in a downtime are delivered, in the wire's order. */
+  /**
+   * The policy for occurrences that were missed during downtime: deliver the latest, all or none.
+   */
   public enum CatchUp {
     LATEST,
     ALL,
     NONE
   }
 
-  /** In UTC, catching up on the latest time. */
+  /** Defines a schedule in UTC that catches up on only the latest missed occurrence. */
   public Schedule(String name, String cron) {
     this(name, cron, "", CatchUp.LATEST);
   }

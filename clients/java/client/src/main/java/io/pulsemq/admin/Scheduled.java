@@ -7,18 +7,18 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One page of what waits for a topic.
+ * One page of a topic's delayed messages.
  *
- * @param waiting all records; for a while it may include cancelled ones
- * @param cursor names the next page; null on the last
- * @param schedules on the first page: each with what it delivers next
+ * @param waiting the total number of delayed messages, which may include recently canceled ones
+ * @param cursor the cursor for the next page, or null on the last page
+ * @param schedules the cron schedules and their next messages, on the first page only
  */
 public record Scheduled(
     long waiting,
     List<Waiting> records,
     byte @Nullable [] cursor,
     Map<Schedule, Waiting> schedules) {
-  /** A record that is not due yet. With partition -1 its key decides. */
+  /** A message that is not due yet. A partition of -1 means that the key selects the partition. */
   public record Waiting(
       Instant due,
       int partition,

@@ -38,7 +38,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The scheduled records and recurring schedules of one topic. Calls are repeated until the timeout.
+ * The API for one topic's delayed messages and cron schedules. Calls are retried until they time
+ * out.
  */
 public final class Scheduler {
   private final Cluster cluster;
@@ -53,17 +54,26 @@ public final class Scheduler {
     place = new Partition(Topic.SCHEDULE_PREFIX + topic, 0);
   }
 
-  /** Cancels what was stored with one of up to 1,000 keys and is not due yet. */
+  /**
+   * Cancels the pending delayed messages that have any of these keys. One call accepts up to 1,000
+   * keys.
+   */
   public void cancelByKey(byte[]... keys) {
     cancel(false, Stream.of(keys).map(ByteBuffer::wrap));
   }
 
-  /** The same for keys that are text. */
+  /**
+   * Cancels the pending delayed messages that have any of these keys. One call accepts up to 1,000
+   * keys.
+   */
   public void cancelByKey(String... keys) {
     cancel(false, Stream.of(keys).map(UTF_8::encode));
   }
 
-  /** The same for ids. */
+  /**
+   * Cancels the pending delayed messages that have any of these IDs. One call accepts up to 1,000
+   * IDs.
+   */
   public void cancelById(String... ids) {
     cancel(true, Stream.of(ids).map(UTF_8::encode));
   }
@@ -79,8 +89,9 @@ public final class Scheduler {
   }
 
   /**
-   * Lists up to 1,000 records by their times. The cursor is that of the page before, or null. A
-   * limit of 0 needs no right to consume.
+   * Lists up to 1,000 delayed messages in delivery order. Pass null as the cursor for the first
+   * page, and the previous page's cursor after that. A limit of 0 does not require the {@code
+   * consume} permission.
    */
   public Scheduled describe(int limit, byte @Nullable [] cursor) {
     Require.range("limit", limit, 0, Integer.MAX_VALUE);
@@ -107,18 +118,23 @@ public final class Scheduler {
   }
 
   /**
-   * Adds or replaces a schedule, and returns its next time. That stays when expression and zone do,
-   * so every instance may set it at its start. The record may have a priority, but no id or times.
+   * Creates or replaces a cron schedule and returns its next delivery time. That time is kept if
+   * the expression and time zone are unchanged, so every instance of an application can call this
+   * at startup. The message can have a priority, but no ID, delay or TTL.
    */
   public Instant setSchedule(Schedule schedule, ProducerRecord record) {
     if (!record.topic().equals(topic)) {
       throw new IllegalArgumentException(
-          "the record is for '" + record.topic() + "', this scheduler for '" + topic + "'");
+          "the message is for topic '"
+              + record.topic()
+              + "', but this scheduler is for topic '"
+              + topic
+              + "'");
     }
     return Instant.ofEpochMilli(alter(false, schedule, record).nextDueMs());
   }
 
-  /** Ends a schedule, and says whether there was one. */
+  /** Deletes a cron schedule and returns whether it existed. */
   public boolean deleteSchedule(String name) {
     return isInUse() && alter(true, new Schedule(name, ""), ProducerRecord.of(topic, "")).existed();
   }

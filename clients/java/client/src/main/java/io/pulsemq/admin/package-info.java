@@ -1,4 +1,4 @@
-/** Topics, groups and dead letters. */
+/** The admin API for topics, groups, schedules and dead letters. */
 @NullMarked
 package io.pulsemq.admin;
 

@@ -9,10 +9,10 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A record that was read. Null and empty keys and values are different.
+ * A message read from a topic. A null key or value is distinct from an empty one.
  *
- * @param leaderEpoch the epoch of the leader that appended it
- * @param timestamp Unix milliseconds
+ * @param leaderEpoch the epoch of the leader that stored the message
+ * @param timestamp the message's timestamp in Unix milliseconds
  */
 public record ConsumerRecord(
     Partition partition,
@@ -22,22 +22,22 @@ public record ConsumerRecord(
     byte @Nullable [] key,
     byte @Nullable [] value,
     List<RecordHeader> headers) {
-  /** The topic's name. */
+  /** Returns the topic name. */
   public String topic() {
     return partition.topic();
   }
 
-  /** The key as UTF-8. */
+  /** Returns the key decoded as UTF-8, or null if there is no key. */
   public @Nullable String keyText() {
     return key == null ? null : new String(key, UTF_8);
   }
 
-  /** The value as UTF-8. */
+  /** Returns the value decoded as UTF-8, or null if there is no value. */
   public @Nullable String text() {
     return value == null ? null : new String(value, UTF_8);
   }
 
-  /** The value of the last header of this name, as UTF-8. */
+  /** Returns the value of the last header with this name, decoded as UTF-8. */
   public Optional<String> header(String name) {
     return headers.stream()
         .filter(header -> header.name().equals(name))
@@ -45,7 +45,9 @@ public record ConsumerRecord(
         .map(RecordHeader::text);
   }
 
-  /** Where it is, and nothing of what it holds. */
+  /**
+   * Returns the topic, partition and offset. The key and value are omitted, so it is safe to log.
+   */
   @Override
   public String toString() {
     return partition + "@" + offset;

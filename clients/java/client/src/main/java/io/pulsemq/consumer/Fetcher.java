@@ -279,7 +279,8 @@ final class Fetcher {
     }
     if (failure.kind() == Kind.CONNECTION && !cursor.warned) {
       cursor.warned = true;
-      LOG.log(Level.WARNING, "cannot read {0} now: {1}", cursor.partition, failure.getMessage());
+      LOG.log(
+          Level.WARNING, "{1}; retrying the read from {0}", cursor.partition, failure.getMessage());
     }
     loop.after(
         cluster.metadata().recover(cursor.partition, failure, cursor.backoff),

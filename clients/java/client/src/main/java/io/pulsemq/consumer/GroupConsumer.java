@@ -17,13 +17,15 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * A member of a stream group: each partition is read by one member, in order, at least once.
+ * A consumer in a consumer group. Each partition is read by one consumer, in order, with
+ * at-least-once delivery.
  *
- * <p>A record counts as processed when the next poll begins, and is committed in the background.
- * Closing does not commit the record at hand; who polls on after a failure has to seek back to it,
- * as a new loop and {@link #handle} do. One thread polls; all other methods are for any thread.
- * Seeking or pausing a partition that the member does not have does nothing, since it may move at
- * any moment.
+ * <p>A message counts as processed when the next poll begins, and its offset is committed in the
+ * background. Closing the consumer does not commit the current message. If processing fails, seek
+ * back to the message before you poll again; {@link #iterator} and {@link #handle} do that for you.
+ *
+ * <p>Only one thread may poll at a time. All other methods are thread-safe. Seeking or pausing an
+ * unassigned partition does nothing, because a rebalance can move a partition at any time.
  */
 public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   private final Cluster cluster;
@@ -52,21 +54,22 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
     member.start();
   }
 
-  /** The group's name. */
+  /** Returns the group name. */
   public String group() {
     return settings.membership.group();
   }
 
-  /** The partitions that the member has now. */
+  /** Returns the partitions currently assigned to this consumer. */
   public Set<Partition> assignment() {
     return offsets.where(progress -> !progress.lost);
   }
 
   /**
-   * Waits for at least one record and returns up to {@code max}; none when the time has run out.
+   * Waits for at least one message and returns up to {@code max}. The list is empty if the timeout
+   * expires.
    *
-   * @throws PartitionException if something has happened to one partition; the others go on
-   * @throws MqException if the membership has ended; every later poll throws it too
+   * @throws PartitionException if one partition failed; the others are still being read
+   * @throws MqException if the consumer left the group permanently; every later poll also throws
    */
   public List<ConsumerRecord> poll(int max, Duration timeout) {
     if (handout.absentFor(settings.pollInterval)) {
@@ -80,8 +83,8 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
   }
 
   /**
-   * Waits for one record after the other, until the consumer is closed. The one at which the last
-   * loop was left comes again, unless it was marked or committed.
+   * Returns an iterator that waits for each message until the consumer is closed. If the previous
+   * loop exited early, its last message is redelivered unless it was marked or committed.
    */
   @Override
   public Iterator<ConsumerRecord> iterator() {
@@ -90,7 +93,8 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
   }
 
   /**
-   * Handles records until the consumer is closed or the handler throws; that record comes again.
+   * Calls the handler for each message until the consumer is closed or the handler throws. A
+   * message whose handler throws is redelivered.
    */
   public void handle(Handler<ConsumerRecord> handler) throws Exception {
     for (ConsumerRecord record : this) {
@@ -104,22 +108,25 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
     }
   }
 
-  /** Lets the next commit include this record, and all before it in its partition. */
+  /**
+   * Marks this message and all earlier ones in its partition as processed, so the next commit
+   * includes them.
+   */
   public void markProcessed(ConsumerRecord record) {
     handout.mark(record);
   }
 
-  /** Commits every record that has been returned, and waits for it. */
+  /** Commits every message returned so far, and waits for the commit to finish. */
   public void commit() {
     boolean owned = handout.markAll();
     commitMarked();
     if (!owned) {
       throw new MqException(
-          Code.STALE_EPOCH, "records of the last poll have gone to another member");
+          Code.STALE_EPOCH, "a partition from the last poll was reassigned to another consumer");
     }
   }
 
-  /** Commits what counts as processed, and waits for it. */
+  /** Commits only the messages marked as processed, and waits for the commit to finish. */
   public void commitMarked() {
     handout.touch();
     try {
@@ -133,19 +140,23 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
     }
   }
 
-  /** Goes on elsewhere. What is committed does not go back: see {@code Admin.seekGroup}. */
+  /**
+   * Moves the read position of a partition. The committed offset never moves backward; use {@code
+   * Admin.seekGroup} for that.
+   */
   public void seek(Partition partition, Position position) {
     handout.seek(partition, fetcher.pin(partition, position));
   }
 
   /**
-   * Returns nothing of a partition until it is resumed or assigned anew. Keep polling meanwhile.
+   * Stops returning messages from a partition until it is resumed or reassigned. Keep polling while
+   * it is paused, or the consumer leaves the group.
    */
   public void pause(Partition partition) {
     setPaused(partition, true);
   }
 
-  /** Goes on where the partition was paused. */
+  /** Resumes reading a paused partition. */
   public void resume(Partition partition) {
     setPaused(partition, false);
   }
@@ -158,31 +169,31 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
     }
   }
 
-  /** The records that were not returned yet, as of the last answers of the brokers. */
+  /** Returns the number of messages not yet polled, as of the brokers' latest responses. */
   public long lag() {
     return fetcher.lag();
   }
 
-  /** Closes within 30 seconds. */
+  /** Closes the consumer, waiting up to 30 seconds. */
   @Override
   public void close() {
     close(Deadline.CLOSE_TIMEOUT);
   }
 
   /**
-   * Waits for the records that another thread has at hand, commits and leaves.
+   * Waits for another thread to finish its current messages, then commits and leaves the group.
    *
-   * @throws MqException if the last commit failed; the consumer is closed all the same
+   * @throws MqException if the final commit failed; the consumer is closed anyway
    */
   public void close(Duration timeout) {
     MqException failure = member.close(Deadline.after(timeout), true);
     cluster.unregister(this);
     if (failure != null) {
-      throw new MqException("closing a member of group '" + group() + "'", failure);
+      throw new MqException("the final commit failed for group '" + group() + "'", failure);
     }
   }
 
-  /** The settings of a member. */
+  /** A builder for {@link GroupConsumer}. */
   public static final class Builder extends ReadBuilder<Builder> {
     private final Cluster cluster;
     private final String group;
@@ -197,7 +208,10 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
     private boolean autoMark = true;
     private RebalanceListener listener = new RebalanceListener() {};
 
-    /** Applications call {@link io.pulsemq.MqClient#newGroupConsumer}. */
+    /**
+     * Creates a builder for internal use. Applications call {@link
+     * io.pulsemq.MqClient#newGroupConsumer}.
+     */
     public Builder(Cluster cluster, String group) {
       super(Position.EARLIEST);
       this.cluster = cluster;
@@ -209,71 +223,88 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
       return this;
     }
 
-    /** What to read. A topic that does not exist yet is picked up when it does. */
+    /** Sets the topics to read. A topic that does not exist yet is picked up once it is created. */
     public Builder topics(String... names) {
       topics = List.of(names);
       return this;
     }
 
-    /** Also reads the topics whose whole name matches this expression, in RE2's syntax. */
+    /** Sets an RE2 regular expression. Topics whose whole name matches it are also read. */
     public Builder pattern(String expression) {
       pattern = expression;
       return this;
     }
 
-    /** Makes the member static: restarted within the session timeout, it keeps its partitions. */
+    /**
+     * Sets the instance ID for static membership. A consumer that restarts within the session
+     * timeout keeps its partitions.
+     */
     public Builder instanceId(String id) {
       instanceId = id;
       return this;
     }
 
-    /** Where to begin when the group has committed nothing; the earliest record by default. */
+    /**
+     * Sets where to start when the group has no committed offset. The default is the earliest
+     * message.
+     */
     public Builder start(Position position) {
       start = position;
       return this;
     }
 
-    /** The silence after which the member is removed; 30 seconds by default. */
+    /**
+     * Sets how long the broker waits for a heartbeat before it removes the consumer from the group.
+     * The default is 30 seconds.
+     */
     public Builder sessionTimeout(Duration timeout) {
       sessionTimeout = Membership.checkSessionTimeout(timeout);
       return this;
     }
 
-    /** The time in which the member gives partitions up; 1 minute by default. */
+    /**
+     * Sets how long the consumer has to hand over its partitions in a rebalance. The default is 1
+     * minute.
+     */
     public Builder rebalanceTimeout(Duration timeout) {
       rebalanceTimeout = Require.positive("rebalanceTimeout", timeout);
       return this;
     }
 
     /**
-     * The member leaves when it neither polls, marks nor commits for so long; 5 minutes by default.
+     * Sets how long the consumer can go without polling, marking or committing before it leaves the
+     * group. The default is 5 minutes.
      */
     public Builder pollInterval(Duration interval) {
       pollInterval = Require.positive("pollInterval", interval);
       return this;
     }
 
-    /** The time between commits in the background; 1 second by default. */
+    /** Sets the interval between background commits. The default is 1 second. */
     public Builder commitInterval(Duration interval) {
       commitInterval = Require.positive("commitInterval", interval);
       return this;
     }
 
     /**
-     * With false, only {@code markProcessed} and {@code commit} make records count as processed.
+     * Sets whether each poll marks the previous messages as processed. If false, only {@code
+     * markProcessed} and {@code commit} do. The default is true.
      */
     public Builder autoMark(boolean on) {
       autoMark = on;
       return this;
     }
 
-    /** Who hears of partitions coming and going. If it throws, the membership ends. */
+    /**
+     * Sets the listener for partition assignments. If the listener throws, the consumer leaves the
+     * group permanently.
+     */
     public Builder listener(RebalanceListener listener) {
       this.listener = listener;
       return this;
     }
 
-    /** Makes the member, which joins in the background. */
+    /** Creates the consumer, which joins the group in the background. */
     public GroupConsumer build() {
       var membership =
           new Membership.Settings(

@@ -38,7 +38,7 @@ final class Handout {
     synchronized (fetcher) {
       if (polling) {
         throw new IllegalStateException(
-            "two threads poll one member: give each a member of its own");
+            "another thread is already polling this consumer: use one consumer per thread");
       }
       if (autoMark) {
         atHand.forEach(Handout::markGiven);

@@ -15,7 +15,10 @@ import java.util.Collection;
 import java.util.Iterator;
 import java.util.List;
 
-/** Reads the partitions that it is given, and keeps no offsets. Thread-safe. */
+/**
+ * A consumer that reads the partitions you assign to it and does not commit offsets. It is
+ * thread-safe.
+ */
 public final class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   private final Cluster cluster;
   private final Fetcher fetcher;
@@ -27,7 +30,10 @@ public final class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCl
     cluster.register(this, deadline -> close());
   }
 
-  /** Reads these partitions too. LATEST and times are looked up before it returns. */
+  /**
+   * Adds partitions to the assignment. {@code LATEST} and timestamps are resolved to offsets before
+   * this method returns.
+   */
   public void assign(Collection<Partition> partitions, Position from) {
     checkOpen();
     for (Partition partition : partitions) {
@@ -35,35 +41,36 @@ public final class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCl
     }
   }
 
-  /** Reads a partition no more. */
+  /** Removes a partition from the assignment. */
   public void unassign(Partition partition) {
     fetcher.remove(partition);
   }
 
-  /** Goes on elsewhere; nothing that was read ahead is returned. */
+  /** Moves the read position of a partition and discards its prefetched messages. */
   public void seek(Partition partition, Position position) {
     fetcher.seek(partition, fetcher.pin(partition, position));
   }
 
-  /** Returns nothing of a partition until it is resumed. */
+  /** Stops returning messages from a partition until it is resumed. */
   public void pause(Partition partition) {
     fetcher.pause(partition, true);
   }
 
-  /** Goes on where the partition was paused. */
+  /** Resumes reading a paused partition. */
   public void resume(Partition partition) {
     fetcher.pause(partition, false);
   }
 
-  /** The records that were not returned yet, as of the last answers of the brokers. */
+  /** Returns the number of messages not yet polled, as of the brokers' latest responses. */
   public long lag() {
     return fetcher.lag();
   }
 
   /**
-   * Waits for at least one record and returns up to {@code max}; none when the time has run out.
+   * Waits for at least one message and returns up to {@code max}. The list is empty if the timeout
+   * expires.
    *
-   * @throws PartitionException if something has happened to one partition; the others go on
+   * @throws PartitionException if one partition failed; the others are still being read
    */
   public List<ConsumerRecord> poll(int max, Duration timeout) {
     Require.positive("max", max);
@@ -79,13 +86,13 @@ public final class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCl
     return records;
   }
 
-  /** Waits for one record after the other, until the consumer is closed. */
+  /** Returns an iterator that waits for each message until the consumer is closed. */
   @Override
   public Iterator<ConsumerRecord> iterator() {
     return new PollingIterator<>(this::poll);
   }
 
-  /** Ends at once; a poll that waits throws CLOSED. */
+  /** Closes the consumer immediately. A waiting poll fails with {@code CLOSED}. */
   @Override
   public void close() {
     closed = true;
@@ -99,11 +106,14 @@ public final class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCl
     }
   }
 
-  /** The settings of a consumer. */
+  /** A builder for {@link PartitionConsumer}. */
   public static final class Builder extends ReadBuilder<Builder> {
     private final Cluster cluster;
 
-    /** Applications call {@link io.pulsemq.MqClient#newConsumer}. */
+    /**
+     * Creates a builder for internal use. Applications call {@link
+     * io.pulsemq.MqClient#newConsumer}.
+     */
     public Builder(Cluster cluster) {
       super(null);
       this.cluster = cluster;
@@ -114,7 +124,7 @@ public final class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCl
       return this;
     }
 
-    /** Makes a consumer without partitions. */
+    /** Creates a consumer with no assigned partitions. */
     public PartitionConsumer build() {
       return new PartitionConsumer(cluster, readSettings());
     }

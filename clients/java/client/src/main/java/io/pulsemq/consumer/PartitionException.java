@@ -3,26 +3,29 @@ package io.pulsemq.consumer;
 import io.pulsemq.MqException;
 import io.pulsemq.Partition;
 
-/** Something has happened to one partition. The consumer is intact: poll again. */
+/** An error in one partition. The consumer is still usable, so keep polling. */
 public final class PartitionException extends MqException {
   private static final long serialVersionUID = 1;
 
   private final transient Partition partition;
   private final boolean stopped;
 
-  /** Made by the consumers. */
+  /** Creates the exception. Only the consumers need to call this. */
   public PartitionException(Partition partition, MqException failure, boolean stopped) {
-    super(partition + (stopped ? " is not read any more" : " is read on"), failure);
+    super((stopped ? "stopped reading " : "continuing to read ") + partition, failure);
     this.partition = partition;
     this.stopped = stopped;
   }
 
-  /** Which one. */
+  /** Returns the affected partition. */
   public Partition partition() {
     return partition;
   }
 
-  /** Whether reading it has stopped until a seek; else it goes on at another offset. */
+  /**
+   * Returns true if the partition is stopped until the next seek, or false if reading continues at
+   * another offset.
+   */
   public boolean stopped() {
     return stopped;
   }

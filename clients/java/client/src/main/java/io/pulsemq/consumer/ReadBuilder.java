@@ -4,7 +4,7 @@ import io.pulsemq.Position;
 import io.pulsemq.internal.Require;
 import org.jspecify.annotations.Nullable;
 
-/** The settings that {@link PartitionConsumer} and {@link GroupConsumer} share. */
+/** The builder settings that {@link PartitionConsumer} and {@link GroupConsumer} share. */
 public abstract class ReadBuilder<B extends ReadBuilder<B>> {
   private int fetchBytes = 1 << 20;
   private long bufferBytes = 32 << 20;
@@ -25,38 +25,43 @@ public abstract class ReadBuilder<B extends ReadBuilder<B>> {
 
   abstract B self();
 
-  /** The bytes that one fetch asks for; 1 MiB by default. */
+  /** Sets the maximum size of one fetch, in bytes. The default is 1 MiB. */
   public B fetchBytes(int bytes) {
     fetchBytes = Require.positive("fetchBytes", bytes);
     return self();
   }
 
-  /** The bytes that are read ahead, of all partitions; 32 MiB by default. */
+  /** Sets the maximum number of bytes to prefetch across all partitions. The default is 32 MiB. */
   public B bufferBytes(long bytes) {
     bufferBytes = Require.range("bufferBytes", bytes, 1, Long.MAX_VALUE);
     return self();
   }
 
   /**
-   * Where to go on when an offset is gone; null stops. By default only groups go on, at the
-   * earliest.
+   * Sets where to continue when an offset is out of range. Null stops the partition. The default is
+   * the earliest message for a group consumer, and null otherwise.
    */
   public B reset(@Nullable Position position) {
     if (position instanceof Position.Offset) {
-      throw new IllegalArgumentException(
-          "reset is an offset: allowed are EARLIEST, LATEST and a time");
+      throw new IllegalArgumentException("reset must be EARLIEST, LATEST or a time, not an offset");
     }
     reset = position;
     return self();
   }
 
-  /** Whether to go on behind records that the broker's disk has damaged, instead of stopping. */
+  /**
+   * Sets whether to skip messages that are corrupt on the broker's disk instead of stopping the
+   * partition.
+   */
   public B skipDamaged(boolean skip) {
     skipDamaged = skip;
     return self();
   }
 
-  /** Lets the broker push records instead of being asked: better for many quiet partitions. */
+  /**
+   * Sets whether the broker pushes messages instead of waiting for fetches. Push is more efficient
+   * for many low-traffic partitions.
+   */
   public B push(boolean push) {
     this.push = push;
     return self();

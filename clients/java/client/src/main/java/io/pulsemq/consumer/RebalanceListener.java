@@ -4,15 +4,25 @@ import io.pulsemq.Partition;
 import java.util.Set;
 
 /**
- * Hears of a member's partitions, on a thread of the member. No records are handed out meanwhile.
+ * A listener for changes to a consumer's partitions. It runs on a background thread, and polls
+ * return no messages while it runs.
  */
 public interface RebalanceListener {
-  /** Nothing of these has been returned yet: the moment to seek or pause. */
+  /**
+   * Called when partitions are assigned, before any of their messages are returned. This is the
+   * place to seek or pause.
+   */
   default void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {}
 
-  /** These go to another member. What is marked as processed on return is committed first. */
+  /**
+   * Called before partitions move to another consumer. Messages marked as processed by the time it
+   * returns are committed first.
+   */
   default void onRevoked(GroupConsumer consumer, Set<Partition> partitions) {}
 
-  /** These may be another member's already, and nothing more is committed for them. */
+  /**
+   * Called when partitions may already belong to another consumer. No more offsets are committed
+   * for them.
+   */
   default void onLost(GroupConsumer consumer, Set<Partition> partitions) {}
 }

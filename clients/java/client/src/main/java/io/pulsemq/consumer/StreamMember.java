@@ -158,7 +158,10 @@ final class StreamMember implements Membership.Listener {
       membership = new Membership(cluster, settings.membership(), this);
     } else if (membership != null && absent) {
       LOG.log(
-          Level.WARNING, "leaving group {0}: no poll for {1}", group(), settings.pollInterval());
+          Level.WARNING,
+          "no poll for {1}; leaving group {0} until the next poll",
+          group(),
+          settings.pollInterval());
       commit(Deadline.after(Membership.GRACE));
       membership.leave(false, Deadline.never());
       membership = null;
@@ -284,7 +287,7 @@ final class StreamMember implements Membership.Listener {
                     MqException failure = Loop.unwrap(error);
                     LOG.log(
                         failure.retriable() ? Level.DEBUG : Level.WARNING,
-                        "group {0}: {1}",
+                        "{1}; background commit failed for group {0}",
                         group(),
                         failure.getMessage());
                     wake();
@@ -298,7 +301,11 @@ final class StreamMember implements Membership.Listener {
       cluster.retry(cluster.coordinator(group()), deadline, offsets::commit);
       return null;
     } catch (MqException e) {
-      LOG.log(Level.WARNING, "group {0} will repeat records: {1}", group(), e.getMessage());
+      LOG.log(
+          Level.WARNING,
+          "{1}; group {0} will receive some messages again",
+          group(),
+          e.getMessage());
       return e;
     }
   }

@@ -1,4 +1,4 @@
-/** Reading partitions in order, alone or as a member of a stream group. */
+/** Consumers that read partitions in order, alone or in a consumer group. */
 @NullMarked
 package io.pulsemq.consumer;
 

@@ -19,11 +19,12 @@ public record Address(String host, int port) {
   public static Seeds parseSeeds(String text) {
     if (text.contains("@")) {
       // The text is not repeated: it may hold a secret.
-      throw new IllegalArgumentException("an address of a broker has no user: set credentials");
+      throw new IllegalArgumentException(
+          "a broker address cannot contain a user name or password: use credentials()");
     }
     boolean tls = text.contains("mqs://");
     if (tls && text.contains("mq://")) {
-      throw new IllegalArgumentException("'" + text + "' has both mq:// and mqs://: choose one");
+      throw new IllegalArgumentException("'" + text + "' mixes mq:// and mqs://: use one scheme");
     }
     return new Seeds(
         Arrays.stream(text.split(",", -1))
@@ -36,7 +37,7 @@ public record Address(String host, int port) {
     Matcher parts = FORM.matcher(text);
     if (!parts.matches()) {
       throw new IllegalArgumentException(
-          "'" + text + "' is no address of a broker: write mq://host:port or mqs://host:port");
+          "'" + text + "' is not a broker address: use mq://host:port or mqs://host:port");
     }
     int port = parts.group(3) == null ? PORT_DEFAULT : Integer.parseInt(parts.group(3));
     return new Address(

@@ -106,7 +106,7 @@ public final class Cluster {
   private CompletableFuture<Connection> node(long node, Lane lane) {
     return node != 0
         ? pool.to(node, lane)
-        : failedFuture(new MqException(Code.NOT_LEADER, "the partition has no leader now"));
+        : failedFuture(new MqException(Code.NOT_LEADER, "the partition currently has no leader"));
   }
 
   /** The partition whose leader coordinates the group, as far as that is known. */
@@ -190,7 +190,7 @@ public final class Cluster {
         }
       }
     } while (!deadline.passed());
-    throw new MqException(Kind.TIMEOUT, "no answer in time", last);
+    throw new MqException(Kind.TIMEOUT, "the request timed out", last);
   }
 
   /** Notes a producer or consumer, and how the client closes it. */

@@ -179,11 +179,11 @@ public final class Connection {
       heardNanos = System.nanoTime() - keepalive.toNanos();
       ping().whenComplete((answer, error) -> pinging = false);
     } else if (silence > KEEPALIVES_MAX * keepalive.toNanos()) {
-      close(new SocketTimeoutException("the broker does not answer PING"));
+      close(new SocketTimeoutException("the broker did not respond to a ping"));
     }
     for (Pending<?> request : pending.values()) {
       if (request.deadline.passed()) {
-        close(new SocketTimeoutException("no answer to " + request.call.command() + " in time"));
+        close(new SocketTimeoutException("the " + request.call.command() + " request timed out"));
       }
     }
   }
@@ -195,7 +195,7 @@ public final class Connection {
   /** Ends the connection and fails what is unanswered. */
   public void close(Throwable cause) {
     ended.complete(
-        new MqException(Kind.CONNECTION, "the connection to " + address + " ended", cause));
+        new MqException(Kind.CONNECTION, "the connection to " + address + " was closed", cause));
     outbox.close();
     Dialer.close(tcp);
     failPending();
@@ -275,7 +275,8 @@ public final class Connection {
 
   private <T> void answer(Pending<T> request, Frame frame) {
     if (!frame.answers(request.call.command())) {
-      throw new Malformed(request.call.command() + " was answered with command " + frame.command());
+      throw new Malformed(
+          request.call.command() + " got a response for command " + frame.command());
     }
     T answer = frame.decode(request.call.answer());
     if (answer instanceof HelloResponse greeting) {

@@ -140,13 +140,20 @@ final class ConnectionPool {
       } catch (MqException e) {
         // A refused login says more than an address where nobody listens.
         if (failure == null || failure.retriable()) {
-          failure = failure == null ? e : new MqException(failure.getMessage() + "; and", e);
+          failure = failure == null ? e : new MqException(failure.getMessage(), e);
         }
       }
     }
-    throw failure != null
+    if (failure == null) {
+      throw new MqException(Kind.CONNECTION, "the address of node " + node + " is unknown");
+    }
+    throw node == ANY
         ? failure
-        : new MqException(Kind.CONNECTION, "no address of broker " + node + " is known");
+        : DialErrors.ofNode(node, failure, unproven(node), settings.seeds());
+  }
+
+  private synchronized @Nullable Address unproven(long node) {
+    return answeredAt.containsKey(node) ? null : advertised.get(node);
   }
 
   private synchronized List<Address> candidates(long node) {
@@ -167,9 +174,10 @@ final class ConnectionPool {
       refusal = Cluster.closedError();
     } else if (open.stream().anyMatch(old -> !old.hello().clusterId().equals(hello.clusterId()))) {
       refusal =
-          new MqException(Kind.CONNECTION, connection.address() + " belongs to another cluster");
+          new MqException(
+              Kind.CONNECTION, connection.address() + " belongs to a different cluster");
     } else if (wanted != ANY && wanted != hello.nodeId()) {
-      refusal = new MqException(Kind.CONNECTION, connection.address() + " is not broker " + wanted);
+      refusal = new MqException(Kind.CONNECTION, connection.address() + " is not node " + wanted);
     }
     if (refusal != null) {
       connection.close(refusal);
@@ -178,7 +186,7 @@ final class ConnectionPool {
     answeredAt.put(hello.nodeId(), connection.address());
     Slot slot = slot(hello.nodeId(), lane);
     if (slot.isOpen()) {
-      connection.close(new MqException(Kind.CLOSED, "there is a connection already"));
+      connection.close(new MqException(Kind.CLOSED, "duplicate connection"));
     } else {
       slot.connection = connection;
       open.add(connection);

@@ -60,7 +60,7 @@ public record Deadline(long nanoTime) {
     } catch (ExecutionException e) {
       throw Loop.unwrap(e.getCause());
     } catch (TimeoutException e) {
-      throw new MqException(Kind.TIMEOUT, "no answer in time");
+      throw new MqException(Kind.TIMEOUT, "the request timed out");
     } catch (InterruptedException e) {
       throw interrupted();
     }

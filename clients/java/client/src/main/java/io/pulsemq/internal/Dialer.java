@@ -2,6 +2,7 @@ package io.pulsemq.internal;
 
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.HelloRequest;
 import io.pulsemq.protocol.HelloResponse;
@@ -39,10 +40,12 @@ final class Dialer {
       if (e instanceof SSLException && !(e.getCause() instanceof IOException)) {
         throw new MqException(
             Kind.SECURITY,
-            "no TLS with " + address + " (is it an mqs:// port, with a trusted certificate?)",
+            "the TLS handshake with "
+                + address
+                + " failed (check that the port uses TLS and has a trusted certificate)",
             e);
       }
-      throw new MqException(Kind.CONNECTION, "cannot connect to " + address, e);
+      throw DialErrors.at(address, e);
     }
   }
 
@@ -85,12 +88,15 @@ final class Dialer {
           deadline.await(
               connection.call(new Call<>(Command.HELLO, request::write, HelloResponse::read)));
       if (hello.magic() != MAGIC) {
-        throw new MqException(Kind.PROTOCOL, "it is no PulseMQ broker");
+        throw new MqException(Kind.PROTOCOL, "the server is not a PulseMQ broker");
       }
       Login.perform(connection, settings, deadline);
       return connection;
     } catch (MqException e) {
       connection.close(e);
+      if (e.code() == Code.UNAUTHENTICATED) {
+        throw e;
+      }
       String context = "cannot connect to " + connection.address();
       throw e.retriable()
           ? new MqException(Kind.CONNECTION, context, e)

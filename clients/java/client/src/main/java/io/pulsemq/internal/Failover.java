@@ -54,7 +54,9 @@ final class Failover {
     }
     for (Connection connection : pool.open()) {
       if (connection.hello().nodeId() == node && connection.silentTicks.get() >= STALLED_TICKS) {
-        connection.close(new SocketTimeoutException("the broker is silent, and others answer"));
+        connection.close(
+            new SocketTimeoutException(
+                "the broker stopped responding while other nodes still respond"));
       }
     }
   }

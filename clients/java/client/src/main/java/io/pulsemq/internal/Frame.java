@@ -19,7 +19,8 @@ record Frame(int command, long id, ByteBuffer payload) {
   static Frame read(DataInputStream in) throws IOException {
     int length = in.readInt();
     if (length < HEADER_BYTES || length > BYTES_MAX) {
-      throw new Malformed("these are no frames: is it a PulseMQ broker, and does it want mqs://?");
+      throw new Malformed(
+          "invalid frame: check that this is a PulseMQ port, and use mqs:// if it requires TLS");
     }
     in.readUnsignedByte();
     int command = in.readUnsignedByte();

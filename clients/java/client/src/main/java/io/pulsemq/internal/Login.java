@@ -7,6 +7,7 @@ import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.protocol.AuthRequest;
 import io.pulsemq.protocol.AuthResponse;
+import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.MetadataRequest;
 import io.pulsemq.protocol.MetadataResponse;
@@ -30,9 +31,7 @@ final class Login {
       return;
     }
     if (settings.credentials() instanceof Credentials.User user) {
-      var scram = new Scram(user, UUID.randomUUID().toString());
-      String challenge = text(step(connection, "SCRAM-SHA-256", scram.first(), deadline));
-      scram.verify(text(step(connection, "", scram.proof(challenge), deadline)));
+      scram(connection, user, deadline);
     } else if (settings.credentials() instanceof Credentials.Token token) {
       long lifetime = step(connection, "BEARER", obtain(token), deadline).lifetimeMs();
       if (lifetime > 0) {
@@ -48,9 +47,21 @@ final class Login {
     }
   }
 
+  private static void scram(Connection connection, Credentials.User user, Deadline deadline) {
+    var scram = new Scram(user, UUID.randomUUID().toString());
+    try {
+      String challenge = text(step(connection, "SCRAM-SHA-256", scram.first(), deadline));
+      scram.verify(text(step(connection, "", scram.proof(challenge), deadline)));
+    } catch (MqException e) {
+      throw e.code() == Code.UNAUTHENTICATED
+          ? new MqException(Code.UNAUTHENTICATED, "wrong user name or password")
+          : e;
+    }
+  }
+
   private static String obtain(Credentials.Token token) {
     try {
-      return Objects.requireNonNull(token.provider().get(), "the token");
+      return Objects.requireNonNull(token.provider().get(), "the provider returned null");
     } catch (RuntimeException e) {
       throw new MqException(Kind.CONNECTION, "the token provider failed", e);
     }
@@ -63,7 +74,7 @@ final class Login {
             perform(connection, settings, Deadline.after(settings.requestTimeout()));
           } catch (MqException e) {
             // The broker ends the connection with the token, and the next one logs in anew.
-            LOG.log(Level.WARNING, "could not renew the login: {0}", e.getMessage());
+            LOG.log(Level.WARNING, "{0}; cannot renew the token", e.getMessage());
           }
         };
     connection

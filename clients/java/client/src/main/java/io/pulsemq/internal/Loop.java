@@ -49,7 +49,7 @@ public final class Loop implements Executor {
     Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
     return cause instanceof MqException known
         ? known
-        : new MqException(Kind.PROTOCOL, "unexpected failure", cause);
+        : new MqException(Kind.PROTOCOL, "unexpected error", cause);
   }
 
   @Override
@@ -88,7 +88,7 @@ public final class Loop implements Executor {
         task.run();
       } catch (RuntimeException | Error e) {
         // The executor would swallow it.
-        LOG.log(Level.ERROR, "a task of the client failed", e);
+        LOG.log(Level.ERROR, "a background task failed", e);
       }
       monitor.notifyAll();
     }

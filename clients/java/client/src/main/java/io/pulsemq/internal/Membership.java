@@ -51,7 +51,7 @@ public final class Membership {
     public Settings {
       if (topics.isEmpty() && pattern.isEmpty()) {
         throw new IllegalArgumentException(
-            "a member of group '" + group + "' needs topics or a pattern");
+            "a consumer in group '" + group + "' needs at least one topic or a pattern");
       }
     }
   }
@@ -119,14 +119,14 @@ public final class Membership {
               && e.code() != Code.UNKNOWN_GROUP) {
             throw e;
           }
-          LOG.log(Level.WARNING, "joining group {0} anew: {1}", settings.group, e.getMessage());
+          LOG.log(Level.WARNING, "{1}; rejoining group {0}", settings.group, e.getMessage());
           listener.removed();
           Deadline.after(backoff.next(e)).sleep();
         }
       }
     } catch (MqException e) {
       if (e.kind() != Kind.INTERRUPTED) {
-        listener.failed(new MqException("group '" + settings.group + "'", e));
+        listener.failed(new MqException("cannot consume in group '" + settings.group + "'", e));
       }
     }
   }
@@ -155,7 +155,8 @@ public final class Membership {
       } catch (MqException e) {
         if (e.kind() == Kind.CONNECTION && quietUntil.passed()) {
           quietUntil = Deadline.after(Duration.ofMinutes(1));
-          LOG.log(Level.WARNING, "cannot join group {0} yet: {1}", settings.group, e.getMessage());
+          LOG.log(
+              Level.WARNING, "{1}; still trying to join group {0}", settings.group, e.getMessage());
         }
         pause(e, backoff, Deadline.never());
       }
@@ -197,7 +198,7 @@ public final class Membership {
         .atMost(cluster.metadata().recover(cluster.coordinator(settings.group), failure, backoff))
         .sleep();
     if (expiry.passed()) {
-      throw new MqException(Kind.TIMEOUT, "the session has run out", failure);
+      throw new MqException(Kind.TIMEOUT, "the group session expired", failure);
     }
   }
 
@@ -256,7 +257,7 @@ public final class Membership {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     } catch (MqException e) {
-      LOG.log(Level.DEBUG, "could not leave group {0}: {1}", settings.group, e.getMessage());
+      LOG.log(Level.DEBUG, "{1}; cannot leave group {0}", settings.group, e.getMessage());
     }
   }
 }

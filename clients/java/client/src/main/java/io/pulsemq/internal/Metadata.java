@@ -152,7 +152,7 @@ public final class Metadata {
     }
     if (found.error().code() != Code.NONE.number) {
       topics.remove(name);
-      throw new MqException("topic '" + name + "'", new MqException(found.error()));
+      throw new MqException("cannot look up topic '" + name + "'", new MqException(found.error()));
     }
     // A leader that is older than a hint costs one more refusal, which brings the hint again.
     List<Topic.Leader> leaders =

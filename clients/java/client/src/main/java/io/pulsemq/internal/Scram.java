@@ -41,12 +41,12 @@ final class Scram {
   String proof(String challenge) {
     Matcher parts = CHALLENGE.matcher(challenge);
     if (!parts.matches() || !parts.group(1).startsWith(nonce)) {
-      throw new MqException(Kind.SECURITY, "the broker's challenge is not for this login");
+      throw new MqException(Kind.SECURITY, "the broker's SCRAM challenge is invalid");
     }
     try {
       int iterations =
           Require.within(
-              "the count of iterations",
+              "the SCRAM iteration count",
               Integer.parseInt(parts.group(3)),
               ITERATIONS_MIN,
               ITERATIONS_MAX);
@@ -68,13 +68,13 @@ final class Scram {
               .getBytes(UTF_8);
       return withoutProof + ",p=" + base64.encodeToString(proof);
     } catch (GeneralSecurityException | IllegalArgumentException e) {
-      throw new MqException(Kind.SECURITY, "cannot answer the broker's challenge", e);
+      throw new MqException(Kind.SECURITY, "cannot respond to the broker's SCRAM challenge", e);
     }
   }
 
   void verify(String last) {
     if (!MessageDigest.isEqual(expectedFinal, last.getBytes(UTF_8))) {
-      throw new MqException(Kind.SECURITY, "the broker has not proved that it knows the user");
+      throw new MqException(Kind.SECURITY, "the broker's SCRAM signature is invalid");
     }
   }
 

@@ -27,7 +27,12 @@ public record Topic(
   public MqException lacks(int partition) {
     return new MqException(
         Code.INVALID_PARTITION,
-        "topic '" + name + "' has partitions 0 to " + (size() - 1) + ", not " + partition);
+        "partition "
+            + partition
+            + " does not exist: topic '"
+            + name
+            + "' has partitions 0 to "
+            + (size() - 1));
   }
 
   Topic with(int partition, Leader leader) {

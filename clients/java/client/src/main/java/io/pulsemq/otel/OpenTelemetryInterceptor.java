@@ -22,7 +22,10 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
-/** Spans and metrics under OpenTelemetry's names for messaging; the context travels in headers. */
+/**
+ * An interceptor that records OpenTelemetry spans and metrics using the messaging semantic
+ * conventions. It propagates the trace context in message headers.
+ */
 public final class OpenTelemetryInterceptor implements Interceptor {
   private static final TextMapGetter<ConsumerRecord> HEADERS =
       new TextMapGetter<>() {
@@ -45,7 +48,7 @@ public final class OpenTelemetryInterceptor implements Interceptor {
   private final DoubleHistogram sendSeconds;
   private final DoubleHistogram processSeconds;
 
-  /** Takes tracer, meter and propagators from the application's instance. */
+  /** Creates an interceptor that uses the given instance's tracer, meter and propagators. */
   public OpenTelemetryInterceptor(OpenTelemetry telemetry) {
     tracer = telemetry.getTracer("io.pulsemq");
     propagator = telemetry.getPropagators().getTextMapPropagator();
@@ -58,7 +61,8 @@ public final class OpenTelemetryInterceptor implements Interceptor {
   }
 
   /**
-   * The context that a record was sent in, for applications that poll and make spans themselves.
+   * Returns the trace context that a message was sent in. Use it as the parent of your own spans
+   * when you poll directly.
    */
   public Context contextOf(ConsumerRecord record) {
     return propagator.extract(Context.current(), record, HEADERS);

@@ -1,4 +1,4 @@
-/** Spans and metrics. Only this package needs {@code opentelemetry-api} on the class path. */
+/** OpenTelemetry support. Only this package needs {@code opentelemetry-api} on the class path. */
 @NullMarked
 package io.pulsemq.otel;
 

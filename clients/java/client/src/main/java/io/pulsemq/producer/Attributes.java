@@ -18,7 +18,7 @@ record Attributes(String id, long deliverAt, long delay, long expiresAt, long tt
   private static final Duration SPAN_MAX = Duration.ofMillis(9_000_000_000_000L);
 
   Attributes {
-    Require.range("the size of id", id.getBytes(UTF_8).length, 0, 255);
+    Require.range("the ID's length in bytes", id.getBytes(UTF_8).length, 0, 255);
     Require.range("priority", priority, 0, 3);
   }
 

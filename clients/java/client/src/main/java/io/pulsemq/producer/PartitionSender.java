@@ -226,13 +226,13 @@ final class PartitionSender {
           failedFuture(
               new MqException(
                   Code.BATCH_TOO_LARGE,
-                  bytes.remaining() + " bytes, and the broker takes " + bytesMax));
+                  bytes.remaining() + " bytes exceeds the broker's batch limit of " + bytesMax));
     } else if (!to.hello().features().contains("attributes") && batch.hasAttributes()) {
       answer =
           failedFuture(
               new MqException(
                   Code.UNSUPPORTED_VERSION,
-                  "the broker knows no attributes of messages: upgrade it"));
+                  "this broker does not support IDs, delays, TTLs or priorities: upgrade it"));
     } else {
       int timeout =
           batch

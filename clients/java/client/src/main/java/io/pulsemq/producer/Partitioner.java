@@ -3,13 +3,16 @@ package io.pulsemq.producer;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 
-/** Chooses the partition of a key. */
+/** A function that maps a key to a partition. */
 @FunctionalInterface
 public interface Partitioner {
-  /** What every client of PulseMQ does by default, and Kafka's for Java. */
+  /** The default partitioner. It matches the other PulseMQ SDKs and Kafka's Java client. */
   Partitioner MURMUR2 = (key, partitions) -> (murmur2(key) & 0x7fffffff) % partitions;
 
-  /** Returns 0 to {@code partitions - 1}. It runs on the producer's thread and must not block. */
+  /**
+   * Returns a partition from 0 to {@code partitions - 1}. It runs on the producer's thread and must
+   * not block.
+   */
   int partition(byte[] key, int partitions);
 
   private static int murmur2(byte[] key) {

@@ -19,11 +19,12 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Sends records. Those of a partition are stored in the order in which they were sent, and each
- * once, however often it has to be repeated. Thread-safe.
+ * A producer that sends messages to topics. It is thread-safe. Within a partition, messages are
+ * stored in send order and without duplicates, even when the producer retries.
  *
- * <p>Futures complete by themselves, on one thread of the producer, and fail with {@link
- * SendException}. A callback must not wait for another result of the same producer.
+ * <p>Check the future that each send returns: it is the only place where a {@link SendException} is
+ * reported. Futures complete on a single producer thread, so a callback must never wait for another
+ * send on the same producer.
  */
 public final class Producer implements AutoCloseable {
   private static final Duration EXPIRY_INTERVAL = Duration.ofMillis(100);
@@ -55,55 +56,68 @@ public final class Producer implements AutoCloseable {
     context.loop().every(EXPIRY_INTERVAL, () -> topics.values().forEach(TopicSender::expire));
   }
 
-  /** Sends a value to the producer's topic. */
+  /** Sends a value to the producer's default topic. */
   public CompletableFuture<SendResult> send(byte[] value) {
     return send(ProducerRecord.of(topic(), value));
   }
 
-  /** Sends text to the producer's topic. */
+  /** Sends a UTF-8 string to the producer's default topic. */
   public CompletableFuture<SendResult> send(String value) {
     return send(ProducerRecord.of(topic(), value));
   }
 
-  /** Sends text with a key to the producer's topic. */
+  /** Sends a UTF-8 key and value to the producer's default topic. */
   public CompletableFuture<SendResult> send(String key, String value) {
     return send(ProducerRecord.of(topic(), value).withKey(key));
   }
 
-  /** Sends a record. It blocks only while the buffer is full, for the delivery timeout at most. */
+  /**
+   * Sends a message. This method blocks only while the buffer is full, for at most the delivery
+   * timeout.
+   */
   public CompletableFuture<SendResult> send(ProducerRecord record) {
     return submit(record, true);
   }
 
-  /** Never blocks: with a full buffer the future has failed already, with BUFFER_FULL. */
+  /**
+   * Sends a message without blocking. If the buffer is full, the future fails immediately with
+   * {@code BUFFER_FULL}.
+   */
   public CompletableFuture<SendResult> trySend(ProducerRecord record) {
     return submit(record, false);
   }
 
-  /** Sends a record and waits until it is stored; throws {@link SendException} if it is not. */
+  /**
+   * Sends a message and waits until it is stored.
+   *
+   * @throws SendException if the broker did not acknowledge the message
+   */
   public SendResult sendAndWait(ProducerRecord record) {
     refuseCallback("sendAndWait");
     return Deadline.never().await(send(record));
   }
 
-  /** Waits until every record that was sent before has its result, good or bad. */
+  /** Waits until every message sent so far has succeeded or failed. It does not report failures. */
   public void flush() {
     refuseCallback("flush");
     Deadline.never().await(buffer, buffer.flushed());
   }
 
-  /** The bytes of the records that have no result yet. */
+  /** Returns the size in bytes of the messages that are waiting for a result. */
   public long bufferedBytes() {
     return buffer.bytes();
   }
 
-  /** Closes within 30 seconds. */
+  /** Closes the producer, waiting up to 30 seconds. */
   @Override
   public void close() {
     close(Deadline.CLOSE_TIMEOUT);
   }
 
-  /** Takes no more records, sends those that wait, and fails what has no result in time. */
+  /**
+   * Stops accepting messages and sends the buffered ones. Messages that are still unacknowledged
+   * after the timeout fail.
+   */
   public void close(Duration timeout) {
     refuseCallback("close");
     buffer.refuseMore();
@@ -111,7 +125,8 @@ public final class Producer implements AutoCloseable {
     Deadline.after(timeout).awaitQuietly(buffer, flushed);
     synchronized (topics) {
       accept();
-      var closed = new MqException(Kind.CLOSED, "the producer was closed before the answer");
+      var closed =
+          new MqException(Kind.CLOSED, "the producer was closed before the broker responded");
       topics.values().forEach(sender -> sender.failAll(closed));
       context.loop().close();
       buffer.close();
@@ -148,18 +163,20 @@ public final class Producer implements AutoCloseable {
   private String topic() {
     String topic = context.settings().topic;
     if (topic == null) {
-      throw new IllegalStateException("the producer has no topic: send a ProducerRecord");
+      throw new IllegalStateException(
+          "the producer has no default topic: set one, or send a ProducerRecord");
     }
     return topic;
   }
 
   private void refuseCallback(String method) {
     if (buffer.inCallback()) {
-      throw new IllegalStateException(method + " would wait for the callback that calls it");
+      throw new IllegalStateException(
+          method + " would deadlock: do not call it from a send callback");
     }
   }
 
-  /** The settings of a producer. */
+  /** A builder for {@link Producer}. */
   public static final class Builder {
     private final Cluster cluster;
     private @Nullable String topic;
@@ -172,67 +189,78 @@ public final class Producer implements AutoCloseable {
     private Duration deliveryTimeout = Duration.ofSeconds(30);
     private Partitioner partitioner = Partitioner.MURMUR2;
 
-    /** Applications call {@link io.pulsemq.MqClient#newProducer}. */
+    /**
+     * Creates a builder for internal use. Applications call {@link
+     * io.pulsemq.MqClient#newProducer}.
+     */
     public Builder(Cluster cluster) {
       this.cluster = cluster;
     }
 
-    /** Where bare values go. */
+    /**
+     * Sets the default topic, used by the {@code send} methods that take no {@code ProducerRecord}.
+     */
     public Builder topic(String topic) {
       this.topic = topic;
       return this;
     }
 
-    /** The codec of batches; none by default. */
+    /** Sets the compression codec for batches. The default is no compression. */
     public Builder compression(Compression codec) {
       Codecs.require(codec);
       compression = codec;
       return this;
     }
 
-    /** How long a record waits for others while a batch is unanswered; 1 ms by default. */
+    /**
+     * Sets how long a message can wait for its batch to fill while another batch is in flight. The
+     * default is 1 ms.
+     */
     public Builder linger(Duration linger) {
       this.linger = Require.within("linger", linger, Duration.ZERO, Duration.ofHours(1));
       return this;
     }
 
-    /** The size of a batch before compression; 256 KiB by default. A larger record goes alone. */
+    /**
+     * Sets the maximum batch size in bytes, before compression. A larger message is sent in its own
+     * batch. The default is 256 KiB.
+     */
     public Builder batchBytes(int bytes) {
       batchBytes = Require.positive("batchBytes", bytes);
       return this;
     }
 
-    /** The records of a batch; 8192 by default. */
+    /** Sets the maximum number of messages in a batch. The default is 8,192. */
     public Builder batchRecords(int count) {
       batchRecords = Require.positive("batchRecords", count);
       return this;
     }
 
-    /** The bytes that may be without a result; 64 MiB by default. */
+    /** Sets the maximum size of all unacknowledged messages, in bytes. The default is 64 MiB. */
     public Builder bufferBytes(long bytes) {
       bufferBytes = Require.range("bufferBytes", bytes, 1, Long.MAX_VALUE);
       return this;
     }
 
-    /** The records that may be without a result; 1,048,576 by default. */
+    /** Sets the maximum number of unacknowledged messages. The default is 1,048,576. */
     public Builder bufferRecords(int count) {
       bufferRecords = Require.positive("bufferRecords", count);
       return this;
     }
 
-    /** The time from the sending until a record has its result; 30 seconds by default. */
+    /** Sets how long a send can take, including retries. The default is 30 seconds. */
     public Builder deliveryTimeout(Duration timeout) {
       deliveryTimeout = Require.positive("deliveryTimeout", timeout);
       return this;
     }
 
-    /** Places keys otherwise than {@link Partitioner#MURMUR2}. */
+    /** Sets the partitioner. The default is {@link Partitioner#MURMUR2}. */
     public Builder partitioner(Partitioner partitioner) {
       this.partitioner = partitioner;
       return this;
     }
 
-    /** Makes the producer. */
+    /** Creates the producer. */
     public Producer build() {
       return new Producer(
           cluster,

@@ -16,7 +16,7 @@ record ProducerContext(
   MqException timeout(@Nullable MqException lastFailure) {
     return new MqException(
         Kind.TIMEOUT,
-        "not acknowledged within " + settings.deliveryTimeout().toMillis() + " ms",
+        "the send timed out after " + settings.deliveryTimeout().toMillis() + " ms",
         lastFailure);
   }
 }

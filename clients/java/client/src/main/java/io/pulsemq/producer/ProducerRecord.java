@@ -13,7 +13,10 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** A record to send. Each {@code with} returns a copy; arrays may be reused once it is sent. */
+/**
+ * A message to send. Each {@code with} method returns a copy. You can reuse the key and value
+ * arrays as soon as {@code send} returns.
+ */
 public final class ProducerRecord {
   private static final String RESERVED_PREFIX = "mq-";
   private static final Set<String> LEFT_OUT =
@@ -57,19 +60,22 @@ public final class ProducerRecord {
     this.attributes = attributes;
   }
 
-  /** A record without a key. In a compacted topic a null value deletes the record's key. */
+  /**
+   * Creates a message without a key. In a compacted topic, a null value is a tombstone that deletes
+   * the message's key.
+   */
   public static ProducerRecord of(String topic, byte @Nullable [] value) {
     return new ProducerRecord(topic, -1, -1, null, value, List.of(), Attributes.NONE);
   }
 
-  /** A record whose value is text in UTF-8. */
+  /** Creates a message with a UTF-8 string value. */
   public static ProducerRecord of(String topic, String value) {
     return of(topic, value.getBytes(UTF_8));
   }
 
   /**
-   * The key, value and headers of a record that was read, without attributes and the headers of a
-   * dead letter.
+   * Copies the key, value and headers of a consumed message. The ID, delay, TTL, priority and
+   * dead-letter headers are not copied.
    */
   public static ProducerRecord copyOf(String topic, ConsumerRecord record) {
     return new ProducerRecord(
@@ -83,7 +89,8 @@ public final class ProducerRecord {
   }
 
   /**
-   * A dead letter of a stream group, in the form in which the broker writes those of queue groups.
+   * Creates a dead-letter message for a consumer group, in the format that the broker uses for
+   * queue groups.
    */
   public static ProducerRecord deadLetter(
       String topic, ConsumerRecord record, String group, int attempts, String reason) {
@@ -97,46 +104,57 @@ public final class ProducerRecord {
         .plus(RecordHeader.of("mq-reason", "rejected: " + reason));
   }
 
-  /** Records with one key go to one partition, in order. */
+  /**
+   * Returns a copy with this key. Messages with the same key go to the same partition, in order.
+   */
   public ProducerRecord withKey(byte @Nullable [] key) {
     return new ProducerRecord(topic, partition, timestamp, key, value, headers, attributes);
   }
 
-  /** The same for a key that is text. */
+  /** Returns a copy with this key, encoded as UTF-8. */
   public ProducerRecord withKey(String key) {
     return withKey(key.getBytes(UTF_8));
   }
 
-  /** Goes to this partition, whatever the key is. */
+  /** Returns a copy that goes to this partition, regardless of its key. */
   public ProducerRecord withPartition(int partition) {
     Require.range("partition", partition, 0, Integer.MAX_VALUE);
     return new ProducerRecord(topic, partition, timestamp, key, value, headers, attributes);
   }
 
-  /** Has this time, in Unix milliseconds, instead of that of the sending. */
+  /** Returns a copy with this timestamp in Unix milliseconds. The default is the send time. */
   public ProducerRecord withTimestamp(long timestamp) {
     Require.range("timestamp", timestamp, 0, Long.MAX_VALUE);
     return new ProducerRecord(topic, partition, timestamp, key, value, headers, attributes);
   }
 
-  /** Adds a header. Names that begin with {@code mq-} are refused; a dead letter's are left out. */
+  /**
+   * Returns a copy with one more header.
+   *
+   * <p>The prefix {@code mq-} is reserved. Headers that PulseMQ itself sets, such as {@code mq-id}
+   * and {@code mq-delay}, are ignored; use {@link #withId} or {@link #withDelay} instead. Any other
+   * name with that prefix is rejected.
+   */
   public ProducerRecord withHeader(String name, byte @Nullable [] value) {
     if (LEFT_OUT.contains(name)) {
       return this;
     }
     if (name.startsWith(RESERVED_PREFIX)) {
       throw new IllegalArgumentException(
-          "header '" + name + "': names that begin with mq- are reserved, choose another");
+          "header '" + name + "' uses the reserved prefix mq-: choose another name");
     }
     return plus(new RecordHeader(name, value));
   }
 
-  /** The same for a value that is text. */
+  /**
+   * Returns a copy with one more header, encoded as UTF-8. See {@link #withHeader(String, byte[])}
+   * for reserved names.
+   */
   public ProducerRecord withHeader(String name, String value) {
     return withHeader(name, value.getBytes(UTF_8));
   }
 
-  /** Removes all headers of this name. */
+  /** Returns a copy without any headers of this name. */
   public ProducerRecord withoutHeader(String name) {
     return new ProducerRecord(
         topic,
@@ -149,34 +167,36 @@ public final class ProducerRecord {
   }
 
   /**
-   * Of the records with one id, only the first within the topic's {@code dedup.window.ms} is
-   * stored. Without a key the id chooses the partition.
+   * Returns a copy with a deduplication ID. The broker drops messages that repeat the ID within the
+   * topic's {@code dedup.window.ms}. If there is no key, the ID selects the partition.
    */
   public ProducerRecord withId(String id) {
     return with(attributes.withId(id));
   }
 
-  /** Nobody gets it before this time. It replaces a delay. */
+  /** Returns a copy that is not delivered before this time. This replaces any delay. */
   public ProducerRecord withDeliverAt(Instant time) {
     return with(attributes.withDelivery(Attributes.millis("deliverAt", time), 0));
   }
 
-  /** Nobody gets it for so long after its arrival at the broker. */
+  /**
+   * Returns a copy that is delivered after this delay, counted from when the broker receives it.
+   */
   public ProducerRecord withDelay(Duration delay) {
     return with(attributes.withDelivery(0, Attributes.millis("delay", delay)));
   }
 
-  /** Nobody gets it from this time on. It replaces a time to live. */
+  /** Returns a copy that expires at this time. This replaces any TTL. */
   public ProducerRecord withExpiresAt(Instant time) {
     return with(attributes.withExpiry(Attributes.millis("expiresAt", time), 0));
   }
 
-  /** It expires so long after it is due, by this machine's clock. */
+  /** Returns a copy with a time to live, counted from its delivery time by this machine's clock. */
   public ProducerRecord withTtl(Duration ttl) {
     return with(attributes.withExpiry(0, Attributes.millis("ttl", ttl)));
   }
 
-  /** For queue groups, 0 to 3; higher goes first. */
+  /** Returns a copy with a priority from 0 to 3. Queue groups deliver higher priorities first. */
   public ProducerRecord withPriority(int priority) {
     return with(attributes.withPriority(priority));
   }
@@ -196,32 +216,32 @@ public final class ProducerRecord {
         attributes);
   }
 
-  /** The topic's name. */
+  /** Returns the topic name. */
   public String topic() {
     return topic;
   }
 
-  /** The partition; -1 if the producer chooses. */
+  /** Returns the partition, or -1 if the producer chooses it. */
   public int partition() {
     return partition;
   }
 
-  /** Unix milliseconds; -1 for the time of the sending. */
+  /** Returns the timestamp in Unix milliseconds, or -1 if the send time is used. */
   public long timestamp() {
     return timestamp;
   }
 
-  /** The key. */
+  /** Returns the key, or null if there is none. */
   public byte @Nullable [] key() {
     return key;
   }
 
-  /** The value. */
+  /** Returns the value, or null if there is none. */
   public byte @Nullable [] value() {
     return value;
   }
 
-  /** The headers in order, and behind them those of its id, times and priority. */
+  /** Returns the headers in order, followed by those that carry the ID, delay, TTL and priority. */
   public List<RecordHeader> headers() {
     return attributes.any() ? attributes.addTo(headers, partition) : headers;
   }

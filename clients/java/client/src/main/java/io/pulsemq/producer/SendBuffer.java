@@ -63,7 +63,7 @@ final class SendBuffer {
         && settings.partitioner() != Partitioner.MURMUR2) {
       throw new MqException(
           Code.INVALID_REQUEST,
-          "the broker places scheduled records without your partitioner: name the partition");
+          "a delayed message cannot use a custom partitioner: call withPartition");
     }
     long timestamp = record.timestamp() < 0 ? System.currentTimeMillis() : record.timestamp();
     synchronized (this) {
@@ -73,7 +73,7 @@ final class SendBuffer {
         if (!Deadline.after(patience).await(this, () -> closed || fits(body))) {
           throw new MqException(
               Kind.BUFFER_FULL,
-              "the buffer is full with " + count + " records of " + bytes + " bytes");
+              "the producer's buffer is full (" + count + " messages, " + bytes + " bytes)");
         }
       }
       if (closed) {

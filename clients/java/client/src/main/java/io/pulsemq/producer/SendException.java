@@ -2,7 +2,7 @@ package io.pulsemq.producer;
 
 import io.pulsemq.MqException;
 
-/** A record was not acknowledged. */
+/** An exception that reports that the broker did not acknowledge a message. */
 public final class SendException extends MqException {
   private static final long serialVersionUID = 1;
 
@@ -11,23 +11,26 @@ public final class SendException extends MqException {
 
   SendException(String destination, MqException failure, int attempts, boolean maybeStored) {
     super(
-        "a record for "
+        "the message for "
             + destination
-            + (maybeStored ? " may be stored" : " is not stored")
-            + " (sent "
+            + (maybeStored ? " may have been stored" : " was not stored")
+            + " (attempts: "
             + attempts
-            + " times)",
+            + ")",
         failure);
     this.attempts = attempts;
     this.maybeStored = maybeStored;
   }
 
-  /** How often it was sent. */
+  /** Returns how many times the message was sent. */
   public int attempts() {
     return attempts;
   }
 
-  /** Whether an attempt may have stored it, so that sending it anew could store it twice. */
+  /**
+   * Returns whether the message may have been stored. If so, sending it again can create a
+   * duplicate.
+   */
   public boolean maybeStored() {
     return maybeStored;
   }

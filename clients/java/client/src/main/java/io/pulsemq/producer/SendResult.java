@@ -3,12 +3,14 @@ package io.pulsemq.producer;
 import io.pulsemq.Partition;
 
 /**
- * The broker's word that a record is stored.
+ * The broker's acknowledgment of a stored message.
  *
- * @param offset where it is; -1 for a duplicate so old that the broker no longer knows
- * @param timestamp its time in Unix milliseconds; the broker's if the topic says so
- * @param duplicate whether an earlier attempt had stored it, or a record with its id is there
- * @param scheduled whether it waits for its time, and has no partition and offset yet
+ * @param offset the message's offset, or -1 for a duplicate whose offset the broker no longer knows
+ * @param timestamp the message's timestamp in Unix milliseconds, set by the broker if the topic is
+ *     configured that way
+ * @param duplicate whether the message was already stored by an earlier attempt or under the same
+ *     ID
+ * @param scheduled whether the message is delayed and therefore has no partition or offset yet
  */
 public record SendResult(
     Partition partition,
@@ -17,13 +19,13 @@ public record SendResult(
     Durability durability,
     boolean duplicate,
     boolean scheduled) {
-  /** How far a record had come when it was acknowledged, in the order of the wire's numbers. */
+  /** How durable a message was when the broker acknowledged it. */
   public enum Durability {
-    /** In memory. */
+    /** The message was in memory. */
     NONE,
-    /** Written. */
+    /** The message was written but not yet fsynced. */
     BATCH,
-    /** Synced to disk. */
+    /** The message was fsynced to disk. */
     SYNC
   }
 }

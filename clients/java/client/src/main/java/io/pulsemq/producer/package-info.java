@@ -1,4 +1,4 @@
-/** Sending records. */
+/** The producer and its message types. */
 @NullMarked
 package io.pulsemq.producer;
 

@@ -106,7 +106,9 @@ final class Inbox {
 
   synchronized CompletableFuture<Void> extend(QueueMessage message, Duration length) {
     if (message.outcome != null) {
-      return failedFuture(new MqException(Code.LEASE_LOST, message + " is settled already"));
+      return failedFuture(
+          new MqException(
+              Code.LEASE_LOST, message + " was already acked, nacked, rejected or released"));
     }
     message.lease = length;
     message.renewAt = Deadline.after(length.dividedBy(2));

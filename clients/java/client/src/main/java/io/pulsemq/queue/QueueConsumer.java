@@ -23,8 +23,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
 /**
- * A member of a queue group: each record is leased to one member and settled on its own, at least
- * once and in no order. Thread-safe; any number of threads may poll.
+ * A worker in a queue group. Each job is leased to one worker and acknowledged individually.
+ * Delivery is at least once, and unordered by default. Any number of threads can poll.
  */
 public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
@@ -53,17 +53,17 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
     member.start();
   }
 
-  /** The group's name. */
+  /** Returns the group name. */
   public String group() {
     return settings.membership.group();
   }
 
   /**
-   * Waits for at least one message and returns up to {@code max}; none when the time has run out.
-   * The caller settles each.
+   * Waits for at least one job and returns up to {@code max}. The list is empty if the timeout
+   * expires. The caller must ack, nack, reject or release each job.
    *
-   * @throws PartitionException if something has happened to one partition; the others go on
-   * @throws MqException if the membership has ended; every later poll throws it too
+   * @throws PartitionException if one partition failed; the others are still being read
+   * @throws MqException if the worker left the group permanently; every later poll also throws
    */
   public List<QueueMessage> poll(int max, Duration timeout) {
     List<QueueMessage> messages =
@@ -74,12 +74,17 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
   }
 
   /**
-   * Waits for one message after the other. Asking for the next acknowledges one that is not
-   * settled; the one at which this thread's last loop was left comes again.
+   * Returns an iterator that waits for each job. Advancing it acks the previous job, unless you
+   * already acked, nacked, rejected or released it. If this thread's previous loop exited early,
+   * that loop's last job is nacked.
    */
   @Override
   public Iterator<QueueMessage> iterator() {
-    loopAtHand.get().forEach(message -> message.nack(Duration.ZERO, "the loop was left"));
+    loopAtHand
+        .get()
+        .forEach(
+            message ->
+                message.nack(Duration.ZERO, "the worker's loop exited before the job finished"));
     List<QueueMessage> atHand = new ArrayList<>();
     loopAtHand.set(atHand);
     return new PollingIterator<>(
@@ -92,10 +97,12 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
   }
 
   /**
-   * Handles messages on as many threads as the concurrency says, until the consumer is closed. One
-   * that the handler has not settled is acknowledged if it returns, and comes again if it throws.
+   * Runs the handler on {@code concurrency} threads and blocks until the consumer is closed. A job
+   * is acked when the handler returns and nacked when it throws, unless the handler already chose
+   * an outcome.
    *
-   * @throws MqException if the membership ends or a partition stops; the consumer is closed then
+   * @throws MqException if the worker left the group permanently or a partition stopped; the
+   *     consumer is then closed
    */
   public void handle(Handler<QueueMessage> handler) {
     Executor thread = task -> Loop.threads("handler-" + group()).newThread(task).start();
@@ -137,23 +144,26 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
     }
   }
 
-  /** Leases nothing more, and gives back what was not begun. */
+  /** Stops leasing jobs and releases the prefetched ones. */
   public void pause() {
     member.pause(true);
   }
 
-  /** Leases again. */
+  /** Resumes leasing jobs. */
   public void resume() {
     member.pause(false);
   }
 
-  /** Closes within 30 seconds. */
+  /** Closes the consumer, waiting up to 30 seconds. */
   @Override
   public void close() {
     close(Deadline.CLOSE_TIMEOUT);
   }
 
-  /** Gives back what was not begun, waits for what other threads work on, settles and leaves. */
+  /**
+   * Releases the prefetched jobs, waits for the jobs running on other threads, and leaves the
+   * group.
+   */
   public void close(Duration timeout) {
     close(Deadline.after(timeout), true);
   }
@@ -168,7 +178,7 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
     return new MqException(Kind.CLOSED, "the consumer is closed");
   }
 
-  /** The settings of a member. */
+  /** A builder for {@link QueueConsumer}. */
   public static final class Builder {
     private final Cluster cluster;
     private final String group;
@@ -181,64 +191,72 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
     private Duration ackTimeout = Duration.ZERO;
     private Duration handleTimeout = Duration.ofHours(1);
 
-    /** Applications call {@link io.pulsemq.MqClient#newQueueConsumer}. */
+    /**
+     * Creates a builder for internal use. Applications call {@link
+     * io.pulsemq.MqClient#newQueueConsumer}.
+     */
     public Builder(Cluster cluster, String group) {
       this.cluster = cluster;
       this.group = group;
     }
 
-    /** What to work through. A topic that does not exist yet is picked up when it does. */
+    /** Sets the topics to read. A topic that does not exist yet is picked up once it is created. */
     public Builder topics(String... names) {
       topics = List.of(names);
       return this;
     }
 
-    /** Also the topics whose whole name matches this expression, in RE2's syntax. */
+    /** Sets an RE2 regular expression. Topics whose whole name matches it are also read. */
     public Builder pattern(String expression) {
       pattern = expression;
       return this;
     }
 
-    /** Where a new group begins; the earliest record by default. */
+    /** Sets where a new group starts. The default is the earliest message. */
     public Builder start(Position position) {
       start = position;
       return this;
     }
 
-    /** How many messages are worked on at a time; 1 by default. */
+    /** Sets how many jobs the worker processes at a time. The default is 1. */
     public Builder concurrency(int count) {
       concurrency = Require.positive("concurrency", count);
       return this;
     }
 
     /**
-     * Fixes how many messages a broker leases before any is settled; by default it follows the
-     * pace.
+     * Sets the maximum number of unacknowledged jobs from each broker. By default, the limit adapts
+     * to the worker's speed.
      */
     public Builder prefetch(int count) {
       prefetch = Require.positive("prefetch", count);
       return this;
     }
 
-    /** The silence after which the member is removed; 30 seconds by default. */
+    /**
+     * Sets how long the broker waits for a heartbeat before it removes the consumer from the group.
+     * The default is 30 seconds.
+     */
     public Builder sessionTimeout(Duration timeout) {
       sessionTimeout = Membership.checkSessionTimeout(timeout);
       return this;
     }
 
-    /** How long a lease lasts; the topic's {@code queue.ack.timeout.ms} by default. */
+    /** Sets the lease duration. The default is the topic's {@code queue.ack.timeout.ms}. */
     public Builder ackTimeout(Duration timeout) {
       ackTimeout = QueueMessage.checkLease("ackTimeout", timeout);
       return this;
     }
 
-    /** For how long the lease of a message is extended; 1 hour by default. */
+    /**
+     * Sets how long the client keeps extending the lease of a running job. The default is 1 hour.
+     */
     public Builder handleTimeout(Duration timeout) {
       handleTimeout = Require.positive("handleTimeout", timeout);
       return this;
     }
 
-    /** Makes the member, which joins in the background. */
+    /** Creates the worker, which joins the group in the background. */
     public QueueConsumer build() {
       var membership =
           new Membership.Settings(

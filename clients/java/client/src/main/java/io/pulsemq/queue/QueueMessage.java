@@ -10,10 +10,12 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A record that is leased to this member. The lease is extended until one of {@code ack}, {@code
- * nack}, {@code reject} and {@code release} settles it; the first counts, and later ones return its
- * future. Futures complete when the outcome is on the broker's disk, and fail with LEASE_LOST if
- * the message has gone to somebody else.
+ * A job leased to this worker. The client extends the lease until you call {@code ack}, {@code
+ * nack}, {@code reject} or {@code release}. Only the first of these calls counts, and later calls
+ * return the same future.
+ *
+ * <p>The future completes when the outcome is on the broker's disk. It fails with {@code
+ * LEASE_LOST} if the job has gone to another worker.
  */
 public final class QueueMessage {
   private static final Duration DELAY_MAX = Duration.ofDays(7);
@@ -40,58 +42,63 @@ public final class QueueMessage {
     renewAt = Deadline.after(lease.dividedBy(2));
   }
 
-  /** Its place, key, value and headers. */
+  /** Returns the underlying message, with its offset, key, value and headers. */
   public ConsumerRecord record() {
     return record;
   }
 
-  /** The value as UTF-8. */
+  /** Returns the value decoded as UTF-8, or null if there is no value. */
   public @Nullable String text() {
     return record.text();
   }
 
-  /** How often it has been delivered, with this time; the broker counts. */
+  /** Returns the attempt number, starting at 1. The broker keeps the count. */
   public int attempt() {
     return (int) range.attempt();
   }
 
-  /** Whether it is dead if this delivery fails. */
+  /** Returns whether the job fails permanently if this attempt fails. */
   public boolean isLastAttempt() {
     return range.last();
   }
 
-  /** It is done. */
+  /** Acknowledges the job as done. */
   public CompletableFuture<Void> ack() {
     return inbox.settle(this, Settlement.ACK, Duration.ZERO, "");
   }
 
-  /** It comes again after the topic's back-off, or is dead if its attempts are used up. */
+  /** Retries the job after the topic's backoff, or dead-letters it if no attempts are left. */
   public CompletableFuture<Void> nack() {
     return nack(Duration.ZERO);
   }
 
-  /** The same after a delay of up to 7 days; zero takes the topic's back-off. */
+  /**
+   * Retries the job after a delay of up to 7 days, or dead-letters it if no attempts are left. A
+   * zero delay selects the topic's backoff.
+   */
   public CompletableFuture<Void> nack(Duration delay) {
     return nack(delay, "");
   }
 
-  /** The same, with a reason for the dead letter. */
+  /**
+   * Works like {@link #nack(Duration)}, and gives a reason to record if the job is dead-lettered.
+   */
   public CompletableFuture<Void> nack(Duration delay, String reason) {
     return inbox.settle(
         this, Settlement.NACK, Require.within("delay", delay, Duration.ZERO, DELAY_MAX), reason);
   }
 
-  /** It is dead, whatever attempts are left. */
+  /** Dead-letters the job immediately, even if it has attempts left. */
   public CompletableFuture<Void> reject(String reason) {
     return inbox.settle(this, Settlement.REJECT, Duration.ZERO, reason);
   }
 
-  /** It was not looked at: it is available at once, and this delivery does not count. */
+  /** Returns the job to the queue immediately, without counting this attempt. */
   public CompletableFuture<Void> release() {
     return inbox.settle(this, Settlement.RELEASE, Duration.ZERO, "");
   }
 
-  /** Its lease begins anew with this length, of 100 ms to 24 hours. */
+  /** Restarts the lease with a new duration between 100 ms and 24 hours. */
   public CompletableFuture<Void> extend(Duration length) {
     return inbox.extend(this, checkLease("length", length));
   }

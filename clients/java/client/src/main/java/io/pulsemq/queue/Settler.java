@@ -145,7 +145,8 @@ final class Settler {
           ownership.partition()
               + "@"
               + outcome.range.baseOffset()
-              + " is dead where it lies: its topic has no dead.letter.topic");
+              + " failed permanently and was not dead-lettered: its topic has no"
+              + " dead.letter.topic");
     }
     if (result.error().code() == Code.NONE.number) {
       outcome.result.complete(null);
@@ -174,7 +175,7 @@ final class Settler {
     if (!outcomes.isEmpty()) {
       LOG.log(
           Level.WARNING,
-          "{0} messages of {1} may come again: {2}",
+          "{2}; jobs from {1} may be redelivered (count: {0})",
           outcomes.size(),
           ownership.partition(),
           failure.getMessage());

@@ -1,4 +1,4 @@
-/** Working through records as jobs, as a member of a queue group. */
+/** Workers that process a topic as a work queue. */
 @NullMarked
 package io.pulsemq.queue;
 

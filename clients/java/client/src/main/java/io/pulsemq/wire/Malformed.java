@@ -1,10 +1,10 @@
 package io.pulsemq.wire;
 
-/** Bytes that do not follow the protocol. */
+/** An exception that reports data that violates the protocol. */
 public final class Malformed extends RuntimeException {
   private static final long serialVersionUID = 1;
 
-  /** Says which field is wrong, and how. */
+  /** Creates an exception whose message describes the invalid field. */
   public Malformed(String message) {
     super(message);
   }

@@ -9,14 +9,16 @@ import java.util.UUID;
 import java.util.function.Supplier;
 
 /**
- * Reads a payload from its beginning to its end. Whatever a broker sends is checked before memory
- * is taken for it, and refused with {@link Malformed}. Each method takes the name of the field that
- * it reads, for that error.
+ * A decoder for protocol payloads. It validates each length before allocating memory, and throws
+ * {@link Malformed} for invalid data. Each method takes a field name to use in error messages.
  */
 public final class Reader {
   private final ByteBuffer data;
 
-  /** Reads from the buffer's position to its limit, and leaves both alone. */
+  /**
+   * Creates a reader for the buffer's remaining bytes. The buffer's position and limit do not
+   * change.
+   */
   public Reader(ByteBuffer data) {
     this.data = data.slice();
   }
@@ -24,7 +26,7 @@ public final class Reader {
   private void need(String field, int size) {
     if (size > data.remaining()) {
       throw new Malformed(
-          "%s at byte %d needs %d bytes, %d are left"
+          "%s at byte %d needs %d bytes, but only %d remain"
               .formatted(field, data.position(), size, data.remaining()));
     }
   }
@@ -33,76 +35,76 @@ public final class Reader {
   public boolean bool(String field) {
     int value = u8(field);
     if (value > 1) {
-      throw new Malformed(field + " is " + value + ": a bool is 0 or 1");
+      throw new Malformed(field + " is " + value + ": must be 0 or 1");
     }
     return value == 1;
   }
 
-  /** Reads an unsigned number of 8 bits. */
+  /** Reads an unsigned 8-bit integer. */
   public int u8(String field) {
     need(field, 1);
     return data.get() & 0xff;
   }
 
-  /** Reads an unsigned number of 16 bits. */
+  /** Reads an unsigned 16-bit integer. */
   public int u16(String field) {
     need(field, 2);
     return data.getShort() & 0xffff;
   }
 
-  /** Reads a number of 16 bits. */
+  /** Reads a signed 16-bit integer. */
   public int i16(String field) {
     need(field, 2);
     return data.getShort();
   }
 
-  /** Reads an unsigned number of 32 bits. */
+  /** Reads an unsigned 32-bit integer. */
   public long u32(String field) {
     return i32(field) & 0xffffffffL;
   }
 
-  /** Reads a number of 32 bits. */
+  /** Reads a signed 32-bit integer. */
   public int i32(String field) {
     need(field, 4);
     return data.getInt();
   }
 
-  /** Reads an unsigned number of 64 bits: compare it with {@link Long#compareUnsigned}. */
+  /** Reads an unsigned 64-bit integer. Compare it with {@link Long#compareUnsigned}. */
   public long u64(String field) {
     return i64(field);
   }
 
-  /** Reads a number of 64 bits. */
+  /** Reads a signed 64-bit integer. */
   public long i64(String field) {
     need(field, 8);
     return data.getLong();
   }
 
-  /** Reads the id of a topic. */
+  /** Reads a topic ID. */
   public UUID topicId(String field) {
     need(field, 16);
     return new UUID(data.getLong(), data.getLong());
   }
 
-  /** Reads a length, a count or a tag. */
+  /** Reads an unsigned varint, as used for lengths, counts and tags. */
   public int uvarint(String field) {
     long value = 0;
     for (int shift = 0; ; shift += 7) {
       int next = u8(field);
       value |= (long) (next & 0x7f) << shift;
       if (shift > 28 || value > Integer.MAX_VALUE) {
-        throw new Malformed(field + ": a number is above " + Integer.MAX_VALUE);
+        throw new Malformed(field + ": varint exceeds " + Integer.MAX_VALUE);
       }
       if (next < 0x80) {
         if (next == 0 && shift > 0) {
-          throw new Malformed(field + ": a number is longer than it needs to be");
+          throw new Malformed(field + ": varint is not minimally encoded");
         }
         return (int) value;
       }
     }
   }
 
-  /** Reads bytes, as a slice of the payload. */
+  /** Reads length-prefixed bytes as a slice of the payload. */
   public ByteBuffer bytes(String field) {
     int size = uvarint(field);
     need(field, size);
@@ -111,16 +113,16 @@ public final class Reader {
     return slice;
   }
 
-  /** Reads text. */
+  /** Reads a UTF-8 string. */
   public String string(String field) {
     try {
       return StandardCharsets.UTF_8.newDecoder().decode(bytes(field)).toString();
     } catch (CharacterCodingException e) {
-      throw new Malformed(field + " is not UTF-8");
+      throw new Malformed(field + " is not valid UTF-8");
     }
   }
 
-  /** Reads a list whose items take at least so many bytes each. */
+  /** Reads a list whose items are each at least {@code least} bytes long. */
   public <T> List<T> list(String field, int least, Supplier<T> item) {
     int count = uvarint(field);
     if ((long) count * least > data.remaining()) {
@@ -134,21 +136,21 @@ public final class Reader {
     return list;
   }
 
-  /** Reads what is left, as a slice of the payload. */
+  /** Reads the rest of the payload as a slice. */
   public ByteBuffer rest() {
     ByteBuffer slice = data.slice();
     data.position(data.limit());
     return slice;
   }
 
-  /** Refuses what is behind the last field. */
+  /** Checks that no bytes remain after the last field. */
   public void end() {
     if (data.hasRemaining()) {
-      throw new Malformed(data.remaining() + " bytes are behind the last field");
+      throw new Malformed(data.remaining() + " unexpected bytes after the last field");
     }
   }
 
-  /** Begins to read tagged fields. */
+  /** Starts reading tagged fields. */
   public TaggedFields tags(String owner) {
     return new TaggedFields(owner);
   }
@@ -160,7 +162,10 @@ public final class Reader {
     }
   }
 
-  /** Goes over tagged fields: behind each {@link #next} the reader sees the value alone. */
+  /**
+   * A cursor over tagged fields. After each call to {@link #next}, the reader sees only that
+   * field's value.
+   */
   public final class TaggedFields {
     private final String owner;
     private final int outer = data.limit();
@@ -172,20 +177,20 @@ public final class Reader {
       this.left = uvarint(owner);
     }
 
-    /** The number of the field that is being read. */
+    /** Returns the tag of the current field. */
     public int tag() {
       return tag;
     }
 
-    /** Skips the value. */
+    /** Skips the current field's value. */
     public void skip() {
       data.position(data.limit());
     }
 
-    /** Goes on to the next field; false when there is none. */
+    /** Advances to the next field, and returns false if there is none. */
     public boolean next() {
       if (tag >= 0 && data.hasRemaining()) {
-        throw new Malformed(owner + ": the value of tag " + tag + " is longer than it should be");
+        throw new Malformed(owner + ": the value of tag " + tag + " has trailing bytes");
       }
       data.limit(outer);
       if (left-- == 0) {
@@ -193,7 +198,7 @@ public final class Reader {
       }
       int next = uvarint(owner);
       if (next <= tag) {
-        throw new Malformed(owner + ": tag " + next + " comes after tag " + tag);
+        throw new Malformed(owner + ": tag " + next + " is out of order after tag " + tag);
       }
       tag = next;
       int size = uvarint(owner);

@@ -3,12 +3,12 @@ package io.pulsemq.wire;
 import java.nio.ByteBuffer;
 import java.util.function.Consumer;
 
-/** Gathers tagged fields, whose count comes first. */
+/** A buffer that collects tagged fields so that their count can be written first. */
 public final class Tags {
   private final Writer body = new Writer();
   private int count;
 
-  /** Adds a field; tags rise. */
+  /** Adds a field. Tags must be added in ascending order. */
   public void add(int tag, Consumer<Writer> write) {
     Writer value = new Writer();
     write.accept(value);

@@ -6,7 +6,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.function.Consumer;
 
-/** Writes a payload. */
+/** An encoder for protocol payloads. */
 public final class Writer {
   private ByteBuffer data = ByteBuffer.allocate(64);
 
@@ -23,47 +23,47 @@ public final class Writer {
     u8(value ? 1 : 0);
   }
 
-  /** Writes an unsigned number of 8 bits. */
+  /** Writes an unsigned 8-bit integer. */
   public void u8(int value) {
     room(1).put((byte) value);
   }
 
-  /** Writes an unsigned number of 16 bits. */
+  /** Writes an unsigned 16-bit integer. */
   public void u16(int value) {
     room(2).putShort((short) value);
   }
 
-  /** Writes a number of 16 bits. */
+  /** Writes a signed 16-bit integer. */
   public void i16(int value) {
     u16(value);
   }
 
-  /** Writes an unsigned number of 32 bits. */
+  /** Writes an unsigned 32-bit integer. */
   public void u32(long value) {
     i32((int) value);
   }
 
-  /** Writes a number of 32 bits. */
+  /** Writes a signed 32-bit integer. */
   public void i32(int value) {
     room(4).putInt(value);
   }
 
-  /** Writes an unsigned number of 64 bits. */
+  /** Writes an unsigned 64-bit integer. */
   public void u64(long value) {
     i64(value);
   }
 
-  /** Writes a number of 64 bits. */
+  /** Writes a signed 64-bit integer. */
   public void i64(long value) {
     room(8).putLong(value);
   }
 
-  /** Writes the id of a topic. */
+  /** Writes a topic ID. */
   public void topicId(UUID value) {
     room(16).putLong(value.getMostSignificantBits()).putLong(value.getLeastSignificantBits());
   }
 
-  /** Writes a length, a count or a tag. */
+  /** Writes an unsigned varint, as used for lengths, counts and tags. */
   public void uvarint(int value) {
     int left = value;
     for (; left > 0x7f; left >>>= 7) {
@@ -72,13 +72,13 @@ public final class Writer {
     u8(left);
   }
 
-  /** Writes bytes with their length. */
+  /** Writes length-prefixed bytes. */
   public void bytes(ByteBuffer value) {
     uvarint(value.remaining());
     rest(value);
   }
 
-  /** Writes text. */
+  /** Writes a UTF-8 string. */
   public void string(String value) {
     bytes(StandardCharsets.UTF_8.encode(value));
   }
@@ -89,7 +89,7 @@ public final class Writer {
     values.forEach(item);
   }
 
-  /** Writes bytes without their length. */
+  /** Writes bytes without a length prefix. */
   public void rest(ByteBuffer value) {
     room(value.remaining()).put(value.duplicate());
   }
@@ -100,12 +100,12 @@ public final class Writer {
     rest(tags.body());
   }
 
-  /** Writes that there are no tagged fields. */
+  /** Writes an empty set of tagged fields. */
   public void noTags() {
     u8(0);
   }
 
-  /** What has been written. */
+  /** Returns the bytes written so far. */
   public ByteBuffer done() {
     return data.duplicate().flip();
   }

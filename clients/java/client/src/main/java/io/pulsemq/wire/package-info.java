@@ -1,5 +1,5 @@
 /**
- * Reading and writing of payloads, as docs/protocol/types.md describes them. The records of
- * io.pulsemq.protocol are generated and use nothing but this package.
+ * Encoding and decoding of protocol payloads, as described in docs/protocol/types.md. The generated
+ * classes in {@code io.pulsemq.protocol} depend only on this package.
  */
 package io.pulsemq.wire;

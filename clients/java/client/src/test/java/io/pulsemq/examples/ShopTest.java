@@ -20,7 +20,9 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 
-/** The examples of the README: orders, a billing group, and mails with retries and dead letters. */
+/**
+ * The examples of the README: orders, a billing group, and emails with retries and dead letters.
+ */
 class ShopTest {
   @AutoClose private static final TestBroker BROKER = TestBroker.start();
 
@@ -48,33 +50,40 @@ class ShopTest {
   }
 
   @Test
-  void mailsAreRetriedAndReplayed() throws InterruptedException {
+  void emailsAreRetriedAndReplayed() throws InterruptedException {
     var serverIsUp = new AtomicBoolean();
     var sent = new LinkedBlockingQueue<String>();
-    Handler<QueueMessage> sendMail =
-        mail -> {
+    Handler<QueueMessage> sendEmail =
+        job -> {
           if (!serverIsUp.get()) {
             throw new IOException("the mail server is down");
           }
-          sent.add(mail.text());
+          sent.add(job.text());
         };
     try (MqClient client = MqClient.connect(address)) {
-      client.admin().createTopic("mails.dead", 1);
-      client.admin().createTopic(new NewTopic("mails", 2).with("dead.letter.topic", "mails.dead"));
+      client.admin().createTopic("emails.dead", 1);
+      client
+          .admin()
+          .createTopic(new NewTopic("emails", 2).with("dead.letter.topic", "emails.dead"));
 
-      var senders = client.newQueueConsumer("senders").topics("mails").concurrency(16).build();
-      new Thread(() -> senders.handle(sendMail)).start();
+      new Thread(() -> work(client, sendEmail)).start();
 
-      client.producer("mails").send("welcome");
-      ConsumerRecord letter = client.consumer("mails.dead", Position.EARLIEST).iterator().next();
+      client.producer("emails").send("welcome");
+      ConsumerRecord letter = client.consumer("emails.dead", Position.EARLIEST).iterator().next();
       assertThat(letter.header("mq-attempts")).contains("5");
       assertThat(letter.header("mq-reason").orElseThrow()).contains("the mail server is down");
 
       serverIsUp.set(true);
-      assertThat(client.admin().replayDeadLetters("mails.dead")).isOne();
+      assertThat(client.admin().replayDeadLetters("emails.dead")).isOne();
       assertThat(sent.take()).isEqualTo("welcome");
-      assertThat(client.admin().replayDeadLetters("mails.dead")).isZero();
+      assertThat(client.admin().replayDeadLetters("emails.dead")).isZero();
     }
+  }
+
+  private static void work(MqClient client, Handler<QueueMessage> sendEmail) {
+    var worker = client.newQueueConsumer("senders").topics("emails").concurrency(16).build();
+    Runtime.getRuntime().addShutdownHook(new Thread(worker::close));
+    worker.handle(sendEmail);
   }
 
   @Test

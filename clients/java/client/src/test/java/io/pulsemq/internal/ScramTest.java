@@ -20,14 +20,14 @@ class ScramTest {
     assertThat(scram.proof(CHALLENGE))
         .isEqualTo("c=biws,r=" + NONCE + ",p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=");
     scram.verify("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
-    assertThatThrownBy(() -> scram.verify("v=")).hasMessageContaining("not proved");
+    assertThatThrownBy(() -> scram.verify("v=")).hasMessageContaining("SCRAM signature is invalid");
   }
 
   @Test
   void refusesWeakAndForeignChallenges() {
     assertThatThrownBy(() -> scram.proof(CHALLENGE.replace("4096", "4095")))
-        .hasMessageContaining("iterations");
+        .hasMessageContaining("iteration count");
     assertThatThrownBy(() -> scram.proof(CHALLENGE.replace("rOpr", "else")))
-        .hasMessageContaining("not for this login");
+        .hasMessageContaining("SCRAM challenge is invalid");
   }
 }

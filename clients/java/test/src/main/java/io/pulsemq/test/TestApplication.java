@@ -9,7 +9,9 @@ import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.FutureTask;
 
-/** A main class of the test's class path in a JVM of its own, to see what a crash does to it. */
+/**
+ * An application that runs in its own JVM with the test's class path, so that a test can crash it.
+ */
 public final class TestApplication implements AutoCloseable {
   private final List<String> command = new ArrayList<>();
   private final Thread cleanup = new Thread(this::kill);
@@ -17,7 +19,7 @@ public final class TestApplication implements AutoCloseable {
 
   private TestApplication() {}
 
-  /** Starts it, and does not wait for it. Its output goes to the test's. */
+  /** Starts the main class without waiting for it. Its output goes to the test's output. */
   public static TestApplication start(Class<?> main, String... arguments) {
     var application = new TestApplication();
     String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
@@ -29,14 +31,14 @@ public final class TestApplication implements AutoCloseable {
     return application;
   }
 
-  /** Ends the process as {@code kill -9} does. */
+  /** Kills the process, like {@code kill -9}. */
   public void kill() {
     if (process != null) {
       process.destroyForcibly().onExit().join();
     }
   }
 
-  /** Kills it if it runs, and starts it with the arguments that it had and these. */
+  /** Kills the process if it is running, then starts it with its previous arguments plus these. */
   public void restart(String... more) {
     kill();
     Collections.addAll(command, more);

@@ -19,8 +19,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
- * A small broker in a process of its own, on a free port of loopback and a temporary folder. The
- * program is the one that the variable {@code PULSEMQ_BIN} names, or {@code pulsemq} on the path.
+ * A small broker for tests. It runs as a separate process, with a free loopback port and a
+ * temporary data directory. The binary is {@code PULSEMQ_BIN} if that variable is set, or else
+ * {@code pulsemq} on the path.
  */
 public final class TestBroker implements AutoCloseable {
   private static final List<String> SMALL =
@@ -45,7 +46,8 @@ public final class TestBroker implements AutoCloseable {
   }
 
   /**
-   * Starts a broker and waits until it serves. Settings are {@code key=value} of docs/CONFIG.md.
+   * Starts a broker and waits until it is ready. Each setting is a {@code key=value} pair from
+   * docs/CONFIG.md.
    */
   public static TestBroker start(String... settings) {
     try {
@@ -58,7 +60,7 @@ public final class TestBroker implements AutoCloseable {
     }
   }
 
-  /** Starts brokers that form one cluster, and waits until all of them serve. */
+  /** Starts a cluster and waits until all of its brokers are ready. */
   public static List<TestBroker> startCluster(int size) {
     List<String> seeds = Stream.generate(TestBroker::freeAddress).distinct().limit(size).toList();
     // Side by side: each waits for the others.
@@ -90,19 +92,19 @@ public final class TestBroker implements AutoCloseable {
     }
   }
 
-  /** Where it listens, as {@code host:port}. */
+  /** Returns the broker's address as {@code host:port}. */
   public String address() {
     return address;
   }
 
-  /** Ends the process as {@code kill -9} does, and keeps its data. */
+  /** Kills the process, like {@code kill -9}, and keeps its data. */
   public void kill() {
     if (process != null) {
       process.destroyForcibly().onExit().join();
     }
   }
 
-  /** Kills the broker if it runs, and starts it with the same data and address. */
+  /** Kills the broker if it is running, then starts it with the same data and address. */
   public void restart() {
     kill();
     String program = System.getenv().getOrDefault("PULSEMQ_BIN", "pulsemq");
@@ -124,10 +126,10 @@ public final class TestBroker implements AutoCloseable {
       awaitReady(log);
     } catch (IOException e) {
       throw new UncheckedIOException(
-          "cannot run " + program + ": set PULSEMQ_BIN to the broker's program", e);
+          "cannot run " + program + ": set PULSEMQ_BIN to the path of the pulsemq binary", e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new IllegalStateException("interrupted while the broker started", e);
+      throw new IllegalStateException("interrupted while waiting for the broker to start", e);
     }
   }
 
@@ -142,7 +144,7 @@ public final class TestBroker implements AutoCloseable {
     throw new IllegalStateException("the broker did not start:\n" + Files.readString(log));
   }
 
-  /** Kills the broker and deletes its data. The end of the JVM does so too. */
+  /** Kills the broker and deletes its data. This also happens when the JVM exits. */
   @Override
   public void close() {
     destroy();

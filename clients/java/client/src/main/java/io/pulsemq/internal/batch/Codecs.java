@@ -32,7 +32,8 @@ public final class Codecs {
     try {
       compress(codec, new byte[1], 0, 1);
     } catch (LinkageError e) {
-      throw new IllegalArgumentException("the library for " + codec + " cannot be loaded", e);
+      throw new IllegalArgumentException(
+          "cannot load the compression library for " + codec + ": add it to the class path", e);
     }
   }
 
@@ -55,7 +56,7 @@ public final class Codecs {
 
   static ByteBuffer decompress(int number, ByteBuffer data) {
     if (number >= Compression.values().length) {
-      throw new Malformed("codec " + number + " does not exist");
+      throw new Malformed("compression codec " + number + " is unknown");
     }
     Compression codec = Compression.values()[number];
     try {
@@ -91,7 +92,7 @@ public final class Codecs {
 
   static void checkSize(long bytes) throws IOException {
     if (bytes > DECOMPRESSED_BYTES_MAX) {
-      throw new IOException("more than " + DECOMPRESSED_BYTES_MAX + " bytes");
+      throw new IOException("the decompressed batch exceeds " + DECOMPRESSED_BYTES_MAX + " bytes");
     }
   }
 
@@ -129,7 +130,7 @@ public final class Codecs {
         byte[] block = copy(data.slice(data.position(), length));
         data.position(data.position() + length);
         if (!Snappy.isValidCompressedBuffer(block)) {
-          throw new IOException("a block is damaged");
+          throw new IOException("a Snappy block is corrupt");
         }
         checkSize(out.size() + Integer.toUnsignedLong(Snappy.uncompressedLength(block)));
         out.write(Snappy.uncompress(block));

@@ -35,7 +35,7 @@ final class Lz4Reader {
       } else if ((magic & ~NIBBLE) == SKIPPABLE_MAGIC) {
         take(in, in.getInt());
       } else {
-        throw new IOException("this is no frame");
+        throw new IOException("invalid LZ4 frame header");
       }
     }
     return ByteBuffer.wrap(reader.out, 0, reader.size);
@@ -44,7 +44,7 @@ final class Lz4Reader {
   private void frame(ByteBuffer in) throws IOException {
     int flags = in.get();
     if ((flags & DICTIONARY) != 0) {
-      throw new IOException("a frame needs a dictionary");
+      throw new IOException("LZ4 dictionaries are not supported");
     }
     take(in, (flags & CONTENT_SIZE) == 0 ? 2 : 2 + Long.BYTES);
     for (int header = in.getInt(); header != 0; header = in.getInt()) {
@@ -80,7 +80,7 @@ final class Lz4Reader {
 
   private void match(int distance, long length) throws IOException {
     if (distance == 0 || distance > size) {
-      throw new IOException("a match begins outside of the content");
+      throw new IOException("a match starts outside the decompressed data");
     }
     int from = size - distance;
     int end = reserve(length);

@@ -45,11 +45,11 @@ public final class RecordBatch {
       int left = data.limit() - at;
       int size = left < HEADER_BYTES ? 0 : LENGTH_END + data.getInt(at + LENGTH_AT);
       if (size < HEADER_BYTES || size > left) {
-        throw new Malformed("a batch does not fit the " + left + " bytes that are left");
+        throw new Malformed("invalid batch length with " + left + " bytes remaining");
       }
       ByteBuffer batch = data.slice(at, size);
       if (batch.get(MAGIC_AT) != MAGIC || batch.getInt(CRC_AT) != checksum(batch)) {
-        throw new Malformed("the batch at offset " + batch.getLong(0) + " fails its checksum");
+        throw new Malformed("the batch at offset " + batch.getLong(0) + " has a bad checksum");
       }
       batches.add(new RecordBatch(batch));
       at += size;
@@ -97,7 +97,7 @@ public final class RecordBatch {
         byte[] value = Varint.getBytes(in);
         List<RecordHeader> headers = headers(in);
         if (in.position() != end) {
-          throw new Malformed("the record at offset " + offset + " has a wrong length");
+          throw new Malformed("the record at offset " + offset + " has an invalid length");
         }
         if (offset >= from) {
           records.add(
@@ -105,7 +105,7 @@ public final class RecordBatch {
         }
       }
     } catch (BufferUnderflowException e) {
-      throw new Malformed("the batch at offset " + bytes.getLong(0) + " ends within a record");
+      throw new Malformed("the batch at offset " + bytes.getLong(0) + " is truncated");
     }
     return records;
   }

@@ -49,7 +49,8 @@ final class Varint {
       return null;
     }
     if (length < 0 || length > in.remaining()) {
-      throw new Malformed("a field claims " + length + " bytes of " + in.remaining());
+      throw new Malformed(
+          "invalid field length " + length + "; bytes remaining: " + in.remaining());
     }
     byte[] bytes = new byte[(int) length];
     in.get(bytes);
