@@ -1,4 +1,4 @@
-//! The messages of the PulseMQ protocol, as `docs/protocol` describes them.
+//! The message types of the PulseMQ wire protocol, as described in `docs/protocol`.
 
 #[rustfmt::skip]
 mod generated;

@@ -6,7 +6,7 @@ use std::fmt;
 
 const UVARINT_MAX: u64 = i32::MAX as u64;
 
-/// Bytes that do not follow the protocol.
+/// An error for data that violates the protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Malformed(String);
 
@@ -18,40 +18,39 @@ impl fmt::Display for Malformed {
 
 impl std::error::Error for Malformed {}
 
-/// A structure of the protocol.
+/// A protocol structure that can be encoded and decoded.
 pub trait Structure: Sized {
-    /// Reads the structure. Fields of bytes share the memory of what is read.
+    /// Decodes the structure. Byte fields share memory with the input.
     fn read(r: &mut Reader) -> Result<Self, Malformed>;
 
-    /// Appends the structure.
+    /// Encodes the structure and appends it to the output.
     fn write(&self, b: &mut BytesMut);
 }
 
 /// A structure that is the payload of a frame.
 pub trait Message: Structure {
-    /// The command's number.
+    /// The command number.
     const COMMAND: u8;
-    /// The version of the command that this is a layout of.
+    /// The command version that this layout describes.
     const VERSION: u8;
-    /// Whether the frame has the answer bit.
+    /// Whether the frame has the response bit set.
     const ANSWER: bool;
 }
 
-/// A message that is answered.
+/// A message that expects a response.
 pub trait Request: Message {
-    /// What it is answered with, unless it is refused.
+    /// The response type when the request succeeds.
     type Response: Message;
 }
 
-/// Reads a payload from its beginning to its end. Each method takes the name of the field that it
-/// reads, for its error.
+/// A decoder for protocol payloads. It validates each length before allocating memory.
 #[derive(Debug)]
 pub struct Reader {
     data: Bytes,
 }
 
 impl Reader {
-    /// Reads a payload.
+    /// Creates a reader for a payload.
     pub fn new(data: Bytes) -> Self {
         Self { data }
     }
@@ -59,7 +58,7 @@ impl Reader {
     fn take(&mut self, size: usize, field: &str) -> Result<Bytes, Malformed> {
         if size > self.data.len() {
             let left = self.data.len();
-            return Err(Malformed(format!("{field} needs {size} bytes, {left} are left")));
+            return Err(Malformed(format!("{field} needs {size} bytes, but only {left} remain")));
         }
         Ok(self.data.split_to(size))
     }
@@ -68,7 +67,7 @@ impl Reader {
         match self.u8(field)? {
             0 => Ok(false),
             1 => Ok(true),
-            other => Err(Malformed(format!("{field} is {other}: a bool is 0 or 1"))),
+            other => Err(Malformed(format!("{field} is {other}: must be 0 or 1"))),
         }
     }
 
@@ -112,13 +111,13 @@ impl Reader {
             let byte = self.u8(field)?;
             value |= u64::from(byte & 0x7f) << shift;
             if byte == 0 && shift > 0 {
-                return Err(Malformed(format!("{field}: a number is longer than it needs to be")));
+                return Err(Malformed(format!("{field}: varint is not minimally encoded")));
             }
             if byte < 0x80 && value <= UVARINT_MAX {
                 return Ok(value as usize);
             }
         }
-        Err(Malformed(format!("{field}: a number is above {UVARINT_MAX}")))
+        Err(Malformed(format!("{field}: varint exceeds {UVARINT_MAX}")))
     }
 
     pub(crate) fn bytes(&mut self, field: &str) -> Result<Bytes, Malformed> {
@@ -128,7 +127,7 @@ impl Reader {
 
     pub(crate) fn string(&mut self, field: &str) -> Result<String, Malformed> {
         String::from_utf8(self.bytes(field)?.to_vec())
-            .map_err(|_| Malformed(format!("{field} is not UTF-8")))
+            .map_err(|_| Malformed(format!("{field} is not valid UTF-8")))
     }
 
     /// Reads a list whose items take at least so many bytes each.
@@ -156,7 +155,7 @@ impl Reader {
         for _ in 0..self.uvarint(owner)? {
             let tag = self.uvarint(owner)?;
             if tag < least {
-                return Err(Malformed(format!("{owner}: tag {tag} does not rise")));
+                return Err(Malformed(format!("{owner}: tag {tag} is out of order")));
             }
             least = tag + 1;
             let mut value = Self::new(self.bytes(owner)?);
@@ -181,11 +180,11 @@ impl Reader {
         std::mem::take(&mut self.data)
     }
 
-    /// Refuses what is behind the last field.
+    /// Checks that no bytes remain after the last field.
     pub fn end(&self, what: &str) -> Result<(), Malformed> {
         match self.data.len() {
             0 => Ok(()),
-            left => Err(Malformed(format!("{what}: {left} bytes are behind the last field"))),
+            left => Err(Malformed(format!("{what}: {left} unexpected bytes after the last field"))),
         }
     }
 }

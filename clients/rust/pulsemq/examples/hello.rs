@@ -1,4 +1,4 @@
-//! Sends a record and reads it back.
+//! Sends a message and reads it back.
 use pulsemq::{Client, Message};
 
 #[tokio::main]

@@ -1,4 +1,4 @@
-//! A small shop: orders, a billing group, a mail queue with retries and replayed dead letters.
+//! A small shop with orders, a billing group, and an email queue with retries and dead letters.
 //!
 //! `cargo run --example shop mq://localhost:9090`
 

@@ -1,4 +1,4 @@
-//! Sends records to an empty topic, reads them back, and prints the seconds that each took.
+//! Sends messages to an empty topic, reads them back, and prints how many seconds each step took.
 //!
 //! `cargo run --release --example speed BROKERS TOPIC COUNT SIZE`
 
@@ -9,7 +9,7 @@ use pulsemq::{Client, Message};
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let [_, brokers, topic, count, size] = &std::env::args().collect::<Vec<_>>()[..] else {
-        return Err("the arguments are BROKERS TOPIC COUNT SIZE".into());
+        return Err("usage: speed BROKERS TOPIC COUNT SIZE".into());
     };
     let (count, value) = (count.parse::<usize>()?, vec![0; size.parse()?]);
     let client = Client::connect(brokers).await?;
@@ -18,13 +18,13 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     for _ in 0..count {
         producer.submit(Message::new(topic, &value)).await?;
     }
-    assert_eq!(producer.flush().await, 0, "records are not stored");
+    assert_eq!(producer.flush().await, 0, "some messages were not stored");
     println!("produce {}", began.elapsed().as_secs_f64());
 
     let began = Instant::now();
     let consumer = client.consumer(&[topic], Default::default()).await?;
     for _ in 0..count {
-        let record = consumer.recv().await.ok_or("the consumer has ended")??;
+        let record = consumer.recv().await.ok_or("the consumer is closed")??;
         assert_eq!(record.value.map(|read| read.len()), Some(value.len()));
     }
     println!("consume {}", began.elapsed().as_secs_f64());

@@ -10,18 +10,21 @@ use crate::protocol::*;
 use crate::waiting::retry;
 use crate::{Result, Start, TopicPartition};
 
-/// Of a new topic. Zero takes the broker's default.
+/// The options for a new topic. A count of 0 selects the broker's default.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TopicOptions<'a> {
-    /// How many it has.
+    /// The number of partitions.
     pub partitions: u32,
-    /// On how many brokers each of them lies.
+    /// The number of replicas of each partition.
     pub replicas: u16,
-    /// Settings such as `("retention.ms", "7d")`.
+    /// The topic settings, such as `("retention.ms", "7d")`.
     pub config: &'a [(&'a str, &'a str)],
 }
 
-/// Questions are repeated until the request timeout; changes are sent once.
+/// The admin API for topics and groups.
+///
+/// Read requests are retried until the request timeout. A change is sent only once, so it may have
+/// taken effect even if it fails with a retriable error.
 #[derive(Clone)]
 pub struct Admin(pub(crate) Arc<Cluster>);
 
@@ -69,7 +72,8 @@ impl Admin {
         self.change(name, request).await
     }
 
-    /// Gives a topic more partitions, sets settings, and sets others back to the broker's default.
+    /// Increases a topic's partition count, applies the settings in `set`, and resets those in
+    /// `unset` to the broker's defaults.
     pub async fn alter_topic(
         &self,
         name: &str,
@@ -87,12 +91,12 @@ impl Admin {
         self.change(name, request).await
     }
 
-    /// Deletes a topic with all of its records.
+    /// Deletes a topic and all of its messages.
     pub async fn delete_topic(&self, name: &str) -> Result<()> {
         self.change(name, DeleteTopicRequest { name: name.into(), ..Default::default() }).await
     }
 
-    /// Gives a topic's settings, and its partitions as their leaders see them.
+    /// Returns a topic's settings and the state of each partition, as reported by its leader.
     pub async fn describe_topic(&self, name: &str) -> Result<DescribeTopicResponse> {
         let request = DescribeTopicRequest { name: name.into(), ..Default::default() };
         let mut found =
@@ -129,7 +133,7 @@ impl Admin {
         }
     }
 
-    /// Gives the offset at which a consumer would start, for each partition.
+    /// Resolves a start position to an offset in each partition.
     pub async fn offsets(&self, topic: &str, at: Start) -> Result<Vec<i64>> {
         let mut offsets = Vec::new();
         for place in self.topic(topic).await?.places() {
@@ -138,7 +142,8 @@ impl Admin {
         Ok(offsets)
     }
 
-    /// Drops the records before an offset, and gives the first offset that is left.
+    /// Permanently deletes the messages before an offset, and returns the partition's new start
+    /// offset.
     pub async fn delete_records(&self, topic: &str, partition: u32, before: i64) -> Result<i64> {
         let place = self.topic(topic).await?.place(partition);
         let request = DeleteRecordsRequest {
@@ -177,13 +182,13 @@ impl Admin {
         Ok(groups)
     }
 
-    /// Gives a group's state, and its members with their partitions.
+    /// Returns a group's state, its consumers and their partitions.
     pub async fn describe_group(&self, group: &str) -> Result<DescribeGroupResponse> {
         let request = DescribeGroupRequest { group: group.into(), ..Default::default() };
         retry(self.limit(), || self.0.ask_coordinator(group, request.clone(), Duration::ZERO)).await
     }
 
-    /// Says how far a group has come.
+    /// Returns a group's committed offsets.
     pub async fn group_offsets(
         &self,
         group: &str,
@@ -195,7 +200,7 @@ impl Admin {
         .await
     }
 
-    /// Counts what a queue group has available, leased and dead.
+    /// Returns a queue group's job counts for each partition.
     pub async fn describe_queue(
         &self,
         group: &str,
@@ -207,7 +212,8 @@ impl Admin {
         .await
     }
 
-    /// Sets settings of a queue group, such as `order` or `max.rate`, and others back to default.
+    /// Applies the queue group settings in `set`, such as `order` or `max.rate`, and resets those
+    /// in `unset` to their defaults.
     pub async fn alter_queue(
         &self,
         group: &str,
@@ -219,17 +225,18 @@ impl Admin {
         retry(self.limit(), || self.0.any(Role::Produce)).await?.ask(&request).await.map(drop)
     }
 
-    /// Stops the deliveries to all members. What is leased can still be settled.
+    /// Pauses delivery to all workers of a queue group. Workers can still ack or nack the jobs they
+    /// have.
     pub async fn pause_queue(&self, group: &str) -> Result<()> {
         self.alter_queue(group, &[("paused", "true")], &[]).await
     }
 
-    /// Ends a pause.
+    /// Resumes delivery for a paused queue group.
     pub async fn resume_queue(&self, group: &str) -> Result<()> {
         self.alter_queue(group, &[], &["paused"]).await
     }
 
-    /// Gives every setting of a queue group.
+    /// Returns all settings of a queue group.
     pub async fn queue_config(&self, group: &str) -> Result<BTreeMap<String, String>> {
         let request = DescribeQueueConfigRequest { group: group.into(), ..Default::default() };
         let attempt = || async { self.0.any(Role::Produce).await?.ask(&request).await };
@@ -258,7 +265,8 @@ impl Admin {
         Ok(all)
     }
 
-    /// Sets where a group goes on, by partition. It has no members, or `force` removes them.
+    /// Resets a group's offsets to the given `(partition, offset)` pairs. The group must have no
+    /// active consumers unless `force` is true, which removes them.
     pub async fn seek_group(
         &self,
         group: &str,
@@ -298,7 +306,7 @@ impl Admin {
         Ok(())
     }
 
-    /// Deletes a group without members, and what it has committed.
+    /// Deletes a group and its committed offsets. The group must have no active consumers.
     pub async fn delete_group(&self, group: &str) -> Result<()> {
         let request = DeleteGroupRequest { group: group.into(), ..Default::default() };
         self.0.ask_coordinator(group, request, Duration::ZERO).await.map(drop)

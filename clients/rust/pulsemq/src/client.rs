@@ -11,22 +11,30 @@ use crate::protocol::{MetadataRequest, TopicSelection};
 use crate::waiting::retry;
 use crate::{Admin, Consumer, GroupConsumer, Producer, QueueConsumer, Result};
 
-/// Knows a cluster, and makes producers and consumers. Clones share the connections.
+/// A client for one PulseMQ cluster, used to create producers and consumers. Clones share the same
+/// connections.
 #[derive(Clone)]
 pub struct Client(Arc<Cluster>);
 
 impl Client {
-    /// Connects to a cluster, named as `mq://host:port,host:port`, or `mqs://` for TLS; one broker
-    /// of it is enough. It fails with the reason when none has answered in time, and at once when
-    /// the login is refused.
+    /// Connects to a cluster. The address is `mq://host:port,host:port`, or `mqs://` for TLS. One
+    /// reachable broker is enough.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no broker responds within [`ConnectOptions::timeout`], or immediately if
+    /// authentication fails.
     pub async fn connect(brokers: &str) -> Result<Self> {
         Self::connect_with(brokers, ConnectOptions::default()).await
     }
 
-    /// The same with options.
+    /// Connects like [`connect`](Self::connect), with custom options.
     pub async fn connect_with(brokers: &str, options: ConnectOptions) -> Result<Self> {
         let times = [options.keepalive, options.metadata_age, options.request_timeout];
-        require(!times.contains(&Duration::ZERO), "keepalive, ages and timeouts are above 0")?;
+        require(
+            !times.contains(&Duration::ZERO),
+            "keepalive, metadata_age and request_timeout must be greater than 0",
+        )?;
         let (tls, seeds) = parse_brokers(brokers)?;
         let cluster = Cluster::new(seeds, with_scheme(options, tls)?);
         let brokers_alone =
@@ -35,22 +43,22 @@ impl Client {
         Ok(Self(cluster))
     }
 
-    /// Gives the administration of topics and groups.
+    /// Returns the admin API for topics and groups.
     pub fn admin(&self) -> Admin {
         Admin(self.0.clone())
     }
 
-    /// Makes a producer.
+    /// Creates a producer that can send to any topic.
     pub fn producer(&self, options: ProducerOptions) -> Result<Producer> {
         Producer::new(&self.0, options)
     }
 
-    /// Makes a consumer of all partitions of some topics, and finds where each begins.
+    /// Creates a consumer for all partitions of the topics, and resolves its start offsets.
     pub async fn consumer(&self, topics: &[&str], options: ConsumerOptions) -> Result<Consumer> {
         Consumer::open(&self.0, topics, options).await
     }
 
-    /// Makes a member of a group, which shares the partitions of some topics.
+    /// Creates a consumer that joins a consumer group in the background.
     pub fn group_consumer(
         &self,
         group: &str,
@@ -60,7 +68,7 @@ impl Client {
         GroupConsumer::new(&self.0, group, topics, options)
     }
 
-    /// Makes a member of a queue group, which shares the messages of some topics.
+    /// Creates a worker that joins a queue group in the background.
     pub fn queue_consumer(
         &self,
         group: &str,
@@ -70,13 +78,13 @@ impl Client {
         QueueConsumer::new(&self.0, group, topics, options)
     }
 
-    /// Closes all that it has made, without waiting for the application and within 30 seconds, and
-    /// then the connections.
+    /// Closes the client's producers and consumers within 30 seconds, and then its connections. It
+    /// does not wait for running jobs; close a consumer first if you need that.
     pub async fn close(&self) {
         self.close_within(CLOSE_TIMEOUT).await;
     }
 
-    /// The same with another limit.
+    /// Closes the client like [`close`](Self::close), with a custom timeout.
     pub async fn close_within(&self, timeout: Duration) {
         self.0.lifetime.close(timeout).await;
         self.0.close();
@@ -85,7 +93,10 @@ impl Client {
 
 #[cfg(feature = "security")]
 fn with_scheme(mut options: ConnectOptions, tls: Option<bool>) -> Result<ConnectOptions> {
-    require(tls != Some(false) || options.tls.is_none(), "tls is given with mq://: write mqs://")?;
+    require(
+        tls != Some(false) || options.tls.is_none(),
+        "the tls option is set, but the address uses mq://: use mqs://",
+    )?;
     if tls == Some(true) && options.tls.is_none() {
         options.tls = Some(crate::Tls::from_pem(None, None)?);
     }
@@ -94,5 +105,5 @@ fn with_scheme(mut options: ConnectOptions, tls: Option<bool>) -> Result<Connect
 
 #[cfg(not(feature = "security"))]
 fn with_scheme(options: ConnectOptions, tls: Option<bool>) -> Result<ConnectOptions> {
-    require(tls != Some(true), "mqs:// needs the feature security").map(|()| options)
+    require(tls != Some(true), "mqs:// requires the `security` feature").map(|()| options)
 }

@@ -6,41 +6,43 @@ use std::sync::Arc;
 use crate::TopicPartition;
 use crate::protocol::{Code, Failure, Malformed};
 
-/// The result of every call here that can fail.
+/// The result type of all fallible calls in this crate.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// What to branch on.
+/// The category of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// A broker has refused, or would.
+    /// The broker rejected the request, or the client knows that it would. The error code gives the
+    /// reason.
     Refused(Code),
-    /// No broker could be connected to, or none has answered in time.
+    /// No broker was reachable, or none responded in time.
     Unreachable,
-    /// The connection ended before the answer came: the request may have been carried out.
+    /// The connection was lost before the response arrived. The request may have taken effect.
     Disconnected,
-    /// A record had no acknowledgement in time. The text says whether it may be stored.
+    /// A message was not acknowledged in time. The error text says whether it may have been stored.
     DeliveryTimeout,
-    /// The producer has no room for the record, and was told not to wait.
+    /// The producer's buffer is full, and `refuse_when_full` is set.
     BufferFull,
-    /// The client, producer or consumer has been closed.
+    /// The client, producer or consumer is closed.
     Closed,
-    /// Bytes fail their checksum or do not follow the protocol.
+    /// The data has a bad checksum or violates the protocol.
     Unreadable,
-    /// An argument or option is not allowed.
+    /// An argument or option is invalid.
     Invalid,
 }
 
-/// What has become of a partition that is read. The others go on.
+/// The effect of an error on one partition. The other partitions are still being read.
 #[derive(Clone, Debug)]
 pub struct PartitionNotice {
-    /// Which one.
+    /// The affected partition.
     pub partition: TopicPartition,
-    /// Where reading goes on; `None` when it is read no more until it is sought.
+    /// The offset where reading continues, or `None` if the partition is stopped until the next
+    /// seek.
     pub goes_on_at: Option<i64>,
 }
 
-/// The one error of this crate. It is cheap to clone.
+/// The error type of this crate. It is cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Error {
     kind: ErrorKind,
@@ -49,27 +51,29 @@ pub struct Error {
     notice: Option<Arc<PartitionNotice>>,
     /// The refusal has named a new leader, which the next call goes to.
     pub(crate) redirected: bool,
+    // Why no socket could be opened, if that is the error.
+    pub(crate) socket: Option<std::io::ErrorKind>,
 }
 
 impl ErrorKind {
     pub(crate) fn because(self, text: impl fmt::Display) -> Error {
         let text = text.to_string().into();
-        Error { kind: self, text, details: None, notice: None, redirected: false }
+        Error { kind: self, text, details: None, notice: None, redirected: false, socket: None }
     }
 }
 
 impl Error {
-    /// What to branch on.
+    /// Returns the category of this error.
     pub fn kind(&self) -> ErrorKind {
         self.kind
     }
 
-    /// The broker's code; [`Code::NONE`] when this is no refusal.
+    /// Returns the broker's error code, or [`Code::NONE`] if the kind is not `Refused`.
     pub fn code(&self) -> Code {
         if let ErrorKind::Refused(code) = self.kind { code } else { Code::NONE }
     }
 
-    /// Whether the same call may succeed later.
+    /// Returns whether retrying the same call may succeed.
     pub fn retriable(&self) -> bool {
         match self.kind {
             ErrorKind::Refused(code) => code.info().is_some_and(|(_, again, _)| again),
@@ -77,18 +81,23 @@ impl Error {
         }
     }
 
-    /// What came with a broker's refusal.
+    /// Returns the broker's full error response, including any limits and offsets.
     pub fn details(&self) -> Option<&Failure> {
         self.details.as_deref()
     }
 
-    /// Which partition a consumer's error is about, if it is about one alone.
+    /// Returns the affected partition if a consumer's error concerns only one.
     pub fn notice(&self) -> Option<&PartitionNotice> {
         self.notice.as_deref()
     }
 
     pub(crate) fn about(self, partition: TopicPartition, goes_on_at: Option<i64>) -> Self {
         Self { notice: Some(Arc::new(PartitionNotice { partition, goes_on_at })), ..self }
+    }
+
+    #[cfg(feature = "security")]
+    pub(crate) fn reworded(self, text: &str) -> Self {
+        Self { text: text.into(), ..self }
     }
 
     pub(crate) fn topic_gone(&self) -> bool {
@@ -103,7 +112,9 @@ pub(crate) fn check(item: &Failure) -> Result<()> {
 
 /// The items of an answer to a request for so many.
 pub(crate) fn exactly<T, const N: usize>(items: Vec<T>) -> Result<[T; N]> {
-    items.try_into().map_err(|_| ErrorKind::Unreadable.because("an answer lacks its items"))
+    items
+        .try_into()
+        .map_err(|_| ErrorKind::Unreadable.because("a response has the wrong item count"))
 }
 
 pub(crate) fn require(holds: bool, rule: &str) -> Result<()> {
@@ -125,15 +136,17 @@ impl From<Malformed> for Error {
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(PartitionNotice { partition: p, goes_on_at }) = self.notice() {
-            let fate = goes_on_at.map_or("has stopped".into(), |at| format!("goes on at {at}"));
-            write!(f, "topic {:?} partition {} {fate}: ", p.topic, p.partition)?;
-        }
         match (self.kind, self.code().info()) {
             (ErrorKind::Refused(_), Some((name, ..))) => write!(f, "{name}: {}", self.text),
             (ErrorKind::Refused(code), None) => write!(f, "code {}: {}", code.0, self.text),
             _ => f.write_str(&self.text),
+        }?;
+        if let Some(PartitionNotice { partition: p, goes_on_at }) = self.notice() {
+            let fate =
+                goes_on_at.map_or("stopped".into(), |at| format!("continues at offset {at}"));
+            write!(f, "; topic {:?} partition {} {fate}", p.topic, p.partition)?;
         }
+        Ok(())
     }
 }
 

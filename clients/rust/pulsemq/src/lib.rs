@@ -1,4 +1,4 @@
-//! Client of the PulseMQ message broker, for tokio. Everything begins with [`Client::connect`].
+//! The tokio client for the PulseMQ message broker. Start with [`Client::connect`].
 //!
 //! ```no_run
 #![doc = include_str!("../examples/hello.rs")]

@@ -64,7 +64,10 @@ impl Member {
         options: &MemberOptions,
         owner: impl Owner,
     ) -> Result<Arc<Self>> {
-        require(!topics.is_empty() || !options.pattern.is_empty(), "no topic or pattern is named")?;
+        require(
+            !topics.is_empty() || !options.pattern.is_empty(),
+            "a consumer needs at least one topic or a pattern",
+        )?;
         let join = JoinGroupRequest {
             group: group.into(),
             kind,

@@ -5,53 +5,55 @@ use std::time::{Duration, SystemTime};
 
 use crate::{Compression, Header, Reader, Record, Result, Stored, TopicPartition};
 
-/// Where reading begins.
+/// The position where reading starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// At the first record that is kept.
+    /// The oldest retained message.
     Earliest,
-    /// Behind the last record.
+    /// The end of the partition, where the next message will be written.
     Latest,
-    /// At the first record that is no older.
+    /// The first message at or after this time.
     Time(SystemTime),
 }
 
-/// What a consumer does when its next offset is gone. It tells in any case.
+/// What a consumer does when its next offset is out of range. It reports an error in every case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reset {
-    /// It reads the partition no more until it is sought.
+    /// Stops the partition until the next seek.
     Stop,
-    /// It goes on at the first record that is kept.
+    /// Continues at the oldest retained message.
     Earliest,
-    /// It goes on behind the last record.
+    /// Continues at the end of the partition.
     Latest,
 }
 
-/// What has happened to partitions of a member of a group.
+/// A change to the partitions of a consumer in a consumer group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rebalance {
-    /// They are new and not read yet: the moment to seek or pause.
+    /// The partitions are newly assigned and unread. This is the time to seek or pause.
     Assigned,
-    /// They are given up; their last commit follows.
+    /// The partitions are about to move to another consumer, after a final commit.
     Revoked,
-    /// Others may have them already.
+    /// The partitions may already belong to another consumer.
     Lost,
 }
 
-/// Is told of a rebalance. It must not block: to look up an offset, pause, and seek later.
+/// A callback for rebalances. It must not block. To look up an offset, pause the partition and seek
+/// later.
 pub type OnRebalance = Arc<dyn Fn(Rebalance, &[TopicPartition], &Reader) + Send + Sync>;
 
-/// Is given the result of a record.
+/// A callback that receives the result of a send.
 pub type OnResult = Box<dyn FnOnce(Result<Stored>) + Send>;
 
-/// Hooks for tracing and metrics. They run on the task that sends or receives.
+/// Hooks for tracing and metrics. Each hook runs on the task that sends or receives the message.
 pub trait Interceptor: Send + Sync {
-    /// May add headers, such as `traceparent`, and return a function that gets the result.
+    /// Intercepts a message before it is buffered. It can add headers such as `traceparent` and
+    /// return a callback for the result.
     fn on_send(&self, _topic: &str, _headers: &mut Vec<Header>) -> Option<OnResult> {
         None
     }
 
-    /// Sees a record just before the application does.
+    /// Observes a message just before the application receives it.
     fn on_receive(&self, _record: &Record, _group: Option<&str>) {}
 }
 
@@ -64,7 +66,7 @@ macro_rules! options {
         #[derive(Clone)]
         pub struct $name {$(
             $(#[doc = $doc])+
-            #[doc = concat!("By default `", stringify!($value), "`.")]
+            #[doc = concat!("The default is `", stringify!($value), "`.")]
             $(#[cfg($when)])?
             pub $field: $kind,
         )*}
@@ -78,113 +80,119 @@ macro_rules! options {
 }
 
 options! {
-    /// Of [`Client::connect_with`](crate::Client::connect_with).
+    /// The options for [`Client::connect_with`](crate::Client::connect_with).
     ConnectOptions {
-        /// What brokers show to operators.
+        /// The client name that appears in broker logs and group listings.
         name: String = "pulsemq-rust".into(),
-        /// For how long connecting is tried at first.
+        /// How long to keep retrying the initial connection.
         timeout: Duration = Duration::from_secs(10),
-        /// Of one attempt, with TLS and login.
+        /// The timeout for one connection attempt, including TLS and authentication.
         connect_timeout: Duration = Duration::from_secs(5),
-        /// Of one answer, after which the connection is ended.
+        /// How long to wait for a response before closing the connection.
         request_timeout: Duration = Duration::from_secs(30),
-        /// Silence after which a broker is asked for a sign of life.
+        /// How long a connection can be idle before the client pings the broker. The connection is
+        /// closed after three such intervals without a response.
         keepalive: Duration = Duration::from_secs(3),
-        /// After which it is asked whether topics have changed.
+        /// The interval between refreshes of topic metadata.
         metadata_age: Duration = Duration::from_secs(60),
-        /// For `mqs://`; without it the system's authorities are trusted.
+        /// The TLS settings for `mqs://`. If unset, the system's CAs are trusted.
         #[cfg(feature = "security")]
         tls: Option<crate::Tls> = None,
-        /// A client certificate needs none.
+        /// The credentials to authenticate with. They are not needed with a client certificate.
         #[cfg(feature = "security")]
         login: Option<crate::Login> = None,
-        /// They see every record that is sent or received.
+        /// The interceptors that see every sent and received message.
         interceptors: Vec<Arc<dyn Interceptor>> = Vec::new(),
     }
 }
 
 options! {
-    /// Of a [`Producer`](crate::Producer).
+    /// The options for a [`Producer`](crate::Producer).
     ProducerOptions {
-        /// Of each batch.
+        /// The compression codec for batches.
         compression: Compression = Compression::None,
-        /// How long a record waits for others while its partition has a batch unanswered.
+        /// How long a message can wait for its batch to fill while another batch is in flight.
         linger: Duration = Duration::from_millis(1),
-        /// At which a batch is full. A larger record goes alone.
+        /// The maximum batch size in bytes, before compression. A larger message is sent in its own
+        /// batch.
         batch_bytes: usize = 256 << 10,
-        /// The same in records.
+        /// The maximum number of messages in a batch.
         batch_records: usize = 8192,
-        /// Of records without a result.
+        /// The maximum size of all unacknowledged messages, in bytes.
         buffer_bytes: usize = 64 << 20,
-        /// Sending fails when the buffer is full, instead of waiting.
+        /// Whether a send fails instead of waiting when the buffer is full.
         refuse_when_full: bool = false,
-        /// Until a record that was taken has its result.
+        /// How long a buffered message can take to be acknowledged, including retries.
         delivery_timeout: Duration = Duration::from_secs(30),
     }
 }
 
 options! {
-    /// Of a [`Consumer`](crate::Consumer), and of how the member of a group reads.
+    /// The options for a [`Consumer`](crate::Consumer). Consumer groups use them too.
     ConsumerOptions {
-        /// Where to begin; in a group, when nothing is committed.
+        /// Where to start reading. A group uses this only when it has no committed offset.
         start: Start = Start::Earliest,
-        /// Without it a consumer stops, and the member of a group goes on at the earliest record.
+        /// What to do when an offset is out of range. If unset, a group consumer continues at the
+        /// earliest message, and a plain consumer stops the partition.
         reset: Option<Reset> = None,
-        /// Records are pushed instead of asked for, which suits many quiet partitions.
+        /// Whether the broker pushes messages instead of waiting for fetches. Push is more
+        /// efficient for many low-traffic partitions.
         push: bool = false,
-        /// Leave out records that a disk has damaged, and tell, instead of stopping.
+        /// Whether to report and skip corrupt messages instead of stopping the partition.
         skip_damaged: bool = false,
-        /// Of one request.
+        /// The maximum size of one fetch, in bytes.
         fetch_bytes: u32 = 1 << 20,
-        /// Of all that is read ahead; when pushed, from each broker.
+        /// The maximum number of bytes to prefetch. With `push`, the limit applies to each broker.
         buffer_bytes: u32 = 32 << 20,
     }
 }
 
 options! {
-    /// Of the membership in a group of either kind.
+    /// The membership options for consumer groups and queue groups.
     MemberOptions {
-        /// A regular expression (RE2); topics whose whole name matches are read, too.
+        /// An RE2 regular expression. Topics whose whole name matches it are also read.
         pattern: String = String::new(),
-        /// A name that outlives the process: started again within its session, it keeps its place.
+        /// The instance ID for static membership. A consumer that restarts within the session
+        /// timeout keeps its partitions.
         instance: String = String::new(),
-        /// After which a member that nobody hears of is removed.
+        /// How long the broker waits for a heartbeat before it removes the consumer from the group.
         session_timeout: Duration = Duration::from_secs(30),
-        /// In which the application finishes what it has of partitions that go to others.
+        /// How long the consumer has to hand over its partitions in a rebalance.
         rebalance_timeout: Duration = Duration::from_secs(60),
     }
 }
 
 options! {
-    /// Of a [`GroupConsumer`](crate::GroupConsumer).
+    /// The options for a [`GroupConsumer`](crate::GroupConsumer).
     GroupOptions {
-        /// How it reads.
+        /// The options for reading partitions.
         consumer: ConsumerOptions = ConsumerOptions::default(),
-        /// How it belongs to the group.
+        /// The options for group membership.
         member: MemberOptions = MemberOptions::default(),
-        /// After which a member leaves whose application asks for no record.
+        /// How long the consumer can go without requesting a message before it leaves the group.
         poll_interval: Duration = Duration::from_secs(300),
-        /// Between commits of what was processed. With `None` only `commit` commits.
+        /// The interval between background commits. With `None`, you must call `commit` yourself.
         commit_interval: Option<Duration> = Some(Duration::from_secs(1)),
-        /// Is told when partitions come and go.
+        /// The callback for assigned, revoked and lost partitions.
         on_rebalance: Option<OnRebalance> = None,
     }
 }
 
 options! {
-    /// Of a [`QueueConsumer`](crate::QueueConsumer).
+    /// The options for a [`QueueConsumer`](crate::QueueConsumer).
     QueueOptions {
-        /// How it belongs to the group.
+        /// The options for group membership.
         member: MemberOptions = MemberOptions::default(),
-        /// Where a new group begins.
+        /// Where a new group starts.
         start: Start = Start::Earliest,
-        /// On how many messages the application works at a time.
+        /// How many jobs the application processes at a time.
         concurrency: u32 = 1,
-        /// How many each broker leases at a time; else `concurrency` and those handled in 0.1 s.
+        /// The maximum number of unacknowledged jobs from each broker. If unset, the limit is
+        /// `concurrency` plus about 100 ms of work.
         prefetch: Option<u32> = None,
-        /// How long a lease lasts, instead of what the topic says.
+        /// The lease duration. If unset, the topic's `queue.ack.timeout.ms` applies.
         ack_timeout: Option<Duration> = None,
-        /// For how long the lease of a message at work is extended.
+        /// How long the client keeps extending the lease of a running job.
         handle_timeout: Duration = Duration::from_secs(3600),
     }
 }

@@ -1,4 +1,5 @@
-//! Spans for OpenTelemetry: put [`Tracing`] among the `interceptors`. It needs the feature `otel`.
+//! OpenTelemetry support. Enable the `otel` feature and add [`Tracing`] to the client's
+//! `interceptors`.
 
 use opentelemetry::propagation::{Extractor, Injector, TextMapPropagator};
 use opentelemetry::trace::{SpanKind, SpanRef, Status, TraceContextExt, Tracer};
@@ -6,7 +7,8 @@ use opentelemetry::{Context, KeyValue};
 
 use crate::{Header, Interceptor, OnResult, Record};
 
-/// Makes a span for each record that is sent or received, and carries it in the headers.
+/// An interceptor that records a span for each sent or received message. It propagates the trace
+/// context in message headers.
 #[derive(Debug)]
 pub struct Tracing<T> {
     tracer: T,
@@ -14,13 +16,15 @@ pub struct Tracing<T> {
 }
 
 impl<T: Tracer<Span: Send + Sync + 'static>> Tracing<T> {
-    /// The `TraceContextPropagator` of `opentelemetry_sdk` writes `traceparent`, as other clients
-    /// do. The global one is not taken because it writes nothing unless it was set.
+    /// Creates the interceptor. Pass the `TraceContextPropagator` from `opentelemetry_sdk` to write
+    /// `traceparent` like the other SDKs. The global propagator is not used, because it does
+    /// nothing unless it is configured.
     pub fn new(tracer: T, propagator: impl TextMapPropagator + Send + Sync + 'static) -> Self {
         Self { tracer, propagator: Box::new(propagator) }
     }
 
-    /// The context in which a record was sent, as the parent of the application's spans.
+    /// Returns the trace context that a message was sent in, for use as the parent of your own
+    /// spans.
     pub fn context_of(&self, record: &Record) -> Context {
         self.propagator.extract_with_context(&Context::new(), &Carrier(&record.headers[..]))
     }

@@ -10,29 +10,31 @@ use crate::records::SCHEDULE_PREFIX;
 use crate::waiting::retry;
 use crate::{Admin, Message, Result};
 
-/// Delivers a message at each time of a cron expression, once in the whole cluster.
+/// A cron schedule. Each occurrence sends one message in the whole cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Schedule<'a> {
-    /// Unique in its topic.
+    /// The schedule's name, unique within its topic.
     pub name: &'a str,
-    /// Five fields, six with seconds first, or one such as `@daily`.
+    /// The cron expression: five fields, six with seconds first, or a shortcut such as `@daily`.
     pub cron: &'a str,
-    /// An IANA name; empty is UTC.
+    /// An IANA time zone name, or an empty string for UTC.
     pub time_zone: &'a str,
-    /// Which of the times that passed in a downtime are delivered.
+    /// The policy for occurrences that were missed during downtime.
     pub catch_up: CatchUp,
-    /// What is delivered, and where. It may have a priority, but no id or times.
+    /// The message to send, including its topic. It can have a priority, but no ID, delay or TTL.
     pub message: Message<'a>,
 }
 
-/// These calls are repeated until the request timeout.
+/// Methods for delayed messages and cron schedules. They are retried until the request timeout.
 impl Admin {
-    /// Cancels what was stored with one of up to 1,000 keys and is not due yet.
+    /// Cancels the pending delayed messages that have any of these keys. One call accepts up to
+    /// 1,000 keys.
     pub async fn cancel_by_key(&self, topic: &str, keys: &[impl AsRef<[u8]>]) -> Result<()> {
         self.cancel(topic, false, keys).await
     }
 
-    /// The same for ids.
+    /// Cancels the pending delayed messages that have any of these IDs. One call accepts up to
+    /// 1,000 IDs.
     pub async fn cancel_by_id(&self, topic: &str, ids: &[&str]) -> Result<()> {
         self.cancel(topic, true, ids).await
     }
@@ -49,8 +51,9 @@ impl Admin {
         self.ask_scheduler(topic, request).await.map(drop)
     }
 
-    /// Lists up to 1,000 waiting records by their times, and the schedules. The cursor is that of
-    /// the page before, or empty. A limit of 0 needs no right to consume.
+    /// Lists the cron schedules and up to 1,000 delayed messages in delivery order. Pass an empty
+    /// cursor for the first page, and the previous page's cursor after that. A limit of 0 does not
+    /// require the `consume` permission.
     pub async fn describe_scheduled(
         &self,
         topic: &str,
@@ -69,14 +72,15 @@ impl Admin {
         self.ask_scheduler(topic, request).await
     }
 
-    /// Adds or replaces a schedule, and gives its next time. That stays when expression and zone
-    /// do, so every instance may set it at its start.
+    /// Creates or replaces a cron schedule and returns its next delivery time. That time is kept if
+    /// the expression and time zone are unchanged, so every instance of an application can call
+    /// this at startup. The message can have a priority, but no ID, delay or TTL.
     pub async fn set_schedule(&self, schedule: Schedule<'_>) -> Result<SystemTime> {
         let due = self.alter_schedule(schedule, false).await?.next_due_ms;
         Ok(UNIX_EPOCH + Duration::from_millis(due.max(0) as u64))
     }
 
-    /// Ends a schedule, and says whether there was one.
+    /// Deletes a cron schedule and returns whether it existed.
     pub async fn delete_schedule(&self, topic: &str, name: &str) -> Result<bool> {
         let named = Schedule { name, message: Message::new(topic, ""), ..Default::default() };
         Ok(self.has_schedule_topic(topic).await? && self.alter_schedule(named, true).await?.existed)

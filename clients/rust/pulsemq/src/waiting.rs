@@ -138,6 +138,6 @@ where
         }
     };
     let outcome = timeout(limit, attempts).await;
-    let late = || ErrorKind::Unreachable.because(format!("no answer within {limit:?}"));
+    let late = || ErrorKind::Unreachable.because(format!("the request timed out after {limit:?}"));
     outcome.map_err(|_| cause.unwrap_or_else(late))?
 }

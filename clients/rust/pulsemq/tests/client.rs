@@ -73,6 +73,45 @@ fn examples_run() {
     assert_eq!(broker.example("shop"), story);
 }
 
+async fn work(client: &Client) -> pulsemq::Result<()> {
+    let worker = client.queue_consumer("senders", &["emails"], Default::default())?;
+    while let Some(job) = worker.recv().await.transpose()? {
+        let outcome = match send_email(&job).await {
+            Ok(()) => job.ack(),
+            Err(e) => job.nack(std::time::Duration::ZERO, &e.to_string()),
+        };
+        if let Err(e) = outcome.await {
+            eprintln!("the job may run again: {e}");
+        }
+    }
+    Ok(())
+}
+
+async fn send_email(_: &pulsemq::Record) -> std::io::Result<()> {
+    Err(std::io::Error::other("the mail server is down"))
+}
+
+#[tokio::test]
+async fn the_readme_worker_retries_and_dead_letters() -> Result<()> {
+    let shown = include_str!("../../README.md").split("```rust\n").nth(2).unwrap();
+    assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
+    let broker = Broker::start("worker");
+    let client = Client::connect(&broker.address).await?;
+    client.admin().create_topic("emails.dead", TOPIC).await?;
+    let config = &[("dead.letter.topic", "emails.dead")];
+    client.admin().create_topic("emails", pulsemq::TopicOptions { config, ..TOPIC }).await?;
+    client.producer(Default::default())?.send(Message::new("emails", "welcome")).await?;
+    let mut dead = client.consumer(&["emails.dead"], Default::default()).await?;
+    let watch = async {
+        let failed = next(&mut dead).await;
+        client.close().await;
+        failed
+    };
+    let (worked, failed) = tokio::join!(work(&client), watch);
+    assert!(failed?.headers.contains(&("mq-attempts".into(), Some("5".into()))));
+    worked
+}
+
 #[tokio::test]
 async fn dropping_loses_nothing() -> Result<()> {
     let broker = Broker::start("dropping");

@@ -11,10 +11,11 @@ use crate::net::Cluster;
 use crate::waiting::retry;
 use crate::{ConsumerOptions, Result, Start};
 
-/// Reads all partitions of some topics, each in order: a `Stream`, with the calls of [`Reader`].
+/// A consumer that reads all partitions of its topics, each in order. It is a `Stream` and has the
+/// methods of [`Reader`].
 ///
-/// Where it stands is kept by nobody but itself: a program that wants to go on after a restart
-/// stores offsets with its results, and seeks.
+/// It does not commit offsets. To resume after a restart, store the offsets with your results and
+/// seek to them.
 pub struct Consumer {
     reader: Reader,
     lifetime: Lifetime,
@@ -28,7 +29,7 @@ impl Consumer {
         topics: &[&str],
         options: ConsumerOptions,
     ) -> Result<Self> {
-        require(!topics.is_empty(), "no topic is named")?;
+        require(!topics.is_empty(), "a consumer needs at least one topic")?;
         let (start, reader) = (options.start, Reader::new(cluster, None, options)?);
         let topics: Vec<_> = topics.iter().map(|name| name.to_string()).collect();
         let (begun, when_begun) = tokio::sync::oneshot::channel();
@@ -53,7 +54,7 @@ impl Consumer {
         Ok(Self { reader, lifetime })
     }
 
-    /// Stops reading, as dropping it does; whoever waits for a record gets `None`.
+    /// Stops reading, as dropping the consumer does. A waiting `recv` returns `None`.
     pub async fn close(&self) {
         self.lifetime.close(Duration::ZERO).await;
     }

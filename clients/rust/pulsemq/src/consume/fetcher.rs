@@ -49,12 +49,17 @@ impl Fetcher<'_> {
         let state = self.shared.state.lock();
         match state.partitions.get(&self.id).and_then(|p| p.fetcher.as_ref()) {
             Some(task) if task.0.id() == tokio::task::id() => Ok(state),
-            _ => Err(ErrorKind::Closed.because("the partition has been stopped")),
+            _ => Err(ErrorKind::Closed.because("the partition was stopped")),
         }
     }
 
     fn partition<R>(&self, work: impl FnOnce(&mut Partition) -> R) -> Result<R> {
-        Ok(work(self.state()?.partitions.get_mut(&self.id).expect("state has found it")))
+        Ok(work(
+            self.state()?
+                .partitions
+                .get_mut(&self.id)
+                .expect("state() checked that the partition exists"),
+        ))
     }
 
     async fn step(&mut self) -> Result<()> {

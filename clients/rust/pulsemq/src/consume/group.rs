@@ -17,11 +17,14 @@ use crate::protocol::{CommitOffsetItem, CommitOffsetRequest, GroupKind};
 use crate::waiting::{Watched, retry};
 use crate::{Code, Error, ErrorKind, GroupOptions, Rebalance, Reset, Result, TopicPartition};
 
-/// Reads the partitions that its group gives it: a `Stream`, with the calls of [`Reader`].
+/// A consumer in a consumer group. It is a `Stream` and has the methods of [`Reader`].
 ///
-/// A record counts as processed when the next one is asked for, so a combinator that reads ahead
-/// gives up "at least once". What was processed is committed from time to time, when partitions are
-/// given up and at the end. When it is dropped it closes in the background.
+/// A message counts as processed when you request the next one, even from a new loop. If processing
+/// fails, [`seek`](Reader::seek) back to the message before you continue. Do not use combinators
+/// that read ahead, because they break at-least-once delivery.
+///
+/// Offsets are committed periodically, before partitions move, and on close. Dropping the consumer
+/// closes it in the background.
 pub struct GroupConsumer {
     reader: Reader,
     group: Arc<Group>,
@@ -45,7 +48,10 @@ impl GroupConsumer {
         mut options: GroupOptions,
     ) -> Result<Self> {
         let times = [options.commit_interval, Some(options.poll_interval)];
-        require(!times.contains(&Some(Duration::ZERO)), "the intervals are above 0")?;
+        require(
+            !times.contains(&Some(Duration::ZERO)),
+            "commit_interval and poll_interval must be greater than 0",
+        )?;
         options.consumer.reset.get_or_insert(Reset::Earliest);
         let reader = Reader::new(cluster, Some(name.into()), options.consumer.clone())?;
         let group = Arc::new(Group {
@@ -73,25 +79,26 @@ impl GroupConsumer {
         Ok(Self { reader, group, lifetime })
     }
 
-    /// Commits all that was returned, the last record too, and waits until that is durable.
+    /// Commits every message returned so far, including the current one, and waits until the commit
+    /// is durable.
     pub async fn commit(&self) -> Result<()> {
         let owned = self.group.state().update(|state| {
             state.away_since = state.away_since.and(Some(Instant::now()));
             state.process_at_hand()
         });
         self.group.commit(&self.group.all()).await?;
-        let lost = || ErrorKind::Refused(Code::STALE_EPOCH).because("the partition has been lost");
+        let lost = || ErrorKind::Refused(Code::STALE_EPOCH).because("the partition was reassigned");
         owned.then_some(()).ok_or_else(lost)
     }
 
-    /// Commits what was processed and leaves the group, within 30 seconds. The record at hand comes
-    /// again unless it was committed. A member with an instance name keeps its partitions until its
-    /// session ends.
+    /// Commits the processed messages and leaves the group, waiting up to 30 seconds. The current
+    /// message is redelivered unless it was committed. A consumer with static membership keeps its
+    /// partitions until its session expires.
     pub async fn close(&self) {
         self.close_within(CLOSE_TIMEOUT).await;
     }
 
-    /// The same with another limit.
+    /// Closes the consumer like [`close`](Self::close), with a custom timeout.
     pub async fn close_within(&self, timeout: Duration) {
         self.lifetime.close(timeout).await;
     }
@@ -170,7 +177,7 @@ impl Group {
         if self.options.commit_interval.is_some()
             && let Err(e) = retry(limit, || self.commit(gone)).await
         {
-            log::warn!("records will come again to group {:?}: {e}", self.name);
+            log::warn!("{e}; group {:?} will receive some messages again", self.name);
         }
         self.forget(gone);
     }

@@ -29,8 +29,8 @@ pub struct Shared {
     pub subscriptions: Mutex<HashMap<u32, Arc<Delivering>>>, // by node
 }
 
-/// The calls that a [`Consumer`](crate::Consumer) and a [`GroupConsumer`](crate::GroupConsumer)
-/// have in common. A clone steers the same consumer from elsewhere.
+/// The methods that [`Consumer`](crate::Consumer) and [`GroupConsumer`](crate::GroupConsumer)
+/// share. A clone controls the same consumer.
 #[derive(Clone)]
 pub struct Reader(pub(super) Arc<Shared>);
 
@@ -41,7 +41,7 @@ impl Reader {
         options: ConsumerOptions,
     ) -> Result<Self> {
         let answers = options.buffer_bytes.checked_div(options.fetch_bytes).unwrap_or(0);
-        require(answers > 0, "fetch_bytes is above 0, and buffer_bytes no less")?;
+        require(answers > 0, "fetch_bytes must be between 1 and buffer_bytes")?;
         let room = Semaphore::new(answers.min(FETCHES_MAX) as usize).into();
         let (state, subscriptions) = Default::default();
         Ok(Self(Arc::new(Shared {
@@ -54,9 +54,11 @@ impl Reader {
         })))
     }
 
-    /// Waits for the next record; `None` at the end. Cancelling that loses none.
+    /// Waits for the next message, or returns `None` once the consumer is closed. This method is
+    /// cancel safe.
     ///
-    /// After an error with a [`notice`](crate::Error::notice) other partitions go on.
+    /// An error with a [`notice`](crate::Error::notice) affects only one partition, so keep
+    /// reading.
     pub async fn recv(&self) -> Option<Result<Record>> {
         poll_fn(|cx| self.poll_recv(cx)).await
     }
@@ -82,10 +84,10 @@ impl Reader {
         Poll::Ready(item)
     }
 
-    /// Goes on at another offset, also after the partition has stopped. Nothing that was read from
-    /// the old place is returned after it. What a group has committed does not go back.
+    /// Moves the read position of a partition and discards its prefetched messages. This also
+    /// restarts a stopped partition. A group's committed offset never moves backward.
     pub fn seek(&self, topic: &str, partition: u32, offset: i64) -> Result<()> {
-        require(offset >= 0, "an offset is not negative")?;
+        require(offset >= 0, "the offset must not be negative")?;
         // It may have stopped at a namesake.
         let known = self.0.cluster.known(topic).filter(|_| self.0.group.is_none());
         self.restart(topic, partition, |p| {
@@ -95,17 +97,18 @@ impl Reader {
         })
     }
 
-    /// Returns nothing of a partition until it is resumed. What was read ahead is dropped.
+    /// Stops returning messages from a partition until it is resumed, and discards its prefetched
+    /// messages.
     pub fn pause(&self, topic: &str, partition: u32) -> Result<()> {
         self.restart(topic, partition, |p| !std::mem::replace(&mut p.paused, true))
     }
 
-    /// Goes on where the partition was paused.
+    /// Resumes reading a paused partition.
     pub fn resume(&self, topic: &str, partition: u32) -> Result<()> {
         self.restart(topic, partition, |p| std::mem::replace(&mut p.paused, false))
     }
 
-    /// Gives the offset of the next record of each partition; -1 while that is not known.
+    /// Returns the next offset to read in each partition, or -1 if it is not known yet.
     pub fn positions(&self) -> BTreeMap<TopicPartition, i64> {
         let state = self.0.state.lock();
         state.partitions.values().map(|p| (p.place.name.clone(), p.position.offset)).collect()
@@ -120,7 +123,7 @@ impl Reader {
         let (mut state, name) =
             (self.0.state.lock(), TopicPartition { topic: topic.into(), partition });
         let Some((&id, p)) = state.partitions.iter_mut().find(|(_, p)| p.place.name == name) else {
-            let text = format!("topic {topic:?} partition {partition} is not read here");
+            let text = format!("topic {topic:?} partition {partition} is not assigned");
             return Err(ErrorKind::Invalid.because(text));
         };
         if changed(p) {

@@ -28,14 +28,17 @@ pub fn parse_address(text: &str) -> Option<Address> {
 /// Gives whether the scheme asks for TLS, if there is one, and the addresses.
 pub fn parse_brokers(text: &str) -> Result<(Option<bool>, Vec<Address>)> {
     // This error does not repeat the text, which may hold a secret.
-    require(!text.contains('@'), "a broker list has no user: set the option login")?;
+    require(
+        !text.contains('@'),
+        "a broker address cannot contain a user name or password: set the login option",
+    )?;
     let (tls, list) = match text.trim_end_matches('/').split_once("://") {
         Some((scheme, list)) if scheme.eq_ignore_ascii_case("mq") => (Some(false), list),
         Some((scheme, list)) if scheme.eq_ignore_ascii_case("mqs") => (Some(true), list),
         _ => (None, text),
     };
     let seeds = list.split(',').map(|part| parse_address(part.trim())).collect::<Option<_>>();
-    let rule = format!("broker list {text:?}: write mq://host:port,[::1]:9090, or mqs://");
+    let rule = format!("invalid broker list {text:?}: use mq://host:port,host:port or mqs://");
     Ok((tls, seeds.ok_or(ErrorKind::Invalid.because(rule))?))
 }
 

@@ -61,7 +61,8 @@ impl Topic {
     pub fn partition(&self, number: u32) -> Result<&MetadataPartition> {
         self.partitions.get(number as usize).ok_or_else(|| {
             let has = format!("topic {:?} has {} partitions", self.name, self.partitions.len());
-            ErrorKind::Refused(Code::INVALID_PARTITION).because(format!("{has}, {number} is none"))
+            ErrorKind::Refused(Code::INVALID_PARTITION)
+                .because(format!("partition {number} does not exist: {has}"))
         })
     }
 }
@@ -137,12 +138,17 @@ impl Cluster {
     }
 
     pub async fn node(&self, role: Role, node: u32) -> Result<Arc<Connection>> {
-        let nobody = || ErrorKind::Refused(Code::PARTITION_UNAVAILABLE).because("it has no leader");
+        let nobody = || {
+            ErrorKind::Refused(Code::PARTITION_UNAVAILABLE).because("the partition has no leader")
+        };
         let address = self.state.lock().brokers.get(&node).cloned().ok_or_else(nobody)?;
         let outcome = self.dialer.clone().connect(role, address.clone()).await;
-        let before = self.dialer.answered(node).filter(|at| outcome.is_err() && *at != address);
-        let Some(before) = before else { return outcome };
-        let live = self.dialer.clone().connect(role, before.clone()).await?;
+        let answered = self.dialer.answered(node);
+        let unproven = answered.is_none().then_some(&address);
+        let describe = |e| super::dial_errors::of_node(node, e, unproven, &self.seeds);
+        let before = answered.filter(|at| outcome.is_err() && *at != address);
+        let Some(before) = before else { return outcome.map_err(describe) };
+        let live = self.dialer.clone().connect(role, before.clone()).await.map_err(describe)?;
         self.state.lock().brokers.insert(node, before);
         Ok(live)
     }
@@ -232,7 +238,9 @@ impl Cluster {
         let topic = self.topic(&place.name.topic).await?;
         let attempt = async {
             if topic.id != place.topic_id {
-                return Err(ErrorKind::Refused(Code::UNKNOWN_TOPIC).because("it was made anew"));
+                return Err(
+                    ErrorKind::Refused(Code::UNKNOWN_TOPIC).because("the topic was recreated")
+                );
             }
             work(self.node(role, topic.partition(place.name.partition)?.leader).await?).await
         };

@@ -98,7 +98,7 @@ impl<R: Structure> Future for Answer<R> {
 }
 
 fn runtime_gone(_: oneshot::error::RecvError) -> Error {
-    ErrorKind::Closed.because("the client's runtime has ended")
+    ErrorKind::Closed.because("the client's runtime has shut down")
 }
 
 fn disconnected(why: impl std::fmt::Display) -> Error {
@@ -136,7 +136,7 @@ impl Connection {
                 why = live.watch(keepalive) => disconnected(why),
                 e = live.ended() => e,
             };
-            live.end(disconnected(format!("the connection has ended: {cause}")));
+            live.end(disconnected(format!("{cause}; the connection was closed")));
         });
         made
     }
@@ -156,7 +156,10 @@ impl Connection {
             ..Default::default()
         };
         let hello = self.ask(&request).await?;
-        crate::error::require(self.hello.get_or_init(|| hello).magic == MAGIC, "no PulseMQ broker")
+        crate::error::require(
+            self.hello.get_or_init(|| hello).magic == MAGIC,
+            "the server is not a PulseMQ broker",
+        )
     }
 
     pub fn hello(&self) -> &HelloResponse {
@@ -180,7 +183,7 @@ impl Connection {
         } else if size - 4 > most {
             let batch = R::COMMAND == ProduceRequest::COMMAND;
             let code = if batch { Code::BATCH_TOO_LARGE } else { Code::FRAME_TOO_LARGE };
-            let text = format!("{size} bytes: {most} are allowed");
+            let text = format!("{size} bytes exceeds the broker's limit of {most}");
             _ = answer.send(Err(ErrorKind::Refused(code).because(text)));
         } else {
             let time_left = self.request_timeout.saturating_add(wait);
@@ -252,7 +255,8 @@ impl Connection {
                 .get(..4)
                 .map_or(HEADER_BYTES, |mut l| (l.get_u32() as usize).saturating_add(4));
             if !(HEADER_BYTES..=FRAME_BYTES_MAX + 4).contains(&size) {
-                return Err(disconnected(format!("is this a PulseMQ broker? a frame of {size} B")));
+                let advice = "check that this is a PulseMQ port, and use mqs:// for TLS";
+                return Err(disconnected(format!("invalid frame size {size}: {advice}")));
             }
             if input.len() >= size {
                 let mut frame = input.split_to(size).freeze().split_off(5);
@@ -263,7 +267,7 @@ impl Connection {
                 input.reserve(size + READ_BYTES - input.len());
             }
             if reader.read_buf(&mut input).await.map_err(disconnected)? == 0 {
-                return Err(disconnected("the broker has closed it"));
+                return Err(disconnected("the broker disconnected"));
             }
             self.state.lock().silence = Duration::ZERO;
             self.silent_ticks.store(0, Ordering::Relaxed);
@@ -303,11 +307,11 @@ impl Connection {
             let mut state = self.state.lock();
             state.silence += step;
             if state.silence > keepalive * 3 {
-                return "nothing was heard";
+                return "the broker did not respond to a ping";
             }
             for call in state.calls.values_mut() {
                 if call.time_left.is_zero() {
-                    return "a request was not answered in time";
+                    return "a request timed out";
                 }
                 call.time_left = call.time_left.saturating_sub(step);
             }

@@ -1,13 +1,14 @@
 //! Making connections, and making them again.
 
 use std::collections::HashMap;
+use std::io;
 use std::sync::Arc;
 
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, timeout};
 
-use super::Connection;
 use super::address::Address;
+use super::{Connection, dial_errors};
 use crate::error::require;
 use crate::waiting::{Backoff, Watched};
 use crate::{Code, ConnectOptions, Error, ErrorKind, Result};
@@ -86,11 +87,13 @@ impl Dialer {
             let live = opened.insert(self.open(&key.1).await?).clone();
             self.shake_hands(&live).await.map(|()| live)
         };
-        let unreachable = |why| ErrorKind::Unreachable.because(format!("{host}:{port}: {why}"));
+
         let outcome = match timeout(self.options.connect_timeout, work).await {
-            Ok(Err(e)) if e.code() != Code::UNAUTHENTICATED => Err(unreachable(e.to_string())),
+            Ok(Err(e)) if e.code() != Code::UNAUTHENTICATED && e.socket.is_none() => {
+                Err(ErrorKind::Unreachable.because(format!("{e}; cannot connect to {host}:{port}")))
+            }
             Ok(outcome) => outcome,
-            Err(_) => Err(unreachable("no answer in time".into())),
+            Err(_) => Err(dial_errors::at(&key.1, io::ErrorKind::TimedOut.into())),
         };
         self.state.update(|state| {
             let link = state.links.get_mut(&key).expect("links are never removed");
@@ -108,9 +111,11 @@ impl Dialer {
     }
 
     async fn open(&self, address: &Address) -> Result<Arc<Connection>> {
+        let unresolved = |_| dial_errors::at(address, io::ErrorKind::NotFound.into());
+        let resolved: Vec<_> = lookup_host(address).await.map_err(unresolved)?.collect();
         let socket =
-            TcpStream::connect(address).await.and_then(|s| s.set_nodelay(true).map(|()| s));
-        let socket = socket.map_err(|e| ErrorKind::Unreachable.because(e))?;
+            TcpStream::connect(&resolved[..]).await.and_then(|s| s.set_nodelay(true).map(|()| s));
+        let socket = socket.map_err(|e| dial_errors::at(address, e))?;
         #[cfg(feature = "security")]
         if let Some(tls) = &self.options.tls {
             return Ok(Connection::start(tls.connect(&address.0, socket).await?, &self.options));
@@ -121,7 +126,10 @@ impl Dialer {
     async fn shake_hands(&self, live: &Connection) -> Result<()> {
         live.greet(&self.options.name).await?;
         let same = |other: &Arc<Connection>| other.hello().cluster_id == live.hello().cluster_id;
-        require(self.connections(None).iter().all(same), "it belongs to another cluster")?;
+        require(
+            self.connections(None).iter().all(same),
+            "the broker belongs to a different cluster",
+        )?;
         #[cfg(feature = "security")]
         if let Some(login) = &self.options.login
             && !live.hello().mechanisms.is_empty()

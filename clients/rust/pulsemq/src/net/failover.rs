@@ -53,7 +53,7 @@ async fn leave_if_deposed(cluster: &Cluster, node: u32) -> Result<()> {
     for live in cluster.dialer.connections(None) {
         let stalled = live.silent_ticks.load(Relaxed) >= STALLED_TICKS;
         if !leads && stalled && live.hello().node_id == node {
-            let text = format!("broker {node} is silent, and others answer");
+            let text = format!("node {node} stopped responding while other nodes still respond");
             live.end(ErrorKind::Disconnected.because(text));
         }
     }

@@ -13,7 +13,7 @@ use crate::{Code, ErrorKind, Result};
 
 type Provider = dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>> + Send>> + Send + Sync;
 
-/// Who a client is.
+/// The credentials that a client authenticates with.
 #[derive(Clone)]
 pub struct Login(Kind);
 
@@ -24,12 +24,15 @@ enum Kind {
 }
 
 impl Login {
-    /// A user with its secret, by SCRAM-SHA-256.
+    /// Returns credentials for SCRAM-SHA-256 authentication. The password is never sent to the
+    /// broker.
     pub fn user(name: impl Into<String>, secret: impl Into<String>) -> Self {
         Self(Kind::User { name: name.into(), secret: secret.into() })
     }
 
-    /// A JSON Web Token, which a function is asked for at each new connection.
+    /// Returns credentials for a JSON Web Token. The client calls `provide` for each new
+    /// connection. It does not renew the token, so the broker closes the connection when the token
+    /// expires.
     pub fn token<F, E: Display>(provide: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Result<String, E>> + Send + 'static,
@@ -37,7 +40,9 @@ impl Login {
         Self(Kind::Token(Arc::new(move || {
             let token = provide();
             Box::pin(async {
-                token.await.map_err(|e| ErrorKind::Unreachable.because(format!("no token: {e}")))
+                token.await.map_err(|e| {
+                    ErrorKind::Unreachable.because(format!("the token provider failed: {e}"))
+                })
             })
         })))
     }
@@ -52,13 +57,19 @@ impl Login {
             Kind::User { name, secret } => (name.replace('=', "=3D").replace(',', "=2C"), secret),
         };
         let random = rand::generate::<[u8; 32]>(&rand::SystemRandom::new());
-        let nonce = BASE64.encode(random.map_err(|_| refuse("no random numbers"))?.expose());
-        let challenge = step("SCRAM-SHA-256", format!("n,,n={name},r={nonce}")).await?.data;
+        let nonce =
+            BASE64.encode(random.map_err(|_| refuse("cannot generate a random nonce"))?.expose());
+        let explain = |e: crate::Error| match e.code() {
+            Code::UNAUTHENTICATED => e.reworded("wrong user name or password"),
+            _ => e,
+        };
+        let first = step("SCRAM-SHA-256", format!("n,,n={name},r={nonce}"));
+        let challenge = first.await.map_err(explain)?.data;
         let (last, expected) = scram(&name, secret, &nonce, &String::from_utf8_lossy(&challenge))
-            .ok_or_else(|| refuse("the broker's SCRAM challenge is not safe"))?;
+            .ok_or_else(|| refuse("the broker's SCRAM challenge is invalid"))?;
         // The signature is good for this exchange alone, so timing it gives nothing away.
-        if step("", last).await?.data != expected {
-            return Err(refuse("the broker has not proved that it knows the secret"));
+        if step("", last).await.map_err(explain)?.data != expected {
+            return Err(refuse("the broker's SCRAM signature is invalid"));
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 mod address;
 mod cluster;
 mod connection;
+mod dial_errors;
 mod dialer;
 mod failover;
 #[cfg(feature = "security")]

@@ -11,7 +11,8 @@ use crate::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::P
 use crate::rustls::{self, ClientConfig, RootCertStore};
 use crate::{Error, ErrorKind, Result};
 
-/// Whom a client trusts, and its own certificate. Any configuration of rustls will do.
+/// The TLS settings: trusted CAs and an optional client certificate. It can wrap any rustls
+/// configuration.
 #[derive(Clone)]
 pub struct Tls(pub Arc<ClientConfig>);
 
@@ -24,14 +25,15 @@ fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>> {
 }
 
 impl Tls {
-    /// Trusts these authorities, or the system's. `identity` is a certificate chain and its key.
+    /// Creates TLS settings from PEM data. If `authorities` is `None`, the system's CAs are
+    /// trusted. `identity` is a client certificate chain and its private key.
     pub fn from_pem(authorities: Option<&[u8]>, identity: Option<(&[u8], &[u8])>) -> Result<Self> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(match authorities {
             Some(pem) => certificates(pem)?,
             None => rustls_native_certs::load_native_certs().certs,
         });
-        require(!roots.is_empty(), "TLS: there is no certificate of an authority to trust")?;
+        require(!roots.is_empty(), "TLS: no CA certificates were found")?;
         #[allow(deprecated)] // ring has no post-quantum key exchange, and builds much faster
         let builder =
             ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
@@ -53,7 +55,9 @@ impl Tls {
         let name = ServerName::try_from(host.to_owned()).map_err(invalid)?;
         TlsConnector::from(self.0.clone()).connect(name, socket).await.map_err(|e| {
             match e.get_ref().and_then(|inner| inner.downcast_ref()) {
-                Some(rustls::Error::InvalidMessage(_)) => invalid("it speaks none: try mq://"),
+                Some(rustls::Error::InvalidMessage(_)) => {
+                    invalid("the server does not use TLS: try mq://")
+                }
                 _ => invalid(e),
             }
         })

@@ -75,7 +75,7 @@ impl Buffer {
         };
         let (first, count) = (batch.id.1, batch.records.count);
         if let Err(e) = result {
-            log::warn!("{count} records for topic {:?}: {e}", name.topic);
+            log::warn!("{e}; send to topic {:?} failed (messages: {count})", name.topic);
             self.failed += count;
         }
         self.held -= batch.records.size();
@@ -97,7 +97,9 @@ impl Buffer {
                 continue;
             }
             let bytes = batch.records.seal().build(Compression::None, Numbers::default());
-            let records = Batch::split(bytes).and_then(|b| b[0].records(name)).expect("it is ours");
+            let records = Batch::split(bytes)
+                .and_then(|b| b[0].records(name))
+                .expect("the producer built this batch");
             let mut rest = &records[..];
             while !rest.is_empty() {
                 let (mut part, first) =

@@ -12,7 +12,7 @@ use crate::{Result, Stored};
 /// its first record. Each duplicate has a range of its own, before that of its batch.
 pub type Outcome = Watched<Vec<(Range<usize>, Result<Stored>)>>;
 
-/// A record that a producer has taken. Await it for its result; it is sent either way.
+/// A future for the result of a buffered message. The message is sent whether or not you await it.
 #[derive(Clone)]
 pub struct Delivery {
     pub(super) outcome: Arc<Outcome>,

@@ -26,10 +26,11 @@ pub struct Shared {
     pub identity: tokio::sync::Mutex<Option<Numbers>>,
 }
 
-/// Sends records. Those of a partition are stored once, in the order in which they were taken.
+/// A producer that sends messages to topics. Within a partition, messages are stored in send order
+/// and without duplicates, even when the producer retries.
 ///
-/// Clones share everything. When the last one is dropped it closes in the background, for as long
-/// as the runtime lives: await [`close`](Self::close) before the program ends.
+/// Clones share one buffer. Dropping the last clone closes the producer in the background, which
+/// works only while the runtime is alive. Await [`close`](Self::close) before the program exits.
 #[derive(Clone)]
 pub struct Producer {
     shared: Arc<Shared>,
@@ -45,8 +46,11 @@ enum Attempt {
 impl Producer {
     pub(crate) fn new(cluster: &Arc<Cluster>, mut options: ProducerOptions) -> Result<Self> {
         let sizes = [options.batch_bytes, options.batch_records, options.buffer_bytes];
-        require(!sizes.contains(&0), "batch_bytes, batch_records and buffer_bytes are above 0")?;
-        require(!options.delivery_timeout.is_zero(), "delivery_timeout is above 0")?;
+        require(
+            !sizes.contains(&0),
+            "batch_bytes, batch_records and buffer_bytes must be greater than 0",
+        )?;
+        require(!options.delivery_timeout.is_zero(), "delivery_timeout must be greater than 0")?;
         let limits = cluster.limits();
         options.batch_bytes = options.batch_bytes.min(limits.batch_bytes_max as usize);
         options.batch_records = options.batch_records.min(limits.batch_records_max as usize);
@@ -56,7 +60,8 @@ impl Producer {
         let lifetime = Lifetime::new(cluster, |deadline, _| async move {
             ending.buffer.update(|buffer| buffer.closed = true);
             _ = timeout_at(deadline, ending.buffer.until(|buffer| buffer.held == 0)).await;
-            let e = ErrorKind::Closed.because("the producer was closed before the acknowledgement");
+            let e =
+                ErrorKind::Closed.because("the producer was closed before the broker responded");
             ending.buffer.update(|buffer| {
                 buffer.senders.clear();
                 (0..buffer.queues.len()).for_each(|queue| buffer.fail(queue, |_| true, &e));
@@ -65,12 +70,14 @@ impl Producer {
         Ok(Self { shared, lifetime: lifetime.into() })
     }
 
-    /// Sends a record and waits until it is stored; [`submit`](Self::submit) waits for less.
+    /// Sends a message and waits until it is stored. For higher throughput, use
+    /// [`submit`](Self::submit).
     pub async fn send(&self, message: Message<'_>) -> Result<Stored> {
         self.submit(message).await?.await
     }
 
-    /// Takes a record to be sent. It waits only while the topic is not known or the buffer is full.
+    /// Buffers a message and returns a future for its result. It waits only to look up the topic or
+    /// while the buffer is full.
     pub async fn submit(&self, mut message: Message<'_>) -> Result<Delivery> {
         message.keep_own_headers()?;
         message.add_attributes()?;
@@ -116,7 +123,7 @@ impl Producer {
         cluster.doubt(message.topic);
         let topic = match retry(options.delivery_timeout, || cluster.topic(message.topic)).await {
             Err(e) if e.retriable() => {
-                Err(ErrorKind::DeliveryTimeout.because(format!("it was never sent: {e}")))
+                Err(ErrorKind::DeliveryTimeout.because(format!("{e}; the message was never sent")))
             }
             found => found,
         }?;
@@ -128,7 +135,7 @@ impl Producer {
 
     fn take(&self, m: &mut Message<'_>) -> Result<Attempt> {
         let (options, now) = (&self.shared.options, unix_millis(SystemTime::now()));
-        require(*m.timestamp.get_or_insert(now) >= 0, "a timestamp is not negative")?;
+        require(*m.timestamp.get_or_insert(now) >= 0, "the timestamp must not be negative")?;
         let buffer = &mut *self.shared.buffer.lock();
         if buffer.closed {
             return Err(ErrorKind::Closed.because("the producer is closed"));
@@ -211,7 +218,8 @@ impl Producer {
         Some(queue)
     }
 
-    /// Waits for the results of all records so far, and says how many failed since the last flush.
+    /// Waits for the results of all messages sent so far, and returns how many failed since the
+    /// last flush.
     pub async fn flush(&self) -> usize {
         let last = self.shared.buffer.lock().last_batch;
         let done = |queue: &Queue| queue.batches.front().is_none_or(|batch| batch.id.0 > last);
@@ -221,12 +229,13 @@ impl Producer {
             .await
     }
 
-    /// Takes no more records, and flushes. What has no result after 30 seconds fails.
+    /// Stops accepting messages, flushes, and returns how many failed since the last flush.
+    /// Messages that are still unacknowledged after 30 seconds fail.
     pub async fn close(&self) -> usize {
         self.close_within(CLOSE_TIMEOUT).await
     }
 
-    /// The same with another limit.
+    /// Closes the producer like [`close`](Self::close), with a custom timeout.
     pub async fn close_within(&self, timeout: Duration) -> usize {
         self.lifetime.close(timeout).await;
         self.flush().await

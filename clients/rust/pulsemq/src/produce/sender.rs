@@ -74,10 +74,15 @@ fn expire(buffer: &mut Buffer, queue: usize, timeout: Duration) -> Duration {
         if let Some(left) = timeout.checked_sub(head.opened.elapsed()) {
             return left;
         }
-        let (attempts, fate) = (head.attempts, if head.unsure > 0 { "may be" } else { "is not" });
-        let cause =
-            buffer.queues[queue].cause.as_ref().map_or("no answer".into(), Error::to_string);
-        let text = format!("out of time: it was sent {attempts} times and {fate} stored: {cause}");
+        let (attempts, fate) =
+            (head.attempts, if head.unsure > 0 { "may have been" } else { "was not" });
+        let cause = buffer.queues[queue]
+            .cause
+            .as_ref()
+            .map_or("the broker did not respond".into(), Error::to_string);
+        let text = format!(
+            "{cause}; the send timed out; the message {fate} stored (attempts: {attempts})"
+        );
         buffer.finish(queue, |_| true, &Err(ErrorKind::DeliveryTimeout.because(text)));
     }
     timeout
@@ -85,7 +90,7 @@ fn expire(buffer: &mut Buffer, queue: usize, timeout: Duration) -> Duration {
 
 fn too_old() -> Error {
     ErrorKind::Refused(Code::UNSUPPORTED_VERSION)
-        .because("the broker knows no attributes of messages: upgrade it")
+        .because("this broker does not support IDs, delays, TTLs or priorities: upgrade it")
 }
 
 impl Sender<'_> {

@@ -33,8 +33,9 @@ pub struct Shared {
     pub room: Notify,
 }
 
-/// A `Stream` of leased messages, each of which the application settles. They may be moved to other
-/// tasks. When it is dropped it closes in the background.
+/// A worker in a queue group. It is a `Stream` of leased jobs, and the application must ack, nack,
+/// reject or release each one. Jobs can be moved to other tasks. Dropping the worker closes it in
+/// the background.
 pub struct QueueConsumer {
     shared: Arc<Shared>,
     lifetime: Lifetime,
@@ -47,8 +48,8 @@ impl QueueConsumer {
         topics: &[&str],
         options: QueueOptions,
     ) -> Result<Self> {
-        require(options.concurrency > 0, "concurrency is above 0")?;
-        require(options.prefetch != Some(0), "prefetch is above 0")?;
+        require(options.concurrency > 0, "concurrency must be greater than 0")?;
+        require(options.prefetch != Some(0), "prefetch must be greater than 0")?;
         let (leases, subscriptions, room) = Default::default();
         let shared = Arc::new(Shared {
             cluster: cluster.clone(),
@@ -75,7 +76,8 @@ impl QueueConsumer {
         Ok(Self { shared, lifetime })
     }
 
-    /// Waits for the next message; `None` at the end. Cancelling that loses none.
+    /// Waits for the next job, or returns `None` once the worker is closed. This method is cancel
+    /// safe.
     pub async fn recv(&self) -> Option<Result<QueueMessage>> {
         poll_fn(|cx| self.poll_recv(cx)).await
     }
@@ -89,7 +91,7 @@ impl QueueConsumer {
         let Some((id, record)) = leases.ready.pop_first() else { return leases.pending(cx) };
         let (queue, settler) =
             (self.shared.clone(), leases.partitions[&id.partition].settler.clone());
-        let lease = leases.lease(id).expect("what is ready is held");
+        let lease = leases.lease(id).expect("every ready job has a lease");
         lease.begun = Some(Instant::now());
         let (attempt, last) = (lease.attempt, lease.last);
         drop(leases);
@@ -99,13 +101,13 @@ impl QueueConsumer {
         Poll::Ready(Some(Ok(message)))
     }
 
-    /// Gives back what was not begun, waits until what is worked on is settled, and leaves, within
-    /// 30 seconds.
+    /// Releases the prefetched jobs, waits for the running ones, and leaves the group. It waits up
+    /// to 30 seconds.
     pub async fn close(&self) {
         self.close_within(CLOSE_TIMEOUT).await;
     }
 
-    /// The same with another limit.
+    /// Closes the worker like [`close`](Self::close), with a custom timeout.
     pub async fn close_within(&self, timeout: Duration) {
         self.lifetime.close(timeout).await;
     }

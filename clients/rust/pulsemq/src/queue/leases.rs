@@ -121,7 +121,8 @@ impl Leases {
             Ok(())
         });
         // What is absent was taken out by compaction. What cannot be read ends as a dead letter.
-        let unpacked = unpacked.inspect_err(|e| log::warn!("group {:?}: {e}", settler.group));
+        let unpacked = unpacked
+            .inspect_err(|e| log::warn!("{e}; group {:?} cannot read a job", settler.group));
         let absent = if unpacked.is_ok() { Settlement::ACK } else { Settlement::NACK };
         let mut active = self.partitions.get_mut(&partition).filter(|p| p.task.is_some());
         let (length, renewed) = (Duration::from_millis(push.timeout_ms.into()), Instant::now());

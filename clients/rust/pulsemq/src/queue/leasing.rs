@@ -87,8 +87,9 @@ impl Leasing {
         for leased in &push.leases {
             let left = u64::from(state.credit)
                 .checked_sub(leased.next_offset.abs_diff(leased.base_offset));
-            state.credit =
-                left.ok_or_else(|| ErrorKind::Unreadable.because("leases without credit"))? as u32;
+            state.credit = left
+                .ok_or_else(|| ErrorKind::Unreadable.because("the broker leased too many jobs"))?
+                as u32;
         }
         if let Some(route) = state.routes.get_mut(&(push.topic_id, push.partition)) {
             leases.receive(route.partition, &route.settler, &push);
@@ -153,7 +154,7 @@ impl Subscriber {
     fn partition<R>(&self, work: impl FnOnce(&mut Partition) -> R) -> Result<R> {
         let mut leases = self.queue.leases.lock();
         let active = leases.partitions.get_mut(&self.id).filter(|p| p.task.is_some());
-        active.map(work).ok_or_else(|| ErrorKind::Closed.because("the partition is given up"))
+        active.map(work).ok_or_else(|| ErrorKind::Closed.because("the partition was revoked"))
     }
 
     async fn lease(&self, live: Arc<Connection>, start_offset: i64) -> Result<Infallible> {

@@ -17,8 +17,10 @@ use crate::{ErrorKind, Record, Result};
 const DAY: Duration = Duration::from_secs(86_400);
 const REASON_CHARS_MAX: usize = 256; // of four bytes at most: the broker takes 1024 bytes
 
-/// A [`Record`] that is this member's until it is settled; its lease is extended meanwhile. One
-/// that is dropped unsettled comes again after the topic's back-off.
+/// A job leased to this worker. It dereferences to a [`Record`].
+///
+/// The client extends the lease until you ack, nack, reject or release the job. Dropping the job
+/// without doing so nacks it.
 pub struct QueueMessage {
     pub(super) record: Record,
     pub(super) attempt: u32,
@@ -29,55 +31,57 @@ pub struct QueueMessage {
     pub(super) settled: bool,
 }
 
-/// An outcome on its way. It takes effect by itself; await it for the broker's answer.
+/// A future for the broker's confirmation of an outcome. The outcome is sent whether or not you
+/// await it.
 pub struct Settling(oneshot::Receiver<Result<()>>);
 
 impl Future for Settling {
     type Output = Result<()>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
-        let unanswered = |_| ErrorKind::Closed.because("the outcome has had no answer");
+        let unanswered = |_| ErrorKind::Closed.because("the broker did not confirm the outcome");
         Pin::new(&mut self.0).poll(cx).map(|answer| answer.map_err(unanswered)?)
     }
 }
 
 impl QueueMessage {
-    /// How often it has been delivered, with this time.
+    /// Returns the attempt number, starting at 1. The broker keeps the count.
     pub fn attempt(&self) -> u32 {
         self.attempt
     }
 
-    /// Whether it is dead when this attempt fails.
+    /// Returns whether the job fails permanently if this attempt fails.
     pub fn is_last(&self) -> bool {
         self.last
     }
 
-    /// Whether its lease could not be extended: somebody else may have it.
+    /// Returns whether the lease was lost, in which case another worker may have the job.
     pub fn is_lost(&self) -> bool {
         self.queue.leases.lock().lease(self.id).is_none()
     }
 
-    /// It is done.
+    /// Acknowledges the job as done.
     pub fn ack(mut self) -> Settling {
         self.settle(Settlement::ACK, Duration::ZERO, "")
     }
 
-    /// It comes again after a delay of at most 7 days; zero takes the topic's back-off.
+    /// Retries the job after a delay of up to 7 days, or dead-letters it if no attempts are left. A
+    /// zero delay selects the topic's backoff.
     pub fn nack(mut self, delay: Duration, reason: &str) -> Settling {
         self.settle(Settlement::NACK, delay.min(DAY * 7), reason)
     }
 
-    /// It goes to the dead-letter topic, whatever attempts are left.
+    /// Dead-letters the job immediately, even if it has attempts left.
     pub fn reject(mut self, reason: &str) -> Settling {
         self.settle(Settlement::REJECT, Duration::ZERO, reason)
     }
 
-    /// It was not looked at: it is available at once, and this attempt does not count.
+    /// Returns the job to the queue immediately, without counting this attempt.
     pub fn release(mut self) -> Settling {
         self.settle(Settlement::RELEASE, Duration::ZERO, "")
     }
 
-    /// Its lease begins anew, for 100 ms to a day.
+    /// Restarts the lease with a new duration, which is clamped to between 100 ms and 24 hours.
     pub fn extend(&self, length: Duration) -> Settling {
         let length = length.clamp(Duration::from_millis(100), DAY);
         if let Some(lease) = self.queue.leases.lock().lease(self.id) {
@@ -114,7 +118,7 @@ impl std::ops::Deref for QueueMessage {
 impl Drop for QueueMessage {
     fn drop(&mut self) {
         if !self.settled {
-            self.settle(Settlement::NACK, Duration::ZERO, "it was dropped");
+            self.settle(Settlement::NACK, Duration::ZERO, "the job was dropped without an ack");
         }
     }
 }

@@ -72,7 +72,10 @@ impl Settler {
                 let unheard =
                     waiters.into_iter().filter_map(|w| w.send(result.clone()).err()).count();
                 if let (Err(e), 1..) = (result, unheard) {
-                    log::warn!("{unheard} outcomes of group {:?}: {e}", self.group);
+                    log::warn!(
+                        "{e}; group {:?} cannot confirm job outcomes (count: {unheard})",
+                        self.group
+                    );
                 }
             }
         }

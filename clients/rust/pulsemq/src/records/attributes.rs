@@ -10,12 +10,12 @@ pub const NAMES: [&str; 5] = ["mq-id", "mq-deliver-at", "mq-delay", "mq-expires-
 pub const SCHEDULE_PREFIX: &str = "__pulsemq.scheduled.";
 const MS_MAX: u128 = 9_000_000_000_000;
 
-/// A time, or a span until it. `SystemTime` and `Duration` turn into this.
+/// An absolute time or a duration. It converts from `SystemTime` and `Duration`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum When {
-    /// At this time.
+    /// An absolute time.
     At(SystemTime),
-    /// After so long.
+    /// A duration from a starting point that depends on the field.
     After(Duration),
 }
 
@@ -43,22 +43,22 @@ impl When {
 }
 
 impl<'a> Message<'a> {
-    /// Gives it an id.
+    /// Sets the deduplication ID.
     pub fn id(self, id: &'a str) -> Self {
         Self { id: Some(id), ..self }
     }
 
-    /// Has it delivered at a `SystemTime`, or after a `Duration`.
+    /// Delays delivery until a `SystemTime` or for a `Duration`.
     pub fn deliver(self, when: impl Into<When>) -> Self {
         Self { deliver: Some(when.into()), ..self }
     }
 
-    /// Has it expire at a `SystemTime`, or a `Duration` after it is due.
+    /// Makes the message expire at a `SystemTime`, or a `Duration` after its delivery time.
     pub fn expire(self, when: impl Into<When>) -> Self {
         Self { expire: Some(when.into()), ..self }
     }
 
-    /// Gives it a priority.
+    /// Sets the priority, from 0 to 3.
     pub fn priority(self, priority: u8) -> Self {
         Self { priority, ..self }
     }
@@ -69,12 +69,12 @@ impl<'a> Message<'a> {
         self.deliver.take_if(|when| *when == When::After(Duration::ZERO));
         self.expire.take_if(|when| *when == When::After(Duration::ZERO));
         if let Some(id) = self.id {
-            require(id.len() <= 255, "an id has at most 255 bytes")?;
+            require(id.len() <= 255, "the ID must be at most 255 bytes")?;
             self.headers.push(("mq-id".into(), Some(id.to_owned().into())));
         }
         let mut add = |name: &str, number: u128| {
             self.headers.push((name.into(), Some(number.to_string().into())));
-            require(number <= MS_MAX, "times of delivery and expiry are before the year 2255")
+            require(number <= MS_MAX, "delivery and expiration times must be before the year 2255")
         };
         if let Some(when) = self.deliver {
             let name = if let When::At(_) = when { "mq-deliver-at" } else { "mq-delay" };
@@ -88,7 +88,7 @@ impl<'a> Message<'a> {
             add("mq-expires-at", when.millis(self.deliver.map_or(now, |due| due.millis(now))))?;
         }
         if self.priority > 0 {
-            require(self.priority <= 3, "a priority is 0 to 3")?;
+            require(self.priority <= 3, "the priority must be between 0 and 3")?;
             add("mq-priority", self.priority.into())?;
         }
         Ok(())

@@ -29,8 +29,7 @@ impl Batch {
     pub fn split(mut rest: Bytes) -> Result<Vec<Self>> {
         let mut batches = Vec::new();
         while !rest.is_empty() {
-            let damaged =
-                || ErrorKind::Unreadable.because("a batch is cut off or fails its checksum");
+            let damaged = || ErrorKind::Unreadable.because("a batch is truncated or corrupt");
             batches.push(Self::take(&mut rest).ok_or_else(damaged)?);
         }
         Ok(batches)
@@ -52,7 +51,8 @@ impl Batch {
 
     pub fn records(&self, of: &TopicPartition) -> Result<Vec<Record>> {
         let unreadable = |why: &str| {
-            ErrorKind::Unreadable.because(format!("the batch at offset {}: {why}", self.base))
+            ErrorKind::Unreadable
+                .because(format!("{why}; cannot read the batch at offset {}", self.base))
         };
         let area = codec::decompress(self.attributes & 7, &self.area)
             .map_err(|e| unreadable(&e.to_string()))?;
@@ -60,7 +60,7 @@ impl Batch {
         let mut records = Vec::with_capacity(self.count.min(8192) as usize);
         records.extend((0..self.count).map_while(|_| self.record(&mut cursor, of)));
         if records.len() != self.count as usize || cursor.at != cursor.area.len() {
-            return Err(unreadable("its records do not follow their layout"));
+            return Err(unreadable("the records are malformed"));
         }
         Ok(records)
     }

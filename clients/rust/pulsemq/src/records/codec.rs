@@ -11,7 +11,7 @@ const DECOMPRESSED_MAX: usize = 128 << 20;
 const XERIAL_HEAD: &[u8] = b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 const XERIAL_BLOCK_BYTES: usize = 32 << 10;
 
-/// How batches are compressed.
+/// The compression codec of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[allow(missing_docs)]
@@ -75,15 +75,17 @@ pub fn decompress(codec: u16, data: &Bytes) -> io::Result<Bytes> {
         #[cfg(feature = "zstd")]
         4 => drain(zstd::Decoder::with_buffer(rest)?, &mut out)?,
         #[cfg(not(feature = "zstd"))]
-        4 => return Err(io::Error::other("it needs the feature zstd")),
-        _ => return Err(io::Error::other(format!("codec {codec} does not exist"))),
+        4 => return Err(io::Error::other("reading zstd requires the `zstd` feature")),
+        _ => return Err(io::Error::other(format!("compression codec {codec} is unknown"))),
     }
     Ok(out.into())
 }
 
 fn bounded(size: usize) -> io::Result<()> {
     if size > DECOMPRESSED_MAX {
-        return Err(io::Error::other(format!("it has more than {DECOMPRESSED_MAX} bytes")));
+        return Err(io::Error::other(format!(
+            "the decompressed size exceeds {DECOMPRESSED_MAX} bytes"
+        )));
     }
     Ok(())
 }

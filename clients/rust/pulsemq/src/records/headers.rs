@@ -20,7 +20,7 @@ impl Message<'_> {
         self.headers
             .retain(|(name, _)| LEFT_OUT.iter().chain(&attributes::NAMES).all(|n| n != name));
         if let Some((name, _)) = self.headers.iter().find(|(name, _)| name.starts_with("mq-")) {
-            let text = format!("header {name:?}: names that begin with mq- are reserved");
+            let text = format!("header {name:?} uses the reserved prefix mq-");
             return Err(ErrorKind::Invalid.because(text));
         }
         Ok(())

@@ -20,50 +20,53 @@ pub use builder::{Builder, Numbers};
 pub use codec::Compression;
 pub use partitioner::partition_for;
 
-/// A name, which may occur several times, and a value.
+/// A header name and value. A name can appear more than once in a message.
 pub type Header = (String, Option<Bytes>);
 
-/// A partition of a topic.
+/// A topic name and partition number.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TopicPartition {
-    /// The topic's name.
+    /// The topic name.
     pub topic: Arc<str>,
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
 }
 
-/// A record to be sent. A producer copies it when it takes it.
+/// A message to send. The producer copies it into its buffer.
 #[derive(Clone, Debug, Default)]
 pub struct Message<'a> {
-    /// Where it goes.
+    /// The destination topic.
     pub topic: &'a str,
-    /// Without it the key decides, and without a key the producer.
+    /// The destination partition. If unset, the key selects it. If there is no key either, the
+    /// producer chooses.
     pub partition: Option<u32>,
-    /// Unix milliseconds; now without it.
+    /// The timestamp in Unix milliseconds. If unset, the send time is used.
     pub timestamp: Option<i64>,
-    /// Records with one key go to one partition.
+    /// The key. Messages with the same key go to the same partition, in order.
     pub key: Option<&'a [u8]>,
-    /// `None` deletes the key from a topic that is compacted.
+    /// The value. In a compacted topic, `None` is a tombstone that deletes the key.
     pub value: Option<&'a [u8]>,
-    /// They keep their order.
+    /// The headers. The prefix `mq-` is reserved: headers that PulseMQ itself sets, such as `mq-id`
+    /// and `mq-delay`, are ignored, and other names with that prefix are rejected.
     pub headers: Vec<Header>,
-    /// Within `dedup.window.ms` only the first is stored. Without a key it chooses the partition.
+    /// The deduplication ID. The broker drops messages that repeat the ID within the topic's
+    /// `dedup.window.ms`. If there is no key, the ID selects the partition.
     pub id: Option<&'a str>,
-    /// Before which nobody gets it. A span counts from its arrival at the broker.
+    /// When to deliver the message. A duration counts from when the broker receives it.
     pub deliver: Option<When>,
-    /// From which on nobody gets it. A span counts from when it is due, by this machine's clock.
+    /// When the message expires. A duration counts from the delivery time, by this machine's clock.
     pub expire: Option<When>,
-    /// For queue groups, 0 to 3; higher goes first.
+    /// The priority, from 0 to 3. Queue groups deliver higher priorities first.
     pub priority: u8,
 }
 
 impl<'a> Message<'a> {
-    /// A record with a value alone.
+    /// Creates a message with a value and no key.
     pub fn new(topic: &'a str, value: &'a (impl AsRef<[u8]> + ?Sized)) -> Self {
         Self { topic, value: Some(value.as_ref()), ..Self::default() }
     }
 
-    /// Gives it a key.
+    /// Sets the key.
     pub fn key(self, key: &'a (impl AsRef<[u8]> + ?Sized)) -> Self {
         Self { key: Some(key.as_ref()), ..self }
     }
@@ -75,41 +78,43 @@ impl<'a> Message<'a> {
     }
 }
 
-/// Where a record is stored, and how safely.
+/// The broker's acknowledgment of a stored message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stored {
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// `None` when the broker knows that it has the record, and no longer where.
+    /// The offset, or `None` if the message is delayed or is a duplicate whose offset the broker no
+    /// longer knows.
     pub offset: Option<i64>,
-    /// On disk, written, or in memory, as the topic demands.
+    /// How durable the message was when the broker acknowledged it: fsynced, written or in memory.
     pub durability: Durability,
-    /// An earlier attempt, or a record with its id, is stored at the offset.
+    /// Whether the message was already stored by an earlier attempt or under the same ID.
     pub duplicate: bool,
-    /// It waits for its time, and has no partition and offset yet.
+    /// Whether the message is delayed and therefore has no partition or offset yet.
     pub scheduled: bool,
 }
 
-/// A record as it was read. Its bytes share the memory of its batch: copy what is kept for long.
+/// A message read from a topic. Its bytes share memory with the whole batch, so copy any that you
+/// keep for a long time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// The topic's name.
+    /// The topic name.
     pub topic: Arc<str>,
-    /// The partition's number.
+    /// The partition number.
     pub partition: u32,
-    /// Its place in the partition.
+    /// The offset in the partition.
     pub offset: i64,
-    /// Unix milliseconds.
+    /// The timestamp in Unix milliseconds.
     pub timestamp: i64,
-    /// As it was sent.
+    /// The key, if there is one.
     pub key: Option<Bytes>,
-    /// As it was sent.
+    /// The value, if there is one.
     pub value: Option<Bytes>,
-    /// As they were sent.
+    /// The headers, in the order they were sent.
     pub headers: Vec<Header>,
 }
 
-/// To send a record on, change the topic of this.
+/// Converts a consumed message into one that can be sent. Change its topic to forward it.
 impl<'a> From<&'a Record> for Message<'a> {
     fn from(r: &'a Record) -> Self {
         let (key, value, headers) = (r.key.as_deref(), r.value.as_deref(), r.headers.clone());
