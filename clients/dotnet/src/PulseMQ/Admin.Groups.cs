@@ -2,7 +2,7 @@ namespace PulseMQ;
 
 public sealed partial class Admin
 {
-    /// <summary>The names of all groups, in order.</summary>
+    /// <summary>Returns the names of all groups, sorted.</summary>
     public Task<string[]> ListGroupsAsync(CancellationToken cancel = default)
     {
         return Ask(async () =>
@@ -24,7 +24,7 @@ public sealed partial class Admin
         }, cancel);
     }
 
-    /// <summary>A group and its members.</summary>
+    /// <summary>Returns a group's state, its consumers and their partitions.</summary>
     public async Task<GroupInfo> DescribeGroupAsync(
         string group, CancellationToken cancel = default)
     {
@@ -42,7 +42,7 @@ public sealed partial class Admin
                 [.. Ownership.Of(member.Assignment).Select(each => each.Partition)]);
     }
 
-    /// <summary>What a group has committed, in the order of topics and partitions.</summary>
+    /// <summary>Returns a group's committed offsets, sorted by topic and partition.</summary>
     public async Task<GroupOffset[]> GetGroupOffsetsAsync(
         string group, CancellationToken cancel = default)
     {
@@ -62,7 +62,7 @@ public sealed partial class Admin
         return [.. offsets];
     }
 
-    /// <summary>How a queue group stands, in the order of topics and partitions.</summary>
+    /// <summary>Returns a queue group's job counts, sorted by topic and partition.</summary>
     public async Task<QueueInfo[]> DescribeQueueAsync(
         string group, CancellationToken cancel = default)
     {
@@ -87,8 +87,8 @@ public sealed partial class Admin
     }
 
     /// <summary>
-    /// Sets what a group has committed, also backwards. Members are GroupNotEmpty, unless they are
-    /// forced out.
+    /// Resets a group's committed offset, forward or backward. If the group has active consumers,
+    /// this fails with <c>GroupNotEmpty</c> unless <c>force</c> is true, which removes them.
     /// </summary>
     public async Task SeekGroupAsync(
         string group,
@@ -113,7 +113,8 @@ public sealed partial class Admin
     }
 
     /// <summary>
-    /// Changes settings of a queue group, such as order or max.rate; null is the default.
+    /// Changes queue group settings, such as <c>order</c> or <c>max.rate</c>. A null value resets a
+    /// setting to its default.
     /// </summary>
     public Task AlterQueueAsync(
         string group,
@@ -132,15 +133,18 @@ public sealed partial class Admin
         return cluster.Loop.Run(() => cluster.CallAny<AlterQueueResponse>(request.Write), cancel);
     }
 
-    /// <summary>Stops the deliveries to all members. What is leased can still be settled.</summary>
+    /// <summary>
+    /// Pauses delivery to all workers of a queue group. Workers can still ack or nack the jobs they
+    /// have.
+    /// </summary>
     public Task PauseQueueAsync(string group, CancellationToken cancel = default) =>
         AlterQueueAsync(group, new Dictionary<string, string?> { ["paused"] = "true" }, cancel);
 
-    /// <summary>Ends a pause.</summary>
+    /// <summary>Resumes delivery for a paused queue group.</summary>
     public Task ResumeQueueAsync(string group, CancellationToken cancel = default) =>
         AlterQueueAsync(group, new Dictionary<string, string?> { ["paused"] = null }, cancel);
 
-    /// <summary>Every setting of a queue group.</summary>
+    /// <summary>Returns all settings of a queue group.</summary>
     public Task<Dictionary<string, string>> GetQueueConfigAsync(
         string group, CancellationToken cancel = default)
     {
@@ -152,7 +156,9 @@ public sealed partial class Admin
         }, cancel);
     }
 
-    /// <summary>Deletes a group without members, and what it has committed.</summary>
+    /// <summary>
+    /// Deletes a group and its committed offsets. The group must have no active consumers.
+    /// </summary>
     public Task DeleteGroupAsync(string group, CancellationToken cancel = default) =>
         AtCoordinator<DeleteGroupResponse>(
             group, new DeleteGroupRequest { Group = group }.Write, cancel);

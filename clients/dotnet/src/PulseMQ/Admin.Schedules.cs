@@ -4,18 +4,26 @@ namespace PulseMQ;
 
 public sealed partial class Admin
 {
-    /// <summary>Cancels what was stored with one of up to 1,000 keys and is not due yet.</summary>
+    /// <summary>
+    /// Cancels the pending delayed messages that have any of these keys. One call accepts up to
+    /// 1,000 keys.
+    /// </summary>
     public Task CancelByKeyAsync(
         string topic, IEnumerable<byte[]> keys, CancellationToken cancel = default) =>
         Cancel(topic, false, keys, cancel);
 
-    /// <summary>The same for ids.</summary>
+    /// <summary>
+    /// Cancels the pending delayed messages that have any of these IDs. One call accepts up to
+    /// 1,000 IDs.
+    /// </summary>
     public Task CancelByIdAsync(
         string topic, IEnumerable<string> ids, CancellationToken cancel = default) =>
         Cancel(topic, true, ids.Select(id => Encoding.UTF8.GetBytes(id)), cancel);
 
     /// <summary>
-    /// Lists up to 1,000 waiting records by their times. A limit of 0 needs no right to consume.
+    /// Lists up to 1,000 delayed messages in delivery order. Pass null as the cursor for the first
+    /// page, and the previous page's cursor after that. A limit of 0 does not require the
+    /// <c>consume</c> permission.
     /// </summary>
     public async Task<Scheduled> DescribeScheduledAsync(
         string topic, int limit = 100, byte[]? cursor = null, CancellationToken cancel = default)
@@ -42,9 +50,9 @@ public sealed partial class Admin
     }
 
     /// <summary>
-    /// Adds or replaces a schedule of the record's topic, and gives its next time. That stays when
-    /// expression and zone do, so every instance may set it at its start. The record may have a
-    /// priority, but no id or times.
+    /// Creates or replaces a cron schedule and returns its next delivery time. That time is kept if
+    /// the expression and time zone are unchanged, so every instance of an application can call
+    /// this at startup. The message can have a priority, but no ID, delay or TTL.
     /// </summary>
     public async Task<DateTimeOffset> SetScheduleAsync(
         Schedule schedule, ProducerRecord record, CancellationToken cancel = default)
@@ -53,7 +61,7 @@ public sealed partial class Admin
         return DateTimeOffset.FromUnixTimeMilliseconds(answer.NextDueMs);
     }
 
-    /// <summary>Ends a schedule, and says whether there was one.</summary>
+    /// <summary>Deletes a cron schedule and returns whether it existed.</summary>
     public async Task<bool> DeleteScheduleAsync(
         string topic, string name, CancellationToken cancel = default) =>
         await HasScheduleTopic(topic, cancel).ConfigureAwait(false)

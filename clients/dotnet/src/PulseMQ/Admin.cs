@@ -1,8 +1,9 @@
 namespace PulseMQ;
 
 /// <summary>
-/// Topics and groups. Questions are repeated while a leader is away; a change of a topic is sent
-/// once, so after a retriable failure it may have happened.
+/// The admin API for topics and groups. Read requests are retried while a partition has no leader.
+/// A topic change is sent only once, so it may have taken effect even if it fails with a retriable
+/// error.
 /// </summary>
 public sealed partial class Admin
 {
@@ -12,7 +13,7 @@ public sealed partial class Admin
 
     private uint TimeoutMs => (uint)cluster.Options.RequestTimeout.TotalMilliseconds;
 
-    /// <summary>The cluster and its brokers.</summary>
+    /// <summary>Returns the cluster ID and the addresses of its brokers.</summary>
     public Task<ClusterInfo> DescribeClusterAsync(CancellationToken cancel = default)
     {
         return Ask(async () =>
@@ -24,7 +25,7 @@ public sealed partial class Admin
         }, cancel);
     }
 
-    /// <summary>Creates a topic; TopicExists if there is one.</summary>
+    /// <summary>Creates a topic. It fails with <c>TopicExists</c> if the name is taken.</summary>
     public Task CreateTopicAsync(NewTopic topic, CancellationToken cancel = default)
     {
         var request = new CreateTopicRequest
@@ -40,8 +41,8 @@ public sealed partial class Admin
     }
 
     /// <summary>
-    /// Changes settings and raises the number of partitions, all or nothing. A setting that is null
-    /// goes back to the broker's default.
+    /// Atomically changes a topic's settings and increases its partition count. A null value resets
+    /// a setting to the broker's default.
     /// </summary>
     public Task AlterTopicAsync(
         string name,
@@ -63,7 +64,7 @@ public sealed partial class Admin
         return Change<AlterTopicResponse>(name, request.Write, cancel);
     }
 
-    /// <summary>Deletes a topic and its records.</summary>
+    /// <summary>Deletes a topic and all of its messages.</summary>
     public Task DeleteTopicAsync(string name, CancellationToken cancel = default)
     {
         var request = new DeleteTopicRequest
@@ -75,11 +76,14 @@ public sealed partial class Admin
         return Change<DeleteTopicResponse>(name, request.Write, cancel);
     }
 
-    /// <summary>The names of all topics, in order.</summary>
+    /// <summary>Returns the names of all topics, sorted.</summary>
     public Task<string[]> ListTopicsAsync(CancellationToken cancel = default) =>
         Ask(async () => (await Topics(null)).Select(topic => topic.Name).ToArray(), cancel);
 
-    /// <summary>The partitions of a topic; UnknownTopic if it does not exist.</summary>
+    /// <summary>
+    /// Returns the partitions of a topic. It fails with <c>UnknownTopic</c> if the topic does not
+    /// exist.
+    /// </summary>
     public async Task<Partition[]> GetPartitionsAsync(
         string topic, CancellationToken cancel = default)
     {
@@ -87,7 +91,7 @@ public sealed partial class Admin
         return [.. found.Leaders.Select((_, number) => new Partition(topic, number))];
     }
 
-    /// <summary>A topic and its settings.</summary>
+    /// <summary>Returns a topic's partition count, replica count and settings.</summary>
     public async Task<TopicInfo> DescribeTopicAsync(string name, CancellationToken cancel = default)
     {
         var request = new DescribeTopicRequest { Name = name, TopicId = Guid.Empty };
@@ -97,12 +101,15 @@ public sealed partial class Admin
         return new(name, answer.TopicId, answer.Partitions.Count, answer.Replicas, settings);
     }
 
-    /// <summary>The offset of a position.</summary>
+    /// <summary>Resolves a position to an offset.</summary>
     public Task<long> GetOffsetAsync(
         Partition partition, Position position, CancellationToken cancel = default) =>
         AtLeader(partition, () => cluster.Offset(partition, position), cancel);
 
-    /// <summary>Drops the records below an offset for good, and gives the new start.</summary>
+    /// <summary>
+    /// Permanently deletes the messages before an offset, and returns the partition's new start
+    /// offset.
+    /// </summary>
     public Task<long> DeleteRecordsAsync(
         Partition partition, long before, CancellationToken cancel = default)
     {

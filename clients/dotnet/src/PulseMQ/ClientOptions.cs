@@ -4,36 +4,52 @@ using System.Text;
 
 namespace PulseMQ;
 
-/// <summary>The settings of a client.</summary>
+/// <summary>The settings of an <see cref="MqClient"/>.</summary>
 public sealed record ClientOptions
 {
-    /// <summary>What the broker's logs and its lists of members call this client.</summary>
+    /// <summary>Gets the client name that appears in broker logs and group listings.</summary>
     public string Name { get; init; } = "pulsemq-dotnet";
 
-    /// <summary>The limit of one attempt to connect, with TLS and login.</summary>
+    /// <summary>
+    /// Gets the timeout for one connection attempt, including TLS and authentication. The default
+    /// is 5 seconds.
+    /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long an answer may take.</summary>
+    /// <summary>Gets how long to wait for a response. The default is 30 seconds.</summary>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>The silence after which a broker is pinged; three of them end it.</summary>
+    /// <summary>
+    /// Gets how long a connection can be idle before the client pings the broker. The connection is
+    /// closed after three such intervals without a response. The default is 3 seconds.
+    /// </summary>
     public TimeSpan Keepalive { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Turns TLS on, whatever the scheme of the address.</summary>
+    /// <summary>
+    /// Gets the TLS settings. Setting them enables TLS, even for an <c>mq://</c> address.
+    /// </summary>
     public TlsOptions? Tls { get; init; }
 
-    /// <summary>What to log in with.</summary>
+    /// <summary>Gets the credentials to authenticate with.</summary>
     public Credentials? Credentials { get; init; }
 
-    /// <summary>Sees each record before it is buffered, and returns the one to send.</summary>
+    /// <summary>
+    /// Gets a hook that intercepts each message before it is buffered, and returns the message to
+    /// send.
+    /// </summary>
     public Func<ProducerRecord, ProducerRecord>? OnSend { get; init; }
 
-    /// <summary>Sees each record before the application does.</summary>
+    /// <summary>
+    /// Gets a hook that observes each message before the application receives it. It should not
+    /// throw: an exception skips the messages of that poll.
+    /// </summary>
     public Action<ConsumerRecord>? OnReceive { get; init; }
 
-    /// <summary>Hears of failures that the client gets over by itself: a line for a log.</summary>
-    public Action<string, Exception?> OnWarning { get; init; } = (text, cause) =>
-        Trace.TraceWarning("{0} {1}", text, cause?.Message);
+    /// <summary>
+    /// Gets the callback that logs errors from which the client recovers automatically.
+    /// </summary>
+    public Action<string, Exception?> OnWarning { get; init; } =
+        (text, cause) => Trace.TraceWarning(cause is null ? text : $"{cause.Message}; {text}");
 
     internal void Validate()
     {
@@ -44,23 +60,28 @@ public sealed record ClientOptions
     }
 }
 
-/// <summary>TLS. The files are PEM, and are read anew for each connection.</summary>
+/// <summary>
+/// The TLS settings. The files are in PEM format and are reread for each new connection.
+/// </summary>
 public sealed record TlsOptions
 {
-    /// <summary>The authorities to trust, in place of the system's.</summary>
+    /// <summary>Gets the file of CA certificates to trust instead of the system's.</summary>
     public string? CaFile { get; init; }
 
-    /// <summary>A client certificate, which is a login.</summary>
+    /// <summary>Gets the client certificate file, which also authenticates the client.</summary>
     public string? CertificateFile { get; init; }
 
-    /// <summary>The key of that certificate.</summary>
+    /// <summary>Gets the private key file for the client certificate.</summary>
     public string? KeyFile { get; init; }
 
-    /// <summary>Has the last word on the settings of each handshake.</summary>
+    /// <summary>Gets a callback that can override the options of each TLS handshake.</summary>
     public Action<SslClientAuthenticationOptions>? Configure { get; init; }
 }
 
-/// <summary>What a client logs in with.</summary>
+/// <summary>
+/// The credentials that a client authenticates with. Client certificates are set through TLS
+/// instead.
+/// </summary>
 public sealed class Credentials
 {
     private Credentials()
@@ -71,10 +92,16 @@ public sealed class Credentials
 
     internal Func<CancellationToken, Task<string>>? Provider { get; private init; }
 
-    /// <summary>A user of the broker, by SCRAM-SHA-256: the secret is never sent.</summary>
+    /// <summary>
+    /// Returns credentials for SCRAM-SHA-256 authentication. The password is never sent to the
+    /// broker.
+    /// </summary>
     public static Credentials User(string name, string secret) => new() { Scram = (name, secret) };
 
-    /// <summary>A token of an OIDC issuer, asked for at each login and before it expires.</summary>
+    /// <summary>
+    /// Returns credentials for an OIDC bearer token. The client calls the provider for each new
+    /// connection, and again before a token expires.
+    /// </summary>
     public static Credentials Token(Func<CancellationToken, Task<string>> provider) =>
         new() { Provider = provider };
 }

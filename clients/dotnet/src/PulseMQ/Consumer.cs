@@ -1,6 +1,9 @@
 namespace PulseMQ;
 
-/// <summary>Reads the partitions that it is given, and keeps no offsets. Thread-safe.</summary>
+/// <summary>
+/// A consumer that reads the partitions you assign to it and does not commit offsets. It is
+/// thread-safe.
+/// </summary>
 public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposable
 {
     private readonly Cluster cluster;
@@ -16,14 +19,14 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
 
     private Fetcher Open => closed ? throw MqException.Closed("consumer") : fetcher;
 
-    /// <summary>Reads all partitions that the topic has now.</summary>
+    /// <summary>Assigns all current partitions of a topic to this consumer.</summary>
     public async Task AssignAsync(string topic, Position from, CancellationToken cancel = default)
     {
         var all = await new Admin(cluster).GetPartitionsAsync(topic, cancel).ConfigureAwait(false);
         await Task.WhenAll(all.Select(p => AssignAsync(p, from, cancel))).ConfigureAwait(false);
     }
 
-    /// <summary>Reads this partition too.</summary>
+    /// <summary>Adds a partition to the assignment.</summary>
     public async Task AssignAsync(
         Partition partition, Position from, CancellationToken cancel = default)
     {
@@ -34,7 +37,9 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>Goes on elsewhere; nothing that was read ahead is returned.</summary>
+    /// <summary>
+    /// Moves the read position of a partition and discards its prefetched messages.
+    /// </summary>
     public async Task SeekAsync(
         Partition partition, Position to, CancellationToken cancel = default)
     {
@@ -45,7 +50,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>Reads a partition no more.</summary>
+    /// <summary>Removes a partition from the assignment.</summary>
     public void Unassign(Partition partition)
     {
         lock (cluster.Loop.Gate)
@@ -54,7 +59,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>Returns nothing of a partition until it is resumed.</summary>
+    /// <summary>Stops returning messages from a partition until it is resumed.</summary>
     public void Pause(Partition partition)
     {
         lock (cluster.Loop.Gate)
@@ -63,7 +68,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>Goes on where the partition was paused.</summary>
+    /// <summary>Resumes reading a paused partition.</summary>
     public void Resume(Partition partition)
     {
         lock (cluster.Loop.Gate)
@@ -73,8 +78,9 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
     }
 
     /// <summary>
-    /// Waits for at least one record and returns up to max; none when the time has run out. After a
-    /// PartitionException the other partitions go on.
+    /// Waits for at least one message and returns up to <c>max</c>. The list is empty if the
+    /// timeout expires. After a <see cref="PartitionException"/>, the other partitions are still
+    /// being read.
     /// </summary>
     public async ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default)
@@ -87,7 +93,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         return records;
     }
 
-    /// <summary>Waits for one record after the other, until the consumer is closed.</summary>
+    /// <summary>Yields each message as it arrives, until the consumer is closed.</summary>
     public async IAsyncEnumerator<ConsumerRecord> GetAsyncEnumerator(
         CancellationToken cancellationToken = default)
     {
@@ -98,7 +104,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>Closes at once.</summary>
+    /// <summary>Closes the consumer immediately.</summary>
     public ValueTask DisposeAsync()
     {
         lock (cluster.Loop.Gate)

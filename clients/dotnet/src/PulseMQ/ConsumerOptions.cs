@@ -1,21 +1,31 @@
 namespace PulseMQ;
 
-/// <summary>How partitions are read.</summary>
+/// <summary>The settings for reading partitions.</summary>
 public record ConsumerOptions
 {
-    /// <summary>The bytes that one fetch asks for.</summary>
+    /// <summary>Gets the maximum size of one fetch, in bytes. The default is 1 MiB.</summary>
     public int FetchBytes { get; init; } = 1 << 20;
 
-    /// <summary>The bytes that are read ahead, of all partitions.</summary>
+    /// <summary>
+    /// Gets the maximum number of bytes to prefetch across all partitions. The default is 32 MiB.
+    /// </summary>
     public int BufferBytes { get; init; } = 32 << 20;
 
-    /// <summary>Where to go on when an offset is gone; null stops.</summary>
+    /// <summary>
+    /// Gets where to continue when an offset is out of range. Null stops the partition.
+    /// </summary>
     public Position? Reset { get; init; }
 
-    /// <summary>Whether to go on behind damaged records, instead of stopping.</summary>
+    /// <summary>
+    /// Gets whether to skip messages that are corrupt on the broker's disk instead of stopping the
+    /// partition.
+    /// </summary>
     public bool SkipDamaged { get; init; }
 
-    /// <summary>Lets the broker push records: better for many quiet partitions.</summary>
+    /// <summary>
+    /// Gets whether the broker pushes messages instead of waiting for fetches. Push is more
+    /// efficient for many low-traffic partitions.
+    /// </summary>
     public bool Push { get; init; }
 
     internal virtual void Validate()
@@ -24,56 +34,85 @@ public record ConsumerOptions
         Require.Positive(BufferBytes, nameof(BufferBytes));
         if (Reset is { Kind: null })
         {
-            throw new ArgumentException("Reset is an offset: take Earliest, Latest or a time.");
+            throw new ArgumentException("Reset must be Earliest, Latest or a time, not an offset.");
         }
     }
 }
 
 /// <summary>
-/// Hears of a member's partitions. No records are handed out meanwhile; if it throws, the
-/// membership ends.
+/// A callback for changes to a consumer's partitions. Polls return no messages while it runs. If it
+/// throws, the consumer leaves the group permanently.
 /// </summary>
 public delegate Task RebalanceCallback(GroupConsumer consumer, IReadOnlyList<Partition> partitions);
 
-/// <summary>The settings of a member of a stream group.</summary>
+/// <summary>The settings of a <see cref="GroupConsumer"/>.</summary>
 public sealed record GroupOptions : ConsumerOptions
 {
     /// <summary>
-    /// The defaults; a group goes on at the earliest record if its offset is gone.
+    /// Creates the default settings. An out-of-range offset resets to the earliest message.
     /// </summary>
     public GroupOptions() => Reset = Position.Earliest;
 
-    /// <summary>Also reads the topics whose whole name matches this, in RE2's syntax.</summary>
+    /// <summary>
+    /// Gets an RE2 regular expression. Topics whose whole name matches it are also read.
+    /// </summary>
     public string Pattern { get; init; } = "";
 
-    /// <summary>Makes the member static: restarted in time, it keeps its partitions.</summary>
+    /// <summary>
+    /// Gets the instance ID for static membership. A consumer that restarts within the session
+    /// timeout keeps its partitions.
+    /// </summary>
     public string InstanceId { get; init; } = "";
 
-    /// <summary>Where to begin when the group has committed nothing.</summary>
+    /// <summary>
+    /// Gets where to start when the group has no committed offset. The default is the earliest
+    /// message.
+    /// </summary>
     public Position Start { get; init; } = Position.Earliest;
 
-    /// <summary>The silence after which the member is removed.</summary>
+    /// <summary>
+    /// Gets how long the broker waits for a heartbeat before it removes the consumer from the
+    /// group. The default is 30 seconds.
+    /// </summary>
     public TimeSpan SessionTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>The time in which the member gives partitions up.</summary>
+    /// <summary>
+    /// Gets how long the consumer has to hand over its partitions in a rebalance. The default is 1
+    /// minute.
+    /// </summary>
     public TimeSpan RebalanceTimeout { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>The member leaves when it neither polls, marks nor commits for so long.</summary>
+    /// <summary>
+    /// Gets how long the consumer can go without polling, marking or committing before it leaves
+    /// the group. The default is 5 minutes.
+    /// </summary>
     public TimeSpan PollInterval { get; init; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>The time between commits in the background.</summary>
+    /// <summary>Gets the interval between background commits. The default is 1 second.</summary>
     public TimeSpan CommitInterval { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>Whether asking for the next record marks the last one as processed.</summary>
+    /// <summary>
+    /// Gets whether requesting the next message marks the previous one as processed. The default is
+    /// true.
+    /// </summary>
     public bool AutoMark { get; init; } = true;
 
-    /// <summary>Nothing of these has been returned yet: the moment to seek or pause.</summary>
+    /// <summary>
+    /// Gets the callback for newly assigned partitions. It runs before any of their messages are
+    /// returned, so it is the place to seek or pause.
+    /// </summary>
     public RebalanceCallback? OnAssigned { get; init; }
 
-    /// <summary>These go to another member. What is marked by its end is committed first.</summary>
+    /// <summary>
+    /// Gets the callback for partitions that are about to move to another consumer. Messages marked
+    /// as processed by the time it finishes are committed first.
+    /// </summary>
     public RebalanceCallback? OnRevoked { get; init; }
 
-    /// <summary>These may be another member's already; nothing more is committed.</summary>
+    /// <summary>
+    /// Gets the callback for partitions that may already belong to another consumer. No more
+    /// offsets are committed for them.
+    /// </summary>
     public RebalanceCallback? OnLost { get; init; }
 
     internal override void Validate()
@@ -85,28 +124,40 @@ public sealed record GroupOptions : ConsumerOptions
     }
 }
 
-/// <summary>The settings of a member of a queue group.</summary>
+/// <summary>The settings of a <see cref="QueueConsumer"/>.</summary>
 public sealed record QueueOptions
 {
-    /// <summary>Also the topics whose whole name matches this, in RE2's syntax.</summary>
+    /// <summary>
+    /// Gets an RE2 regular expression. Topics whose whole name matches it are also read.
+    /// </summary>
     public string Pattern { get; init; } = "";
 
-    /// <summary>Where a new group begins.</summary>
+    /// <summary>Gets where a new group starts. The default is the earliest message.</summary>
     public Position Start { get; init; } = Position.Earliest;
 
-    /// <summary>How many messages are worked on at a time.</summary>
+    /// <summary>Gets how many jobs the worker processes at a time. The default is 1.</summary>
     public int Concurrency { get; init; } = 1;
 
-    /// <summary>How many a broker leases before any is settled; null follows the pace.</summary>
+    /// <summary>
+    /// Gets the maximum number of unacknowledged jobs from each broker. By default, the limit
+    /// adapts to the worker's speed.
+    /// </summary>
     public int? Prefetch { get; init; }
 
-    /// <summary>The silence after which the member is removed.</summary>
+    /// <summary>
+    /// Gets how long the broker waits for a heartbeat before it removes the consumer from the
+    /// group. The default is 30 seconds.
+    /// </summary>
     public TimeSpan SessionTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long a lease lasts; null takes the topic's setting.</summary>
+    /// <summary>
+    /// Gets the lease duration. The default is the topic's <c>queue.ack.timeout.ms</c>.
+    /// </summary>
     public TimeSpan? AckTimeout { get; init; }
 
-    /// <summary>For how long the lease of a message is extended.</summary>
+    /// <summary>
+    /// Gets how long the client keeps extending the lease of a running job. The default is 1 hour.
+    /// </summary>
     public TimeSpan HandleTimeout { get; init; } = TimeSpan.FromHours(1);
 
     internal void Validate()

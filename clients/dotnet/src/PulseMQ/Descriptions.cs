@@ -1,13 +1,18 @@
 namespace PulseMQ;
 
-/// <summary>A topic to create. Zero partitions or replicas take the broker's default.</summary>
+/// <summary>
+/// The definition of a new topic. A partition or replica count of 0 selects the broker's default.
+/// </summary>
 public sealed record NewTopic(string Name, int Partitions = 0, ushort Replicas = 0)
 {
-    /// <summary>Those of docs/protocol/topic-settings.md that differ from the defaults.</summary>
+    /// <summary>
+    /// Gets the settings that override the defaults. They are listed in
+    /// docs/protocol/topic-settings.md.
+    /// </summary>
     public Dictionary<string, string> Settings { get; init; } = [];
 }
 
-/// <summary>A topic, with the settings that are in force.</summary>
+/// <summary>A topic and its effective settings.</summary>
 public sealed record TopicInfo(
     string Name,
     Guid Id,
@@ -15,14 +20,17 @@ public sealed record TopicInfo(
     int Replicas,
     IReadOnlyDictionary<string, string> Settings);
 
-/// <summary>A cluster, with the addresses of its brokers by their ids.</summary>
+/// <summary>A cluster's ID and its broker addresses, keyed by node ID.</summary>
 public sealed record ClusterInfo(string Id, IReadOnlyDictionary<uint, string> Brokers);
 
-/// <summary>A group and its members.</summary>
+/// <summary>The kind, state and consumers of a group.</summary>
 public sealed record GroupInfo(
     GroupKind Kind, GroupState State, IReadOnlyList<GroupMemberInfo> Members);
 
-/// <summary>A member and its partitions. The instance id is empty unless it is static.</summary>
+/// <summary>
+/// A consumer and its assigned partitions. The instance ID is empty unless the consumer uses static
+/// membership.
+/// </summary>
 public sealed record GroupMemberInfo(
     string Id,
     string InstanceId,
@@ -30,13 +38,14 @@ public sealed record GroupMemberInfo(
     string Host,
     IReadOnlyList<Partition> Partitions);
 
-/// <summary>
-/// How far a group has come in a partition, and how many records are behind that.
-/// </summary>
+/// <summary>A group's committed offset and lag in a partition.</summary>
 public sealed record GroupOffset(Partition Partition, long Committed, long Lag);
 
 /// <summary>
-/// The records of a partition that a queue group has not settled, by their state.
+/// A queue group's job counts in one partition: ready (<c>Available</c>), in flight
+/// (<c>Leased</c>), waiting for a retry (<c>Delayed</c>), being dead-lettered (<c>Dying</c>),
+/// permanently failed (<c>Dead</c>) and waiting for an earlier job with the same key
+/// (<c>KeyWaiting</c>). <c>Hold</c> reports what is blocking delivery.
 /// </summary>
 public sealed record QueueInfo(
     Partition Partition,
@@ -49,19 +58,20 @@ public sealed record QueueInfo(
     QueueHold Hold);
 
 /// <summary>
-/// When a recurring schedule delivers, once in the whole cluster. The cron expression has five
-/// fields, or six with seconds first; the zone is an IANA name, or empty for UTC.
+/// A cron schedule. Each occurrence sends one message in the whole cluster. The expression has five
+/// fields, or six with seconds first. The time zone is an IANA name, or empty for UTC.
 /// </summary>
 public sealed record Schedule(
     string Name, string Cron, string TimeZone = "", CatchUp CatchUp = CatchUp.Latest);
 
-/// <summary>A record that is not due yet. Without a partition its key decides.</summary>
+/// <summary>A message that is not due yet. If the partition is null, the key selects it.</summary>
 public sealed record WaitingRecord(
     DateTimeOffset Due, int? Partition, byte[]? Key, byte[] Value, IReadOnlyList<Header> Headers);
 
 /// <summary>
-/// One page of what waits for a topic. Waiting counts all records, for a while cancelled ones too.
-/// The cursor names the next page and is null on the last; the first has the schedules.
+/// One page of a topic's delayed messages. <c>Waiting</c> is the total count, which may include
+/// recently canceled messages. <c>Cursor</c> selects the next page and is null on the last one.
+/// Only the first page includes the cron schedules.
 /// </summary>
 public sealed record Scheduled(
     long Waiting,

@@ -3,11 +3,15 @@ using System.Diagnostics;
 namespace PulseMQ;
 
 /// <summary>
-/// A member of a stream group: each partition is read by one member, in order, at least once. A
-/// record counts as processed when the next one is asked for, and is committed in the background.
-/// One task reads; all else is thread-safe. Seeking or pausing a partition that the member does not
-/// have does nothing, since it may move at any moment.
+/// A consumer in a consumer group. Each partition is read by one consumer, in order, with
+/// at-least-once delivery.
 /// </summary>
+/// <remarks>
+/// A message counts as processed when you request the next one, and its offset is committed in the
+/// background. Only one task may read at a time; all other members are thread-safe. Seeking or
+/// pausing an unassigned partition does nothing, because a rebalance can move a partition at any
+/// time.
+/// </remarks>
 public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposable
 {
     private readonly Cluster cluster;
@@ -34,10 +38,10 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         cluster.Loop.Start(member.Run);
     }
 
-    /// <summary>The group's name.</summary>
+    /// <summary>Gets the group name.</summary>
     public string Group { get; }
 
-    /// <summary>The partitions that the member has now.</summary>
+    /// <summary>Gets the partitions currently assigned to this consumer.</summary>
     public IReadOnlyList<Partition> Assignment
     {
         get
@@ -50,8 +54,9 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
     }
 
     /// <summary>
-    /// Waits for at least one record and returns up to max; none when the time has run out. After a
-    /// PartitionException the other partitions go on; any other failure is final.
+    /// Waits for at least one message and returns up to <c>max</c>. The list is empty if the
+    /// timeout expires. After a <see cref="PartitionException"/>, the other partitions are still
+    /// being read. Any other <see cref="MqException"/> is permanent.
     /// </summary>
     public async ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default)
@@ -64,8 +69,8 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
     }
 
     /// <summary>
-    /// Waits for one record after the other, until the consumer is closed. The record that the loop
-    /// is left with comes again, unless it was marked or committed.
+    /// Yields each message as it arrives, until the consumer is closed. If the loop exits early,
+    /// its last message is redelivered unless it was marked or committed.
     /// </summary>
     public async IAsyncEnumerator<ConsumerRecord> GetAsyncEnumerator(
         CancellationToken cancellationToken = default)
@@ -91,7 +96,7 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
     }
 
     /// <summary>
-    /// The loop, with each record in an activity of the trace that it was sent in.
+    /// Calls the handler for each message, inside an activity that continues the sender's trace.
     /// </summary>
     public async Task HandleAsync(
         Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel = default)
@@ -103,7 +108,10 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         }
     }
 
-    /// <summary>Lets the next commit include this record, and all before it.</summary>
+    /// <summary>
+    /// Marks this message and all earlier ones in its partition as processed, so the next commit
+    /// includes them.
+    /// </summary>
     public void MarkProcessed(ConsumerRecord record)
     {
         lock (cluster.Loop.Gate)
@@ -112,7 +120,7 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         }
     }
 
-    /// <summary>Commits every record that has been returned.</summary>
+    /// <summary>Commits every message returned so far.</summary>
     public async Task CommitAsync(CancellationToken cancel = default)
     {
         bool owned;
@@ -124,15 +132,17 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         await CommitMarkedAsync(cancel).ConfigureAwait(false);
         if (!owned)
         {
-            throw new MqException(Code.StaleEpoch, "the last records have gone to another member");
+            throw new MqException(Code.StaleEpoch, "a partition was reassigned to another consumer");
         }
     }
 
-    /// <summary>Commits what counts as processed.</summary>
+    /// <summary>Commits only the messages marked as processed.</summary>
     public Task CommitMarkedAsync(CancellationToken cancel = default) =>
         cluster.Loop.Run(() => offsets.Commit(), cancel);
 
-    /// <summary>Goes on elsewhere. What is committed does not go back.</summary>
+    /// <summary>
+    /// Moves the read position of a partition. The committed offset never moves backward.
+    /// </summary>
     public async Task SeekAsync(
         Partition partition, Position to, CancellationToken cancel = default)
     {
@@ -143,25 +153,29 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         }
     }
 
-    /// <summary>Returns nothing of a partition until it is resumed or assigned anew.</summary>
+    /// <summary>
+    /// Stops returning messages from a partition until it is resumed or reassigned.
+    /// </summary>
     public void Pause(Partition partition) => SetPaused(partition, true);
 
-    /// <summary>Goes on where the partition was paused.</summary>
+    /// <summary>Resumes reading a paused partition.</summary>
     public void Resume(Partition partition) => SetPaused(partition, false);
 
     /// <summary>
-    /// Waits for the record that a loop has at hand, commits and leaves; fails if that commit did.
-    /// Do not await it within the loop.
+    /// Waits for the loop to finish its current message, then commits and leaves the group. It
+    /// throws if the commit fails. Do not await it from inside the loop.
     /// </summary>
     public async Task CloseAsync(TimeSpan timeout)
     {
         if (await Close(timeout).ConfigureAwait(false) is { } failure)
         {
-            throw new MqException($"closing a member of group '{Group}'", failure);
+            throw new MqException($"the final commit failed for group '{Group}'", failure);
         }
     }
 
-    /// <summary>Closes within 30 seconds; a commit that fails is only a warning.</summary>
+    /// <summary>
+    /// Closes the consumer, waiting up to 30 seconds. A failed commit is only logged as a warning.
+    /// </summary>
     public ValueTask DisposeAsync() => new(Close(Deadline.CloseTimeout));
 
     private Task<MqException?> Close(TimeSpan timeout) =>

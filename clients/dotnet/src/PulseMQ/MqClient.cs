@@ -1,13 +1,15 @@
 namespace PulseMQ;
 
-/// <summary>The connections to one cluster. Thread-safe; an application needs one.</summary>
+/// <summary>
+/// A client for one PulseMQ cluster. It is thread-safe, so an application needs only one.
+/// </summary>
 public sealed class MqClient : IAsyncDisposable
 {
     private readonly Cluster cluster;
 
     /// <summary>
-    /// Makes a client that connects when it is first used, to mq://host:port,host:port, or to
-    /// mqs:// with TLS.
+    /// Creates a client that connects on first use. The address is <c>mq://host:port,host:port</c>,
+    /// or <c>mqs://</c> for TLS.
     /// </summary>
     public MqClient(string brokers, ClientOptions? options = null)
     {
@@ -18,10 +20,13 @@ public sealed class MqClient : IAsyncDisposable
         Admin = new Admin(cluster);
     }
 
-    /// <summary>Topics and groups.</summary>
+    /// <summary>Gets the admin API for topics and groups.</summary>
     public Admin Admin { get; }
 
-    /// <summary>Makes a client and tries each address once; fails with the reasons.</summary>
+    /// <summary>
+    /// Creates a client and connects it, trying each address once. It throws an
+    /// <see cref="MqException"/> if no broker is reachable or authentication fails.
+    /// </summary>
     public static async Task<MqClient> ConnectAsync(
         string brokers, ClientOptions? options = null, CancellationToken cancel = default)
     {
@@ -38,30 +43,31 @@ public sealed class MqClient : IAsyncDisposable
         }
     }
 
-    /// <summary>Makes a producer, for any topics.</summary>
+    /// <summary>Creates a producer that can send to any topic.</summary>
     public Producer CreateProducer(ProducerOptions? options = null) =>
         new(cluster, options ?? new());
 
-    /// <summary>Makes a consumer whose partitions the application assigns.</summary>
+    /// <summary>Creates a consumer whose partitions the application assigns.</summary>
     public Consumer CreateConsumer(ConsumerOptions? options = null) =>
         new(cluster, options ?? new());
 
-    /// <summary>Makes a member of a stream group, which joins in the background.</summary>
+    /// <summary>Creates a consumer that joins a consumer group in the background.</summary>
     public GroupConsumer CreateGroupConsumer(
         string group, IEnumerable<string> topics, GroupOptions? options = null) =>
         new(cluster, group, [.. topics], options ?? new());
 
-    /// <summary>Makes a member of a queue group, which joins in the background.</summary>
+    /// <summary>Creates a worker that joins a queue group in the background.</summary>
     public QueueConsumer CreateQueueConsumer(
         string group, IEnumerable<string> topics, QueueOptions? options = null) =>
         new(cluster, group, [.. topics], options ?? new());
 
     /// <summary>
-    /// Closes producers and consumers, without waiting for handlers, and then the connections.
+    /// Closes the client's producers and consumers, and then its connections. It does not wait for
+    /// running handlers; close a consumer first if you need that.
     /// </summary>
     public Task CloseAsync(TimeSpan timeout) =>
         cluster.Loop.Run(() => cluster.Close(Deadline.After(timeout)));
 
-    /// <summary>Closes within 30 seconds.</summary>
+    /// <summary>Closes the client, waiting up to 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
 }

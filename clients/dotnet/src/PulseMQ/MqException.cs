@@ -1,38 +1,49 @@
 namespace PulseMQ;
 
-/// <summary>What went wrong.</summary>
+/// <summary>The category of an error.</summary>
 public enum ErrorKind
 {
-    /// <summary>A broker refused, or would: the exception's code says why.</summary>
+    /// <summary>
+    /// The broker rejected the request, or the client knows that it would. The error code gives the
+    /// reason.
+    /// </summary>
     Refused,
 
-    /// <summary>No broker could be reached, or the connection ended before the answer.</summary>
+    /// <summary>
+    /// No broker was reachable, or the connection was lost before the response arrived.
+    /// </summary>
     Connection,
 
-    /// <summary>The TLS handshake failed, or the broker did not prove who it is.</summary>
+    /// <summary>The TLS handshake failed, or the broker's identity could not be verified.</summary>
     Security,
 
-    /// <summary>The time ran out; the inner exception is the last failure, if any.</summary>
+    /// <summary>
+    /// The operation timed out. The inner exception is the last error, if there was one.
+    /// </summary>
     Timeout,
 
-    /// <summary>The producer's buffer had no room for the whole delivery timeout.</summary>
+    /// <summary>The producer's buffer stayed full for the whole delivery timeout.</summary>
     BufferFull,
 
     /// <summary>The client, producer or consumer is closed.</summary>
     Closed,
 
-    /// <summary>A callback of the application threw the inner exception.</summary>
+    /// <summary>An application callback threw the inner exception.</summary>
     Callback,
 }
 
 /// <summary>
-/// The root of all that the client throws, but for wrong arguments and cancellation.
+/// The base class of the client's exceptions. Invalid arguments, API misuse and cancellation throw
+/// the standard .NET exceptions instead.
 /// </summary>
 public class MqException : Exception
 {
     internal MqException(ErrorKind kind, string message, Exception? cause = null)
-        : base(cause is null ? message : $"{message}: {cause.Message}", cause)
-        {
+        : this(kind, message, Describe(message, cause), cause) { }
+
+    private MqException(ErrorKind kind, string message, string fullMessage, Exception? cause)
+        : base(fullMessage, cause)
+    {
         Kind = kind;
         Details = new Failure { Code = Code.None, Text = message };
     }
@@ -46,28 +57,34 @@ public class MqException : Exception
     }
 
     internal MqException(string context, MqException failure)
-        : base($"{context}: {failure.Message}", failure.InnerException)
+        : base(Describe(context, failure), failure.InnerException)
         {
         Kind = failure.Kind;
         Details = failure.Details;
     }
 
-    /// <summary>What went wrong.</summary>
+    /// <summary>Gets the category of this error.</summary>
     public ErrorKind Kind { get; }
 
-    /// <summary>The refusal as the broker sent it: text, limits, offsets.</summary>
+    /// <summary>Gets the broker's full error response, including any limits and offsets.</summary>
     public Failure Details { get; }
 
-    /// <summary>The refusal's code; None for other kinds.</summary>
+    /// <summary>
+    /// Gets the broker's error code, or <c>None</c> if the kind is not <c>Refused</c>.
+    /// </summary>
     public Code Code => Details.Code;
 
-    /// <summary>Whether the same call may succeed later.</summary>
+    /// <summary>Gets whether retrying the same call may succeed.</summary>
     public bool Retriable =>
         Kind is ErrorKind.Connection or ErrorKind.Timeout or ErrorKind.BufferFull
             || Tables.Retriable(Code);
 
     internal static MqException Closed(string what) =>
         new(ErrorKind.Closed, $"the {what} is closed");
+
+    /// <summary>Creates a connection error whose message already describes its cause.</summary>
+    internal static MqException Unreachable(string message, Exception cause) =>
+        new(ErrorKind.Connection, message, message, cause);
 
     internal static void ThrowIfSet(Failure? error)
     {
@@ -76,42 +93,54 @@ public class MqException : Exception
             throw new MqException(error);
         }
     }
+
+    /// <summary>Puts the innermost of the client's own errors first.</summary>
+    private static string Describe(string message, Exception? cause) => cause switch
+    {
+        null => message,
+        MqException => $"{cause.Message}; {message}",
+        _ => $"{message}: {cause.Message}",
+    };
 }
 
-/// <summary>A record was not acknowledged.</summary>
+/// <summary>An exception that reports that the broker did not acknowledge a message.</summary>
 public sealed class SendException : MqException
 {
     internal SendException(string to, MqException failure, int attempts = 0, bool unsure = false)
-        : base($"a record for {to} {State(unsure)} (sent {attempts} times)", failure)
+        : base($"the message for {to} {State(unsure)} (attempts: {attempts})", failure)
         {
         Attempts = attempts;
         MaybeStored = unsure;
     }
 
-    /// <summary>How often it was sent.</summary>
+    /// <summary>Gets how many times the message was sent.</summary>
     public int Attempts { get; }
 
     /// <summary>
-    /// Whether an attempt may have stored it, so that sending it anew could store it twice.
+    /// Gets whether the message may have been stored. If so, sending it again can create a
+    /// duplicate.
     /// </summary>
     public bool MaybeStored { get; }
 
-    private static string State(bool unsure) => unsure ? "may be stored" : "is not stored";
+    private static string State(bool unsure) => unsure ? "may have been stored" : "was not stored";
 }
 
-/// <summary>Something has happened to one partition. The consumer is intact: read on.</summary>
+/// <summary>An error in one partition. The consumer is still usable, so keep polling.</summary>
 public sealed class PartitionException : MqException
 {
     internal PartitionException(Partition partition, MqException failure, bool stopped)
-        : base(partition + (stopped ? " is not read any more" : " is read on"), failure)
+        : base((stopped ? "stopped reading " : "continuing to read ") + partition, failure)
         {
         Partition = partition;
         Stopped = stopped;
     }
 
-    /// <summary>Which one.</summary>
+    /// <summary>Gets the affected partition.</summary>
     public Partition Partition { get; }
 
-    /// <summary>Whether reading it has stopped until a seek; else it goes on elsewhere.</summary>
+    /// <summary>
+    /// Gets whether the partition is stopped until the next seek. If false, reading continues at
+    /// another offset.
+    /// </summary>
     public bool Stopped { get; }
 }

@@ -1,14 +1,14 @@
 namespace PulseMQ;
 
-/// <summary>A place in a partition.</summary>
+/// <summary>A position in a partition.</summary>
 public sealed record Position
 {
     private Position(OffsetKind? kind, long value) => (Kind, Value) = (kind, value);
 
-    /// <summary>The first record that is still kept.</summary>
+    /// <summary>Gets the position of the oldest retained message.</summary>
     public static Position Earliest { get; } = new(OffsetKind.Earliest, 0);
 
-    /// <summary>Where the next record will be.</summary>
+    /// <summary>Gets the end of the partition, where the next message will be written.</summary>
     public static Position Latest { get; } = new(OffsetKind.Latest, 0);
 
     /// <summary>How it is looked up; null for an offset.</summary>
@@ -16,11 +16,14 @@ public sealed record Position
 
     internal long Value { get; }
 
-    /// <summary>The record with this offset.</summary>
+    /// <summary>Returns the position of the message at this offset.</summary>
     public static Position At(long offset) =>
         new(null, Require.Within(offset, 0, long.MaxValue, nameof(offset)));
 
-    /// <summary>The first record at or after this time; the end if there is none.</summary>
+    /// <summary>
+    /// Returns the position of the first message at or after this time, or the end of the partition
+    /// if there is none.
+    /// </summary>
     public static Position At(DateTimeOffset time) =>
         new(OffsetKind.Timestamp, time.ToUnixTimeMilliseconds());
 }

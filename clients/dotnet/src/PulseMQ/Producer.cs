@@ -4,8 +4,10 @@ using System.Text;
 namespace PulseMQ;
 
 /// <summary>
-/// Sends records. Those of a partition are stored in the order of the calls, and each once. Results
-/// fail with a SendException. Thread-safe; arrays may be reused as soon as a call returns.
+/// A producer that sends messages to topics. It is thread-safe. Within a partition, messages are
+/// stored in send order and without duplicates, even when the producer retries. A failed send
+/// throws <see cref="SendException"/>. You can reuse the key and value arrays as soon as a call
+/// returns.
 /// </summary>
 public sealed class Producer : IAsyncDisposable
 {
@@ -21,7 +23,7 @@ public sealed class Producer : IAsyncDisposable
         cluster.Loop.Start(buffer.Expire);
     }
 
-    /// <summary>Sends text, and waits until it is stored.</summary>
+    /// <summary>Sends a UTF-8 string and waits until it is stored.</summary>
     public Task<SendResult> SendAsync(
         string topic, string value, string? key = null, CancellationToken cancel = default)
     {
@@ -30,8 +32,8 @@ public sealed class Producer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Sends a record, and waits until it is stored. Cancelling does not call back a record that is
-    /// in the buffer.
+    /// Sends a message and waits until it is stored. Canceling does not recall a message that is
+    /// already buffered.
     /// </summary>
     public async Task<SendResult> SendAsync(
         ProducerRecord record, CancellationToken cancel = default)
@@ -40,7 +42,9 @@ public sealed class Producer : IAsyncDisposable
         return await result.WaitAsync(cancel).ConfigureAwait(false);
     }
 
-    /// <summary>Waits only for room in the buffer, and gives the result to come.</summary>
+    /// <summary>
+    /// Buffers a message, waiting only if the buffer is full, and returns a task for its result.
+    /// </summary>
     public async ValueTask<Task<SendResult>> SubmitAsync(
         ProducerRecord record, CancellationToken cancel = default)
     {
@@ -58,7 +62,9 @@ public sealed class Producer : IAsyncDisposable
         return pending.Task;
     }
 
-    /// <summary>Never waits: false if the buffer is full.</summary>
+    /// <summary>
+    /// Buffers a message without waiting. It returns false if the buffer is full.
+    /// </summary>
     public bool TrySend(ProducerRecord record, [NotNullWhen(true)] out Task<SendResult>? result)
     {
         var pending = Prepare(record);
@@ -71,16 +77,19 @@ public sealed class Producer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits until every record that was sent before has its result, good or bad.
+    /// Waits until every message sent so far has succeeded or failed. It does not report failures.
     /// </summary>
     public Task FlushAsync(CancellationToken cancel = default) =>
         cluster.Loop.Run(buffer.Flush, cancel);
 
-    /// <summary>Takes no more records, sends those that wait, and fails what is late.</summary>
+    /// <summary>
+    /// Stops accepting messages and sends the buffered ones. Messages that are still unacknowledged
+    /// after the timeout fail.
+    /// </summary>
     public Task CloseAsync(TimeSpan timeout) =>
         cluster.Loop.Run(() => buffer.Close(Deadline.After(timeout)));
 
-    /// <summary>Closes within 30 seconds.</summary>
+    /// <summary>Closes the producer, waiting up to 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
 
     private PendingRecord Prepare(ProducerRecord record)
@@ -91,7 +100,7 @@ public sealed class Producer : IAsyncDisposable
             && buffer.Options.Partitioner != Murmur2.Partition)
         {
             throw new ArgumentException(
-                "The broker places scheduled records without your Partitioner: set Partition.");
+                "A delayed message cannot use a custom Partitioner: set Partition.");
         }
 
         var activity = Telemetry.Sending(ref record);

@@ -1,50 +1,62 @@
 namespace PulseMQ;
 
-/// <summary>The codecs of a batch.</summary>
+/// <summary>The compression codec of a batch.</summary>
 public enum Compression
 {
-    /// <summary>None.</summary>
+    /// <summary>No compression.</summary>
     None,
 
-    /// <summary>Gzip.</summary>
+    /// <summary>Gzip compression.</summary>
     Gzip,
 
-    /// <summary>Snappy.</summary>
+    /// <summary>Snappy compression.</summary>
     Snappy,
 
-    /// <summary>LZ4.</summary>
+    /// <summary>LZ4 compression.</summary>
     Lz4,
 
-    /// <summary>Zstandard, which this client reads and does not write.</summary>
+    /// <summary>Zstandard compression. This client can read it but cannot write it.</summary>
     Zstd,
 }
 
-/// <summary>The settings of a producer.</summary>
+/// <summary>The settings of a <see cref="Producer"/>.</summary>
 public sealed record ProducerOptions
 {
-    /// <summary>The codec of batches.</summary>
+    /// <summary>Gets the compression codec for batches. The default is no compression.</summary>
     public Compression Compression { get; init; }
 
-    /// <summary>How long a record waits for others while a batch is unanswered.</summary>
+    /// <summary>
+    /// Gets how long a message can wait for its batch to fill while another batch is in flight. The
+    /// default is 1 ms.
+    /// </summary>
     public TimeSpan Linger { get; init; } = TimeSpan.FromMilliseconds(1);
 
-    /// <summary>The size of a batch before compression. A larger record goes alone.</summary>
+    /// <summary>
+    /// Gets the maximum batch size in bytes, before compression. A larger message is sent in its
+    /// own batch. The default is 256 KiB.
+    /// </summary>
     public int BatchBytes { get; init; } = 256 << 10;
 
-    /// <summary>The records of a batch.</summary>
+    /// <summary>Gets the maximum number of messages in a batch. The default is 8,192.</summary>
     public int BatchRecords { get; init; } = 8192;
 
-    /// <summary>The bytes that may be without a result.</summary>
+    /// <summary>
+    /// Gets the maximum size of all unacknowledged messages, in bytes. The default is 64 MiB.
+    /// </summary>
     public int BufferBytes { get; init; } = 64 << 20;
 
-    /// <summary>The records that may be without a result.</summary>
+    /// <summary>
+    /// Gets the maximum number of unacknowledged messages. The default is 1,048,576.
+    /// </summary>
     public int BufferRecords { get; init; } = 1 << 20;
 
-    /// <summary>The time from the sending until a record has its result.</summary>
+    /// <summary>
+    /// Gets how long a send can take, including retries. The default is 30 seconds.
+    /// </summary>
     public TimeSpan DeliveryTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Gives the partition for a key and a count of partitions. It must not block.
+    /// Gets the function that maps a key and a partition count to a partition. It must not block.
     /// </summary>
     public Func<byte[], int, int> Partitioner { get; init; } = Murmur2.Partition;
 
@@ -53,7 +65,7 @@ public sealed record ProducerOptions
         if (Compression is < Compression.None or >= Compression.Zstd)
         {
             throw new NotSupportedException(
-                $"{Compression} is not written: take Gzip, Snappy or Lz4.");
+                $"This client cannot compress with {Compression}: use Gzip, Snappy or Lz4.");
         }
 
         Require.Within(Linger, TimeSpan.Zero, TimeSpan.FromHours(1), nameof(Linger));

@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace PulseMQ;
 
 /// <summary>
-/// A member of a queue group: each record is leased to one member and settled on its own, at least
-/// once and in no order. Any number of tasks may read it.
+/// A worker in a queue group. Each job is leased to one worker and acknowledged individually.
+/// Delivery is at least once, and unordered by default. Any number of tasks can read from it.
 /// </summary>
 public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposable
 {
@@ -21,12 +21,13 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
         member = new(cluster, join, options);
     }
 
-    /// <summary>The group's name.</summary>
+    /// <summary>Gets the group name.</summary>
     public string Group { get; }
 
     /// <summary>
-    /// Waits for at least one message and returns up to max; none when the time has run out. The
-    /// caller settles each. After a PartitionException the other partitions go on.
+    /// Waits for at least one job and returns up to <c>max</c>. The list is empty if the timeout
+    /// expires. The caller must ack, nack, reject or release each job. After a
+    /// <see cref="PartitionException"/>, the other partitions are still being read.
     /// </summary>
     public async ValueTask<IReadOnlyList<QueueMessage>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default)
@@ -39,8 +40,8 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
     }
 
     /// <summary>
-    /// Waits for one message after the other, until the consumer is closed. One that is not settled
-    /// is acknowledged when the loop goes on, and comes again if the loop is left.
+    /// Yields each job as it arrives, until the consumer is closed. Unless you choose another
+    /// outcome, a job is acked when the loop continues and nacked when the loop exits early.
     /// </summary>
     public async IAsyncEnumerator<QueueMessage> GetAsyncEnumerator(
         CancellationToken cancellationToken = default)
@@ -55,15 +56,16 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
             }
             finally
             {
-                _ = message.NackAsync(reason: "the loop was left");
+                _ = message.NackAsync(reason: "the worker's loop exited before the job finished");
             }
         }
     }
 
     /// <summary>
-    /// Handles as many messages at a time as the concurrency says, until the consumer is closed.
-    /// One that the handler has not settled is acknowledged if it returns, and comes again if it
-    /// throws.
+    /// Runs up to <c>Concurrency</c> handlers at a time until the consumer is closed. A job is
+    /// acked when the handler returns and nacked when it throws, unless the handler already chose
+    /// an outcome. A canceled handler uses up an attempt, so close the consumer for a graceful
+    /// shutdown.
     /// </summary>
     public Task HandleAsync(
         Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default)
@@ -82,19 +84,19 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
         });
     }
 
-    /// <summary>Leases nothing more, and gives back what was not begun.</summary>
+    /// <summary>Stops leasing jobs and releases the prefetched ones.</summary>
     public void Pause() => member.Pause(true);
 
-    /// <summary>Leases again.</summary>
+    /// <summary>Resumes leasing jobs.</summary>
     public void Resume() => member.Pause(false);
 
     /// <summary>
-    /// Gives back what was not begun, waits until the rest is settled, and leaves.
+    /// Releases the prefetched jobs, waits for the running ones, and leaves the group.
     /// </summary>
     public Task CloseAsync(TimeSpan timeout) =>
         cluster.Loop.Run(() => member.Close(Deadline.After(timeout), true));
 
-    /// <summary>Closes within 30 seconds.</summary>
+    /// <summary>Closes the consumer, waiting up to 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
 
     private async Task Process(QueueMessage message, Func<Task> handler)

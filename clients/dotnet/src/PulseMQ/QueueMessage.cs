@@ -1,10 +1,13 @@
 namespace PulseMQ;
 
 /// <summary>
-/// A record that is leased to this member. The lease is extended until it is settled; the first
-/// outcome counts. Tasks end when the outcome is on the broker's disk, and fail with LeaseLost if
-/// the message has gone to somebody else. They need not be awaited.
+/// A job leased to this worker. The client extends the lease until you ack, nack, reject or release
+/// the job, and only the first of these calls counts.
 /// </summary>
+/// <remarks>
+/// The returned task completes when the outcome is on the broker's disk, and awaiting it is
+/// optional. It fails with <c>LeaseLost</c> if the job has gone to another worker.
+/// </remarks>
 public sealed class QueueMessage
 {
     private readonly Inbox inbox;
@@ -15,13 +18,13 @@ public sealed class QueueMessage
         (Attempt, IsLastAttempt) = ((int)range.Attempt, range.Last);
     }
 
-    /// <summary>Its place, key, value and headers.</summary>
+    /// <summary>Gets the underlying message, with its offset, key, value and headers.</summary>
     public ConsumerRecord Record { get; }
 
-    /// <summary>How often it has been delivered, with this time; the broker counts.</summary>
+    /// <summary>Gets the attempt number, starting at 1. The broker keeps the count.</summary>
     public int Attempt { get; }
 
-    /// <summary>Whether it is dead if this delivery fails.</summary>
+    /// <summary>Gets whether the job fails permanently if this attempt fails.</summary>
     public bool IsLastAttempt { get; }
 
     internal Settler Settler { get; }
@@ -30,12 +33,12 @@ public sealed class QueueMessage
     internal Deadline HandleBy { get; set; }
     internal Task? Outcome { get; set; }
 
-    /// <summary>It is done.</summary>
+    /// <summary>Acknowledges the job as done.</summary>
     public Task AckAsync() => inbox.Settle(this, Settlement.Ack);
 
     /// <summary>
-    /// It comes again after a delay of up to 7 days, by default the topic's back-off; or is dead if
-    /// its attempts are used up.
+    /// Retries the job after a delay of up to 7 days, or dead-letters it if no attempts are left. A
+    /// zero delay selects the topic's backoff.
     /// </summary>
     public Task NackAsync(TimeSpan delay = default, string reason = "")
     {
@@ -43,13 +46,13 @@ public sealed class QueueMessage
         return inbox.Settle(this, Settlement.Nack, delay, reason);
     }
 
-    /// <summary>It is dead, whatever attempts are left.</summary>
+    /// <summary>Dead-letters the job immediately, even if it has attempts left.</summary>
     public Task RejectAsync(string reason) => inbox.Settle(this, Settlement.Reject, reason: reason);
 
-    /// <summary>It is available at once, and this delivery does not count.</summary>
+    /// <summary>Returns the job to the queue immediately, without counting this attempt.</summary>
     public Task ReleaseAsync() => inbox.Settle(this, Settlement.Release);
 
-    /// <summary>Its lease begins anew with this length, of 100 ms to 24 hours.</summary>
+    /// <summary>Restarts the lease with a new duration between 100 ms and 24 hours.</summary>
     public Task ExtendAsync(TimeSpan length) =>
         inbox.Extend(this, Require.Lease(length, nameof(length)));
 }

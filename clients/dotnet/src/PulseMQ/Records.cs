@@ -3,7 +3,7 @@ using System.Text;
 
 namespace PulseMQ;
 
-/// <summary>A partition of a topic.</summary>
+/// <summary>A topic name and partition number.</summary>
 public readonly record struct Partition(string Topic, int Number)
 {
     internal uint Index => (uint)Number;
@@ -12,47 +12,63 @@ public readonly record struct Partition(string Topic, int Number)
     public override string ToString() => $"{Topic}/{Number}";
 }
 
-/// <summary>A header of a record. Headers keep their order, and names may repeat.</summary>
+/// <summary>
+/// A message header. Headers keep their order, and a name can appear more than once.
+/// </summary>
 public readonly record struct Header(string Name, byte[]? Value)
 {
-    /// <summary>A header whose value is text in UTF-8.</summary>
+    /// <summary>Creates a header with a UTF-8 string value.</summary>
     public static Header Of(string name, string value) => new(name, Encoding.UTF8.GetBytes(value));
 }
 
-/// <summary>A record to send. In a compacted topic a null value deletes the key.</summary>
+/// <summary>
+/// A message to send. In a compacted topic, a null value is a tombstone that deletes the key.
+/// </summary>
 public sealed record ProducerRecord(string Topic, byte[]? Value)
 {
-    /// <summary>Records with one key go to one partition, in order.</summary>
+    /// <summary>
+    /// Gets the key. Messages with the same key go to the same partition, in order.
+    /// </summary>
     public byte[]? Key { get; init; }
 
-    /// <summary>The partition, whatever the key is.</summary>
+    /// <summary>Gets the destination partition, which overrides the key.</summary>
     public int? Partition { get; init; }
 
-    /// <summary>Unix milliseconds; the time of the sending by default.</summary>
+    /// <summary>Gets the timestamp in Unix milliseconds. The default is the send time.</summary>
     public long? Timestamp { get; init; }
 
-    /// <summary>Names that begin with mq- are refused; a dead letter's are left out.</summary>
+    /// <summary>
+    /// Gets the headers. The prefix <c>mq-</c> is reserved: headers that PulseMQ itself sets, such
+    /// as <c>mq-id</c> and <c>mq-delay</c>, are ignored, and other names with that prefix are
+    /// rejected.
+    /// </summary>
     public IReadOnlyList<Header> Headers { get; init; } = [];
 
     /// <summary>
-    /// Within the topic's dedup.window.ms only the first record with an id is stored. Without a key
-    /// it chooses the partition.
+    /// Gets the deduplication ID. The broker drops messages that repeat the ID within the topic's
+    /// <c>dedup.window.ms</c>. If there is no key, the ID selects the partition.
     /// </summary>
     public string? Id { get; init; }
 
-    /// <summary>Before which nobody gets it.</summary>
+    /// <summary>Gets the time before which the message is not delivered.</summary>
     public DateTimeOffset? DeliverAt { get; init; }
 
-    /// <summary>The same, from its arrival at the broker.</summary>
+    /// <summary>
+    /// Gets the delivery delay, counted from when the broker receives the message.
+    /// </summary>
     public TimeSpan Delay { get; init; }
 
-    /// <summary>From which on nobody gets it.</summary>
+    /// <summary>Gets the time at which the message expires.</summary>
     public DateTimeOffset? ExpiresAt { get; init; }
 
-    /// <summary>The same, from when it is due, by this machine's clock.</summary>
+    /// <summary>
+    /// Gets the time to live, counted from the delivery time by this machine's clock.
+    /// </summary>
     public TimeSpan Ttl { get; init; }
 
-    /// <summary>For queue groups, 0 to 3; higher goes first.</summary>
+    /// <summary>
+    /// Gets the priority, from 0 to 3. Queue groups deliver higher priorities first.
+    /// </summary>
     public int Priority { get; init; }
 
     internal bool IsScheduled => DeliverAt is not null || Delay != default;
@@ -62,17 +78,20 @@ public sealed record ProducerRecord(string Topic, byte[]? Value)
 }
 
 /// <summary>
-/// The broker's word that a record is stored. A duplicate was stored by an earlier attempt, or
-/// under its id, and is there once; its offset is -1 if the broker no longer knows it.
+/// The broker's acknowledgment of a stored message. <c>Duplicate</c> is true if the message was
+/// already stored by an earlier attempt or under the same ID. A duplicate's offset is -1 if the
+/// broker no longer knows it.
 /// </summary>
 public readonly record struct SendResult(
     Partition Partition, long Offset, long Timestamp, Durability Durability, bool Duplicate)
 {
-    /// <summary>It waits for its time, and has no partition and offset yet.</summary>
+    /// <summary>
+    /// Gets whether the message is delayed and therefore has no partition or offset yet.
+    /// </summary>
     public bool Scheduled { get; init; }
 }
 
-/// <summary>A record that was read. Its timestamp is in Unix milliseconds.</summary>
+/// <summary>A message read from a topic. Its timestamp is in Unix milliseconds.</summary>
 public sealed record ConsumerRecord(
     Partition Partition,
     long Offset,
@@ -81,13 +100,15 @@ public sealed record ConsumerRecord(
     byte[]? Value,
     IReadOnlyList<Header> Headers)
 {
-    /// <summary>The key as UTF-8.</summary>
+    /// <summary>Gets the key decoded as UTF-8, or null if there is no key.</summary>
     public string? KeyText => Decode(Key);
 
-    /// <summary>The value as UTF-8.</summary>
+    /// <summary>Gets the value decoded as UTF-8, or null if there is no value.</summary>
     public string? Text => Decode(Value);
 
-    /// <summary>The trace that it was sent in, as the parent of an activity.</summary>
+    /// <summary>
+    /// Gets the trace context that the message was sent in, for use as an activity's parent.
+    /// </summary>
     public ActivityContext TraceContext =>
         ActivityContext.TryParse(Header("traceparent"), Header("tracestate"), true, out var parent)
             ? parent
@@ -95,10 +116,13 @@ public sealed record ConsumerRecord(
 
     internal int LeaderEpoch { get; init; }
 
-    /// <summary>The value of the last header of this name, as UTF-8.</summary>
+    /// <summary>Returns the value of the last header with this name, decoded as UTF-8.</summary>
     public string? Header(string name) => Decode(Headers.LastOrDefault(h => h.Name == name).Value);
 
-    /// <summary>Where it is, and nothing of what it holds.</summary>
+    /// <summary>
+    /// Returns the topic, partition and offset. The key and value are omitted, so it is safe to
+    /// log.
+    /// </summary>
     public override string ToString() => $"{Partition}@{Offset}";
 
     private static string? Decode(byte[]? bytes) =>

@@ -8,7 +8,7 @@ internal static class Require
         {
         return value.CompareTo(min) >= 0 && value.CompareTo(max) <= 0
             ? value
-            : throw new ArgumentOutOfRangeException(name, value, $"Allowed are {min} to {max}.");
+            : throw new ArgumentOutOfRangeException(name, value, $"The value must be between {min} and {max}.");
     }
 
     public static int Positive(int value, string name) => Within(value, 1, int.MaxValue, name);

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using System.Text;
 
 namespace PulseMQ.Tests;
@@ -14,6 +15,27 @@ internal static class ConnectTests
         {
             var refusal = Assert.Throws<ArgumentException>(() => Address.ParseSeeds(wrong));
             Assert.True(!refusal.Message.Contains("hidden"), "the secret is repeated");
+        }
+    }
+
+    public static void DialErrorsStartWithTheCause()
+    {
+        const string Hint = ": check network.advertised-host on that node";
+        Address local = new("127.0.0.1", 9290), remote = new("mq3", 9090);
+        Assert.Equal(
+            "node 3 is down (connection refused at 127.0.0.1:9290)",
+            NeverReached(local, SocketError.ConnectionRefused, seed: local));
+        Assert.Equal(
+            "node 3 is unreachable (connection refused at 127.0.0.1:9290)" + Hint,
+            NeverReached(local, SocketError.ConnectionRefused, seed: remote));
+        Assert.Equal(
+            "node 3 is unreachable (unknown host at mq3:9090)" + Hint,
+            NeverReached(remote, SocketError.HostNotFound, seed: local));
+
+        static string NeverReached(Address address, SocketError error, Address seed)
+        {
+            var failure = DialErrors.At(address, new SocketException((int)error));
+            return DialErrors.OfNode(3, failure, address, [seed]).Message;
         }
     }
 

@@ -1,6 +1,6 @@
 namespace PulseMQ.Tests;
 
-/// <summary>The examples of the README: orders, a billing group, and mails with retries.</summary>
+/// <summary>The examples of the README: orders, a billing group, and emails with retries.</summary>
 internal static class ShopTests
 {
     public static async Task OrdersAreBilled()
@@ -23,31 +23,40 @@ internal static class ShopTests
         Assert.Equal(1, (await client.Admin.GetGroupOffsetsAsync("billing")).Single().Committed);
     }
 
-    public static async Task MailsAreRetriedAndReplayed()
+    public static async Task EmailsAreRetriedAndReplayed()
     {
         using var broker = await Broker.Start();
         await using var client = await MqClient.ConnectAsync(broker.Address);
         var (serverIsUp, sent) = (false, new TaskCompletionSource<string?>());
 
-        await client.Admin.CreateTopicAsync(new("mails.dead"));
+        await client.Admin.CreateTopicAsync(new("emails.dead"));
         await client.Admin.CreateTopicAsync(
-            new("mails") { Settings = { ["dead.letter.topic"] = "mails.dead" } });
+            new("emails") { Settings = { ["dead.letter.topic"] = "emails.dead" } });
 
-        var senders = client.CreateQueueConsumer("senders", ["mails"], new() { Concurrency = 16 });
-        var working = senders.HandleAsync((mail, cancel) => SendMail(mail.Record.Text, cancel));
+        using var host = new CancellationTokenSource();
+        var working = Work(host.Token);
 
         var producer = client.CreateProducer();
-        await producer.SendAsync("mails", "welcome");
-        var letter = await client.CreateGroupConsumer("replay", ["mails.dead"]).FirstAsync();
+        await producer.SendAsync("emails", "welcome");
+        var letter = await client.CreateGroupConsumer("replay", ["emails.dead"]).FirstAsync();
         Assert.Equal("5", letter.Header("mq-attempts"));
         serverIsUp = true;
         await producer.SendAsync(
             new(letter.Header("mq-topic")!, letter.Value) { Headers = letter.Headers });
         Assert.Equal("welcome", await sent.Task);
-        await senders.DisposeAsync();
+        await host.CancelAsync();
         await working;
 
-        Task SendMail(string? text, CancellationToken cancel) =>
+        async Task Work(CancellationToken stopping)
+        {
+            await using var worker =
+                client.CreateQueueConsumer("senders", ["emails"], new() { Concurrency = 16 });
+            using var stop = stopping.Register(() => worker.CloseAsync(TimeSpan.FromSeconds(30)));
+            await worker.HandleAsync(
+                (job, cancel) => SendEmail(job.Record.Text, cancel), CancellationToken.None);
+        }
+
+        Task SendEmail(string? text, CancellationToken cancel) =>
             serverIsUp
                 ? Task.Run(() => sent.SetResult(text), cancel)
                 : throw new IOException("the mail server is down");

@@ -25,7 +25,7 @@ internal static class Codecs
             Compression.Snappy => Snappy.Decompress(new(data.Span)),
             Compression.Lz4 => Lz4.Decompress(new(data.Span)),
             Compression.Zstd => Zstd.Decompress(new(data.Span)),
-            _ => throw new MalformedException($"codec {codec} does not exist"),
+            _ => throw new MalformedException($"compression codec {codec} is unknown"),
         };
 
     /// <summary>
@@ -79,7 +79,7 @@ internal static class Codecs
         }
         catch (InvalidDataException e)
         {
-            throw new MalformedException("the gzip data is damaged", e);
+            throw new MalformedException("the gzip data is corrupt", e);
         }
 
         return output.Written;

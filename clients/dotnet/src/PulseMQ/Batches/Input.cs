@@ -17,7 +17,7 @@ internal ref struct Input(ReadOnlySpan<byte> data)
 
     public ReadOnlySpan<byte> Take(long count)
     {
-        Check((ulong)count <= (ulong)Rest.Length, "a batch ends within a field");
+        Check((ulong)count <= (ulong)Rest.Length, "a batch is truncated");
         var taken = Rest[..(int)count];
         Rest = Rest[(int)count..];
         return taken;
@@ -68,7 +68,7 @@ internal ref struct Input(ReadOnlySpan<byte> data)
         var found = LittleEndian(4);
         if (found != magic)
         {
-            Check(found >> 4 == 0x184D2A5, "compressed records begin with a wrong magic");
+            Check(found >> 4 == 0x184D2A5, "invalid magic number in compressed data");
             Take(LittleEndian(4));
         }
 

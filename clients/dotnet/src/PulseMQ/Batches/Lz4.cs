@@ -75,7 +75,7 @@ internal static class Lz4
     private static void ReadFrame(ref Input input, Output output)
     {
         var flags = input.Byte();
-        Input.Check((flags & DictionaryFlag) == 0, "an LZ4 frame needs a dictionary");
+        Input.Check((flags & DictionaryFlag) == 0, "LZ4 dictionaries are not supported");
         input.Take((flags & ContentSizeFlag) == 0 ? 2 : 10);
         while (input.LittleEndian(4) is var size and not 0)
         {

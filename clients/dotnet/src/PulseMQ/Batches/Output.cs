@@ -21,7 +21,7 @@ internal sealed class Output(int capacity = 256)
     {
         if (count > bytes.Length - Length)
         {
-            Input.Check(count <= BytesMax - Length, "a batch has more than 128 MiB");
+            Input.Check(count <= BytesMax - Length, "a decompressed batch exceeds 128 MiB");
             Array.Resize(ref bytes, (int)Math.Min(BytesMax, 2 * (Length + count)));
         }
 
@@ -62,7 +62,7 @@ internal sealed class Output(int capacity = 256)
     /// <summary>Repeats earlier bytes. The copy may read what it writes.</summary>
     public void Repeat(long distance, long count)
     {
-        Input.Check(distance > 0 && distance <= Length, "a match begins before the data");
+        Input.Check(distance > 0 && distance <= Length, "a match starts before the data");
         var from = Length - (int)distance;
         while (count > 0)
         {

@@ -41,14 +41,14 @@ internal sealed class RecordBatch(ReadOnlyMemory<byte> bytes)
         List<RecordBatch> batches = [];
         while (!data.IsEmpty)
         {
-            Input.Check(data.Length >= HeaderBytes, "a batch ends within its header");
+            Input.Check(data.Length >= HeaderBytes, "a batch header is truncated");
             var size = LeaderEpochAt + BinaryPrimitives.ReadInt32BigEndian(data.Span[LengthAt..]);
-            Input.Check(size >= HeaderBytes && size <= data.Length, "a batch has a wrong length");
+            Input.Check(size >= HeaderBytes && size <= data.Length, "invalid batch length");
             var batch = new RecordBatch(data[..size]);
             var crc = Crc32C(data.Span[AttributesAt..size]);
             Input.Check(
                 data.Span[MagicAt] == Magic && batch.Int32(CrcAt) == crc,
-                "a batch fails its checksum");
+                "a batch has a bad checksum");
             batches.Add(batch);
             data = data[size..];
         }

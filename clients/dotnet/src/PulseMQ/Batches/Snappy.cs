@@ -95,6 +95,6 @@ internal static class Snappy
             }
         }
 
-        Input.Check(output.Length == end, "a snappy block has another size than it claims");
+        Input.Check(output.Length == end, "a Snappy block does not match its declared size");
     }
 }

@@ -56,7 +56,7 @@ internal sealed class Zstd(Output output)
             0 => predefined,
             RunLength => new(0, [.. new int[block.Byte()], 1]),
             Compressed => FseTable.Read(ref block, 9),
-            _ => last ?? throw new MalformedException("a zstd block repeats no table"),
+            _ => last ?? throw new MalformedException("a zstd block reuses a missing table"),
         };
 
     private void ReadFrame(ref Input input)
@@ -64,13 +64,14 @@ internal sealed class Zstd(Output output)
         var flags = input.Byte();
         var singleSegment = (flags >> 5) & 1;
         input.Take(1 - singleSegment); // window size
-        Input.Check(input.LittleEndian(1 << (flags & 3) >> 1) == 0, "zstd needs a dictionary");
+        Input.Check(
+            input.LittleEndian(1 << (flags & 3) >> 1) == 0, "zstd dictionaries are not supported");
         input.Take(flags >> 6 == 0 ? singleSegment : 1 << (flags >> 6)); // content size
         for (var last = false; !last;)
         {
             var header = input.LittleEndian(3);
             (last, var kind, var size) = ((header & 1) == 1, (header >> 1) & 3, header >> 3);
-            Input.Check(kind <= Compressed && size <= BlockBytesMax, "a zstd block is not valid");
+            Input.Check(kind <= Compressed && size <= BlockBytesMax, "invalid zstd block");
             if (kind == Raw)
             {
                 output.Add(input.Take(size));
@@ -126,7 +127,7 @@ internal sealed class Zstd(Output output)
         var streams = new Input(block.Take(sizes >> width));
         huffman = kind == Compressed
             ? new(ref streams)
-            : huffman ?? throw new MalformedException("zstd literals repeat no table");
+            : huffman ?? throw new MalformedException("zstd literals reuse a missing table");
         var into = literals.AsSpan();
         var quarter = (into.Length + 3) / 4;
         for (var jumps = new Input(streams.Take(format == 0 ? 0 : 6)); jumps.HasMore;)

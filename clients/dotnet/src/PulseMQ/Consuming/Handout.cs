@@ -25,7 +25,7 @@ internal sealed class Handout(Loop loop, Fetcher fetcher, GroupOffsets offsets, 
         {
             if (polling)
             {
-                throw new InvalidOperationException("Two tasks poll one member at a time.");
+                throw new InvalidOperationException("Another task is already polling this consumer.");
             }
 
             foreach (var owned in autoMark ? AtHand : [])

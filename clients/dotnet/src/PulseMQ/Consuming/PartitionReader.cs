@@ -27,7 +27,7 @@ internal sealed class PartitionReader(Cluster cluster, Fetcher fetcher, Cursor c
                 if (e.Kind == ErrorKind.Connection && cursor.IsReading && !cursor.Warned)
                 {
                     cursor.Warned = true;
-                    cluster.Loop.Warn($"cannot read {partition} now", e);
+                    cluster.Loop.Warn($"retrying the read from {partition}", e);
                 }
 
                 await Task.Delay(cluster.Metadata.Recover(partition, e, cursor.Backoff));

@@ -53,7 +53,7 @@ internal sealed class StreamMember(
         }
         catch (Exception e)
         {
-            handout.End(new(ErrorKind.Callback, "a callback of the member failed", e));
+            handout.End(new(ErrorKind.Callback, "a rebalance callback failed", e));
         }
 
         Assigned(null);
@@ -114,7 +114,7 @@ internal sealed class StreamMember(
         }
         else if (membership is not null && absent)
         {
-            cluster.Loop.Warn($"leaving group {join.Group}: no poll for {options.PollInterval}");
+            cluster.Loop.Warn($"no poll for {options.PollInterval}; leaving group {join.Group}");
             await Commit(default);
             Assigned(null);
             await membership.Leave(false, Deadline.Never);
@@ -250,7 +250,7 @@ internal sealed class StreamMember(
         }
         catch (MqException e)
         {
-            cluster.Loop.Warn($"group {join.Group} may repeat records", e);
+            cluster.Loop.Warn($"group {join.Group} may receive some messages again", e);
             return e;
         }
     }

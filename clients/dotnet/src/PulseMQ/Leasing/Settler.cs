@@ -73,7 +73,7 @@ internal sealed class Settler(
             }
             catch (MqException e)
             {
-                cluster.Loop.Warn($"messages of {ownership.Partition} may come again", e);
+                cluster.Loop.Warn($"jobs from {ownership.Partition} may be redelivered", e);
                 foreach (var outcome in sent.Values)
                 {
                     Fail(outcome.Result, e);
@@ -89,7 +89,7 @@ internal sealed class Settler(
     {
         if (settled.Dead > 0)
         {
-            cluster.Loop.Warn($"a message of {ownership.Partition} died without dead.letter.topic");
+            cluster.Loop.Warn($"a job from {ownership.Partition} failed permanently; no dead.letter.topic is set");
         }
 
         if (settled.Error.Code == Code.None)

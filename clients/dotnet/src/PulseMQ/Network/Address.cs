@@ -12,12 +12,12 @@ internal sealed partial record Address(string Host, int Port)
         if (text.Contains('@'))
         {
             // The text is not repeated: it may hold a secret.
-            throw new ArgumentException("An address of a broker has no user: set Credentials.");
+            throw new ArgumentException("A broker address cannot contain a user name or password: set Credentials.");
         }
 
         var tls = text.Contains("mqs://");
         return tls && text.Contains("mq://")
-            ? throw new ArgumentException($"'{text}' has both mq:// and mqs://: choose one.")
+            ? throw new ArgumentException($"'{text}' mixes mq:// and mqs://: use one scheme.")
             : ([.. text.Split(',', StringSplitOptions.TrimEntries).Select(Parse)], tls);
     }
 
@@ -26,7 +26,7 @@ internal sealed partial record Address(string Host, int Port)
         var parts = Form().Match(text);
         if (!parts.Success)
         {
-            throw new ArgumentException($"'{text}' is no address: write mq://host:port or mqs://.");
+            throw new ArgumentException($"'{text}' is not a broker address: use mq://host:port or mqs://host:port.");
         }
 
         var port = int.TryParse(parts.Groups["port"].Value, out var given) ? given : PortDefault;

@@ -43,7 +43,7 @@ internal sealed class Cluster
     public Task<Connection> Node(uint node, Lane lane) =>
         node != 0
             ? Pool.To(node, lane)
-            : throw new MqException(Code.NotLeader, "the partition has no leader now");
+            : throw new MqException(Code.NotLeader, "the partition currently has no leader");
 
     public async Task<T> CallLeader<T>(Partition partition, Lane lane, Action<Writer> request)
         where T : IMessage<T> => await (await Leader(partition, lane)).Connection.Call<T>(request);
@@ -162,6 +162,6 @@ internal sealed class Cluster
             }
         }
         while (!deadline.Passed);
-        throw new MqException(ErrorKind.Timeout, "no answer in time", last);
+        throw new MqException(ErrorKind.Timeout, "the request timed out", last);
     }
 }

@@ -65,7 +65,7 @@ internal sealed class Connection
         {
         if (!IsOpen)
         {
-            return Task.FromException<T>(new MqException("not sent", ended.Task.Result));
+            return Task.FromException<T>(new MqException("the request was not sent", ended.Task.Result));
         }
 
         var result = new TaskCompletionSource<T>();
@@ -141,14 +141,14 @@ internal sealed class Connection
         }
         else if (silence > KeepalivesMax * keepalive || pending.Values.Any(p => p.Deadline.Passed))
         {
-            Close(new TimeoutException("the broker does not answer"));
+            Close(new TimeoutException("the broker did not respond in time"));
         }
     }
 
     public void Close(Exception cause)
     {
         MqException Reason() =>
-            new(ErrorKind.Connection, $"the connection to {Address} ended", cause);
+            new(ErrorKind.Connection, $"the connection to {Address} was closed", cause);
         if (ended.TrySetResult(Reason()))
         {
             outgoing.Writer.Complete();

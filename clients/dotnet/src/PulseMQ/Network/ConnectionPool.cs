@@ -109,14 +109,15 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
             {
                 // A refused login says more than an address where nobody listens.
                 failure = failure is { Retriable: true }
-                    ? new(failure.Message + "; and", e)
+                    ? new(failure.Message, e)
                     : failure ?? e;
             }
         }
 
-        failure ??= new(ErrorKind.Connection, $"no address of broker {node} is known");
+        failure ??= new(ErrorKind.Connection, $"the address of node {node} is unknown");
         slot.NotBefore = Deadline.After(slot.Backoff.Next(failure));
-        throw failure;
+        var unproven = answeredAt.ContainsKey(node) ? null : Advertised.GetValueOrDefault(node);
+        throw node == AnyNode ? failure : DialErrors.OfNode(node, failure, unproven, seeds);
     }
 
     private Connection Admit(Connection connection, uint wanted, Lane lane)
@@ -129,7 +130,7 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         }
         else if (wanted != AnyNode && wanted != hello.NodeId)
         {
-            refusal = new(ErrorKind.Connection, $"{connection.Address} is not broker {wanted}");
+            refusal = new(ErrorKind.Connection, $"{connection.Address} is not node {wanted}");
         }
 
         if (refusal is not null)
@@ -142,7 +143,7 @@ internal sealed class ConnectionPool(Loop loop, Address[] seeds, ClientOptions o
         var slot = SlotOf(hello.NodeId, lane);
         if (slot.Open is { } earlier)
         {
-            connection.Close(MqException.Closed("second connection"));
+            connection.Close(MqException.Closed("duplicate connection"));
             return earlier;
         }
 

@@ -40,7 +40,7 @@ internal readonly record struct Deadline(TimeSpan At)
         catch (TimeoutException)
         {
             Loop.Forget(task);
-            throw new MqException(ErrorKind.Timeout, "no answer in time");
+            throw new MqException(ErrorKind.Timeout, "the request timed out");
         }
     }
 }

@@ -27,7 +27,7 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
             var hello = await deadline.Wait(connection.Call<HelloResponse>(request.Write));
             if (hello.Magic != Magic)
             {
-                throw new MqException(ErrorKind.Connection, "it is no PulseMQ broker");
+                throw new MqException(ErrorKind.Connection, "the server is not a PulseMQ broker");
             }
 
             if (hello.Mechanisms.Count > 0)
@@ -40,6 +40,13 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
         catch (MqException e)
         {
             connection.Close(e);
+            if (e.Code == Code.Unauthenticated)
+            {
+                throw options.Credentials?.Scram is null
+                    ? e
+                    : new MqException(e.Code, "wrong user name or password");
+            }
+
             var context = $"cannot connect to {address}";
             throw e.Retriable ? new(ErrorKind.Connection, context, e) : new MqException(context, e);
         }
@@ -68,14 +75,15 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
             socket.Dispose();
             throw new MqException(
                 ErrorKind.Security,
-                $"no TLS with {address} (is its certificate trusted, does it want mq://?)",
+                $"the TLS handshake with {address} failed "
+                    + "(check that the port uses TLS and that its certificate is trusted)",
                 e);
         }
         catch (Exception e)
         {
             socket.Dispose();
             var cause = e is OperationCanceledException ? new TimeoutException() : e;
-            throw new MqException(ErrorKind.Connection, $"cannot connect to {address}", cause);
+            throw DialErrors.At(address, cause);
         }
     }
 
@@ -108,7 +116,7 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
         }
         catch (Exception e)
         {
-            throw new MqException(ErrorKind.Security, "cannot set TLS up", e);
+            throw new MqException(ErrorKind.Security, "cannot load the TLS settings", e);
         }
     }
 

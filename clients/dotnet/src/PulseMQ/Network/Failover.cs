@@ -48,7 +48,7 @@ internal sealed class Failover(ConnectionPool pool, Metadata metadata)
 
         foreach (var connection in Stalled.Where(each => each.Hello.NodeId == node))
         {
-            connection.Close(new TimeoutException("the broker is silent, and others answer"));
+            connection.Close(new TimeoutException("the broker stopped responding while other nodes still respond"));
         }
     }
 }

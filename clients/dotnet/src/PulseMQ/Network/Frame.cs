@@ -28,7 +28,8 @@ internal readonly record struct Frame(int Command, ulong Id, ReadOnlyMemory<byte
         var length = BinaryPrimitives.ReadInt32BigEndian(prefix);
         if (length is < HeaderBytes or > BytesMax)
         {
-            throw new MalformedException("no frames: is it a PulseMQ broker, does it want mqs://?");
+            throw new MalformedException(
+                "invalid frame: check that this is a PulseMQ port, and use mqs:// for TLS");
         }
 
         var bytes = GC.AllocateUninitializedArray<byte>(length);
@@ -62,6 +63,6 @@ internal readonly record struct Frame(int Command, ulong Id, ReadOnlyMemory<byte
         {
         return Is<T>()
             ? T.Read(new Reader(Payload))
-            : throw new MalformedException($"command {Command} is no {typeof(T).Name}");
+            : throw new MalformedException($"expected {typeof(T).Name}, but got command {Command}");
     }
 }

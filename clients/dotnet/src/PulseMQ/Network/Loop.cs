@@ -45,7 +45,7 @@ internal sealed class Loop : TaskScheduler
         }
         catch (Exception e)
         {
-            Warn("a task of the client failed", e);
+            Warn("a background task failed", e);
         }
     });
 

@@ -36,7 +36,7 @@ internal sealed class Membership(
     {
         if (topics.Length == 0 && pattern == "")
         {
-            throw new ArgumentException($"A member of group '{group}' needs topics or a pattern.");
+            throw new ArgumentException($"A consumer in group '{group}' needs at least one topic or a pattern.");
         }
 
         Require.Within(
@@ -81,7 +81,7 @@ internal sealed class Membership(
                     return;
                 }
 
-                cluster.Loop.Warn($"joining group {join.Group} anew", e);
+                cluster.Loop.Warn($"rejoining group {join.Group}", e);
                 await Task.Delay(backoff.Next(e));
             }
         }
@@ -111,7 +111,7 @@ internal sealed class Membership(
         }
         catch (MqException e)
         {
-            cluster.Loop.Warn($"could not leave group {join.Group}", e);
+            cluster.Loop.Warn($"cannot leave group {join.Group}", e);
         }
     }
 
@@ -136,7 +136,7 @@ internal sealed class Membership(
                 if (e.Kind == ErrorKind.Connection && quietUntil.Passed)
                 {
                     quietUntil = Deadline.After(TimeSpan.FromMinutes(1));
-                    cluster.Loop.Warn($"cannot join group {join.Group} yet", e);
+                    cluster.Loop.Warn($"still trying to join group {join.Group}", e);
                 }
 
                 await Pause(e, backoff, Deadline.Never);
@@ -206,7 +206,7 @@ internal sealed class Membership(
         await Task.Delay(expiry.AtMost(pause).Timeout);
         if (expiry.Passed)
         {
-            throw new MqException(ErrorKind.Timeout, "the session has run out", failure);
+            throw new MqException(ErrorKind.Timeout, "the group session expired", failure);
         }
     }
 }

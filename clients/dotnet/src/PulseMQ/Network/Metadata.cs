@@ -10,7 +10,7 @@ internal sealed record Topic(string Name, Guid Id, (uint Node, int Epoch)[] Lead
     public MqException Lacks(int partition) =>
         new(
             Code.InvalidPartition,
-            $"topic '{Name}' has partitions 0 to {Leaders.Length - 1}, not {partition}");
+            $"topic '{Name}' has no partition {partition} (partitions: {Leaders.Length})");
 }
 
 /// <summary>The cache of topics and leaders.</summary>

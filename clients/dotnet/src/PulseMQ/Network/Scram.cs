@@ -21,14 +21,15 @@ internal sealed partial class Scram(string name, string secret, string nonce)
         if (!parts[1].Value.StartsWith(nonce, StringComparison.Ordinal)
             || !System.Buffers.Text.Base64.IsValid(parts[2].Value))
         {
-            throw new MqException(ErrorKind.Security, "the challenge is not for this login");
+            throw new MqException(ErrorKind.Security, "the broker's SCRAM challenge is invalid");
         }
 
         var iterations = int.Parse(parts[3].Value, CultureInfo.InvariantCulture);
         if (iterations is < 4096 or > 65_536)
         {
             throw new MqException(
-                ErrorKind.Security, $"the broker wants {iterations} iterations, not 4096 to 65536");
+                ErrorKind.Security,
+                $"the broker's SCRAM iteration count is {iterations}: must be 4096 to 65536");
         }
 
         var salt = Convert.FromBase64String(parts[2].Value);
@@ -49,7 +50,7 @@ internal sealed partial class Scram(string name, string secret, string nonce)
         if (expectedFinal is null || !CryptographicOperations.FixedTimeEquals(expectedFinal, last))
         {
             throw new MqException(
-                ErrorKind.Security, "the broker has not proved that it knows the user");
+                ErrorKind.Security, "the broker's SCRAM signature is invalid");
         }
     }
 

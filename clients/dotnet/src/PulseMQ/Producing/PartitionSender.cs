@@ -210,14 +210,14 @@ internal sealed class PartitionSender(SendBuffer buffer, Partition partition)
             if (size > limit)
             {
                 // The broker would end the connection, which other partitions share.
-                throw new MqException(Code.BatchTooLarge, $"{size} bytes, of {limit} at most");
+                throw new MqException(Code.BatchTooLarge, $"{size} bytes exceeds the broker's batch limit of {limit}");
             }
 
             if (!leader.Hello.Features.Contains("attributes") && batch.HasAttributes)
             {
                 throw new MqException(
                     Code.UnsupportedVersion,
-                    "the broker knows no attributes of messages: upgrade it");
+                    "this broker does not support IDs, delays, TTLs or priorities: upgrade it");
             }
 
             batch.InFlight = true;

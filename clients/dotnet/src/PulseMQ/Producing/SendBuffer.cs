@@ -99,7 +99,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 
     public async Task Expire()
     {
-        var late = $"not acknowledged within {options.DeliveryTimeout}";
+        var late = $"the send timed out after {options.DeliveryTimeout}";
         while (!Closed)
         {
             FailWhere(IsDue, last => new(ErrorKind.Timeout, late, last), ErrorKind.BufferFull);
@@ -139,7 +139,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         while (blocked.First?.Value is var (record, taken) && due(record))
         {
             blocked.RemoveFirst();
-            record.Fail(new(record.Topic, new(ifBlocked, "the buffer had no room in time")));
+            record.Fail(new(record.Topic, new(ifBlocked, "the producer's buffer is full")));
             taken.SetResult();
         }
 

@@ -22,7 +22,7 @@ internal static class SentHeaders
         Header[] own = [.. record.Headers.Where(h => !LeftOut.Contains(h.Name))];
         if (own.Any(h => h.Name.StartsWith("mq-", StringComparison.Ordinal)))
         {
-            throw new ArgumentException("Headers that begin with mq- are reserved.");
+            throw new ArgumentException("Header names that start with mq- are reserved.");
         }
 
         return record.HasAttributes ? [.. own, .. Attributes(record)] : own;
@@ -34,7 +34,7 @@ internal static class SentHeaders
         var (end, ttl) = (Millis(r.ExpiresAt, "ExpiresAt"), Millis(r.Ttl, "Ttl"));
         if ((at > 0 && delay > 0) || (end > 0 && ttl > 0))
         {
-            throw new ArgumentException("DeliverAt excludes Delay, and ExpiresAt excludes Ttl.");
+            throw new ArgumentException("Set at most one of DeliverAt and Delay, and at most one of ExpiresAt and Ttl.");
         }
 
         var due = at > 0 ? at : DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() + delay;

@@ -1,21 +1,21 @@
 namespace PulseMQ.Wire;
 
-/// <summary>Bytes that do not follow the protocol.</summary>
+/// <summary>An exception that reports data that violates the protocol.</summary>
 public sealed class MalformedException : Exception
 {
-    /// <summary>Says which field is wrong, and how.</summary>
+    /// <summary>Creates an exception whose message describes the invalid field.</summary>
     public MalformedException(string message)
         : base(message)
     {
     }
 
-    /// <summary>Says which field is wrong, how, and what has found it.</summary>
+    /// <summary>Creates an exception with a message and the error that caused it.</summary>
     public MalformedException(string message, Exception inner)
         : base(message, inner)
     {
     }
 
-    /// <summary>Says nothing.</summary>
+    /// <summary>Creates an exception with the default message.</summary>
     public MalformedException()
     {
     }

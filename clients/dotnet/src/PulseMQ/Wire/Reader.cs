@@ -4,8 +4,8 @@ using System.Text;
 namespace PulseMQ.Wire;
 
 /// <summary>
-/// Reads a payload from its beginning to its end. Whatever a broker sends is checked before memory is
-/// taken for it. Each method takes the name of the field that it reads, for its error.
+/// A decoder for protocol payloads. It validates each length before allocating memory. Each method
+/// takes a field name to use in error messages.
 /// </summary>
 public sealed class Reader(ReadOnlyMemory<byte> data)
 {
@@ -19,7 +19,7 @@ public sealed class Reader(ReadOnlyMemory<byte> data)
     {
         if (size > end - at)
         {
-            throw new MalformedException($"{field} at byte {at} needs {size} bytes, {end - at} are left");
+            throw new MalformedException($"{field} at byte {at} needs {size} bytes, but only {end - at} remain");
         }
 
         at += size;
@@ -31,34 +31,34 @@ public sealed class Reader(ReadOnlyMemory<byte> data)
     {
         0 => false,
         1 => true,
-        var value => throw new MalformedException($"{field} is {value}: a bool is 0 or 1"),
+        var value => throw new MalformedException($"{field} is {value}: must be 0 or 1"),
     };
 
-    /// <summary>Reads a number of 8 bits.</summary>
+    /// <summary>Reads an unsigned 8-bit integer.</summary>
     public byte U8(string field) => Take(1, field).Span[0];
 
-    /// <summary>Reads a number of 16 bits.</summary>
+    /// <summary>Reads an unsigned 16-bit integer.</summary>
     public ushort U16(string field) => BinaryPrimitives.ReadUInt16BigEndian(Take(2, field).Span);
 
-    /// <summary>Reads a signed number of 16 bits.</summary>
+    /// <summary>Reads a signed 16-bit integer.</summary>
     public short I16(string field) => BinaryPrimitives.ReadInt16BigEndian(Take(2, field).Span);
 
-    /// <summary>Reads a number of 32 bits.</summary>
+    /// <summary>Reads an unsigned 32-bit integer.</summary>
     public uint U32(string field) => BinaryPrimitives.ReadUInt32BigEndian(Take(4, field).Span);
 
-    /// <summary>Reads a signed number of 32 bits.</summary>
+    /// <summary>Reads a signed 32-bit integer.</summary>
     public int I32(string field) => BinaryPrimitives.ReadInt32BigEndian(Take(4, field).Span);
 
-    /// <summary>Reads a number of 64 bits.</summary>
+    /// <summary>Reads an unsigned 64-bit integer.</summary>
     public ulong U64(string field) => BinaryPrimitives.ReadUInt64BigEndian(Take(8, field).Span);
 
-    /// <summary>Reads a signed number of 64 bits.</summary>
+    /// <summary>Reads a signed 64-bit integer.</summary>
     public long I64(string field) => BinaryPrimitives.ReadInt64BigEndian(Take(8, field).Span);
 
-    /// <summary>Reads the id of a topic.</summary>
+    /// <summary>Reads a topic ID.</summary>
     public Guid TopicId(string field) => new(Take(16, field).Span, bigEndian: true);
 
-    /// <summary>Reads a length, a count or a tag.</summary>
+    /// <summary>Reads an unsigned varint, as used for lengths, counts and tags.</summary>
     public int Uvarint(string field)
     {
         long value = 0;
@@ -68,22 +68,22 @@ public sealed class Reader(ReadOnlyMemory<byte> data)
             value |= (long)(next & 0x7f) << shift;
             if (shift > 28 || value > int.MaxValue)
             {
-                throw new MalformedException($"{field}: a number is above {int.MaxValue}");
+                throw new MalformedException($"{field}: varint exceeds {int.MaxValue}");
             }
 
             if (next < 0x80)
             {
                 return next > 0 || shift == 0
                     ? (int)value
-                    : throw new MalformedException($"{field}: a number is longer than it needs to be");
+                    : throw new MalformedException($"{field}: varint is not minimally encoded");
             }
         }
     }
 
-    /// <summary>Reads bytes, which share the memory of the payload.</summary>
+    /// <summary>Reads length-prefixed bytes as a slice of the payload.</summary>
     public ReadOnlyMemory<byte> Bytes(string field) => Take(Uvarint(field), field);
 
-    /// <summary>Reads text.</summary>
+    /// <summary>Reads a UTF-8 string.</summary>
     public string Text(string field)
     {
         try
@@ -92,11 +92,11 @@ public sealed class Reader(ReadOnlyMemory<byte> data)
         }
         catch (DecoderFallbackException e)
         {
-            throw new MalformedException($"{field} is not UTF-8", e);
+            throw new MalformedException($"{field} is not valid UTF-8", e);
         }
     }
 
-    /// <summary>Reads a list whose items take at least so many bytes each.</summary>
+    /// <summary>Reads a list whose items are each at least <c>least</c> bytes long.</summary>
     public IReadOnlyList<T> List<T>(string field, int least, Func<T> item)
     {
         ArgumentNullException.ThrowIfNull(item);
@@ -115,7 +115,10 @@ public sealed class Reader(ReadOnlyMemory<byte> data)
         return list;
     }
 
-    /// <summary>Gives the number of each tagged field, whose value is read or skipped meanwhile.</summary>
+    /// <summary>
+    /// Yields the tag of each tagged field. The caller must read or skip each value before
+    /// continuing.
+    /// </summary>
     public IEnumerable<int> Tags(string owner)
     {
         var (last, outer) = (-1, end);
@@ -124,7 +127,7 @@ public sealed class Reader(ReadOnlyMemory<byte> data)
             var tag = Uvarint(owner);
             if (tag <= last)
             {
-                throw new MalformedException($"{owner}: tag {tag} comes after tag {last}");
+                throw new MalformedException($"{owner}: tag {tag} is out of order after tag {last}");
             }
 
             last = tag;
@@ -135,7 +138,7 @@ public sealed class Reader(ReadOnlyMemory<byte> data)
             yield return tag;
             if (at != end)
             {
-                throw new MalformedException($"{owner}: the value of tag {tag} is longer than it should be");
+                throw new MalformedException($"{owner}: the value of tag {tag} has trailing bytes");
             }
 
             end = outer;
@@ -154,15 +157,15 @@ public sealed class Reader(ReadOnlyMemory<byte> data)
         }
     }
 
-    /// <summary>Reads what is left.</summary>
+    /// <summary>Reads the rest of the payload as a slice.</summary>
     public ReadOnlyMemory<byte> Rest() => Take(end - at, "the rest");
 
-    /// <summary>Refuses what is behind the last field.</summary>
+    /// <summary>Checks that no bytes remain after the last field.</summary>
     public void End()
     {
         if (at != end)
         {
-            throw new MalformedException($"{end - at} bytes are behind the last field");
+            throw new MalformedException($"{end - at} unexpected bytes after the last field");
         }
     }
 

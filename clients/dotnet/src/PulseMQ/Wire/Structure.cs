@@ -1,26 +1,26 @@
 namespace PulseMQ.Wire;
 
-/// <summary>A structure of the protocol, as docs/protocol/types.md describes them.</summary>
-/// <typeparam name="T">The structure itself.</typeparam>
+/// <summary>A protocol structure, as described in docs/protocol/types.md.</summary>
+/// <typeparam name="T">The implementing type.</typeparam>
 public interface IStructure<T>
 {
-    /// <summary>Reads the structure. Fields of bytes share the memory of what is read.</summary>
+    /// <summary>Decodes the structure. Byte fields share memory with the input.</summary>
     static abstract T Read(Reader r);
 
-    /// <summary>Appends the structure.</summary>
+    /// <summary>Encodes the structure and appends it to the output.</summary>
     void Write(Writer w);
 }
 
 /// <summary>A structure that is the payload of a frame.</summary>
-/// <typeparam name="T">The structure itself.</typeparam>
+/// <typeparam name="T">The implementing type.</typeparam>
 public interface IMessage<T> : IStructure<T>
 {
-    /// <summary>The command's number.</summary>
+    /// <summary>Gets the command number.</summary>
     static abstract byte Command { get; }
 
-    /// <summary>The version of the command that this is a layout of.</summary>
+    /// <summary>Gets the command version that this layout describes.</summary>
     static abstract byte Version { get; }
 
-    /// <summary>Whether the frame has the answer bit.</summary>
+    /// <summary>Gets whether the frame has the response bit set.</summary>
     static abstract bool Answer { get; }
 }
