@@ -10,7 +10,7 @@
     <relativePath>../..</relativePath>
   </parent>
   <artifactId>pulsemq-sample-orders</artifactId>
-  <description>An order service with a stream group</description>
+  <description>An order service with a consumer group</description>
 
   <properties>
     <maven.install.skip>true</maven.install.skip>

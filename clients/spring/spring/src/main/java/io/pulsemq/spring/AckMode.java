@@ -1,19 +1,21 @@
 package io.pulsemq.spring;
 
-/** When the broker hears that a record is done. In every mode that is after it was processed. */
+/** When a processed message is committed or acknowledged. No mode does so before processing. */
 public enum AckMode {
-  /** After each call of the listener, before the next one. */
+  /** Commits after each listener call, before the next one. */
   RECORD,
-  /** After the records of a poll. A queue group acknowledges each in the background. */
+  /** Commits after all messages from a poll. A queue group acks each job in the background. */
   BATCH,
-  /** In the background, at the commit interval. A queue group does as with BATCH. */
+  /**
+   * Commits in the background at the commit interval. A queue group behaves as with {@code BATCH}.
+   */
   TIME,
-  /** In the background, after {@link Acknowledgment#acknowledge}. */
+  /** Commits in the background after {@link Acknowledgment#acknowledge} is called. */
   MANUAL,
-  /** Before {@link Acknowledgment#acknowledge} returns. */
+  /** Commits before {@link Acknowledgment#acknowledge} returns. */
   MANUAL_IMMEDIATE;
 
-  /** Whether the listener says it. */
+  /** Returns whether the listener must acknowledge messages itself. */
   public boolean isManual() {
     return this == MANUAL || this == MANUAL_IMMEDIATE;
   }

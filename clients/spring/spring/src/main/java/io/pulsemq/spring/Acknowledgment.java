@@ -2,17 +2,23 @@ package io.pulsemq.spring;
 
 import java.time.Duration;
 
-/** Says what becomes of the record, or the whole batch, that a listener was called with. */
+/** A handle for acknowledging the message or batch that a listener received. */
 public interface Acknowledgment {
-  /** It is done; in a stream group, so is all before it in its partition. For any thread. */
+  /**
+   * Marks the message as processed. In a consumer group, this also covers all earlier messages in
+   * its partition. Any thread can call this method.
+   */
   void acknowledge();
 
   /**
-   * It comes again after the delay. In a stream group its partition waits meanwhile, and the call
-   * has to be made within the listener.
+   * Redelivers the message after the delay. In a consumer group, the partition waits until then,
+   * and you must call this method from within the listener.
    */
   void nack(Duration delay);
 
-  /** It goes to the dead-letter topic. In a stream group, to be called within the listener. */
+  /**
+   * Sends the message to the dead-letter topic. In a consumer group, you must call this method from
+   * within the listener.
+   */
   void reject(String reason);
 }

@@ -11,7 +11,8 @@ import java.lang.annotation.Target;
 import org.springframework.context.annotation.Import;
 
 /**
- * Makes {@link MqListener} work, given an {@link MqListenerContainerFactory}. Boot needs neither.
+ * Enables {@link MqListener} methods, using an {@link MqListenerContainerFactory} bean. Spring Boot
+ * configures both automatically.
  */
 @Target(ElementType.TYPE)
 @Retention(RetentionPolicy.RUNTIME)

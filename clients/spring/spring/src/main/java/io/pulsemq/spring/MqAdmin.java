@@ -14,7 +14,10 @@ import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 
-/** Creates the topics that an application declares, before listeners start. It changes none. */
+/**
+ * Creates the application's declared topics before listeners start. It never changes an existing
+ * topic.
+ */
 public class MqAdmin implements SmartInitializingSingleton {
   private static final Log LOG = LogFactory.getLog(MqAdmin.class);
 
@@ -22,7 +25,9 @@ public class MqAdmin implements SmartInitializingSingleton {
   private final Map<String, NewTopic> topics = new LinkedHashMap<>();
   private final boolean failFast;
 
-  /** Without {@code failFast}, a broker that cannot be reached does not stop the start. */
+  /**
+   * Creates an instance. If {@code failFast} is false, an unreachable broker does not fail startup.
+   */
   public MqAdmin(Admin admin, List<NewTopic> topics, boolean failFast) {
     this.admin = admin;
     this.failFast = failFast;
@@ -39,11 +44,11 @@ public class MqAdmin implements SmartInitializingSingleton {
       if (failFast || !e.retriable()) {
         throw e;
       }
-      LOG.warn("could not create the topics " + topics.keySet() + ": " + e.getMessage());
+      LOG.warn(e.getMessage() + "; cannot create topics " + topics.keySet());
     }
   }
 
-  /** Creates those that are missing. */
+  /** Creates the declared topics that do not exist yet. */
   public void initialize() {
     if (!topics.isEmpty()) {
       Set<String> done = new HashSet<>(admin.topics());

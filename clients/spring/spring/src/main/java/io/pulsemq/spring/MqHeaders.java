@@ -2,32 +2,30 @@ package io.pulsemq.spring;
 
 import org.springframework.messaging.MessageHeaders;
 
-/**
- * The names under which a {@code Message} and {@code @Header} have what is not a record's header.
- */
+/** The header names under which {@code Message} and {@code @Header} expose a message's metadata. */
 public final class MqHeaders {
-  /** Where a message is to go: a String. */
+  /** The destination topic, as a {@code String}. */
   public static final String TOPIC = "mq_topic";
 
-  /** Where a message is to go: an Integer. */
+  /** The destination partition, as an {@code Integer}. */
   public static final String PARTITION = "mq_partition";
 
-  /** The key, in both directions: bytes or text. */
+  /** The key of a sent or received message, as bytes or a {@code String}. */
   public static final String KEY = "mq_key";
 
-  /** Where a record was read: a String. */
+  /** The topic that a message was read from, as a {@code String}. */
   public static final String RECEIVED_TOPIC = "mq_receivedTopic";
 
-  /** Where a record was read: an Integer. */
+  /** The partition that a message was read from, as an {@code Integer}. */
   public static final String RECEIVED_PARTITION = "mq_receivedPartition";
 
-  /** A record's time in Unix milliseconds: a Long. */
+  /** The message's timestamp in Unix milliseconds, as a {@code Long}. */
   public static final String RECEIVED_TIMESTAMP = "mq_receivedTimestamp";
 
-  /** A record's offset: a Long. */
+  /** The message's offset, as a {@code Long}. */
   public static final String OFFSET = "mq_offset";
 
-  /** How often a record has been delivered, with this time: an Integer. */
+  /** The attempt number, starting at 1, as an {@code Integer}. */
   public static final String DELIVERY_ATTEMPT = "mq_deliveryAttempt";
 
   private MqHeaders() {}

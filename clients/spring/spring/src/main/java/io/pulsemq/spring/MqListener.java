@@ -11,42 +11,53 @@ import java.lang.annotation.Target;
 import org.springframework.aot.hint.annotation.Reflective;
 
 /**
- * Calls a {@code void} method of a singleton for the records of topics. Texts may hold {@code
- * ${placeholders}} and {@code #{expressions}}; an empty one takes the container factory's setting.
+ * Marks a {@code void} method of a singleton bean as a message listener. String attributes can
+ * contain {@code ${placeholders}} and {@code #{expressions}}. An empty attribute uses the container
+ * factory's setting.
  *
- * <p>Parameters, in any order: the payload (optionally with {@code @Payload}), {@code Message<T>},
- * {@link ConsumerRecord}, {@code @Header}, {@code @Headers} and {@link Acknowledgment}.
+ * <p>The method can take these parameters in any order: the payload (optionally with
+ * {@code @Payload}), {@code Message<T>}, {@link ConsumerRecord}, {@code @Header}, {@code @Headers}
+ * and {@link Acknowledgment}.
+ *
+ * <p>Do not add {@code @Async}: the message would be acknowledged before the method runs.
  */
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
 @Retention(RetentionPolicy.RUNTIME)
 @Documented
 @Reflective(MqListenerReflectiveProcessor.class)
 public @interface MqListener {
-  /** The topics; an entry may name several, with commas. */
+  /** The topics to read. An entry can be a comma-separated list. */
   String[] topic() default {};
 
-  /** Also the topics whose whole name matches this expression, in RE2's syntax. */
+  /** An RE2 regular expression. Topics whose whole name matches it are also read. */
   String topicPattern() default "";
 
-  /** The group. */
+  /** The name of the consumer group or queue group. */
   String group() default "";
 
-  /** Makes it a queue group: records are jobs, retried one by one and in no order. */
+  /** Whether to use a queue group, where each message is a job that is retried individually. */
   boolean queue() default false;
 
-  /** Takes many records at a time: each parameter but the acknowledgment is a {@code List}. */
+  /**
+   * Whether the method receives batches. If so, every parameter except the acknowledgment is a
+   * {@code List}.
+   */
   boolean batch() default false;
 
-  /** The container's name in the registry; {@code beanName.methodName} by default. */
+  /** The container's ID in the registry. The default is {@code beanName.methodName}. */
   String id() default "";
 
-  /** The number of threads. In a stream group each is a member with partitions of its own. */
+  /**
+   * The number of threads. In a consumer group, each thread is a consumer with its own partitions.
+   */
   String concurrency() default "";
 
-  /** The name of an {@link AckMode}. A method that takes an acknowledgment is manual by default. */
+  /**
+   * The name of an {@link AckMode}. The default is manual if the method takes an acknowledgment.
+   */
   String ackMode() default "";
 
-  /** Whether it starts with the application. */
+  /** Whether the listener starts with the application. */
   String autoStartup() default "";
 
   /** The name of an {@link MqErrorHandler} bean. */

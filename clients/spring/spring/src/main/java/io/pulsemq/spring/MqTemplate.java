@@ -19,9 +19,11 @@ import org.springframework.messaging.MessageHeaders;
 import org.springframework.util.Assert;
 
 /**
- * Sends objects. Futures complete with the broker's acknowledgement, or fail with {@link
- * io.pulsemq.producer.SendException}; a failure is logged too, since many callers never look.
- * Thread-safe.
+ * Converts objects to messages and sends them. It is thread-safe.
+ *
+ * <p>Each future completes with the broker's acknowledgment or fails with {@link
+ * io.pulsemq.producer.SendException}. Failures are also logged. A callback must never wait for
+ * another send, because all futures complete on one thread.
  */
 public class MqTemplate {
   private static final Log LOG = LogFactory.getLog(MqTemplate.class);
@@ -32,45 +34,49 @@ public class MqTemplate {
   private ObservationRegistry observations = ObservationRegistry.NOOP;
   private @Nullable String defaultTopic;
 
-  /** The producer stays its maker's to close. */
+  /** Creates a template. The caller remains responsible for closing the producer. */
   public MqTemplate(Producer producer, MqMessageConverter converter) {
     this.producer = producer;
     this.converter = converter;
   }
 
-  /** Where {@link #sendDefault} and messages without a topic go. */
+  /** Sets the topic for {@link #sendDefault} and for messages that do not specify one. */
   public void setDefaultTopic(@Nullable String topic) {
     defaultTopic = topic;
   }
 
-  /** Times each send, and carries the trace in its headers. */
+  /** Sets the registry used to time sends and propagate traces in message headers. */
   public void setObservationRegistry(ObservationRegistry registry) {
     observations = registry;
   }
 
-  /** Sends to the default topic. */
+  /** Sends a payload to the default topic. */
   public CompletableFuture<SendResult> sendDefault(@Nullable Object payload) {
     return send(defaultTopic(), payload);
   }
 
-  /** Sends without a key. */
+  /** Sends a payload without a key. */
   public CompletableFuture<SendResult> send(String topic, @Nullable Object payload) {
     return send(record(topic, payload));
   }
 
-  /** Sends with a key: records with one key keep their order. */
+  /** Sends a payload with a key. Messages with the same key stay in order. */
   public CompletableFuture<SendResult> send(
       String topic, @Nullable String key, @Nullable Object payload) {
     return send(record(topic, payload).withKey(bytes(key)));
   }
 
-  /** Sends a message to where its {@link MqHeaders} say. Other headers go as bytes or as text. */
+  /**
+   * Sends a message to the destination in its {@link MqHeaders}. Other headers are sent as bytes or
+   * strings. To set a delay, TTL, ID or priority, use {@link #send(ProducerRecord)}; headers such
+   * as {@code mq-delay} are ignored.
+   */
   public CompletableFuture<SendResult> send(Message<?> message) {
     String topic = message.getHeaders().get(MqHeaders.TOPIC, String.class);
     return send(topic != null ? topic : defaultTopic(), message);
   }
 
-  /** Sends a record as it is. */
+  /** Sends a message without converting it. */
   public CompletableFuture<SendResult> send(ProducerRecord record) {
     return MqObservations.send(observations, record, producer::send)
         .whenComplete(
@@ -83,7 +89,7 @@ public class MqTemplate {
             });
   }
 
-  /** Waits until everything that was sent before has its result. */
+  /** Waits until every message sent so far has succeeded or failed. */
   public void flush() {
     producer.flush();
   }

@@ -1,4 +1,4 @@
-/** What an application's code uses: the template, the listener annotation and their arguments. */
+/** The main application API: the template, the listener annotation and their argument types. */
 @NullMarked
 package io.pulsemq.spring;
 

@@ -118,25 +118,25 @@ class ArgumentsTest extends BrokerFixture {
   static Stream<Arguments> mistakes() {
     return Stream.of(
         Arguments.of(
-            "neither topic nor",
+            "no topic is set",
             new Object() {
               @MqListener
               void on() {}
             }),
         Arguments.of(
-            "two parameters for the payload",
+            "two payload parameters",
             new Object() {
               @MqListener(topic = "t")
               void on(String a, String b) {}
             }),
         Arguments.of(
-            "takes lists",
+            "must be lists",
             new Object() {
               @MqListener(topic = "t", batch = true)
               void on(String a) {}
             }),
         Arguments.of(
-            "takes no Acknowledgment",
+            "has no Acknowledgment",
             new Object() {
               @MqListener(topic = "t", ackMode = "manual")
               void on() {}

@@ -125,7 +125,7 @@ class ErrorHandlingTest extends BrokerFixture {
     send("poison", "good");
     listen(false, this::failOnPoison);
     assertThat(take(4)).containsExactly("poison", "poison", "poison", "good");
-    assertThat(log).contains(topic + "/0@0 is passed over");
+    assertThat(log).contains(topic + "/0@0 was skipped");
   }
 
   @Test

@@ -32,7 +32,10 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.core.env.Environment;
 import tools.jackson.databind.json.JsonMapper;
 
-/** Client, template, topics and listeners. Each bean gives way to one of the application. */
+/**
+ * Auto-configuration for the client, template, topics and listeners. Each bean backs off if the
+ * application defines its own.
+ */
 @AutoConfiguration
 @ConditionalOnClass(MqTemplate.class)
 @EnableConfigurationProperties(MqProperties.class)

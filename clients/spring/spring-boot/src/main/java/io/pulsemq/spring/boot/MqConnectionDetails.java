@@ -6,17 +6,22 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.boot.autoconfigure.service.connection.ConnectionDetails;
 import org.springframework.boot.ssl.SslBundle;
 
-/** Where the brokers are and how to log in. A bean of this type replaces those properties. */
+/**
+ * The broker addresses and credentials. A bean of this type overrides the corresponding properties.
+ */
 public interface MqConnectionDetails extends ConnectionDetails {
-  /** The brokers to begin with. */
+  /** Returns the addresses of the bootstrap brokers. */
   List<String> getBootstrapServers();
 
-  /** What to log in with, if anything. */
+  /** Returns the credentials to authenticate with, or null for none. */
   default @Nullable Credentials getCredentials() {
     return null;
   }
 
-  /** The bundle for TLS, if any. It is asked for at each connection, so that reloads apply. */
+  /**
+   * Returns the SSL bundle, or null for none. This is called for each new connection, so reloaded
+   * certificates take effect.
+   */
   default @Nullable SslBundle getSslBundle() {
     return null;
   }

@@ -4,14 +4,17 @@ import io.pulsemq.MqClient;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.spring.listener.ContainerProperties;
 
-/** Beans of this type set what the properties do not, after those were applied. */
+/**
+ * A callback for settings that have no property. Beans of this type run after the properties are
+ * applied.
+ */
 public interface MqCustomizer {
-  /** Changes the client. */
+  /** Customizes the client. */
   default void customize(MqClient.Builder client) {}
 
-  /** Changes the template's producer. */
+  /** Customizes the template's producer. */
   default void customize(Producer.Builder producer) {}
 
-  /** Changes the default container factory. */
+  /** Customizes the default container factory. */
   default void customize(ContainerProperties containers) {}
 }

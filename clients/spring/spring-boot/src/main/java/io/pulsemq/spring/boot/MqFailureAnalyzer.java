@@ -21,14 +21,15 @@ final class MqFailureAnalyzer extends AbstractFailureAnalyzer<MqException> {
           "Start the broker, or correct mq.bootstrap-servers. "
               + "To start without a broker, set mq.fail-fast=false.";
       case SECURITY ->
-          "Name the broker's authority with mq.ssl.bundle. "
+          "Set mq.ssl.bundle to a bundle that trusts the broker's CA. "
               + "For a broker without TLS, use mq:// and leave mq.security.enabled unset.";
       default ->
           switch (cause.code()) {
             case UNKNOWN_TOPIC ->
-                "Create the topic, with pulsectl or a NewTopic bean. "
-                    + "A listener waits for it with mq.listener.missing-topics-fatal=false.";
-            case UNAUTHENTICATED -> "Check mq.security.username and password, or token-file.";
+                "Create the topic with pulsectl or a NewTopic bean. To make the listener wait for"
+                    + " it, set mq.listener.missing-topics-fatal=false.";
+            case UNAUTHENTICATED ->
+                "Check mq.security.username and mq.security.password, or mq.security.token-file.";
             default -> null;
           };
     };

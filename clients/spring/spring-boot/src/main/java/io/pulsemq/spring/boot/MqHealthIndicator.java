@@ -10,12 +10,15 @@ import java.util.TreeMap;
 import org.springframework.boot.health.contributor.AbstractHealthIndicator;
 import org.springframework.boot.health.contributor.Health;
 
-/** Up while a broker answers and no listener has failed. Pausing or stopping one is no failure. */
+/**
+ * A health indicator that is up while a broker responds and no listener has failed. A paused or
+ * stopped listener does not count as failed.
+ */
 public class MqHealthIndicator extends AbstractHealthIndicator {
   private final Admin admin;
   private final MqListenerRegistry listeners;
 
-  /** A check takes the timeout of {@code admin} at most. */
+  /** Creates an indicator whose checks use the timeout of {@code admin}. */
   public MqHealthIndicator(Admin admin, MqListenerRegistry listeners) {
     super("PulseMQ health check failed");
     this.admin = admin;

@@ -12,13 +12,13 @@ import org.springframework.util.Assert;
 import org.springframework.util.unit.DataSize;
 
 /**
- * The properties under {@code mq}. One that is not known fails the start.
+ * The configuration properties under {@code mq}. An unknown property fails startup.
  *
- * @param bootstrapServers Brokers to begin with, as host:port, mq://host:port or mqs://host:port.
- * @param clientName What brokers call this client. Defaults to spring.application.name.
- * @param failFast Whether the start fails when no broker can be reached.
- * @param connectTimeout Limit of one attempt to connect, with TLS and login.
- * @param requestTimeout How long an answer may take.
+ * @param bootstrapServers Broker addresses, as host:port, mq://host:port or mqs://host:port.
+ * @param clientName Client name shown by brokers. Defaults to spring.application.name.
+ * @param failFast Whether startup fails if no broker is reachable.
+ * @param connectTimeout Timeout for one connection attempt, including TLS and authentication.
+ * @param requestTimeout Maximum time to wait for a response.
  */
 @ConfigurationProperties(prefix = "mq", ignoreUnknownFields = false)
 public record MqProperties(
@@ -35,14 +35,14 @@ public record MqProperties(
     @DefaultValue Ssl ssl) {
 
   /**
-   * Sending.
+   * The producer properties.
    *
-   * @param batchSize Most records in a batch.
-   * @param batchBytes Largest batch before compression.
-   * @param linger How long a record waits for others while a batch is unanswered.
-   * @param compression Codec of batches.
-   * @param bufferMemory Size of the records that may be unacknowledged before sending blocks.
-   * @param deliveryTimeout Time from the sending until a record has its result.
+   * @param batchSize Maximum number of messages in a batch.
+   * @param batchBytes Maximum batch size before compression.
+   * @param linger Time to wait for a batch to fill while another is in flight.
+   * @param compression Compression codec for batches.
+   * @param bufferMemory Maximum size of unacknowledged messages before sends block.
+   * @param deliveryTimeout Maximum time for a send, including retries.
    */
   public record Producer(
       @DefaultValue("8192") int batchSize,
@@ -53,18 +53,18 @@ public record MqProperties(
       @DefaultValue("30s") Duration deliveryTimeout) {}
 
   /**
-   * The members of groups.
+   * The properties for consumer groups and queue groups.
    *
-   * @param group Group of the listeners that name none.
-   * @param instanceId Name of this instance, which makes the members of stream groups static.
-   * @param start Where a group begins that has committed nothing.
-   * @param maxPollRecords Most records in a poll, and so in a call of a batch listener.
-   * @param bufferMemory Size of what a member of a stream group reads ahead.
-   * @param sessionTimeout Silence after which a member is removed.
-   * @param maxPollInterval Time that a stream listener may take before its member leaves.
-   * @param commitInterval Time between commits in the background.
-   * @param ackTimeout Length of a lease in a queue group. Defaults to that of the topic.
-   * @param prefetch Messages that a queue listener has unsettled. By default it follows the pace.
+   * @param group Default group for listeners.
+   * @param instanceId Instance ID for static membership in consumer groups.
+   * @param start Where a group starts when it has no committed offset.
+   * @param maxPollRecords Maximum number of messages per poll or batch listener call.
+   * @param bufferMemory Prefetch buffer size of each consumer in a consumer group.
+   * @param sessionTimeout Time without a heartbeat before a consumer is removed.
+   * @param maxPollInterval Maximum time between polls before a consumer leaves its consumer group.
+   * @param commitInterval Interval between background commits.
+   * @param ackTimeout Lease duration in a queue group. Defaults to the topic's setting.
+   * @param prefetch Maximum number of unacknowledged jobs from each broker. Adaptive by default.
    */
   public record Consumer(
       @Nullable String group,
@@ -79,14 +79,14 @@ public record MqProperties(
       @Nullable Integer prefetch) {}
 
   /**
-   * The containers.
+   * The listener container properties.
    *
-   * @param concurrency Threads of each listener.
-   * @param ackMode When the broker hears that a record is done.
+   * @param concurrency Number of threads per listener.
+   * @param ackMode When processed messages are committed or acknowledged.
    * @param autoStartup Whether listeners start with the application.
-   * @param missingTopicsFatal Whether the start fails when a listener's topic does not exist.
-   * @param shutdownTimeout How long a stop waits for listeners before it interrupts them.
-   * @param observationEnabled Whether calls of listeners are timed and traced.
+   * @param missingTopicsFatal Whether startup fails if a listener's topic does not exist.
+   * @param shutdownTimeout Time to wait for listeners at shutdown before interrupting them.
+   * @param observationEnabled Whether listener calls are timed and traced.
    */
   public record Listener(
       @DefaultValue("1") int concurrency,
@@ -98,46 +98,47 @@ public record MqProperties(
       @Nullable Retry retry) {
 
     /**
-     * The back-off of the default error handler. Queue groups follow their topic unless one is set.
+     * The retry policy of the default error handler. If none of these properties is set, queue
+     * groups use their topic's settings.
      *
-     * @param maxAttempts Deliveries of a record before it is given up.
-     * @param delay Wait before the second delivery.
-     * @param multiplier Factor from one wait to the next.
-     * @param maxDelay Longest wait.
+     * @param maxAttempts Maximum number of attempts, including the first.
+     * @param delay Delay before the first retry.
+     * @param multiplier Factor by which the delay grows after each retry.
+     * @param maxDelay Maximum delay between retries.
      */
     public record Retry(
         @DefaultValue("5") int maxAttempts,
         @DefaultValue("1s") Duration delay,
         @DefaultValue("1") double multiplier,
         @DefaultValue("1h") Duration maxDelay) {
-      /** Refuses what no back-off could follow. */
+      /** Validates the retry policy. */
       public Retry {
-        Assert.isTrue(maxAttempts >= 1, "max-attempts is " + maxAttempts + ": the least is 1");
-        Assert.isTrue(multiplier >= 1, "multiplier is " + multiplier + ": the least is 1");
+        Assert.isTrue(maxAttempts >= 1, "max-attempts is " + maxAttempts + ": must be at least 1");
+        Assert.isTrue(multiplier >= 1, "multiplier is " + multiplier + ": must be at least 1");
         Assert.isTrue(
             !delay.isNegative() && delay.compareTo(maxDelay) <= 0,
-            "delay is " + delay + ": allowed is 0 to max-delay");
+            "delay is " + delay + ": must be between 0 and max-delay");
       }
     }
   }
 
   /**
-   * The template.
+   * The template properties.
    *
-   * @param defaultTopic Topic of messages that name none.
+   * @param defaultTopic Topic for messages that do not specify one.
    * @param observationEnabled Whether sends are timed and traced.
    */
   public record Template(
       @Nullable String defaultTopic, @DefaultValue("true") boolean observationEnabled) {}
 
   /**
-   * Logging in.
+   * The authentication properties.
    *
-   * @param enabled True demands TLS. False leaves the login and the SSL bundle unused. By default
-   *     whatever is set applies.
-   * @param username User to log in as.
-   * @param password Secret of the user.
-   * @param tokenFile Path of a file with a bearer token, which is read anew for each login.
+   * @param enabled Whether to require TLS. If false, the credentials and SSL bundle are ignored. If
+   *     unset, they are used when configured.
+   * @param username User name to authenticate with.
+   * @param password Password to authenticate with.
+   * @param tokenFile Path to a bearer token file, which is reread for each authentication.
    */
   public record Security(
       @Nullable Boolean enabled,
@@ -151,10 +152,9 @@ public record MqProperties(
   }
 
   /**
-   * TLS.
+   * The TLS properties.
    *
-   * @param bundle Name of the SSL bundle with the authorities and the client certificate. It turns
-   *     TLS on.
+   * @param bundle SSL bundle with the CA and client certificates. Setting it enables TLS.
    */
   public record Ssl(@Nullable String bundle) {}
 }

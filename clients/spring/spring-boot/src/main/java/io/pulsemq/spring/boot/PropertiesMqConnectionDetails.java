@@ -33,7 +33,7 @@ record PropertiesMqConnectionDetails(MqProperties properties, ObjectProvider<Ssl
       throw new InvalidConfigurationPropertyValueException(
           "mq.security.username",
           security.username(),
-          "Set both username and password, or token-file alone.");
+          "Set either both username and password, or only token-file.");
     }
     if (token) {
       return Credentials.token(() -> read(Path.of(security.tokenFile())));

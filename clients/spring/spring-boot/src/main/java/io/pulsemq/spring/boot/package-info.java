@@ -1,4 +1,4 @@
-/** Auto-configuration from the properties under {@code mq}. */
+/** Auto-configuration based on the properties under {@code mq}. */
 @NullMarked
 package io.pulsemq.spring.boot;
 

@@ -111,7 +111,9 @@ class MqAutoConfigurationTest {
         boot(
             "--spring.config.location=" + file.toUri(), "--spring.main.lazy-initialization=true")) {
       assertThat(log)
-          .contains("listener 'orders' cannot read: topic '" + topic + "': UNKNOWN_TOPIC");
+          .contains(
+              "UNKNOWN_TOPIC: ",
+              "; cannot look up topic '" + topic + "'; listener 'orders' cannot read its topic");
       Admin admin = context.getBean(MqClient.class).admin();
       admin.createTopic(topic, 1);
       context.getBean(MqTemplate.class).send(topic, new Order("a"));
@@ -123,15 +125,15 @@ class MqAutoConfigurationTest {
   @ParameterizedTest
   @CsvSource({
     "mq.producer.batchsiz=1, mq.producer.batchsiz, unbound",
-    "mq.producer.batch-size=0, mq.producer.batch-size, batchRecords is 0: allowed are 1",
+    "mq.producer.batch-size=0, mq.producer.batch-size, batchRecords is 0: must be between 1",
     "mq.producer.compression=rar, mq.producer.compression, ZSTD",
-    "mq.consumer.session-timeout=1ms, mq.consumer.session-timeout, allowed are",
-    "mq.listener.retry.max-attempts=0, mq.listener.retry, the least is 1",
+    "mq.consumer.session-timeout=1ms, mq.consumer.session-timeout, must be between",
+    "mq.listener.retry.max-attempts=0, mq.listener.retry, must be at least 1",
     "mq.listener.shutdown-timeout=-1s, mq.listener.shutdown-timeout, negative",
-    "mq.consumer.prefetch=0, mq.consumer.prefetch, allowed are",
+    "mq.consumer.prefetch=0, mq.consumer.prefetch, must be between",
     "mq.bootstrap-servers=http://a, mq.bootstrap-servers, mq://host:port",
     "mq.security.username=me, mq.security.username, password",
-    "mq.security.enabled=true, no TLS with, mq.security.enabled",
+    "mq.security.enabled=true, the TLS handshake with, mq.security.enabled",
     "mq.listener.missing-topics-fatal=true, UNKNOWN_TOPIC, NewTopic"
   })
   void aFailedStartNamesTheCause(String property, String what, String why, CapturedOutput log) {
@@ -150,7 +152,7 @@ class MqAutoConfigurationTest {
       nobody.bind(new InetSocketAddress("127.0.0.1", 0));
       String address = "127.0.0.1:" + nobody.getLocalPort();
       assertThatThrownBy(() -> boot("--mq.bootstrap-servers=" + address));
-      assertThat(report(log)).contains("cannot connect to " + address, "mq.bootstrap-servers");
+      assertThat(report(log)).contains("connection refused at " + address, "mq.bootstrap-servers");
 
       try (var context = boot("--mq.bootstrap-servers=" + address, "--mq.fail-fast=false")) {
         Health health = context.getBean(MqHealthIndicator.class).health();

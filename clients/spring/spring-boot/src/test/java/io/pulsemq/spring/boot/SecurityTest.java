@@ -87,7 +87,8 @@ class SecurityTest {
 
   @ParameterizedTest
   @CsvSource({
-    "mq.security.username=ops mq.security.password=wrong, UNAUTHENTICATED",
+    "mq.security.username=ops mq.security.password=wrong, UNAUTHENTICATED: wrong user name or"
+        + " password",
     "mq.security.username=, UNAUTHENTICATED",
     "mq.security.token-file=absent, cannot read mq.security.token-file",
     "mq.ssl.bundle=, trusted certificate",

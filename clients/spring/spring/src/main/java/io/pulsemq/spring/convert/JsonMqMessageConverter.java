@@ -12,13 +12,14 @@ import tools.jackson.databind.exc.InvalidDefinitionException;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
- * Bytes as they are, strings as UTF-8, and everything else as JSON. The type to read is the
- * listener's: a record never names a class.
+ * A converter that passes byte arrays through, encodes strings as UTF-8, and encodes everything
+ * else as JSON. The listener's parameter determines the type to decode; a message never names a
+ * class.
  */
 public class JsonMqMessageConverter implements MqMessageConverter {
   private final JsonMapper mapper;
 
-  /** Takes the application's mapper. */
+  /** Creates a converter that uses the given mapper. */
   public JsonMqMessageConverter(JsonMapper mapper) {
     this.mapper = mapper;
   }
@@ -45,13 +46,13 @@ public class JsonMqMessageConverter implements MqMessageConverter {
       return mapper.readValue(record.value(), mapper.constructType(type));
     } catch (InvalidDefinitionException e) {
       throw new MessageConversionException(
-          "Jackson cannot make a "
-              + e.getType()
-              + ": check that it has a constructor or creator to use, and its annotations");
+          "Jackson cannot construct " + e.getType() + ": check its constructors and annotations");
     } catch (JacksonException e) {
       // Jackson's own text quotes the payload, which must not get into logs.
       String fault =
-          e instanceof StreamReadException ? "it is not valid JSON" : "its JSON does not fit";
+          e instanceof StreamReadException
+              ? "it is not valid JSON"
+              : "the JSON does not match the type";
       String path = e.getPath().isEmpty() ? "" : " in " + e.getPathReference();
       String place = e.getLocation() == null ? "" : " at " + e.getLocation().offsetDescription();
       throw new MessageConversionException(

@@ -4,11 +4,14 @@ import io.pulsemq.consumer.ConsumerRecord;
 import java.lang.reflect.Type;
 import org.jspecify.annotations.Nullable;
 
-/** Turns payloads into the values of records and back. Null values do not get here. */
+/** Converts between payloads and message values. It is never called for a null value. */
 public interface MqMessageConverter {
-  /** The value to send. */
+  /** Serializes a payload. */
   byte[] toBytes(Object payload);
 
-  /** The payload as the listener's type. Whatever it throws makes the record undecodable. */
+  /**
+   * Deserializes a message's value to the listener's type. Any exception is treated as a conversion
+   * failure, which is not retried by default.
+   */
   @Nullable Object fromRecord(ConsumerRecord record, Type type);
 }

@@ -1,4 +1,4 @@
-/** Between objects and the values of records. */
+/** Conversion between objects and message values. */
 @NullMarked
 package io.pulsemq.spring.convert;
 

@@ -9,7 +9,7 @@ import java.time.Duration;
 import java.util.function.Consumer;
 import org.springframework.util.Assert;
 
-/** The settings of containers. Each container has a copy of its factory's. */
+/** The settings of a listener container. Each container gets a copy of its factory's settings. */
 public final class ContainerProperties implements Cloneable {
   String group = "";
   String instanceId = "";
@@ -27,71 +27,80 @@ public final class ContainerProperties implements Cloneable {
 
   ContainerProperties() {}
 
-  /** The group of listeners that name none. */
+  /** Sets the default group for listeners. */
   public void setGroup(String group) {
     this.group = group;
   }
 
-  /** Makes the members of stream groups static; listener id and thread number are appended. */
+  /**
+   * Sets the instance ID for static membership in consumer groups. The listener ID and thread
+   * number are appended to it.
+   */
   public void setInstanceId(String instanceId) {
     this.instanceId = instanceId;
   }
 
-  /** The threads of a container; 1 by default. */
+  /** Sets the number of threads per container. The default is 1. */
   public void setConcurrency(int count) {
-    Assert.isTrue(count > 0, "concurrency is " + count + ": it has to be at least 1");
+    Assert.isTrue(count > 0, "concurrency is " + count + ": must be at least 1");
     concurrency = count;
   }
 
-  /** The records of a poll, and so of a batch; 500 by default. */
+  /** Sets the maximum number of messages per poll or batch. The default is 500. */
   public void setMaxPollRecords(int count) {
-    Assert.isTrue(count > 0, "maxPollRecords is " + count + ": it has to be at least 1");
+    Assert.isTrue(count > 0, "maxPollRecords is " + count + ": must be at least 1");
     maxPollRecords = count;
   }
 
-  /** BATCH by default. */
+  /** Sets the ack mode. The default is {@code BATCH}. */
   public void setAckMode(AckMode ackMode) {
     this.ackMode = ackMode;
   }
 
-  /** Whether containers start with the application, as they do by default. */
+  /** Sets whether containers start with the application. The default is true. */
   public void setAutoStartup(boolean autoStartup) {
     this.autoStartup = autoStartup;
   }
 
-  /** Whether a missing topic fails the start. By default it is logged, and read once it exists. */
+  /**
+   * Sets whether a missing topic fails startup. By default, the container logs a warning and reads
+   * the topic once it exists.
+   */
   public void setMissingTopicsFatal(boolean fatal) {
     missingTopicsFatal = fatal;
   }
 
-  /** How long a stop waits for listeners before it interrupts them; 20 seconds by default. */
+  /**
+   * Sets how long to wait for listeners at shutdown before interrupting them. The default is 20
+   * seconds.
+   */
   public void setShutdownTimeout(Duration timeout) {
     Assert.isTrue(
-        !timeout.isNegative(), "shutdownTimeout is " + timeout + ": it may not be negative");
+        !timeout.isNegative(), "shutdownTimeout is " + timeout + ": must not be negative");
     shutdownTimeout = timeout;
   }
 
-  /** A {@link DefaultErrorHandler} by default. */
+  /** Sets the error handler. The default is a {@link DefaultErrorHandler}. */
   public void setErrorHandler(MqErrorHandler handler) {
     errorHandler = handler;
   }
 
-  /** Hears of the partitions of stream groups. */
+  /** Sets the listener for partition assignments in consumer groups. */
   public void setRebalanceListener(RebalanceListener listener) {
     rebalanceListener = listener;
   }
 
-  /** Times and traces each call of a listener. */
+  /** Sets the registry used to time and trace listener calls. */
   public void setObservationRegistry(ObservationRegistry registry) {
     observationRegistry = registry;
   }
 
-  /** Adds settings for the members of stream groups. */
+  /** Adds a customizer for the consumers in consumer groups. */
   public void customizeStream(Consumer<GroupConsumer.Builder> more) {
     streamCustomizer = streamCustomizer.andThen(more);
   }
 
-  /** Adds settings for the members of queue groups. */
+  /** Adds a customizer for the workers in queue groups. */
   public void customizeQueue(Consumer<QueueConsumer.Builder> more) {
     queueCustomizer = queueCustomizer.andThen(more);
   }

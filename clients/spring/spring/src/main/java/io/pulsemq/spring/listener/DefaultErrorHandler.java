@@ -15,7 +15,10 @@ import org.springframework.util.backoff.BackOff;
 import org.springframework.util.backoff.BackOffExecution;
 import org.springframework.util.backoff.FixedBackOff;
 
-/** Retries with a back-off, and then rejects. What cannot be decoded is rejected at once. */
+/**
+ * An error handler that retries with a backoff and then rejects the message. A message that cannot
+ * be deserialized is rejected immediately.
+ */
 public class DefaultErrorHandler implements MqErrorHandler {
   private static final BackOff STREAM_DEFAULT = new FixedBackOff(1000, 4);
 
@@ -24,19 +27,26 @@ public class DefaultErrorHandler implements MqErrorHandler {
       new ConcurrentHashMap<>(Map.of(MessageConversionException.class, false));
   private @Nullable BiConsumer<ConsumerRecord, Exception> recoverer;
 
-  /** A queue group follows the settings of its topic; a stream group tries 5 times, 1 s apart. */
+  /**
+   * Creates a handler with the default policy. A queue group uses its topic's settings, and a
+   * consumer group makes 5 attempts, 1 second apart.
+   */
   public DefaultErrorHandler() {
     backOff = null;
   }
 
   /**
-   * Follows the back-off until it stops. A queue group also ends at {@code queue.max.deliveries}.
+   * Creates a handler that retries until the backoff stops. A queue group also stops at {@code
+   * queue.max.deliveries}.
    */
   public DefaultErrorHandler(BackOff backOff) {
     this.backOff = backOff;
   }
 
-  /** Rejects at once when one of these, or a subclass, is thrown or is among the causes. */
+  /**
+   * Skips retries for these exception types and their subclasses, whether thrown directly or as a
+   * cause.
+   */
   @SafeVarargs
   public final void addNotRetryableExceptions(Class<? extends Exception>... types) {
     for (Class<?> type : types) {
@@ -44,7 +54,7 @@ public class DefaultErrorHandler implements MqErrorHandler {
     }
   }
 
-  /** Retries these although a superclass or a cause says otherwise. */
+  /** Retries these exception types even if a superclass or cause is marked as not retryable. */
   @SafeVarargs
   public final void addRetryableExceptions(Class<? extends Exception>... types) {
     for (Class<?> type : types) {
@@ -52,7 +62,7 @@ public class DefaultErrorHandler implements MqErrorHandler {
     }
   }
 
-  /** Takes the records that are given up, in place of the dead-letter topic. */
+  /** Sets a callback that receives permanently failed messages instead of the dead-letter topic. */
   public void setRecoverer(BiConsumer<ConsumerRecord, Exception> recoverer) {
     this.recoverer = recoverer;
   }

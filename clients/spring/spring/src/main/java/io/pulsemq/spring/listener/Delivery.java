@@ -2,17 +2,20 @@ package io.pulsemq.spring.listener;
 
 import io.pulsemq.consumer.ConsumerRecord;
 
-/** A record on its way to a listener. */
+/** One delivery of a message to a listener. */
 public interface Delivery {
-  /** The record. */
+  /** Returns the message. */
   ConsumerRecord record();
 
-  /** How often it has been delivered, from 1. The broker counts for a queue, else the container. */
+  /**
+   * Returns the attempt number, starting at 1. The broker keeps the count for a queue group, and
+   * the container keeps it for a consumer group.
+   */
   int attempt();
 
-  /** Whether it is of a queue group. */
+  /** Returns whether the message came from a queue group. */
   boolean isQueue();
 
-  /** Whether the broker will not deliver it again; never in a stream group. */
+  /** Returns whether this is the broker's final attempt. It is always false in a consumer group. */
   boolean isLastAttempt();
 }

@@ -42,7 +42,7 @@ final class Dispatcher {
       }
       // Else the records beside a poisoned one would die with it.
       LOG.warn(
-          endpoint.id() + ": a batch failed, and is repeated one record at a time: " + failure);
+          endpoint.id() + ": a batch failed and will be retried one message at a time: " + failure);
     }
     for (OpenDelivery delivery : polled) {
       if (delivery.isOpen() && proceed.getAsBoolean()) {
@@ -87,16 +87,17 @@ final class Dispatcher {
     try {
       commit.run();
     } catch (MqException | CompletionException e) {
-      LOG.warn(endpoint.id() + ": records may come again: " + e.getMessage());
+      LOG.warn(endpoint.id() + ": " + e.getMessage() + "; messages may be redelivered");
     }
   }
 
   private void recover(OpenDelivery delivery, Exception failure) {
     String what =
-        endpoint.id() + " failed for " + delivery.record() + " in attempt " + delivery.attempt();
+        endpoint.id() + " failed for " + delivery.record() + " on attempt " + delivery.attempt();
     if (!delivery.isOpen()) {
       // A recoverer would give up a record that is done, or that comes again.
-      LOG.warn(what + ", after it was settled or taken away", failure);
+      LOG.warn(
+          what + ", after the message was already acknowledged, nacked or reassigned", failure);
       return;
     }
     var outcomes = new Outcomes(List.of(delivery));
@@ -109,7 +110,7 @@ final class Dispatcher {
         delivery.acknowledge();
       }
     } else {
-      LOG.error(what + ", and gives it up", failure);
+      LOG.error(what + " and will not retry", failure);
       outcomes.reject(failure.toString());
     }
   }
@@ -118,7 +119,7 @@ final class Dispatcher {
     try {
       return properties.errorHandler.handle(delivery, failure);
     } catch (RuntimeException e) {
-      LOG.error("the error handler of " + endpoint.id() + " failed", e);
+      LOG.error("the error handler for " + endpoint.id() + " failed", e);
       return new MqErrorHandler.Retry(RECOVERY_DELAY);
     }
   }
@@ -141,7 +142,7 @@ final class Dispatcher {
 
     @Override
     public void nack(Duration delay) {
-      Assert.isTrue(!delay.isNegative(), "the delay is negative");
+      Assert.isTrue(!delay.isNegative(), "the nack delay must not be negative");
       retry(delay, "");
     }
 
@@ -157,7 +158,7 @@ final class Dispatcher {
     private void fail(LongAdder counter, Consumer<OpenDelivery> outcome) {
       Assert.state(
           endpoint.queue() || caller == Thread.currentThread(),
-          "a stream group has gone on by now: call nack and reject within the listener");
+          "in a consumer group, nack and reject must be called within the listener");
       for (OpenDelivery delivery : deliveries) {
         if (delivery.claim()) {
           counter.increment();

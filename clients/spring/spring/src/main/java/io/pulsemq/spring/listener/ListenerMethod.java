@@ -55,7 +55,7 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
     // A future that is returned would be acknowledged before its work is done.
     Assert.isTrue(
         declared.getReturnType() == void.class,
-        "it has to return void: send replies with MqTemplate");
+        "the method must return void: send replies with MqTemplate");
     this.bean = bean;
     this.converter = converter;
     // Through the proxy, so that @Transactional and its kind apply.
@@ -94,7 +94,8 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
       Part part = part(parameter, type);
       return (deliveries, acknowledgment) -> part.of(deliveries.get(0));
     }
-    Assert.isTrue(type.toClass() == List.class, "a batch listener takes lists, not " + type);
+    Assert.isTrue(
+        type.toClass() == List.class, "a batch listener's parameters must be lists, not " + type);
     Part part = part(parameter, type.getGeneric());
     return (deliveries, acknowledgment) ->
         deliveries.stream().map(part::of).collect(Collectors.toList());
@@ -104,7 +105,7 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
     Header header = parameter.getParameterAnnotation(Header.class);
     if (header != null) {
       String name = header.name().isEmpty() ? parameter.getParameterName() : header.name();
-      Assert.notNull(name, "@Header needs a name, or the compiler's flag -parameters");
+      Assert.notNull(name, "@Header needs a name unless you compile with -parameters");
       return decoding(
           "header '" + name + "'",
           type,
@@ -124,11 +125,11 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
               content.resolve() == null ? ResolvableType.forClass(byte[].class) : content, true);
       return delivery -> new GenericMessage<>(payload.of(delivery), headers(delivery));
     }
-    Assert.isTrue(!hasPayload, "it has two parameters for the payload: is a @Header missing?");
+    Assert.isTrue(!hasPayload, "the method has two payload parameters: is a @Header missing?");
     hasPayload = true;
     Payload payload = parameter.getParameterAnnotation(Payload.class);
     Assert.isTrue(
-        payload == null || payload.expression().isEmpty(), "@Payload takes no expression");
+        payload == null || payload.expression().isEmpty(), "@Payload does not support expressions");
     return payload(type, (payload == null || payload.required()) && !parameter.isOptional());
   }
 
@@ -152,7 +153,7 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
     return delivery -> {
       try {
         Object value = part.of(delivery);
-        Assert.isTrue(value != null || !required, "there is none, and the parameter requires one");
+        Assert.isTrue(value != null || !required, "it is missing, but the parameter is required");
         return value == null && type.toClass() == Optional.class ? Optional.empty() : value;
       } catch (RuntimeException e) {
         throw new MessageConversionException(

@@ -2,21 +2,30 @@ package io.pulsemq.spring.listener;
 
 import java.time.Duration;
 
-/** Decides what becomes of a record whose listener has thrown. */
+/** Decides what happens to a message after its listener throws. */
 @FunctionalInterface
 public interface MqErrorHandler {
-  /** If this throws too, the record is tried again after a second. */
+  /**
+   * Returns the outcome for a failed delivery. If this method throws, the message is retried after
+   * 1 second.
+   */
   Outcome handle(Delivery delivery, Exception failure);
 
-  /** What becomes of the record. */
+  /** The outcome of a failed delivery. */
   sealed interface Outcome {}
 
-  /** It comes again. In a queue group zero is the topic's back-off, and the topic's limit holds. */
+  /**
+   * Retries the message after a delay. In a queue group, a zero delay selects the topic's backoff,
+   * and the topic's attempt limit still applies.
+   */
   record Retry(Duration delay) implements Outcome {}
 
-  /** It goes to the topic's {@code dead.letter.topic}; without one it is logged and passed over. */
+  /**
+   * Sends the message to the topic's {@code dead.letter.topic}. If there is none, the message is
+   * logged and skipped.
+   */
   record Reject() implements Outcome {}
 
-  /** It counts as processed. */
+  /** Treats the message as processed. */
   record Recovered() implements Outcome {}
 }

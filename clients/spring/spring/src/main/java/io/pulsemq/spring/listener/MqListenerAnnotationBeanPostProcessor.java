@@ -28,19 +28,19 @@ import org.springframework.core.convert.support.DefaultConversionService;
 import org.springframework.util.Assert;
 import org.springframework.util.StringUtils;
 
-/** Finds the methods with {@link MqListener}, and registers a container for each. */
+/** Finds {@link MqListener} methods and registers a container for each one. */
 public class MqListenerAnnotationBeanPostProcessor
     implements BeanPostProcessor, SmartInitializingSingleton {
   private final ConfigurableBeanFactory beans;
   private final Queue<Runnable> deferred = new ConcurrentLinkedQueue<>();
   private volatile boolean ready;
 
-  /** Imported by {@link EnableMq}. */
+  /** Creates the post-processor. {@link EnableMq} imports it. */
   public MqListenerAnnotationBeanPostProcessor(ConfigurableBeanFactory beans) {
     this.beans = beans;
   }
 
-  /** The listeners that a class declares or inherits. */
+  /** Returns the listener methods that a class declares or inherits. */
   public static Map<Method, MqListener> listenersOf(Class<?> type) {
     if (!AnnotationUtils.isCandidateClass(type, MqListener.class)) {
       return Map.of();
@@ -111,7 +111,9 @@ public class MqListenerAnnotationBeanPostProcessor
         .ifPresent(name -> properties.setErrorHandler(beans.getBean(name, MqErrorHandler.class)));
     Assert.isTrue(
         acknowledges || !properties.ackMode.isManual(),
-        "its ack mode is " + properties.ackMode + ", but it takes no Acknowledgment");
+        "the ack mode is "
+            + properties.ackMode
+            + ", but the method has no Acknowledgment parameter");
   }
 
   private <T> Optional<T> attribute(String name, String text, Class<T> type) {

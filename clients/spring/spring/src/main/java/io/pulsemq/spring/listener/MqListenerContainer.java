@@ -19,9 +19,9 @@ import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.context.SmartLifecycle;
 
-/** Runs one listener on threads of its own, which keep the application alive. */
+/** A container that runs one listener on its own threads. These threads keep the JVM alive. */
 public abstract class MqListenerContainer implements SmartLifecycle {
-  /** Listeners start after nearly everything else, and stop before it. */
+  /** The lifecycle phase of listeners. They start after most other beans and stop before them. */
   public static final int PHASE = Integer.MAX_VALUE - 100;
 
   /** How soon an idle thread notices a stop, a resume or the end of a delay. */
@@ -63,42 +63,45 @@ public abstract class MqListenerContainer implements SmartLifecycle {
 
   abstract List<? extends Worker> createWorkers();
 
-  /** What it listens to. */
+  /** Returns the endpoint that this container serves. */
   public MqListenerEndpoint getEndpoint() {
     return endpoint;
   }
 
-  /** Its own settings; change them while it is stopped. */
+  /** Returns this container's settings. Change them only while it is stopped. */
   public ContainerProperties getContainerProperties() {
     return properties;
   }
 
-  /** What has stopped the container, or one of its partitions, since it was last started. */
+  /**
+   * Returns the error that stopped the container or one of its partitions since the last start, if
+   * any.
+   */
   public Optional<Throwable> getFailure() {
     return Optional.ofNullable(failure);
   }
 
-  /** How many records were given back to come again. */
+  /** Returns the number of retries so far. */
   public long getRetries() {
     return dispatcher.retries.sum();
   }
 
-  /** How many records were given up. */
+  /** Returns the number of messages that failed permanently. */
   public long getRejections() {
     return dispatcher.rejections.sum();
   }
 
-  /** Calls the listener no more after the calls that are under way. It stays in its group. */
+  /** Pauses the listener after its current calls finish. The consumers stay in their group. */
   public void pause() {
     paused = true;
   }
 
-  /** Goes on where it was paused. */
+  /** Resumes a paused listener. */
   public void resume() {
     paused = false;
   }
 
-  /** Whether it is paused. */
+  /** Returns whether the listener is paused. */
   public boolean isPaused() {
     return paused;
   }
@@ -141,11 +144,11 @@ public abstract class MqListenerContainer implements SmartLifecycle {
     try {
       client.admin().partitions(topic);
     } catch (MqException e) {
-      var named = new MqException("listener '" + endpoint.id() + "' cannot read", e);
+      var named = new MqException("listener '" + endpoint.id() + "' cannot read its topic", e);
       if (properties.missingTopicsFatal) {
         throw named;
       }
-      LOG.warn(named.getMessage() + "; it waits for that to change");
+      LOG.warn(named.getMessage() + " yet and will keep trying");
     }
   }
 
@@ -160,7 +163,7 @@ public abstract class MqListenerContainer implements SmartLifecycle {
         }
       } catch (RuntimeException | Error e) {
         if (!current.stopping.get()) {
-          LOG.error("listener '" + endpoint.id() + "' stops", e);
+          LOG.error("listener '" + endpoint.id() + "' failed and is stopping", e);
           failure = e;
           stop(current);
         }
@@ -172,8 +175,8 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   }
 
   /**
-   * Lets the calls that are under way end, commits and leaves. Within the listener it does not
-   * wait.
+   * Waits for current listener calls to finish, then commits and leaves the group. When called from
+   * within the listener, it returns without waiting.
    */
   @Override
   public void stop() {
@@ -210,7 +213,9 @@ public abstract class MqListenerContainer implements SmartLifecycle {
       late.forEach(
           thread -> dispatcher.confirm(() -> current.threads.get(thread).close(Duration.ZERO)));
       for (Thread thread : late) {
-        LOG.warn(thread.getName() + " has not ended in time: its record will come again");
+        LOG.warn(
+            thread.getName()
+                + " did not finish within the shutdown timeout: its message will be redelivered");
         thread.interrupt();
       }
     } catch (InterruptedException e) {

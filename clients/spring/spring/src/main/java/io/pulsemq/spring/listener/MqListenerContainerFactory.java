@@ -3,27 +3,27 @@ package io.pulsemq.spring.listener;
 import io.pulsemq.MqClient;
 import io.pulsemq.spring.convert.MqMessageConverter;
 
-/** Makes containers that share a client, a converter and their settings. */
+/** A factory for containers that share a client, a converter and default settings. */
 public class MqListenerContainerFactory {
-  /** The bean that listeners take unless they name another. */
+  /** The name of the factory bean that listeners use by default. */
   public static final String DEFAULT_BEAN_NAME = "mqListenerContainerFactory";
 
   final MqMessageConverter converter;
   private final MqClient client;
   private final ContainerProperties properties = new ContainerProperties();
 
-  /** Begins with the default settings. */
+  /** Creates a factory with the default settings. */
   public MqListenerContainerFactory(MqClient client, MqMessageConverter converter) {
     this.client = client;
     this.converter = converter;
   }
 
-  /** The settings of the containers to come. */
+  /** Returns the settings that new containers copy. */
   public ContainerProperties getContainerProperties() {
     return properties;
   }
 
-  /** Makes a container, which is not started. */
+  /** Creates a container without starting it. */
   public MqListenerContainer createContainer(MqListenerEndpoint endpoint) {
     return endpoint.queue()
         ? new QueueListenerContainer(client, endpoint, properties.clone())

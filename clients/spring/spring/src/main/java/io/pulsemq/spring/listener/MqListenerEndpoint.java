@@ -4,7 +4,7 @@ import io.pulsemq.spring.Acknowledgment;
 import java.util.List;
 import org.springframework.util.Assert;
 
-/** What a container listens to, and whom it calls. The pattern may be empty. */
+/** The topics, group and callback of a listener container. The topic pattern can be empty. */
 public record MqListenerEndpoint(
     String id,
     String group,
@@ -13,17 +13,17 @@ public record MqListenerEndpoint(
     boolean queue,
     boolean batch,
     Listener listener) {
-  /** Refuses an endpoint that could not listen. */
+  /** Checks that the endpoint has a group and at least one topic or a pattern. */
   public MqListenerEndpoint {
-    Assert.hasText(group, "it has no group: set the attribute group, or mq.consumer.group");
+    Assert.hasText(group, "no group is set: set the group attribute or mq.consumer.group");
     Assert.isTrue(
-        !topics.isEmpty() || !topicPattern.isEmpty(), "it has neither topic nor topicPattern");
+        !topics.isEmpty() || !topicPattern.isEmpty(), "no topic is set: set topic or topicPattern");
   }
 
-  /** Processes one delivery, or several if the endpoint takes batches. */
+  /** A callback that processes one delivery, or several for a batch endpoint. */
   @FunctionalInterface
   public interface Listener {
-    /** What it throws goes to the error handler. */
+    /** Processes the deliveries. Any exception goes to the error handler. */
     void onDeliveries(List<? extends Delivery> deliveries, Acknowledgment acknowledgment)
         throws Exception;
   }

@@ -9,37 +9,41 @@ import org.springframework.beans.factory.DisposableBean;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.util.Assert;
 
-/** The containers by their ids. It starts and stops them with the application. */
+/** The registry of listener containers. It starts and stops them with the application. */
 public class MqListenerRegistry implements SmartLifecycle, DisposableBean {
   private final Map<String, MqListenerContainer> containers = new ConcurrentSkipListMap<>();
   private final List<Consumer<MqListenerContainer>> watchers = new ArrayList<>();
   private volatile boolean running;
 
-  /** Adds a container, and starts it if the application runs and it starts automatically. */
+  /**
+   * Adds a container. If the application is running and auto-startup is enabled, it also starts the
+   * container.
+   */
   public synchronized void register(MqListenerContainer container) {
     String id = container.getEndpoint().id();
     Assert.isNull(
-        containers.putIfAbsent(id, container), "another listener has the id '" + id + "'");
+        containers.putIfAbsent(id, container), "another listener has the ID '" + id + "'");
     watchers.forEach(watcher -> watcher.accept(container));
     if (running && container.isAutoStartup()) {
       container.start();
     }
   }
 
-  /** The container to pause, resume, stop or start. */
+  /** Returns the container with this ID, so that you can pause, resume, stop or start it. */
   public MqListenerContainer getListenerContainer(String id) {
     MqListenerContainer container = containers.get(id);
     Assert.notNull(
-        container, () -> "no listener has the id '" + id + "': there are " + containers.keySet());
+        container,
+        () -> "no listener has the ID '" + id + "': the registered IDs are " + containers.keySet());
     return container;
   }
 
-  /** All containers, in the order of their ids. */
+  /** Returns all containers, sorted by ID. */
   public List<MqListenerContainer> getListenerContainers() {
     return List.copyOf(containers.values());
   }
 
-  /** Shows the watcher each container that is or will be registered. */
+  /** Calls the watcher for every current and future container. */
   public synchronized void forEachNowAndLater(Consumer<MqListenerContainer> watcher) {
     watchers.add(watcher);
     containers.values().forEach(watcher);
@@ -53,7 +57,7 @@ public class MqListenerRegistry implements SmartLifecycle, DisposableBean {
         .forEach(MqListenerContainer::start);
   }
 
-  /** Stops all side by side, and waits for them. */
+  /** Stops all containers in parallel and waits for them. */
   @Override
   public void stop() {
     running = false;

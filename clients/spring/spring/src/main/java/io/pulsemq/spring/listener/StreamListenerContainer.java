@@ -7,7 +7,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
-/** Members of a stream group, one for each thread. */
+/** A listener container for a consumer group. It runs one consumer per thread. */
 public final class StreamListenerContainer extends MqListenerContainer {
   private volatile List<StreamWorker> workers = List.of();
 
@@ -25,14 +25,14 @@ public final class StreamListenerContainer extends MqListenerContainer {
     return workers;
   }
 
-  /** The partitions that its members have now. */
+  /** Returns the partitions currently assigned to the container's consumers. */
   public Set<Partition> getAssignedPartitions() {
     return workers.stream()
         .flatMap(worker -> worker.consumer.assignment().stream())
         .collect(Collectors.toSet());
   }
 
-  /** The records of those partitions that were not polled yet. */
+  /** Returns the number of messages in the assigned partitions that have not been polled yet. */
   public long getLag() {
     return workers.stream().mapToLong(worker -> worker.consumer.lag()).sum();
   }

@@ -103,7 +103,8 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
 
   @Override
   public void onAssigned(GroupConsumer member, Set<Partition> partitions) {
-    MqListenerContainer.LOG.info(container.endpoint.id() + " reads " + new TreeSet<>(partitions));
+    MqListenerContainer.LOG.info(
+        container.endpoint.id() + " was assigned " + new TreeSet<>(partitions));
     properties.rebalanceListener.onAssigned(member, partitions);
   }
 
@@ -129,7 +130,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
             .settings()
             .getOrDefault("dead.letter.topic", "");
     if (topic.isEmpty()) {
-      MqListenerContainer.LOG.error(record + " is passed over: its topic has no dead.letter.topic");
+      MqListenerContainer.LOG.error(record + " was skipped: its topic has no dead.letter.topic");
       return;
     }
     if (deadLetters == null) {
@@ -205,7 +206,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
       try {
         writeDeadLetter(this, reason);
       } catch (MqException e) {
-        MqListenerContainer.LOG.error("no dead letter for " + record + ": " + e.getMessage());
+        MqListenerContainer.LOG.error(e.getMessage() + "; cannot dead-letter " + record);
         // One that is too large stays where it is, as in a queue group: it would never fit.
         if (e.code() != Code.BATCH_TOO_LARGE) {
           retry(Dispatcher.RECOVERY_DELAY, reason);

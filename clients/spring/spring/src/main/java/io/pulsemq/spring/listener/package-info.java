@@ -1,4 +1,4 @@
-/** The containers that run listeners, and what they do when one fails. */
+/** Listener containers and error handling. */
 @NullMarked
 package io.pulsemq.spring.listener;
 

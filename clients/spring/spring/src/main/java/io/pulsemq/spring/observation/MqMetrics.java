@@ -9,12 +9,15 @@ import io.pulsemq.spring.listener.MqListenerContainer;
 import io.pulsemq.spring.listener.MqListenerRegistry;
 import io.pulsemq.spring.listener.StreamListenerContainer;
 
-/** The gauges and counters that observations do not give. It needs {@code micrometer-core}. */
+/**
+ * Gauges and counters that complement the observations. This class requires {@code
+ * micrometer-core}.
+ */
 public class MqMetrics implements MeterBinder {
   private final Producer producer;
   private final MqListenerRegistry listeners;
 
-  /** Measures the producer, and all containers that there are and will be. */
+  /** Creates metrics for the producer and for all current and future containers. */
   public MqMetrics(Producer producer, MqListenerRegistry listeners) {
     this.producer = producer;
     this.listeners = listeners;
@@ -24,7 +27,7 @@ public class MqMetrics implements MeterBinder {
   public void bindTo(MeterRegistry meters) {
     Gauge.builder("mq.producer.buffered", producer, Producer::bufferedBytes)
         .baseUnit("bytes")
-        .description("Records that are not acknowledged yet")
+        .description("Size of the messages waiting for acknowledgment")
         .register(meters);
     listeners.forEachNowAndLater(container -> bind(container, meters));
   }
@@ -32,16 +35,16 @@ public class MqMetrics implements MeterBinder {
   private static void bind(MqListenerContainer container, MeterRegistry meters) {
     String id = container.getEndpoint().id();
     FunctionCounter.builder("mq.listener.retries", container, MqListenerContainer::getRetries)
-        .description("Records that failed and were given back")
+        .description("Messages that failed and were retried")
         .tag("listener", id)
         .register(meters);
     FunctionCounter.builder("mq.listener.rejections", container, MqListenerContainer::getRejections)
-        .description("Records that were given up")
+        .description("Messages that failed permanently")
         .tag("listener", id)
         .register(meters);
     if (container instanceof StreamListenerContainer stream) {
       Gauge.builder("mq.listener.lag", stream, StreamListenerContainer::getLag)
-          .description("Records of the assigned partitions that were not polled yet")
+          .description("Messages in the assigned partitions that have not been polled yet")
           .tag("listener", id)
           .register(meters);
     }

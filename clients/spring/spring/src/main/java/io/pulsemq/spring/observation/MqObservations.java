@@ -11,11 +11,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
-/** The observations {@code mq.template} and {@code mq.listener}, with OpenTelemetry's keys. */
+/**
+ * The {@code mq.template} and {@code mq.listener} observations, which use OpenTelemetry attribute
+ * names.
+ */
 public final class MqObservations {
   private MqObservations() {}
 
-  /** Observes a record from its sending until its result. Tracers add their headers to it. */
+  /** Observes a send until its result arrives. Tracers add their headers to the message. */
   public static CompletableFuture<SendResult> send(
       ObservationRegistry registry,
       ProducerRecord record,
@@ -46,7 +49,8 @@ public final class MqObservations {
   }
 
   /**
-   * The observation of one call of a listener. A batch goes on with the trace of its first record.
+   * Creates the observation for one listener call. A batch continues the trace of its first
+   * message.
    */
   public static Observation process(
       ObservationRegistry registry, ConsumerRecord record, String listener, String group) {

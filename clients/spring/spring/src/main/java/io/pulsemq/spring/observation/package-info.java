@@ -1,4 +1,4 @@
-/** Timers, traces and gauges through Micrometer. */
+/** Metrics and tracing with Micrometer. */
 @NullMarked
 package io.pulsemq.spring.observation;
 

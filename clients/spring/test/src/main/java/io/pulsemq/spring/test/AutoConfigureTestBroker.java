@@ -9,7 +9,7 @@ import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 import org.springframework.context.annotation.Import;
 
-/** Starts a {@link TestBroker} as a bean, and connects to it whatever the properties say. */
+/** Starts a {@link TestBroker} bean and connects to it, overriding the connection properties. */
 @Target(ElementType.TYPE)
 @Retention(RetentionPolicy.RUNTIME)
 @Documented

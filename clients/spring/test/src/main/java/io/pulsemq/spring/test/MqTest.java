@@ -14,8 +14,8 @@ import org.springframework.test.context.BootstrapWith;
 import org.springframework.test.context.junit.jupiter.SpringExtension;
 
 /**
- * A test slice: a broker, the template, and of the application's components only listeners,
- * converters, error handlers and customizers. Add others with {@code @Import} or as mocks.
+ * A test slice with a real broker, the template, and the application's listeners, converters, error
+ * handlers and customizers. Add other beans with {@code @Import} or as mocks.
  */
 @Target(ElementType.TYPE)
 @Retention(RetentionPolicy.RUNTIME)
@@ -28,6 +28,6 @@ import org.springframework.test.context.junit.jupiter.SpringExtension;
 @ImportAutoConfiguration
 @AutoConfigureTestBroker
 public @interface MqTest {
-  /** Properties for the test, as {@code key=value}. */
+  /** The properties for the test, as {@code key=value} pairs. */
   String[] properties() default {};
 }

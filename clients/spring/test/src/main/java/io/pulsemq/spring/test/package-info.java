@@ -1,4 +1,4 @@
-/** Tests of applications against a real broker. */
+/** Support for testing applications against a real broker. */
 @NullMarked
 package io.pulsemq.spring.test;
 

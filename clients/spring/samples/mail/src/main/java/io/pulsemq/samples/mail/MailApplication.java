@@ -7,7 +7,7 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 
-/** Works through a queue of mails. With {@code --replay} it first sends the dead ones back. */
+/** Processes a queue of emails. With {@code --replay}, it first replays the dead-lettered ones. */
 @SpringBootApplication
 public class MailApplication {
   public static void main(String[] args) {

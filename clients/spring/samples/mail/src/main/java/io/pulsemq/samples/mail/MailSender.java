@@ -7,7 +7,7 @@ import java.nio.file.Path;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.stereotype.Service;
 
-/** Puts mails into the folder that a mail server takes them from; without the folder that fails. */
+/** Writes emails to the spool directory of a mail server. It fails if the directory is missing. */
 @Service
 class MailSender {
   private final Path spool;
@@ -16,7 +16,7 @@ class MailSender {
     this.spool = Path.of(spool);
   }
 
-  /** A mail that comes twice writes the same file again. */
+  /** A redelivered email overwrites the same file, so this listener is idempotent. */
   @MqListener(topic = "mails", group = "senders", queue = true)
   void send(Mail mail) throws IOException {
     Files.writeString(spool.resolve(mail.id() + ".txt"), mail.text());

@@ -5,7 +5,7 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 
-/** Takes a payment for each order, in the order in which a customer has placed them. */
+/** Takes a payment for each order. Each customer's orders are processed in sequence. */
 @SpringBootApplication
 public class OrdersApplication {
   public static void main(String[] args) {
