@@ -23,7 +23,7 @@ func TestDocumentsMapTheFolders(t *testing.T) {
 			present = append(present, entry.Name())
 		}
 	}
-	mapsFolders(t, "docs/ARCHITECTURE.md", "Folders and what they may import", present)
+	mapsFolders(t, "docs/ARCHITECTURE.md", "Directories and their imports", present)
 }
 
 func mapsFolders(t *testing.T, file, title string, present []string) {

@@ -46,7 +46,7 @@ func TestDocumentsQuoteTheLog(t *testing.T) {
 		inTable := false
 		for line := range strings.Lines(read(t, file)) {
 			switch {
-			case strings.HasPrefix(line, "| the log says |"):
+			case strings.HasPrefix(strings.ToLower(line), "| the log says |"):
 				inTable = true
 			case !strings.HasPrefix(line, "|"):
 				inTable = false
