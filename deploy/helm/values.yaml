@@ -1,41 +1,43 @@
-# 1 is a broker alone; from 3 on partitions survive the loss of a node. Decommission a node before
-# you lower it. A cluster does not become a single broker again.
+# Number of brokers. Use 3 or more to survive the loss of a node. Decommission a node before you
+# scale down. The chart can't turn a single broker with topics into a cluster, or a cluster back
+# into a single broker.
 replicas: 1
 
 image:
-  repository: "" # where you have pushed what `make image` builds
-  tag: "" # the chart's appVersion
+  repository: "" # required: where you pushed the image from `make image`
+  tag: "" # defaults to the chart's appVersion
   pullSecrets: []
 
-# Settings by their keys in docs/CONFIG.md, such as `durability.mode: batch`.
+# Broker settings, such as `durability.mode: batch`. See docs/CONFIG.md.
 config:
   security.login: required
 
-# Secrets whose files appear in /secrets/NAME, for tls.cert-file, security.admin-file and the like.
+# Secrets to mount at /secrets/NAME, for settings such as tls.cert-file and security.admin-file.
 secrets: []
 
-# For TLS between nodes: the one of those secrets that has ca.pem, and POD.pem and POD.key for each
-# pod. A cluster with tls.cert-file needs it, or network.plaintext.
+# The Secret for TLS between nodes. It must be listed in `secrets` and contain ca.pem, plus POD.pem
+# and POD.key for each pod. A cluster that sets tls.cert-file needs either this or network.plaintext.
 nodeCertificates: ""
 
 storage:
   size: 20Gi
   class: ""
 
-# The broker takes memory.limit and its number of threads from the limits.
+# The broker derives memory.limit and its thread count from these limits.
 resources:
   requests: {cpu: "2", memory: 2Gi}
   limits: {cpu: "2", memory: 2Gi}
 
-# The runtime's default refuses io_uring, which makes the broker slower. To have it, put
-# deploy/image/seccomp.json into the kubelet's seccomp folder on each node, and name the file here.
+# The default seccomp profile blocks io_uring, which slows the broker down. To allow it, copy
+# deploy/image/seccomp.json to the kubelet's seccomp directory on each node and set its name here.
 seccompProfile: ""
 
 nodeSelector: {}
 tolerations: []
 
 monitoring:
-  # For the Prometheus operator. With TLS or logins, endpoint takes its tlsConfig and basicAuth.
+  # Creates a ServiceMonitor for the Prometheus operator. Put its tlsConfig and basicAuth under
+  # `endpoint`. Without TLS, basicAuth works only if network.plaintext is true.
   serviceMonitor: false
   endpoint: {}
   labels: {}

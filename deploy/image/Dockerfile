@@ -1,9 +1,9 @@
-# The two programs and the public certificate authorities: no shell, no root.
-# deploy/image/context.sh makes the folder that this is built from; `make image` does both.
+# Contains only the two binaries and the public CA certificates. It has no shell and runs as non-root.
+# deploy/image/context.sh prepares the build context. `make image` runs it and builds the image.
 FROM scratch
 COPY --chmod=0755 pulsemq pulsectl /bin/
 COPY --chmod=0644 ca-certificates.crt /ca-certificates.crt
-# A new volume takes its owner from this folder.
+# A new volume inherits its owner from this directory.
 COPY --chown=65532:65532 empty /var/lib/pulsemq
 LABEL org.opencontainers.image.title=PulseMQ org.opencontainers.image.licenses=Apache-2.0
 ENV PATH=/bin \
@@ -15,6 +15,6 @@ ENV PATH=/bin \
     PULSEMQ_ADMIN_HOST=0.0.0.0
 USER 65532:65532
 VOLUME /var/lib/pulsemq
-# Operators, clients, other nodes, clients of Kafka.
+# The admin, client, cluster and Kafka ports.
 EXPOSE 9080 9090 9091 9092
 ENTRYPOINT ["pulsemq"]

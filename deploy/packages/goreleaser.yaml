@@ -1,4 +1,4 @@
-# `make release` builds all of this into bin/release, and publishes nothing.
+# `make release` builds these artifacts in bin/release. It publishes nothing.
 version: 2
 project_name: pulsemq
 dist: bin/release
@@ -26,7 +26,7 @@ builds:
     targets: [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, windows_amd64]
 
 archives:
-  # Without the version, so that install.sh knows the name of the newest.
+  # The name has no version, so that install.sh can always find the latest archive.
   - name_template: "pulsemq_{{ .Os }}_{{ .Arch }}"
     allow_different_binary_count: true
     format_overrides: [{goos: windows, formats: [zip]}]

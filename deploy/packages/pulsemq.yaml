@@ -1,9 +1,10 @@
-# Every key with its value: pulsemq config print --config /etc/pulsemq/pulsemq.yaml
+# To list all settings: pulsemq config print --config /etc/pulsemq/pulsemq.yaml
 storage.data-dir: /var/lib/pulsemq
 
-# Only this machine reaches the broker. Set up TLS before others do.
+# Only this machine can connect. Set up TLS before you listen on another address.
 network.host: 127.0.0.1
 
-# The first user: sudo pulsectl --brokers unix:/var/lib/pulsemq/admin.sock user create NAME --admin
-# With none, whoever reaches the broker may do everything.
+# To create the first user:
+#   sudo pulsectl --brokers unix:/var/lib/pulsemq/admin.sock user create NAME --admin
+# `none` disables authentication: anyone who can connect can then read, write and delete topics.
 security.login: required

@@ -9,7 +9,7 @@ spec:
   selector:
     matchLabels: {{- include "pulsemq.labels" . | nindent 6 }}
 ---
-# The port between nodes is for them alone.
+# Only other nodes may reach the cluster port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -2,7 +2,7 @@
 {{- $hosts := printf "%[1]s,%[1]s.%[2]s,%[1]s.%[2]s.svc" $name .Release.Namespace }}
 {{- $config := dict "broker.node-id" "hostname" "admin.allowed-hosts" $hosts }}
 {{- if gt (int .Values.replicas) 1 }}
-  {{- /* Three seeds at most, so that adding a node restarts no other. */}}
+  {{- /* Use at most three seeds, so that adding a node doesn't restart the others. */}}
   {{- $seeds := list }}
   {{- range until (int (min .Values.replicas 3)) }}
     {{- $seeds = append $seeds (printf "%s-%d.%s:9091" $name . (include "pulsemq.domain" $)) }}

@@ -1,4 +1,4 @@
-# Where clients begin. They are then told the addresses of the pods.
+# The bootstrap address. Clients then connect to the pods directly.
 apiVersion: v1
 kind: Service
 metadata:
@@ -6,7 +6,7 @@ metadata:
   labels: {{- include "pulsemq.labels" . | nindent 4 }}
 spec:
   selector: {{- include "pulsemq.labels" . | nindent 4 }}
-  # The admin API's receipts and the console's sessions belong to one broker.
+  # HTTP API receipts and console sessions are valid only on the broker that issued them.
   sessionAffinity: ClientIP
   ports:
     - {name: clients, port: 9090}
@@ -21,7 +21,7 @@ metadata:
 spec:
   selector: {{- include "pulsemq.labels" . | nindent 4 }}
   clusterIP: None
-  # Nodes have to find each other to become ready.
+  # Nodes must find each other before they can become ready.
   publishNotReadyAddresses: true
   ports:
     - {name: nodes, port: 9091}

@@ -8,9 +8,9 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
-  # No node of a cluster is ready before most of them run.
+  # No node becomes ready until a majority is running.
   podManagementPolicy: Parallel
-  # Time for a restarted node's replicas to catch up before the next one goes.
+  # Gives a restarted node time to catch up before the next one restarts.
   minReadySeconds: 30
   selector:
     matchLabels: {{- include "pulsemq.labels" . | nindent 6 }}
@@ -48,7 +48,7 @@ spec:
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           args:
             - --config=/etc/pulsemq/pulsemq.yaml
-            # The image's environment would win over the file.
+            # A flag is needed because the image's environment overrides the file.
             - --set=security.login={{ get .Values.config "security.login" | default "required" }}
             {{- if not (hasKey .Values.config "network.advertised-host") }}
             - --set=network.advertised-host=$(POD).{{ include "pulsemq.domain" . }}
@@ -68,7 +68,7 @@ spec:
             - {name: clients, containerPort: 9090}
             - {name: nodes, containerPort: 9091}
             - {name: kafka, containerPort: 9092}
-          # /healthz answers during a long recovery too, so there is no startup probe.
+          # /healthz responds during recovery, so no startup probe is needed.
           livenessProbe:
             httpGet: {path: /healthz, port: admin, scheme: {{ $scheme }}}
             timeoutSeconds: 5
