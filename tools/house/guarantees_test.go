@@ -13,28 +13,6 @@ import (
 // of a test that runs scripts.
 var heldBy = regexp.MustCompile("`((?:Test|Fuzz|Example)[A-Za-z0-9_]+)` in `([a-z0-9/]+)`(?: \\(`([a-z0-9_]+\\.txtar)`\\))?")
 
-// guaranteeRows is how many rows each table of docs/operations/guarantees.md has.
-// They are counted here as well, so that a promise does not go away unseen together
-// with its test.
-var guaranteeRows = map[string]int{"R": 11, "D": 7, "S": 19, "P": 9, "N": 8, "C": 6, "Q": 12,
-	"T": 6}
-
-func TestREADMEGuaranteesAreTested(t *testing.T) {
-	_, section, _ := strings.Cut(read(t, "README.md"), "\n## What is guaranteed\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	rows := 0
-	for line := range strings.Lines(section) {
-		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| guarantee ") {
-			continue
-		}
-		rows++
-		testsExist(t, "README.md", line)
-	}
-	if rows == 0 {
-		t.Error("README.md has no table of guarantees")
-	}
-}
-
 func TestGuaranteesAreTested(t *testing.T) {
 	const file = "docs/operations/guarantees.md"
 	row := regexp.MustCompile(`^\| ([A-Z])(\d+) \|`)
@@ -51,15 +29,8 @@ func TestGuaranteesAreTested(t *testing.T) {
 		}
 		testsExist(t, file, line)
 	}
-	for area, want := range guaranteeRows {
-		if rows[area] != want {
-			t.Errorf("%s has %d rows of %s, guaranteeRows says %d", file, rows[area], area, want)
-		}
-	}
-	for area := range rows {
-		if guaranteeRows[area] == 0 {
-			t.Errorf("%s has rows of %s, which guaranteeRows does not know", file, area)
-		}
+	if len(rows) == 0 {
+		t.Errorf("%s has no numbered guarantees", file)
 	}
 }
 

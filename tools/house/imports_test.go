@@ -117,6 +117,7 @@ var folderRules = []folderRule{
 		"netio/login/logintest"}, nil},
 	{"bench", []string{"core", "netio/secure", "clients/go", "proto/...", "tools/process"},
 		[]string{""}},
+	{"examples", []string{"clients/go"}, nil},
 	{"tools", []string{"/..."}, []string{""}},
 }
 

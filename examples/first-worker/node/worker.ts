@@ -1,0 +1,27 @@
+// Sends a welcome email for each job in the topic "emails".
+import { writeFile } from 'node:fs/promises';
+import { connect, type QueueMessage } from 'pulsemq';
+
+async function sendEmail(user: string): Promise<void> {
+  await writeFile(`mailboxes/${user}/welcome.txt`, 'Welcome!\n');
+}
+
+async function handle(job: QueueMessage): Promise<void> {
+  const user = String(job.value);
+  try {
+    await sendEmail(user);
+    console.log(`attempt ${job.attempt}: sent to ${user}`); // Returning acks the job.
+  } catch {
+    console.log(`attempt ${job.attempt}: no mailbox for ${user}`);
+    await job.nack(0, `no mailbox for ${user}`); // A delay of 0 uses the topic's backoff.
+  }
+}
+
+const client = await connect('mq://127.0.0.1:9090');
+const worker = client.queueConsumer('senders', 'emails');
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.once(signal, () => void worker.close());
+}
+await worker.handle(handle);
+await worker.close();
+await client.close();
