@@ -12,10 +12,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Access is who may do what.
+// Access lists principals and their permissions.
 type Access struct {
 	Caller     string      `json:"caller"`
-	Complete   bool        `json:"complete" doc:"Else only the caller, its groups and its roles are listed."`
+	Complete   bool        `json:"complete" doc:"True if all principals are listed. Without the secure permission, only the caller and its groups and roles are."`
 	Principals []Principal `json:"principals"`
 }
 
@@ -27,19 +27,19 @@ type Principal struct {
 	Grants   []Grant  `json:"grants,omitempty"`
 }
 
-// Grant is a right on something.
+// Grant is a permission on a topic, a group or the cluster.
 type Grant struct {
 	Right    string `json:"right"`
 	Resource string `json:"resource"`
 	Name     string `json:"name"`
 	Prefix   bool   `json:"prefix"`
-	Text     string `json:"text" doc:"As grant and revoke take it."`
+	Text     string `json:"text" doc:"The permission in the form that grant and revoke accept."`
 }
 
 // NewUser is a user to create.
 type NewUser struct {
 	Name  string   `json:"name"`
-	Roles []string `json:"roles,omitempty" maxItems:"32" doc:"Such as role:viewer."`
+	Roles []string `json:"roles,omitempty" maxItems:"32" doc:"Roles to assign, such as role:viewer."`
 }
 
 // NewRole is a role to create.
@@ -47,27 +47,27 @@ type NewRole struct {
 	Name string `json:"name"`
 }
 
-// Rotation replaces a user's secret.
+// Rotation replaces a user's password.
 type Rotation struct {
-	KeepOldSeconds uint32 `json:"keep_old_seconds,omitempty" doc:"For how long the secret before stays valid."`
+	KeepOldSeconds uint32 `json:"keep_old_seconds,omitempty" doc:"How long the old password stays valid."`
 	Confirmation
 }
 
-// Secret is told once: the broker keeps only a verifier of it.
+// Secret is a generated password. It is returned once, because the broker stores only a verifier.
 type Secret struct {
-	Secret   string `json:"secret,omitempty" doc:"Told only this once."`
+	Secret   string `json:"secret,omitempty" doc:"The generated password. It cannot be retrieved again."`
 	Executed bool   `json:"executed"`
 }
 
 // PrincipalPath names the principal of a route.
 type PrincipalPath struct {
-	Principal string `path:"principal" doc:"With its kind: user:, cert:, token:, group: or role:."`
+	Principal string `path:"principal" doc:"The name with its prefix: user:, cert:, token:, group: or role:."`
 }
 
-// PrincipalChange is what to change of a principal: all of it, or nothing.
+// PrincipalChange is a set of changes to a principal. They are applied atomically.
 type PrincipalChange struct {
-	Grant    []string `json:"grant,omitempty" maxItems:"400" doc:"Roles such as role:viewer, and rights such as produce on topic:orders.*"`
-	Revoke   []string `json:"revoke,omitempty" maxItems:"400"`
+	Grant    []string `json:"grant,omitempty" maxItems:"400" doc:"Roles (role:viewer) and permissions (produce on topic:orders.*) to grant."`
+	Revoke   []string `json:"revoke,omitempty" maxItems:"400" doc:"Roles and permissions to revoke."`
 	Disabled *bool    `json:"disabled,omitempty"`
 }
 
@@ -78,16 +78,17 @@ type Deleted struct {
 }
 
 func (a *API) accessRoutes() {
-	route(a, all, operation("GET /access", "getAccess", "Users, roles and their rights"), getAccess)
-	route(a, all, creation("POST /users", "createUser", "Create a user, and make up its secret"),
+	route(a, all, operation("GET /access", "getAccess", "List users, roles and permissions"),
+		getAccess)
+	route(a, all, creation("POST /users", "createUser", "Create a user with a generated password"),
 		createUser)
 	route(a, all, operation("POST /users/{user}/rotate", "rotateSecret",
-		"Give a user a new secret"), rotateSecret)
+		"Generate a new password for a user"), rotateSecret)
 	route(a, all, creation("POST /roles", "createRole", "Create a role"), createRole)
 	register(a, all, operation("PATCH /principals/{principal}", "alterPrincipal",
-		"Grant and revoke rights and roles; disable and enable"), alterPrincipal)
+		"Grant or revoke permissions and roles, or disable or enable a principal"), alterPrincipal)
 	route(a, all, operation("DELETE /principals/{principal}", "deletePrincipal",
-		"Delete a principal with its grants"), deletePrincipal)
+		"Delete a principal and its permissions"), deletePrincipal)
 }
 
 func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
@@ -107,11 +108,12 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 	return told, nil
 }
 
-// findPrincipal is the dry run of a change: it fails for who may not make one.
+// findPrincipal serves as the dry run of a change: it fails if the caller lacks permission.
 func findPrincipal(ctx context.Context, c *caller, name string) (Principal, error) {
 	told, err := getAccess(ctx, c, nil)
 	if err == nil && !told.Complete {
-		err = pulsemq.ErrNotAllowed.Errorf("%s lacks the right secure on the cluster", told.Caller)
+		err = pulsemq.ErrNotAllowed.Errorf(
+			"%s does not have the secure permission on the cluster", told.Caller)
 	}
 	if err != nil {
 		return Principal{}, err
@@ -121,7 +123,7 @@ func findPrincipal(ctx context.Context, c *caller, name string) (Principal, erro
 			return p, nil
 		}
 	}
-	return Principal{}, problemf(http.StatusNotFound, "there is no such principal")
+	return Principal{}, problemf(http.StatusNotFound, "principal %.100q does not exist", name)
 }
 
 func createUser(ctx context.Context, c *caller, in *struct{ Body NewUser }) (Secret, error) {
@@ -163,7 +165,7 @@ func alterPrincipal(ctx context.Context, c *caller, in *struct {
 	case disabled != nil:
 		changes = append(changes, pulsemq.AccessChange{Op: proto.AccessOpEnable})
 	case len(changes) == 0:
-		return nil, operate.Inputf("give grant, revoke or disabled")
+		return nil, operate.Inputf("nothing to change: set grant, revoke or disabled")
 	}
 	for i := range changes {
 		changes[i].Principal = in.Principal
@@ -189,7 +191,7 @@ func grantChanges(texts []string, ofRight, ofRole proto.AccessOp) ([]pulsemq.Acc
 
 func deletePrincipal(ctx context.Context, c *caller, in *struct {
 	PrincipalPath
-	Execute bool `query:"execute"`
+	Execute bool `query:"execute" doc:"Set to true to make the change. The default is a dry run."`
 }) (Deleted, error) {
 	p, err := findPrincipal(ctx, c, in.Principal)
 	if err == nil && in.Execute {

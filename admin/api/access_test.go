@@ -60,7 +60,7 @@ func TestAPortForViewingShowsNoRecordsAndChangesNothing(t *testing.T) {
 	// A broker without logins proves none.
 	u.with("Authorization", "Basic YTpi").expect(`POST /topics {"name":"n"}`, "401")
 	u.with("Authorization", "Bearer a").expect(`POST /topics {"name":"n"}`, "401")
-	u.expect(`POST /session {"user":"a","secret":"b"}`, "401")
+	u.expect(`POST /session {"user":"a","secret":"b"}`, `401 .*"detail":"[^W]`) // not "Wrong user"
 }
 
 func TestPagesOfOtherSitesAreKeptOut(t *testing.T) {
@@ -143,13 +143,15 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 	ops.expect(everyRequest()["setSchedule"], "200")
 	ops.expect("GET /access", `200 {"caller":"user:ops","complete":true,.*"user:viewer"`)
 
-	as("ops", "another").expect("GET /topics", "401")
+	const wrong = `401 .*"detail":"Wrong user name or password","code":"UNAUTHENTICATED"`
+	as("ops", "another").expect("GET /topics", wrong)
+	u.expect(`POST /session {"user":"ops","secret":"another"}`, wrong)
 	// A stranger's body is not decoded, but for a short one that logs in.
 	u.expect("POST /topics {malformed", "401")
 	as("ops", "another").expect("POST /topics {malformed", "401")
 	u.expect(`POST /session {"token":"`+strings.Repeat("a", loginBytesMax)+`"}`, "413")
 	nobody.expect(`POST /topics/t/messages {"messages":[1e999`+
-		strings.Repeat(",{}", bodyTokensMax/2)+"]}", "4.*send several requests")
+		strings.Repeat(",{}", bodyTokensMax/2)+"]}", "4.*split it into several requests")
 	for id, request := range everyRequest() {
 		u.expect(request, "401")
 		switch id {

@@ -1,9 +1,9 @@
-// Package api is the admin API: HTTP and JSON below /api/v1.
+// Package api implements the HTTP API under /api/v1.
 //
-// It is a client of the broker like any other, with a connection for each login. So it has no way
-// into shards and no rights of its own, finds the leaders of a cluster by itself, and runs as well
-// in pulsectl console as in the broker. Its Go types are the source of docs/api/openapi.yaml and of
-// the console's types.
+// The API is an ordinary client of the broker, with one connection for each set of credentials. It
+// has no access to shards and no permissions of its own, finds a cluster's leaders itself, and runs
+// in pulsectl console as well as in the broker. Its Go types are the source of
+// docs/api/openapi.yaml and of the console's types.
 package api
 
 import (
@@ -30,13 +30,13 @@ const (
 	requestTime  = 45 * time.Second // above the longest wait for jobs
 	bodyBytesMax = 4 << 20
 
-	// requestsMax bounds the requests under way; readsMax those that go through records, which
-	// take memory and processor time of the broker's process.
+	// requestsMax limits concurrent requests. readsMax limits those that scan messages, which use
+	// the broker's memory and CPU.
 	requestsMax = 1024
 	readsMax    = 8
 )
 
-// Options makes an API.
+// Options configures an API.
 type Options struct {
 	// Connect opens a client with a caller's login, which is zero for a caller without one.
 	Connect func(context.Context, Login) (*pulsemq.Client, error)
@@ -67,7 +67,7 @@ type API struct {
 	requests, reads, tails limit
 }
 
-// New makes an API. It has to be closed.
+// New creates an API. The caller must close it.
 func New(o Options) *API {
 	a := &API{options: o, requests: make(limit, requestsMax), reads: make(limit, readsMax),
 		tails: make(limit, readsMax)}
@@ -78,8 +78,9 @@ func New(o Options) *API {
 
 func (a *API) makeRoutes() {
 	config := huma.DefaultConfig("PulseMQ admin API", "1")
-	config.Info.Description = "Whatever destroys or moves something is a dry run without execute."
-	// Its page of docs would load scripts from the internet.
+	config.Info.Description = "Manage PulseMQ, send and search messages, and process jobs. " +
+		"Requests that delete or move data are dry runs unless you set execute to true."
+	// Huma's documentation page is off, because it loads scripts from the internet.
 	config.DocsPath, config.SchemasPath, config.CreateHooks = "", "", nil
 	config.OpenAPIPath = Prefix + "/openapi"
 	config.RejectUnknownQueryParameters = true
@@ -140,7 +141,7 @@ func (a *API) Close() {
 	a.callers.close()
 }
 
-// What a route needs of a caller without a login.
+// The level of admin.anonymous that a route requires of an unauthenticated caller.
 const (
 	view = core.AnonymousView
 	all  = core.AnonymousAll
@@ -226,7 +227,7 @@ func alsoAnswers[T any](a *API, op huma.Operation, status int, mediaType string)
 	return op
 }
 
-// limit bounds how many do something at a time. Nobody waits for it.
+// limit caps concurrent operations. When it is full, enter fails instead of waiting.
 type limit chan struct{}
 
 func (l limit) enter() error {
@@ -234,7 +235,8 @@ func (l limit) enter() error {
 	case l <- struct{}{}:
 		return nil
 	default:
-		return pulsemq.ErrOverloaded.Errorf("%d such requests are under way; try again", cap(l))
+		return pulsemq.ErrOverloaded.Errorf(
+			"too many concurrent requests of this kind (the limit is %d): try again", cap(l))
 	}
 }
 

@@ -22,6 +22,6 @@ func unmarshalBounded(body []byte, into any) error {
 			return json.Unmarshal(body, into)
 		}
 	}
-	return fmt.Errorf("more than %d names, values and brackets: send several requests",
+	return fmt.Errorf("the body has more than %d JSON tokens: split it into several requests",
 		bodyTokensMax)
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/admin/report"
 )
 
-// Health is the answer for scripts and probes.
+// Health is the response for scripts and probes.
 type Health struct {
-	Healthy  bool            `json:"healthy" doc:"No finding has the severity act."`
-	Findings []alarm.Finding `json:"findings"`
+	Healthy  bool            `json:"healthy" doc:"True if no alert is critical (severity act)."`
+	Findings []alarm.Finding `json:"findings" doc:"The active alerts."`
 }
 
 // Closed is a connection that was closed, or would be.
@@ -23,18 +23,19 @@ type Closed struct {
 
 func (a *API) brokerRoutes() {
 	route(a, view, operation("GET /overview", "getOverview",
-		"Findings, and the figures of brokers, topics and groups"), getOverview)
+		"Get alerts and the metrics of nodes, topics and groups"), getOverview)
 	register(a, view, alsoAnswers[Health](a, operation("GET /health", "getHealth",
-		"The findings; 503 when one needs action"), 503, "application/json"), getHealth)
-	route(a, view, operation("GET /history", "getHistory", "The recent past of series"), getHistory)
+		"Get the active alerts (503 if any is critical)"), 503, "application/json"), getHealth)
+	route(a, view, operation("GET /history", "getHistory", "Get the recent history of metrics"),
+		getHistory)
 	route(a, view, operation("GET /events", "listEvents",
-		"What was changed and what went wrong, the newest first"), listEvents)
+		"List recent changes and errors, newest first"), listEvents)
 	route(a, view, operation("GET /brokers", "listBrokers", "List the brokers"), listBrokers)
 	route(a, view, operation("GET /brokers/{node}/settings", "listSettings",
-		"A broker's settings in effect"), listSettings)
+		"List a node's effective settings"), listSettings)
 	route(a, view, operation("GET /brokers/{node}/restart", "checkRestart",
-		"Whether a broker can be restarted now"), checkRestart)
-	route(a, view, operation("GET /connections", "listConnections", "Who is connected"),
+		"Check whether it is safe to restart a node"), checkRestart)
+	route(a, view, operation("GET /connections", "listConnections", "List client connections"),
 		listConnections)
 	route(a, all, operation("DELETE /connections/{id}", "closeConnection", "Close a connection"),
 		closeConnection)
@@ -53,9 +54,9 @@ func getHealth(ctx context.Context, c *caller, _ *struct{}) (*response[Health], 
 }
 
 func getHistory(ctx context.Context, c *caller, in *struct {
-	Series  []string `query:"series,explode" required:"true" maxItems:"100" doc:"A metric, and behind a colon its topic or group: pulsemq_group_lag_seconds:billing."`
-	Seconds int      `query:"seconds" default:"600" minimum:"1" maximum:"86400"`
-	Node    uint32   `query:"node" doc:"One broker in place of all together."`
+	Series  []string `query:"series,explode" required:"true" maxItems:"100" doc:"A metric name, optionally followed by a colon and a topic or group: pulsemq_group_lag_seconds:billing."`
+	Seconds int      `query:"seconds" default:"600" minimum:"1" maximum:"86400" doc:"How far back to go."`
+	Node    uint32   `query:"node" doc:"Return data for this node only. The default is the whole cluster."`
 }) (report.History, error) {
 	return operate.GetHistory(ctx, c.Admin(), in.Node,
 		report.HistoryQuery{Series: in.Series, Seconds: in.Seconds})
@@ -78,7 +79,7 @@ func listSettings(ctx context.Context, c *caller, in *struct {
 }) (List[report.Setting], error) {
 	settings, err := operate.ListSettings(ctx, c.Admin())
 	if err == nil && settings[in.Node] == nil {
-		err = problemf(http.StatusNotFound, "no node %d answers", in.Node)
+		err = problemf(http.StatusNotFound, "node %d is down or does not exist", in.Node)
 	}
 	return listOf(settings[in.Node]), err
 }
@@ -91,14 +92,14 @@ func checkRestart(ctx context.Context, c *caller, in *struct {
 		return operate.Verdict{}, err
 	}
 	if m.Cluster.Node(in.Node).ID == 0 {
-		err = problemf(http.StatusNotFound, "there is no node %d", in.Node)
+		err = problemf(http.StatusNotFound, "node %d does not exist", in.Node)
 	}
 	return m.CheckRestart(in.Node), err
 }
 
 func listConnections(ctx context.Context, c *caller, in *struct {
-	Match string `query:"match" doc:"Only those with this in name, user, address or id."`
-	Topic string `query:"topic" doc:"Only those that have produced to it."`
+	Match string `query:"match" doc:"List only connections whose client name, user, address or ID contains this text."`
+	Topic string `query:"topic" doc:"List only connections that have produced to this topic."`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }) (report.Connections, error) {
 	return operate.ListConnections(ctx, c.Admin(),
@@ -107,7 +108,7 @@ func listConnections(ctx context.Context, c *caller, in *struct {
 
 func closeConnection(ctx context.Context, c *caller, in *struct {
 	ID      string `path:"id"`
-	Execute bool   `query:"execute"`
+	Execute bool   `query:"execute" doc:"Set to true to make the change. The default is a dry run."`
 }) (Closed, error) {
 	found, err := operate.CloseConnection(ctx, c.Admin(), in.ID, in.Execute)
 	return Closed{found, in.Execute}, err

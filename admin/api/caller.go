@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"net"
@@ -13,6 +14,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 const (
@@ -22,11 +24,11 @@ const (
 	callerIdleTime = time.Minute
 )
 
-// Login is how a caller proves who it is to the broker.
+// Login holds a caller's credentials.
 type Login struct {
 	User   string `json:"user,omitempty" maxLength:"255"`
-	Secret string `json:"secret,omitempty" maxLength:"1024"`
-	Token  string `json:"token,omitempty" maxLength:"16384" doc:"In place of user and secret."`
+	Secret string `json:"secret,omitempty" maxLength:"1024" doc:"The user's password."`
+	Token  string `json:"token,omitempty" maxLength:"16384" doc:"A token, as an alternative to user and secret."`
 
 	// Chain has the certificates that TLS has proved, in DER, the caller's first. No body sets it.
 	Chain string `json:"-"`
@@ -36,6 +38,23 @@ type Login struct {
 type digest [sha256.Size]byte
 
 func (l Login) digest() digest { return sha256.Sum256(fmt.Appendf(nil, "%q", l)) }
+
+// explain replaces the client's error for rejected credentials with a message for the user.
+// Options.Connect returns a bare protocol error if it refuses before trying the credentials, for
+// example because authentication is off. That error has the real reason, so it is kept.
+func (l Login) explain(err error) error {
+	if _, bare := err.(*proto.Error); bare || !errors.Is(err, pulsemq.ErrUnauthenticated) {
+		return err
+	}
+	p := problemOf(err)
+	switch {
+	case l.User != "":
+		p.Detail = "Wrong user name or password"
+	case l.Token != "":
+		p.Detail = "The token is invalid or has expired"
+	}
+	return p
+}
 
 // caller is the client of one login, shared by its requests.
 type caller struct {
@@ -52,8 +71,8 @@ type caller struct {
 type callers struct {
 	connect func(context.Context, Login) (*pulsemq.Client, error)
 
-	// turns let each address try one login at a time. The broker delays those that fail, but sees
-	// all of them come from here.
+	// turns limits each address to one sign-in attempt at a time. The broker delays failed
+	// attempts, but it sees all of them as coming from the API.
 	turns [32]sync.Mutex
 
 	mu      sync.Mutex
@@ -71,11 +90,12 @@ func (a *API) admit(ctx context.Context, r *http.Request, needs core.AnonymousAc
 	case login != Login{} || a.options.Anonymous >= needs:
 		return a.callers.acquire(ctx, login)
 	case a.options.Anonymous == core.AnonymousNone:
-		return nil, problemf(http.StatusUnauthorized, "log in with a user and secret, or a token")
+		return nil, problemf(http.StatusUnauthorized,
+			"authentication required: provide a user name and password, or a token")
 	}
 	return nil, problemf(http.StatusForbidden,
-		"without a login this port shows figures only, no messages, and changes nothing: "+
-			"log in, use pulsectl console, or set admin.anonymous=all")
+		"anonymous users cannot read messages or make changes on this port: "+
+			"sign in, use pulsectl console, or set admin.anonymous=all")
 }
 
 func (a *API) loginOf(r *http.Request) (Login, error) {
@@ -93,7 +113,8 @@ func (a *API) loginOf(r *http.Request) (Login, error) {
 		token != "" {
 		return Login{Token: token}, nil
 	}
-	return Login{}, problemf(http.StatusUnauthorized, "Authorization is Basic or Bearer")
+	return Login{}, problemf(http.StatusUnauthorized,
+		"the Authorization header must be Basic with a user name, or Bearer with a token")
 }
 
 func (p *callers) acquire(ctx context.Context, login Login) (*caller, error) {
@@ -115,7 +136,7 @@ func (p *callers) acquire(ctx context.Context, login Login) (*caller, error) {
 	defer cancel()
 	client, err := p.connect(ctx, login)
 	if err != nil {
-		return nil, err
+		return nil, login.explain(err)
 	}
 	c, err := p.enter(login.digest(), client)
 	if c == nil || c.Client != client { // another request was faster
@@ -136,7 +157,8 @@ func (p *callers) enter(login digest, client *pulsemq.Client) (*caller, error) {
 		c.users++
 		return c, nil
 	case len(p.byLogin) >= callersMax:
-		return nil, pulsemq.ErrOverloaded.Errorf("%d logins use the API; try again", callersMax)
+		return nil, pulsemq.ErrOverloaded.Errorf(
+			"too many users are using the API (the limit is %d): try again", callersMax)
 	case client == nil:
 		return nil, nil
 	case p.byLogin == nil:

@@ -9,7 +9,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Cluster is the nodes, how whole the partitions are, and what moves.
+// Cluster describes the nodes, the health of the partitions, and the moves in progress.
 type Cluster struct {
 	Health operate.ClusterHealth `json:"health"`
 	Nodes  []operate.ClusterNode `json:"nodes"`
@@ -18,11 +18,12 @@ type Cluster struct {
 
 // Moves are partitions that get other replicas or leaders.
 type Moves struct {
-	Moves []operate.PlannedMove `json:"moves" doc:"The first 10,000, of all orders that are not through."`
-	Bytes uint64                `json:"bytes" doc:"That are to be copied."`
+	Moves []operate.PlannedMove `json:"moves" doc:"The planned or unfinished moves, up to 10,000."`
+	Bytes uint64                `json:"bytes" doc:"The number of bytes left to copy."`
 }
 
-// Order is what the cluster carries out by itself, or would. GET /cluster tells what is left.
+// Order is a change that the cluster makes in the background, or its dry run. GET /cluster reports
+// the progress.
 type Order struct {
 	Moves
 	Executed bool `json:"executed"`
@@ -36,13 +37,13 @@ type PartitionPath struct {
 
 // NewReplicas says where a partition is to be.
 type NewReplicas struct {
-	To []uint32 `json:"to" minItems:"1" maxItems:"100" doc:"A node for each replica."`
+	To []uint32 `json:"to" minItems:"1" maxItems:"100" doc:"The ID of a node for each replica."`
 	Confirmation
 }
 
 // NewLeader says who is to lead a partition.
 type NewLeader struct {
-	To uint32 `json:"to" minimum:"1" doc:"A node that has a replica."`
+	To uint32 `json:"to" minimum:"1" doc:"The ID of a node that has a replica of the partition."`
 	Confirmation
 }
 
@@ -53,22 +54,24 @@ type NewFactor struct {
 }
 
 func (a *API) clusterRoutes() {
-	route(a, view, operation("GET /cluster", "getCluster", "Nodes, health, and what moves"),
+	route(a, view, operation("GET /cluster", "getCluster",
+		"Get the cluster's nodes, health and partition moves"),
 		getCluster)
 	route(a, view, operation("GET /cluster/partitions", "listReplicas",
-		"Partitions with their leaders and replicas"), listReplicas)
+		"List partitions with their leaders and replicas"), listReplicas)
 	route(a, all, operation("POST /cluster/balance", "balance",
 		"Spread replicas and leaders evenly"), balance)
 	a.nodeRoute("drain", "Move leaders and replicas away from a node", pulsemq.DrainNode)
-	a.nodeRoute("undrain", "End a drain or a decommission, and balance", pulsemq.UndrainNode)
-	a.nodeRoute("decommission", "Drain a node and remove it for good", pulsemq.DecommissionNode)
-	a.nodeRoute("replace", "Give up the data folder of a node that is down", pulsemq.ReplaceNode)
+	a.nodeRoute("undrain", "Cancel a drain or decommission, and rebalance", pulsemq.UndrainNode)
+	a.nodeRoute("decommission", "Drain a node and remove it permanently", pulsemq.DecommissionNode)
+	a.nodeRoute("replace", "Abandon a failed node's data so that it can rejoin empty",
+		pulsemq.ReplaceNode)
 	route(a, all, operation("POST /topics/{topic}/replicas", "setReplicas",
 		"Change the number of replicas"), setReplicas)
 	route(a, all, operation("POST /topics/{topic}/partitions/{partition}/move", "movePartition",
 		"Move a partition's replicas"), movePartition)
 	route(a, all, operation("POST /topics/{topic}/partitions/{partition}/transfer-leader",
-		"transferLeader", "Let another replica lead, and wait until it does"), transferLeader)
+		"transferLeader", "Transfer leadership to another replica and wait for it"), transferLeader)
 }
 
 func (a *API) nodeRoute(verb, summary string, change func(uint32) pulsemq.ClusterChange) {
@@ -93,8 +96,8 @@ func getCluster(ctx context.Context, c *caller, _ *struct{}) (Cluster, error) {
 func listReplicas(ctx context.Context, c *caller, in *struct {
 	Paging
 	Topic     []string `query:"topic,explode"`
-	Node      uint32   `query:"node" doc:"Only those with a replica there."`
-	Unhealthy bool     `query:"unhealthy" doc:"Only those that lack a leader or a replica."`
+	Node      uint32   `query:"node" doc:"List only partitions with a replica on this node."`
+	Unhealthy bool     `query:"unhealthy" doc:"List only partitions that have no leader or are under-replicated."`
 }) (page List[operate.ClusterPartition], err error) {
 	state, err := operate.LookAtCluster(ctx, c.Admin())
 	if err != nil {

@@ -16,26 +16,26 @@ const (
 	replaysKeptMax    = 100
 )
 
-// DeadLetterTopic is a topic that others name as theirs, and how much of it was replayed.
+// DeadLetterTopic is a dead-letter topic with the number of messages that were replayed from it.
 type DeadLetterTopic struct {
 	operate.DeadLetterTopic
 	operate.ReplayCount
 }
 
-// NewReplay says which dead letters to send again.
+// NewReplay selects the dead-lettered messages to replay.
 type NewReplay struct {
-	To      string            `json:"to,omitempty" doc:"A topic in place of the one that each died in."`
-	Filters map[string]string `json:"filters,omitempty" doc:"By topic, partition, group, reason, text, attempts, key or header.NAME."`
-	Rate    int               `json:"rate,omitempty" minimum:"1" doc:"Records a second at most."`
-	Execute bool              `json:"execute,omitempty"`
+	To      string            `json:"to,omitempty" doc:"The destination topic. By default each message returns to its original topic."`
+	Filters map[string]string `json:"filters,omitempty" doc:"Replay only matching messages. The keys are topic, partition, group, reason, text, attempts, key and header.NAME."`
+	Rate    int               `json:"rate,omitempty" minimum:"1" doc:"The maximum number of messages per second."`
+	Execute bool              `json:"execute,omitempty" doc:"Set to true to make the change. The default is a dry run."`
 }
 
-// Replay is how far a replay has come.
+// Replay is the progress of a replay.
 type Replay struct {
-	ID      string            `json:"id" doc:"The group that keeps its place: the same request goes on from there."`
+	ID      string            `json:"id" doc:"The group that stores the replay's progress. Repeating the request resumes from there."`
 	State   string            `json:"state" enum:"running,done,failed"`
-	Passed  int64             `json:"passed"`
-	Letters int64             `json:"letters"`
+	Passed  int64             `json:"passed" doc:"The number of messages scanned so far."`
+	Letters int64             `json:"letters" doc:"The total number of messages to scan."`
 	Result  *operate.Replayed `json:"result,omitempty"`
 	Error   string            `json:"error,omitempty"`
 }
@@ -57,12 +57,13 @@ func (a *API) deadLetterRoutes() {
 	route(a, view, operation("GET /dead-letters", "listDeadLetterTopics",
 		"List the dead-letter topics"), listDeadLetterTopics)
 	route(a, all, operation("GET /dead-letters/{topic}", "countReasons",
-		"Dead letters by why they died"), a.countReasons)
+		"Count dead-lettered messages by failure reason"), a.countReasons)
 	register(a, all, alsoAnswers[Replay](a, operation("POST /dead-letters/{topic}/replay", "replay",
-		"Send dead letters again, in the background"), 202, "application/json"), a.replay)
+		"Replay dead-lettered messages in the background"), 202, "application/json"), a.replay)
 	route(a, all, operation("GET /replays/{id}", "getReplay",
-		"How far a replay of this caller has come"), a.getReplay)
-	route(a, all, operation("POST /dead-letters/{topic}/purge", "purge", "Delete dead letters"),
+		"Get the progress of a replay that you started"), a.getReplay)
+	route(a, all, operation("POST /dead-letters/{topic}/purge", "purge",
+		"Delete all messages in a dead-letter topic"),
 		purge)
 }
 
@@ -145,7 +146,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	return &response[Replay]{http.StatusAccepted, r.describe()}, nil
 }
 
-// add refuses a replay that runs already: both would send every letter.
+// add refuses a replay that is already running, because both would send every message.
 func (l *replays) add(r *replay) error {
 	running := 0
 	for _, other := range l.list {
@@ -153,11 +154,12 @@ func (l *replays) add(r *replay) error {
 			continue
 		}
 		if running++; other.Group() == r.Group() {
-			return problemf(http.StatusConflict, "the same replay runs already")
+			return problemf(http.StatusConflict, "the same replay is already running")
 		}
 	}
 	if running >= replaysRunningMax {
-		return pulsemq.ErrOverloaded.Errorf("%d replays run; wait for one", running)
+		return pulsemq.ErrOverloaded.Errorf(
+			"%d replays are already running: wait for one to finish", running)
 	}
 	if len(l.list) >= replaysKeptMax {
 		i := slices.IndexFunc(l.list, func(other *replay) bool { return other.result != nil })
@@ -178,7 +180,7 @@ func (a *API) getReplay(_ context.Context, c *caller, in *struct {
 		}
 	}
 	return Replay{}, problemf(http.StatusNotFound,
-		"no such replay is known; after a restart, ask for it again and it goes on where it was")
+		"replay not found: if the broker has restarted, repeat the replay request to resume it")
 }
 
 func (r *replay) describe() Replay {

@@ -15,15 +15,15 @@ type GroupPath struct {
 	Group string `path:"group"`
 }
 
-// ListedGroup is a group in short.
+// ListedGroup summarizes a group.
 type ListedGroup struct {
 	Name    string `json:"name"`
-	Kind    string `json:"kind" doc:"stream or queue."`
-	State   string `json:"state" doc:"empty, settled or moving."`
+	Kind    string `json:"kind" doc:"stream for a consumer group, or queue for a queue group."`
+	State   string `json:"state" doc:"empty (no consumers), settled (stable) or moving (rebalancing)."`
 	Members int    `json:"members"`
 }
 
-// Group is a group with its members and how far it has come.
+// Group describes a group's consumers and offsets.
 type Group struct {
 	Name       string           `json:"name"`
 	Kind       string           `json:"kind"`
@@ -32,42 +32,42 @@ type Group struct {
 	Members    []Member         `json:"members"`
 	Partitions []GroupPartition `json:"partitions"`
 	Queue      *Queue           `json:"queue,omitempty"`
-	Missing    string           `json:"missing,omitempty" doc:"Nodes that do not answer: lag, partitions and queue lack what they lead."`
+	Missing    string           `json:"missing,omitempty" doc:"Set if nodes are unreachable. The partitions that they lead are missing from lag, partitions and queue."`
 }
 
-// Member is one of a Group.
+// Member is a consumer or worker in a Group.
 type Member struct {
 	ID           string  `json:"id"`
 	Client       string  `json:"client"`
 	Address      string  `json:"address"`
 	Partitions   int     `json:"partitions"`
-	HeardSeconds float64 `json:"heard_seconds"`
+	HeardSeconds float64 `json:"heard_seconds" doc:"The time since the consumer's last heartbeat."`
 }
 
-// GroupPartition is how far a Group has come in a partition.
+// GroupPartition is a Group's position in one partition.
 type GroupPartition struct {
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition"`
-	Committed int64  `json:"committed" doc:"-1: nothing."`
+	Committed int64  `json:"committed" doc:"The committed offset, or -1 if there is none."`
 	End       int64  `json:"end"`
 	Lag       int64  `json:"lag"`
 	Error     string `json:"error,omitempty"`
 }
 
-// Queue counts the records of a queue group by their state.
+// Queue counts the jobs of a queue group by state.
 type Queue struct {
-	Available uint64    `json:"available"`
-	Leased    uint64    `json:"leased"`
-	Delayed   uint64    `json:"delayed"`
-	Dying     uint64    `json:"dying"`
-	Dead      uint64    `json:"dead"`
-	Blockers  []Blocker `json:"blockers" doc:"The oldest records that are not settled."`
+	Available uint64    `json:"available" doc:"Jobs that are ready for delivery."`
+	Leased    uint64    `json:"leased" doc:"Jobs that are in flight: delivered to a worker and not yet acknowledged."`
+	Delayed   uint64    `json:"delayed" doc:"Jobs that are waiting for a retry."`
+	Dying     uint64    `json:"dying" doc:"Jobs that are being moved to the dead-letter topic."`
+	Dead      uint64    `json:"dead" doc:"Jobs that failed permanently and remain in the group. Jobs in the dead-letter topic are not counted."`
+	Blockers  []Blocker `json:"blockers" doc:"The oldest unfinished jobs."`
 
-	KeyWaiting uint64 `json:"key_waiting" doc:"For earlier records of their key, or for its rate."`
-	Hold       string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator" doc:"What holds deliveries back."`
+	KeyWaiting uint64 `json:"key_waiting" doc:"Jobs that are waiting for an earlier job with the same key, or for the key's rate limit."`
+	Hold       string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator" doc:"Why deliveries are stopped or throttled."`
 }
 
-// Blocker is a record that is not settled.
+// Blocker is an unfinished job.
 type Blocker struct {
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition"`
@@ -78,30 +78,30 @@ type Blocker struct {
 	Reason    string `json:"reason,omitempty"`
 }
 
-// Seek says where a group goes on.
+// Seek resets a group's offsets.
 type Seek struct {
 	Topic     string  `json:"topic"`
-	Partition *uint32 `json:"partition,omitempty" doc:"One in place of all."`
-	To        string  `json:"to,omitempty" doc:"start, end, an offset, or a time such as -1h."`
-	Shift     int64   `json:"shift,omitempty" doc:"In place of to: by so many offsets."`
-	Force     bool    `json:"force,omitempty" doc:"Remove the members; else there must be none."`
-	Execute   bool    `json:"execute,omitempty"`
+	Partition *uint32 `json:"partition,omitempty" doc:"Reset only this partition. The default is all partitions."`
+	To        string  `json:"to,omitempty" doc:"The new position: start, end, an offset, or a time such as -1h."`
+	Shift     int64   `json:"shift,omitempty" doc:"Move by this many offsets, as an alternative to to. A negative number moves back."`
+	Force     bool    `json:"force,omitempty" doc:"Remove the group's consumers first. Without force, the group must have none."`
+	Execute   bool    `json:"execute,omitempty" doc:"Set to true to make the change. The default is a dry run."`
 }
 
 // Confirmation turns a dry run into the change.
 type Confirmation struct {
-	Execute bool `json:"execute,omitempty"`
+	Execute bool `json:"execute,omitempty" doc:"Set to true to make the change. The default is a dry run."`
 }
 
 func (a *API) groupRoutes() {
 	route(a, view, operation("GET /groups", "listGroups", "List the groups"), listGroups)
 	route(a, view, operation("GET /groups/{group}", "getGroup", "Describe a group"), getGroup)
 	route(a, all, operation("DELETE /groups/{group}", "deleteGroup",
-		"Delete a group without members"), deleteGroup)
+		"Delete a group that has no consumers"), deleteGroup)
 	route(a, all, operation("POST /groups/{group}/seek", "seekGroup",
-		"Set how far a group has come"), seekGroup)
+		"Reset a group's offsets"), seekGroup)
 	route(a, all, operation("POST /groups/{group}/discard", "discardDead",
-		"Take the dead records out of a queue group"), discardDead)
+		"Discard a queue group's permanently failed jobs"), discardDead)
 }
 
 func listGroups(ctx context.Context, c *caller, in *Paging) (List[ListedGroup], error) {
@@ -171,13 +171,14 @@ func getQueue(ctx context.Context, a *pulsemq.Admin, group string) (*Queue, erro
 
 func deleteGroup(ctx context.Context, c *caller, in *struct {
 	GroupPath
-	Execute bool `query:"execute"`
+	Execute bool `query:"execute" doc:"Set to true to make the change. The default is a dry run."`
 }) (Effect, error) {
 	g, err := describeGroup(ctx, c.Admin(), in.Group)
 	switch {
 	case err != nil:
 	case len(g.Members) > 0:
-		err = pulsemq.ErrGroupNotEmpty.Errorf("group %q has members: stop them first", in.Group)
+		err = pulsemq.ErrGroupNotEmpty.Errorf("group %q has active consumers: stop them first",
+			in.Group)
 	case in.Execute:
 		err = c.Admin().DeleteGroup(ctx, in.Group)
 	}
@@ -192,7 +193,7 @@ func seekGroup(ctx context.Context, c *caller, in *struct {
 	seek := operate.Seek{Group: in.Group, Topic: b.Topic, Partition: chosen(b.Partition),
 		Shift: b.Shift, Force: b.Force, Execute: b.Execute}
 	if (b.To == "") == (b.Shift == 0) {
-		return Effect{}, operate.Inputf("give either to or shift")
+		return Effect{}, operate.Inputf(`set exactly one of "to" and "shift"`)
 	}
 	if b.To != "" {
 		to, err := operate.ParsePlace("to", b.To, time.Now())

@@ -18,8 +18,8 @@ func CheckHost(allowed []string, next http.Handler) http.Handler {
 		if _, err := netip.ParseAddr(host); err != nil && host != "" && !is("localhost") &&
 			!slices.ContainsFunc(allowed, is) {
 			WriteProblem(w, problemf(http.StatusForbidden,
-				"host %.100q: use an IP address or localhost, or add it to admin.allowed-hosts",
-				host))
+				"host %.100q is not allowed: use an IP address or localhost, "+
+					"or add the name to admin.allowed-hosts", host))
 			return
 		}
 		next.ServeHTTP(w, r)

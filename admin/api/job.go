@@ -12,25 +12,25 @@ import (
 // Lease asks for jobs.
 type Lease struct {
 	Topic        string `json:"topic"`
-	Max          int    `json:"max,omitempty" default:"1" minimum:"1" maximum:"100"`
+	Max          int    `json:"max,omitempty" default:"1" minimum:"1" maximum:"100" doc:"The maximum number of jobs to return."`
 	WaitSeconds  int    `json:"wait_seconds,omitempty" default:"10" minimum:"1" maximum:"30" doc:"How long to wait for the first job."`
-	LeaseSeconds int    `json:"lease_seconds,omitempty" default:"30" minimum:"1" maximum:"43200" doc:"A job that is not settled by then is delivered again."`
+	LeaseSeconds int    `json:"lease_seconds,omitempty" default:"30" minimum:"1" maximum:"43200" doc:"How long the worker has to finish a job before it is redelivered. The topic's queue.ack.timeout.ms does not apply."`
 }
 
-// Job is a record that nobody else in the group gets for now.
+// Job is a message that is leased to one worker.
 type Job struct {
-	Receipt string `json:"receipt" doc:"Settles it, at this broker and with this login."`
+	Receipt string `json:"receipt" doc:"Identifies the job in a settle request. It is valid only on this node and with the same credentials."`
 	Attempt int    `json:"attempt"`
-	Last    bool   `json:"last" doc:"When this attempt fails, it is given up."`
+	Last    bool   `json:"last" doc:"True if this is the final attempt. If it fails, the job is not retried."`
 	operate.Message
 }
 
-// Outcome says what has become of a job.
+// Outcome is a worker's result for one job.
 type Outcome struct {
 	Receipt string `json:"receipt"`
-	Outcome string `json:"outcome" enum:"ack,nack,reject,release,extend" doc:"Done; again later; never again; not looked at; still at work."`
-	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"43200" doc:"The delay of nack, else the topic's back-off; the new lease of extend, else as before."`
-	Reason  string `json:"reason,omitempty" maxLength:"1024" doc:"Of nack and reject, for the dead letter."`
+	Outcome string `json:"outcome" enum:"ack,nack,reject,release,extend" doc:"ack: the job is done. nack: retry it later. reject: fail it permanently. release: return it without using an attempt. extend: renew the lease."`
+	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"43200" doc:"For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). Other outcomes ignore it."`
+	Reason  string `json:"reason,omitempty" maxLength:"1024" doc:"Why the job failed, for nack and reject. It is stored with the dead-lettered message."`
 }
 
 // Outcomes settle jobs.
@@ -40,9 +40,9 @@ type Outcomes struct {
 
 func (a *API) jobRoutes() {
 	route(a, all, operation("POST /groups/{group}/lease", "leaseJobs",
-		"Lease records as a member of a queue group"), leaseJobs)
+		"Lease jobs from a queue group"), leaseJobs)
 	register(a, all, operation("POST /groups/{group}/settle", "settleJobs",
-		"Settle leased records; an error lists those that were not"), settleJobs)
+		"Ack, nack, reject, release or extend leased jobs"), settleJobs)
 }
 
 func leaseJobs(ctx context.Context, c *caller, in *struct {
@@ -86,7 +86,8 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 	for i, outcome := range sent {
 		if outcome == nil {
 			errs[i] = pulsemq.ErrLeaseLost.Errorf(
-				"the receipt is settled, has run out, or is of another group, login or broker")
+				"the lease has expired, the job is already settled, " +
+					"or the receipt belongs to another group, user or node")
 		} else {
 			errs[i] = outcome.Wait(ctx)
 		}

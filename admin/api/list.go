@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// List is the answer of routes that list something.
+// List is the response of routes that return a list.
 type List[T any] struct {
 	Items []T    `json:"items"`
-	Next  string `json:"next,omitempty" doc:"Give it as after for the next page; absent on the last."`
+	Next  string `json:"next,omitempty" doc:"Pass this as the after parameter to get the next page. Absent on the last page."`
 }
 
 func listOf[T any](items []T) List[T] { return List[T]{Items: append([]T{}, items...)} }
 
 // Paging chooses a page of a list that is sorted by name.
 type Paging struct {
-	Match string `query:"match" doc:"Only those with this in their name."`
-	After string `query:"after"`
+	Match string `query:"match" doc:"List only items whose name contains this text."`
+	After string `query:"after" doc:"The next value from the previous page."`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }
 

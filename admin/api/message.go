@@ -15,24 +15,24 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Selection chooses records of a topic.
+// Selection selects messages in a topic.
 type Selection struct {
 	TopicPath
-	Partition int64  `query:"partition" default:"-1" minimum:"-1" doc:"One in place of all."`
-	Filter    string `query:"filter" maxLength:"1000" doc:"Terms that must all hold: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."`
+	Partition int64  `query:"partition" default:"-1" minimum:"-1" doc:"Read only this partition. The default, -1, reads all partitions."`
+	Filter    string `query:"filter" maxLength:"1000" doc:"Search terms, all of which must match: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."`
 }
 
 // NewMessage is a message to send.
 type NewMessage struct {
 	operate.Content
-	Partition *uint32 `json:"partition,omitempty" doc:"Without it the key chooses."`
+	Partition *uint32 `json:"partition,omitempty" doc:"The partition to send to. By default the key determines it."`
 
-	ID           string    `json:"id,omitempty" doc:"Of the messages with one id the first is stored, within the topic's dedup.window.ms."`
-	DeliverAt    time.Time `json:"deliver_at,omitzero" required:"false" doc:"Nobody gets it before."`
-	DelaySeconds float64   `json:"delay_seconds,omitempty" minimum:"0" maximum:"31622400" doc:"In place of deliver_at."`
-	ExpiresAt    time.Time `json:"expires_at,omitzero" required:"false" doc:"Nobody gets it from then on."`
-	TTLSeconds   float64   `json:"ttl_seconds,omitempty" minimum:"0.001" maximum:"315360000" doc:"In place of expires_at, from when it is due."`
-	Priority     uint8     `json:"priority,omitempty" maximum:"3" doc:"Higher goes first in queue groups, up to the topic's queue.priorities."`
+	ID           string    `json:"id,omitempty" doc:"A deduplication ID. Repeats within the topic's dedup.window.ms are dropped."`
+	DeliverAt    time.Time `json:"deliver_at,omitzero" required:"false" doc:"Deliver the message at this time."`
+	DelaySeconds float64   `json:"delay_seconds,omitempty" minimum:"0" maximum:"31622400" doc:"Deliver the message after this delay, as an alternative to deliver_at."`
+	ExpiresAt    time.Time `json:"expires_at,omitzero" required:"false" doc:"The message is not delivered after this time."`
+	TTLSeconds   float64   `json:"ttl_seconds,omitempty" minimum:"0.001" maximum:"315360000" doc:"The time to live, counted from the delivery time, as an alternative to expires_at."`
+	Priority     uint8     `json:"priority,omitempty" maximum:"3" doc:"Queue groups deliver higher priorities first. The topic's queue.priorities sets the number of levels."`
 }
 
 // NewMessages are sent in their order.
@@ -45,29 +45,29 @@ type Stored struct {
 	Partition  uint32 `json:"partition"`
 	Offset     int64  `json:"offset"`
 	Durability string `json:"durability"`
-	Duplicate  bool   `json:"duplicate,omitempty" doc:"One with its id was stored before."`
-	Scheduled  bool   `json:"scheduled,omitempty" doc:"It waits for its time; partition and offset mean nothing."`
+	Duplicate  bool   `json:"duplicate,omitempty" doc:"True if the message was dropped because one with the same ID was already stored."`
+	Scheduled  bool   `json:"scheduled,omitempty" doc:"True if the message is scheduled for later. In that case, ignore partition and offset."`
 }
 
 func (a *API) messageRoutes() {
 	route(a, all, operation("GET /topics/{topic}/messages", "searchMessages",
-		"Look through records, for about 2 s or 32 MiB in each answer"), a.search)
+		"Search messages (each request scans for about 2 s or 32 MiB)"), a.search)
 	route(a, all, operation("GET /topics/{topic}/keys", "countKeys",
-		"The most frequent keys of up to about 20,000 of the newest messages"), a.countKeys)
+		"List the most frequent keys in about 20,000 recent messages"), a.countKeys)
 	route(a, all, operation("POST /topics/{topic}/messages", "produce",
-		"Send messages; an error lists those that were not acknowledged"), produce)
+		"Send messages"), produce)
 	register(a, all, alsoAnswers[string](a,
 		operation("GET /topics/{topic}/messages/{partition}/{offset}", "getValue",
-			"The whole value of a record, as it is"), 200, "application/octet-stream"), a.getValue)
+			"Download a message's raw value"), 200, "application/octet-stream"), a.getValue)
 	register(a, all, alsoAnswers[operate.Arrivals](a, operation("GET /topics/{topic}/tail", "tail",
-		"What arrives, as server-sent events; an event named problem ends them"), 200,
+		"Stream new messages as server-sent events"), 200,
 		"text/event-stream"), a.tail)
 }
 
 func (a *API) search(ctx context.Context, c *caller, in *struct {
 	Selection
-	From  string `query:"from" default:"end" doc:"From end it goes backwards; from start, an offset or a time forwards."`
-	After string `query:"after"`
+	From  string `query:"from" default:"end" doc:"Where to begin. end searches backward. start, an offset or a time searches forward."`
+	After string `query:"after" doc:"The next value from the previous page."`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }) (operate.Found, error) {
 	from, fromErr := operate.ParsePlace("from", in.From, time.Now())
@@ -86,7 +86,7 @@ func (a *API) search(ctx context.Context, c *caller, in *struct {
 
 func (a *API) countKeys(ctx context.Context, c *caller, in *struct {
 	TopicPath
-	Partition int64 `query:"partition" default:"-1" minimum:"-1" doc:"One in place of all."`
+	Partition int64 `query:"partition" default:"-1" minimum:"-1" doc:"Read only this partition. The default, -1, reads all partitions."`
 	Limit     int   `query:"limit" default:"10" minimum:"1" maximum:"1000"`
 }) (operate.Keys, error) {
 	if err := a.reads.enter(); err != nil {
@@ -129,7 +129,7 @@ func produce(ctx context.Context, c *caller, in *struct {
 func (n *NewMessage) to(topic string) (m *pulsemq.Message, err error) {
 	bytesOf := func(v operate.Value) []byte {
 		if v.Text != nil && v.Base64 != nil {
-			err = operate.Inputf("a key or value is given both as text and in Base64")
+			err = operate.Inputf("a key or value is set both as text and as Base64: use only one")
 		}
 		return v.Bytes()
 	}
@@ -187,7 +187,7 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 		for sendEvent(e.w, "message", arrived) == nil {
 			arrived, err = t.Next(h.Context())
 			if login, _ := a.loginOf(e.r); login.digest() != c.login {
-				err = problemf(http.StatusUnauthorized, "the session has ended")
+				err = problemf(http.StatusUnauthorized, "your session has ended: sign in again")
 			}
 			if err != nil {
 				_ = sendEvent(e.w, "problem", problemOf(err))

@@ -19,16 +19,16 @@ import (
 
 const problemType = "application/problem+json"
 
-// Problem is an error as RFC 9457 has it.
+// Problem is an error response as defined by RFC 9457.
 type Problem struct {
 	Status int     `json:"status"`
 	Title  string  `json:"title"`
 	Detail string  `json:"detail"`
-	Code   string  `json:"code,omitempty" doc:"The protocol's code, such as UNKNOWN_TOPIC: docs/protocol/errors.md."`
+	Code   string  `json:"code,omitempty" doc:"The protocol error code, such as UNKNOWN_TOPIC (see docs/protocol/errors.md). Absent for errors that the API detects itself, such as validation errors."`
 	Errors []Fault `json:"errors,omitempty"`
 }
 
-// Fault is what is wrong with one part of a request.
+// Fault is an error in one part of a request.
 type Fault struct {
 	Location string `json:"location" example:"body.messages[2]"`
 	Message  string `json:"message"`
@@ -124,7 +124,7 @@ func problemOf(err error) *Problem {
 	return p
 }
 
-// textOf is an error without the name of the client library; "" for none.
+// textOf returns an error's text without the client library's prefix, or "" for nil.
 func textOf(err error) string {
 	if err == nil {
 		return ""
@@ -132,7 +132,7 @@ func textOf(err error) string {
 	return strings.ReplaceAll(err.Error(), "pulsemq: ", "")
 }
 
-// partly is the problem of a request with a list of which some items failed; nil when none did.
+// partly returns the problem for a request in which some items failed, or nil if none did.
 func partly(list string, errs []error) error {
 	first := cmp.Or(errs...)
 	if first == nil {

@@ -21,9 +21,9 @@ const (
 	memberIdleTime = 30 * time.Second
 )
 
-// queues stands in for workers that speak HTTP, which have no connection that could be a member of
-// a group. A member leases only what a request waits for, and keeps each lease alive for as long as
-// the worker has asked.
+// queues joins queue groups on behalf of HTTP workers, which have no connection of their own. It
+// leases jobs only while a request is waiting, and renews each lease for as long as the worker
+// asked.
 type queues struct {
 	mu      sync.Mutex
 	members map[queueKey]*queueMember
@@ -49,7 +49,7 @@ type heldJob struct {
 
 // joinQueue returns the caller's member of a group, which has to be released.
 func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, error) {
-	// A member would wait for a misspelt topic for ever.
+	// Without this check, a consumer would wait forever for a misspelled topic.
 	if _, err := c.Admin().ListOffsets(ctx, key.topic, pulsemq.OffsetLatest(), 0); err != nil {
 		return nil, err
 	}
@@ -59,13 +59,14 @@ func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, err
 	m := q.members[key]
 	switch {
 	case len(q.held) >= heldJobsMax:
-		return nil, pulsemq.ErrOverloaded.Errorf("%d jobs are leased: settle some", len(q.held))
+		return nil, pulsemq.ErrOverloaded.Errorf(
+			"you already have %d jobs leased: ack or nack some before leasing more", len(q.held))
 	case m != nil:
 		m.users++
 		return m, nil
 	case len(q.members) >= queueMembersMax:
-		return nil, pulsemq.ErrOverloaded.Errorf("one login leases from %d queues at most",
-			queueMembersMax)
+		return nil, pulsemq.ErrOverloaded.Errorf(
+			"one user can lease from at most %d group and topic pairs at a time", queueMembersMax)
 	case q.members == nil:
 		q.members, q.held = map[queueKey]*queueMember{}, map[string]*heldJob{}
 	}
@@ -95,7 +96,7 @@ func (m *queueMember) release() {
 	}
 }
 
-// retire has the next request join anew, after an error that may be for good.
+// retire makes the next request join the group again, after an error that may be permanent.
 func (m *queueMember) retire() {
 	q := &m.caller.queues
 	q.mu.Lock()

@@ -11,24 +11,25 @@ import (
 type QueueSetting struct {
 	Key   string `json:"key"`
 	Value string `json:"value"`
-	Own   bool   `json:"own" doc:"It differs from the default."`
+	Own   bool   `json:"own" doc:"True if the value differs from the default."`
 	Doc   string `json:"doc"`
 }
 
-// QueueChange is what to change of a queue group: all of it, or nothing.
+// QueueChange is a set of changes to a queue group's settings. They are applied atomically.
 type QueueChange struct {
 	Set   map[string]string `json:"set,omitempty"`
-	Unset []string          `json:"unset,omitempty"`
+	Unset []string          `json:"unset,omitempty" doc:"Settings to reset to their defaults."`
 }
 
 func (a *API) queueSettingRoutes() {
 	route(a, view, operation("GET /groups/{group}/settings", "listQueueSettings",
-		"Order, limits, pause and circuit breaker of a queue group"), listQueueSettings)
+		"List a queue group's settings"), listQueueSettings)
 	register(a, all, operation("PATCH /groups/{group}/settings", "alterQueue",
-		"Change them, also before the group's first member"), alterQueue)
+		"Change a queue group's settings, even before a worker has joined"), alterQueue)
 	register(a, all, operation("POST /groups/{group}/pause", "pauseQueue",
-		"Stop the deliveries to a queue group"), pauseQueue)
-	register(a, all, operation("POST /groups/{group}/resume", "resumeQueue", "Undo pause"),
+		"Pause a queue group"), pauseQueue)
+	register(a, all, operation("POST /groups/{group}/resume", "resumeQueue",
+		"Resume a paused queue group"),
 		resumeQueue)
 }
 
@@ -66,12 +67,12 @@ func resumeQueue(ctx context.Context, c *caller, in *GroupPath) (*struct{}, erro
 	return nil, c.Admin().ResumeQueue(ctx, in.Group)
 }
 
-// checkQueue fails for a misspelt name or a stream group: the broker takes settings for any name,
-// and the caller would believe that something has stopped.
+// checkQueue fails for a misspelled name or a consumer group. The broker accepts settings for any
+// name, so the caller would otherwise believe that the group was paused.
 func checkQueue(ctx context.Context, c *caller, group string) error {
 	d, err := c.Admin().DescribeGroup(ctx, group)
 	if err == nil && d.Kind != pulsemq.GroupQueue {
-		return pulsemq.ErrGroupKindMismatch.Errorf("group %q is no queue group", group)
+		return pulsemq.ErrGroupKindMismatch.Errorf("group %q is not a queue group", group)
 	}
 	return err
 }

@@ -15,11 +15,11 @@ import (
 // countTime is how long the dry run of a cancel looks through what waits.
 const countTime = 2 * time.Second
 
-// Schedules is what is to come to a topic, without what the messages hold.
+// Schedules summarizes a topic's scheduled messages and cron schedules, without their contents.
 type Schedules struct {
-	Waiting        int64      `json:"waiting" doc:"Scheduled messages."`
+	Waiting        int64      `json:"waiting" doc:"The number of scheduled messages."`
 	Bytes          int64      `json:"bytes"`
-	CancelsPending bool       `json:"cancels_pending" doc:"Those two may include cancelled messages."`
+	CancelsPending bool       `json:"cancels_pending" doc:"True if waiting and bytes may still include canceled messages."`
 	NextDue        time.Time  `json:"next_due,omitzero" required:"false"`
 	Items          []Schedule `json:"items"`
 }
@@ -28,14 +28,14 @@ type Schedules struct {
 type Recurrence struct {
 	Name     string `json:"name"`
 	Cron     string `json:"cron" example:"0 9 * * MON-FRI"`
-	TimeZone string `json:"time_zone,omitempty" doc:"An IANA name; UTC without."`
-	CatchUp  string `json:"catch_up,omitempty" enum:"latest,all,none" default:"latest" doc:"Which of the times of a downtime are delivered."`
+	TimeZone string `json:"time_zone,omitempty" doc:"An IANA time zone, such as Europe/Berlin. The default is UTC."`
+	CatchUp  string `json:"catch_up,omitempty" enum:"latest,all,none" default:"latest" doc:"Which runs to deliver if some were missed while the broker was down."`
 }
 
 var catchUps = map[string]pulsemq.CatchUp{"latest": pulsemq.CatchUpLatest,
 	"all": pulsemq.CatchUpAll, "none": pulsemq.CatchUpNone}
 
-// Schedule is a recurring one.
+// Schedule is a cron schedule.
 type Schedule struct {
 	Recurrence
 	NextDue time.Time `json:"next_due"`
@@ -44,7 +44,7 @@ type Schedule struct {
 // NewSchedule adds or replaces a recurring schedule.
 type NewSchedule struct {
 	Recurrence
-	Message NewMessage `json:"message" doc:"Without id, delivery time and expiry."`
+	Message NewMessage `json:"message" doc:"The message to send on each run. It cannot have an ID, a delivery time or an expiration."`
 }
 
 // SchedulePath names the recurring schedule of a route.
@@ -67,32 +67,33 @@ type Cancel struct {
 	Confirmation
 }
 
-// Cancelled answers a Cancel. Only the dry run counts, and needs the right to consume.
+// Cancelled is the response to a Cancel. Only a dry run counts the matches, which requires the
+// consume permission.
 type Cancelled struct {
-	Count    *CancelCount `json:"count,omitempty" doc:"Of a dry run."`
+	Count    *CancelCount `json:"count,omitempty" doc:"The number of matching messages. Only a dry run returns it."`
 	Executed bool         `json:"executed"`
 }
 
-// CancelCount is how many messages a Cancel concerns.
+// CancelCount is the number of messages that a Cancel matches.
 type CancelCount struct {
 	Matches  int  `json:"matches"`
 	Looked   int  `json:"looked"`
-	Complete bool `json:"complete" doc:"Else more wait than were looked through in 2 s."`
+	Complete bool `json:"complete" doc:"False if the scan stopped after 2 seconds, so more messages may match."`
 }
 
 func (a *API) scheduleRoutes() {
 	route(a, all, operation("GET /topics/{topic}/scheduled", "listScheduled",
-		"The messages that wait for their times, the next first"), a.listScheduled)
+		"List scheduled messages, earliest first"), a.listScheduled)
 	route(a, all, operation("POST /topics/{topic}/scheduled/cancel", "cancelScheduled",
-		"Cancel the scheduled messages with a key or an id"), a.cancelScheduled)
+		"Cancel scheduled messages by key or ID"), a.cancelScheduled)
 	route(a, view, operation("GET /topics/{topic}/schedules", "listSchedules",
-		"The recurring schedules, and how many messages wait"), listSchedules)
+		"List cron schedules and count scheduled messages"), listSchedules)
 	route(a, all, operation("POST /topics/{topic}/schedules", "setSchedule",
-		"Add or replace a recurring schedule"), setSchedule)
+		"Create or replace a cron schedule"), setSchedule)
 	route(a, all, operation("GET /topics/{topic}/schedules/{schedule}", "getSchedule",
-		"A recurring schedule with its message"), getSchedule)
+		"Get a cron schedule and its message"), getSchedule)
 	route(a, all, operation("DELETE /topics/{topic}/schedules/{schedule}", "deleteSchedule",
-		"End a recurring schedule"), deleteSchedule)
+		"Delete a cron schedule"), deleteSchedule)
 }
 
 // unsent is a message that waits, in the form in which it can be sent again.
@@ -108,13 +109,14 @@ func unsent(m *pulsemq.Message) NewMessage {
 
 func (a *API) listScheduled(ctx context.Context, c *caller, in *struct {
 	TopicPath
-	After string `query:"after"`
+	After string `query:"after" doc:"The next value from the previous page."`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }) (List[NewMessage], error) {
 	list := listOf[NewMessage](nil)
 	cursor, err := hex.DecodeString(in.After)
 	if err != nil {
-		return list, operate.Inputf("%.40q is not the next of an earlier answer", in.After)
+		return list, operate.Inputf(
+			`after=%.40q is invalid: use the "next" value from the previous page`, in.After)
 	}
 	if err := a.reads.enter(); err != nil {
 		return list, err
@@ -136,7 +138,7 @@ func (a *API) cancelScheduled(ctx context.Context, c *caller, in *struct {
 	key := cmp.Or(b.Key, string(b.KeyBase64))
 	switch {
 	case (key == "") == (b.ID == ""), b.Key != "" && b.KeyBase64 != nil:
-		return Cancelled{}, operate.Inputf("give exactly one of key, key_base64 and id")
+		return Cancelled{}, operate.Inputf("set exactly one of key, key_base64 and id")
 	case b.Execute && key != "":
 		return Cancelled{Executed: true}, c.Admin().CancelByKey(ctx, in.Topic, []byte(key))
 	case b.Execute:
@@ -212,7 +214,7 @@ func getSchedule(ctx context.Context, c *caller, in *SchedulePath) (NewSchedule,
 
 func deleteSchedule(ctx context.Context, c *caller, in *struct {
 	SchedulePath
-	Execute bool `query:"execute"`
+	Execute bool `query:"execute" doc:"Set to true to make the change. The default is a dry run."`
 }) (EndedSchedule, error) {
 	s, err := in.find(ctx, c, 0)
 	if err == nil && in.Execute {

@@ -32,17 +32,17 @@ type session struct {
 	ends  time.Time
 }
 
-// Session is what the console has to know before it shows anything.
+// Session tells the console who the caller is.
 type Session struct {
 	LoggedIn    bool   `json:"logged_in"`
 	User        string `json:"user,omitempty"`
-	Certificate bool   `json:"certificate,omitempty" doc:"The login is a client certificate."`
-	ViewOnly    bool   `json:"view_only" doc:"Without a login this port shows no messages and changes nothing."`
+	Certificate bool   `json:"certificate,omitempty" doc:"True if the caller authenticated with a client certificate."`
+	ViewOnly    bool   `json:"view_only" doc:"True if the caller is anonymous and cannot read messages or make changes."`
 	TraceURL    string `json:"trace_url,omitempty"`
 }
 
 func (a *API) sessionRoutes() {
-	route(a, view, operation("GET /session", "getSession", "Who the caller is"),
+	route(a, view, operation("GET /session", "getSession", "Get the current user"),
 		func(ctx context.Context, c *caller, _ *struct{}) (Session, error) {
 			login, _ := a.loginOf(exchangeOf(ctx).r)
 			_, err := c.Admin().Brokers(ctx) // the login may have ended, or be required by now
@@ -51,18 +51,20 @@ func (a *API) sessionRoutes() {
 				Certificate: login.Chain != "",
 				ViewOnly:    anonymous && a.options.Anonymous < all}, err
 		})
-	logIn := operation("POST /session", "logIn", "Log a browser in for 12 hours")
+	logIn := operation("POST /session", "logIn", "Sign in and start a 12-hour browser session")
 	logIn.MaxBodyBytes = loginBytesMax
 	huma.Register(a.routes, logIn,
 		func(ctx context.Context, in *struct{ Body Login }) (*struct{}, error) {
 			if (in.Body.User == "") == (in.Body.Token == "") {
-				return nil, problemf(http.StatusUnprocessableEntity, "give either user or token")
+				return nil, problemf(http.StatusUnprocessableEntity,
+					"provide either a user name and password, or a token")
 			}
 			ctx, cancel := context.WithTimeout(ctx, requestTime)
 			defer cancel()
 			c, err := a.callers.acquire(ctx, in.Body)
 			if err == nil {
 				_, err = c.Admin().Brokers(ctx) // its client may be from before the login ended
+				err = in.Body.explain(err)
 				c.release()
 			}
 			if err != nil {
@@ -71,7 +73,7 @@ func (a *API) sessionRoutes() {
 			a.sessions.begin(exchangeOf(ctx), in.Body)
 			return nil, nil
 		})
-	huma.Register(a.routes, operation("DELETE /session", "logOut", "Log a browser out"),
+	huma.Register(a.routes, operation("DELETE /session", "logOut", "Sign out"),
 		func(ctx context.Context, _ *struct{}) (*struct{}, error) {
 			a.sessions.end(exchangeOf(ctx))
 			return nil, nil

@@ -15,7 +15,7 @@ type TopicPath struct {
 	Topic string `path:"topic"`
 }
 
-// ListedTopic is a topic in short.
+// ListedTopic summarizes a topic.
 type ListedTopic struct {
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
@@ -25,13 +25,13 @@ type ListedTopic struct {
 type Topic struct {
 	Name       string         `json:"name"`
 	Replicas   uint16         `json:"replicas"`
-	Records    int64          `json:"records" doc:"Offsets between the partitions' starts and ends."`
+	Records    int64          `json:"records" doc:"The number of offsets between the start and end of all partitions. After compaction, there are fewer messages than offsets."`
 	SizeBytes  uint64         `json:"size_bytes"`
 	Partitions []Partition    `json:"partitions"`
 	Settings   []TopicSetting `json:"settings"`
 }
 
-// Partition is one of a Topic.
+// Partition is a partition of a Topic.
 type Partition struct {
 	Partition uint32    `json:"partition"`
 	Leader    uint32    `json:"leader"`
@@ -39,13 +39,13 @@ type Partition struct {
 	Start     int64     `json:"start"`
 	End       int64     `json:"end"`
 	SizeBytes uint64    `json:"size_bytes"`
-	Verified  time.Time `json:"verified,omitzero" required:"false" doc:"What was sealed then has been read again since."`
+	Verified  time.Time `json:"verified,omitzero" required:"false" doc:"All segments that were sealed at this time have since been checked for corruption."`
 	Verifying bool      `json:"verifying,omitempty"`
 	Damages   []Damage  `json:"damages,omitempty"`
-	Error     string    `json:"error,omitempty" doc:"Why it cannot be asked."`
+	Error     string    `json:"error,omitempty" doc:"Why the partition is unavailable."`
 }
 
-// Damage is a range of records that the disk has lost.
+// Damage is a range of corrupt records.
 type Damage struct {
 	Base int64  `json:"base"`
 	Next int64  `json:"next"`
@@ -56,7 +56,7 @@ type Damage struct {
 type TopicSetting struct {
 	Key   string `json:"key"`
 	Value string `json:"value"`
-	Own   bool   `json:"own" doc:"Set on the topic, and not the broker's default."`
+	Own   bool   `json:"own" doc:"True if the value is set on the topic instead of inherited from the broker."`
 	Doc   string `json:"doc"`
 }
 
@@ -68,23 +68,23 @@ type NewTopic struct {
 	Settings   map[string]string `json:"settings,omitempty"`
 }
 
-// TopicChange is what to change of a topic: all of it, or nothing.
+// TopicChange is a set of changes to a topic. They are applied atomically.
 type TopicChange struct {
-	Partitions uint32            `json:"partitions,omitempty" doc:"More than it has."`
+	Partitions uint32            `json:"partitions,omitempty" doc:"The new total number of partitions. It can only increase."`
 	Set        map[string]string `json:"set,omitempty"`
-	Unset      []string          `json:"unset,omitempty"`
+	Unset      []string          `json:"unset,omitempty" doc:"Settings to reset to their defaults."`
 }
 
 // Trim says which records to delete.
 type Trim struct {
-	Before    string  `json:"before" doc:"The first record to keep: an offset, a time such as -1h or 2026-01-31T12:00:00Z, or end."`
-	Partition *uint32 `json:"partition,omitempty" doc:"One in place of all."`
-	Execute   bool    `json:"execute,omitempty"`
+	Before    string  `json:"before" doc:"The first message to keep: an offset, a time such as -1h or 2026-01-31T12:00:00Z, or end."`
+	Partition *uint32 `json:"partition,omitempty" doc:"Trim only this partition. The default is all partitions."`
+	Execute   bool    `json:"execute,omitempty" doc:"Set to true to make the change. The default is a dry run."`
 }
 
 // Effect is what a change has done, or would do.
 type Effect struct {
-	Records  int64          `json:"records" doc:"That are deleted or passed over; negative: read again."`
+	Records  int64          `json:"records" doc:"The number of messages deleted or skipped. A negative number means that messages will be read again."`
 	Moves    []operate.Move `json:"moves,omitempty"`
 	Executed bool           `json:"executed"`
 }
@@ -96,13 +96,14 @@ func (a *API) topicRoutes() {
 	route(a, all, operation("PATCH /topics/{topic}", "alterTopic",
 		"Change settings or add partitions"), alterTopic)
 	route(a, all, operation("DELETE /topics/{topic}", "deleteTopic",
-		"Delete a topic with its records"), deleteTopic)
-	route(a, view, operation("GET /topics/{topic}/groups", "listReaders", "Who reads a topic"),
+		"Delete a topic and its messages"), deleteTopic)
+	route(a, view, operation("GET /topics/{topic}/groups", "listReaders",
+		"List the groups that consume a topic"),
 		listReaders)
-	route(a, all, operation("POST /topics/{topic}/trim", "trimTopic", "Delete old records"),
+	route(a, all, operation("POST /topics/{topic}/trim", "trimTopic", "Delete old messages"),
 		trimTopic)
 	route(a, all, operation("POST /topics/{topic}/verify", "verifyTopic",
-		"Have the stored records read again"), verifyTopic)
+		"Start checking a topic's stored data for corruption"), verifyTopic)
 }
 
 func listTopics(ctx context.Context, c *caller, in *Paging) (List[ListedTopic], error) {
@@ -157,7 +158,7 @@ func alterTopic(ctx context.Context, c *caller, in *struct {
 
 func deleteTopic(ctx context.Context, c *caller, in *struct {
 	TopicPath
-	Execute bool `query:"execute"`
+	Execute bool `query:"execute" doc:"Set to true to make the change. The default is a dry run."`
 }) (Effect, error) {
 	t, err := getTopic(ctx, c, &in.TopicPath)
 	if err == nil && in.Execute {

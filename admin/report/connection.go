@@ -26,8 +26,8 @@ func (q *ConnectionQuery) Matches(c *Connection) bool {
 
 // Connections are those that match a query.
 type Connections struct {
-	Items []Connection `json:"items" doc:"The busiest first."`
-	Total int          `json:"total" doc:"How many match, also beyond the limit."`
+	Items []Connection `json:"items" doc:"The matching connections, busiest first."`
+	Total int          `json:"total" doc:"The number of matching connections, including those beyond the limit."`
 }
 
 // KeepBusiest sorts the items and drops those beyond a limit.
@@ -41,17 +41,17 @@ func (l *Connections) KeepBusiest(limit int) {
 
 // Connection is a client's connection to a broker.
 type Connection struct {
-	ID      string `json:"id" doc:"Begins with the broker's number and a dot."`
-	Name    string `json:"name" doc:"As the client calls itself."`
+	ID      string `json:"id" doc:"The connection ID. It begins with the node ID and a dot."`
+	Name    string `json:"name" doc:"The name that the client reports."`
 	Version string `json:"version"`
 	User    string `json:"user"`
 	Address string `json:"address"`
 
 	AgeSeconds     float64 `json:"age_seconds"`
 	IdleSeconds    float64 `json:"idle_seconds"`
-	BlockedSeconds float64 `json:"blocked_seconds" doc:"For how long it has not read what waits."`
+	BlockedSeconds float64 `json:"blocked_seconds" doc:"How long the client has not been reading the data sent to it."`
 
-	BytesIn       float64 `json:"bytes_in" doc:"Per second, since the last report or since it connected."`
+	BytesIn       float64 `json:"bytes_in" doc:"Bytes per second since the last report, or since the client connected."`
 	BytesOut      float64 `json:"bytes_out"`
 	BytesReceived int64   `json:"bytes_received"`
 	BytesSent     int64   `json:"bytes_sent"`
@@ -59,7 +59,7 @@ type Connection struct {
 
 	Failures    uint32   `json:"failures"`
 	LastFailure string   `json:"last_failure,omitempty"`
-	Writes      []string `json:"writes,omitempty" doc:"The first eight topics that it has produced to."`
+	Writes      []string `json:"writes,omitempty" doc:"The first eight topics that the client produced to."`
 }
 
 // CommandUse is a version of a command, and the open connections that have sent it.

@@ -18,15 +18,15 @@ type History struct {
 	Series []Series `json:"series"`
 }
 
-// Series are values at even distances. The last one is of now.
+// Series holds values at regular intervals. The last value is the current one.
 type Series struct {
 	StepSeconds int       `json:"step_seconds"`
-	LastSeconds float64   `json:"last_seconds" doc:"Between the last two values: the newest step is not over."`
-	Values      []float32 `json:"values" doc:"Oldest first, fewer than asked for when the series is younger. Counters are per second."`
+	LastSeconds float64   `json:"last_seconds" doc:"The time between the last two values. It can be less than step_seconds, because the last step is still in progress."`
+	Values      []float32 `json:"values" doc:"The values, oldest first. A new series has fewer than requested. Counters are reported as rates per second."`
 }
 
-// IsAge says whether a metric's values from several shards or brokers give their greatest one
-// rather than their sum.
+// IsAge reports whether a metric is combined across shards or brokers by taking the maximum instead
+// of the sum.
 func IsAge(metric string) bool { return strings.HasSuffix(metric, "_seconds") }
 
 // Combine is a metric's value over two shards or brokers.

@@ -1,5 +1,5 @@
-// Package report declares the documents in which a broker describes itself to DESCRIBE_BROKER.
-// Tools and brokers of different releases exchange them, so they only gain members.
+// Package report declares the documents that a broker returns for DESCRIBE_BROKER. Tools and
+// brokers of different releases exchange them, so fields may be added but never removed.
 package report
 
 import "time"
@@ -14,8 +14,8 @@ const (
 	OfSettings    = "settings"    // []Setting
 )
 
-// Status is how one broker is now. Of topics and groups it has its own share; entries of one
-// name add up.
+// Status is the current state of one broker. It covers only this broker's share of each topic and
+// group, so entries with the same name must be added up.
 type Status struct {
 	Broker  Broker          `json:"broker"`
 	Topics  []TopicActivity `json:"topics"`
@@ -23,13 +23,13 @@ type Status struct {
 	Signals Signals         `json:"signals"`
 }
 
-// Signals are the figures that alarms look at: by PromQL expression, then by topic, group or "".
+// Signals are the values that alerts evaluate, by PromQL expression and then by topic, group or "".
 type Signals map[string]map[string]float64
 
 // Traffic is per second, over the last ten seconds.
 type Traffic struct {
-	MessagesIn  float64 `json:"messages_in" doc:"Records stored per second."`
-	MessagesOut float64 `json:"messages_out" doc:"Records handed to consumers per second."`
+	MessagesIn  float64 `json:"messages_in" doc:"Messages stored per second."`
+	MessagesOut float64 `json:"messages_out" doc:"Messages delivered to consumers per second."`
 	BytesIn     float64 `json:"bytes_in"`
 	BytesOut    float64 `json:"bytes_out"`
 }
@@ -47,30 +47,30 @@ type Broker struct {
 	Traffic
 	Node    uint32 `json:"node"`
 	Address string `json:"address"`
-	Error   string `json:"error,omitempty" doc:"Why it does not answer; then all figures are 0."`
+	Error   string `json:"error,omitempty" doc:"Why the node is unreachable. If this is set, all metrics are 0."`
 
 	Version       string  `json:"version"`
 	Level         int     `json:"level" doc:"The finalized feature level."`
 	UptimeSeconds float64 `json:"uptime_seconds"`
-	StartSeconds  float64 `json:"start_seconds" doc:"How long its last start took."`
+	StartSeconds  float64 `json:"start_seconds" doc:"How long the last startup took."`
 
 	Connections  int `json:"connections"`
 	Partitions   int `json:"partitions"`
 	GroupsMoving int `json:"groups_moving"`
 
-	Leaders         int `json:"leaders" doc:"Partitions that it leads in a cluster."`
-	UnderReplicated int `json:"under_replicated" doc:"Those of them with a replica that is not in sync."`
+	Leaders         int `json:"leaders" doc:"The number of partitions that this node leads in a cluster."`
+	UnderReplicated int `json:"under_replicated" doc:"The number of partitions that this node leads and that have an out-of-sync replica."`
 
 	MemoryLimitBytes int64   `json:"memory_limit_bytes"`
-	PayloadBytes     int64   `json:"payload_bytes" doc:"Memory that holds records."`
+	PayloadBytes     int64   `json:"payload_bytes" doc:"Memory used for messages."`
 	DiskTotalBytes   int64   `json:"disk_total_bytes"`
 	DiskFreeBytes    int64   `json:"disk_free_bytes"`
-	DiskSecondsLeft  float64 `json:"disk_seconds_left,omitempty" doc:"At the pace of the last 30 minutes."`
-	DiskNoForecast   string  `json:"disk_no_forecast,omitempty" doc:"Why there is no disk_seconds_left."`
-	AtRiskBytes      int64   `json:"at_risk_bytes" doc:"Accepted and not synced."`
+	DiskSecondsLeft  float64 `json:"disk_seconds_left,omitempty" doc:"The estimated time until the disk is full, based on the last 30 minutes."`
+	DiskNoForecast   string  `json:"disk_no_forecast,omitempty" doc:"Why disk_seconds_left is absent."`
+	AtRiskBytes      int64   `json:"at_risk_bytes" doc:"Data that was accepted but is not yet fsynced."`
 	Uring            bool    `json:"io_uring"`
 
-	Stages  []Stage  `json:"stages" doc:"Those that have had requests lately."`
+	Stages  []Stage  `json:"stages" doc:"Latency for each request stage that had recent traffic."`
 	Threads []Thread `json:"threads"`
 }
 
@@ -85,33 +85,33 @@ type Stage struct {
 // Thread is a shard or a reactor.
 type Thread struct {
 	Name string  `json:"name"`
-	Busy float64 `json:"busy" doc:"Share of the time in which it worked, 0 to 1."`
+	Busy float64 `json:"busy" doc:"The fraction of time that the thread was busy, from 0 to 1."`
 }
 
-// TopicActivity is what goes on in a topic.
+// TopicActivity is a topic's traffic and size.
 type TopicActivity struct {
 	Traffic
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
-	SizeBytes  int64  `json:"size_bytes" doc:"Of all replicas, with its scheduled messages."`
-	Scheduled  int64  `json:"scheduled,omitempty" doc:"Messages that wait for their times; cancelled ones count for a while."`
+	SizeBytes  int64  `json:"size_bytes" doc:"The total size of all replicas, including scheduled messages."`
+	Scheduled  int64  `json:"scheduled,omitempty" doc:"The number of scheduled messages. Canceled messages are counted until they are cleaned up."`
 }
 
-// GroupActivity is how a group keeps up.
+// GroupActivity is a group's lag and its trend.
 type GroupActivity struct {
 	Name       string           `json:"name"`
 	Queue      bool             `json:"queue"`
 	Members    int              `json:"members"`
-	Lag        int64            `json:"lag" doc:"Records that it has not committed."`
-	LagSeconds float64          `json:"lag_seconds" doc:"Age of the oldest of them."`
-	Backlog    int64            `json:"backlog" doc:"The lag, without what a queue group has leased already."`
-	Growth     float64          `json:"growth" doc:"Change of the backlog per second in the last minute."`
-	Arrivals   float64          `json:"arrivals" doc:"Records per second into its topics in that time."`
-	Topics     map[string]int64 `json:"topics" doc:"The topics that it reads, each with its lag."`
+	Lag        int64            `json:"lag" doc:"The number of messages after the committed offsets. For a queue group, this includes finished jobs that follow an unfinished one."`
+	LagSeconds float64          `json:"lag_seconds" doc:"The age of the oldest uncommitted message."`
+	Backlog    int64            `json:"backlog" doc:"The lag, excluding jobs that a queue group has already leased."`
+	Growth     float64          `json:"growth" doc:"The change in the backlog per second over the last minute."`
+	Arrivals   float64          `json:"arrivals" doc:"Messages per second produced to the group's topics over the last minute."`
+	Topics     map[string]int64 `json:"topics" doc:"The lag for each topic that the group consumes."`
 
 	Paused      bool `json:"paused,omitempty"`
 	BreakerOpen bool `json:"breaker_open,omitempty"`
-	Limited     bool `json:"limited,omitempty" doc:"Deliveries wait for a limit of the queue group."`
+	Limited     bool `json:"limited,omitempty" doc:"True if a rate or concurrency limit of the queue group is delaying deliveries."`
 }
 
 // Setting is a key of the configuration with the value in effect.

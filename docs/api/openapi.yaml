@@ -7,7 +7,7 @@ components:
         caller:
           type: string
         complete:
-          description: Else only the caller, its groups and its roles are listed.
+          description: True if all principals are listed. Without the secure permission, only the caller and its groups and roles are.
           type: boolean
         principals:
           items:
@@ -70,7 +70,7 @@ components:
         address:
           type: string
         at_risk_bytes:
-          description: Accepted and not synced.
+          description: Data that was accepted but is not yet fsynced.
           format: int64
           type: integer
         bytes_in:
@@ -86,17 +86,17 @@ components:
           format: int64
           type: integer
         disk_no_forecast:
-          description: Why there is no disk_seconds_left.
+          description: Why disk_seconds_left is absent.
           type: string
         disk_seconds_left:
-          description: At the pace of the last 30 minutes.
+          description: The estimated time until the disk is full, based on the last 30 minutes.
           format: double
           type: number
         disk_total_bytes:
           format: int64
           type: integer
         error:
-          description: Why it does not answer; then all figures are 0.
+          description: Why the node is unreachable. If this is set, all metrics are 0.
           type: string
         groups_moving:
           format: int64
@@ -104,7 +104,7 @@ components:
         io_uring:
           type: boolean
         leaders:
-          description: Partitions that it leads in a cluster.
+          description: The number of partitions that this node leads in a cluster.
           format: int64
           type: integer
         level:
@@ -115,11 +115,11 @@ components:
           format: int64
           type: integer
         messages_in:
-          description: Records stored per second.
+          description: Messages stored per second.
           format: double
           type: number
         messages_out:
-          description: Records handed to consumers per second.
+          description: Messages delivered to consumers per second.
           format: double
           type: number
         node:
@@ -130,16 +130,16 @@ components:
           format: int64
           type: integer
         payload_bytes:
-          description: Memory that holds records.
+          description: Memory used for messages.
           format: int64
           type: integer
         stages:
-          description: Those that have had requests lately.
+          description: Latency for each request stage that had recent traffic.
           items:
             $ref: "#/components/schemas/Stage"
           type: array
         start_seconds:
-          description: How long its last start took.
+          description: How long the last startup took.
           format: double
           type: number
         threads:
@@ -147,7 +147,7 @@ components:
             $ref: "#/components/schemas/Thread"
           type: array
         under_replicated:
-          description: Those of them with a replica that is not in sync.
+          description: The number of partitions that this node leads and that have an out-of-sync replica.
           format: int64
           type: integer
         uptime_seconds:
@@ -184,6 +184,7 @@ components:
       additionalProperties: false
       properties:
         execute:
+          description: Set to true to make the change. The default is a dry run.
           type: boolean
         id:
           type: string
@@ -197,7 +198,7 @@ components:
       additionalProperties: false
       properties:
         complete:
-          description: Else more wait than were looked through in 2 s.
+          description: False if the scan stopped after 2 seconds, so more messages may match.
           type: boolean
         looked:
           format: int64
@@ -215,7 +216,7 @@ components:
       properties:
         count:
           $ref: "#/components/schemas/CancelCount"
-          description: Of a dry run.
+          description: The number of matching messages. Only a dry run returns it.
         executed:
           type: boolean
       required:
@@ -236,14 +237,14 @@ components:
       additionalProperties: false
       properties:
         bytes:
-          description: That are to be copied.
+          description: The number of bytes left to copy.
           format: int64
           minimum: 0
           type: integer
         health:
           $ref: "#/components/schemas/ClusterHealth"
         moves:
-          description: The first 10,000, of all orders that are not through.
+          description: The planned or unfinished moves, up to 10,000.
           items:
             $ref: "#/components/schemas/PlannedMove"
           type: array
@@ -431,6 +432,7 @@ components:
       additionalProperties: false
       properties:
         execute:
+          description: Set to true to make the change. The default is a dry run.
           type: boolean
       type: object
     Connection:
@@ -442,11 +444,11 @@ components:
           format: double
           type: number
         blocked_seconds:
-          description: For how long it has not read what waits.
+          description: How long the client has not been reading the data sent to it.
           format: double
           type: number
         bytes_in:
-          description: Per second, since the last report or since it connected.
+          description: Bytes per second since the last report, or since the client connected.
           format: double
           type: number
         bytes_out:
@@ -466,7 +468,7 @@ components:
           minimum: 0
           type: integer
         id:
-          description: Begins with the broker's number and a dot.
+          description: The connection ID. It begins with the node ID and a dot.
           type: string
         idle_seconds:
           format: double
@@ -474,14 +476,14 @@ components:
         last_failure:
           type: string
         name:
-          description: As the client calls itself.
+          description: The name that the client reports.
           type: string
         user:
           type: string
         version:
           type: string
         writes:
-          description: The first eight topics that it has produced to.
+          description: The first eight topics that the client produced to.
           items:
             type: string
           type: array
@@ -505,12 +507,12 @@ components:
       additionalProperties: false
       properties:
         items:
-          description: The busiest first.
+          description: The matching connections, busiest first.
           items:
             $ref: "#/components/schemas/Connection"
           type: array
         total:
-          description: How many match, also beyond the limit.
+          description: The number of matching connections, including those beyond the limit.
           format: int64
           type: integer
       required:
@@ -583,7 +585,7 @@ components:
             $ref: "#/components/schemas/Move"
           type: array
         records:
-          description: "That are deleted or passed over; negative: read again."
+          description: The number of messages deleted or skipped. A negative number means that messages will be read again.
           format: int64
           type: integer
       required:
@@ -717,7 +719,7 @@ components:
         right:
           type: string
         text:
-          description: As grant and revoke take it.
+          description: The permission in the form that grant and revoke accept.
           type: string
       required:
         - right
@@ -739,7 +741,7 @@ components:
             $ref: "#/components/schemas/Member"
           type: array
         missing:
-          description: "Nodes that do not answer: lag, partitions and queue lack what they lead."
+          description: Set if nodes are unreachable. The partitions that they lead are missing from lag, partitions and queue.
           type: string
         name:
           type: string
@@ -763,29 +765,29 @@ components:
       additionalProperties: false
       properties:
         arrivals:
-          description: Records per second into its topics in that time.
+          description: Messages per second produced to the group's topics over the last minute.
           format: double
           type: number
         backlog:
-          description: The lag, without what a queue group has leased already.
+          description: The lag, excluding jobs that a queue group has already leased.
           format: int64
           type: integer
         breaker_open:
           type: boolean
         growth:
-          description: Change of the backlog per second in the last minute.
+          description: The change in the backlog per second over the last minute.
           format: double
           type: number
         lag:
-          description: Records that it has not committed.
+          description: The number of messages after the committed offsets. For a queue group, this includes finished jobs that follow an unfinished one.
           format: int64
           type: integer
         lag_seconds:
-          description: Age of the oldest of them.
+          description: The age of the oldest uncommitted message.
           format: double
           type: number
         limited:
-          description: Deliveries wait for a limit of the queue group.
+          description: True if a rate or concurrency limit of the queue group is delaying deliveries.
           type: boolean
         members:
           format: int64
@@ -800,7 +802,7 @@ components:
           additionalProperties:
             format: int64
             type: integer
-          description: The topics that it reads, each with its lag.
+          description: The lag for each topic that the group consumes.
           type: object
       required:
         - name
@@ -817,7 +819,7 @@ components:
       additionalProperties: false
       properties:
         committed:
-          description: "-1: nothing."
+          description: The committed offset, or -1 if there is none.
           format: int64
           type: integer
         end:
@@ -859,11 +861,12 @@ components:
       additionalProperties: false
       properties:
         findings:
+          description: The active alerts.
           items:
             $ref: "#/components/schemas/Finding"
           type: array
         healthy:
-          description: No finding has the severity act.
+          description: True if no alert is critical (severity act).
           type: boolean
       required:
         - healthy
@@ -899,7 +902,7 @@ components:
           contentEncoding: base64
           type: string
         last:
-          description: When this attempt fails, it is given up.
+          description: True if this is the final attempt. If it fails, the job is not retried.
           type: boolean
         offset:
           format: int64
@@ -909,7 +912,7 @@ components:
           minimum: 0
           type: integer
         receipt:
-          description: Settles it, at this broker and with this login.
+          description: Identifies the job in a settle request. It is valid only on this node and with the same credentials.
           type: string
         time:
           format: date-time
@@ -1011,13 +1014,14 @@ components:
       properties:
         lease_seconds:
           default: 30
-          description: A job that is not settled by then is delivered again.
+          description: How long the worker has to finish a job before it is redelivered. The topic's queue.ack.timeout.ms does not apply.
           format: int64
           maximum: 43200
           minimum: 1
           type: integer
         max:
           default: 1
+          description: The maximum number of jobs to return.
           format: int64
           maximum: 100
           minimum: 1
@@ -1042,7 +1046,7 @@ components:
             $ref: "#/components/schemas/Broker"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1055,7 +1059,7 @@ components:
             $ref: "#/components/schemas/ClusterPartition"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1068,7 +1072,7 @@ components:
             $ref: "#/components/schemas/DeadLetterTopic"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1081,7 +1085,7 @@ components:
             $ref: "#/components/schemas/Event"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1094,7 +1098,7 @@ components:
             $ref: "#/components/schemas/GroupActivity"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1107,7 +1111,7 @@ components:
             $ref: "#/components/schemas/Job"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1120,7 +1124,7 @@ components:
             $ref: "#/components/schemas/ListedGroup"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1133,7 +1137,7 @@ components:
             $ref: "#/components/schemas/ListedTopic"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1146,7 +1150,7 @@ components:
             $ref: "#/components/schemas/NewMessage"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1159,7 +1163,7 @@ components:
             $ref: "#/components/schemas/QueueSetting"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1172,7 +1176,7 @@ components:
             $ref: "#/components/schemas/Setting"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1185,7 +1189,7 @@ components:
             $ref: "#/components/schemas/Stored"
           type: array
         next:
-          description: Give it as after for the next page; absent on the last.
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
           type: string
       required:
         - items
@@ -1194,7 +1198,7 @@ components:
       additionalProperties: false
       properties:
         kind:
-          description: stream or queue.
+          description: stream for a consumer group, or queue for a queue group.
           type: string
         members:
           format: int64
@@ -1202,7 +1206,7 @@ components:
         name:
           type: string
         state:
-          description: empty, settled or moving.
+          description: empty (no consumers), settled (stable) or moving (rebalancing).
           type: string
       required:
         - name
@@ -1226,10 +1230,11 @@ components:
       additionalProperties: false
       properties:
         secret:
+          description: The user's password.
           maxLength: 1024
           type: string
         token:
-          description: In place of user and secret.
+          description: A token, as an alternative to user and secret.
           maxLength: 16384
           type: string
         user:
@@ -1244,6 +1249,7 @@ components:
         client:
           type: string
         heard_seconds:
+          description: The time since the consumer's last heartbeat.
           format: double
           type: number
         id:
@@ -1323,6 +1329,7 @@ components:
       additionalProperties: false
       properties:
         execute:
+          description: Set to true to make the change. The default is a dry run.
           type: boolean
         replicas:
           format: int32
@@ -1336,9 +1343,10 @@ components:
       additionalProperties: false
       properties:
         execute:
+          description: Set to true to make the change. The default is a dry run.
           type: boolean
         to:
-          description: A node that has a replica.
+          description: The ID of a node that has a replica of the partition.
           format: int32
           minimum: 1
           type: integer
@@ -1349,17 +1357,17 @@ components:
       additionalProperties: false
       properties:
         delay_seconds:
-          description: In place of deliver_at.
+          description: Deliver the message after this delay, as an alternative to deliver_at.
           format: double
           maximum: 31622400
           minimum: 0
           type: number
         deliver_at:
-          description: Nobody gets it before.
+          description: Deliver the message at this time.
           format: date-time
           type: string
         expires_at:
-          description: Nobody gets it from then on.
+          description: The message is not delivered after this time.
           format: date-time
           type: string
         headers:
@@ -1367,7 +1375,7 @@ components:
             $ref: "#/components/schemas/Header"
           type: array
         id:
-          description: Of the messages with one id the first is stored, within the topic's dedup.window.ms.
+          description: A deduplication ID. Repeats within the topic's dedup.window.ms are dropped.
           type: string
         key:
           description: When it is UTF-8. Without this and key_base64 it is null.
@@ -1376,18 +1384,18 @@ components:
           contentEncoding: base64
           type: string
         partition:
-          description: Without it the key chooses.
+          description: The partition to send to. By default the key determines it.
           format: int32
           minimum: 0
           type: integer
         priority:
-          description: Higher goes first in queue groups, up to the topic's queue.priorities.
+          description: Queue groups deliver higher priorities first. The topic's queue.priorities sets the number of levels.
           format: int32
           maximum: 3
           minimum: 0
           type: integer
         ttl_seconds:
-          description: In place of expires_at, from when it is due.
+          description: The time to live, counted from the delivery time, as an alternative to expires_at.
           format: double
           maximum: 315360000
           minimum: 0.001
@@ -1415,28 +1423,30 @@ components:
       additionalProperties: false
       properties:
         execute:
+          description: Set to true to make the change. The default is a dry run.
           type: boolean
         filters:
           additionalProperties:
             type: string
-          description: By topic, partition, group, reason, text, attempts, key or header.NAME.
+          description: Replay only matching messages. The keys are topic, partition, group, reason, text, attempts, key and header.NAME.
           type: object
         rate:
-          description: Records a second at most.
+          description: The maximum number of messages per second.
           format: int64
           minimum: 1
           type: integer
         to:
-          description: A topic in place of the one that each died in.
+          description: The destination topic. By default each message returns to its original topic.
           type: string
       type: object
     NewReplicas:
       additionalProperties: false
       properties:
         execute:
+          description: Set to true to make the change. The default is a dry run.
           type: boolean
         to:
-          description: A node for each replica.
+          description: The ID of a node for each replica.
           items:
             format: int32
             minimum: 0
@@ -1460,7 +1470,7 @@ components:
       properties:
         catch_up:
           default: latest
-          description: Which of the times of a downtime are delivered.
+          description: Which runs to deliver if some were missed while the broker was down.
           enum:
             - latest
             - all
@@ -1472,11 +1482,11 @@ components:
           type: string
         message:
           $ref: "#/components/schemas/NewMessage"
-          description: Without id, delivery time and expiry.
+          description: The message to send on each run. It cannot have an ID, a delivery time or an expiration.
         name:
           type: string
         time_zone:
-          description: An IANA name; UTC without.
+          description: An IANA time zone, such as Europe/Berlin. The default is UTC.
           type: string
       required:
         - message
@@ -1510,7 +1520,7 @@ components:
         name:
           type: string
         roles:
-          description: Such as role:viewer.
+          description: Roles to assign, such as role:viewer.
           items:
             type: string
           maxItems: 32
@@ -1522,14 +1532,14 @@ components:
       additionalProperties: false
       properties:
         bytes:
-          description: That are to be copied.
+          description: The number of bytes left to copy.
           format: int64
           minimum: 0
           type: integer
         executed:
           type: boolean
         moves:
-          description: The first 10,000, of all orders that are not through.
+          description: The planned or unfinished moves, up to 10,000.
           items:
             $ref: "#/components/schemas/PlannedMove"
           type: array
@@ -1542,7 +1552,7 @@ components:
       additionalProperties: false
       properties:
         outcome:
-          description: Done; again later; never again; not looked at; still at work.
+          description: "ack: the job is done. nack: retry it later. reject: fail it permanently. release: return it without using an attempt. extend: renew the lease."
           enum:
             - ack
             - nack
@@ -1551,13 +1561,13 @@ components:
             - extend
           type: string
         reason:
-          description: Of nack and reject, for the dead letter.
+          description: Why the job failed, for nack and reject. It is stored with the dead-lettered message.
           maxLength: 1024
           type: string
         receipt:
           type: string
         seconds:
-          description: The delay of nack, else the topic's back-off; the new lease of extend, else as before.
+          description: "For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). Other outcomes ignore it."
           format: int64
           maximum: 43200
           minimum: 0
@@ -1602,11 +1612,11 @@ components:
             $ref: "#/components/schemas/GroupActivity"
           type: array
         messages_in:
-          description: Records stored per second.
+          description: Messages stored per second.
           format: double
           type: number
         messages_out:
-          description: Records handed to consumers per second.
+          description: Messages delivered to consumers per second.
           format: double
           type: number
         time:
@@ -1639,7 +1649,7 @@ components:
           format: int64
           type: integer
         error:
-          description: Why it cannot be asked.
+          description: Why the partition is unavailable.
           type: string
         leader:
           format: int32
@@ -1663,7 +1673,7 @@ components:
           format: int64
           type: integer
         verified:
-          description: What was sealed then has been read again since.
+          description: All segments that were sealed at this time have since been checked for corruption.
           format: date-time
           type: string
         verifying:
@@ -1740,12 +1750,13 @@ components:
         disabled:
           type: boolean
         grant:
-          description: Roles such as role:viewer, and rights such as produce on topic:orders.*
+          description: Roles (role:viewer) and permissions (produce on topic:orders.*) to grant.
           items:
             type: string
           maxItems: 400
           type: array
         revoke:
+          description: Roles and permissions to revoke.
           items:
             type: string
           maxItems: 400
@@ -1755,7 +1766,7 @@ components:
       additionalProperties: false
       properties:
         code:
-          description: "The protocol's code, such as UNKNOWN_TOPIC: docs/protocol/errors.md."
+          description: The protocol error code, such as UNKNOWN_TOPIC (see docs/protocol/errors.md). Absent for errors that the API detects itself, such as validation errors.
           type: string
         detail:
           type: string
@@ -1777,28 +1788,32 @@ components:
       additionalProperties: false
       properties:
         available:
+          description: Jobs that are ready for delivery.
           format: int64
           minimum: 0
           type: integer
         blockers:
-          description: The oldest records that are not settled.
+          description: The oldest unfinished jobs.
           items:
             $ref: "#/components/schemas/Blocker"
           type: array
         dead:
+          description: Jobs that failed permanently and remain in the group. Jobs in the dead-letter topic are not counted.
           format: int64
           minimum: 0
           type: integer
         delayed:
+          description: Jobs that are waiting for a retry.
           format: int64
           minimum: 0
           type: integer
         dying:
+          description: Jobs that are being moved to the dead-letter topic.
           format: int64
           minimum: 0
           type: integer
         hold:
-          description: What holds deliveries back.
+          description: Why deliveries are stopped or throttled.
           enum:
             - paused
             - breaker
@@ -1807,11 +1822,12 @@ components:
             - coordinator
           type: string
         key_waiting:
-          description: For earlier records of their key, or for its rate.
+          description: Jobs that are waiting for an earlier job with the same key, or for the key's rate limit.
           format: int64
           minimum: 0
           type: integer
         leased:
+          description: "Jobs that are in flight: delivered to a worker and not yet acknowledged."
           format: int64
           minimum: 0
           type: integer
@@ -1832,6 +1848,7 @@ components:
             type: string
           type: object
         unset:
+          description: Settings to reset to their defaults.
           items:
             type: string
           type: array
@@ -1844,7 +1861,7 @@ components:
         key:
           type: string
         own:
-          description: It differs from the default.
+          description: True if the value differs from the default.
           type: boolean
         value:
           type: string
@@ -1921,12 +1938,14 @@ components:
         error:
           type: string
         id:
-          description: "The group that keeps its place: the same request goes on from there."
+          description: The group that stores the replay's progress. Repeating the request resumes from there.
           type: string
         letters:
+          description: The total number of messages to scan.
           format: int64
           type: integer
         passed:
+          description: The number of messages scanned so far.
           format: int64
           type: integer
         result:
@@ -1994,9 +2013,10 @@ components:
       additionalProperties: false
       properties:
         execute:
+          description: Set to true to make the change. The default is a dry run.
           type: boolean
         keep_old_seconds:
-          description: For how long the secret before stays valid.
+          description: How long the old password stays valid.
           format: int32
           minimum: 0
           type: integer
@@ -2006,7 +2026,7 @@ components:
       properties:
         catch_up:
           default: latest
-          description: Which of the times of a downtime are delivered.
+          description: Which runs to deliver if some were missed while the broker was down.
           enum:
             - latest
             - all
@@ -2022,7 +2042,7 @@ components:
           format: date-time
           type: string
         time_zone:
-          description: An IANA name; UTC without.
+          description: An IANA time zone, such as Europe/Berlin. The default is UTC.
           type: string
       required:
         - next_due
@@ -2036,7 +2056,7 @@ components:
           format: int64
           type: integer
         cancels_pending:
-          description: Those two may include cancelled messages.
+          description: True if waiting and bytes may still include canceled messages.
           type: boolean
         items:
           items:
@@ -2046,7 +2066,7 @@ components:
           format: date-time
           type: string
         waiting:
-          description: Scheduled messages.
+          description: The number of scheduled messages.
           format: int64
           type: integer
       required:
@@ -2061,7 +2081,7 @@ components:
         executed:
           type: boolean
         secret:
-          description: Told only this once.
+          description: The generated password. It cannot be retrieved again.
           type: string
       required:
         - executed
@@ -2070,21 +2090,22 @@ components:
       additionalProperties: false
       properties:
         execute:
+          description: Set to true to make the change. The default is a dry run.
           type: boolean
         force:
-          description: Remove the members; else there must be none.
+          description: Remove the group's consumers first. Without force, the group must have none.
           type: boolean
         partition:
-          description: One in place of all.
+          description: Reset only this partition. The default is all partitions.
           format: int32
           minimum: 0
           type: integer
         shift:
-          description: "In place of to: by so many offsets."
+          description: Move by this many offsets, as an alternative to to. A negative number moves back.
           format: int64
           type: integer
         to:
-          description: start, end, an offset, or a time such as -1h.
+          description: "The new position: start, end, an offset, or a time such as -1h."
           type: string
         topic:
           type: string
@@ -2095,14 +2116,14 @@ components:
       additionalProperties: false
       properties:
         last_seconds:
-          description: "Between the last two values: the newest step is not over."
+          description: The time between the last two values. It can be less than step_seconds, because the last step is still in progress.
           format: double
           type: number
         step_seconds:
           format: int64
           type: integer
         values:
-          description: Oldest first, fewer than asked for when the series is younger. Counters are per second.
+          description: The values, oldest first. A new series has fewer than requested. Counters are reported as rates per second.
           items:
             format: float
             type: number
@@ -2116,7 +2137,7 @@ components:
       additionalProperties: false
       properties:
         certificate:
-          description: The login is a client certificate.
+          description: True if the caller authenticated with a client certificate.
           type: boolean
         logged_in:
           type: boolean
@@ -2125,7 +2146,7 @@ components:
         user:
           type: string
         view_only:
-          description: Without a login this port shows no messages and changes nothing.
+          description: True if the caller is anonymous and cannot read messages or make changes.
           type: boolean
       required:
         - logged_in
@@ -2172,7 +2193,7 @@ components:
       additionalProperties: false
       properties:
         duplicate:
-          description: One with its id was stored before.
+          description: True if the message was dropped because one with the same ID was already stored.
           type: boolean
         durability:
           type: string
@@ -2184,7 +2205,7 @@ components:
           minimum: 0
           type: integer
         scheduled:
-          description: It waits for its time; partition and offset mean nothing.
+          description: True if the message is scheduled for later. In that case, ignore partition and offset.
           type: boolean
       required:
         - partition
@@ -2195,7 +2216,7 @@ components:
       additionalProperties: false
       properties:
         busy:
-          description: Share of the time in which it worked, 0 to 1.
+          description: The fraction of time that the thread was busy, from 0 to 1.
           format: double
           type: number
         name:
@@ -2214,7 +2235,7 @@ components:
             $ref: "#/components/schemas/Partition"
           type: array
         records:
-          description: Offsets between the partitions' starts and ends.
+          description: The number of offsets between the start and end of all partitions. After compaction, there are fewer messages than offsets.
           format: int64
           type: integer
         replicas:
@@ -2248,11 +2269,11 @@ components:
           format: double
           type: number
         messages_in:
-          description: Records stored per second.
+          description: Messages stored per second.
           format: double
           type: number
         messages_out:
-          description: Records handed to consumers per second.
+          description: Messages delivered to consumers per second.
           format: double
           type: number
         name:
@@ -2261,11 +2282,11 @@ components:
           format: int64
           type: integer
         scheduled:
-          description: Messages that wait for their times; cancelled ones count for a while.
+          description: The number of scheduled messages. Canceled messages are counted until they are cleaned up.
           format: int64
           type: integer
         size_bytes:
-          description: Of all replicas, with its scheduled messages.
+          description: The total size of all replicas, including scheduled messages.
           format: int64
           type: integer
       required:
@@ -2281,7 +2302,7 @@ components:
       additionalProperties: false
       properties:
         partitions:
-          description: More than it has.
+          description: The new total number of partitions. It can only increase.
           format: int32
           minimum: 0
           type: integer
@@ -2290,6 +2311,7 @@ components:
             type: string
           type: object
         unset:
+          description: Settings to reset to their defaults.
           items:
             type: string
           type: array
@@ -2302,7 +2324,7 @@ components:
         key:
           type: string
         own:
-          description: Set on the topic, and not the broker's default.
+          description: True if the value is set on the topic instead of inherited from the broker.
           type: boolean
         value:
           type: string
@@ -2316,12 +2338,13 @@ components:
       additionalProperties: false
       properties:
         before:
-          description: "The first record to keep: an offset, a time such as -1h or 2026-01-31T12:00:00Z, or end."
+          description: "The first message to keep: an offset, a time such as -1h or 2026-01-31T12:00:00Z, or end."
           type: string
         execute:
+          description: Set to true to make the change. The default is a dry run.
           type: boolean
         partition:
-          description: One in place of all.
+          description: Trim only this partition. The default is all partitions.
           format: int32
           minimum: 0
           type: integer
@@ -2354,7 +2377,7 @@ components:
       scheme: basic
       type: http
 info:
-  description: Whatever destroys or moves something is a dry run without execute.
+  description: Manage PulseMQ, send and search messages, and process jobs. Requests that delete or move data are dry runs unless you set execute to true.
   title: PulseMQ admin API
   version: "1"
 openapi: 3.1.0
@@ -2375,7 +2398,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Users, roles and their rights
+      summary: List users, roles and permissions
       tags:
         - access
   /api/v1/brokers:
@@ -2427,7 +2450,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Drain a node and remove it for good
+      summary: Drain a node and remove it permanently
       tags:
         - brokers
   /api/v1/brokers/{node}/drain:
@@ -2493,7 +2516,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Give up the data folder of a node that is down
+      summary: Abandon a failed node's data so that it can rejoin empty
       tags:
         - brokers
   /api/v1/brokers/{node}/restart:
@@ -2520,7 +2543,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Whether a broker can be restarted now
+      summary: Check whether it is safe to restart a node
       tags:
         - brokers
   /api/v1/brokers/{node}/settings:
@@ -2547,7 +2570,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: A broker's settings in effect
+      summary: List a node's effective settings
       tags:
         - brokers
   /api/v1/brokers/{node}/undrain:
@@ -2580,7 +2603,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: End a drain or a decommission, and balance
+      summary: Cancel a drain or decommission, and rebalance
       tags:
         - brokers
   /api/v1/cluster:
@@ -2599,7 +2622,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Nodes, health, and what moves
+      summary: Get the cluster's nodes, health and partition moves
       tags:
         - cluster
   /api/v1/cluster/balance:
@@ -2631,17 +2654,19 @@ paths:
     get:
       operationId: listReplicas
       parameters:
-        - description: Only those with this in their name.
+        - description: List only items whose name contains this text.
           explode: false
           in: query
           name: match
           schema:
-            description: Only those with this in their name.
+            description: List only items whose name contains this text.
             type: string
-        - explode: false
+        - description: The next value from the previous page.
+          explode: false
           in: query
           name: after
           schema:
+            description: The next value from the previous page.
             type: string
         - explode: false
           in: query
@@ -2659,21 +2684,21 @@ paths:
             items:
               type: string
             type: array
-        - description: Only those with a replica there.
+        - description: List only partitions with a replica on this node.
           explode: false
           in: query
           name: node
           schema:
-            description: Only those with a replica there.
+            description: List only partitions with a replica on this node.
             format: int32
             minimum: 0
             type: integer
-        - description: Only those that lack a leader or a replica.
+        - description: List only partitions that have no leader or are under-replicated.
           explode: false
           in: query
           name: unhealthy
           schema:
-            description: Only those that lack a leader or a replica.
+            description: List only partitions that have no leader or are under-replicated.
             type: boolean
       responses:
         "200":
@@ -2688,26 +2713,26 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Partitions with their leaders and replicas
+      summary: List partitions with their leaders and replicas
       tags:
         - cluster
   /api/v1/connections:
     get:
       operationId: listConnections
       parameters:
-        - description: Only those with this in name, user, address or id.
+        - description: List only connections whose client name, user, address or ID contains this text.
           explode: false
           in: query
           name: match
           schema:
-            description: Only those with this in name, user, address or id.
+            description: List only connections whose client name, user, address or ID contains this text.
             type: string
-        - description: Only those that have produced to it.
+        - description: List only connections that have produced to this topic.
           explode: false
           in: query
           name: topic
           schema:
-            description: Only those that have produced to it.
+            description: List only connections that have produced to this topic.
             type: string
         - explode: false
           in: query
@@ -2731,7 +2756,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Who is connected
+      summary: List client connections
       tags:
         - connections
   /api/v1/connections/{id}:
@@ -2743,10 +2768,12 @@ paths:
           required: true
           schema:
             type: string
-        - explode: false
+        - description: Set to true to make the change. The default is a dry run.
+          explode: false
           in: query
           name: execute
           schema:
+            description: Set to true to make the change. The default is a dry run.
             type: boolean
       responses:
         "200":
@@ -2805,7 +2832,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Dead letters by why they died
+      summary: Count dead-lettered messages by failure reason
       tags:
         - dead-letters
   /api/v1/dead-letters/{topic}/purge:
@@ -2836,7 +2863,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Delete dead letters
+      summary: Delete all messages in a dead-letter topic
       tags:
         - dead-letters
   /api/v1/dead-letters/{topic}/replay:
@@ -2873,7 +2900,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Send dead letters again, in the background
+      summary: Replay dead-lettered messages in the background
       tags:
         - dead-letters
   /api/v1/events:
@@ -2902,24 +2929,26 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: What was changed and what went wrong, the newest first
+      summary: List recent changes and errors, newest first
       tags:
         - events
   /api/v1/groups:
     get:
       operationId: listGroups
       parameters:
-        - description: Only those with this in their name.
+        - description: List only items whose name contains this text.
           explode: false
           in: query
           name: match
           schema:
-            description: Only those with this in their name.
+            description: List only items whose name contains this text.
             type: string
-        - explode: false
+        - description: The next value from the previous page.
+          explode: false
           in: query
           name: after
           schema:
+            description: The next value from the previous page.
             type: string
         - explode: false
           in: query
@@ -2955,10 +2984,12 @@ paths:
           required: true
           schema:
             type: string
-        - explode: false
+        - description: Set to true to make the change. The default is a dry run.
+          explode: false
           in: query
           name: execute
           schema:
+            description: Set to true to make the change. The default is a dry run.
             type: boolean
       responses:
         "200":
@@ -2973,7 +3004,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Delete a group without members
+      summary: Delete a group that has no consumers
       tags:
         - groups
     get:
@@ -3028,7 +3059,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Take the dead records out of a queue group
+      summary: Discard a queue group's permanently failed jobs
       tags:
         - groups
   /api/v1/groups/{group}/lease:
@@ -3059,7 +3090,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Lease records as a member of a queue group
+      summary: Lease jobs from a queue group
       tags:
         - groups
   /api/v1/groups/{group}/pause:
@@ -3080,7 +3111,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Stop the deliveries to a queue group
+      summary: Pause a queue group
       tags:
         - groups
   /api/v1/groups/{group}/resume:
@@ -3101,7 +3132,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Undo pause
+      summary: Resume a paused queue group
       tags:
         - groups
   /api/v1/groups/{group}/seek:
@@ -3132,7 +3163,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Set how far a group has come
+      summary: Reset a group's offsets
       tags:
         - groups
   /api/v1/groups/{group}/settings:
@@ -3157,7 +3188,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Order, limits, pause and circuit breaker of a queue group
+      summary: List a queue group's settings
       tags:
         - groups
     patch:
@@ -3183,7 +3214,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Change them, also before the group's first member
+      summary: Change a queue group's settings, even before a worker has joined
       tags:
         - groups
   /api/v1/groups/{group}/settle:
@@ -3210,7 +3241,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Settle leased records; an error lists those that were not
+      summary: Ack, nack, reject, release or extend leased jobs
       tags:
         - groups
   /api/v1/health:
@@ -3235,39 +3266,41 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: The findings; 503 when one needs action
+      summary: Get the active alerts (503 if any is critical)
       tags:
         - health
   /api/v1/history:
     get:
       operationId: getHistory
       parameters:
-        - description: "A metric, and behind a colon its topic or group: pulsemq_group_lag_seconds:billing."
+        - description: "A metric name, optionally followed by a colon and a topic or group: pulsemq_group_lag_seconds:billing."
           explode: true
           in: query
           name: series
           required: true
           schema:
-            description: "A metric, and behind a colon its topic or group: pulsemq_group_lag_seconds:billing."
+            description: "A metric name, optionally followed by a colon and a topic or group: pulsemq_group_lag_seconds:billing."
             items:
               type: string
             maxItems: 100
             type: array
-        - explode: false
+        - description: How far back to go.
+          explode: false
           in: query
           name: seconds
           schema:
             default: 600
+            description: How far back to go.
             format: int64
             maximum: 86400
             minimum: 1
             type: integer
-        - description: One broker in place of all together.
+        - description: Return data for this node only. The default is the whole cluster.
           explode: false
           in: query
           name: node
           schema:
-            description: One broker in place of all together.
+            description: Return data for this node only. The default is the whole cluster.
             format: int32
             minimum: 0
             type: integer
@@ -3284,7 +3317,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: The recent past of series
+      summary: Get the recent history of metrics
       tags:
         - history
   /api/v1/overview:
@@ -3303,24 +3336,26 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Findings, and the figures of brokers, topics and groups
+      summary: Get alerts and the metrics of nodes, topics and groups
       tags:
         - overview
   /api/v1/principals/{principal}:
     delete:
       operationId: deletePrincipal
       parameters:
-        - description: "With its kind: user:, cert:, token:, group: or role:."
+        - description: "The name with its prefix: user:, cert:, token:, group: or role:."
           in: path
           name: principal
           required: true
           schema:
-            description: "With its kind: user:, cert:, token:, group: or role:."
+            description: "The name with its prefix: user:, cert:, token:, group: or role:."
             type: string
-        - explode: false
+        - description: Set to true to make the change. The default is a dry run.
+          explode: false
           in: query
           name: execute
           schema:
+            description: Set to true to make the change. The default is a dry run.
             type: boolean
       responses:
         "200":
@@ -3335,18 +3370,18 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Delete a principal with its grants
+      summary: Delete a principal and its permissions
       tags:
         - principals
     patch:
       operationId: alterPrincipal
       parameters:
-        - description: "With its kind: user:, cert:, token:, group: or role:."
+        - description: "The name with its prefix: user:, cert:, token:, group: or role:."
           in: path
           name: principal
           required: true
           schema:
-            description: "With its kind: user:, cert:, token:, group: or role:."
+            description: "The name with its prefix: user:, cert:, token:, group: or role:."
             type: string
       requestBody:
         content:
@@ -3363,7 +3398,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Grant and revoke rights and roles; disable and enable
+      summary: Grant or revoke permissions and roles, or disable or enable a principal
       tags:
         - principals
   /api/v1/replays/{id}:
@@ -3388,7 +3423,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: How far a replay of this caller has come
+      summary: Get the progress of a replay that you started
       tags:
         - replays
   /api/v1/roles:
@@ -3428,7 +3463,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Log a browser out
+      summary: Sign out
       tags:
         - session
     get:
@@ -3446,7 +3481,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Who the caller is
+      summary: Get the current user
       tags:
         - session
     post:
@@ -3466,24 +3501,26 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Log a browser in for 12 hours
+      summary: Sign in and start a 12-hour browser session
       tags:
         - session
   /api/v1/topics:
     get:
       operationId: listTopics
       parameters:
-        - description: Only those with this in their name.
+        - description: List only items whose name contains this text.
           explode: false
           in: query
           name: match
           schema:
-            description: Only those with this in their name.
+            description: List only items whose name contains this text.
             type: string
-        - explode: false
+        - description: The next value from the previous page.
+          explode: false
           in: query
           name: after
           schema:
+            description: The next value from the previous page.
             type: string
         - explode: false
           in: query
@@ -3543,10 +3580,12 @@ paths:
           required: true
           schema:
             type: string
-        - explode: false
+        - description: Set to true to make the change. The default is a dry run.
+          explode: false
           in: query
           name: execute
           schema:
+            description: Set to true to make the change. The default is a dry run.
             type: boolean
       responses:
         "200":
@@ -3561,7 +3600,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Delete a topic with its records
+      summary: Delete a topic and its messages
       tags:
         - topics
     get:
@@ -3640,7 +3679,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Who reads a topic
+      summary: List the groups that consume a topic
       tags:
         - topics
   /api/v1/topics/{topic}/keys:
@@ -3652,13 +3691,13 @@ paths:
           required: true
           schema:
             type: string
-        - description: One in place of all.
+        - description: Read only this partition. The default, -1, reads all partitions.
           explode: false
           in: query
           name: partition
           schema:
             default: -1
-            description: One in place of all.
+            description: Read only this partition. The default, -1, reads all partitions.
             format: int64
             minimum: -1
             type: integer
@@ -3684,7 +3723,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: The most frequent keys of up to about 20,000 of the newest messages
+      summary: List the most frequent keys in about 20,000 recent messages
       tags:
         - topics
   /api/v1/topics/{topic}/messages:
@@ -3696,36 +3735,38 @@ paths:
           required: true
           schema:
             type: string
-        - description: One in place of all.
+        - description: Read only this partition. The default, -1, reads all partitions.
           explode: false
           in: query
           name: partition
           schema:
             default: -1
-            description: One in place of all.
+            description: Read only this partition. The default, -1, reads all partitions.
             format: int64
             minimum: -1
             type: integer
-        - description: "Terms that must all hold: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."
+        - description: "Search terms, all of which must match: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."
           explode: false
           in: query
           name: filter
           schema:
-            description: "Terms that must all hold: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."
+            description: "Search terms, all of which must match: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."
             maxLength: 1000
             type: string
-        - description: From end it goes backwards; from start, an offset or a time forwards.
+        - description: Where to begin. end searches backward. start, an offset or a time searches forward.
           explode: false
           in: query
           name: from
           schema:
             default: end
-            description: From end it goes backwards; from start, an offset or a time forwards.
+            description: Where to begin. end searches backward. start, an offset or a time searches forward.
             type: string
-        - explode: false
+        - description: The next value from the previous page.
+          explode: false
           in: query
           name: after
           schema:
+            description: The next value from the previous page.
             type: string
         - explode: false
           in: query
@@ -3749,7 +3790,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Look through records, for about 2 s or 32 MiB in each answer
+      summary: Search messages (each request scans for about 2 s or 32 MiB)
       tags:
         - topics
     post:
@@ -3779,7 +3820,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Send messages; an error lists those that were not acknowledged
+      summary: Send messages
       tags:
         - topics
   /api/v1/topics/{topic}/messages/{partition}/{offset}:
@@ -3818,7 +3859,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: The whole value of a record, as it is
+      summary: Download a message's raw value
       tags:
         - topics
   /api/v1/topics/{topic}/partitions/{partition}/move:
@@ -3894,7 +3935,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Let another replica lead, and wait until it does
+      summary: Transfer leadership to another replica and wait for it
       tags:
         - topics
   /api/v1/topics/{topic}/replicas:
@@ -3937,10 +3978,12 @@ paths:
           required: true
           schema:
             type: string
-        - explode: false
+        - description: The next value from the previous page.
+          explode: false
           in: query
           name: after
           schema:
+            description: The next value from the previous page.
             type: string
         - explode: false
           in: query
@@ -3964,7 +4007,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: The messages that wait for their times, the next first
+      summary: List scheduled messages, earliest first
       tags:
         - topics
   /api/v1/topics/{topic}/scheduled/cancel:
@@ -3995,7 +4038,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Cancel the scheduled messages with a key or an id
+      summary: Cancel scheduled messages by key or ID
       tags:
         - topics
   /api/v1/topics/{topic}/schedules:
@@ -4020,7 +4063,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: The recurring schedules, and how many messages wait
+      summary: List cron schedules and count scheduled messages
       tags:
         - topics
     post:
@@ -4050,7 +4093,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Add or replace a recurring schedule
+      summary: Create or replace a cron schedule
       tags:
         - topics
   /api/v1/topics/{topic}/schedules/{schedule}:
@@ -4067,10 +4110,12 @@ paths:
           required: true
           schema:
             type: string
-        - explode: false
+        - description: Set to true to make the change. The default is a dry run.
+          explode: false
           in: query
           name: execute
           schema:
+            description: Set to true to make the change. The default is a dry run.
             type: boolean
       responses:
         "200":
@@ -4085,7 +4130,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: End a recurring schedule
+      summary: Delete a cron schedule
       tags:
         - topics
     get:
@@ -4114,7 +4159,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: A recurring schedule with its message
+      summary: Get a cron schedule and its message
       tags:
         - topics
   /api/v1/topics/{topic}/tail:
@@ -4126,22 +4171,22 @@ paths:
           required: true
           schema:
             type: string
-        - description: One in place of all.
+        - description: Read only this partition. The default, -1, reads all partitions.
           explode: false
           in: query
           name: partition
           schema:
             default: -1
-            description: One in place of all.
+            description: Read only this partition. The default, -1, reads all partitions.
             format: int64
             minimum: -1
             type: integer
-        - description: "Terms that must all hold: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."
+        - description: "Search terms, all of which must match: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."
           explode: false
           in: query
           name: filter
           schema:
-            description: "Terms that must all hold: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."
+            description: "Search terms, all of which must match: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."
             maxLength: 1000
             type: string
       responses:
@@ -4157,7 +4202,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: What arrives, as server-sent events; an event named problem ends them
+      summary: Stream new messages as server-sent events
       tags:
         - topics
   /api/v1/topics/{topic}/trim:
@@ -4188,7 +4233,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Delete old records
+      summary: Delete old messages
       tags:
         - topics
   /api/v1/topics/{topic}/verify:
@@ -4213,7 +4258,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Have the stored records read again
+      summary: Start checking a topic's stored data for corruption
       tags:
         - topics
   /api/v1/users:
@@ -4238,7 +4283,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Create a user, and make up its secret
+      summary: Create a user with a generated password
       tags:
         - users
   /api/v1/users/{user}/rotate:
@@ -4269,7 +4314,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Give a user a new secret
+      summary: Generate a new password for a user
       tags:
         - users
 security:

@@ -20,9 +20,10 @@ func operations(d *huma.OpenAPI) (list []*huma.Operation) {
 }
 
 func routePage(d *huma.OpenAPI) []byte {
-	b := fmt.Appendf(nil, "<!-- %s -->\n\n# Routes of the admin API\n\n"+
-		"[openapi.yaml](openapi.yaml) has parameters and bodies; [the manual](../operations/api.md) "+
-		"has examples.\n\n| route | |\n|---|---|\n", notice)
+	b := fmt.Appendf(nil, "<!-- %s -->\n\n# HTTP API routes\n\n"+
+		"[openapi.yaml](openapi.yaml) describes every parameter and field. "+
+		"The [HTTP API guide](../operations/api.md) has examples.\n\n"+
+		"| Route | Description |\n|---|---|\n", notice)
 	for _, op := range operations(d) {
 		b = fmt.Appendf(b, "| `%s %s` | %s |\n", op.Method, op.Path, op.Summary)
 	}
