@@ -1,4 +1,4 @@
-// Calls of the admin API, typed by what it says of itself in schema.ts.
+// Calls to the HTTP API, with the types generated in schema.ts.
 import { type Operations, type Problem, routes, type Series } from "./schema";
 
 export class Refusal extends Error {
@@ -37,7 +37,7 @@ export async function call<N extends Name>(
     body: "body" in input ? JSON.stringify(input.body) : null,
     signal: AbortSignal.timeout(name === "getSession" ? 8_000 : 60_000),
   }).catch(() => {
-    throw new Error("The broker does not answer");
+    throw new Error("Cannot reach the broker.");
   });
   const body = answer.headers.get("Content-Type")?.includes("json")
     ? await answer.json()
@@ -46,7 +46,7 @@ export async function call<N extends Name>(
   return body;
 }
 
-/** For parts of a page that not everybody has the right to see. */
+/** For parts of a page that some users don't have permission to see. */
 export async function ifAllowed<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
@@ -58,7 +58,7 @@ export async function ifAllowed<T>(answer: Promise<T>): Promise<T | undefined> {
 
 export const noSeries: Series = { step_seconds: 0, last_seconds: 0, values: [] };
 
-/** The past of series, which are named without their pulsemq_. */
+/** Loads the history of metrics, which are named without the pulsemq_ prefix. */
 export async function past(names: string[], seconds: number, node?: number): Promise<Series[]> {
   if (names.length === 0) return [];
   const series = names.map((name) => `pulsemq_${name}`);

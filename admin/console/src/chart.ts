@@ -58,7 +58,7 @@ interface Frame {
 }
 
 function frame({ name, height, span, ticks, drawing, reading }: Frame): TemplateResult {
-  if (span === 0) return html`<p class="quiet">No history to show yet.</p>`;
+  if (span === 0) return html`<p class="quiet">No data yet.</p>`;
   const now = Date.parse(state.overview?.time ?? "") || Date.now();
   const time = (at: number): string => clock(now - (1 - at) * span * 1000);
   const point = (event: PointerEvent): void => {
@@ -80,7 +80,7 @@ function frame({ name, height, span, ticks, drawing, reading }: Frame): Template
     )}
     <svg viewBox="0 0 100 100" preserveAspectRatio="none" overflow="visible">${drawing}</svg>
     <text y="100%" dy="18">${seconds(span)} ago</text>
-    <text x="50%" y="100%" dy="18" text-anchor="middle">${time(0.5)}</text>
+    <text class="middle" x="50%" y="100%" dy="18" text-anchor="middle">${time(0.5)}</text>
     <text x="100%" y="100%" dy="18" text-anchor="end">now</text>
     ${pointer?.chart === name ? crosshair(pointer.at) : nothing}
   </svg>`;
@@ -92,11 +92,11 @@ export function pulseLine(all: Series[]): TemplateResult {
     ${mirrored(all, 34 / Math.max(1, ...all.flatMap((s) => s.values)))}</svg>`;
 }
 
-/** What comes in goes up, what goes out goes down, on one scale. */
+/** Draws incoming messages above the axis and outgoing messages below it, on one scale. */
 export function pulseChart(all: Series[]): TemplateResult {
   const top = ceiling(all);
   return frame({
-    name: "Messages a second",
+    name: "Messages per second",
     height: 180,
     span: covered(all),
     ticks: [
@@ -169,7 +169,7 @@ export function heatMap(name: string, buckets: Series[], bounds: number[]): Temp
       const rates = buckets.map((s) => valueAt(s, ago));
       const all = rates.at(-1) ?? 0;
       const bound = bounds[rates.findIndex((rate) => rate >= all * 0.99)] ?? Infinity;
-      const within = all > 0 && bound < Infinity ? `, 99 % within ${seconds(bound)}` : "";
+      const within = all > 0 && bound < Infinity ? `, p99 under ${seconds(bound)}` : "";
       return `${count(all)} requests/s${within}`;
     },
   });

@@ -1,5 +1,6 @@
-// The one dialog. What destroys or moves shows its dry run here before it is done.
+// The console's only dialog. Actions that delete or move data show their dry run here first.
 import { html, nothing, render, type TemplateResult } from "lit-html";
+import { loading } from "./parts";
 import { refresh, state } from "./state";
 import { reason } from "./words";
 
@@ -24,24 +25,32 @@ export function select(label: string, name: string, options: (string | number)[]
     <select name=${name}>${options.map((o) => html`<option>${o}</option>`)}</select></label>`;
 }
 
+/** The label of a submit button. A destructive button is red. */
+export type Button = string | { destructive: string };
+
 export interface Step {
   title: string;
   body: unknown;
-  /** The button's label and what it does. The dialog closes, unless that has shown another step. */
-  submit?: [label: string, run: (fields: Fields) => Promise<unknown>];
+  /** The button and its action. The dialog then closes, unless the action shows another step. */
+  submit?: [button: Button, run: (fields: Fields) => Promise<unknown>];
 }
 
 let shown: Step | undefined;
 
 export function show(step: Step): void {
+  const [given = ""] = step.submit ?? [];
+  const [label, kind] = typeof given === "string" ? [given, ""] : [given.destructive, "danger"];
+  // Two buttons that both say "Cancel" would be ambiguous.
+  const dismiss = step.submit && !label.startsWith("Cancel") ? "Cancel" : "Close";
   const draw = (busy: boolean, problem = ""): void => {
-    const button = html`<button class="primary" ?disabled=${busy}>${step.submit?.[0]}</button>`;
+    const button = html`<button class="primary ${kind}" ?disabled=${busy}>${label}</button>`;
     const form = html`<form @submit=${submit}>
       <h2 id="dialog-title">${step.title}</h2>
       ${step.body}
       <p class="act" role="alert">${problem}</p>
       <div class="row">
-        <button type="button" @click=${close}>${step.submit ? "Cancel" : "Close"}</button>
+${busy ? loading("Working…") : nothing}
+        <button type="button" @click=${close}>${dismiss}</button>
         ${step.submit ? button : nothing}
       </div></form>`;
     if (shown === step) render(form, dialog);
@@ -70,18 +79,22 @@ export function close(): void {
   render(nothing, dialog);
 }
 
-/** Makes a change as a dry run, shows what that says, and offers to make it for real. */
+/** Runs a change as a dry run, shows the result, and offers to run it for real. */
 export async function preview<T>(
   title: string,
-  verb: string,
+  button: Button,
   change: (execute: boolean) => Promise<T>,
   describe: (dryRun: T) => unknown,
   done?: (result: T) => void,
 ): Promise<void> {
+  const waiting = { title, body: loading("Checking what would change…") };
+  show(waiting);
+  let next: Step;
   try {
     const body = describe(await change(false));
-    show({ title, body, submit: [verb, () => change(true).then(done)] });
+    next = { title, body, submit: [button, () => change(true).then(done)] };
   } catch (error) {
-    show({ title, body: html`<p class="act" role="alert">${reason(error)}</p>` });
+    next = { title, body: html`<p class="act" role="alert">${reason(error)}</p>` };
   }
+  if (shown === waiting && dialog.open) show(next);
 }

@@ -1,4 +1,4 @@
-// The keyboard, and finding things by name.
+// Keyboard shortcuts and the Find dialog.
 import { html, render } from "lit-html";
 import { call, ifAllowed } from "./api";
 import { close, show } from "./dialog";
@@ -21,13 +21,13 @@ export const sections: [key: string, title: string, path: string][] = [
 export function help(): void {
   const keys = [
     ["/", "Find a topic, group or client"],
-    ["j k", "Next row, row before"],
-    ["Enter", "Open the row"],
-    ["c", "Copy the message's value"],
+    ["j k", "Next row, previous row"],
+    ["Enter", "Open the selected row"],
+    ["c", "Copy the selected message's value"],
     ...sections.map(([key, title]) => [`g ${key}`, title]),
   ];
   const rows = keys.map(([key, does]) => html`<dt><kbd>${key}</kbd></dt><dd>${does}</dd>`);
-  show({ title: "Keys", body: html`<dl class="pairs">${rows}</dl>` });
+  show({ title: "Keyboard shortcuts", body: html`<dl class="pairs">${rows}</dl>` });
 }
 
 interface Match {
@@ -54,9 +54,9 @@ async function matches(match: string): Promise<Match[]> {
 export function find(): void {
   const results = document.createElement("div");
   const list = (found: Match[]): unknown =>
-    table(found, (m) => m.to, "Nothing has this in its name.", [
+    table(found, (m) => m.to, "No matches.", [
       ["Name", (m) => html`<a href=${m.to} @click=${close}>${m.name}</a>`],
-      ["Kind", (m) => m.kind, "number"],
+      ["Type", (m) => m.kind, "number"],
     ]);
   const typed = async (event: Event): Promise<void> => {
     const input = event.target as HTMLInputElement;
@@ -66,13 +66,13 @@ export function find(): void {
   };
   show({
     title: "Find a topic, group or client",
-    body: html`<label class="field">Part of its name
+    body: html`<label class="field">Name
       <input name="name" autocomplete="off" @input=${typed}></label>${results}`,
     submit: [
-      "Open the first",
+      "Open first match",
       async (fields) => {
         const [first] = await matches(fields("name"));
-        if (!first) throw new Error("There is nothing to open.");
+        if (!first) throw new Error("No matches.");
         location.hash = first.to;
       },
     ],

@@ -1,4 +1,4 @@
-// Chooses the page by the address, and keeps it fresh.
+// Routes the URL to a page and refreshes that page periodically.
 import { html, nothing, render } from "lit-html";
 import { keyed } from "lit-html/directives/keyed.js";
 import { call, ifAllowed, past, Refusal } from "./api";
@@ -16,8 +16,8 @@ import { nodesPage } from "./pages/nodes";
 import { overviewPage } from "./pages/overview";
 import { topicPage } from "./pages/topic";
 import { topicsPage } from "./pages/topics";
-import { headline } from "./parts";
-import { type Page, parseRoute, type Route, state, type View } from "./state";
+import { heading, loading } from "./parts";
+import { cached, href, type Page, parseRoute, type Route, state, type View } from "./state";
 import { clock, reason } from "./words";
 
 const refreshMs = 2000;
@@ -34,9 +34,7 @@ function pageOf(route: Route): Page {
     ["events", eventsPage],
     ["access", accessPage],
   ]);
-  return (
-    pages.get(route.section)?.(route) ?? (async () => () => headline("There is no such page."))
-  );
+  return pages.get(route.section)?.(route) ?? (async () => () => heading("Page not found"));
 }
 
 let leaving = new AbortController();
@@ -49,12 +47,30 @@ let sharedAt = 0;
 let round = 0;
 let timer = 0;
 
+function sectionTitle(): string {
+  return sections.find(([, , path]) => path === route.section)?.[1] ?? "Page not found";
+}
+
+function pageTitle(): string {
+  if (!route.name) return sectionTitle();
+  return route.section === "nodes" ? `Node ${route.name}` : route.name;
+}
+
+function breadcrumbs(): unknown {
+  if (!route.name) return nothing;
+  return html`<nav class="breadcrumbs" aria-label="Breadcrumbs">
+    <a href=${href([route.section])}>${sectionTitle()}</a> <span aria-hidden="true">/</span>
+    <span aria-current="page">${pageTitle()}</span></nav>`;
+}
+
 function content(): unknown {
   if (problem instanceof Refusal && problem.status === 401) return loginView();
-  if (!shown) return problem ? headline("This cannot be shown.", reason(problem)) : nothing;
-  const notice = html`<p class="notice act" role="alert">
-    ${reason(problem)}. What you see is of ${clock(shown.at)}.</p>`;
-  return html`${problem ? notice : nothing}${shown.view()}`;
+  const stale = shown && html`<br>Showing data from ${clock(shown.at)}.`;
+  const notice = problem
+    ? html`<p class="notice act" role="alert">${reason(problem)}${stale}</p>`
+    : nothing;
+  if (shown) return html`${breadcrumbs()}${notice}${shown.view()}`;
+  return html`${breadcrumbs()}${heading(pageTitle(), [!problem && loading()])}${notice}`;
 }
 
 function draw(): void {
@@ -62,10 +78,13 @@ function draw(): void {
   render(all, document.getElementById("console") as HTMLElement);
 }
 
+const loadAccess = cached(30, () => ifAllowed(call("getAccess", {})));
+
 async function loadShared(): Promise<void> {
   try {
     state.session = await call("getSession", {});
-    [state.overview, state.pulse] = await Promise.all([
+    [state.access, state.overview, state.pulse] = await Promise.all([
+      state.session.logged_in ? loadAccess() : undefined,
       ifAllowed(call("getOverview", {})),
       past(["messages_produced_total", "messages_consumed_total"], 600),
     ]);
@@ -76,7 +95,7 @@ async function loadShared(): Promise<void> {
   }
 }
 
-/** Of rounds that overlap only the newest is shown. */
+/** If refreshes overlap, only the newest one is shown. */
 async function update(shared = true): Promise<void> {
   const mine = ++round;
   clearTimeout(timer);
@@ -97,8 +116,9 @@ function navigate(): void {
   leaving = new AbortController();
   route = parseRoute(leaving.signal);
   [page, shown, problem] = [pageOf(route), undefined, undefined];
-  const title = sections.find(([, , path]) => path === route.section)?.[1];
-  document.title = [route.name, title, "PulseMQ"].filter((part) => part).join(" · ");
+  document.title = [route.name && pageTitle(), sectionTitle(), "PulseMQ"]
+    .filter(Boolean)
+    .join(" · ");
   draw();
   document.querySelector("main")?.focus({ preventScroll: true });
   update(Date.now() - sharedAt > refreshMs);

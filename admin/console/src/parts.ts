@@ -1,13 +1,27 @@
-// What pages are made of.
+// The building blocks of pages.
 import { html, nothing, type TemplateResult } from "lit-html";
 import { repeat } from "lit-html/directives/repeat.js";
 import type { Finding } from "./schema";
-import { href, refresh, state } from "./state";
+import { href, refresh } from "./state";
 import { bytes, count, exact } from "./words";
 
-/** The sentence that a page opens with. */
-export function headline(sentence: string, below: unknown = ""): TemplateResult {
-  return html`<h1>${sentence} ${below ? html`<small>${below}</small>` : nothing}</h1>`;
+/** The top of a page: a title that never changes, a status line, and the page's buttons. */
+export function heading(
+  title: string,
+  status: unknown[] = [],
+  actions: unknown = nothing,
+): TemplateResult {
+  const facts = status
+    .filter(Boolean)
+    .map((fact, i) => html`${i ? " · " : ""}<span>${fact}</span>`);
+  return html`<div class="heading">
+    <div><h1>${title}</h1><p class="status">${facts}</p></div>
+    <div class="row">${actions}</div>
+  </div>`;
+}
+
+export function loading(text = "Loading…"): TemplateResult {
+  return html`<span class="loading quiet" role="status">${text}</span>`;
 }
 
 export function section(title: string, aside: unknown, body: unknown): TemplateResult {
@@ -32,13 +46,13 @@ type Traffic = Record<"messages_in" | "messages_out" | "bytes_in" | "bytes_out",
 
 export function traffic(t: Traffic): Figure[] {
   return (["in", "out"] as const).map((way) => [
-    html`<span class=${way} aria-hidden="true">●</span> ${way}`,
+    html`<span class=${way} aria-hidden="true">●</span> ${way === "in" ? "Messages in" : "Messages out"}`,
     count(t[`messages_${way}`]),
     `/s · ${bytes(t[`bytes_${way}`])}/s`,
   ]);
 }
 
-/** A title in brackets is for screen readers only. */
+/** A title in parentheses is for screen readers only. */
 export type Column<T> = [
   title: string,
   cell: (row: T, i: number) => unknown,
@@ -57,37 +71,42 @@ export function table<T>(
   if (rows.length === 0) return html`<p class="quiet">${empty}</p>`;
   const head = ([title, , kind]: Column<T>): TemplateResult => html`<th class=${kind ?? ""}>
     <span class=${title.startsWith("(") ? "unseen" : ""}>${title}</span></th>`;
+  // On a phone, each cell shows its own label instead of the table's header.
   const line = (row: T, i: number): TemplateResult =>
-    html`<tr>${all.map(([, cell, kind]) => html`<td class=${kind ?? ""}>${cell(row, i)}</td>`)}</tr>`;
+    html`<tr>${all.map(
+      ([title, cell, kind]) => html`<td class=${kind ?? ""}
+        data-label=${title.startsWith("(") ? nothing : title}>${cell(row, i)}</td>`,
+    )}</tr>`;
   const more = rows.length - rowsMax;
   return html`<div class="scroll"><table>
       <thead><tr>${all.map(head)}</tr></thead>
       <tbody>${repeat(rows.slice(0, rowsMax), key, line)}</tbody>
     </table></div>
-    ${more > 0 ? html`<p class="quiet">${exact(more)} more are not shown.</p>` : nothing}`;
+    ${more > 0 ? html`<p class="quiet">Showing the first ${rowsMax} of ${exact(rows.length)} rows.</p>` : nothing}`;
 }
 
 export function link(place: string, name: string, note: unknown = ""): TemplateResult {
   return html`<a href=${href([place, name])}>${name}</a> <small>${note}</small>`;
 }
 
-export function code(text: unknown): TemplateResult {
-  return html`<code>${text}</code>`;
-}
-
 export function tabs(
   label: string,
   list: [title: string, to: string, current: boolean][],
 ): TemplateResult {
-  return html`<nav aria-label=${label}>${list.map(
+  return html`<nav class="tabs" aria-label=${label}>${list.map(
     ([title, to, current]) =>
       html`<a href=${to} aria-current=${current ? "page" : "false"}>${title}</a>`,
   )}</nav>`;
 }
 
-/** A button that changes something; there is none where nothing may be changed. */
-export function action(label: string, act: () => unknown, kind = ""): unknown {
-  if (state.session?.view_only) return nothing;
+/** A button that is shown only to users who are allowed to use it. */
+export function action(
+  label: string,
+  act: () => unknown,
+  allowed: boolean,
+  kind: "" | "primary" | "danger" = "",
+): unknown {
+  if (!allowed) return nothing;
   return html`<button type="button" class=${kind} @click=${act}>${label}</button>`;
 }
 
@@ -100,22 +119,8 @@ export function searchBox(label: string, set: (text: string) => void, value = ""
     @input=${typed}>`;
 }
 
-/** Colour never stands alone: a shape and a word go with it. */
+/** Shows a severity with a shape and text as well as a color. */
 export function flagged(severity: Finding["severity"], text: string): TemplateResult {
   const shape = severity === "act" ? "■" : "▲";
-  return html`<span class=${severity}><span aria-hidden="true">${shape}</span> ${text}</span>`;
-}
-
-export function findingsOf(scope: Finding["scope"], subject: string): Finding[] {
-  return state.overview?.findings.filter((f) => f.scope === scope && f.subject === subject) ?? [];
-}
-
-export function findings(list: Finding[]): unknown {
-  if (list.length === 0) return nothing;
-  const one = (f: Finding): TemplateResult => {
-    const to = f.alarm === "DeadLetters" ? ["dead-letters"] : [`${f.scope}s`, f.subject];
-    return html`<li>${flagged(f.severity, f.severity)} <a href=${href(to)}>${f.summary}</a>
-      <span class="quiet">${f.detail}</span> <span class="quiet">${f.next}</span></li>`;
-  };
-  return html`<ul class="findings">${list.slice(0, rowsMax).map(one)}</ul>`;
+  return html`<span class=${severity}><span aria-hidden="true">${shape}</span>&nbsp;${text}</span>`;
 }

@@ -1,31 +1,33 @@
-// What all pages share. A page is a function that fetches, and returns a function that draws.
+// State that all pages share. A page is a function that fetches, and returns a function that draws.
 import type { TemplateResult } from "lit-html";
-import type { Overview, Series, Session } from "./schema";
+import type { Access, Overview, Series, Session } from "./schema";
 
 export type View = () => TemplateResult;
 
-/** Is called every two seconds while the page is seen. */
+/** A page is called every two seconds while the browser tab is visible. */
 export type Page = () => Promise<View>;
 
-/** A place in the console: #/section/name/tab?query. */
+/** A location in the console: #/section/name/tab?query. */
 export interface Route {
   section: string;
   name: string;
   tab: string;
   query: URLSearchParams;
-  /** Is aborted when the place is left. */
+  /** Aborted when the user navigates away. */
   left: AbortSignal;
 }
 
 interface State {
   session?: Session;
-  /** Absent for those without the right to see it. */
+  /** The permissions of the signed-in user. Absent if nobody is signed in. */
+  access?: Access;
+  /** Absent if the user does not have the operate permission. */
   overview?: Overview;
   pulse: Series[];
   /** How many seconds charts show. */
   span: number;
   utc: boolean;
-  /** Counts what dialogs have submitted. */
+  /** Counts submitted forms, so that caches know when to reload. */
   changes: number;
 }
 
@@ -38,7 +40,7 @@ export const state: State = {
 
 export function overview(): Overview {
   if (!state.overview) {
-    throw new Error("This page needs the right operate. Topics and Groups show what you may see");
+    throw new Error("You need the operate permission on the cluster to view this page.");
   }
   return state.overview;
 }
@@ -68,7 +70,7 @@ export function parseRoute(left: AbortSignal): Route {
   return { section, name, tab, query: new URLSearchParams(query), left };
 }
 
-/** Keeps an answer that is costly for the broker for some seconds, or until a change. */
+/** Caches an expensive response for some seconds, or until the user changes something. */
 export function cached<T>(seconds: number, load: () => Promise<T>): () => Promise<T> {
   let kept: { value: T; until: number; changes: number } | undefined;
   return async () => {

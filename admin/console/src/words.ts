@@ -1,4 +1,4 @@
-// Figures as people read them at a glance, as admin/words writes them for the command line.
+// Formats numbers and times for people. admin/words does the same for the command line.
 import { state } from "./state";
 
 function short(n: number): string {
@@ -33,7 +33,7 @@ export function seconds(s: number): string {
 }
 
 export function percent(share: number): string {
-  return `${short(share * 100)} %`;
+  return `${short(share * 100)}%`;
 }
 
 /** The time of day, with the date when that is not today's. */

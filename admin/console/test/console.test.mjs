@@ -9,34 +9,34 @@ start("traffic", shop.address);
 test("a topic from its creation to its deletion, and a broker that goes", async (t) => {
   const broker = await startBroker();
   const { page, see, press, fill, accessible } = await open(t, broker.url);
-  await see("There is no topic yet");
-  await press("Create a topic");
+  await see("No topics yet");
+  await press("Create topic");
   await fill("Name", "no/name");
   await press("Create");
   await see("INVALID_NAME");
   await accessible();
   await fill("Name", "hello");
   await press("Create");
-  await see("hello is empty.");
+  await see("0 messages");
 
   await page.getByRole("link", { name: "Messages" }).click();
-  await press("Live");
-  await see("Live: 0 looked through");
-  await press("Send a message");
+  await press("Live tail");
+  await see("Live: 0 messages scanned");
+  await press("Send message");
   await fill("Value", '{"id":9007199254740993,"note":"<b id=injected>"}');
   await fill("Headers", `traceparent=00-${"a".repeat(32)}-${"b".repeat(16)}-01`);
   await press("Send");
   await see('"id": 9007199254740993');
   assert.equal(await page.locator("#injected").count(), 0);
   assert.equal(
-    await page.getByText("Open its trace").getAttribute("href"),
+    await page.getByText("View trace").getAttribute("href"),
     `http://traces.test/${"a".repeat(32)}`,
   );
   await fill("Filter", "value.id=1");
   await page.waitForResponse(/api\/v1\/topics\/hello\?/); // what is typed outlasts a refresh
   await press("Search");
-  await see("1 looked through: that is all.");
-  await see("No message was found.");
+  await see("Search complete: 1 message scanned.");
+  await see("No messages found.");
 
   await page.getByRole("link", { name: "Settings" }).click();
   await page
@@ -44,42 +44,110 @@ test("a topic from its creation to its deletion, and a broker that goes", async 
     .getByRole("button")
     .click();
   await fill("Value", "3h");
-  await press("Change");
+  await press("Save");
   await see("retention 3h");
-  await press("Delete the topic");
-  await see("1 message would be gone for good.");
+  await press("Delete topic");
+  await see("This permanently deletes 1 message.");
   assert.match(broker.ctl("topic list"), /hello/);
-  await press("Delete it");
-  await see("0 topics.");
+  await press("Delete topic");
+  await see("0 topics");
 
   broker.child.kill();
-  await see("not live");
-  await see("What you see is of");
+  await see("Disconnected");
+  await see("Showing data from");
 });
 
-test("every page says how things are, and is accessible in light and dark", async (t) => {
-  const { go, see, accessible } = await open(t, shop.url);
-  const pages = {
-    "": ["gets dead letters", "until on disk"],
-    topics: [/5 topics hold .*; clicks is the largest/],
-    "topics/orders": [/orders takes .* messages a second/, "warehouse", "shop-orders"],
-    "topics/orders/messages": [/50 looked through, back to/],
-    "topics/orders/settings": ["retention.bytes"],
-    groups: ["nobody reads"],
-    "groups/fraud-check": [/fraud-check is .* behind and has no members/],
-    "groups/mailer": ["mailer-1", "leased"],
-    "dead-letters": [/dead letters, for 2 reasons/],
-    latency: ["Half of the produce requests", "shard 0"],
-    clients: ["is the busiest", "search-index-1"],
-    nodes: ["Node 1 has served for", "It is the only node"],
-    events: ["client=setup"],
-    "topics/nothing": ["UNKNOWN_TOPIC"],
-  };
-  for (const [hash, texts] of Object.entries(pages)) {
+const pages = {
+  "": ["Overview", "critical", "Until durable"],
+  topics: ["Topics", "5 topics"],
+  "topics/orders": ["orders", "8 partitions", "warehouse", "shop-orders"],
+  "topics/orders/messages": ["orders", /50 messages scanned, back to/],
+  "topics/orders/scheduled": ["orders", "No cron schedules."],
+  "topics/orders/settings": ["orders", "retention.bytes"],
+  groups: ["Groups", "No consumers"],
+  "groups/fraud-check": ["fraud-check", "No consumers are connected."],
+  "groups/mailer": ["mailer", "mailer-1", "In flight"],
+  "dead-letters": ["Dead letters", "2 failure reasons"],
+  latency: ["Latency", "Produce p50", "shard 0"],
+  clients: ["Clients", "busiest first", "search-index-1"],
+  nodes: ["Node 1", "Up for", "is the only node"],
+  events: ["Events", "client=setup"],
+  access: ["Access", "Authentication is off"],
+  "topics/nothing": ["nothing", "UNKNOWN_TOPIC"],
+};
+
+test("every page has its title, is accessible in light and dark, and fits a phone", async (t) => {
+  const { page, go, see, accessible } = await open(t, shop.url);
+  for (const [hash, [title, ...texts]] of Object.entries(pages)) {
+    await page.setViewportSize({ width: 1400, height: 900 });
     await go(hash);
+    await page.getByRole("heading", { level: 1, name: title, exact: true }).waitFor();
     for (const text of texts) await see(text);
     await accessible();
+    await page.setViewportSize({ width: 390, height: 800 });
+    const cutOff = await page.evaluate(() =>
+      [...document.querySelectorAll("html, .scroll")]
+        .filter((e) => e.scrollWidth > e.clientWidth)
+        .map((e) => e.textContent.slice(0, 200)),
+    );
+    assert.deepEqual(cutOff, [], `#/${hash} must not scroll sideways`);
+    const { height } = await page.locator("header").boundingBox();
+    assert.ok(height < 80, `the header of #/${hash} is ${height} px high, want less than 80`);
   }
+  await page.getByRole("button", { name: "Menu" }).click();
+  await page.getByRole("link", { name: "Groups" }).click();
+  await see("1 queue group");
+});
+
+test("a page shows its title and breadcrumbs while it loads", async (t) => {
+  const { page, go, see } = await open(t, shop.url);
+  const { promise: released, resolve: release } = Promise.withResolvers();
+  await page.route(/api\/v1\/groups\/mailer\?/, (route) => released.then(() => route.continue()));
+  await go("groups/mailer");
+  await page.getByRole("heading", { level: 1, name: "mailer" }).waitFor();
+  await see("Loading…");
+  assert.match(await page.getByLabel("Breadcrumbs").innerText(), /^Groups \/ mailer$/);
+  release();
+  await page.getByRole("link", { name: "mails.dead" }).click();
+  await see("550 no such mailbox");
+  assert.match(
+    await page.getByRole("button", { name: "Delete all" }).getAttribute("class"),
+    /danger/,
+  );
+});
+
+test("alerts are counted consistently, and their commands are copyable text", async (t) => {
+  const { page, see, press } = await open(t, shop.url);
+  const command = "pulsectl topic describe <b id=injected>";
+  const alert = { alarm: "Test", scope: "cluster", subject: "", summary: "Test", page: "" };
+  const texts = { detail: "a single ` stays", next: `Run \`${command}\` first.` };
+  const findings = ["act", "watch", "watch"].map((severity) => ({ ...alert, ...texts, severity }));
+  const overview = await (await fetch(`${shop.url}api/v1/overview`)).json();
+  await page.route(/api\/v1\/overview/, (route) =>
+    route.fulfill({ json: { ...overview, findings } }),
+  );
+  await see("a single ` stays");
+  for (const where of ["header", ".status"]) {
+    assert.match(await page.locator(where).innerText(), /1 critical\s+▲\s2 warnings/);
+  }
+  assert.equal(await page.locator("#injected").count(), 0);
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await press("Copy");
+  await see("Copied");
+  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), command);
+});
+
+test("the Latency page does not blame the disk for a slow fsync stage", async (t) => {
+  const { page, go, see } = await open(t, shop.url);
+  const overview = await (await fetch(`${shop.url}api/v1/overview`)).json();
+  const stages = ["produce", "sync"].map((name) => ({ name, p50: 0.1, p99: 0.2, p999: 0.3 }));
+  const threads = [{ name: "shard 0", busy: 0.1 }];
+  Object.assign(overview.brokers[0], { stages, threads });
+  await page.route(/api\/v1\/overview/, (route) => route.fulfill({ json: overview }));
+  await go("latency");
+  await see("A slow disk or a busy CPU can cause this");
+  threads[0].busy = 0.9;
+  await see("CPU is the likely bottleneck: shard 0 is 90% busy.");
 });
 
 test("hot keys are looked for on a click, and shown as text", async (t) => {
@@ -97,25 +165,26 @@ test("hot keys are looked for on a click, and shown as text", async (t) => {
   page.on("request", (r) => r.url().includes("/keys") && asked++);
   await go("topics/visits");
   await press("Find hot keys");
-  await see("Looked at 4 messages");
-  await page.getByRole("row", { name: "<b id=injected>\\u{202e}\\u{a} 1 75 %" }).waitFor();
-  await page.getByRole("row", { name: "Base64 /w== 0 25 %" }).waitFor();
+  await see("Sampled 4 messages");
+  await page.getByRole("row", { name: "<b id=injected>\\u{202e}\\u{a} 1 75%" }).waitFor();
+  await page.getByRole("row", { name: "Base64 /w== 0 25%" }).waitFor();
   await accessible();
   for (const _ of [1, 2]) await page.waitForResponse(/api\/v1\/topics\/visits\?/);
-  await see("Looked at 4 messages");
+  await see("Sampled 4 messages");
   assert.equal(asked, 1);
 });
 
 test("the keyboard alone gets around", async (t) => {
   const { page, see } = await open(t, shop.url);
   await page.keyboard.type("gt");
-  await see("clicks is the largest");
+  await page.getByRole("heading", { level: 1, name: "Topics" }).waitFor();
+  await see("5 topics");
   await page.keyboard.type("jjk\n");
-  await see("clicks takes");
+  await see("shop-clicks");
   await page.keyboard.type("/wareh\n");
   await see("warehouse-1");
   await page.keyboard.type("?");
-  await see("Next row, row before");
+  await see("Next row, previous row");
 });
 
 test("replay and seek show their dry run first, also through pulsectl console", async (t) => {
@@ -129,10 +198,10 @@ test("replay and seek show their dry run first, also through pulsectl console", 
   await go("dead-letters");
   await see(/\d waiting, 0 replayed/);
   await press("Replay these");
-  await see("Back to");
+  await see("Destination topic");
   assert.doesNotMatch(shop.ctl("group list"), /dlq-replay/);
   await press("Replay");
-  await see(/[1-9]\d* letters? sent again/);
+  await see(/Replayed [1-9]\d* messages?\./);
   await see(/up to \d+ waiting, 0 to [1-9]\d* replayed/);
   await page
     .locator("td:nth-child(5)", { hasText: /^[1-9]\d*$/ })
@@ -140,45 +209,55 @@ test("replay and seek show their dry run first, also through pulsectl console", 
     .waitFor();
 
   await go("groups/fraud-check");
-  await press("Move the group");
-  await fill("New place", "3");
-  await press("Show what would change");
-  await see("Then at");
+  await press("Reset offsets");
+  await fill("Reset to", "3");
+  await press("Preview");
+  await see("New offset");
   assert.match(shop.ctl("group lag fraud-check"), /payments +0 +0 /);
-  await press("Move it");
+  await press("Reset offsets");
   await page.getByRole("row", { name: /^payments 0 3 / }).waitFor();
 });
 
-test("with logins a user sees what the broker allows, and nobody else anything", async (t) => {
+test("a user with one topic gets a working overview and no forbidden buttons", async (t) => {
   const broker = await startBroker();
   for (const command of ["topic create mine", "topic create theirs", "user create ops --admin"])
     broker.ctl(command);
   const [secret] = broker.ctl("user create reader").match(/pmq_[\w-]+/);
   broker.ctl("grant consume mine --to reader");
   const { page, go, see, press, fill, accessible } = await open(t, broker.url);
-  await see("This broker wants a login.");
+  await see("This broker requires authentication.");
   await accessible();
   await fill("User", "reader");
-  await fill("Secret", "not the secret of this user");
-  await press("Log in");
-  await see("UNAUTHENTICATED");
-  await fill("Secret", secret);
-  await press("Log in");
-  await see("needs the right operate");
+  await fill("Password", "not the secret of this user");
+  await press("Sign in");
+  await see(/^Wrong user name or password$/);
+  await fill("Password", secret);
+  await press("Sign in");
+  await see("Your topics");
   assert.equal(await page.evaluate(() => document.cookie), "");
-  await go("topics");
-  await see("1 topic.");
-  await go("topics/mine/messages");
-  await press("Send a message");
-  await press("Send");
+  assert.equal(await page.getByRole("link", { name: /theirs|Nodes/ }).count(), 0);
+  await page.getByRole("link", { name: "mine" }).click();
+  await see("Find hot keys");
+  for (const [hash, loaded] of [
+    ["topics", "1 topic"],
+    ["topics/mine/messages", "No messages found."],
+    ["topics/mine/settings", "retention.bytes"],
+  ]) {
+    await go(hash);
+    await see(loaded);
+    const forbidden = page.getByRole("button", { name: /Create|Send|Edit|Add|Delete/ });
+    assert.deepEqual(await forbidden.allInnerTexts(), [], `#/${hash}`);
+  }
+  await go("topics/theirs");
   await see("NOT_ALLOWED");
-  await press("Cancel");
+  await go("nodes");
+  await see("You need the operate permission");
   await go("access");
-  await see("You are user:reader.");
+  await see("Signed in as user:reader");
   await see("consume");
-  assert.equal(await page.getByText("Create a user").count(), 0);
-  await press("Log out");
-  await see("This broker wants a login.");
+  assert.equal(await page.getByText("Create user").count(), 0);
+  await press("Sign out");
+  await see("This broker requires authentication.");
 });
 
 test("an administrator lets a user in, and out", async (t) => {
@@ -187,41 +266,42 @@ test("an administrator lets a user in, and out", async (t) => {
   const [own] = broker.ctl("user create ops --admin").match(/pmq_[\w-]+/);
   const { page, go, see, press, fill, accessible } = await open(t, broker.url);
   const told = async () => {
-    const secret = await page.locator("dialog pre").textContent();
+    const secret = await page.locator("dialog code").textContent();
     await press("Close");
     const headers = { Authorization: `Basic ${btoa(`shop:${secret}`)}` };
     return async () => (await fetch(`${broker.url}api/v1/topics/orders`, { headers })).status;
   };
   await fill("User", "ops");
-  await fill("Secret", own);
-  await press("Log in");
-  await see("Log out");
+  await fill("Password", own);
+  await press("Sign in");
+  await see("Sign out");
   await go("access");
-  await press("Create a user");
+  await press("Create user");
   await fill("Name", "shop");
   await press("Create");
   assert.equal(await (await told())(), 403);
-  await see("user:shop has 0 roles and 0 rights.");
+  await see("0 roles · 0 permissions");
   await press("Grant");
-  await fill("Name of the topic", "ord*");
+  await fill("Topic or group name", "ord*");
   await accessible();
   await press("Grant");
   await see("produce on topic:ord*");
   await accessible();
-  await press("New secret");
-  await press("Make it");
+  await press("Reset password");
+  await press("Generate password");
   assert.equal(await (await told())(), 200);
   for (const [verb, outcome] of [
-    ["Revoke", "It may do nothing yet."],
-    ["Disable", "user:shop is disabled."],
+    ["Revoke", "No roles or permissions yet."],
+    ["Disable", /Disabled$/],
   ]) {
     await press(verb);
     await press(verb);
     await see(outcome);
   }
   await press("Delete");
-  await press("Delete it");
-  await see("You are user:ops.");
+  await see("This permanently deletes user:shop");
+  await press("Delete");
+  await see("Signed in as user:ops");
   assert.doesNotMatch(broker.ctl("user list"), /shop/);
 });
 
@@ -231,72 +311,84 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
   first.ctl("cluster balance --execute");
   const { page, go, see, press, accessible } = await open(t, first.url);
   await go("nodes");
-  await see("All 3 nodes are up; every replica is in sync.");
+  await see("3 of 3 nodes up · all replicas in sync");
   await go("topics/orders/replicas");
-  await see("in sync");
+  await see(/^In sync$/);
   await accessible();
   await press("Change leader");
   const to = await page.locator("dialog select").inputValue();
-  await press("Show what would move");
-  await press("Give the order");
+  await press("Preview");
+  await press("Apply");
   await page.locator("dialog").waitFor({ state: "hidden" });
   assert.match(first.ctl("events"), new RegExp(`action=transfer.* node=${to} partition=\\d`));
   await go("nodes");
-  await press("Balance");
+  await press("Rebalance");
   await see("0 B to copy.");
   await accessible();
-  await press("Give the order");
+  await press("Rebalance");
 
   await page.getByRole("link", { name: "Node 3", exact: true }).click();
   await press("Drain");
   await see("to copy.");
   assert.doesNotMatch(first.ctl("cluster nodes"), /draining/);
-  await press("Give the order");
-  await see("Node 3 is draining, and leads 0 partitions.");
-  await press("Use again");
-  await press("Give the order");
-  await see("Node 3 has served for");
+  await press("Drain");
+  await see("draining · leads 0 partitions");
+  await press("Undrain");
+  await see("to copy.");
+  await press("Undrain");
+  await see(/^Drain$/);
 
   third.child.kill("SIGKILL");
-  await see("Replace its disk");
+  await see("Replace disk");
   await go("nodes");
-  await see("1 of 3 nodes is down; every partition serves.");
-  await see("not in sync: 3");
+  await see("2 of 3 nodes up");
+  await see("Out of sync on node 3");
+  const unhealthy = page
+    .locator("section", { hasText: "Unhealthy partitions" })
+    .locator("tbody tr");
+  assert.match(await unhealthy.first().innerText(), /^orders/);
+  assert.match(await unhealthy.last().innerText(), /^__/);
+  await accessible();
+  await go("events");
+  await see("Node 3 is down, so its events are missing");
+  await go("");
+  await see("2 of 3 nodes up");
+  await page.locator(".alerts .down", { hasText: "Node 3" }).waitFor();
   await accessible();
 });
 
-test("messages and schedules are planned, seen and called off", async (t) => {
+test("messages and schedules are created, listed and canceled", async (t) => {
   const { page, go, see, press, fill, accessible } = await open(t, shop.url);
   await go("topics/mails/messages");
-  await press("Send a message");
+  await press("Send message");
   await fill("Value", "your cart waits");
-  await fill("Id, against", "cart-7");
-  await fill("Deliver after", "2027-01-31T12:00");
+  await fill("Deduplication ID", "cart-7");
+  await fill("Delay or", "2027-01-31T12:00");
   await press("Send");
-  await see("is neither like");
-  await fill("Deliver after", "2h");
+  await see("is not valid");
+  await fill("Delay or", "2h");
   await page.getByLabel("Priority").selectOption("2");
   await accessible();
   await press("Send");
   await page.getByRole("row", { name: /cart-7 your cart waits 2/ }).waitFor();
   const { items } = await (await fetch(`${shop.url}api/v1/topics/mails/scheduled`)).json();
   assert.equal(Math.round((Date.parse(items[0].deliver_at) - Date.now()) / 3_600_000), 2);
-  await press("Add a schedule");
+  await press("Add schedule");
   await fill("Name", "digest");
   await fill("Cron", "@yearly");
   await fill("Value", "news");
   await press("Add");
-  await press("Message");
+  await press("View message");
   await see('"value": "news"');
   await press("Close");
   await accessible();
-  await press("Call off");
-  await see("That is 1 message.");
-  await press("Call them off");
-  await see("No message waits.");
-  await press("End");
-  await press("End it");
-  await see("No schedule recurs.");
+  await press("Cancel");
+  await see("Found 1 matching message.");
+  await press("Cancel messages");
+  await see("No scheduled messages.");
+  await press("Delete");
+  await press("Delete schedule");
+  await see("No cron schedules.");
 });
 
 test("a queue group is limited, paused and resumed", async (t) => {
@@ -307,12 +399,12 @@ test("a queue group is limited, paused and resumed", async (t) => {
     .getByRole("button")
     .click();
   await fill("Value", "500");
-  await press("Change");
-  await see("500 its own");
+  await press("Save");
+  await see("500 custom");
   await press("Pause");
-  await press("Pause it");
-  await see("mailer is paused.");
+  await press("Pause");
+  await see("Paused · Queue group");
   await press("Resume");
-  await press("Resume it");
-  await see("mailer keeps up.");
+  await press("Resume");
+  await see("Keeping up · Queue group");
 });

@@ -1,28 +1,31 @@
-// Users, roles and rights. Only who has the right secure sees others, and buttons.
+// Users, roles and permissions. Viewing and changing other users requires the secure permission.
+
 import { html, nothing, type TemplateResult } from "lit-html";
 import { call } from "../api";
-import { field, preview, select, show } from "../dialog";
-import { action, code, headline, link, searchBox, table } from "../parts";
+import { code, copyable } from "../code";
+import { type Button, field, preview, select, show } from "../dialog";
+import { action, flagged, heading, link, searchBox, table } from "../parts";
+import { may } from "../permissions";
 import type { Access, Principal, PrincipalChange, Secret } from "../schema";
 import { cached, href, type Page, type Route } from "../state";
 import { counted } from "../words";
 
-function tellSecret(user: string, { secret }: Secret): void {
+function showPassword(user: string, { secret }: Secret): void {
   show({
-    title: `The secret of ${user}`,
-    body: html`<pre class="notice">${secret}</pre><p>Copy it now: it cannot be shown again.</p>`,
+    title: `Password for ${user}`,
+    body: html`<p class="notice">${copyable(secret ?? "")}</p><p>Copy the password now. It won't be shown again.</p>`,
   });
 }
 
 function createUser(): void {
   show({
-    title: "Create a user",
+    title: "Create user",
     body: field("Name", "name"),
     submit: [
       "Create",
       async (fields) => {
         const name = fields("name");
-        tellSecret(name, await call("createUser", { body: { name } }));
+        showPassword(name, await call("createUser", { body: { name } }));
         location.hash = href(["access", `user:${name}`]);
       },
     ],
@@ -31,7 +34,7 @@ function createUser(): void {
 
 function createRole(): void {
   show({
-    title: "Create a role",
+    title: "Create role",
     body: field("Name", "name"),
     submit: [
       "Create",
@@ -44,21 +47,21 @@ function createRole(): void {
 }
 
 function rotate(user: string): void {
-  const kept: Record<string, number> = { "in a day": 86_400, "in an hour": 3600, "at once": 0 };
+  const kept: Record<string, number> = { "In 1 day": 86_400, "In 1 hour": 3600, Immediately: 0 };
   show({
-    title: `A new secret for ${user}`,
-    body: select("The present one ends, with its connections", "ends", Object.keys(kept)),
+    title: `Reset the password of ${user}`,
+    body: select("Expire the old password and close its connections", "ends", Object.keys(kept)),
     submit: [
-      "Make it",
+      "Generate password",
       async (fields) => {
         const body = { keep_old_seconds: kept[fields("ends")], execute: true };
-        tellSecret(user, await call("rotateSecret", { user, body }));
+        showPassword(user, await call("rotateSecret", { user, body }));
       },
     ],
   });
 }
 
-const rights = Object.entries({
+const permissions = Object.entries({
   topic: ["produce", "consume", "see", "manage"],
   group: ["join", "see", "manage"],
   cluster: ["operate", "manage", "secure"],
@@ -67,18 +70,19 @@ const rights = Object.entries({
 function grant(access: Access, principal = ""): void {
   const roles = access.principals.map((p) => p.name).filter((name) => name.startsWith("role:"));
   show({
-    title: "Grant a right or a role",
+    title: "Grant a permission or role",
     body: [
-      field("To whom", "principal", "user:NAME, cert:NAME, token:NAME, group:NAME", principal),
-      select("What", "what", [...rights, ...roles]),
-      field("Name of the topic or group", "name", "orders, or orders.* for all that begin so"),
+      field("Grant to", "principal", "user:NAME, cert:NAME, token:NAME, group:NAME", principal),
+      select("Permission or role", "what", [...permissions, ...roles]),
+      field("Topic or group name", "name", "orders, or a prefix such as orders.*"),
     ],
     submit: [
       "Grant",
       (fields) => {
         const [principal, what, name] = [fields("principal"), fields("what"), fields("name")];
-        if (!principal) throw new Error("Say to whom.");
-        if (name && roles.includes(what)) throw new Error("A role is given whole, not on a name.");
+        if (!principal) throw new Error("Enter a principal, such as user:alice.");
+        if (name && roles.includes(what))
+          throw new Error("A role can't be limited to a topic or group. Leave the name empty.");
         return call("alterPrincipal", {
           principal,
           body: { grant: [name ? `${what}:${name}` : what] },
@@ -88,15 +92,21 @@ function grant(access: Access, principal = ""): void {
   });
 }
 
-/** A button that says what follows, and asks. */
-function change(verb: string, principal: string, follows: string, body: PrincipalChange): unknown {
-  return action(verb, () =>
+/** A button that explains its effect and asks for confirmation. */
+function change(button: Button, principal: string, effect: string, body: PrincipalChange): unknown {
+  const [verb, kind] =
+    typeof button === "string" ? [button, "" as const] : [button.destructive, "danger" as const];
+  const ask = (): void =>
     show({
       title: principal,
-      body: html`<p>${follows}</p>`,
-      submit: [verb, () => call("alterPrincipal", { principal, body })],
-    }),
-  );
+      body: html`<p>${effect}</p>`,
+      submit: [button, () => call("alterPrincipal", { principal, body })],
+    });
+  return action(verb, ask, mayEdit(), kind);
+}
+
+function mayEdit(): boolean {
+  return may("secure", "cluster");
 }
 
 function held(p: Principal): string[] {
@@ -106,10 +116,10 @@ function held(p: Principal): string[] {
 function remove(principal: string): void {
   preview(
     `Delete ${principal}`,
-    "Delete it",
+    { destructive: "Delete" },
     (execute) => call("deletePrincipal", { principal, execute }),
     (found) =>
-      html`<p>It would be gone for good, with ${counted(held(found.principal).length, "grant")}.</p>`,
+      html`<p>This permanently deletes ${principal} and its ${counted(held(found.principal).length, "grant")}.</p>`,
     () => location.assign("#/access"),
   );
 }
@@ -117,27 +127,36 @@ function remove(principal: string): void {
 function principalView(access: Access, p: Principal): TemplateResult {
   const { name } = p;
   const toggle = p.disabled
-    ? change("Enable", name, "It could log in again.", { disabled: false })
-    : change("Disable", name, "Its logins would be ended and refused.", { disabled: true });
-  const has = `${counted(p.roles?.length ?? 0, "role")} and ${counted(p.grants?.length ?? 0, "right")}`;
+    ? change("Enable", name, "This user will be able to sign in again.", { disabled: false })
+    : change(
+        { destructive: "Disable" },
+        name,
+        "This user will be disconnected and won't be able to sign in.",
+        { disabled: true },
+      );
   const revoke = (text: string): unknown =>
-    change("Revoke", name, `It would lose ${text}.`, { revoke: [text] });
-  return html`${headline(p.disabled ? `${name} is disabled.` : `${name} has ${has}.`)}
-    <div class="row">
-      ${action("Grant", () => grant(access, name), "primary")}
-      ${name.startsWith("user:") ? action("New secret", () => rotate(name.slice(5))) : nothing}
-      ${/^(user|cert|token):/.test(name) ? toggle : nothing}
-      ${action("Delete", () => remove(name))}
-    </div>
-    ${table(held(p), (text) => text, "It may do nothing yet.", [
-      ["Role or right", code, "prose"],
+    change({ destructive: "Revoke" }, name, `Revoke "${text}"?`, { revoke: [text] });
+  const status = [
+    p.disabled && flagged("watch", "Disabled"),
+    counted(p.roles?.length ?? 0, "role"),
+    counted(p.grants?.length ?? 0, "permission"),
+  ];
+  const actions = [
+    action("Grant", () => grant(access, name), mayEdit(), "primary"),
+    action("Reset password", () => rotate(name.slice(5)), mayEdit() && name.startsWith("user:")),
+    /^(user|cert|token):/.test(name) ? toggle : nothing,
+    action("Delete", () => remove(name), mayEdit(), "danger"),
+  ];
+  return html`${heading(name, status, actions)}
+    ${table(held(p), (text) => text, "No roles or permissions yet.", [
+      ["Role or permission", code, "prose"],
       ["(Revoke)", revoke, "number"],
     ])}`;
 }
 
 export function accessPage(route: Route): Page {
   let match = "";
-  const search = searchBox("Part of a user, role or topic", (text) => {
+  const search = searchBox("Filter by user, role or topic", (text) => {
     match = text;
   });
   const load = cached(10, () => call("getAccess", {}));
@@ -145,29 +164,27 @@ export function accessPage(route: Route): Page {
     const access = await load();
     const { caller, complete, principals } = access;
     if (caller === "anonymous") {
-      return () =>
-        headline(
-          "This broker asks for no login.",
-          "Whoever reaches it may do everything. See pulsectl user create --help.",
-        );
+      return () => html`${heading("Access", ["Authentication is off"])}
+        <p>Anyone who can connect to the broker has full access. To turn on authentication, create
+          the first user: ${copyable("pulsectl user create --help")}</p>`;
     }
     const one = complete && principals.find((p) => p.name === route.name);
     if (one) return () => principalView(access, one);
     const rows = principals.filter((p) => [p.name, ...held(p)].join(" ").includes(match));
     const actions = [
-      action("Grant", () => grant(access)),
-      action("Create a role", createRole),
-      action("Create a user", createUser, "primary"),
+      action("Grant", () => grant(access), complete),
+      action("Create role", createRole, complete),
+      action("Create user", createUser, complete, "primary"),
     ];
     const who = (p: Principal): unknown =>
       complete ? link("access", p.name, p.disabled ? "disabled" : "") : p.name;
-    const note = complete ? "" : "Others are shown with the right secure.";
-    return () => html`${headline(`You are ${caller}.`, note)}
-      <div class="row">${search} ${complete ? actions : nothing}</div>
-      ${table(rows, (p) => p.name, "Nobody matches.", [
-        ["Who", who],
+    const note = !complete && "You need the secure permission to see other users";
+    return () => html`${heading("Access", [`Signed in as ${caller}`, note], actions)}
+      <div class="row">${search}</div>
+      ${table(rows, (p) => p.name, "No matches.", [
+        ["Name", who],
         ["Roles", (p) => p.roles?.join(", "), "prose"],
-        ["Rights", (p) => p.grants?.map((g) => html`<div>${code(g.text)}</div>`), "prose"],
+        ["Permissions", (p) => p.grants?.map((g) => html`<div>${code(g.text)}</div>`), "prose"],
       ])}`;
   };
 }

@@ -1,7 +1,9 @@
 import { html } from "lit-html";
 import { call } from "../api";
+import { code } from "../code";
 import { preview } from "../dialog";
-import { action, code, flagged, headline, rowsMax, searchBox, table } from "../parts";
+import { action, flagged, heading, rowsMax, searchBox, table } from "../parts";
+import { may } from "../permissions";
 import type { Connection, Connections } from "../schema";
 import type { Page, Route } from "../state";
 import { bytes, counted, exact, seconds } from "../words";
@@ -10,31 +12,34 @@ function stuck(c: Connection): boolean {
   return c.blocked_seconds >= 1;
 }
 
-function sentence({ items, total }: Connections): string {
-  const [all, blocked] = [counted(total, "connection"), items.filter(stuck).length];
-  if (blocked > 0) return `${blocked} of ${all} ${blocked > 1 ? "do" : "does"} not read.`;
-  return total > 1 && items[0]?.name ? `${all}; ${items[0].name} is the busiest.` : `${all}.`;
+function status({ items, total }: Connections): unknown[] {
+  const blocked = items.filter(stuck).length;
+  return [
+    counted(total, "connection"),
+    blocked && flagged("watch", `${blocked} not reading`),
+    total > rowsMax ? `showing the busiest ${rowsMax}` : "busiest first",
+  ];
 }
 
 function trouble(c: Connection): unknown {
-  if (stuck(c)) return flagged("watch", `has not read for ${seconds(c.blocked_seconds)}`);
-  return c.failures ? html`${exact(c.failures)} <small>last ${c.last_failure}</small>` : "";
+  if (stuck(c)) return flagged("watch", `Not reading for ${seconds(c.blocked_seconds)}`);
+  return c.failures ? html`${exact(c.failures)} <small>latest: ${c.last_failure}</small>` : "";
 }
 
 function disconnect(id: string): void {
   preview(
-    "Close a connection",
-    "Close it",
+    "Disconnect client",
+    { destructive: "Disconnect" },
     (execute) => call("closeConnection", { id, execute }),
-    ({ connection: c }) => html`<p><b>${c.name}</b> from ${code(c.address)} would be cut off, and
-      its leases given back. Most clients connect again at once.</p>`,
+    ({ connection: c }) => html`<p><b>${c.name}</b> from ${code(c.address)} will be disconnected,
+      and its leased jobs will return to the queue. Most clients reconnect immediately.</p>`,
   );
 }
 
 export function clientsPage(route: Route): Page {
   let match = route.query.get("match") ?? "";
   const search = searchBox(
-    "Part of a name, user or address",
+    "Filter by name, user or address",
     (text) => {
       match = text;
     },
@@ -42,20 +47,22 @@ export function clientsPage(route: Route): Page {
   );
   return async () => {
     const list = await call("listConnections", { match, limit: rowsMax });
-    const rows = table(list.items, (c) => c.id, "Nobody matches.", [
+    const rows = table(list.items, (c) => c.id, "No matching connections.", [
       ["Client", (c) => html`<b>${c.name || "unnamed"}</b> <small>${c.version}</small>`, "prose"],
-      ["User", (c) => html`<small>${c.user}</small>`],
+      ["User", (c) => c.user],
       ["Address", (c) => code(c.address)],
       ["Node", (c) => c.id.split(".")[0], "number"],
-      ["For", (c) => seconds(c.age_seconds), "number"],
-      ["In /s", (c) => bytes(c.bytes_in), "number"],
-      ["Out /s", (c) => bytes(c.bytes_out), "number"],
-      ["Writes to", (c) => c.writes?.join(", "), "prose"],
+      ["Connected for", (c) => seconds(c.age_seconds), "number"],
+      ["In/s", (c) => bytes(c.bytes_in), "number"],
+      ["Out/s", (c) => bytes(c.bytes_out), "number"],
+      ["Produces to", (c) => c.writes?.join(", "), "prose"],
       ["Errors", trouble],
-      ["(Close)", (c) => action("Close", () => disconnect(c.id)), "number"],
+      [
+        "(Disconnect)",
+        (c) => action("Disconnect", () => disconnect(c.id), may("manage", "cluster"), "danger"),
+        "number",
+      ],
     ]);
-    const note =
-      list.total > rowsMax ? `The busiest ${rowsMax} are shown.` : "One client may have several.";
-    return () => html`${headline(sentence(list), note)} <div class="row">${search}</div> ${rows}`;
+    return () => html`${heading("Clients", status(list))} <div class="row">${search}</div> ${rows}`;
   };
 }

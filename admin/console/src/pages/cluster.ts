@@ -1,54 +1,82 @@
-// The nodes side by side, what lacks and what moves.
+// The cluster's nodes, unhealthy partitions and moves in progress.
+
 import { html, nothing, type TemplateResult } from "lit-html";
+import { alerts, nodesUp } from "../alerts";
 import { call } from "../api";
 import { bar } from "../chart";
-import { action, code, findings, flagged, headline, section, table } from "../parts";
-import type { Broker, Cluster, ClusterHealth, ClusterNode, Overview } from "../schema";
+import { code, withCode } from "../code";
+import { action, flagged, heading, section, table } from "../parts";
+import { may } from "../permissions";
+import type {
+  Broker,
+  Cluster,
+  ClusterHealth,
+  ClusterNode,
+  ClusterPartition,
+  Overview,
+} from "../schema";
 import { href, type View } from "../state";
-import { bytes, count, counted, exact, percent, seconds } from "../words";
-import { plannedMoves, previewOrder, replicaTable } from "./replicas";
+import { bytes, count, counted, exact, percent, seconds, sum } from "../words";
+import { plannedMoves, previewMoves, replicaTable } from "./replicas";
 
-function sentence(h: ClusterHealth): string {
-  const [all, down] = [counted(h.nodes, "node"), h.nodes - h.up];
-  const nodes = down ? `${down} of ${all} ${down > 1 ? "are" : "is"} down` : `All ${all} are up`;
-  if (h.unavailable) return `${nodes}; ${counted(h.unavailable, "partition")} cannot serve.`;
-  return `${nodes}; every ${h.under_replicated ? "partition serves" : "replica is in sync"}.`;
+function status(o: Overview, h: ClusterHealth): unknown[] {
+  // The overview has only the first 1,000 topics, and none of the internal ones.
+  const own = sum(o.topics, (t) => t.partitions);
+  return [
+    nodesUp(h.up, h.nodes),
+    h.unavailable && flagged("act", `${counted(h.unavailable, "partition")} unavailable`),
+    h.under_replicated && flagged("watch", `${exact(h.under_replicated)} under-replicated`),
+    h.unavailable + h.under_replicated === 0 && "all replicas in sync",
+    o.topics.length < 1000 && own <= h.partitions
+      ? `${counted(own, "partition")} plus ${exact(h.partitions - own)} internal`
+      : `${counted(h.partitions, "partition")}, including internal ones`,
+    `feature level ${h.level}`,
+  ];
 }
 
-const orders = {
+const changes = {
   drainNode: [
     "Drain",
-    "It would lead nothing, and keep only replicas that no other node can take. A mere restart needs no drain.",
+    "The node will lead no partitions and keep only the replicas that no other node can take. You don't need to drain a node to restart it.",
   ],
-  undrainNode: ["Use again", "It would get its share of leaders and replicas."],
+  undrainNode: ["Undrain", "The node will get its share of leaders and replicas again."],
   decommissionNode: [
     "Decommission",
-    "It would be drained and leave the cluster for good: its data folder cannot join again.",
+    "The node will be drained and permanently removed from the cluster. It can't rejoin with its current data directory.",
   ],
   replaceNode: [
-    "Replace its disk",
-    "Its data folder would be given up for good. Then start it with an empty one, which is filled from the others.",
+    "Replace disk",
+    "The cluster will permanently abandon this node's data. Then start the node with an empty data directory, and it will copy its replicas from the other nodes.",
   ],
 } as const;
 
-export function nodeActions({ node, state, up }: ClusterNode): TemplateResult {
-  const button = (name: keyof typeof orders, offered: boolean): unknown => {
-    const [verb, follows] = orders[name];
+export function nodeActions({ node, state, up }: ClusterNode): unknown[] {
+  const button = (
+    name: keyof typeof changes,
+    offered: boolean,
+    kind: "" | "danger" = "",
+  ): unknown => {
+    const [verb, effect] = changes[name];
     const ask = (): Promise<void> =>
-      previewOrder(`${verb}: node ${node}`, follows, (execute) =>
-        call(name, { node, body: { execute } }),
+      previewMoves(
+        `${verb}: node ${node}`,
+        kind ? { destructive: verb } : verb,
+        effect,
+        (execute) => call(name, { node, body: { execute } }),
       );
-    return offered ? action(verb, ask) : nothing;
+    return action(verb, ask, offered && may("manage", "cluster"), kind);
   };
-  return html`<div class="row">
-    ${button("drainNode", state === "active")}
-    ${button("undrainNode", state === "draining" || state === "decommissioning")}
-    ${button("decommissionNode", state !== "decommissioning")} ${button("replaceNode", !up)}
-  </div>`;
+  return [
+    button("drainNode", state === "active"),
+    button("undrainNode", state === "draining" || state === "decommissioning"),
+    button("decommissionNode", state !== "decommissioning", "danger"),
+    button("replaceNode", !up, "danger"),
+  ];
 }
 
 function balance(): void {
-  previewOrder("Balance the cluster", "Replicas and leaders would be spread evenly.", (execute) =>
+  const effect = "Replicas and leaders will be spread evenly across the nodes.";
+  previewMoves("Rebalance the cluster", "Rebalance", effect, (execute) =>
     call("balance", { body: { execute } }),
   );
 }
@@ -64,40 +92,47 @@ function nodeTable(o: Overview, c: Cluster): TemplateResult {
   };
   return table(o.brokers, (b) => b.node, "", [
     ["Node", (b) => html`<a href=${href(["nodes", b.node])}>Node ${b.node}</a>`],
+    [
+      "Status",
+      (b) =>
+        b.error || !member(b)?.up ? html`<b class="down">${flagged("act", "Down")}</b>` : "Up",
+    ],
     ["Address", (b) => code(b.address)],
     ["Role", role],
     ["Version", (b) => b.version, "prose"],
-    [
-      "Up for",
-      (b) => (b.error || !member(b)?.up ? flagged("act", "down") : seconds(b.uptime_seconds)),
-      "number",
-    ],
+    ["Uptime", up((b) => seconds(b.uptime_seconds)), "number"],
     ["Replicas", up((b) => exact(member(b)?.replicas ?? 0)), "number"],
-    ["Leads", up((b) => exact(member(b)?.leads ?? 0)), "number"],
+    ["Leaders", up((b) => exact(member(b)?.leads ?? 0)), "number"],
     ["Connections", up((b) => exact(b.connections)), "number"],
-    ["In /s", up((b) => count(b.messages_in)), "number"],
-    ["Out /s", up((b) => count(b.messages_out)), "number"],
+    ["In/s", up((b) => count(b.messages_in)), "number"],
+    ["Out/s", up((b) => count(b.messages_out)), "number"],
     ["Busiest thread", up((b) => percent(Math.max(...b.threads.map((t) => t.busy)))), "number"],
     ["Disk free", up((b) => bytes(b.disk_free_bytes)), "number"],
-    ["Disk used", up((b) => bar(1 - b.disk_free_bytes / b.disk_total_bytes, "in"))],
+    ["(Disk used)", up((b) => bar(1 - b.disk_free_bytes / b.disk_total_bytes, "in"))],
   ]);
 }
 
 export async function clusterView(o: Overview): Promise<View> {
   const c = await call("getCluster", {});
   const h = c.health;
-  const lacking =
+  const unhealthy =
     h.unavailable + h.under_replicated > 0
       ? await call("listReplicas", { unhealthy: true, limit: 1000 })
       : undefined;
-  lacking?.items.sort((a, b) => Math.sign(a.leader) - Math.sign(b.leader));
-  const facts =
-    h.problems.join(" · ").replace(/ \(pulsectl .*?\)/g, "") ||
-    `${counted(h.partitions, "partition")}, with those that keep the groups · feature level ${h.level}`;
-  const moving = section("Moving", `${bytes(c.bytes)} to copy`, plannedMoves(c.moves));
-  return () => html`${headline(sentence(h), facts)}
-    ${findings(o.findings.filter((f) => f.scope === "node"))}
-    ${section("Nodes", action("Balance", balance), nodeTable(o, c))}
+  const internal = (p: ClusterPartition): number => Number(p.topic.startsWith("__"));
+  unhealthy?.items.sort(
+    (a, b) => internal(a) - internal(b) || Math.sign(a.leader) - Math.sign(b.leader),
+  );
+  const problems = html`<ul>${h.problems.map((text) => html`<li>${withCode(text)}</li>`)}</ul>`;
+  const moving = section(
+    "Moves in progress",
+    `${bytes(c.bytes)} left to copy`,
+    plannedMoves(c.moves),
+  );
+  return () => html`${heading("Nodes", status(o, h), action("Rebalance", balance, may("manage", "cluster")))}
+    ${alerts(o.findings.filter((f) => f.scope === "node"))}
+    ${nodeTable(o, c)}
+    ${h.problems.length > 0 ? section("Cluster health", "", problems) : nothing}
     ${c.moves.length > 0 ? moving : nothing}
-    ${lacking && section("Partitions that lack something", "", replicaTable(lacking))}`;
+    ${unhealthy && section("Unhealthy partitions", "", replicaTable(unhealthy))}`;
 }

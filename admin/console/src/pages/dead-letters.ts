@@ -1,48 +1,53 @@
 import { html, nothing, type TemplateResult } from "lit-html";
 import { call, ifAllowed } from "../api";
 import { bar } from "../chart";
+import { code } from "../code";
 import { preview } from "../dialog";
-import { action, headline, link, section, table, tabs } from "../parts";
+import { action, heading, link, section, table, tabs } from "../parts";
+import { may } from "../permissions";
 import type { DeadLetterTopic, Message, Reason, Reasons, Replay } from "../schema";
 import { cached, href, type Page, type Route } from "../state";
 import { clock, counted, descending, exact } from "../words";
-import { brief, place } from "./message";
+import { brief, position } from "./message";
 import { messageHref } from "./messages";
 
 function plan({ result }: Replay): TemplateResult {
   return html`${table(
     result?.targets ?? [],
     (t) => t.topic,
-    "This replay has nothing left to send.",
+    "There are no messages left to replay.",
     [
-      ["Back to", (t) => t.topic],
-      ["Letters", (t) => exact(t.records), "number"],
+      ["Destination topic", (t) => t.topic],
+      ["Messages", (t) => exact(t.records), "number"],
     ],
   )}
-    <p>Every group that reads the topic gets them again. The letters stay here: the same replay
-      does not send them twice, but one with another choice of letters does.</p>`;
+    <p>Every group that consumes the topic will receive these messages again, not just the group in
+      which they failed.</p>
+    <p>The messages also stay in the dead-letter topic. Repeating this replay won't send them twice,
+      but a replay of a different selection will.</p>`;
 }
 
 function progress(r: Replay): TemplateResult {
-  const sent = counted(r.result?.records ?? 0, "letter");
+  const sent = counted(r.result?.records ?? 0, "message");
   const text = {
-    running: `Replaying: ${exact(r.passed)} of ${exact(r.letters)} gone through.`,
-    done: `${sent} sent again.`,
+    running: `Replaying: ${exact(r.passed)} of ${exact(r.letters)} messages scanned.`,
+    done: `Replayed ${sent}.`,
     failed: `The replay stopped after ${sent}: ${r.error}`,
   }[r.state];
   return html`<p class="notice ${r.error ? "act" : "in"}" role="status">${text}</p>`;
 }
 
-/** A replay of chosen letters keeps how far it came, not which it chose: hence the bounds. */
-function standing(t?: DeadLetterTopic): string {
+/** A filtered replay stores its progress but not which messages it sent, so counts are ranges. */
+function replayCounts(t?: DeadLetterTopic): string {
   if (!t?.records || t.waiting === undefined || t.replayed === undefined) return "";
-  if (!t.maybe_replayed) return ` · ${exact(t.waiting)} waiting, ${exact(t.replayed)} replayed`;
-  return ` · up to ${exact(t.waiting)} waiting, ${exact(t.replayed)} to ${exact(t.replayed + t.maybe_replayed)} replayed`;
+  if (!t.maybe_replayed) return `${exact(t.waiting)} waiting, ${exact(t.replayed)} replayed`;
+  return `up to ${exact(t.waiting)} waiting, ${exact(t.replayed)} to ${exact(t.replayed + t.maybe_replayed)} replayed`;
 }
 
 function reasonTable(
   all: Reasons,
   replay: (filters: Record<string, string>) => void,
+  allowed: boolean,
 ): TemplateResult {
   const filters = ({ topic, group, reason, text }: Reason): Record<string, string> => ({
     topic,
@@ -50,33 +55,38 @@ function reasonTable(
     reason,
     text,
   });
-  return table(all.items, (r) => JSON.stringify(filters(r)), "There are none.", [
+  return table(all.items, (r) => JSON.stringify(filters(r)), "No dead-lettered messages.", [
     [
       "Reason",
       (r) => html`<b>${r.text || r.reason}</b> <small>${r.text && r.reason}</small>`,
       "prose",
     ],
-    ["Given up by", (r) => link("groups", r.group, `in ${r.topic}`)],
-    ["Letters", (r) => exact(r.letters), "number"],
+    ["Group", (r) => link("groups", r.group, `on ${r.topic}`)],
+    ["Messages", (r) => exact(r.letters), "number"],
     ["(Share)", (r) => bar(r.letters / all.looked, "out")],
     ["Replayed", (r) => (r.replayed === undefined ? "?" : exact(r.replayed)), "number"],
-    ["First", (r) => clock(r.first), "number"],
-    ["Newest", (r) => clock(r.newest), "number"],
-    ["(Replay)", (r) => action("Replay these", () => replay(filters(r))), "number"],
+    ["First failure", (r) => clock(r.first), "number"],
+    ["Last failure", (r) => clock(r.newest), "number"],
+    ["(Replay)", (r) => action("Replay these", () => replay(filters(r)), allowed), "number"],
   ]);
 }
 
 function letterTable(topic: string, letters: Message[]): TemplateResult {
-  const was = (m: Message, name: string): string =>
+  const header = (m: Message, name: string): string =>
     m.headers?.find((h) => h.key === `mq-${name}`)?.value ?? "";
-  return table(letters, place, "There are none.", [
+  return table(letters, position, "No dead-lettered messages.", [
     [
-      "Died",
+      "Failed at",
       (m) => html`<a href=${messageHref(topic, m.partition, m.offset)}>${clock(m.time)}</a>`,
     ],
-    ["Was", (m) => `${was(m, "topic")} ${was(m, "partition")}@${was(m, "offset")}`],
-    ["Attempts", (m) => was(m, "attempts"), "number"],
-    ["Reason", (m) => html`<small>${was(m, "reason").slice(0, 60)}</small>`],
+    [
+      "Source",
+      (m) =>
+        header(m, "topic") &&
+        `${header(m, "topic")}, ${position({ partition: header(m, "partition"), offset: header(m, "offset") })}`,
+    ],
+    ["Attempts", (m) => header(m, "attempts"), "number"],
+    ["Reason", (m) => html`<small>${header(m, "reason").slice(0, 60)}</small>`],
     ["Value", (m) => brief(m.value, m.value_base64), "clipped"],
   ]);
 }
@@ -98,7 +108,7 @@ export function deadLettersPage(route: Route): Page {
   let load = cached(15, read);
   const replay = (filters: Record<string, string>): Promise<void> =>
     preview(
-      "Replay dead letters",
+      "Replay dead-lettered messages",
       "Replay",
       (execute) => call("replay", { topic, body: { filters, execute } }),
       plan,
@@ -108,10 +118,10 @@ export function deadLettersPage(route: Route): Page {
     );
   const purge = (): Promise<void> =>
     preview(
-      `Delete the letters in ${topic}`,
-      "Delete them",
+      `Delete all messages in ${topic}`,
+      { destructive: "Delete messages" },
       (execute) => call("purge", { topic, body: { execute } }),
-      (effect) => html`<p>${counted(effect.records, "letter")} would be gone for good.</p>`,
+      (effect) => html`<p>This permanently deletes ${counted(effect.records, "message")}.</p>`,
     );
   return async () => {
     if (running?.state === "running") {
@@ -120,15 +130,20 @@ export function deadLettersPage(route: Route): Page {
     }
     const { topics, reasons, newest } = await load();
     if (!topic) {
-      const how = "Set dead.letter.topic on a topic to keep what its queue groups give up.";
-      return () => headline("No topic keeps dead letters.", how);
+      return () => html`${heading("Dead letters", ["No dead-letter topics"])}
+        <p>To collect jobs that fail permanently, set ${code("dead.letter.topic")} on their topic.</p>`;
     }
     const listed = topics.find((t) => t.topic === topic);
     const records = reasons?.records ?? listed?.records ?? 0;
     const partly = reasons && reasons.looked < records;
-    const why = reasons?.reasons
-      ? `, for ${partly ? "at least " : ""}${counted(reasons.reasons, "reason")}`
-      : "";
+    const status = [
+      !route.name && `Topic ${topic}`,
+      counted(records, "dead-lettered message"),
+      reasons?.reasons &&
+        `${partly ? "at least " : ""}${counted(reasons.reasons, "failure reason")}`,
+      listed && `from ${listed.sources.join(", ")}`,
+      replayCounts(listed),
+    ];
     const choice = tabs(
       "Dead-letter topics",
       topics.map((t) => [
@@ -137,13 +152,18 @@ export function deadLettersPage(route: Route): Page {
         t.topic === topic,
       ]),
     );
-    const actions = html`${action("Replay all", () => replay({}))} ${action("Delete all", purge)}`;
-    const title = partly ? `Why ${exact(reasons.looked)} of the newest died` : "Why they died";
-    const search = html`<a href=${href(["topics", topic, "messages"])}>search them</a>`;
+    const mayReplay = may("consume", "topic", topic) && may("produce", "topic");
+    const actions = [
+      action("Replay all", () => replay({}), mayReplay, "primary"),
+      action("Delete all", purge, may("manage", "topic", topic), "danger"),
+    ];
+    const sample = partly ? `Based on ${exact(reasons.looked)} of the newest messages` : "";
+    const search = html`<a href=${href(["topics", topic, "messages"])}>Search all messages</a>`;
+    const forbidden = html`<p class="quiet">You don't have permission to read these messages.</p>`;
     return () => html`
-      ${headline(`${counted(records, "dead letter")}${why}.`, `in ${topic}, from ${listed?.sources.join(", ") ?? "no topic"}${standing(listed)}`)}
+      ${heading(route.name || "Dead letters", status, actions)}
       ${topics.length > 1 ? choice : nothing} ${running && progress(running)}
-      ${reasons ? section(title, actions, reasonTable(reasons, replay)) : "You may not read them."}
-      ${newest && section("The newest", search, letterTable(topic, newest.items))}`;
+      ${reasons ? section("Failure reasons", sample, reasonTable(reasons, replay, mayReplay)) : forbidden}
+      ${newest && section("Newest messages", search, letterTable(topic, newest.items))}`;
   };
 }

@@ -1,8 +1,8 @@
 import { html } from "lit-html";
 import { call } from "../api";
-import { flagged, headline, searchBox, table } from "../parts";
+import { flagged, heading, searchBox, table } from "../parts";
 import type { Event } from "../schema";
-import type { Page } from "../state";
+import { type Page, state } from "../state";
 import { clock } from "../words";
 
 function details(e: Event): string {
@@ -17,20 +17,21 @@ function message(e: Event): unknown {
 
 export function eventsPage(): Page {
   let match = "";
-  const search = searchBox("A topic, a client, any word", (text) => {
+  const search = searchBox("Filter by topic, client or any text", (text) => {
     match = text;
   });
   return async () => {
     const { items } = await call("listEvents", { limit: 1000 });
     const rows = items.filter((e) => `${e.level} ${e.message} ${details(e)}`.includes(match));
-    const [last] = items;
+    const down = state.overview?.brokers.filter((b) => b.error) ?? [];
     return () => html`
-      ${headline(
-        last ? `Last, at ${clock(last.time)}: ${last.message}.` : "Nothing has happened.",
-        "What was changed, by whom, and what went wrong since the nodes started.",
+      ${heading("Events", ["Changes and errors since each node started, newest first"])}
+      ${down.map(
+        (b) =>
+          html`<p class="notice act">Node ${b.node} is down, so its events are missing from this list.</p>`,
       )}
       <div class="row">${search}</div>
-      ${table(rows, (e) => e, "Nothing matches.", [
+      ${table(rows, (e) => e, "No matching events.", [
         ["Time", (e) => clock(e.time)],
         ["Node", (e) => e.node, "number"],
         ["Event", (e) => html`<b>${message(e)}</b> <small>${details(e)}</small>`, "prose"],

@@ -1,196 +1,180 @@
 import { html, type TemplateResult } from "lit-html";
+import { alerts, alertsOf } from "../alerts";
 import { call, past } from "../api";
 import { bar, lineChart, spanChoice } from "../chart";
-import { type Fields, field, preview, select, show } from "../dialog";
-import {
-  action,
-  code,
-  columns,
-  type Figure,
-  figures,
-  findings,
-  findingsOf,
-  flagged,
-  headline,
-  link,
-  section,
-  table,
-} from "../parts";
-import type { Group, GroupActivity, Queue } from "../schema";
-import { type Page, type Route, state } from "../state";
+import { code } from "../code";
+import { columns, type Figure, figures, flagged, heading, link, section, table } from "../parts";
+import { may } from "../permissions";
+import type { Group, GroupActivity, Queue, QueueChange } from "../schema";
+import { cached, href, type Page, type Route, state } from "../state";
 import { count, counted, descending, exact, seconds } from "../words";
-import { course } from "./groups";
+import { groupActions } from "./group-actions";
+import { statusLabel, statusOf } from "./groups";
+import { position } from "./message";
 import { messageHref } from "./messages";
-import { moveTable, settingTable } from "./topic-settings";
+import { settingTable } from "./topic-settings";
 
-function sentence(g: Group, a?: GroupActivity): string {
-  if (!a) return `${g.name} has ${counted(g.lag, "message")} to read.`;
-  const behind = `${g.name} is ${seconds(a.lag_seconds)} behind`;
-  return {
-    "keeps up": `${g.name} keeps up.`,
-    "catches up": `${behind} and catches up.`,
-    "falls behind": `${behind} and falls further.`,
-    "stands still": `${behind} and comes no nearer.`,
-    "nobody reads": `${behind} and has no members.`,
-    "has old jobs": `${g.name} keeps up, but its oldest job is ${seconds(a.lag_seconds)} old.`,
-    paused: `${g.name} is paused.`,
-    "breaker open": `${g.name} is stopped by its circuit breaker.`,
-    "at its limit": `${behind}, and works at its limit.`,
-    idle: `${g.name} has no members and nothing to read.`,
-  }[course(a)];
+function consumerNoun(g: Group): string {
+  return g.queue ? "worker" : "consumer";
 }
 
-/** What follows from the last minute, if things go on as they did. */
-function outlook(g: Group, a: GroupActivity): (Figure | false)[] {
-  const works = Math.max(0, a.arrivals - a.growth);
-  const most = g.queue ? "" : `; ${g.partitions.length} can have a partition`;
-  const needed = Math.ceil((a.members * a.arrivals) / works);
+function status(g: Group, a?: GroupActivity): unknown[] {
   return [
-    ["arriving", count(a.arrivals), "/s"],
-    a.members > 0 && ["works off", count(works), `/s with ${counted(a.members, "member")}`],
-    course(a) === "falls behind" &&
-      works > a.arrivals / 100 && ["would keep up with", `about ${needed}`, `members${most}`],
-    course(a) === "catches up" && ["caught up in", seconds(a.backlog / -a.growth), "at this pace"],
+    a && statusLabel(a),
+    g.queue ? "Queue group" : "Consumer group",
+    counted(g.members.length, consumerNoun(g)),
+    g.state === "moving" && "rebalancing",
   ];
 }
 
-function seek(g: Group): void {
-  const title = `Move ${g.name}`;
-  const topics = [...new Set(g.partitions.map((p) => p.topic))];
-  const force = g.members.length > 0;
-  const dryRun = (fields: Fields): Promise<void> => {
-    const body = { topic: fields("topic"), to: fields("to"), force };
-    const warning = "Its members are removed. They may join again, and go on at the new place.";
-    return preview(
-      title,
-      "Move it",
-      (execute) => call("seekGroup", { group: g.name, body: { ...body, execute } }),
-      (effect) => html`${moveTable(effect)} <p>${force ? warning : ""}</p>`,
-    );
-  };
-  show({
-    title,
-    body: html`${select("In topic", "topic", topics)}
-      ${field("New place", "to", "start, end, an offset, -1h, 2026-01-31T12:00:00Z")}`,
-    submit: ["Show what would change", dryRun],
-  });
-}
-
-function remove(group: string): void {
-  preview(
-    `Delete ${group}`,
-    "Delete it",
-    (execute) => call("deleteGroup", { group, execute }),
-    (effect) => html`<p>Its places would be forgotten, with ${exact(effect.records)} unread.
-      The messages stay in their topics.</p>`,
-    () => location.assign("#/groups"),
-  );
-}
-
-function discard(group: string): void {
-  preview(
-    `Discard the dead records of ${group}`,
-    "Discard them",
-    (execute) => call("discardDead", { group, body: { execute } }),
-    (effect) => html`<p>It would forget ${counted(effect.records, "record")}.</p>`,
-  );
-}
-
-function pause(group: string): void {
-  show({
-    title: `Pause ${group}`,
-    body: html`<p>Its members would get nothing until you resume. They can settle what they have.</p>`,
-    submit: ["Pause it", () => call("pauseQueue", { group })],
-  });
-}
-
-function resume(group: string): void {
-  show({
-    title: `Resume ${group}`,
-    body: html`<p>Its members would get what has come meanwhile, within its limits.</p>`,
-    submit: ["Resume it", () => call("resumeQueue", { group })],
-  });
+/** Rates over the last minute, and what follows if they stay the same. */
+function outlook(g: Group, a: GroupActivity): (Figure | false)[] {
+  const processed = Math.max(0, a.arrivals - a.growth);
+  const most = g.queue ? "" : `at most ${g.partitions.length} can get a partition`;
+  const needed = Math.ceil((a.members * a.arrivals) / processed);
+  return [
+    ["Incoming", count(a.arrivals), "/s"],
+    a.members > 0 && ["Processed", count(processed), "/s"],
+    statusOf(a) === "Falling behind" &&
+      processed > a.arrivals / 100 && [
+        "Needed to keep up",
+        `about ${counted(needed, consumerNoun(g))}`,
+        most,
+      ],
+    statusOf(a) === "Catching up" && [
+      "Caught up in",
+      seconds(a.backlog / -a.growth),
+      "at this rate",
+    ],
+  ];
 }
 
 const holds = {
-  paused: "a pause",
-  breaker: "its breaker",
+  paused: "Pause",
+  breaker: "Circuit breaker",
   concurrency: "max.in.flight",
   rate: "max.rate",
-  coordinator: "its coordinator",
+  coordinator: "Group coordinator",
 };
+
+const jobStates: Record<string, string> = {
+  available: "Ready",
+  leased: "In flight",
+  delayed: "Retrying",
+  dying: "Being dead-lettered",
+  dead: "Failed",
+};
+
+function jobCounts(q: Queue): (Figure | false | undefined)[] {
+  const figure = (s: "available" | "leased" | "delayed" | "dying" | "dead"): Figure => [
+    jobStates[s],
+    count(q[s]),
+  ];
+  return [
+    figure("available"),
+    figure("leased"),
+    figure("delayed"),
+    q.dying > 0 && figure("dying"),
+    q.dead > 0 && figure("dead"),
+    q.key_waiting > 0 && ["Blocked by key", count(q.key_waiting)],
+    q.hold && ["Held back by", holds[q.hold]],
+  ];
+}
+
+/** Links to the dead-letter topic of each topic that a queue group consumes. */
+async function deadLetterLinks(g: Group): Promise<TemplateResult[]> {
+  // The group's page must still load if a topic is deleted, unavailable or not permitted.
+  const describe = (topic: string) => call("getTopic", { topic }).catch(() => undefined);
+  const one = async (source: string): Promise<TemplateResult> => {
+    const t = await describe(source);
+    if (!t) return html``;
+    const name = t.settings.find((s) => s.key === "dead.letter.topic")?.value;
+    if (!name) {
+      return html`<p class="quiet">${source} has no dead-letter topic, so failed jobs stay in this
+        group. <a href=${href(["topics", source, "settings"])}>Set dead.letter.topic</a></p>`;
+    }
+    const target = await describe(name);
+    return html`<p>Failed jobs from ${source} go to the dead-letter topic
+      <a href=${href(["dead-letters", name])}>${name}</a>${target && `, which has ${counted(target.records, "message")}`}.</p>`;
+  };
+  return Promise.all([...new Set(g.partitions.map((p) => p.topic))].map(one));
+}
 
 function partitions(g: Group): TemplateResult {
   const most = Math.max(...g.partitions.map((p) => p.lag));
-  return table(g.partitions, (p) => `${p.topic} ${p.partition}`, "It has read nothing yet.", [
-    ["Partition", (p) => link("topics", p.topic, p.partition)],
+  return table(g.partitions, (p) => `${p.topic} ${p.partition}`, "No committed offsets yet.", [
+    ["Topic", (p) => link("topics", p.topic)],
+    ["Partition", (p) => p.partition, "number"],
     ["Committed", (p) => (p.committed < 0 ? "–" : exact(p.committed)), "number"],
-    ["End", (p) => exact(p.end), "number"],
-    ["Unread", (p) => (p.error ? flagged("act", "unknown") : exact(p.lag)), "number"],
+    ["End offset", (p) => exact(p.end), "number"],
+    ["Lag", (p) => (p.error ? flagged("act", "unknown") : exact(p.lag)), "number"],
     ["(Share)", (p) => bar(p.lag / most, "out")],
   ]);
 }
 
-function members(g: Group): TemplateResult {
-  return table(g.members, (m) => m.id, "It has none.", [
-    ["Client", (m) => html`<b>${m.client || m.id}</b>`],
+function consumers(g: Group): TemplateResult {
+  return table(g.members, (m) => m.id, `No ${consumerNoun(g)}s are connected.`, [
+    ["Client", (m) => m.client || m.id],
     ["Address", (m) => code(m.address)],
     ["Partitions", (m) => m.partitions, "number"],
-    ["Heard of", (m) => `${seconds(m.heard_seconds)} ago`, "number"],
+    ["Last seen", (m) => `${seconds(m.heard_seconds)} ago`, "number"],
   ]);
 }
 
-function blockers(g: Group, q: Queue): TemplateResult {
+function unfinished(g: Group, q: Queue): TemplateResult {
   const rows = descending(q.blockers, (b) => b.attempt);
   return section(
-    "Oldest records that are not settled",
+    "Oldest unfinished jobs",
     "",
-    table(rows, (b) => `${b.topic} ${b.partition} ${b.offset}`, "There are none.", [
+    table(rows, (b) => `${b.topic} ${b.partition} ${b.offset}`, "No unfinished jobs.", [
       [
-        "Record",
-        (b) => html`<a href=${messageHref(b.topic, b.partition, b.offset)}>
-        ${b.topic} ${b.partition}@${b.offset}</a>`,
+        "Job",
+        (b) =>
+          html`<a href=${messageHref(b.topic, b.partition, b.offset)}>${b.topic}, ${position(b)}</a>`,
       ],
-      ["State", (b) => b.state],
+      ["Status", (b) => jobStates[b.state] ?? b.state],
       ["Attempt", (b) => b.attempt, "number"],
-      ["With", (b) => g.members.find((m) => m.id === b.member)?.client],
-      ["Last failure", (b) => b.reason, "prose"],
+      ["Worker", (b) => g.members.find((m) => m.id === b.member)?.client],
+      ["Last error", (b) => b.reason, "prose"],
     ]),
   );
 }
 
 export function groupPage({ name }: Route): Page {
+  let latest: Group;
+  const deadLetters = cached(10, () => deadLetterLinks(latest));
   return async () => {
-    const [g, [age, unread]] = await Promise.all([
+    const [g, [age, lag]] = await Promise.all([
       call("getGroup", { group: name }),
       past([`group_lag_seconds:${name}`, `group_lag_records:${name}`], state.span),
     ]);
+    latest = g;
     const a = state.overview?.groups.find((one) => one.name === name);
     const q = g.queue;
+    const links = q && (await deadLetters());
     const settings = q && (await call("listQueueSettings", { group: name })).items;
-    const paused = settings?.some((s) => s.key === "paused" && s.own);
-    const limits =
-      settings && settingTable(settings, (body) => call("alterQueue", { group: name, body }));
-    const states = (["leased", "delayed", "dying", "dead"] as const).map(
-      (s): Figure | undefined => q && [s, count(q[s])],
-    );
-    if (q?.key_waiting) states.push(["waiting for their key", count(q.key_waiting)]);
-    if (q?.hold) states.push(["held back by", holds[q.hold]]);
-    const actions = html`<section class="row">
-      ${q && (paused ? action("Resume", () => resume(name)) : action("Pause", () => pause(name)))}
-      ${action("Move the group", () => seek(g))} ${action("Delete the group", () => remove(name))}
-      ${q?.dead ? action("Discard dead records", () => discard(name)) : ""}</section>`;
+    const paused = settings?.some((s) => s.key === "paused" && s.own) ?? false;
+    const alter = (body: QueueChange) => call("alterQueue", { group: name, body });
+    const limits = settings && settingTable(settings, alter, may("manage", "group", name));
+    const depth: (Figure | false | undefined)[] = q
+      ? jobCounts(q)
+      : [["Lag", count(g.lag), "messages"]];
     const charts = (): TemplateResult =>
       columns(
-        section("Age of the oldest unread", "", lineChart("Behind", age, seconds)),
-        section("Unread messages", spanChoice(3600), lineChart("Unread", unread, count)),
+        section("Time lag", "", lineChart("Time lag", age, seconds)),
+        section(
+          q ? "Lag (messages since the oldest unfinished job)" : "Lag",
+          spanChoice(3600),
+          lineChart("Lag", lag, count),
+        ),
       );
-    return () => html`${headline(sentence(g, a), `${g.kind} group · ${g.state}`)}
-      ${g.missing ? html`<p>${flagged("act", g.missing)}</p>` : ""}
-      ${findings(findingsOf("group", name))}
-      ${figures([["unread", count(g.lag)], ...(a ? outlook(g, a) : []), ...states])}
+    return () => html`${heading(name, status(g, a), groupActions(g, paused))}
+      ${g.missing ? html`<p class="notice act">Some numbers are incomplete: ${g.missing}</p>` : ""}
+      ${alerts(alertsOf("group", name))}
+      ${figures([...depth, ...(a ? outlook(g, a) : [])])}
+      ${links}
       ${a && charts()}
-      ${columns(section("Partitions", "", partitions(g)), [section("Members", "", members(g)), actions])}
-      ${q && blockers(g, q)} ${limits && section("Order, limits and circuit breaker", "", limits)}`;
+      ${columns(section("Partitions", "", partitions(g)), section(q ? "Workers" : "Consumers", "", consumers(g)))}
+      ${q && unfinished(g, q)} ${limits && section("Settings", "", limits)}`;
   };
 }

@@ -1,36 +1,45 @@
 import { html, type TemplateResult } from "lit-html";
+import { alertsOf } from "../alerts";
 import { call, past } from "../api";
 import { spark } from "../chart";
-import { findingsOf, flagged, headline, link, searchBox, table } from "../parts";
+import { type Column, flagged, heading, link, searchBox, table } from "../parts";
 import type { GroupActivity } from "../schema";
 import { type Page, state } from "../state";
 import { count, counted, descending, seconds } from "../words";
 import { sparksMax } from "./topics";
 
-/** Members commit every few seconds, so a group that keeps up shows this much lag. */
+/** Consumers commit every few seconds, so even a healthy group can lag by this much. */
 const keepsUpSeconds = 15;
 
-type Course =
-  | "keeps up"
-  | "catches up"
-  | "falls behind"
-  | "stands still"
-  | "nobody reads"
-  | "has old jobs"
-  | "paused"
-  | "breaker open"
-  | "at its limit"
-  | "idle";
+type Status =
+  | "Keeping up"
+  | "Catching up"
+  | "Falling behind"
+  | "Not catching up"
+  | "No consumers"
+  | "No workers"
+  | "Has old jobs"
+  | "Paused"
+  | "Circuit breaker open"
+  | "Throttled"
+  | "Idle";
 
-export function course(g: GroupActivity): Course {
-  if (g.paused) return "paused";
-  if (g.breaker_open) return "breaker open";
-  if (g.members === 0) return g.lag > 0 ? "nobody reads" : "idle";
-  if (g.lag_seconds < keepsUpSeconds) return "keeps up";
-  if (g.queue && g.backlog <= g.arrivals * keepsUpSeconds) return "has old jobs";
-  if (g.limited && g.growth >= 0) return "at its limit";
-  if (g.growth === 0) return "stands still";
-  return g.growth > 0 ? "falls behind" : "catches up";
+export function statusOf(g: GroupActivity): Status {
+  if (g.paused) return "Paused";
+  if (g.breaker_open) return "Circuit breaker open";
+  if (g.members === 0 && g.lag === 0) return "Idle";
+  if (g.members === 0) return g.queue ? "No workers" : "No consumers";
+  if (g.lag_seconds < keepsUpSeconds) return "Keeping up";
+  if (g.queue && g.backlog <= g.arrivals * keepsUpSeconds) return "Has old jobs";
+  if (g.limited && g.growth >= 0) return "Throttled";
+  if (g.growth === 0) return "Not catching up";
+  return g.growth > 0 ? "Falling behind" : "Catching up";
+}
+
+/** The status, in the color of the group's most severe alert. */
+export function statusLabel(g: GroupActivity): unknown {
+  const [alert] = alertsOf("group", g.name);
+  return alert ? flagged(alert.severity, statusOf(g)) : statusOf(g);
 }
 
 type Row = GroupActivity | Pick<GroupActivity, "name" | "queue" | "members">;
@@ -41,21 +50,20 @@ export async function groupTable(rows: Row[]): Promise<TemplateResult> {
     600,
   );
   const known = (say: (g: GroupActivity) => unknown) => (g: Row) => ("lag" in g ? say(g) : "–");
-  const goes = (g: GroupActivity): unknown => {
-    const [finding] = findingsOf("group", g.name);
-    return finding ? flagged(finding.severity, course(g)) : html`<small>${course(g)}</small>`;
-  };
-  return table(rows, (g) => g.name, "No groups.", [
-    ["Name", (g) => link("groups", g.name, g.queue ? "queue" : "")],
-    ["Members", (g) => g.members, "number"],
-    ["Unread", known((g) => count(g.lag)), "number"],
+  const metrics: Column<Row>[] = [
+    ["Lag", known((g) => count(g.lag)), "number"],
     [
-      "Behind",
-      known((g) => (g.lag > 0 && g.lag_seconds < 2 ? "moments" : seconds(g.lag_seconds))),
+      "Time lag",
+      known((g) => (g.lag > 0 && g.lag_seconds < 2 ? "< 2 s" : seconds(g.lag_seconds))),
       "number",
     ],
     ["(Trend)", (_, i) => spark(trends[i], "out", keepsUpSeconds)],
-    ["Goes", known(goes)],
+    ["Status", known(statusLabel)],
+  ];
+  return table(rows, (g) => g.name, "No groups.", [
+    ["Name", (g) => link("groups", g.name, g.queue ? "queue" : "")],
+    ["Consumers", (g) => g.members, "number"],
+    ...(state.overview ? metrics : []),
   ]);
 }
 
@@ -63,15 +71,19 @@ function behind(g: Row): number {
   return "lag" in g && g.lag_seconds >= keepsUpSeconds ? g.lag_seconds : 0;
 }
 
-function sentence(rows: Row[]): string {
-  const [all, late] = [counted(rows.length, "group"), rows.filter(behind).length];
-  if (late > 0) return `${late} of ${all} ${late > 1 ? "are" : "is"} behind.`;
-  return rows.length > 0 && rows.every((g) => "lag" in g) ? `${all}, none behind.` : `${all}.`;
+function summary(rows: Row[]): unknown[] {
+  const queues = rows.filter((g) => g.queue).length;
+  const late = rows.filter(behind).length;
+  return [
+    counted(rows.length - queues, "consumer group"),
+    counted(queues, "queue group"),
+    late && `${late} lagging by ${keepsUpSeconds} s or more`,
+  ];
 }
 
 export function groupsPage(): Page {
   let match = "";
-  const search = searchBox("Part of a name", (text) => {
+  const search = searchBox("Filter by name", (text) => {
     match = text;
   });
   return async () => {
@@ -81,7 +93,7 @@ export function groupsPage(): Page {
       .filter((g) => match || !g.name.startsWith("dlq-replay."))
       .map((g): Row => ({ ...activity.get(g.name), ...g, queue: g.kind === "queue" }));
     const groups = await groupTable(descending(rows, behind));
-    return () => html`${headline(sentence(rows), list.next && "There are more: search by name.")}
+    return () => html`${heading("Groups", [...summary(rows), list.next && "Search by name to find more"])}
       <div class="row">${search}</div>${groups}`;
   };
 }

@@ -1,12 +1,12 @@
 import { html, svg, type TemplateResult } from "lit-html";
 import { past } from "../api";
 import { bar, heatMap, spanChoice } from "../chart";
-import { columns, headline, section, table } from "../parts";
+import { columns, heading, section, table } from "../parts";
 import type { Broker, Stage, Thread } from "../schema";
 import { overview, type Page, state } from "../state";
 import { descending, percent, seconds } from "../words";
 
-/** Those of pulsemq_stage_seconds. */
+/** The bucket bounds of pulsemq_stage_seconds. */
 const bounds = [
   1e-4,
   2e-4,
@@ -29,15 +29,15 @@ const bounds = [
 ];
 
 const stageNames: Record<string, string> = {
-  produce: "produce, in all",
-  ring: "waiting for the shard",
-  write: "until written",
-  sync: "until on disk",
-  shard: "until it leaves the shard",
-  fetch: "fetch, with its wait",
+  produce: "Produce (total)",
+  ring: "Waiting for the shard",
+  write: "Until written",
+  sync: "Until durable",
+  shard: "Until the shard responds",
+  fetch: "Fetch (including wait)",
 };
 
-/** Quantiles of several nodes cannot be added up: each stage is that of its slowest node. */
+/** Percentiles cannot be combined across nodes, so each stage shows its slowest node. */
 export function slowestStages(brokers: Broker[]): Stage[] {
   const all = descending(
     brokers.flatMap((b) => b.stages),
@@ -47,17 +47,17 @@ export function slowestStages(brokers: Broker[]): Stage[] {
 }
 
 export function stageSection(stages: Stage[]): TemplateResult {
-  const title = `Where time goes${overview().brokers.length > 1 ? ", on the slowest node" : ""}`;
+  const title = `Latency by stage${overview().brokers.length > 1 ? " (slowest node)" : ""}`;
   if (stages.length === 0)
-    return section(title, "", html`<p class="quiet">No requests lately.</p>`);
+    return section(title, "", html`<p class="quiet">No recent requests.</p>`);
   const low = Math.floor(Math.log10(Math.min(...stages.map((s) => s.p50))));
   const high = Math.floor(Math.log10(Math.max(...stages.map((s) => s.p999)))) + 1;
   const x = (s: number): number => ((Math.log10(s) - low) * 100) / (high - low);
   const decades = Array.from({ length: high - low + 1 }, (_, i) => Number(`1e${low + i}`));
   const said = (s: Stage): string =>
-    `${stageNames[s.name]}: half within ${seconds(s.p50)}, 99 % within ${seconds(s.p99)}`;
+    `${stageNames[s.name]}: p50 ${seconds(s.p50)}, p99 ${seconds(s.p99)}`;
   const decade = (s: number): unknown => svg`<line x1="${x(s)}%" x2="${x(s)}%" y2="100%" />
-    <text x="${x(s)}%" y="-6" text-anchor="middle">${seconds(s)}</text>`;
+    <text class=${decades.indexOf(s) % 2 ? "middle" : ""} x="${x(s)}%" y="-6" text-anchor="middle">${seconds(s)}</text>`;
   const stage = (s: Stage, i: number): unknown => svg`<g transform="translate(0 ${14 + i * 27})">
     <title>${said(s)}</title><text x="-170" dy="4">${stageNames[s.name]}</text>
     <line class="axis" x1="${x(s.p50)}%" x2="${x(s.p999)}%" stroke-width="3" />
@@ -65,7 +65,7 @@ export function stageSection(stages: Stage[]): TemplateResult {
     <circle class=${s.name === "fetch" ? "out" : "in"} cx="${x(s.p50)}%" r="4.5" /></g>`;
   return section(
     title,
-    "● half, ▮ 99 %, line to 99.9 %",
+    "● p50 · ▮ p99 · line ends at p99.9",
     html`<svg class="chart stages" height=${stages.length * 27} role="img"
       aria-label=${stages.map(said).join("; ")}>${decades.map(decade)}${stages.map(stage)}</svg>`,
   );
@@ -73,8 +73,8 @@ export function stageSection(stages: Stage[]): TemplateResult {
 
 export function threadSection(threads: Thread[]): TemplateResult {
   return section(
-    "How busy threads are",
-    "in the last 10 s",
+    "Thread utilization",
+    "Last 10 s",
     table(threads, (t) => t.name, "", [
       ["Thread", (t) => t.name],
       ["Busy", (t) => percent(t.busy), "number"],
@@ -83,20 +83,34 @@ export function threadSection(threads: Thread[]): TemplateResult {
   );
 }
 
-function verdict(stages: Stage[], threads: Thread[]): TemplateResult {
+/** Stages measure elapsed time, so they show where requests wait but not always why. */
+function diagnosis(stages: Stage[], threads: Thread[]): string {
   const [produce, ring, sync] = ["produce", "ring", "sync"].map((name) =>
     stages.find((s) => s.name === name),
   );
-  if (!produce) return headline("Nothing has been produced lately.");
-  const facts = `Half of the produce requests are answered within ${seconds(produce.p50)}, 99 % within ${seconds(produce.p99)}.`;
+  if (!produce) return "";
   const busy = threads.find((t) => t.busy > 0.85);
-  if (busy) return headline(`The processor sets the pace: ${busy.name} hardly rests.`, facts);
-  if (ring && ring.p50 > produce.p50 / 2) return headline("Requests wait for their shard.", facts);
+  if (busy) return `CPU is the likely bottleneck: ${busy.name} is ${percent(busy.busy)} busy.`;
+  if (ring && ring.p50 > produce.p50 / 2)
+    return "Requests spend most of their time waiting for their shard.";
   if (sync && sync.p50 > produce.p50 / 2) {
-    const slowest = overview().brokers.length > 1 ? "Disks and replication set" : "The disk sets";
-    return headline(`${slowest} the pace.`, facts);
+    const [steps, causes] =
+      overview().brokers.length > 1
+        ? ["fsync and replication", "A slow disk, a slow network or a busy CPU"]
+        : ["fsync", "A slow disk or a busy CPU"];
+    return `Requests spend most of their time waiting for ${steps}. ${causes} can cause this, and these timings can't tell them apart. Check the machine's CPU and disk usage.`;
   }
-  return headline("No one stage sets the pace.", facts);
+  return "No single stage accounts for most of the latency.";
+}
+
+function status(stages: Stage[]): string[] {
+  const produce = stages.find((s) => s.name === "produce");
+  if (!produce) return ["No recent produce requests"];
+  return [
+    `Produce p50 ${seconds(produce.p50)}`,
+    `p99 ${seconds(produce.p99)}`,
+    `p99.9 ${seconds(produce.p999)}`,
+  ];
 }
 
 export function latencyPage(): Page {
@@ -114,14 +128,15 @@ export function latencyPage(): Page {
         brokers.length > 1 ? { ...t, name: `${t.name} of node ${b.node}` } : t,
       ),
     );
-    return () => html`${verdict(stages, threads)}
+    return () => html`${heading("Latency", status(stages))}
+      <p>${diagnosis(stages, threads)}</p>
       ${columns(
         section(
-          "Time to acknowledge",
-          "stronger is more requests",
+          "Produce latency",
+          "Stronger color means more requests",
           heatMap("Produce", produce, bounds),
         ),
-        section("Time until on disk", spanChoice(), heatMap("Sync", sync, bounds)),
+        section("Time until durable", spanChoice(), heatMap("Sync", sync, bounds)),
       )}
       ${columns(stageSection(stages), threadSection(threads))}`;
   };

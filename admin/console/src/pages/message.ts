@@ -1,18 +1,19 @@
-// One message, beside the list.
+// The details of the selected message.
+
 import { html, nothing, type TemplateResult } from "lit-html";
 import { url } from "../api";
-import { code } from "../parts";
+import { code } from "../code";
 import type { Message } from "../schema";
 import { redraw, state } from "../state";
 import { bytes } from "../words";
 
 let form = "JSON";
 
-export function place(m: Message): string {
-  return `${m.partition}@${m.offset}`;
+export function position(m: Record<"partition" | "offset", number | string>): string {
+  return `partition ${m.partition}, offset ${m.offset}`;
 }
 
-/** Bytes on one line. Null, empty and binary ones are told apart. */
+/** Shows a key or value on one line, distinguishing null, empty and binary. */
 export function brief(text?: string, base64?: string, most = 300): TemplateResult {
   if (text) return code(text.length > most ? `${text.slice(0, most)}…` : text);
   if (base64) return html`<small>Base64</small> ${brief(base64, undefined, most)}`;
@@ -50,7 +51,7 @@ function traceLink(m: Message): unknown {
   const parent = m.headers?.find((h) => h.key === "traceparent")?.value;
   const id = parent?.match(/^[0-9a-f]{2}-([0-9a-f]{32})-/)?.[1];
   const to = id && state.session?.trace_url?.replaceAll("{trace}", id);
-  return to ? html` · <a href=${to} target="_blank" rel="noreferrer">Open its trace</a>` : nothing;
+  return to ? html` · <a href=${to} target="_blank" rel="noreferrer">View trace</a>` : nothing;
 }
 
 export function messageDetail(topic: string, m: Message): TemplateResult {
@@ -69,19 +70,19 @@ export function messageDetail(topic: string, m: Message): TemplateResult {
   };
   const copy = (): Promise<void> => navigator.clipboard.writeText(m.value ?? text);
   const whole = url("getValue", { topic, partition: m.partition, offset: m.offset });
-  return html`<section class="detail" aria-label="The chosen message">
-    <div class="row"><h2>${place(m)}</h2>
+  return html`<section class="detail" aria-label="Selected message">
+    <div class="row"><h2>Partition ${m.partition}, offset ${m.offset}</h2>
       <span class="right quiet">${forms.map(([name]) => button(name))}
         <button id="copy" class="plain" ?hidden=${!navigator.clipboard || m.cut} @click=${copy}>
           Copy <kbd>c</kbd></button></span></div>
     <dl class="pairs">
-      <dt>time</dt><dd>${code(m.time)}</dd>
-      <dt>key</dt><dd>${brief(m.key, m.key_base64)}</dd>
+      <dt>Timestamp</dt><dd>${code(m.time)}</dd>
+      <dt>Key</dt><dd>${brief(m.key, m.key_base64)}</dd>
       ${m.headers?.map((h) => html`<dt>${h.key}</dt><dd>${brief(h.value, h.value_base64, 1100)}</dd>`)}
     </dl>
-    ${m.cut ? html`<p class="notice">Only the first 64 KiB are shown. All of it is stored.</p>` : nothing}
+    ${m.cut ? html`<p class="notice">Showing the first 64 KiB. Download the value to see all of it.</p>` : nothing}
     <pre>${text}</pre>
-    <small><a href=${whole} download="${topic}-${place(m)}">Download ${bytes(m.value_bytes)}</a>
+    <small><a href=${whole} download="${topic}-${m.partition}-${m.offset}">Download ${bytes(m.value_bytes)}</a>
       ${traceLink(m)}</small>
   </section>`;
 }

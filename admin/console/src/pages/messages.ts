@@ -1,12 +1,14 @@
-// Search and live tail. The query is part of the address, so that a search can be passed on.
+// Search and live tail. The query is part of the URL, so a search can be shared.
+
 import { html, nothing, type TemplateResult } from "lit-html";
 import { call, url } from "../api";
 import { fieldsOf } from "../dialog";
-import { action, rowsMax, table } from "../parts";
+import { action, loading, rowsMax, table } from "../parts";
+import { may } from "../permissions";
 import type { Arrivals, Found, Message, Topic } from "../schema";
 import { href, type Route, redraw, type View } from "../state";
-import { clock, descending, exact, reason } from "../words";
-import { brief, messageDetail, place } from "./message";
+import { clock, counted, descending, exact, reason } from "../words";
+import { brief, messageDetail, position } from "./message";
 import { send } from "./send";
 
 class Browser {
@@ -16,6 +18,7 @@ class Browser {
   found?: Found;
   problem = "";
   sampled = false;
+  searching = false;
   stream?: EventSource;
   private round = 0;
 
@@ -31,6 +34,7 @@ class Browser {
 
   stop(): void {
     this.round++;
+    this.searching = false;
     this.stream?.close();
     this.stream = undefined;
   }
@@ -44,9 +48,12 @@ class Browser {
   async search(after?: string): Promise<void> {
     if (!after) this.reset();
     const mine = ++this.round;
+    this.searching = true;
+    redraw();
     const query = { ...this.selection, from: this.query.from, after, limit: 50 };
     const found = await call("searchMessages", query).catch(reason);
     if (mine !== this.round) return;
+    this.searching = false;
     if (typeof found === "string") {
       this.problem = found;
     } else {
@@ -67,7 +74,7 @@ class Browser {
     };
     this.stream = new EventSource(url("tail", this.selection));
     this.stream.addEventListener("problem", (event) => end(JSON.parse(event.data).detail));
-    this.stream.onerror = () => end("The live tail was refused, or has been cut off.");
+    this.stream.onerror = () => end("The live tail was refused or disconnected.");
     this.stream.onmessage = (event) => {
       const arrived: Arrivals = JSON.parse(event.data);
       const newest = descending(arrived.items.reverse(), (m) => Date.parse(m.time));
@@ -80,18 +87,21 @@ class Browser {
   }
 }
 
-/** A search always says how far it has looked. */
+/** A search always reports how many messages it has scanned. */
 function progress(b: Browser): unknown {
-  const looked = `${exact(b.looked)} looked through`;
-  const sample = b.sampled ? " More arrive than a page can show: this is a sample." : "";
+  const scanned = `${counted(b.looked, "message")} scanned`;
+  const sample = b.sampled
+    ? " Messages are arriving too fast to show them all, so this is a sample."
+    : "";
   if (b.problem) return html`<span class="act" role="alert">${b.problem}</span>`;
-  if (b.stream) return b.stream.readyState ? `Live: ${looked}.${sample}` : "Connecting…";
-  if (!b.found) return b.looked ? `Paused: ${looked}.${sample}` : "";
+  if (b.searching) return loading("Searching…");
+  if (b.stream) return b.stream.readyState ? `Live: ${scanned}.${sample}` : loading("Connecting…");
+  if (!b.found) return b.looked ? `Paused: ${scanned}.${sample}` : "";
   const { next, reached, left } = b.found;
-  if (!next) return `${looked}: that is all.`;
+  if (!next) return `Search complete: ${scanned}.`;
   const way = ["", "end"].includes(b.query.from) ? "back" : "up";
-  return html`${looked}${reached && `, ${way} to ${clock(reached)}`}; ${exact(left)} are left.
-    <button @click=${() => b.search(next)}>Look further</button>`;
+  return html`${scanned}${reached && `, ${way} to ${clock(reached)}`}. ${exact(left)} remaining.
+    <button @click=${() => b.search(next)}>Load more</button>`;
 }
 
 function controls(b: Browser, t: Topic): TemplateResult {
@@ -105,18 +115,18 @@ function controls(b: Browser, t: Topic): TemplateResult {
     redraw();
   };
   const option = (n: string): TemplateResult =>
-    html`<option value=${n} ?selected=${n === b.query.partition}>partition ${n}</option>`;
+    html`<option value=${n} ?selected=${n === b.query.partition}>Partition ${n}</option>`;
   return html`<form class="row" @submit=${submit}>
     <input name="from" size="24" value=${b.query.from} aria-label="From"
-      placeholder="from end, start, -1h, an offset">
-    <select name="partition" aria-label="Partition"><option value="">all partitions</option>
+      placeholder="From: end, start, -1h, offset">
+    <select name="partition" aria-label="Partition"><option value="">All partitions</option>
       ${t.partitions.map((p) => option(String(p.partition)))}</select>
     <input name="filter" type="search" value=${b.query.filter} aria-label="Filter"
-      placeholder="text  key:customer-7  header:source=shop  value.amount>300">
+      placeholder="Filter: text  key:customer-7  header:source=shop  value.amount>300">
     <button>Search</button>
     <button id="live" aria-pressed=${Boolean(b.stream)}>
-      <span class="in" aria-hidden="true">${b.stream ? "●" : "○"}</span> Live</button>
-    ${action("Send a message", () => send(b.topic, () => b.stream || b.search()), "primary")}
+      <span class="in" aria-hidden="true">${b.stream ? "●" : "○"}</span> Live tail</button>
+    ${action("Send message", () => send(b.topic, () => b.stream || b.search()), may("produce", "topic", b.topic), "primary")}
   </form>`;
 }
 
@@ -130,12 +140,14 @@ function list(b: Browser): TemplateResult {
     b.chosen = m;
     redraw();
   };
-  return table(b.messages, place, b.found ? "No message was found." : "", [
+  return table(b.messages, position, b.found ? "No messages found." : "", [
     ["Time", (m) => html`<small class="number">${clock(m.time, true)}</small>`],
+    ["Partition", (m) => m.partition, "number"],
     [
-      "Place",
+      "Offset",
       (m) => html`<a href=${messageHref(b.topic, m.partition, m.offset)}
-        aria-current=${m === b.chosen} @focus=${choose(m)} @click=${choose(m)}>${place(m)}</a>`,
+        aria-current=${m === b.chosen} @focus=${choose(m)} @click=${choose(m)}>${m.offset}</a>`,
+      "number",
     ],
     ["Key", (m) => brief(m.key, m.key_base64, 24)],
     [

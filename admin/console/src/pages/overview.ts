@@ -1,18 +1,12 @@
 import { html, type TemplateResult } from "lit-html";
-import { past } from "../api";
+import { alertCounts, alerts, nodesUp } from "../alerts";
+import { call, past } from "../api";
 import { pulseChart, spanChoice } from "../chart";
-import {
-  action,
-  columns,
-  type Figure,
-  figures,
-  findings,
-  headline,
-  section,
-  traffic,
-} from "../parts";
+import { code, copyable } from "../code";
+import { action, columns, type Figure, figures, heading, section, traffic } from "../parts";
+import { may } from "../permissions";
 import type { Overview } from "../schema";
-import { overview, type Page, state } from "../state";
+import { type Page, state, type View } from "../state";
 import { bytes, counted, descending, seconds, sum } from "../words";
 import { groupTable } from "./groups";
 import { slowestStages, stageSection } from "./latency";
@@ -20,27 +14,19 @@ import { createTopic, topicTable } from "./topics";
 
 const listed = 10;
 
-function sentence(o: Overview): string {
-  const n = o.findings.length;
-  if (n === 0) return "All is well.";
-  const things = `${["One", "Two", "Three", "Four", "Five"][n - 1] ?? n} thing${n > 1 ? "s" : ""}`;
-  if (o.findings[0]?.severity === "watch") return `${things} to watch, nothing urgent.`;
-  return `${things} ${n > 1 ? "need" : "needs"} you.`;
-}
-
 function vitals(o: Overview): (Figure | undefined)[] {
   const up = o.brokers.filter((b) => !b.error);
   const produce = slowestStages(up).find((stage) => stage.name === "produce");
   const risk = sum(up, (b) => b.at_risk_bytes);
   const [fullest] = descending(up, (b) => -b.disk_free_bytes);
-  const lasts = fullest?.disk_seconds_left ? `, for ${seconds(fullest.disk_seconds_left)}` : "";
+  const full = fullest?.disk_seconds_left ? ` · full in ${seconds(fullest.disk_seconds_left)}` : "";
   return [
-    produce && ["acknowledged within", seconds(produce.p50), `half · ${seconds(produce.p99)} 99 %`],
-    ["a power cut would take", risk ? bytes(risk) : "nothing", risk ? "not synced yet" : ""],
+    produce && ["Produce latency", seconds(produce.p50), `p50 · p99 ${seconds(produce.p99)}`],
+    ["Not yet fsynced", bytes(risk)],
     fullest && [
-      up.length > 1 ? "fullest disk" : "disk",
+      up.length > 1 ? "Fullest disk" : "Disk",
       bytes(fullest.disk_free_bytes),
-      `free${lasts}`,
+      `free${full}`,
     ],
   ];
 }
@@ -52,40 +38,59 @@ function firstSteps(): TemplateResult {
     "pulsectl consume hello",
   ];
   return section(
-    "There is no topic yet",
+    "No topics yet",
     "",
-    html`<pre class="notice">${commands.join("\n")}</pre>
-    ${action("Create a topic", createTopic, "primary")}`,
+    html`<p>Create a topic, send a message to it, and read the message back:</p>
+    ${commands.map((command) => html`<p>${copyable(command)}</p>`)}
+    ${action("Create topic", createTopic, may("manage", "topic"), "primary")}`,
   );
+}
+
+const allTopics = html`<a href="#/topics">All topics</a>`;
+const allGroups = html`<a href="#/groups">All groups</a>`;
+
+/** The overview for a user who can see some topics and groups, but not the cluster. */
+async function restrictedView(): Promise<View> {
+  const [topicList, groupList] = await Promise.all([
+    call("listTopics", { limit: listed }),
+    call("listGroups", { limit: listed }),
+  ]);
+  const topics = await topicTable(topicList.items, true);
+  const groups = await groupTable(
+    groupList.items.map((g) => ({ ...g, queue: g.kind === "queue" })),
+  );
+  const status = html`These are the topics and groups that you can access. Alerts and cluster metrics
+    require the ${code("operate")} permission.`;
+  return () => html`${heading("Overview", [status])}
+    ${columns(section("Your topics", allTopics, topics), section("Your groups", allGroups, groups))}`;
 }
 
 export function overviewPage(): Page {
   return async () => {
-    const o = overview();
+    const o = state.overview;
+    if (!o) return restrictedView();
     const [pulse, topics, groups] = await Promise.all([
       past(["messages_produced_total", "messages_consumed_total"], state.span),
       topicTable(descending(o.topics, (t) => t.messages_in).slice(0, listed)),
       groupTable(descending(o.groups, (g) => Math.floor(g.lag_seconds / 10)).slice(0, listed)),
     ]);
-    const size = [
-      counted(o.brokers.length, "node"),
-      counted(
-        sum(o.topics, (t) => t.partitions),
-        "partition",
-      ),
-      counted(
-        sum(o.brokers, (b) => b.connections),
-        "connection",
-      ),
+    const partitions = sum(o.topics, (t) => t.partitions);
+    const connections = sum(o.brokers, (b) => b.connections);
+    const status = [
+      alertCounts(o),
+      nodesUp(o.brokers.filter((b) => !b.error).length, o.brokers.length),
+      counted(o.topics.length, "topic"),
+      counted(partitions, "partition"),
+      counted(connections, "connection"),
     ];
     const activity = (): unknown => [
-      section("Pulse", spanChoice(), pulseChart(pulse)),
-      columns(section("Topics", html`<a href="#/topics">all topics</a>`, topics), [
-        section("Groups", html`<a href="#/groups">all groups</a>`, groups),
+      section("Throughput", spanChoice(), pulseChart(pulse)),
+      columns(section("Topics", allTopics, topics), [
+        section("Groups", allGroups, groups),
         stageSection(slowestStages(o.brokers)),
       ]),
     ];
-    return () => html`${headline(sentence(o), size.join(" · "))} ${findings(o.findings)}
+    return () => html`${heading("Overview", status)} ${alerts(o.findings)}
       ${figures([...traffic(o), ...vitals(o)])}
       ${o.topics.length > 0 ? activity() : firstSteps()}`;
   };

@@ -1,8 +1,10 @@
-// Where partitions lie, and the orders that change it.
-import { html, nothing, type TemplateResult } from "lit-html";
+// Where replicas are placed, and the dialogs that move them.
+
+import { html, type TemplateResult } from "lit-html";
 import { call } from "../api";
-import { type Fields, field, preview, select, show } from "../dialog";
+import { type Button, type Fields, field, preview, select, show } from "../dialog";
 import { action, flagged, link, table } from "../parts";
+import { may } from "../permissions";
 import type { ClusterPartition, ListClusterPartition, Order, PlannedMove, Topic } from "../schema";
 import type { View } from "../state";
 import { bytes, counted, exact } from "../words";
@@ -10,8 +12,8 @@ import { wholeNumber } from "./topics";
 
 function partition(p: { topic: string; partition: number }): TemplateResult {
   return p.topic.startsWith("__")
-    ? html`${p.topic} <small>${p.partition}</small>`
-    : link("topics", p.topic, p.partition);
+    ? html`${p.topic} <small>partition ${p.partition} (internal)</small>`
+    : link("topics", p.topic, `partition ${p.partition}`);
 }
 
 export function plannedMoves(moves: PlannedMove[]): TemplateResult {
@@ -26,37 +28,38 @@ export function plannedMoves(moves: PlannedMove[]): TemplateResult {
   ]);
 }
 
-/** Shows what an order would move, and offers to give it. */
-export function previewOrder(
+/** Shows what a change would move, and offers to start it. */
+export function previewMoves(
   title: string,
-  follows: string,
-  give: (execute: boolean) => Promise<Order>,
+  button: Button,
+  effect: string,
+  run: (execute: boolean) => Promise<Order>,
 ): Promise<void> {
   return preview(
     title,
-    "Give the order",
-    give,
-    (plan) => html`<p>${follows}</p>
+    button,
+    run,
+    (plan) => html`<p>${effect}</p>
     <p><b>${counted(plan.moves.length, "move")}, ${bytes(plan.bytes)} to copy.</b></p>
     ${plannedMoves(plan.moves)}`,
   );
 }
 
-function askOrder(
+function askMoves(
   title: string,
-  follows: string,
+  effect: string,
   body: unknown,
-  give: (fields: Fields, execute: boolean) => Promise<Order>,
+  run: (fields: Fields, execute: boolean) => Promise<Order>,
 ): void {
   const plan = (fields: Fields): Promise<void> =>
-    previewOrder(title, follows, (execute) => give(fields, execute));
-  show({ title, body, submit: ["Show what would move", plan] });
+    previewMoves(title, "Apply", effect, (execute) => run(fields, execute));
+  show({ title, body, submit: ["Preview", plan] });
 }
 
 function transfer({ topic, partition, leader, in_sync }: ClusterPartition): void {
-  askOrder(
-    `Another leader for ${topic} ${partition}`,
-    "Clients follow by themselves.",
+  askMoves(
+    `Change the leader of ${topic}, partition ${partition}`,
+    "Clients switch to the new leader automatically.",
     select(
       "Node",
       "to",
@@ -68,10 +71,10 @@ function transfer({ topic, partition, leader, in_sync }: ClusterPartition): void
 }
 
 function move({ topic, partition, replicas }: ClusterPartition): void {
-  askOrder(
-    `Move ${topic} ${partition}`,
-    "It is served meanwhile, and stays there until the next balance.",
-    field("Nodes, one for each replica", "to", "", replicas.join(", ")),
+  askMoves(
+    `Move ${topic}, partition ${partition}`,
+    "The partition stays available during the move. The next rebalance may move it again.",
+    field("Node IDs, one for each replica", "to", "", replicas.join(", ")),
     (fields, execute) => {
       const to = fields("to").trim().split(/[ ,]+/).map(wholeNumber);
       return call("movePartition", { topic, partition, body: { to, execute } });
@@ -80,10 +83,10 @@ function move({ topic, partition, replicas }: ClusterPartition): void {
 }
 
 function setFactor(t: Topic): void {
-  askOrder(
-    `Replicas of ${t.name}`,
-    "A partition is served while most of its replicas are up: 2 have no failover, 3 do.",
-    field("Replicas of each partition", "replicas", "", String(t.replicas)),
+  askMoves(
+    `Change the replication factor of ${t.name}`,
+    "A partition is available while a majority of its replicas are up, so failover requires at least 3.",
+    field("Replicas per partition", "replicas", "", String(t.replicas)),
     (fields, execute) =>
       call("setReplicas", {
         topic: t.name,
@@ -92,30 +95,34 @@ function setFactor(t: Topic): void {
   );
 }
 
-function standing(p: ClusterPartition): unknown {
+function nodes(ids: number[]): string {
+  return `${ids.length > 1 ? "nodes" : "node"} ${ids.join(", ")}`;
+}
+
+function status(p: ClusterPartition): unknown {
   const behind = p.replicas.filter((node) => !p.in_sync.includes(node));
-  if (!p.leader) return flagged("act", "no leader");
-  if (behind.length > 0) return flagged("watch", `not in sync: ${behind.join(", ")}`);
-  return html`<small>${p.moving_to ? `moves to ${p.moving_to.join(", ")}` : "in sync"}</small>`;
+  if (!p.leader) return flagged("act", "No leader");
+  if (behind.length > 0) return flagged("watch", `Out of sync on ${nodes(behind)}`);
+  return html`<small>${p.moving_to ? `Moving to ${nodes(p.moving_to)}` : "In sync"}</small>`;
 }
 
 export function replicaTable({ items }: ListClusterPartition): TemplateResult {
   const led = (say: (p: ClusterPartition) => unknown) => (p: ClusterPartition) =>
     p.leader ? say(p) : "–";
   const actions = (p: ClusterPartition): TemplateResult => html`
-    ${p.in_sync.length > 1 ? action("Change leader", () => transfer(p)) : nothing}
-    ${action("Move", () => move(p))}`;
-  return table(items, (p) => `${p.topic} ${p.partition}`, "There are none.", [
+    ${action("Change leader", () => transfer(p), p.in_sync.length > 1 && may("manage", "cluster"))}
+    ${action("Move", () => move(p), may("manage", "cluster"))}`;
+  return table(items, (p) => `${p.topic} ${p.partition}`, "No partitions.", [
     ["Partition", partition],
-    ["Leader", led((p) => p.leader)],
-    ["Replicas", (p) => p.replicas.join(", ")],
-    ["State", standing],
+    ["Leader", led((p) => nodes([p.leader]))],
+    ["Replicas", (p) => nodes(p.replicas)],
+    ["Status", status],
     [
-      "Slowest lacks",
+      "Max replica lag",
       led((p) => exact(Math.max(0, ...p.followers.map((f) => f.lag_records)))),
       "number",
     ],
-    ["Stored", led((p) => bytes(p.size_bytes)), "number"],
+    ["Size", led((p) => bytes(p.size_bytes)), "number"],
     ["(Change)", led(actions), "number"],
   ]);
 }
@@ -123,6 +130,6 @@ export function replicaTable({ items }: ListClusterPartition): TemplateResult {
 export async function replicasView(t: Topic): Promise<View> {
   const list = await call("listReplicas", { topic: [t.name], limit: 1000 });
   return () => html`
-    <div class="row">${action("Change the number of replicas", () => setFactor(t))}</div>
+    <div class="row">${action("Change replication factor", () => setFactor(t), may("manage", "cluster"))}</div>
     ${replicaTable(list)}`;
 }

@@ -1,8 +1,12 @@
-// What is still to come to a topic: messages that wait, and recurring schedules.
+// A topic's scheduled messages and cron schedules.
+
 import { html, nothing, type TemplateResult } from "lit-html";
+import { alerts, alertsOf } from "../alerts";
 import { call, ifAllowed } from "../api";
+import { code } from "../code";
 import { type Fields, field, preview, select, show } from "../dialog";
-import { action, code, figures, findings, findingsOf, section, table } from "../parts";
+import { action, figures, section, table } from "../parts";
+import { may } from "../permissions";
 import type { Cancel, NewMessage, Schedule, Topic } from "../schema";
 import { href, type Route, type View } from "../state";
 import { bytes, clock, counted, exact, reason } from "../words";
@@ -11,56 +15,62 @@ import { contentFields, contentOf, send } from "./send";
 
 function cancel(topic: string, which: Cancel): Promise<void> {
   const named = which.id
-    ? html`id ${brief(which.id)}`
+    ? html`ID ${brief(which.id)}`
     : html`key ${brief(which.key, which.key_base64)}`;
   return preview(
-    "Call scheduled messages off",
-    "Call them off",
+    "Cancel scheduled messages",
+    { destructive: "Cancel messages" },
     (execute) => call("cancelScheduled", { topic, body: { ...which, execute } }),
     ({ count }) =>
       count &&
-      html`<p>None with the ${named} would be delivered.</p>
-      <p>That is ${counted(count.matches, "message")}${count.complete ? "" : ` among the next ${exact(count.looked)}, and perhaps more`}.</p>`,
+      html`<p>This cancels all scheduled messages with the ${named}.</p>
+      <p>Found ${counted(count.matches, "matching message")}${count.complete ? "" : ` among the next ${exact(count.looked)}. There may be more`}.</p>`,
   );
 }
 
 function askCancel(topic: string): void {
   show({
-    title: "Call scheduled messages off",
-    body: [select("By", "by", ["key", "id"]), field("Which", "which")],
-    submit: ["Show what would go", (fields) => cancel(topic, { [fields("by")]: fields("which") })],
+    title: "Cancel scheduled messages",
+    body: [select("Match by", "by", ["key", "id"]), field("Key or ID", "which")],
+    submit: ["Preview", (fields) => cancel(topic, { [fields("by")]: fields("which") })],
   });
 }
 
 function messageTable(topic: string, messages: NewMessage[]): TemplateResult {
   const button = ({ id, key, key_base64 }: NewMessage): unknown =>
     id || key || key_base64
-      ? action("Call off", () => cancel(topic, id ? { id } : { key, key_base64 }))
-      : html`<small>no key or id</small>`;
-  return table(messages, (m) => messages.indexOf(m), "No message waits.", [
+      ? action(
+          "Cancel",
+          () => cancel(topic, id ? { id } : { key, key_base64 }),
+          may("produce", "topic", topic),
+          "danger",
+        )
+      : html`<small>No key or ID</small>`;
+  return table(messages, (m) => messages.indexOf(m), "No scheduled messages.", [
     ["Due", (m) => m.deliver_at && clock(m.deliver_at)],
     ["Key", (m) => brief(m.key, m.key_base64, 24)],
-    ["Id", (m) => m.id && brief(m.id, undefined, 24)],
+    ["ID", (m) => m.id && brief(m.id, undefined, 24)],
     ["Value", (m) => brief(m.value, m.value_base64), "clipped"],
     ["Priority", (m) => m.priority, "number"],
     ["Expires", (m) => m.expires_at && clock(m.expires_at)],
-    ["(Call off)", button, "number"],
+    ["(Cancel)", button, "number"],
   ]);
 }
 
 function addSchedule(topic: string, others: Schedule[]): void {
   const submit = (fields: Fields): Promise<Schedule> => {
     const [name, catch_up] = [fields("name"), fields("catch_up") as Schedule["catch_up"]];
-    if (others.some((s) => s.name === name)) throw new Error(`${name} exists: end it first.`);
+    if (others.some((s) => s.name === name))
+      throw new Error(`A schedule named ${name} already exists. Delete it or choose another name.`);
     const when = { name, catch_up, cron: fields("cron"), time_zone: fields("zone") };
     return call("setSchedule", { topic, body: { ...when, message: contentOf(fields) } });
   };
   show({
-    title: `A recurring message to ${topic}`,
+    title: `Add a cron schedule to ${topic}`,
     body: html`<div class="fields">
         ${field("Name", "name")} ${field("Cron expression", "cron", "0 9 * * MON-FRI")}
         ${field("Time zone", "zone", "UTC, Europe/Berlin")}
-        ${select("Of times missed, deliver", "catch_up", ["latest", "all", "none"])}
+        ${select("Missed runs to deliver", "catch_up", ["latest", "all", "none"])}
       </div>${contentFields()}`,
     submit: ["Add", submit],
   });
@@ -71,28 +81,29 @@ async function showMessage(topic: string, schedule: string): Promise<void> {
     (s) => JSON.stringify(s.message, null, 2),
     reason,
   );
-  show({ title: `What ${schedule} delivers`, body: html`<pre>${text}</pre>` });
+  show({ title: `Message sent by ${schedule}`, body: html`<pre>${text}</pre>` });
 }
 
-function endSchedule(topic: string, schedule: string): void {
+function deleteSchedule(topic: string, schedule: string): void {
   preview(
-    `End ${schedule}`,
-    "End it",
+    `Delete schedule ${schedule}`,
+    { destructive: "Delete schedule" },
     (execute) => call("deleteSchedule", { topic, schedule, execute }),
-    (found) => html`<p>It would deliver nothing from ${clock(found.schedule.next_due)} on.</p>`,
+    (found) =>
+      html`<p>This cancels the next run, at ${clock(found.schedule.next_due)}, and all later runs.</p>`,
   );
 }
 
 function scheduleTable(topic: string, schedules: Schedule[]): TemplateResult {
   const buttons = ({ name }: Schedule): TemplateResult => html`
-    ${action("Message", () => showMessage(topic, name))}
-    ${action("End", () => endSchedule(topic, name))}`;
-  return table(schedules, (s) => s.name, "No schedule recurs.", [
+    ${action("View message", () => showMessage(topic, name), may("consume", "topic", topic))}
+    ${action("Delete", () => deleteSchedule(topic, name), may("manage", "topic", topic), "danger")}`;
+  return table(schedules, (s) => s.name, "No cron schedules.", [
     ["Name", (s) => html`<b>${s.name}</b>`],
-    ["When", (s) => html`${code(s.cron)} <small>${s.time_zone ?? "UTC"}</small>`],
-    ["Next", (s) => clock(s.next_due)],
-    ["Of times missed", (s) => s.catch_up],
-    ["(End)", buttons, "number"],
+    ["Schedule", (s) => html`${code(s.cron)} <small>${s.time_zone ?? "UTC"}</small>`],
+    ["Next run", (s) => clock(s.next_due)],
+    ["Missed runs to deliver", (s) => s.catch_up],
+    ["(Actions)", buttons, "number"],
   ]);
 }
 
@@ -102,16 +113,25 @@ export async function scheduledView({ name: topic }: Topic, route: Route): Promi
     ifAllowed(call("listScheduled", { topic, limit: 50, after: route.query.get("after") ?? "" })),
   ]);
   const sent = (): void => location.assign(href(["topics", topic, "messages"]));
-  const actions = html`${action("Call off by key or id", () => askCancel(topic))}
-    ${action("Send a message", () => send(topic, sent))}`;
+  const mayProduce = may("produce", "topic", topic);
+  const actions = html`${action("Cancel by key or ID", () => askCancel(topic), mayProduce, "danger")}
+    ${action("Send message", () => send(topic, sent), mayProduce)}`;
   const later = page?.next && href(["topics", topic, "scheduled"], { after: page.next });
-  const add = action("Add a schedule", () => addSchedule(topic, all.items));
-  return () => html`${findings(findingsOf("topic", topic))}
+  const add = action(
+    "Add schedule",
+    () => addSchedule(topic, all.items),
+    mayProduce && may("manage", "topic", topic),
+  );
+  return () => html`${alerts(alertsOf("topic", topic))}
     ${figures([
-      [all.cancels_pending ? "waiting, at most" : "waiting", exact(all.waiting), bytes(all.bytes)],
-      all.next_due ? ["the next is due", clock(all.next_due)] : undefined,
+      [
+        all.cancels_pending ? "Scheduled (may include canceled)" : "Scheduled",
+        exact(all.waiting),
+        bytes(all.bytes),
+      ],
+      all.next_due ? ["Next delivery", clock(all.next_due)] : undefined,
     ])}
-    ${section("Recurring", add, scheduleTable(topic, all.items))}
-    ${section("Waiting", actions, page ? messageTable(topic, page.items) : "You may not read them.")}
-    ${later ? html`<p><a href=${later}>Later ones</a></p>` : nothing}`;
+    ${section("Cron schedules", add, scheduleTable(topic, all.items))}
+    ${section("Scheduled messages", actions, page ? messageTable(topic, page.items) : "You don't have permission to read these messages.")}
+    ${later ? html`<p><a href=${later}>Next page</a></p>` : nothing}`;
 }

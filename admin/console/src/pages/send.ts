@@ -1,4 +1,5 @@
-// The form of a message, for now or for later.
+// The form for sending a message now or later.
+
 import { html, type TemplateResult } from "lit-html";
 import { call } from "../api";
 import { type Fields, field, select, show } from "../dialog";
@@ -6,10 +7,10 @@ import type { NewMessage } from "../schema";
 import { href } from "../state";
 
 export function contentFields(): TemplateResult {
-  return html`${field("Key", "key", "none")}
+  return html`${field("Key", "key", "Optional")}
     <label class="field">Value <textarea name="value" rows="4"></textarea></label>
     <label class="field">Headers
-      <textarea name="headers" rows="2" placeholder="name=value, one a line"></textarea></label>`;
+      <textarea name="headers" rows="2" placeholder="name=value, one per line"></textarea></label>`;
 }
 
 export function contentOf(fields: Fields): NewMessage {
@@ -26,7 +27,9 @@ function moment(text: string): [seconds?: number, time?: string] {
   if (amount) return [Number(amount) * (units[unit] ?? 0)];
   if (text === "") return [];
   if (/T.*(Z|[+-]\d\d:\d\d)$/.test(text)) return [undefined, text];
-  throw new Error(`"${text}" is neither like 90s, 15m, 2h, 7d nor like 2027-01-31T12:00:00Z.`);
+  throw new Error(
+    `"${text}" is not valid. Enter a duration (90s, 15m, 2h, 7d) or a time with a time zone (2027-01-31T12:00:00Z).`,
+  );
 }
 
 export function send(topic: string, sent: () => unknown): void {
@@ -41,16 +44,16 @@ export function send(topic: string, sent: () => unknown): void {
       priority: Number(fields("priority")),
     };
     const [stored] = (await call("produce", { topic, body: { messages: [message] } })).items;
-    if (stored?.duplicate) throw new Error("A message with this id is stored already.");
+    if (stored?.duplicate) throw new Error("Not sent: a message with this ID is already stored.");
     if (stored?.scheduled) location.hash = href(["topics", topic, "scheduled"]);
     else sent();
   };
   show({
     title: `Send a message to ${topic}`,
     body: html`${contentFields()} <div class="fields">
-      ${field("Deliver after, or at", "deliver", "15m, 2027-01-31T12:00:00Z")}
-      ${field("Expire after, or at", "expire", "never")}
-      ${field("Id, against duplicates", "id", "none")}
+      ${field("Delay or delivery time", "deliver", "15m or 2027-01-31T12:00:00Z")}
+      ${field("TTL or expiration time", "expire", "Optional")}
+      ${field("Deduplication ID", "id", "Optional")}
       ${select("Priority", "priority", [0, 1, 2, 3])}</div>`,
     submit: ["Send", submit],
   });

@@ -1,14 +1,16 @@
-// The most frequent keys of a topic. Reading messages costs the broker, so it takes a click.
+// The most frequent keys of a topic. Sampling puts load on the broker, so it runs only on request.
+
 import { html, nothing, type TemplateResult } from "lit-html";
 import { call } from "../api";
 import { bar } from "../chart";
-import { action, section, table } from "../parts";
+import { action, loading, section, table } from "../parts";
+import { may } from "../permissions";
 import type { KeyShare, Keys } from "../schema";
-import { href, redraw, state, type View } from "../state";
+import { href, redraw, type View } from "../state";
 import { clock, counted, exact, percent, reason, seconds } from "../words";
 import { brief } from "./message";
 
-/** Characters that show nothing, or turn the text around, are spelled out. */
+/** Escapes invisible characters and those that change the text direction. */
 function visible(text: string): string {
   const spelled = (c: string): string => `\\u{${c.codePointAt(0)?.toString(16)}}`;
   return text.replaceAll("\\", "\\\\").replace(/^ | (?= |$)|(?! )[\p{C}\p{Z}]/gu, spelled);
@@ -21,13 +23,14 @@ function key(k: KeyShare): TemplateResult {
 function reach({ looked, of, oldest, newest, unread_partitions, ahead }: Keys): string {
   const span =
     oldest && newest
-      ? `: the ${seconds((Date.parse(newest) - Date.parse(oldest)) / 1000)} up to ${clock(newest)}`
+      ? `, covering the ${seconds((Date.parse(newest) - Date.parse(oldest)) / 1000)} up to ${clock(newest)}`
       : "";
   return [
-    `Looked at ${counted(looked, "message")}${of > looked ? ` of the newest ${exact(of)}` : ""}${span}.`,
-    of > looked && "Shares are estimates.",
-    unread_partitions && `Not read: ${counted(unread_partitions, "partition")} with the fewest.`,
-    ahead && "Some have times in the future: their partitions may count for too much.",
+    `Sampled ${counted(looked, "message")}${of > looked ? ` of the newest ${exact(of)}` : ""}${span}.`,
+    of > looked && "Percentages are estimates.",
+    unread_partitions &&
+      `Skipped ${counted(unread_partitions, "partition")} with the fewest messages.`,
+    ahead && "Some messages have future timestamps, so their partitions may be overrepresented.",
   ]
     .filter(Boolean)
     .join(" ");
@@ -39,15 +42,15 @@ function keyTable(keys: Keys): TemplateResult {
   return table(keys.items, (k) => keys.items.indexOf(k), "", [
     ["Key", key, "clipped"],
     ["Partition", (k) => html`<a href=${messages(k)}>${k.partition}</a>`, "number"],
-    ["Share", (k) => percent(k.share), "number"],
-    ["(Share as a line)", (k) => bar(k.share, "in")],
-    ["Of its partition", (k) => percent(k.partition_share), "number"],
+    ["Share of topic", (k) => percent(k.share), "number"],
+    ["(Share as a bar)", (k) => bar(k.share, "in")],
+    ["Share of partition", (k) => percent(k.partition_share), "number"],
     ["Messages", (k) => exact(k.messages), "number"],
   ]);
 }
 
 export function keysView(topic: string): View {
-  let found: Keys | string = "A sample of the newest messages shows which keys are most frequent.";
+  let found: Keys | string = "Sample the newest messages to find the most frequent keys.";
   let looking = false;
   const look = async (): Promise<void> => {
     if (looking) return;
@@ -58,12 +61,12 @@ export function keysView(topic: string): View {
     redraw();
   };
   return () => {
-    if (state.session?.view_only) return html``;
+    if (!may("consume", "topic", topic)) return html``;
     const said = typeof found === "string" ? found : reach(found);
     return section(
       "Keys",
-      action("Find hot keys", look),
-      html`<p class="quiet" role="status">${looking ? "Looking…" : said}</p>
+      action("Find hot keys", look, true),
+      html`<p class="quiet" role="status">${looking ? loading("Sampling…") : said}</p>
         ${typeof found === "string" || found.items.length === 0 ? nothing : keyTable(found)}`,
     );
   };

@@ -1,7 +1,9 @@
-import { html, type TemplateResult } from "lit-html";
+import { html, nothing, type TemplateResult } from "lit-html";
 import { call } from "../api";
+import { code, withCode } from "../code";
 import { field, preview, show } from "../dialog";
-import { action, code, table } from "../parts";
+import { action, section, table } from "../parts";
+import { may } from "../permissions";
 import type { Effect, QueueChange, Topic, TopicSetting } from "../schema";
 import type { View } from "../state";
 import { counted, descending, exact } from "../words";
@@ -9,14 +11,14 @@ import { wholeNumber } from "./topics";
 
 /** A setting's description, which has code between backticks. */
 export function described(doc: string): TemplateResult {
-  return html`<small>${doc.split("`").map((part, i) => (i % 2 ? code(part) : part))}</small>`;
+  return html`<small>${withCode(doc)}</small>`;
 }
 
 export function moveTable(effect: Effect): TemplateResult {
   return table(effect.moves ?? [], (m) => m.partition, "Nothing would change.", [
     ["Partition", (m) => m.partition],
-    ["Now at", (m) => (m.from < 0 ? "–" : exact(m.from)), "number"],
-    ["Then at", (m) => exact(m.to), "number"],
+    ["Current offset", (m) => (m.from < 0 ? "–" : exact(m.from)), "number"],
+    ["New offset", (m) => exact(m.to), "number"],
   ]);
 }
 
@@ -24,10 +26,10 @@ type Alter = (change: QueueChange) => Promise<unknown>;
 
 function change(alter: Alter, s: TopicSetting): void {
   show({
-    title: `Change ${s.key}`,
-    body: [field("Value", "value", "empty for the default", s.value), described(s.doc)],
+    title: `Edit ${s.key}`,
+    body: [field("Value", "value", "Leave empty for the default", s.value), described(s.doc)],
     submit: [
-      "Change",
+      "Save",
       (fields) => {
         const value = fields("value");
         const body = value ? { set: { [s.key]: value } } : { unset: [s.key] };
@@ -37,17 +39,21 @@ function change(alter: Alter, s: TopicSetting): void {
   });
 }
 
-/** Of a topic or a queue group. */
-export function settingTable(settings: TopicSetting[], alter: Alter): TemplateResult {
+/** The settings of a topic or a queue group. */
+export function settingTable(
+  settings: TopicSetting[],
+  alter: Alter,
+  editable: boolean,
+): TemplateResult {
   return table(
     descending(settings, (s) => Number(s.own)),
     (s) => s.key,
     "",
     [
       ["Setting", (s) => code(s.key)],
-      ["Value", (s) => (s.own ? html`<b>${s.value}</b> <small>its own</small>` : s.value)],
-      ["Meaning", (s) => described(s.doc), "prose"],
-      ["(Change)", (s) => action("Change", () => change(alter, s)), "number"],
+      ["Value", (s) => (s.own ? html`<b>${s.value}</b> <small>custom</small>` : s.value)],
+      ["Description", (s) => described(s.doc), "prose"],
+      ["(Edit)", (s) => action("Edit", () => change(alter, s), editable), "number"],
     ],
   );
 }
@@ -55,8 +61,9 @@ export function settingTable(settings: TopicSetting[], alter: Alter): TemplateRe
 function grow(t: Topic): void {
   show({
     title: `Add partitions to ${t.name}`,
-    body: html`${field("Partitions in all", "partitions", `more than ${t.partitions.length}`)}
-      <small>Keys go to other partitions from then on. This cannot be taken back.</small>`,
+    body: html`${field("New total number of partitions", "partitions", `More than ${t.partitions.length}`)}
+      <small>New messages may go to a different partition than earlier messages with the same key.
+        You can't remove partitions later.</small>`,
     submit: [
       "Add",
       (fields) =>
@@ -69,20 +76,20 @@ function grow(t: Topic): void {
 }
 
 function gone(effect: Effect): TemplateResult {
-  return html`<p>${counted(effect.records, "message")} would be gone for good.</p>`;
+  return html`<p>This permanently deletes ${counted(effect.records, "message")}.</p>`;
 }
 
 function trim(topic: string): void {
-  const title = `Delete old messages of ${topic}`;
+  const title = `Delete old messages from ${topic}`;
   show({
     title,
-    body: field("Keep from", "before", "-7d, 2026-01-31T12:00:00Z, or end"),
+    body: field("Delete messages before", "before", "-7d, 2026-01-31T12:00:00Z, or end"),
     submit: [
-      "Show what would go",
+      "Preview",
       (fields) =>
         preview(
           title,
-          "Delete them",
+          { destructive: "Delete messages" },
           (execute) => call("trimTopic", { topic, body: { before: fields("before"), execute } }),
           (effect) => [gone(effect), moveTable(effect)],
         ),
@@ -92,19 +99,24 @@ function trim(topic: string): void {
 
 function remove(topic: string): void {
   preview(
-    `Delete ${topic}`,
-    "Delete it",
+    `Delete topic ${topic}`,
+    { destructive: "Delete topic" },
     (execute) => call("deleteTopic", { topic, execute }),
-    gone,
+    (effect) => [
+      gone(effect),
+      html`<p>The topic's scheduled messages and cron schedules are also deleted.</p>`,
+    ],
     () => location.assign("#/topics"),
   );
 }
 
 export function settingsView(t: Topic): View {
-  const settings = settingTable(t.settings, (body) => call("alterTopic", { topic: t.name, body }));
-  return () => html`<div class="row">
-      ${action("Add partitions", () => grow(t))}
-      ${action("Delete old messages", () => trim(t.name))}
-      ${action("Delete the topic", () => remove(t.name))}
-    </div>${settings}`;
+  const allowed = may("manage", "topic", t.name);
+  const alter: Alter = (body) => call("alterTopic", { topic: t.name, body });
+  const deletion = html`<div class="row">
+    ${action("Delete old messages", () => trim(t.name), allowed, "danger")}
+    ${action("Delete topic", () => remove(t.name), allowed, "danger")}</div>`;
+  return () => html`<div class="row">${action("Add partitions", () => grow(t), allowed)}</div>
+    ${settingTable(t.settings, alter, allowed)}
+    ${allowed ? section("Delete data", "", deletion) : nothing}`;
 }

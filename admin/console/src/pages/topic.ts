@@ -1,14 +1,14 @@
 import { html, nothing, type TemplateResult } from "lit-html";
+import { alerts, alertsOf } from "../alerts";
 import { call, ifAllowed, past } from "../api";
 import { bar, pulseChart, spanChoice } from "../chart";
+import { code } from "../code";
 import {
-  code,
   columns,
+  type Figure,
   figures,
-  findings,
-  findingsOf,
   flagged,
-  headline,
+  heading,
   rowsMax,
   section,
   table,
@@ -25,22 +25,32 @@ import { scheduledView } from "./scheduled";
 import { keysView } from "./topic-keys";
 import { settingsView } from "./topic-settings";
 
-function sentence(t: Topic, activity?: TopicActivity): string {
-  const away = t.partitions.filter((p) => p.error).length;
-  if (away > 0) return `${t.name} has ${counted(away, "partition")} that cannot serve.`;
-  if (activity && activity.messages_in >= 1.05) {
-    return `${t.name} takes ${count(activity.messages_in)} messages a second.`;
-  }
-  if (t.records === 0 && activity?.scheduled) return `${t.name} is empty so far.`;
-  return t.records > 0 ? `${t.name} holds ${bytes(t.size_bytes)}.` : `${t.name} is empty.`;
+function status(t: Topic): unknown[] {
+  const setting = (key: string): string => t.settings.find((s) => s.key === key)?.value ?? "";
+  const unavailable = t.partitions.filter((p) => p.error).length;
+  const when =
+    { sync: "after fsync", batch: "before fsync" }[setting("durability")] ?? "from memory";
+  return [
+    unavailable && flagged("act", `${counted(unavailable, "partition")} unavailable`),
+    counted(t.records, "message"),
+    counted(t.partitions.length, "partition"),
+    t.replicas > 1 && `${t.replicas} replicas`,
+    `acknowledged ${when}`,
+    setting("cleanup.policy") === "compact" ? "compacted" : `retention ${setting("retention.ms")}`,
+  ];
 }
 
-function shape(t: Topic): string {
-  const setting = (key: string): string => t.settings.find((s) => s.key === key)?.value ?? "";
-  const when = { sync: "on disk", batch: "written" }[setting("durability")] ?? "in memory";
-  const kept =
-    setting("cleanup.policy") === "compact" ? "compacted" : `retention ${setting("retention.ms")}`;
-  return `${counted(t.partitions.length, "partition")} · acknowledged when ${when} · ${kept}`;
+/** Estimates the produce rate from end offsets, for users who cannot read the broker's metrics. */
+function rateMeter(): (t: Topic) => number | undefined {
+  let samples: { end: number; at: number }[] = [];
+  return (t) => {
+    if (t.partitions.some((p) => p.error)) return undefined;
+    const now = { end: sum(t.partitions, (p) => p.end), at: performance.now() };
+    samples = [...samples.slice(-5), now];
+    const [first = now] = samples;
+    if (now.at - first.at < 1000) return undefined;
+    return (Math.max(0, now.end - first.end) * 1000) / (now.at - first.at);
+  };
 }
 
 function cells(t: Topic): TemplateResult {
@@ -49,12 +59,12 @@ function cells(t: Topic): TemplateResult {
   const cell = (p: Partition): TemplateResult => html`
     <a href=${href(["topics", t.name, "messages"], { partition: String(p.partition) })}>
       <b>${p.partition} <small>${several && p.leader ? `on node ${p.leader}` : ""}</small></b>
-      ${p.error ? flagged("act", "away") : exact(p.end - p.start)}
-      ${p.damages ? flagged("act", "damaged") : bar((p.end - p.start) / most, "in")}</a>`;
+      ${p.error ? flagged("act", "unavailable") : exact(p.end - p.start)}
+      ${p.damages ? flagged("act", "corrupt") : bar((p.end - p.start) / most, "in")}</a>`;
   const note =
     t.partitions.length > rowsMax
-      ? `the first ${rowsMax}`
-      : "a long line beside short ones is a hot key";
+      ? `Showing the first ${rowsMax}`
+      : "Uneven partitions can indicate a hot key";
   return section(
     "Messages by partition",
     note,
@@ -68,17 +78,22 @@ function damages(t: Topic): unknown {
   );
   if (all.length === 0) return nothing;
   return section(
-    "Lost records",
+    "Corrupt data",
     "",
     table(all, (d) => `${d.in}@${d.base}`, "", [
       ["Partition", (d) => d.in],
       ["Offsets", (d) => `${d.base} to ${d.next - 1}`],
-      ["What is wrong", (d) => d.text, "prose"],
+      ["Problem", (d) => d.text, "prose"],
     ]),
   );
 }
 
-async function nowView(t: Topic, keys: View, activity?: TopicActivity): Promise<View> {
+async function overviewTab(
+  t: Topic,
+  keys: View,
+  activity?: TopicActivity,
+  rate?: number,
+): Promise<View> {
   const series = ["produced", "consumed"].map((way) => `topic_messages_${way}_total:${t.name}`);
   const [pulse, readers, writers] = await Promise.all([
     past(series, state.span),
@@ -89,35 +104,36 @@ async function nowView(t: Topic, keys: View, activity?: TopicActivity): Promise<
   const people =
     writers &&
     columns(
-      section("Groups that read it", "", readers),
+      section("Groups", "", readers),
       section(
-        "Clients that write to it",
+        "Producers",
         "",
-        table(writers.items, (c) => c.id, "None is connected.", [
+        table(writers.items, (c) => c.id, "No producers are connected.", [
           [
             "Client",
             (c) => html`<a href=${href(["clients"], { match: c.id })}>${c.name || c.id}</a>`,
           ],
           ["Address", (c) => code(c.address)],
-          ["Sends in all", (c) => `${bytes(c.bytes_in)}/s`, "number"],
+          ["Sent (all topics)", (c) => `${bytes(c.bytes_in)}/s`, "number"],
         ]),
       ),
     );
-  return () => html`${findings(findingsOf("topic", t.name))}
+  const estimate: Figure = ["Messages in", rate === undefined ? "–" : count(rate), "/s"];
+  return () => html`${alerts(alertsOf("topic", t.name))}
     ${figures([
-      ...(activity ? traffic(activity) : []),
-      ["stored", bytes(t.size_bytes), `${count(t.records)} offsets`],
-      activity?.scheduled ? ["scheduled", count(activity.scheduled)] : undefined,
-      ["damage", damaged ? counted(damaged, "range") : "none", "known"],
+      ...(activity ? traffic(activity) : [estimate]),
+      [t.replicas > 1 ? "Size (one replica)" : "Size", bytes(t.size_bytes)],
+      activity?.scheduled ? ["Scheduled", count(activity.scheduled)] : undefined,
+      damaged > 0 && ["Corrupt", counted(damaged, "range")],
     ])}
-    ${activity && section("Pulse", spanChoice(3600), pulseChart(pulse))}
+    ${activity && section("Throughput", spanChoice(3600), pulseChart(pulse))}
     ${cells(t)} ${keys()} ${damages(t)} ${people}`;
 }
 
 function choice(route: Route): TemplateResult {
   const replicas = (state.overview?.brokers.length ?? 0) > 1 && { Replicas: "replicas" };
   const places = {
-    Now: "",
+    Overview: "",
     Messages: "messages",
     Scheduled: "scheduled",
     ...replicas,
@@ -142,12 +158,14 @@ const views = new Map<string, (t: Topic, route: Route) => View | Promise<View>>(
 export function topicPage(route: Route): Page {
   let messages: View | undefined;
   const keys = keysView(route.name);
+  const meter = rateMeter();
   return async () => {
     const t = await call("getTopic", { topic: route.name });
     const activity = state.overview?.topics.find((one) => one.name === t.name);
     if (route.tab === "messages") messages ??= messagesView(t, route);
     const view =
-      messages ?? (await (views.get(route.tab)?.(t, route) ?? nowView(t, keys, activity)));
-    return () => html`${headline(sentence(t, activity), shape(t))} ${choice(route)} ${view()}`;
+      messages ??
+      (await (views.get(route.tab)?.(t, route) ?? overviewTab(t, keys, activity, meter(t))));
+    return () => html`${heading(t.name, status(t))} ${choice(route)} ${view()}`;
   };
 }

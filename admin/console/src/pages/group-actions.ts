@@ -1,0 +1,86 @@
+// The buttons on a group's page, and their dialogs.
+
+import { html } from "lit-html";
+import { call } from "../api";
+import { type Fields, field, preview, select, show } from "../dialog";
+import { action } from "../parts";
+import { may } from "../permissions";
+import type { Group } from "../schema";
+import { counted } from "../words";
+import { moveTable } from "./topic-settings";
+
+function resetOffsets(g: Group): void {
+  const title = `Reset offsets of ${g.name}`;
+  const topics = [...new Set(g.partitions.map((p) => p.topic))];
+  const force = g.members.length > 0;
+  const dryRun = (fields: Fields): Promise<void> => {
+    const body = { topic: fields("topic"), to: fields("to"), force };
+    const warning =
+      "Connected consumers will be removed from the group. If they rejoin, they resume at the new offsets.";
+    return preview(
+      title,
+      { destructive: "Reset offsets" },
+      (execute) => call("seekGroup", { group: g.name, body: { ...body, execute } }),
+      (effect) => html`${moveTable(effect)} <p>${force ? warning : ""}</p>`,
+    );
+  };
+  show({
+    title,
+    body: html`${select("Topic", "topic", topics)}
+      ${field("Reset to", "to", "start, end, an offset, -1h or 2026-01-31T12:00:00Z")}`,
+    submit: ["Preview", dryRun],
+  });
+}
+
+function remove(g: Group): void {
+  const rerun =
+    "If workers use this name again, every job that the topic still retains will run again, including finished jobs.";
+  preview(
+    `Delete group ${g.name}`,
+    { destructive: "Delete group" },
+    (execute) => call("deleteGroup", { group: g.name, execute }),
+    (effect) => html`<p>This permanently deletes the group's offsets. Its lag is
+      ${counted(effect.records, "message")}. No messages are deleted.</p>
+      <p>${g.queue ? rerun : ""}</p>`,
+    () => location.assign("#/groups"),
+  );
+}
+
+function discard(group: string): void {
+  preview(
+    `Discard failed jobs of ${group}`,
+    { destructive: "Discard jobs" },
+    (execute) => call("discardDead", { group, body: { execute } }),
+    (effect) => html`<p>This removes ${counted(effect.records, "failed job")} from the group.</p>`,
+  );
+}
+
+function pause(group: string): void {
+  show({
+    title: `Pause ${group}`,
+    body: html`<p>Workers will receive no jobs until you resume the group. They can still finish the
+      jobs that they already have.</p>`,
+    submit: ["Pause", () => call("pauseQueue", { group })],
+  });
+}
+
+function resume(group: string): void {
+  show({
+    title: `Resume ${group}`,
+    body: html`<p>Workers will receive jobs again, including those that arrived during the pause.</p>`,
+    submit: ["Resume", () => call("resumeQueue", { group })],
+  });
+}
+
+export function groupActions(g: Group, paused: boolean): unknown[] {
+  const allowed = may("manage", "group", g.name);
+  const queue = allowed && g.queue !== undefined;
+  return [
+    paused
+      ? action("Resume", () => resume(g.name), queue, "primary")
+      : action("Pause", () => pause(g.name), queue),
+    action("Reset offsets", () => resetOffsets(g), allowed),
+    action("Discard failed jobs", () => discard(g.name), queue && Boolean(g.queue?.dead), "danger"),
+    action("Delete group", () => remove(g), allowed, "danger"),
+  ];
+}
