@@ -24,6 +24,10 @@ const (
 	// circuit breaker.
 	LevelWindows
 
+	// LevelSafeguards brings the state that protects against lost history and lost jobs, and more
+	// topic settings.
+	LevelSafeguards
+
 	levelNext
 )
 
@@ -32,10 +36,11 @@ const LevelNewest = levelNext - 1
 
 // levels says, by number, what each brings and since which release.
 var levels = [...]struct{ brings, since string }{
-	LevelFirst:   {"standalone broker, consumer groups and queue groups", "0.1"},
-	LevelCluster: {"clusters, authentication, Kafka groups", "0.2"},
-	LevelQueues:  {"schedules, TTL, deduplication, ordering by key", "0.2"},
-	LevelWindows: {"compacted queue windows, stored circuit breakers", "0.2"},
+	LevelFirst:      {"standalone broker, consumer groups and queue groups", "0.1"},
+	LevelCluster:    {"clusters, authentication, Kafka groups", "0.2"},
+	LevelQueues:     {"schedules, TTL, deduplication, ordering by key", "0.2"},
+	LevelWindows:    {"compacted queue windows, stored circuit breakers", "0.2"},
+	LevelSafeguards: {"safeguards against lost history and lost jobs, more topic settings", "0.3"},
 }
 
 // A level without a description is none.

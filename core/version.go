@@ -7,10 +7,10 @@ import (
 
 // Release is the version that the repository works towards; docs/compatibility.md says what its
 // parts mean. A tag vX.Y.Z names the same, and then the next one stands here.
-const Release = "0.2.0"
+const Release = "0.3.0"
 
 // Version names the build: the tag that it was made from, or the release that it will become with
-// the revision behind it, such as 0.2.0-dev+6642005f4602. `make build` sets it where there is a
+// the revision behind it, such as 0.3.0-dev+0123456789ab. `make build` sets it where there is a
 // tag; otherwise Go knows the module or the checkout that a program comes from.
 var Version string
 
