@@ -43,10 +43,10 @@ func TestAClusterIsAddedUpChangedAndLosesANode(t *testing.T) {
 	u.await(`POST /groups/g/lease {"topic":"t","wait_seconds":5}`, `200 .*"job"`)
 
 	c.Nodes[2].Destroy()
-	u.await("GET /groups/g", `200 .*"topic":"t".*"queue":.*"missing":"[^"]*node 3 does not answer`)
+	u.await("GET /groups/g", `200 .*"topic":"t".*"queue":.*"missing":"[^"]*node 3 is not responding`)
 	u.await("DELETE /topics/lone?execute=true", "(200|404)")
 	u.await("GET /cluster/partitions?unhealthy=true", `200 (.*"in_sync":\[1,2\]){6}`)
 	u.await("POST /brokers/3/replace {}", "200")
-	u.await("GET /health", `503 .*"Node 3 does not answer"`)
+	u.await("GET /health", `503 .*"Node 3 is down"`)
 	u.await("GET /brokers/2/restart", `200 {"ok":false`)
 }

@@ -139,7 +139,7 @@ func TestDeadLettersAreReplayedByReasonAndOnce(t *testing.T) {
 	u.expect("DELETE /groups/"+id+"?execute=true", "200")
 	u.expect(`POST /groups/`+id+`/seek {"topic":"dead","to":"end","execute":true}`, "404")
 
-	u.expect(`POST /dead-letters/t/purge {"execute":true}`, `404 .*is no dead-letter topic`)
+	u.expect(`POST /dead-letters/t/purge {"execute":true}`, `404 .*is not a dead-letter topic`)
 	u.expect(`POST /dead-letters/dead/purge {}`, `200 {"records":3,"executed":false}`)
 	u.expect(`POST /dead-letters/dead/purge {"execute":true}`, `200 {"records":3,`)
 	u.expect("GET /dead-letters/dead", `200 {"items":\[\]`)

@@ -26,7 +26,7 @@ func TestTheLifeOfATopic(t *testing.T) {
 	u.produce("a", "1", "2", "3")
 
 	u.expect(`POST /topics/a/trim {"before":"end"}`, `200 {"records":3,.*"executed":false`)
-	u.expect(`POST /topics/a/trim {"before":"1700000000","execute":true}`, `422 .*ends at 3`)
+	u.expect(`POST /topics/a/trim {"before":"1700000000","execute":true}`, `422 .*ends at offset 3`)
 	u.expect(`POST /topics/a/trim {"before":"-1h","execute":true}`, `200 {"records":0,`)
 	u.expect(`POST /topics/a/trim {"before":"2","execute":true}`, `200 {"records":2,`)
 	u.expect(`PATCH /topics/a {"partitions":2,"set":{"retention.ms":"2h"}}`, `200 .*"partitions":2`)

@@ -12,7 +12,7 @@ section() {
 	"$@" --help | sed -e '/^Global Flags:/,$d' -e 's/\\/\\e/g' -e 's/-/\\-/g' -e "s/'/\\\\(aq/g" \
 		-e 's/^\./\\\&./'
 	echo .fi
-	"$@" --help | sed -n '/Commands:$/,/^$/s/^  \([a-z-]*\) .*/\1/p' | grep -vx 'help\|completion' |
+	"$@" --help | sed -n '/^Usage:/,/^Flags:/s/^  \([a-z-][a-z-]*\)  *[A-Z].*/\1/p' | grep -vx 'help\|completion' |
 		while read -r below; do section "$@" "$below"; done
 }
 

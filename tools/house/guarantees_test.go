@@ -11,7 +11,7 @@ import (
 
 // heldBy names a test in the last column of a table of guarantees, and the script
 // of a test that runs scripts.
-var heldBy = regexp.MustCompile("`((?:Test|Fuzz|Example)[A-Za-z0-9_]+)` in `([a-z0-9/]+)`(?: \\(`([a-z0-9_]+\\.txtar)`\\))?")
+var heldBy = regexp.MustCompile("`((?:Test|Fuzz|Example)[A-Za-z0-9_]+)` in `([a-z0-9/]+)`(?: \\(`([a-z0-9_/]+\\.txtar)`\\))?")
 
 func TestGuaranteesAreTested(t *testing.T) {
 	const file = "docs/operations/guarantees.md"

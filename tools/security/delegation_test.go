@@ -53,7 +53,7 @@ func TestCertificateLogsInAtTheAPI(t *testing.T) {
 	app, stranger := s.apiAs(config), s.apiAs(s.tls())
 	s.says(app("GET", "/session", ""), `"user":"cert:app","certificate":true`)
 	s.says(app("POST", "/topics/t/messages", `{"messages":[{}]}`), "200 OK")
-	s.says(app("GET", "/topics/t/messages", ""), "cert:app lacks the right consume")
+	s.says(app("GET", "/topics/t/messages", ""), "cert:app does not have the consume permission")
 	s.says(stranger("GET", "/topics", ""), "401 Unauthorized")
 	s.says(stranger("POST", "/session", `{"user":"cert:app"}`), "401 Unauthorized")
 	s.says(stranger("POST", "/session", `{"user":"cert:app","Chain":"a"}`), "422 Unprocessable")

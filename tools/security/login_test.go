@@ -104,7 +104,7 @@ func TestLoginsEnd(t *testing.T) {
 		proto.AccessChange{Op: proto.AccessOpDelete, Principal: "user:deleted"}))
 	s.awaitEnd(deleted, "was deleted")
 	check(s.ops.Admin().RotateSecret(s.ctx, "rotated", pulsemq.NewSecret(), time.Second))
-	s.awaitEnd(rotated, "the secret was replaced")
+	s.awaitEnd(rotated, "the password was changed")
 	s.awaitEnd(expiring, "the token has expired")
 	if code := renew("other"); code != proto.CodeUnauthenticated {
 		t.Error("a connection becomes another principal:", code)
@@ -260,6 +260,6 @@ func TestAdminFileDoesNotUndoADisable(t *testing.T) {
 	check(s.Kill())
 	s.Process = must(s.launch())
 	_, err := s.connect(pulsemq.ClientUser("ops", secret))
-	s.says(err, "the login has failed")
+	s.says(err, "wrong user name or password")
 	s.says(s.Said(), "there is no administrator")
 }

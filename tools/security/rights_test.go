@@ -258,7 +258,7 @@ func TestRevocationStopsReading(t *testing.T) {
 			}
 			began := time.Now()
 			s.change(proto.AccessOpRevoke, "user:"+user, grant)
-			s.awaitEnd(l, "a right to read was taken away")
+			s.awaitEnd(l, "a read permission was revoked")
 			t.Logf("%s ends %v after the revoke was sent", name, time.Since(began))
 		}
 	}

@@ -38,7 +38,7 @@ func (s *site) figure(path, name string) float64 {
 func TestBadHandshakesReachNoSession(t *testing.T) {
 	s := prepare(t).start("security.admin-port=protected")
 	_, err := pulsemq.Connect(s.ctx, s.Address)
-	s.says(err, "this port speaks TLS: use mqs://")
+	s.says(err, "this port requires TLS: use mqs://")
 	other := prepare(t)
 	for want, option := range map[string]pulsemq.ClientOption{
 		"protocol version": pulsemq.ClientTLS(&tls.Config{MinVersion: tls.VersionTLS10,
@@ -64,7 +64,7 @@ func TestNoFallbackToPlain(t *testing.T) {
 	s.arguments = process.Small
 	s.Process = must(s.launch("kafka.port=off"))
 	_, err := s.connect()
-	s.says(err, "this port does not speak TLS: use mq://")
+	s.says(err, "this port does not use TLS; connect with mq://")
 }
 
 func TestMutualTLSWithoutLogins(t *testing.T) {
@@ -121,7 +121,7 @@ func TestCertificatesChangeWhileItRuns(t *testing.T) {
 	s.issue("127.0.0.1", year, x509.ExtKeyUsageServerAuth)
 	writeCRL(s.path("crl"), s.authority, config.Certificates...)
 	s.reload()
-	s.awaitEnd(revoked, "trusted no more")
+	s.awaitEnd(revoked, "no longer trusted")
 	if serial() == first {
 		t.Error("the old certificate is still served")
 	}
@@ -203,7 +203,7 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 			"cluster.ca-file=" + by.Cert}
 	}
 	_, err := s.launch(settings(s.authority, 1)...)
-	s.says(err, "share an authority")
+	s.says(err, "contain the same CA")
 	_, err = s.launch(settings(nodes, 2)...)
 	s.says(err, "needs the common name node-1")
 
@@ -254,7 +254,7 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	s.await("the link ends", func() bool {
 		_, since, _ := strings.Cut(s.Said(), "were read anew")
 		return strings.Contains(since, `has ended","node":1`) ||
-			strings.Contains(s.Said(), "node 1 is trusted no more")
+			strings.Contains(s.Said(), "node 1 is no longer trusted")
 	})
 	revoked := must(tls.Dial("tcp", away.Peers, config))
 	defer revoked.Close()
