@@ -92,6 +92,10 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 sdks: ## Lint and test the SDKs other than Go: make sdks ONLY=python
 	@"$(ROOT)/clients/check" $(ONLY)
 
+.PHONY: tutorial-check
+tutorial-check: ## Follow the first-worker tutorial in every language
+	@cd "$(ROOT)" && $(AS_BUILT) TUTORIAL_LANGUAGES=python,java,node go test -count=1 ./examples
+
 .PHONY: sdk-installs
 sdk-installs: ## Install each SDK into an empty project and run its README's examples
 	@"$(ROOT)/clients/check-installs" $(ONLY)

@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 // programs are the Go programs in the guides. Each setup prepares the topics as its page does.
@@ -17,7 +19,7 @@ var programs = []struct{ file, page, setup string }{
 }
 
 func TestProgramsPrintWhatTheirPagesShow(t *testing.T) {
-	bin := build(t)
+	bin := processtest.Programs(t)
 	for _, p := range programs {
 		t.Run(filepath.Dir(p.file), func(t *testing.T) {
 			term := newTerminal(t, bin)

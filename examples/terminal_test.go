@@ -21,19 +21,6 @@ type terminal struct {
 	broker *process.Process
 }
 
-// build builds the broker and pulsectl and returns their directory.
-func build(t *testing.T) string {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("this test builds and starts a broker")
-	}
-	bin := t.TempDir()
-	if err := process.Build(bin, "pulsemq", "pulsectl"); err != nil {
-		t.Fatal(err)
-	}
-	return bin
-}
-
 func newTerminal(t *testing.T, bin string) *terminal {
 	t.Helper()
 	repository, err := filepath.Abs("..")

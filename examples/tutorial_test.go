@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
 const tutorial = "../docs/start/first-worker.md"
@@ -40,7 +42,7 @@ func TestTutorial(t *testing.T) {
 			t.Fatalf("TUTORIAL_LANGUAGES names %q; use go, python, java, node or curl", id)
 		}
 	}
-	bin := build(t)
+	bin := processtest.Programs(t)
 	for _, l := range languages {
 		t.Run(l.id(), func(t *testing.T) {
 			if l.optional && !slices.Contains(requested, l.id()) {

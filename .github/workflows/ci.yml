@@ -26,6 +26,7 @@ jobs:
           - lint
           - kafka-check
           - sdks
+          - tutorial-check
           - console-check
           - deploy-check
           - upgrade-check

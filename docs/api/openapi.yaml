@@ -29,7 +29,7 @@ components:
           format: int64
           type: integer
         sampled:
-          description: More arrived than a tail takes, and it has jumped to the end.
+          description: True if messages arrived too fast to show them all, so the tail skipped to the end.
           type: boolean
       required:
         - items
@@ -539,14 +539,14 @@ components:
       additionalProperties: false
       properties:
         maybe_replayed:
-          description: "Of those waiting, the ones that a replay with filters has gone through: it has sent those that it chose."
+          description: The number of waiting messages that a filtered replay has passed. It sent those that matched its filters.
           format: int64
           type: integer
         records:
           format: int64
           type: integer
         replayed:
-          description: Records that one has sent. With waiting they are all.
+          description: The number of messages that an unfiltered replay has sent. The sum of waiting and replayed is the total.
           format: int64
           type: integer
         sources:
@@ -556,7 +556,7 @@ components:
         topic:
           type: string
         waiting:
-          description: Records that no replay without filters has sent. Absent when its group may not or cannot be asked.
+          description: The number of messages that no unfiltered replay has sent. Absent if the replay groups cannot be read.
           format: int64
           type: integer
       required:
@@ -688,18 +688,18 @@ components:
             $ref: "#/components/schemas/Message"
           type: array
         left:
-          description: Offsets that are still to look through.
+          description: The number of offsets left to scan.
           format: int64
           type: integer
         looked:
-          description: Records that this answer has looked through.
+          description: The number of messages scanned for this response.
           format: int64
           type: integer
         next:
-          description: Give it as after to go on; absent at the end.
+          description: Pass this cursor as the after parameter to continue. Absent on the last page.
           type: string
         reached:
-          description: The time of the last of them.
+          description: The timestamp of the last message scanned.
           format: date-time
           type: string
       required:
@@ -849,7 +849,7 @@ components:
         key:
           type: string
         value:
-          description: When it is UTF-8. Without this and value_base64 it is null.
+          description: The value, if it is valid UTF-8. If both value and value_base64 are absent, the value is null.
           type: string
         value_base64:
           contentEncoding: base64
@@ -889,14 +889,14 @@ components:
           format: int64
           type: integer
         cut:
-          description: Only the first 64 KiB are shown; all of it is stored.
+          description: True if the message was truncated to 64 KiB for display. The stored message is complete.
           type: boolean
         headers:
           items:
             $ref: "#/components/schemas/Header"
           type: array
         key:
-          description: When it is UTF-8. Without this and key_base64 it is null.
+          description: The key, if it is valid UTF-8. If both key and key_base64 are absent, the key is null.
           type: string
         key_base64:
           contentEncoding: base64
@@ -918,13 +918,13 @@ components:
           format: date-time
           type: string
         value:
-          description: When it is UTF-8. Without this and value_base64 it is null.
+          description: The value, if it is valid UTF-8. If both value and value_base64 are absent, the value is null.
           type: string
         value_base64:
           contentEncoding: base64
           type: string
         value_bytes:
-          description: Size of the whole value.
+          description: The full size of the value in bytes.
           format: int64
           type: integer
       required:
@@ -940,16 +940,16 @@ components:
       additionalProperties: false
       properties:
         cut:
-          description: Only its first KiB is shown.
+          description: True if the key was truncated to 1 KiB for display.
           type: boolean
         key:
-          description: When it is UTF-8. Without this and key_base64 it is null.
+          description: The key, if it is valid UTF-8. If both key and key_base64 are absent, the key is null.
           type: string
         key_base64:
           contentEncoding: base64
           type: string
         messages:
-          description: That were read and have it.
+          description: The number of sampled messages with this key.
           format: int64
           type: integer
         partition:
@@ -957,11 +957,11 @@ components:
           minimum: 0
           type: integer
         partition_share:
-          description: Of those of its own partition.
+          description: The key's share of the messages in its partition, from 0 to 1.
           format: double
           type: number
         share:
-          description: Of the messages of all chosen partitions, 0 to 1.
+          description: The key's share of the messages in all selected partitions, from 0 to 1.
           format: double
           type: number
       required:
@@ -974,32 +974,32 @@ components:
       additionalProperties: false
       properties:
         ahead:
-          description: "Messages have times in the future: their partitions may count for too much."
+          description: True if some timestamps are in the future, so their partitions may be overrepresented.
           type: boolean
         items:
-          description: The largest share first.
+          description: The keys, largest share first.
           items:
             $ref: "#/components/schemas/KeyShare"
           type: array
         looked:
-          description: Messages that were read.
+          description: The number of messages sampled.
           format: int64
           type: integer
         newest:
           format: date-time
           type: string
         of:
-          description: The newest messages that shares are of. Above looked, shares are estimates.
+          description: The number of recent messages that the shares refer to. If it exceeds looked, the shares are estimates.
           format: int64
           type: integer
         oldest:
-          description: The earliest time of those that were read.
+          description: The earliest timestamp in the sample.
           format: date-time
           type: string
         topic:
           type: string
         unread_partitions:
-          description: The quietest, for which no time or bytes were left. Their keys are missing.
+          description: The number of low-traffic partitions skipped because the sample reached its time or size limit.
           format: int64
           type: integer
       required:
@@ -1268,14 +1268,14 @@ components:
       additionalProperties: false
       properties:
         cut:
-          description: Only the first 64 KiB are shown; all of it is stored.
+          description: True if the message was truncated to 64 KiB for display. The stored message is complete.
           type: boolean
         headers:
           items:
             $ref: "#/components/schemas/Header"
           type: array
         key:
-          description: When it is UTF-8. Without this and key_base64 it is null.
+          description: The key, if it is valid UTF-8. If both key and key_base64 are absent, the key is null.
           type: string
         key_base64:
           contentEncoding: base64
@@ -1291,13 +1291,13 @@ components:
           format: date-time
           type: string
         value:
-          description: When it is UTF-8. Without this and value_base64 it is null.
+          description: The value, if it is valid UTF-8. If both value and value_base64 are absent, the value is null.
           type: string
         value_base64:
           contentEncoding: base64
           type: string
         value_bytes:
-          description: Size of the whole value.
+          description: The full size of the value in bytes.
           format: int64
           type: integer
       required:
@@ -1310,7 +1310,7 @@ components:
       additionalProperties: false
       properties:
         from:
-          description: -1 where a group has committed nothing.
+          description: The previous offset, or -1 if the group had not committed one.
           format: int64
           type: integer
         partition:
@@ -1378,7 +1378,7 @@ components:
           description: A deduplication ID. Repeats within the topic's dedup.window.ms are dropped.
           type: string
         key:
-          description: When it is UTF-8. Without this and key_base64 it is null.
+          description: The key, if it is valid UTF-8. If both key and key_base64 are absent, the key is null.
           type: string
         key_base64:
           contentEncoding: base64
@@ -1401,7 +1401,7 @@ components:
           minimum: 0.001
           type: number
         value:
-          description: When it is UTF-8. Without this and value_base64 it is null.
+          description: The value, if it is valid UTF-8. If both value and value_base64 are absent, the value is null.
           type: string
         value_base64:
           contentEncoding: base64
@@ -1602,12 +1602,12 @@ components:
           format: double
           type: number
         findings:
-          description: The urgent ones first.
+          description: The active alerts, critical ones first.
           items:
             $ref: "#/components/schemas/Finding"
           type: array
         groups:
-          description: The first 1,000 by name; the rest is (others).
+          description: The first 1,000 by name. The rest are combined under the name (others).
           items:
             $ref: "#/components/schemas/GroupActivity"
           type: array
@@ -1623,7 +1623,7 @@ components:
           format: date-time
           type: string
         topics:
-          description: The first 1,000 by name; the rest is (others).
+          description: The first 1,000 by name. The rest are combined under the name (others).
           items:
             $ref: "#/components/schemas/TopicActivity"
           type: array
@@ -1888,14 +1888,14 @@ components:
         reason:
           type: string
         replayed:
-          description: Of the letters, those sent by a replay without filters, or with exactly this topic, group, reason and text. Absent when groups may not or cannot be asked.
+          description: How many of these messages were replayed, either without filters or with filters for exactly this topic, group, reason and text. Absent if the replay groups cannot be read.
           format: int64
           type: integer
         text:
-          description: What the member said.
+          description: The error text that the worker reported.
           type: string
         topic:
-          description: Where they died.
+          description: The topic in which the messages failed.
           type: string
       required:
         - topic
@@ -1910,20 +1910,20 @@ components:
       additionalProperties: false
       properties:
         items:
-          description: The 50 most frequent.
+          description: The 50 most frequent reasons.
           items:
             $ref: "#/components/schemas/Reason"
           type: array
         looked:
-          description: That were read for this answer, from among the newest 20,000.
+          description: The number of messages sampled, from the newest 20,000.
           format: int64
           type: integer
         reasons:
-          description: How many different ones were found.
+          description: The number of distinct reasons found.
           format: int64
           type: integer
         records:
-          description: That the topic holds.
+          description: The number of messages in the topic.
           format: int64
           type: integer
       required:
