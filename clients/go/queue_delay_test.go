@@ -110,7 +110,7 @@ func TestQueueHandlerDelayOutside(t *testing.T) {
 		t.Errorf("RetryAfter became %+v", s)
 	}
 	if s := next(t, nacks); s.BaseOffset != 1 || s.DelayMs != 0 ||
-		!strings.Contains(s.Reason, "is allowed") {
+		!strings.Contains(s.Reason, "it must be between") {
 		t.Errorf("a Nack that cannot be sent became %+v", s)
 	}
 	until(t, "the others are done", func() bool { return c.Settled(proto.SettlementAck) == 2 })

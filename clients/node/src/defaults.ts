@@ -24,10 +24,14 @@ export function withDefaults<Options extends object, Key extends keyof Options>(
       value !== false &&
       !(Number.isInteger(value) && value >= least && value < 2 ** 31)
     ) {
-      throw new RangeError(`${name} is ${String(value)}; it must be an integer from ${least} to 2^31-1`);
+      throw new RangeError(
+        `${name} is ${String(value)}; it must be an integer from ${least} to 2^31-1`,
+      );
     }
     if (choices[name]?.includes(value) === false && !(value instanceof Date)) {
-      throw new RangeError(`${name} is ${String(value)}; it must be one of ${choices[name].join(', ')}`);
+      throw new RangeError(
+        `${name} is ${String(value)}; it must be one of ${choices[name].join(', ')}`,
+      );
     }
   }
   return { ...defaults, ...(Object.fromEntries(given) as Options) };
@@ -36,7 +40,9 @@ export function withDefaults<Options extends object, Key extends keyof Options>(
 /** Takes an offset as a bigint, or as a number where that is exact. */
 export function toOffset(offset: bigint | number): bigint {
   if (offset < 0 || offset >= 2 ** (typeof offset === 'number' ? 53 : 63)) {
-    throw new RangeError(`offset is ${String(offset)}; it must be a non-negative integer, and a bigint from 2^53 up`);
+    throw new RangeError(
+      `offset is ${String(offset)}; it must be a non-negative integer, and a bigint from 2^53 up`,
+    );
   }
   return BigInt(offset);
 }

@@ -5,20 +5,20 @@ import { test } from 'node:test';
 import { connect } from 'pulsemq';
 
 import { PulseError } from '../src/errors.js';
+import type { Cluster } from '../src/net/cluster.js';
 import type { Connection } from '../src/net/connection.js';
 import { logIn } from '../src/net/login.js';
 import { startBroker } from './broker.js';
 
 void test('a killed node is reported as down', async () => {
   const { address, stop } = await startBroker();
-  const client = await connect(address, { requestTimeout: 2000 });
-  await client.admin.createTopic('orders', { partitions: 1 });
-  const producer = client.producer({ deliveryTimeout: 2000 });
-  await producer.send('orders', 'first');
+  const client = await connect(address);
+  const { cluster } = client as unknown as { cluster: Cluster };
+  await client.admin.topics();
   await stop();
-  await assert.rejects(producer.send('orders', 'second'), (e: Error) => {
-    assert.ok(e.message.includes(`node 1 is down (connection refused at ${address})`), e.message);
-    return true;
+  await assert.rejects(cluster.node('consume', 1), {
+    code: 'UNREACHABLE',
+    message: `UNREACHABLE: node 1 is down (connection refused at ${address})`,
   });
   await client.close();
 });

@@ -157,7 +157,9 @@ export abstract class Reading {
   private find(topic: string, partition: number): Partition {
     const found = this.partitions.get(keyOf({ topic, partition }));
     if (found) return found;
-    throw new RangeError(`topic "${topic}" partition ${partition} is not assigned to this consumer`);
+    throw new RangeError(
+      `topic "${topic}" partition ${partition} is not assigned to this consumer`,
+    );
   }
 
   /**

@@ -21,12 +21,15 @@ export function parseAddress(text: string): Address | undefined {
 /** Reads mq://host:port,host:port, the same with mqs://, or the list alone. */
 export function parseBrokers(text: string): { scheme: string | undefined; seeds: Address[] } {
   // This error does not repeat the text, which may hold a secret.
-  if (text.includes('@')) throw new TypeError('a broker list cannot contain a user name; use the credentials option');
+  if (text.includes('@'))
+    throw new TypeError('a broker list cannot contain a user name; use the credentials option');
   const [, scheme, list = text] = /^(mqs?):\/\/(.*?)\/?$/i.exec(text) ?? [];
   const seeds = list.split(',').map((part) => {
     const address = parseAddress(part.trim());
     if (address) return address;
-    throw new TypeError(`invalid broker list "${text}"; use mq://host:port,[::1]:9090, or mqs:// for TLS`);
+    throw new TypeError(
+      `invalid broker list "${text}"; use mq://host:port,[::1]:9090, or mqs:// for TLS`,
+    );
   });
   return { scheme: scheme?.toLowerCase(), seeds };
 }

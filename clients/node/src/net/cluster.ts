@@ -91,7 +91,8 @@ export class Cluster {
 
   async node(role: Role, node: number): Promise<Connection> {
     const address = this.brokers.get(node);
-    if (!address) throw new PulseError('PARTITION_UNAVAILABLE', 'the partition currently has no leader');
+    if (!address)
+      throw new PulseError('PARTITION_UNAVAILABLE', 'the partition currently has no leader');
     try {
       return await this.dialer.connect(role, address);
     } catch (e) {
@@ -161,8 +162,10 @@ export class Cluster {
     const { topicId, partitions } = await this.topic(place.topic);
     try {
       const found = partitions[place.partition];
-      if (topicId !== place.topicId) throw new PulseError('UNKNOWN_TOPIC', 'the topic was recreated');
-      if (!found) throw new PulseError('INVALID_PARTITION', `the topic has ${partitions.length} partitions`);
+      if (topicId !== place.topicId)
+        throw new PulseError('UNKNOWN_TOPIC', 'the topic was recreated');
+      if (!found)
+        throw new PulseError('INVALID_PARTITION', `the topic has ${partitions.length} partitions`);
       return await work(await this.node(role, found.leader));
     } catch (e) {
       if (e instanceof PulseError) this.learn(place, e);

@@ -109,7 +109,10 @@ export class Connection {
       const frame = encode(call, id, request);
       if (frame.length - 4 > this.requestBytesMax) {
         const code = call.command === calls.produce.command ? 'BATCH_TOO_LARGE' : 'FRAME_TOO_LARGE';
-        throw new PulseError(code, `the request is ${frame.length} bytes; the limit is ${this.requestBytesMax}`);
+        throw new PulseError(
+          code,
+          `the request is ${frame.length} bytes; the limit is ${this.requestBytesMax}`,
+        );
       }
       const msLeft = this.times.requestTimeout + wait;
       this.backlog.add({ call, id, frame, msLeft, chunks: [], resolve, reject });
@@ -183,7 +186,8 @@ export class Connection {
   }
 
   private answered(pending: Pending, command: number, r: Reader): void {
-    if (command !== pending.call.command) throw new Malformed(`unexpected response for command ${command}`);
+    if (command !== pending.call.command)
+      throw new Malformed(`unexpected response for command ${command}`);
     const answer = pending.call.read(r);
     r.done();
     // Here, since a CREDIT may be the next frame.

@@ -38,7 +38,9 @@ function describe(error: PulseError, peer: string): string {
     .replace(`${peer}: `, '')
     .trim();
   const plain = reason.includes('wrong version number');
-  return plain ? `${peer} does not use TLS; connect with mq://` : `${reason} (connecting to ${peer})`;
+  return plain
+    ? `${peer} does not use TLS; connect with mq://`
+    : `${reason} (connecting to ${peer})`;
 }
 
 export class Dialer {
@@ -100,7 +102,10 @@ export class Dialer {
   private async shakeHands(live: Connection): Promise<void> {
     await live.greet(this.settings.name);
     if (this.connections().some((other) => other.hello.clusterId !== live.hello.clusterId)) {
-      throw new PulseError('UNREACHABLE', `the broker belongs to another cluster, ${live.hello.clusterId}`);
+      throw new PulseError(
+        'UNREACHABLE',
+        `the broker belongs to another cluster, ${live.hello.clusterId}`,
+      );
     }
     await logIn(live, this.settings);
   }

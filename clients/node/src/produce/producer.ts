@@ -98,7 +98,10 @@ export class Producer {
       if (!topic?.partitions[partitionOf(options) ?? 0]) topic = await this.lookUp(name, since);
       while (shared.held >= shared.bufferBytes) {
         if (shared.whenFull === 'refuse')
-          throw new PulseError('BUFFER_FULL', `the buffer is full: ${shared.held} bytes are unacknowledged`);
+          throw new PulseError(
+            'BUFFER_FULL',
+            `the buffer is full: ${shared.held} bytes are unacknowledged`,
+          );
         await shared.changed.wait(options.signal);
       }
       this.ended.signal.throwIfAborted();
@@ -115,7 +118,11 @@ export class Producer {
       return await retry(() => this.cluster.topic(name, true), left, this.ended.signal);
     } catch (e) {
       if (!(e instanceof PulseError && e.retriable)) throw e;
-      throw new PulseError('DELIVERY_TIMEOUT', `${e.message}: timed out looking up topic "${name}"`, e);
+      throw new PulseError(
+        'DELIVERY_TIMEOUT',
+        `${e.message}: timed out looking up topic "${name}"`,
+        e,
+      );
     }
   }
 
@@ -199,7 +206,10 @@ export class Producer {
     try {
       return await limited(timeout, (signal) => this.flush({ signal }));
     } catch {
-      const error = new PulseError('CLOSED', 'the producer was closed before the message was acknowledged');
+      const error = new PulseError(
+        'CLOSED',
+        'the producer was closed before the message was acknowledged',
+      );
       this.ended.abort(error);
       for (const sender of this.senders()) sender.failAll(error);
       return await this.flush();

@@ -28,7 +28,9 @@ function lengthOf(data: Data): number {
   if (data instanceof Uint8Array) return data.length;
   if (typeof data === 'string') return Buffer.byteLength(data);
   if ((data as unknown) === null) return -1;
-  throw new TypeError(`a key, value or header has type ${typeof data}; it must be bytes, a string or null`);
+  throw new TypeError(
+    `a key, value or header has type ${typeof data}; it must be bytes, a string or null`,
+  );
 }
 
 function sizedBytes(data: Data): number {

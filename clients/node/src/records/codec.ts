@@ -88,7 +88,8 @@ export function decompress(codec: number, data: Buffer): Buffer {
   const parts: Uint8Array[] = [];
   let room = decompressedMax;
   const add = (part: Uint8Array): void => {
-    if ((room -= part.length) < 0) throw new Malformed(`a batch decompresses to more than ${decompressedMax} bytes`);
+    if ((room -= part.length) < 0)
+      throw new Malformed(`a batch decompresses to more than ${decompressedMax} bytes`);
     parts.push(part);
   };
   switch (names[codec]) {

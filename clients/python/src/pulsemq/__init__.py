@@ -1,10 +1,10 @@
 """Python client for the PulseMQ message broker.
 
-    async with await pulsemq.connect("mq://localhost:9090") as client:
-        async with client.producer() as producer:
-            await producer.send("orders", "two chairs", key="anna")
-        async for record in client.consumer("orders"):
-            print(record.value)
+async with await pulsemq.connect("mq://localhost:9090") as client:
+    async with client.producer() as producer:
+        await producer.send("orders", "two chairs", key="anna")
+    async for record in client.consumer("orders"):
+        print(record.value)
 """
 
 from pulsemq._codec import Compression

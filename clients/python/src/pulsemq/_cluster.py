@@ -157,7 +157,9 @@ class Cluster:
             if topic.id != place.topic_id:
                 raise Refused.of(Code.UNKNOWN_TOPIC, f"topic {place.topic!r} was recreated")
             if not 0 <= place.number < len(topic.leaders):
-                raise Refused.of(Code.INVALID_PARTITION, f"the topic has {len(topic.leaders)} partitions")
+                raise Refused.of(
+                    Code.INVALID_PARTITION, f"the topic has {len(topic.leaders)} partitions"
+                )
             yield await self.node(role, topic.leaders[place.number])
         except Error as e:
             self._learn(place, e)

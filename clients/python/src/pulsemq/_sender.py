@@ -246,7 +246,9 @@ class Sender:
         if batch is self.open:
             self.open = None
         if isinstance(result, Exception):
-            log.warning("%d messages for topic %r failed: %s", batch.count, self.place.topic, result)
+            log.warning(
+                "%d messages for topic %r failed: %s", batch.count, self.place.topic, result
+            )
             self._producer._failed += batch.count
         batch.outcome.set(range(batch.first, batch.first + batch.count), result)
         self._producer._held -= len(batch.area)

@@ -113,7 +113,11 @@ class GroupConsumer(Reading):
         if self._commit_interval:
             commits = (retry(partial(self._commit, p), seconds) for p in gone)
             for error in filter(None, await asyncio.gather(*commits, return_exceptions=True)):
-                log.warning("group %r could not commit, so messages will be redelivered: %s", self._group, error)
+                log.warning(
+                    "group %r could not commit, so messages will be redelivered: %s",
+                    self._group,
+                    error,
+                )
 
     def _owned(self, partitions: list[Partition]) -> list[Partition]:
         return [p for p in partitions if self._partitions.get(_key(p)) is p]

@@ -177,7 +177,9 @@ class Producer(Closing):
                     topic = await self._look_up(name, deadline - monotonic())
                 while self._held >= self._buffer_bytes and not self._closed:
                     if self._when_full == "refuse":
-                        raise BufferFull(f"the buffer is full: {self._held} bytes are unacknowledged")
+                        raise BufferFull(
+                            f"the buffer is full: {self._held} bytes are unacknowledged"
+                        )
                     await self._changed.wait()
         finally:
             self._queued -= 1

@@ -112,7 +112,9 @@ class QueueConsumer(Closing):
                 try:
                     await handler(message)
                 except Exception as e:
-                    log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
+                    log.warning(
+                        "the handler of group %r raised an exception", self._group, exc_info=True
+                    )
                     message._settle(Settlement.NACK, self._report, 0, repr(e))
 
         workers = [spawn(work()) for _ in range(self._concurrency)]
