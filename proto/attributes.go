@@ -46,7 +46,8 @@ func (a *Attributes) Expired(now int64) bool { return a.ExpiresAt != 0 && a.Expi
 func (a *Attributes) Validate() error {
 	switch {
 	case len(a.ID) > IDBytesMax:
-		return CodeInvalidRequest.Errorf("the message ID is %d bytes long; the limit is %d", len(a.ID),
+		return CodeInvalidRequest.Errorf("the message ID is %d bytes long; the limit is %d",
+			len(a.ID),
 			IDBytesMax)
 	case a.Priority > PriorityMax:
 		return CodeInvalidRequest.Errorf("priority %d is invalid; it must be 0 to %d", a.Priority,

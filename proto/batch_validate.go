@@ -41,7 +41,8 @@ func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 	h := Batch(b)
 	// Magic comes first: in another version the other fields lie elsewhere.
 	if magic := int8(b[batchMagicAt]); magic != batchMagic {
-		return batchErrorf(CodeCorruptBatch, batchMagicAt, "magic %d is not supported; it must be 2", magic)
+		return batchErrorf(CodeCorruptBatch, batchMagicAt,
+			"magic %d is not supported; it must be 2", magic)
 	}
 	if n, _ := BatchBytes(b); n != int64(batchBytes) {
 		return batchErrorf(CodeCorruptBatch, batchLengthAt,
@@ -54,7 +55,8 @@ func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 	}
 	if codec := h.Codec(); !codec.Valid() {
 		return batchErrorf(CodeUnsupportedCompression, batchAttributesAt,
-			"codec %d is not supported; use 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)", codec)
+			"codec %d is not supported; use 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)",
+			codec)
 	}
 	count, last := h.Count(), h.LastOffsetDelta()
 	if count < 0 || last < 0 || count-1 > last {
@@ -73,7 +75,8 @@ func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 	// Without an id the other two mean nothing: several clients leave them at 0.
 	if id != ProducerIDNone && (id < 0 || epoch < 0 || sequence < 0) {
 		return batchErrorf(CodeCorruptBatch, batchProducerIDAt,
-			"producer ID %d, epoch %d and sequence %d must not be negative, unless the ID is -1", id, epoch,
+			"producer ID %d, epoch %d and sequence %d must not be negative, unless the ID is -1",
+			id, epoch,
 			sequence)
 	}
 	return nil
@@ -152,7 +155,8 @@ func (b Batch) validateRecords(records []byte, at int) error {
 	}
 	if b.TimestampType() == TimestampCreate && latest != b.MaxTimestamp() {
 		return batchErrorf(CodeInvalidTimestamp, batchMaxTimestampAt,
-			"the max timestamp is %d, but the highest record timestamp is %d", b.MaxTimestamp(), latest)
+			"the max timestamp is %d, but the highest record timestamp is %d", b.MaxTimestamp(),
+			latest)
 	}
 	return nil
 }

@@ -103,5 +103,6 @@ func decompressTooLarge(c Codec, bytesMax int) error {
 }
 
 func decompressCorrupt(c Codec, err error) error {
-	return batchErrorf(CodeCorruptBatch, BatchHeaderBytes, "the records are not valid %s: %v", c, err)
+	return batchErrorf(CodeCorruptBatch, BatchHeaderBytes, "the records are not valid %s: %v", c,
+		err)
 }

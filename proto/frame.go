@@ -45,7 +45,8 @@ type FrameError struct {
 }
 
 func (e *FrameError) Error() string {
-	return fmt.Sprintf("frame length %d is not allowed: it must be %d to %d", e.Length, frameLengthMin,
+	return fmt.Sprintf("frame length %d is not allowed: it must be %d to %d", e.Length,
+		frameLengthMin,
 		e.Max)
 }
 

@@ -1,5 +1,5 @@
-// Package reply has the rules of request and reply (docs/protocol/behaviour.md) without clock,
-// lock or connection, so that the Go client and the simulator run the same ones.
+// Package reply implements request and reply (docs/protocol/behaviour.md) without clocks, locks or
+// connections, so that the Go client and the simulator share the same logic.
 package reply
 
 import (
@@ -18,37 +18,37 @@ const (
 	HeaderError         = "reply-error"
 )
 
-// AnyPartition leaves the partition of a reply to its producer.
+// AnyPartition lets the responder's producer choose the reply's partition.
 const AnyPartition = -1
 
-// Headers gives the value of a record's last header of a name; nil without one.
+// Headers returns the value of a record's last header with the given name, or nil.
 type Headers func(name string) []byte
 
-// Address says where a request wants its reply.
+// Address is the destination of a reply.
 type Address struct {
 	Topic         string
 	Partition     int64
 	CorrelationID []byte
 }
 
-// AddressOf reads a request. It refuses other topics than those allowed: who may send requests
-// could otherwise write wherever the responder may.
+// AddressOf returns a request's reply address. It rejects topics that are not allowed, because a
+// requester could otherwise write to any topic that the responder can.
 func AddressOf(request Headers, allowed []string) (Address, error) {
 	a := Address{string(request(HeaderTopic)), AnyPartition, request(HeaderCorrelationID)}
 	if !slices.Contains(allowed, a.Topic) {
-		return a, fmt.Errorf("header %s is %.255q: allowed are %q", HeaderTopic, a.Topic, allowed)
+		return a, fmt.Errorf("header %s is %.255q; it must be one of %q", HeaderTopic, a.Topic, allowed)
 	}
 	if text := request(HeaderPartition); text != nil {
 		partition, err := strconv.ParseUint(string(text), 10, 32)
 		if err != nil {
-			return a, fmt.Errorf("header %s is %.20q and no number", HeaderPartition, text)
+			return a, fmt.Errorf("header %s is %.20q; it must be a number", HeaderPartition, text)
 		}
 		a.Partition = int64(partition)
 	}
 	return a, nil
 }
 
-// ReplyHeaders are those of the reply; failure is nil for one that has a value.
+// ReplyHeaders returns the headers for a reply. failure is nil for a successful one.
 func (a Address) ReplyHeaders(failure error) []proto.Header {
 	headers := []proto.Header{{Key: []byte(HeaderCorrelationID), Value: a.CorrelationID}}
 	if failure != nil {
@@ -57,31 +57,32 @@ func (a Address) ReplyHeaders(failure error) []proto.Header {
 	return headers
 }
 
-// Inbox knows who waits for which reply in one partition.
+// Inbox tracks the pending requests whose replies arrive in one partition.
 type Inbox[T any] struct {
 	topic, partition string
 	waiting          map[string]T // by correlation id
 }
 
-// NewInbox makes an empty one.
+// NewInbox returns an empty Inbox.
 func NewInbox[T any](topic string, partition uint32) *Inbox[T] {
 	return &Inbox[T]{topic, fmt.Sprint(partition), map[string]T{}}
 }
 
-// Expect begins a wait, and returns the headers of its request. No other reader of the partition
-// may use the same id.
+// Expect registers a pending request and returns its headers. The ID must be unique among all
+// readers of the partition.
 func (in *Inbox[T]) Expect(id string, waiter T) []proto.Header {
 	in.waiting[id] = waiter
 	return []proto.Header{header(HeaderTopic, in.topic), header(HeaderPartition, in.partition),
 		header(HeaderCorrelationID, id)}
 }
 
-// Match ends the wait that a reply is for. False: it is another's, a repetition, or too late.
+// Match removes and returns the pending request for a reply. It returns false if the reply is for
+// another requester, a duplicate, or late.
 func (in *Inbox[T]) Match(reply Headers) (waiter T, found bool) {
 	return in.End(string(reply(HeaderCorrelationID)))
 }
 
-// End ends a wait, unless it has ended.
+// End removes a request if it is still pending.
 func (in *Inbox[T]) End(id string) (waiter T, found bool) {
 	waiter, found = in.waiting[id]
 	delete(in.waiting, id)

@@ -1,4 +1,4 @@
-// Package sasl is the client's side of AUTH, without a connection of its own.
+// Package sasl implements the client side of AUTH. The caller provides the connection.
 package sasl
 
 import (
@@ -10,24 +10,24 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Ask sends one AUTH and returns its answer.
+// Ask sends one AUTH request and returns its response.
 type Ask func(*proto.AuthRequest) (*proto.AuthResponse, error)
 
-// Login logs a connection in and returns the last answer. Many connections may use it at a time.
+// Login authenticates a connection and returns the last response. It is safe for concurrent use.
 type Login func(context.Context, Ask) (*proto.AuthResponse, error)
 
-// Secret logs in as a user by SCRAM-SHA-256. secret is asked for each login.
+// Secret authenticates a user with SCRAM-SHA-256. It calls secret for the password each time.
 func Secret(user string, secret func(context.Context) (string, error)) Login {
 	return func(ctx context.Context, ask Ask) (*proto.AuthResponse, error) {
 		text, err := secret(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("get the secret: %w", err)
+			return nil, fmt.Errorf("get the password: %w", err)
 		}
 		return converse(user, text, rand.Text(), ask)
 	}
 }
 
-// Token logs in with a bearer token. token is asked for each login.
+// Token authenticates with a bearer token. It calls token each time.
 func Token(token func(context.Context) (string, error)) Login {
 	return func(ctx context.Context, ask Ask) (*proto.AuthResponse, error) {
 		text, err := token(ctx)
@@ -38,17 +38,18 @@ func Token(token func(context.Context) (string, error)) Login {
 	}
 }
 
-// The length of a secret. Its verifier takes few iterations, so it has to be hard to guess.
+// The allowed length of a password. The verifier uses few iterations, so the password must be hard
+// to guess.
 const (
 	secretBytesMin = 20
 	secretBytesMax = 512
 )
 
-// Verifier is what a broker keeps in place of a secret.
+// Verifier returns the SCRAM verifier that a broker stores instead of the password.
 func Verifier(secret string, salt []byte) (*proto.AccessSecret, error) {
 	if len(secret) < secretBytesMin || len(secret) > secretBytesMax ||
 		strings.ContainsFunc(secret, func(c rune) bool { return c < ' ' || c > '~' }) {
-		return nil, fmt.Errorf("a secret has %d to %d printable characters of ASCII",
+		return nil, fmt.Errorf("a password must be %d to %d printable ASCII characters",
 			secretBytesMin, secretBytesMax)
 	}
 	k, err := deriveKeys(secret, salt, proto.ScramIterations)

@@ -37,11 +37,11 @@ func converse(user, secret, nonce string, ask Ask) (*proto.AuthResponse, error) 
 	challenge := string(answer.Data)
 	fields := challengeFields.FindStringSubmatch(challenge)
 	if fields == nil || fields[1] == nonce || !strings.HasPrefix(fields[1], nonce) {
-		return nil, errors.New("the broker's challenge is malformed, or is for another login")
+		return nil, errors.New("the broker's challenge is malformed or does not match this authentication attempt")
 	}
 	salt, err := base64.StdEncoding.DecodeString(fields[2])
 	if err != nil {
-		return nil, fmt.Errorf("the salt of the broker's challenge: %w", err)
+		return nil, fmt.Errorf("invalid salt in the broker's challenge: %w", err)
 	}
 	iterations, _ := strconv.Atoi(fields[3])
 	k, err := deriveKeys(secret, salt, iterations)
@@ -59,7 +59,7 @@ func converse(user, secret, nonce string, ask Ask) (*proto.AuthResponse, error) 
 	}
 	signature := base64.StdEncoding.AppendEncode([]byte("v="), sign(k.server, exchange))
 	if !answer.Done || !hmac.Equal(answer.Data, signature) {
-		return nil, errors.New("the broker has not proved that it knows the user")
+		return nil, errors.New("the broker's SCRAM signature is invalid")
 	}
 	return answer, nil
 }
@@ -68,7 +68,7 @@ type keys struct{ client, stored, server []byte }
 
 func deriveKeys(secret string, salt []byte, iterations int) (keys, error) {
 	if iterations < proto.ScramIterations || iterations > iterationsMax {
-		return keys{}, fmt.Errorf("the broker asks for %d iterations; allowed are %d to %d",
+		return keys{}, fmt.Errorf("the broker asks for %d iterations; the allowed range is %d to %d",
 			iterations, proto.ScramIterations, iterationsMax)
 	}
 	salted, err := pbkdf2.Key(sha256.New, secret, salt, iterations, sha256.Size)

@@ -25,7 +25,8 @@ func (s *schema) checkAccess() error {
 		if c.Request != nil && !slices.ContainsFunc(s.access, func(r *accessRow) bool {
 			return r.Command == c.Name
 		}) {
-			return fmt.Errorf("%s has no row in access.yaml: add the permissions that it requires", c.Name)
+			return fmt.Errorf("%s has no row in access.yaml: add the permissions that it requires",
+				c.Name)
 		}
 	}
 	for _, r := range s.access {
