@@ -81,7 +81,7 @@ func TestCurveIsAPicture(t *testing.T) {
 
 func TestBarsAreAPicture(t *testing.T) {
 	for _, bars := range []Bars{{}, {Title: "shares", Unit: "x",
-		Bars: []Bar{{"a<b", 0.5, 0.4, 0.6, 0.7}, {"zero", 0, 0, 0, 0}}}} {
+		Bars: []Bar{{"a<b", 0.5, 0.4, 0.6}, {"zero", 0, 0, 0}}}} {
 		var b bytes.Buffer
 		if err := WriteBars(&b, bars); err != nil {
 			t.Fatal(err)

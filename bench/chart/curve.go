@@ -82,7 +82,8 @@ func WriteCurve(w io.Writer, curve Curve) error {
 		if at < curveLeft+150 {
 			anchor, at = "start", x(curve.Knee)+6
 		}
-		c.text("markink small", anchor, at, curveTop+14, "saturation, "+short(curve.Knee)+" records/s")
+		c.text("markink small", anchor, at, curveTop+14,
+			"saturation, "+short(curve.Knee)+" records/s")
 	}
 	for i, name := range curveNames {
 		var points [][2]float64

@@ -37,7 +37,8 @@ func headline(r *results) string {
 		row{"Go SDK, work queue with 32 workers", rate(r.figure("queue", "catching up"))},
 		row{"Prebuilt batches of 1,000 over raw sockets", rate(r.figure("batch-sync", "broker"))},
 		row{"Latency with one request in flight", fmt.Sprintf("p50 %s ms, p99 %s ms",
-			number(r.figure("one-sync", "p50").Median), number(r.figure("one-sync", "p99").Median))},
+			number(r.figure("one-sync", "p50").Median),
+			number(r.figure("one-sync", "p99").Median))},
 	) + fmt.Sprintf("\n\nMedians of short runs on one broker, which shares %d cores (%s) with the client.\n"+
 		"[Performance](docs/performance.md) has the method, replication, and comparisons with Kafka and NATS.",
 		env.Cores, env.CPUModel)
@@ -63,7 +64,8 @@ func sdk(r *results) string {
 		row{"Workload", "Messages/s"},
 		row{"One producer, 4 partitions", spread(r.peer("clients", "sync").throughput())},
 		row{"One consumer", spread(r.figure("fetch-sdk", "records that may be kept"))},
-		row{"One consumer with `ConsumerReuse`", spread(r.figure("fetch-sdk", "broker and client"))},
+		row{"One consumer with `ConsumerReuse`",
+			spread(r.figure("fetch-sdk", "broker and client"))},
 		row{"Work queue, 32 workers, 16 partitions", spread(r.figure("queue", "catching up"))},
 	)
 }
@@ -72,7 +74,8 @@ func broker(r *results) string {
 	return table(
 		row{"Workload", "Messages/s", "MB/s"},
 		row{"Batches of 1,000, 8 connections with 8 in flight each",
-			spread(r.figure("batch-sync", "broker")), spread(r.figure("batch-sync", "broker, bytes"))},
+			spread(r.figure("batch-sync", "broker")),
+			spread(r.figure("batch-sync", "broker, bytes"))},
 		row{"The disk alone: writes of the same size, each with an fsync", "",
 			spread(r.figure("batch-sync", "raw writes with fdatasync to new files"))},
 		row{"One message per request, 64 connections with 32 in flight each",

@@ -20,7 +20,8 @@ func (r *rebalance) flags(set *flag.FlagSet) {
 	set.IntVar(&r.Members, "members", 200, "members of the group")
 	set.IntVar(&r.Partitions, "partitions", 1_000, "partitions to read")
 	set.IntVar(&r.Rounds, "rounds", 5, "rounds in which one member joins and one leaves")
-	set.DurationVar(&r.Every, "every", 200*time.Millisecond, "interval between records in each partition")
+	set.DurationVar(&r.Every, "every", 200*time.Millisecond,
+		"interval between records in each partition")
 	set.DurationVar(&r.Quiet, "quiet", 5*time.Second, "how long to observe the stable group first")
 	set.DurationVar(&r.settleMax, "settle-max", 2*time.Second,
 		"fail if a rebalance takes longer than this")

@@ -61,7 +61,8 @@ func (s Search) Find(try func(rate float64) (good bool, err error)) (float64, er
 func Confirm(rate, share float64, triesMax int,
 	try func(rate float64) (good bool, err error)) (float64, error) {
 	if rate <= 0 || share <= 0 || triesMax < 1 {
-		return 0, fmt.Errorf("%d tries from %v in steps of %v: all must be positive", triesMax, rate,
+		return 0, fmt.Errorf("%d tries from %v in steps of %v: all must be positive", triesMax,
+			rate,
 			share)
 	}
 	for range triesMax {

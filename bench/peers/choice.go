@@ -88,7 +88,8 @@ func (s *Settings) complete(c choice) (faults []error) {
 		fault("-duration %v, -sustained %v: both must be positive", s.Duration, s.Sustained)
 	}
 	if min(s.Warmup, s.Kafka.warmup, s.Rest) < 0 {
-		fault("-warmup %v, -jvm-warmup %v, -rest %v: none may be negative", s.Warmup, s.Kafka.warmup,
+		fault("-warmup %v, -jvm-warmup %v, -rest %v: none may be negative", s.Warmup,
+			s.Kafka.warmup,
 			s.Rest)
 	}
 	var err error
@@ -117,7 +118,8 @@ func (s *Settings) complete(c choice) (faults []error) {
 	if s.Iggy != "" {
 		s.Iggy, err = filepath.Abs(s.Iggy)
 		faults = append(faults, err)
-		need("-iggy", s.Iggy, "give the directory with Iggy's binaries", "iggy-server", "iggy-bench")
+		need("-iggy", s.Iggy, "give the directory with Iggy's binaries", "iggy-server",
+			"iggy-bench")
 	}
 	if s.Kafka.clients != "" {
 		need("-kafka", s.Kafka.clients, "tools/kafka/install DIR java installs it", "kafka")

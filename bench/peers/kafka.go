@@ -44,7 +44,8 @@ func runKafka(ctx context.Context, args []string, out, log io.Writer) (err error
 	flags.IntVar(&o.runs, "runs", 5, "runs per broker; the median is reported")
 	flags.IntVar(&o.records, "records", 1_500_000, "records of 256 bytes in each measurement")
 	flags.IntVar(&o.idle, "idle", 100, "idle consumers, with ten partitions each")
-	flags.DurationVar(&o.idleTime, "idle-time", 10*time.Second, "how long each run observes the idle consumers")
+	flags.DurationVar(&o.idleTime, "idle-time", 10*time.Second,
+		"how long each run observes the idle consumers")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

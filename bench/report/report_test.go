@@ -95,7 +95,7 @@ func TestTableNamesWhatFiguresDependOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"1,234,567 records/s", "p50 1.234", "p99.99 123.5",
-		"OVERLOADED 7", "5 lost", "3 requests", "durability sync, acknowledged with batch",
+		"OVERLOADED 7", "5 lost", "3 scheduled requests", "durability sync, acknowledged with batch",
 		"1000.0 records, 260.0 KiB", "a processor, 2 cores", "Linux 6", "ext4 on /dev/x", "1.2",
 		"durability=sync", "pulsebench produce"} {
 		if !strings.Contains(text.String(), want) {

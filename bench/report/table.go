@@ -39,7 +39,8 @@ func (r *Result) WriteTable(w io.Writer) error {
 	}
 	r.latencyRow(row, load.LatencyOf, r.Latency)
 	if r.ProduceLatency != nil {
-		r.latencyRow(row, "from a batch's scheduled send time to its acknowledgment", r.ProduceLatency)
+		r.latencyRow(row, "from a batch's scheduled send time to its acknowledgment",
+			r.ProduceLatency)
 	}
 	if r.ReadBack != nil {
 		row("read back", "%s records in %.2f s: %s records/s, %.1f MB/s",
@@ -49,7 +50,8 @@ func (r *Result) WriteTable(w io.Writer) error {
 	if r.Failure != "" {
 		row("not verified", "%s", r.Failure)
 	} else if load.CountOnly {
-		row("counted", "%d too few, %d too many according to the offsets; records were not read back",
+		row("counted",
+			"%d too few, %d too many according to the offsets; records were not read back",
 			r.Verified.Lost, r.Verified.Duplicated)
 	} else {
 		row("verified", "%s", r.Verified)
@@ -153,7 +155,8 @@ func (r *Result) client() string {
 		return fmt.Sprintf("Go SDK, %s, %s",
 			strings.Join(who, " and "), pace)
 	}
-	return fmt.Sprintf("prebuilt batches over raw sockets, %d connections with %d requests in flight each, %s", load.Connections,
+	return fmt.Sprintf("prebuilt batches over raw sockets, %d connections with %d requests in flight each, %s",
+		load.Connections,
 		load.InFlight, pace)
 }
 

@@ -32,7 +32,8 @@ func run(ctx context.Context, out io.Writer, args []string) (err error) {
 	messages := flags.Int("messages", 10_000_000, "waiting: how many")
 	rate := flags.Int("rate", 50_000, "accuracy: messages due per second")
 	duration := flags.Duration("duration", 10*time.Second, "accuracy: duration of the test")
-	lead := flags.Duration("lead", 3*time.Second, "accuracy: time allowed for scheduling the messages")
+	lead := flags.Duration("lead", 3*time.Second,
+		"accuracy: time allowed for scheduling the messages")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}

@@ -42,7 +42,8 @@ func waiting(ctx context.Context, out io.Writer, b *broker, count int) error {
 	took = time.Since(began)
 	left, err := b.client.Admin().DescribeScheduled(ctx, topic, 0, nil)
 	if err != nil || left.Waiting != int64(count) {
-		return fmt.Errorf("%d of %d messages are pending after the restart (%v)", left.Waiting, count, err)
+		return fmt.Errorf("%d of %d messages are pending after the restart (%v)", left.Waiting,
+			count, err)
 	}
 	fmt.Fprintf(out, "delivery resumed %.2f s after kill -9 with all messages pending, %s\n",
 		took.Seconds(), memory(b.process.PID()))

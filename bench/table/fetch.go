@@ -127,7 +127,8 @@ func measureFetchTail(ctx context.Context, t *Table, row *report.Row) error {
 		broke = append(broke, (broker.ProcessorTime()-before).Seconds()/took.Seconds())
 		mine = append(mine, (report.ProcessorTime()-busy).Seconds()/took.Seconds())
 		shares = append(shares, values[i]/ceilings[i])
-		t.progress(row, i, "%.1f MB/s from the no-op server, %.1f MB/s from the broker", ceilings[i],
+		t.progress(row, i, "%.1f MB/s from the no-op server, %.1f MB/s from the broker",
+			ceilings[i],
 			values[i])
 	}
 	row.Add(figureBroker, report.UnitBytes, values, floorOf(row.Name, figureBroker))

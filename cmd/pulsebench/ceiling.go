@@ -55,7 +55,8 @@ The test file is written in full first and removed afterward.`,
 	flags.StringVar(&c.shape.recordSize, "record-size", recordSizeDefault,
 		"`size` of each record's value")
 	flags.IntVar(&c.shape.BatchRecords, "batch-records", batchDefault, "records in each batch")
-	flags.IntVar(&c.shape.Connections, "connections", connectionsDefault, "connections to the no-op server")
+	flags.IntVar(&c.shape.Connections, "connections", connectionsDefault,
+		"connections to the no-op server")
 	flags.IntVar(&c.shape.InFlight, "in-flight", inFlightDefault,
 		"requests in flight per connection")
 	flags.Uint32Var(&c.shape.Partitions, "partitions", 128,

@@ -99,7 +99,8 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 		"single records that the restart row sends just before the kill, to fill the journal")
 	flags.IntVar(&t.IdlePartitions, "idle-partitions", idlePartitionsDefault,
 		"partitions for the idle-partitions row")
-	flags.IntVar(&t.GroupMembers, "group-members", groupMembersDefault, "members for the group-change row")
+	flags.IntVar(&t.GroupMembers, "group-members", groupMembersDefault,
+		"members for the group-change row")
 	flags.IntVar(&t.GroupPartitions, "group-partitions", groupPartsDefault,
 		"partitions for the group-change row")
 	flags.IntVar(&t.GroupLives, "group-lives", groupLivesDefault, "groups for the group-lives row")
@@ -108,7 +109,8 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	addSweeper(cmd, &t.Sweeper)
 	from := flags.Lookup("from") // a later flag of that name would be a fault
 	t.Sweeper.From, from.DefValue = tableFromDefault, fmt.Sprint(tableFromDefault)
-	flags.DurationVar(&t.Settle, "settle", settleDefault, "how long the idle rows observe the broker")
+	flags.DurationVar(&t.Settle, "settle", settleDefault,
+		"how long the idle rows observe the broker")
 	_ = cmd.RegisterFlagCompletionFunc("rows",
 		cobra.FixedCompletions(table.RowNames(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd

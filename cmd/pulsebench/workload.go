@@ -67,7 +67,8 @@ func (w *runFlags) addShared(cmd *cobra.Command) {
 	flags.StringVar(&w.Durability, "durability", "",
 		"sync, batch or none; must match an existing topic (default: the topic's or broker's setting)")
 	flags.StringVar(&w.recordSize, "record-size", recordSizeDefault,
-		fmt.Sprintf("`size` of each record's value, such as 256 or 1KB; at least %d", payload.MarkBytes))
+		fmt.Sprintf("`size` of each record's value, such as 256 or 1KB; at least %d",
+			payload.MarkBytes))
 	flags.IntVar(&w.BatchRecords, "batch-records", batchDefault,
 		"records per batch; with --sdk, a maximum that defaults to the SDK's")
 	flags.StringVar(&w.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")

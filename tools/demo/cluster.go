@@ -134,7 +134,8 @@ func demoFailover(ctx context.Context, out io.Writer, bin string) (err error) {
 		"Producing to %d partitions. A message is acknowledged once two nodes have fsynced it.\n",
 		partitions)
 	time.Sleep(steadyFor)
-	fmt.Fprintf(out, "Running kill -9 on node %d, which is the controller and a partition leader.\n",
+	fmt.Fprintf(out,
+		"Running kill -9 on node %d, which is the controller and a partition leader.\n",
 		controller)
 	outage, err := canary.Outage(ctx, c.Nodes[controller-1].Kill)
 	if err != nil {

@@ -68,7 +68,8 @@ func (l *Lives) Run(ctx context.Context, b *Broker, say Say) (*Memories, error) 
 	if m.Living, err = b.memory(ctx, alive); err != nil {
 		return nil, err
 	}
-	say("%d groups were created and used (%v): %v", l.Groups, took.Round(time.Millisecond), m.Living)
+	say("%d groups were created and used (%v): %v", l.Groups, took.Round(time.Millisecond),
+		m.Living)
 	began = time.Now()
 	if err := l.end(ctx, b, client, "group", l.Groups); err != nil {
 		return nil, err
