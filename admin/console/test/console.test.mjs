@@ -58,7 +58,7 @@ test("a topic from its creation to its deletion, and a broker that goes", async 
 });
 
 const pages = {
-  "": ["Overview", "critical", "Until durable"],
+  "": ["Overview", "warning", "Until durable"],
   topics: ["Topics", "5 topics"],
   "topics/orders": ["orders", "8 partitions", "warehouse", "shop-orders"],
   "topics/orders/messages": ["orders", /50 messages scanned, back to/],
@@ -70,7 +70,7 @@ const pages = {
   "dead-letters": ["Dead letters", "2 failure reasons"],
   latency: ["Latency", "Produce p50", "shard 0"],
   clients: ["Clients", "busiest first", "search-index-1"],
-  nodes: ["Node 1", "Up for", "is the only node"],
+  nodes: ["Node 1", "Up for", "This is the only node"],
   events: ["Events", "client=setup"],
   access: ["Access", "Authentication is off"],
   "topics/nothing": ["nothing", "UNKNOWN_TOPIC"],
@@ -101,7 +101,10 @@ test("every page has its title, is accessible in light and dark, and fits a phon
 
 test("a page shows its title and breadcrumbs while it loads", async (t) => {
   const { page, go, see } = await open(t, shop.url);
-  const { promise: released, resolve: release } = Promise.withResolvers();
+  let release;
+  const released = new Promise((resolve) => {
+    release = resolve;
+  });
   await page.route(/api\/v1\/groups\/mailer\?/, (route) => released.then(() => route.continue()));
   await go("groups/mailer");
   await page.getByRole("heading", { level: 1, name: "mailer" }).waitFor();
@@ -155,11 +158,7 @@ test("hot keys are looked for on a click, and shown as text", async (t) => {
   broker.ctl("topic create visits --partitions 2");
   const hot = { key: "<b id=injected>\u202e\n", partition: 1 };
   const messages = [hot, hot, hot, { key_base64: "/w==", partition: 0 }];
-  await fetch(`${broker.url}api/v1/topics/visits/messages`, {
-    method: "POST",
-    headers: { "Content-Type": "application/json" },
-    body: JSON.stringify({ messages }),
-  });
+  await broker.post("topics/visits/messages", { messages });
   const { page, go, see, press, accessible } = await open(t, broker.url);
   let asked = 0;
   page.on("request", (r) => r.url().includes("/keys") && asked++);
@@ -338,6 +337,9 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
   await press("Undrain");
   await see(/^Drain$/);
 
+  // The first consumer makes the cluster create its internal topic.
+  await first.post("topics/orders/messages", { messages: [{ value: "job" }] });
+  await first.post("groups/workers/lease", { topic: "orders", wait_seconds: 30 });
   third.child.kill("SIGKILL");
   await see("Replace disk");
   await go("nodes");
@@ -346,6 +348,7 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
   const unhealthy = page
     .locator("section", { hasText: "Unhealthy partitions" })
     .locator("tbody tr");
+  for (const hasText of ["orders", "__groups"]) await unhealthy.filter({ hasText }).first().waitFor();
   assert.match(await unhealthy.first().innerText(), /^orders/);
   assert.match(await unhealthy.last().innerText(), /^__/);
   await accessible();

@@ -51,7 +51,15 @@ export async function startBroker(more = "") {
       stdio: "pipe",
       timeout: 120_000,
     });
-  return { child, address, ctl, url: `http://${admin}/` };
+  const post = async (path, body) => {
+    const response = await fetch(`http://${admin}/api/v1/${path}`, {
+      method: "POST",
+      headers: { "Content-Type": "application/json" },
+      body: JSON.stringify(body),
+    });
+    assert.ok(response.ok, await response.text());
+  };
+  return { child, address, ctl, post, url: `http://${admin}/` };
 }
 
 /** Free ports below those that the system hands out by itself. */

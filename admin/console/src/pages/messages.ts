@@ -139,6 +139,10 @@ function list(b: Browser): TemplateResult {
     event.preventDefault();
     b.chosen = m;
     redraw();
+    // On a narrow screen, the details are above the list.
+    if (event.type === "click" && matchMedia("(max-width: 900px)").matches) {
+      document.querySelector(".detail")?.scrollIntoView();
+    }
   };
   return table(b.messages, position, b.found ? "No messages found." : "", [
     ["Time", (m) => html`<small class="number">${clock(m.time, true)}</small>`],

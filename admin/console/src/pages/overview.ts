@@ -79,7 +79,7 @@ export function overviewPage(): Page {
     const status = [
       alertCounts(o),
       nodesUp(o.brokers.filter((b) => !b.error).length, o.brokers.length),
-      counted(o.topics.length, "topic"),
+      o.topics.length > 1000 ? "more than 1,000 topics" : counted(o.topics.length, "topic"),
       counted(partitions, "partition"),
       counted(connections, "connection"),
     ];
