@@ -105,7 +105,8 @@ func TestAUserFromItsCreationToItsDeletion(t *testing.T) {
 	shop := ops.as("shop",
 		decode[Secret](ops, `POST /users {"name":"shop","roles":["role:writer"]}`).Secret)
 	ops.expect(`POST /users {"name":"shop"}`, "422")
-	ops.expect(change+`{"revoke":["role:writer"],"grant":["fly on topic:t"]}`, "422 .*no right")
+	ops.expect(change+`{"revoke":["role:writer"],"grant":["fly on topic:t"]}`,
+		"422 .*unknown permission")
 	ops.expect("POST /users/shop/rotate {}", `200 {"executed":false}`)
 	ops.expect("DELETE /principals/user:shop", `200 .*"executed":false`)
 	shop.expect(send, "200")

@@ -46,7 +46,7 @@ func TestJobsAreLeasedAndSettled(t *testing.T) {
 	if third := u.lease("g", "t", 1)[0]; again.Attempt != 2 || third.Attempt != 3 {
 		t.Errorf("attempts are %d and %d", again.Attempt, third.Attempt)
 	}
-	u.await("GET /health", `200 .*"g has given up records"`)
+	u.await("GET /health", `200 .*"Queue group g has permanently failed jobs"`)
 	u.await("GET /topics/t/groups", `200 .*"backlog":0,`) // neither dead nor leased ones count
 	u.expect(`POST /groups/g/discard {}`, `200 {"records":1,"executed":false}`)
 	u.expect(`POST /groups/g/discard {"execute":true}`, `200 {"records":1,"executed":true}`)

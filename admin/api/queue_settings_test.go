@@ -20,7 +20,7 @@ func TestAQueueIsLimitedPausedAndStoppedByItsBreaker(t *testing.T) {
 	u.expect(settling("g", job, "ack"), "204")
 	u.expect(lease, none)
 	u.await("GET /groups/g", `200 .*"hold":"paused"`)
-	u.await("GET /health", `200 .*"g is paused"`)
+	u.await("GET /health", `200 .*"Queue group g is paused"`)
 	u.expect(`PATCH /groups/g/settings {"set":{"breaker.failure.percent":"50",
 		"breaker.deliveries":"2","breaker.pause.ms":"1h"},"unset":["max.in.flight"]}`, "204")
 	u.expect("POST /groups/g/resume", "204")

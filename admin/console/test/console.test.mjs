@@ -348,7 +348,8 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
   const unhealthy = page
     .locator("section", { hasText: "Unhealthy partitions" })
     .locator("tbody tr");
-  for (const hasText of ["orders", "__groups"]) await unhealthy.filter({ hasText }).first().waitFor();
+  for (const hasText of ["orders", "__groups"])
+    await unhealthy.filter({ hasText }).first().waitFor();
   assert.match(await unhealthy.first().innerText(), /^orders/);
   assert.match(await unhealthy.last().innerText(), /^__/);
   await accessible();
