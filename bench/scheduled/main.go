@@ -3,7 +3,7 @@
 //	go run ./bench/scheduled waiting    memory, and a start after kill -9, with ten million over a day
 //	go run ./bench/scheduled accuracy   how late a consumer gets them when 50,000 are due a second
 //
-// It fails when a message is early, missing or doubled. Figures stand in docs/queues.md.
+// It fails when a message is early, missing or doubled.
 package main
 
 import (

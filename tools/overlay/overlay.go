@@ -4,6 +4,7 @@
 package overlay
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -30,6 +31,16 @@ func (e *Edit) pattern() *regexp.Regexp {
 		}
 	}
 	return regexp.MustCompile(b.String())
+}
+
+// mayBeIn reports whether text has every word of Find, which is much faster than the pattern.
+func (e *Edit) mayBeIn(text []byte) bool {
+	for word := range strings.FieldsSeq(e.Find) {
+		if !bytes.Contains(text, []byte(word)) {
+			return false
+		}
+	}
+	return true
 }
 
 // space cuts a text into words, each with the white space behind it.
@@ -77,6 +88,9 @@ func Apply(root string, edits []Edit) (map[string][]byte, error) {
 		var in []string
 		text := e.pattern()
 		for _, name := range slices.Sorted(maps.Keys(source)) {
+			if !e.mayBeIn(source[name]) {
+				continue
+			}
 			for range text.FindAllIndex(source[name], -1) {
 				in = append(in, name)
 			}
