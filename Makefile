@@ -74,8 +74,8 @@ test-process: ## Run the tests that start real brokers; needs a C compiler
 
 .PHONY: test-system
 test-system: ## Run the chaos, abuse and install tests, and those with time or memory bounds; needs root
-	@"$(ROOT)/tools/test/run" system
-	@"$(ROOT)/tools/chaos/forgetful/test.sh"
+	@status=0; "$(ROOT)/tools/test/run" system || status=1; \
+		"$(ROOT)/tools/chaos/forgetful/test.sh" || status=1; exit $$status
 
 .PHONY: soak
 soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzing and mutants; takes hours

@@ -88,6 +88,7 @@ func (b *diskBench) turn() {
 // the removal of the oldest a few objects for each LogOptions.SegmentBytes, by default
 // some four thousand requests of 256 KB: ten as it is shipped, eleven with the race detector.
 func TestStatesAndRollsAllocate(t *testing.T) {
+	long(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("names are resolved by os.Root here")
 	}

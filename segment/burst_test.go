@@ -96,9 +96,7 @@ func (b *burstRun) run(millis, turnEvery int) (longest int) {
 // The bound of a burst follows the disk's speed. When it falls, producers go slower and do not
 // stop.
 func TestBurstSlowsProducersEvenly(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
+	long(t)
 	const burstMillis, fast, slow = 500, 12, 60
 	begin := func(t *testing.T) *burstRun {
 		r := newRig(t, func(o *rigOptions) {
@@ -218,9 +216,7 @@ func TestBurstIsNotSyncedChainByChain(t *testing.T) {
 // What a burst has handed to a slow disk must not fill a small cache, which would hold up all other
 // logs. A few turns after a sync are needed to give up what that has sealed.
 func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
+	long(t)
 	const turns, diskEvery = 400, 30
 	r := newRig(t, func(o *rigOptions) {
 		o.log.Durability, o.log.SegmentBytes = core.DurabilityNone, 1<<30

@@ -36,9 +36,7 @@ func TestCacheSeesPastQuietPartitions(t *testing.T) {
 
 // While nobody reads, little of the budget is used; with the first read all of it is.
 func TestCacheGrowsForReaders(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
+	long(t)
 	const budget, batch = 4 * unreadBytes, 250 << 10
 	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes = budget })
 	o := r.serve(1)[0]
@@ -68,6 +66,7 @@ func TestCacheGrowsForReaders(t *testing.T) {
 
 // Batches that have to wait for their segment do not keep those of others in memory.
 func TestCacheIsShedBehindWhatWaits(t *testing.T) {
+	long(t)
 	const batch = 250 << 10
 	r := newRig(t, nil)
 	owners := r.serve(1, 2)

@@ -173,6 +173,7 @@ func TestStoppedCompactionIsNoFailure(t *testing.T) {
 // TestStoreCompactsAcrossCrashes ends the store at any turn of a pass and its
 // swaps: the last value of each key that was durable stays the last.
 func TestStoreCompactsAcrossCrashes(t *testing.T) {
+	long(t)
 	swapped := 0
 	rapid.Check(t, func(t *rapid.T) {
 		r := newRig(t, func(o *rigOptions) {

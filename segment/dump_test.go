@@ -140,6 +140,7 @@ func TestDumpJSONLines(t *testing.T) {
 
 // TestDumpAnyBytes: every flip and every truncation is survived.
 func TestDumpAnyBytes(t *testing.T) {
+	long(t)
 	d := newDataFolder(t)
 	for _, name := range d.files.Names() {
 		good := bytes.Clone(d.files.Get(t, name))

@@ -264,6 +264,7 @@ func TestStateFailureIsToldOnce(t *testing.T) {
 // in the segment, no frame in it twice and nothing in its index that is not there: what is durable
 // is read from the disk, at once, after the disk has recovered, and after a power cut.
 func TestFailedChainLeavesNoHole(t *testing.T) {
+	long(t)
 	for _, kind := range []core.DiskOpKind{core.DiskAllocate, core.DiskOpen} {
 		for _, level := range []core.Durability{core.DurabilitySync, core.DurabilityBatch,
 			core.DurabilityNone} {

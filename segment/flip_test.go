@@ -34,9 +34,7 @@ func everyFile(t *testing.T, fs *mem.FS, dir string, found map[string]int64) {
 // that is damaged. What lies before and behind stays readable, nothing that was
 // acked is cut or used again, and the start succeeds.
 func TestFlipAnywhere(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
+	long(t)
 	r := newRig(t, func(o *rigOptions) {
 		o.log.SegmentBytes = 128 << 10
 		o.store.StateBytes = 64 << 10

@@ -96,6 +96,7 @@ func (r *rig) checkHeld(want []rigBatch) {
 // is recycled, and nothing acknowledged of the partition is lost by that: the first
 // start that can open it has everything.
 func TestRefusedPartitionLosesNothing(t *testing.T) {
+	long(t)
 	own := rigIdentity(17).dir()
 	for name, c := range map[string]struct {
 		spoil func(r *rig) (mend func())
@@ -225,6 +226,7 @@ func TestSettingAsideFailsAtEveryStep(t *testing.T) {
 // What was set aside and is hurt later is no reason to start without it: the partition
 // is refused by the file's name, the others are served, and the file stays.
 func TestHurtHeldFileIsRefusedByName(t *testing.T) {
+	long(t)
 	r, want := heldRig(t)
 	r.fs = r.fs.Kill(1)
 	r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: rigIdentity(17).dir() + "/*.log", Count: -1})
@@ -300,6 +302,7 @@ func TestOpeningIsTriedAgainWhenTheDiskFails(t *testing.T) {
 // A segment's end that the device does not give looks like one that was never written.
 // It may hold acknowledged records, so it is not cut.
 func TestUnreadableEndIsNotCut(t *testing.T) {
+	long(t)
 	r := newRig(t, nil)
 	o := r.serve(16)[0]
 	o.append(1, 100)

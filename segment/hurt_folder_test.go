@@ -590,9 +590,7 @@ func drawHurt(random *rand.Rand, h *hurtFolder) *hurt {
 
 // TestRecoveryOfEachSegment takes each segment away, or a part of it.
 func TestRecoveryOfEachSegment(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
+	long(t)
 	outcomes := map[string]int{}
 	for _, ending := range []string{"killed", "reopened"} {
 		h := newHurtFolder(t, ending)
@@ -621,9 +619,7 @@ func TestRecoveryOfEachSegment(t *testing.T) {
 // TestRecoveryOfSealedNonsense gives good checksums to contents that no broker writes. A
 // partition may refuse, a start may not panic.
 func TestRecoveryOfSealedNonsense(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
+	long(t)
 	outcomes := map[string]int{}
 	ones := bytes.Repeat([]byte{0xff}, 8)
 	h := newHurtFolder(t, "killed")

@@ -12,6 +12,7 @@ import (
 // A journal that a start is not given for a moment is not a torn one: nothing is cut and nothing
 // written over, and the next start finds everything that was acknowledged.
 func TestStartRefusesAJournalThatItCannotRead(t *testing.T) {
+	long(t)
 	refused := 0
 	for n := range 36 {
 		skip, count := n%3, 2+n/3

@@ -11,9 +11,7 @@ import (
 // come back to their size: otherwise the next change finds more that is live, and makes them larger
 // again.
 func TestJournalComesBackToItsSize(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-long runs it")
-	}
+	long(t)
 	r := newRig(t, nil)
 	r.serve(16)
 	size := r.store.folder.JournalFiles

@@ -13,6 +13,7 @@ import (
 // Logs that are opened together are what each would be alone, however their files are
 // read: in another order, of a disk that fails once, with little room for the journal.
 func TestLogsOpenedTogetherAreWhatTheyWere(t *testing.T) {
+	long(t)
 	for name, c := range map[string]struct {
 		cache  int64
 		faults bool

@@ -21,6 +21,7 @@ var replicaSeeds = flag.Int("replica-seeds", 8, "histories of TestModelReplicas"
 // times what one leader has written, keeps what was durable, and has applied only what is
 // committed.
 func TestModelReplicas(t *testing.T) {
+	long(t)
 	for seed := range uint64(*replicaSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newReplicaModel(t, seed)

@@ -520,6 +520,7 @@ func TestLostMetaIsNoFreshStart(t *testing.T) {
 
 // The making of a data folder may be cut short at any step.
 func TestFolderCreationCrashes(t *testing.T) {
+	long(t)
 	for step := 0; ; step++ {
 		fs := mem.New()
 		f := fs.Inject(&mem.Fault{Skip: step, Count: -1})
@@ -552,6 +553,7 @@ func TestFolderCreationCrashes(t *testing.T) {
 
 // The change of the shard count may be cut short at any step, and repeated.
 func TestShardCountChangeCrashes(t *testing.T) {
+	long(t)
 	r := newRig(t, nil)
 	ids := []core.PartitionID{16, 17, 18, 19, 20}
 	for i, o := range r.serve(ids...) {

@@ -59,6 +59,7 @@ func (s *surface) requireSurfaced(t *testing.T, faults []*mem.Fault) (surfaced i
 // Whatever fails on the disk comes to light, in an answer or in the log; nothing
 // acked is lost by it; and the log accepts appends again when the faults are over.
 func TestEveryInjectedFaultSurfaces(t *testing.T) {
+	long(t)
 	total := 0
 	for seed := range uint64(40) {
 		total += runSurface(t, seed)
@@ -167,6 +168,7 @@ func runSurface(t *testing.T, seed uint64) int {
 // A journal that fails says so by its own error, which ends the process: nothing
 // that fails there goes unheard either, from the making of the files on.
 func TestEveryInjectedJournalFaultSurfaces(t *testing.T) {
+	long(t)
 	total := 0
 	for seed := range uint64(40) {
 		heard := &surface{}

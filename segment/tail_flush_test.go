@@ -10,6 +10,7 @@ import (
 // enough has gathered, long before the journal is full: else a partition would
 // run into its bound and refuse batches until something else flushed it.
 func TestTailGoesToItsSegmentByItself(t *testing.T) {
+	long(t)
 	r := newRig(t, func(o *rigOptions) {
 		o.folder.JournalBytes, o.folder.JournalFileBytes = 256<<20, 64<<20
 		o.store.FlushBytes = 1 << 20

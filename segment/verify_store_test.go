@@ -16,6 +16,7 @@ import (
 // TestVerifyWhatCrashesLeave runs a store, ends it in any manner, and verifies
 // the folder before and after the next start: a crash leaves torn tails, never damage.
 func TestVerifyWhatCrashesLeave(t *testing.T) {
+	long(t)
 	rapid.Check(t, func(t *rapid.T) {
 		level := rapid.SampledFrom([]core.Durability{core.DurabilitySync, core.DurabilityBatch,
 			core.DurabilityNone}).Draw(t, "level")

@@ -56,6 +56,7 @@ func TestVerifyReadsOnly(t *testing.T) {
 // TestVerifyFindsFlips flips bytes all over the folder, one at a time. What was
 // durable is damage; the tail of the journal, which nothing calls synced, is torn.
 func TestVerifyFindsFlips(t *testing.T) {
+	long(t)
 	d := newDataFolder(t)
 	last := format.JournalPath(1, 0, 2)
 	for _, name := range d.files.Names() {

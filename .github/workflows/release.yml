@@ -71,6 +71,7 @@ jobs:
     runs-on: ubuntu-24.04
     environment: release
     permissions:
+      contents: read
       id-token: write
     steps:
       - uses: actions/checkout@v4
@@ -89,7 +90,10 @@ jobs:
       - uses: actions/setup-node@v4
         with: {node-version: 24} # its npm supports trusted publishing
       - working-directory: clients/node
-        run: npm ci && npm publish --access public
+        run: |
+          npm pkg set "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
+          npm ci
+          npm publish --access public
 
   rust:
     needs: [ci, versions]

@@ -201,7 +201,10 @@ func TestLocalModel(t *testing.T) {
 func TestArenaTwoThreads(t *testing.T) {
 	a := newArena(t, 4*blockBytes)
 	toShard := ring.NewSPSC[*core.Slab](256)
-	const rounds = 30_000
+	rounds := 30_000
+	if testing.Short() {
+		rounds = 3_000
+	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

@@ -1,12 +1,14 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
@@ -16,7 +18,11 @@ import (
 func pulsectl(t *testing.T, brokers string, input []string, command string) []string {
 	t.Helper()
 	var stderr strings.Builder
-	c := exec.CommandContext(t.Context(), filepath.Join(processtest.Programs(t), "pulsectl"),
+	program := filepath.Join(processtest.Programs(t), "pulsectl")
+	// If a message is lost, consume -n waits forever.
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	c := exec.CommandContext(ctx, program,
 		append([]string{"--brokers", brokers, "--timeout", "2m"}, strings.Fields(command)...)...)
 	c.Stdin, c.Stderr = strings.NewReader(strings.Join(input, "\n")), &stderr
 	out, err := c.Output()

@@ -43,6 +43,9 @@ func TestTable(t *testing.T) {
 // A rule that a test holds is told from one that no test does, from one that is gone, and from a
 // mutant that does not build.
 func TestRunKillsAndReportsSurvivors(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-long runs it")
+	}
 	root := t.TempDir()
 	for name, text := range map[string]string{
 		"go.mod":            "module box\n\ngo 1.24\n",
