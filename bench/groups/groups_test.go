@@ -22,9 +22,9 @@ func measureAll(t *testing.T, program string) {
 	}{
 		{[]string{"rebalance", "-members", "8", "-partitions", "40", "-rounds", "1", "-every",
 			"50ms", "-quiet", "200ms", "-settle-max", "20s", "-pause-max", "20s"},
-			`8 members join at once, 40 partitions: settled in (?s:.*)one joins .* stay: +3[56], .* move: +[45],(?s:.*)one leaves .* stay: +3[56], .* move: +[45],`},
+			`8 members join at once, 40 partitions: stable after (?s:.*)one joins .* stay: +3[56], .* move: +[45],(?s:.*)one leaves .* stay: +3[56], .* move: +[45],`},
 		{[]string{"lives", "-groups", "300", "-warm", "50"},
-			`before: .* 0 groups\n300 groups have lived .* 300 groups\nall are gone .* 0 groups\n`},
+			`before: .* 0 groups\n300 groups were created and used .* 300 groups\nall groups are deleted .* 0 groups\n`},
 		{[]string{"scrape", "-partitions", "50", "-groups", "20", "-each", "10", "-pages", "2",
 			"-time-max", "20s"}, `a page of .* 20 of lag, which is 200 records together`},
 	} {

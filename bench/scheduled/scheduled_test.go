@@ -21,7 +21,7 @@ func check(t *testing.T, err error) {
 
 func TestScheduledMessagesOnRealBrokers(t *testing.T) {
 	program := processtest.Broker(t)
-	for args, want := range map[string]string{"waiting -messages 60000": "all wait",
+	for args, want := range map[string]string{"waiting -messages 60000": "all messages pending",
 		"accuracy -rate 1000 -duration 200ms -lead 200ms": "200 messages due"} {
 		var out strings.Builder
 		check(t, run(t.Context(), &out,

@@ -108,6 +108,8 @@ func (r *clusterRun) layOut() (err error) {
 	if err != nil {
 		return err
 	}
+	// Nodes in network namespaces must be dialed from inside the test's own network.
+	r.Client = []pulsemq.ClientOption{pulsemq.ClientDial(r.dial)}
 	for _, n := range r.Nodes {
 		n.Arguments = append(n.Arguments, "--set", "storage.flush-bytes=64KiB",
 			"--set", "storage.retention-interval=200ms", "--set", "storage.compaction-interval=1s",

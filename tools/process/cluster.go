@@ -36,7 +36,7 @@ type Node struct {
 // Cluster is brokers that are each other's seeds.
 type Cluster struct {
 	Nodes []*Node // by id, from 1 on
-	// Client holds the TLS settings and credentials that Start needs to connect, if any.
+	// Client holds the dialer, TLS settings and credentials that Start needs to connect, if any.
 	Client []pulsemq.ClientOption
 
 	program, folder string
