@@ -250,6 +250,9 @@ func TestVerifyWarnsOfNothingOfItsOwn(t *testing.T) {
 	o := r.serve(16)[0]
 	o.append(3, 100<<10)
 	r.settle()
+	if err := r.folder.RaiseLevel(core.LevelNewest); err != nil {
+		t.Fatal(err)
+	}
 	r.stop()
 	if entries, err := r.fs.List(format.MetaDir); err != nil || len(entries) < 6 {
 		t.Fatalf("%d files in %s, want the identity, the layout and the clock with their copies: %v",

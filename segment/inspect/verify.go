@@ -289,7 +289,7 @@ func isMetaFile(name string) bool {
 	var shard core.ShardID
 	_, err := fmt.Sscanf(name, format.MetaDir+"/scrub-%d", &shard)
 	return name == format.IdentityPath || name == format.LayoutPath || name == format.ClockPath ||
-		err == nil && name == format.ScrubPlacePath(shard)
+		name == format.LevelPath || err == nil && name == format.ScrubPlacePath(shard)
 }
 
 // listed looks for the journal files that must be there. A list that is damaged
