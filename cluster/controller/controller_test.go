@@ -379,6 +379,22 @@ func TestMembersOfTheMetadataGroup(t *testing.T) {
 	expect("while the folder of node 3 is replaced", "[4 5 6 7] [1 2]")
 }
 
+func TestVotersSpreadOverRacks(t *testing.T) {
+	w := steady(t, 3)
+	w.join()
+	for i, rack := range []string{"a", "a", "b", "c"} {
+		n := w.m.Node(core.NodeID(i + 1))
+		w.apply(&cluster.NodeStart{Node: n.ID, Incarnation: n.Incarnation, Start: n.Start + 1,
+			Level: n.Level, ReplicasMax: n.ReplicasMax, Rack: rack})
+	}
+	for range 3 {
+		w.step()
+		if got, want := fmt.Sprint(w.voters, w.learners), "[1 3 4] [2]"; got != want {
+			t.Errorf("voters and learners are %s, want %s", got, want)
+		}
+	}
+}
+
 // A voter without a successor goes all the same when its disk is gone, and comes back as a learner.
 func TestReplacedVoterLearnsFirst(t *testing.T) {
 	w := steady(t, 3)

@@ -23,8 +23,8 @@ func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []
 	return vote, learn
 }
 
-// voters are one where there are fewer than three nodes, three, and five from seven nodes on. They
-// stay as long as they can; a change goes to living nodes, in other racks while there are any.
+// voters chooses one voter in a cluster of fewer than three nodes, three otherwise, and five from
+// seven nodes on. A voter keeps its vote unless it leaves, stays down or shares a rack needlessly.
 func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeID) []core.NodeID {
 	nodes := m.Nodes()
 	wished := 1
@@ -63,6 +63,12 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 			n := m.Node(id)
 			return n == nil || n.Leaves() || c.deadForLong(id, now)
 		})
+		// A rack with several voters gives one to a rack that has at least two fewer. It can always
+		// spare one that is not the controller.
+		crowded := slices.IndexFunc(voters, func(id core.NodeID) bool {
+			n := m.Node(id)
+			return next != nil && n != nil && id != c.own && racks(n.Rack) >= racks(next.Rack)+2
+		})
 		switch {
 		case len(voters) > wished && gone < 0:
 			gone = c.spare(voters)
@@ -71,6 +77,8 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 			voters = slices.Delete(voters, gone, gone+1)
 		case len(voters) < wished && next != nil:
 			voters = append(voters, next.ID)
+		case crowded >= 0:
+			voters[crowded] = next.ID
 		default:
 			slices.Sort(voters)
 			return voters
