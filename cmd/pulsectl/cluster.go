@@ -23,7 +23,7 @@ Changes require a majority of the voters.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newClusterInfo(s), newClusterHealth(s), newClusterNodes(s),
+	cmd.AddCommand(newClusterInfo(s), newClusterHealth(s), newClusterNodes(s), newClusterCanStop(s),
 		newClusterPartitions(s), newClusterMove(s), newClusterTransferLeader(s),
 		newClusterBalance(s), newClusterDrain(s), newClusterDecommission(s), newClusterReplace(s),
 		newClusterAbandon(s))

@@ -1,0 +1,38 @@
+package operate
+
+import (
+	"strings"
+	"testing"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func TestCanStop(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*ClusterState)
+		node   uint32
+		want   string // empty if it is safe
+	}{
+		"a healthy cluster": {func(*ClusterState) {}, 1, ""},
+		"another replica lags": {func(c *ClusterState) { c.Partitions[0].Followers[1].InSync = false }, 2,
+			"1 partition would not have a majority of replicas in sync, starting with partition 0 of orders"},
+		"its own replica lags": {func(c *ClusterState) { c.Partitions[0].Followers[1].InSync = false }, 3, ""},
+		"another voter is down": {func(c *ClusterState) { c.Nodes[2].Up, c.Partitions = false, nil }, 2,
+			"1 of 3 voters would be left"},
+		"the only replica": {func(c *ClusterState) { c.Partitions[0].Replicas = []uint32{1} }, 1, "1 partition"},
+		"no controller":    {func(c *ClusterState) { c.Controller = 0 }, 2, "no controller"},
+	} {
+		state := &ClusterState{Partitions: []pulsemq.PartitionReplicas{{Topic: "orders", Leader: 1,
+			Replicas:  []uint32{1, 2, 3},
+			Followers: []pulsemq.Follower{{Node: 2, InSync: true}, {Node: 3, InSync: true}}}}}
+		state.Controller = 1
+		for id := range uint32(3) {
+			state.Nodes = append(state.Nodes, pulsemq.Node{ID: id + 1, Up: true, Voter: true})
+		}
+		c.change(state)
+		got := state.CanStop(c.node)
+		if got.Safe != (c.want == "") || !strings.Contains(strings.Join(got.Problems, "\n"), c.want) {
+			t.Errorf("%s: got %+v, want %q", name, got, c.want)
+		}
+	}
+}

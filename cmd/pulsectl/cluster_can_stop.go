@@ -1,0 +1,52 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+)
+
+func newClusterCanStop(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "can-stop NODE",
+		Short: "Check that the cluster keeps working without a node",
+		Long: `Exits with 0 if the metadata and every partition keep a majority without the node, and
+with 3 if they don't. A partition with one or two replicas needs all of them, so it is never
+safe to stop their nodes.
+
+The check reserves nothing. Stop one node at a time, and check again before the next one.`,
+		Example: "  pulsectl cluster can-stop 2\n  pulsectl cluster can-stop 2 -o json",
+		Args:    oneArgument("NODE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			node, err := nodeArgument(args[0])
+			if err != nil {
+				return err
+			}
+			return s.showCluster(func(c *operate.ClusterState) error {
+				if c.Node(node).ID == 0 {
+					return fmt.Errorf("there is no node with ID %d (see pulsectl cluster nodes)", node)
+				}
+				return s.printStopCheck(c.CanStop(node))
+			})(cmd, args)
+		},
+	}
+}
+
+func (s *session) printStopCheck(check operate.StopCheck) (err error) {
+	switch {
+	case s.output == outputJSON:
+		err = printJSON(s, check)
+	case check.Safe:
+		_, err = fmt.Fprintf(s.out, "node %d is safe to stop\n", check.Node)
+	default:
+		_, err = fmt.Fprintf(s.out, "node %d is not safe to stop\n%s\n", check.Node,
+			strings.Join(check.Problems, "\n"))
+	}
+	if err == nil && !check.Safe {
+		return errFindings
+	}
+	return err
+}
