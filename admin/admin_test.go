@@ -303,6 +303,11 @@ func TestHealth(t *testing.T) {
 		!strings.Contains(string(b), `"partitions_done":12,"partitions_total":12`) {
 		t.Errorf("ready: %d %s", status, b)
 	}
+	health.WatchCluster(func() string { return "no controller" })
+	if status, b := get(t, url+"/readyz"); status != 503 || !health.Progress().Ready ||
+		!strings.Contains(string(b), `"reason":"no controller"`) {
+		t.Errorf("out of touch: %d %s", status, b)
+	}
 	health.Stop()
 	if status, b := get(t, url+"/readyz"); status != 503 ||
 		!strings.Contains(string(b), `"stage":"stopping"`) {

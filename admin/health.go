@@ -14,6 +14,8 @@ type Progress struct {
 	Stage           string `json:"stage"`
 	PartitionsDone  int    `json:"partitions_done"`
 	PartitionsTotal int    `json:"partitions_total"`
+	// Reason says why a cluster node that has started is not ready.
+	Reason string `json:"reason,omitempty"`
 }
 
 // Health answers whether the broker lives and whether it serves.
@@ -25,6 +27,7 @@ type Health struct {
 	checks   []func() error
 	// partitions counts those there are once the broker serves; nil before.
 	partitions atomic.Pointer[func() int]
+	stale      atomic.Pointer[func() string]
 	stopping   atomic.Bool
 }
 
@@ -52,6 +55,10 @@ func (h *Health) Serve(partitions func() int) {
 	h.partitions.Store(&partitions)
 	h.SetProgress(Progress{Ready: true, Stage: "ready"})
 }
+
+// WatchCluster makes /readyz fail while stale returns a reason why the node is out of touch with its
+// cluster. It does not affect liveness, because a restart would not help.
+func (h *Health) WatchCluster(stale func() string) { h.stale.Store(&stale) }
 
 // Stop says that the end has begun: who looks for a broker that serves finds another one
 // before this one refuses.
@@ -87,6 +94,11 @@ func (h *Health) serveAlive(w http.ResponseWriter, _ *http.Request) {
 
 func (h *Health) serveReady(w http.ResponseWriter, _ *http.Request) {
 	p := h.Progress()
+	if stale := h.stale.Load(); p.Ready && stale != nil {
+		if p.Reason = (*stale)(); p.Reason != "" {
+			p.Ready, p.Stage = false, "out-of-touch"
+		}
+	}
 	status := http.StatusOK
 	if !p.Ready {
 		status = http.StatusServiceUnavailable

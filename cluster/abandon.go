@@ -10,7 +10,7 @@ import (
 // What an operator forces when a majority is lost for good (ADR 37). Those who were lost may have
 // counted on without the survivors, and clients remember that, so numbers go on behind a gap.
 const (
-	leaderEpochGap = 1 << 10
+	leaderEpochGap = core.LeaderEpochGap
 	metadataGap    = 1 << 20
 	producerIDGap  = 1 << 32
 )

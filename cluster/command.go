@@ -40,6 +40,8 @@ const (
 	// knows; this one stops its start.
 	kindFeatureFinalizeLater = 23
 
+	kindNodeStartHistory = 24 // NodeStart with a history; needs LevelSafeguards
+
 	kindAccessAlter = 32
 
 	kindQueueAlter = 56 // needs LevelQueues
@@ -144,6 +146,8 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(FeatureFinalize)
 	case kindNodeStart:
 		c = new(NodeStart)
+	case kindNodeStartHistory:
+		c = &NodeStart{History: new(core.History)}
 	case kindNodeDrain:
 		c = new(NodeDrain)
 	case kindNodeDecommission:

@@ -9,6 +9,9 @@ import (
 
 // levelOf is the lowest level at which a command may be written.
 func levelOf(c Command) core.Level {
+	if c.kind() == kindNodeStartHistory {
+		return core.LevelSafeguards
+	}
 	if c.kind() == kindQueueAlter {
 		return core.LevelQueues
 	}

@@ -409,7 +409,8 @@ func drawCommand(t *rapid.T) Command {
 		return &NodeStart{node, incarnation, rapid.Uint64Range(1, 5).Draw(t, "start"),
 			core.Level(rapid.Uint16Range(1, 5).Draw(t, "reads")),
 			rapid.Uint32Range(0, 9).Draw(t, "most"), "r",
-			[]core.Listener{{Name: "a", Address: "b"}}, rapid.Uint16Range(0, 9).Draw(t, "shards")}
+			[]core.Listener{{Name: "a", Address: "b"}}, rapid.Uint16Range(0, 9).Draw(t, "shards"),
+			nil}
 	case kindNodeDrain:
 		return &NodeDrain{node, rapid.Bool().Draw(t, "drain")}
 	case kindNodeRemove:

@@ -15,6 +15,8 @@ type Node struct {
 	Incarnation [16]byte // of its data folder, drawn when that was made
 	// Start counts the starts of the folder. One that is behind is an older copy.
 	Start uint64
+	// Token is the newest one that the node has registered, from core.LevelSafeguards on.
+	Token core.StartToken
 	// Level is the newest feature level that the node reads; 0: it has never said so.
 	Level     core.Level
 	Rack      string
@@ -47,6 +49,9 @@ type NodeStart struct {
 	Rack        string
 	Listeners   []core.Listener
 	Shards      uint16
+	// History is that of the data directory; nil below core.LevelSafeguards. With a history, the
+	// command is written again whenever the running node renews its token.
+	History *core.History
 }
 
 // NodeDrain begins to empty a node, or ends that.
@@ -69,7 +74,13 @@ type NodeReplace struct {
 	Bind        bool
 }
 
-func (*NodeStart) kind() uint8   { return kindNodeStart }
+func (c *NodeStart) kind() uint8 {
+	if c.History != nil {
+		return kindNodeStartHistory
+	}
+	return kindNodeStart
+}
+
 func (*NodeDrain) kind() uint8   { return kindNodeDrain }
 func (*NodeRemove) kind() uint8  { return kindNodeRemove }
 func (*NodeReplace) kind() uint8 { return kindNodeReplace }
@@ -80,7 +91,11 @@ func (c *NodeStart) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(c.Level))
 	b = binary.BigEndian.AppendUint32(b, c.ReplicasMax)
 	b = appendListeners(appendText(b, c.Rack), c.Listeners)
-	return binary.BigEndian.AppendUint16(b, c.Shards)
+	b = binary.BigEndian.AppendUint16(b, c.Shards)
+	if c.History != nil {
+		b = c.History.Append(b)
+	}
+	return b
 }
 
 func (c *NodeStart) decode(r *reader) {
@@ -88,6 +103,10 @@ func (c *NodeStart) decode(r *reader) {
 	c.Level, c.ReplicasMax, c.Rack, c.Listeners = core.Level(r.u16()), r.u32(), r.text(),
 		r.listeners()
 	c.Shards = r.u16()
+	if c.History != nil {
+		c.History, r.rest = core.ParseHistory(r.rest)
+		r.short = r.short || c.History == nil
+	}
 }
 
 func (c *NodeDrain) append(b []byte) []byte {
@@ -223,10 +242,11 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 	if err != nil {
 		return err
 	}
-	if c.Start <= n.Start {
-		return proto.CodeInvalidRequest.Errorf(
-			"the data directory of node %d is an older copy (it is at startup %d, and the cluster has seen startup %d), so it is missing acknowledged data: start the node with its latest directory",
-			c.Node, c.Start, n.Start)
+	token := c.History.Newest()
+	renews := c.Start == n.Start && token.Value != 0 &&
+		(token.Value != n.Token.Value || token.Renewals > n.Token.Renewals)
+	if c.Start <= n.Start && !renews || !c.History.Includes(n.Token) {
+		return &proto.Error{Code: proto.CodeInvalidRequest, Text: core.OldCopyText(c.Node)}
 	}
 	if n.Vacant() {
 		n.Incarnation, n.Replacement = c.Incarnation, [16]byte{}
@@ -234,7 +254,7 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 	if n.Start == 0 || n.Rack != c.Rack {
 		m.balancing = m.partitions > 0
 	}
-	n.Start, n.Level, n.ReplicasMax = c.Start, c.Level, c.ReplicasMax
+	n.Start, n.Token, n.Level, n.ReplicasMax = c.Start, token, c.Level, c.ReplicasMax
 	n.Rack, n.Listeners, n.Shards = c.Rack, c.Listeners, c.Shards
 	return nil
 }
@@ -292,7 +312,8 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 			c.Incarnation, c.Node, votes)
 	default:
 		m.retire(n.Incarnation)
-		if n.Incarnation, n.Start = c.Incarnation, 0; !n.Vacant() {
+		n.Incarnation, n.Start, n.Token = c.Incarnation, 0, core.StartToken{}
+		if !n.Vacant() {
 			n.Replacement = [16]byte{}
 		}
 	}

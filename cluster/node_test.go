@@ -53,8 +53,49 @@ func TestOlderCopyOfAFolderIsRefused(t *testing.T) {
 	}
 	for _, late := range []uint64{7, 3} {
 		start.Start = late
-		if _, err := m.Apply(&start); err == nil || !strings.Contains(err.Text, "older copy") {
+		if _, err := m.Apply(&start); err == nil || !strings.Contains(err.Text, "is an old copy") {
 			t.Errorf("start %d after 7: %v", late, err)
+		}
+	}
+}
+
+func TestCopiesAreRefusedByTheirHistory(t *testing.T) {
+	m := NewMetadata(Options{})
+	if _, err := m.Apply(&FeatureFinalize{Level: core.LevelSafeguards}); err != nil {
+		t.Fatal(err)
+	}
+	first, second := core.StartToken{Start: 1, Value: 11}, core.StartToken{Start: 2, Value: 22}
+	renewed := core.StartToken{Start: 2, Value: 22, Renewals: 1}
+	for _, step := range []struct {
+		name     string
+		start    uint64
+		tokens   []core.StartToken
+		accepted bool
+	}{
+		{"a new node", 1, nil, true},
+		{"its first token", 1, []core.StartToken{first}, true},
+		{"a restart", 2, []core.StartToken{first, second}, true},
+		{"a clone", 2, []core.StartToken{first, {Start: 2, Value: 33}}, false},
+		{"a backup after many attempts", 9, []core.StartToken{first, {Start: 9, Value: 44}}, false},
+		{"a backup from before tokens", 9, nil, false},
+		{"a renewal", 2, []core.StartToken{renewed}, true},
+		{"a late repetition", 2, []core.StartToken{first, second}, false},
+		{"a snapshot", 3, []core.StartToken{second, {Start: 3, Value: 55}}, false},
+		{"the original", 3, []core.StartToken{renewed, {Start: 3, Value: 66}}, true},
+	} {
+		start := &NodeStart{Node: 1, Incarnation: [16]byte{1}, Start: step.start, Level: core.LevelNewest}
+		if step.tokens != nil {
+			start.History = &core.History{Tokens: step.tokens}
+		}
+		command, err := ParseCommand(AppendCommand(nil, start))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, refused := m.Apply(command); (refused == nil) != step.accepted {
+			t.Errorf("%s: got %v, want accepted = %v", step.name, refused, step.accepted)
+		}
+		if err := m.Restore(m.AppendSnapshot(nil)); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

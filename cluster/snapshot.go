@@ -11,9 +11,10 @@ import (
 
 // Versions of the layout drawn in doc.go. Each is written from its feature level on.
 const (
-	snapshotVersion        = 1
-	snapshotVersionCluster = 2
-	snapshotVersionQueues  = 3
+	snapshotVersion           = 1
+	snapshotVersionCluster    = 2
+	snapshotVersionQueues     = 3
+	snapshotVersionSafeguards = 4
 )
 
 // AppendSnapshot appends the whole state to b. The same state always gives the
@@ -25,6 +26,9 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	}
 	if m.featureLevel >= core.LevelQueues {
 		version = snapshotVersionQueues
+	}
+	if m.featureLevel >= core.LevelSafeguards {
+		version = snapshotVersionSafeguards
 	}
 	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint64(b, m.epoch)
@@ -47,6 +51,11 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	if version >= snapshotVersionQueues {
 		b = m.appendQueueGroups(b)
 	}
+	if version >= snapshotVersionSafeguards {
+		for i := range m.nodes {
+			b = m.nodes[i].Token.Append(b)
+		}
+	}
 	return b
 }
 
@@ -55,7 +64,7 @@ func (m *Metadata) appendCluster(b []byte) []byte {
 	for i := range m.nodes {
 		n := &m.nodes[i]
 		b = (&NodeStart{n.ID, n.Incarnation, n.Start, n.Level, n.ReplicasMax, n.Rack,
-			n.Listeners, n.Shards}).append(b)
+			n.Listeners, n.Shards, nil}).append(b)
 		b = append(appendBool(appendBool(b, n.Draining), n.Decommissioning), n.Replacement[:]...)
 	}
 	b = binary.BigEndian.AppendUint32(appendBool(b, m.balancing), uint32(len(m.retired)))
@@ -108,9 +117,9 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{rest: snapshot}
 	version := r.u16()
-	if r.short || version < snapshotVersion || version > snapshotVersionQueues {
+	if r.short || version < snapshotVersion || version > snapshotVersionSafeguards {
 		return fmt.Errorf("metadata snapshot: version %d, this build reads versions %d to %d",
-			version, snapshotVersion, snapshotVersionQueues)
+			version, snapshotVersion, snapshotVersionSafeguards)
 	}
 	fresh := NewMetadata(m.options)
 	fresh.epoch = r.u64()
@@ -137,6 +146,13 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	if version >= snapshotVersionQueues {
 		if err := fresh.restoreQueueGroups(&r); err != nil {
 			return fmt.Errorf("metadata snapshot: %w", err)
+		}
+	}
+	if version >= snapshotVersionSafeguards {
+		for i := range fresh.nodes {
+			if b := r.take(core.StartTokenBytes); b != nil {
+				fresh.nodes[i].Token = core.ParseStartToken(b)
+			}
 		}
 	}
 	if r.short || len(r.rest) != 0 {

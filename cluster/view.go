@@ -33,7 +33,7 @@ func (m *Metadata) View() core.View {
 		for _, n := range m.nodes {
 			v.brokers = append(v.brokers, core.Broker{ID: n.ID, Rack: n.Rack,
 				Listeners: n.Listeners, Shards: int(n.Shards), Incarnation: n.Incarnation,
-				Start: n.Start, Vacant: n.Vacant(), Leaders: n.Leaders})
+				Start: n.Start, Token: n.Token, Vacant: n.Vacant(), Leaders: n.Leaders})
 		}
 		v.access, v.queueGroups = m.access, m.queueGroups
 		v.retired = m.retired

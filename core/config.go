@@ -141,8 +141,10 @@ type ClusterConfig struct {
 	Listen     string // HOST:PORT
 	Advertised string // HOST:PORT; empty is Listen
 	Seeds      string // HOST:PORT, with commas between them
+	Name       string // empty is none
 
 	SuspectTimeout  time.Duration
+	ClockSkewMax    time.Duration
 	CopyRate        Size // per second
 	ForceController int  // a metadata epoch; 0 is none
 

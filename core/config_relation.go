@@ -68,6 +68,14 @@ var relations = append([]Relation{
 			}
 			return ""
 		}},
+	{"network.port", []string{"network.advertised-port", "cluster.listen", "cluster.seeds"},
+		"must not be 0 on a cluster node, unless network.advertised-port is set.",
+		func(c *Config) string {
+			if !c.Cluster.Enabled() || c.Network.Port != 0 || c.Network.AdvertisedPort != 0 {
+				return ""
+			}
+			return "a cluster node registers its port before it opens it, so the port can't be 0: choose a port"
+		}},
 	{"network.max-connections-per-ip", []string{"network.max-connections"},
 		"must be at most network.max-connections, or unlimited.",
 		func(c *Config) string {

@@ -207,6 +207,8 @@ func TestRelations(t *testing.T) {
 		{"network.port=9080 admin.host=127.0.0.2", ""},
 		{"network.port=9080 admin.host=0.0.0.0", "admin.port"},
 		{"network.port=0 admin.port=0", ""},
+		{"network.port=0 cluster.listen=127.0.0.1:9091", "network.port"},
+		{"network.port=0 network.advertised-port=9090 cluster.listen=127.0.0.1:9091", ""},
 		{"network.max-connections=10 network.max-connections-per-ip=11",
 			"network.max-connections-per-ip"},
 		{"network.max-connections=10 network.max-connections-per-ip=unlimited", ""},

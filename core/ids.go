@@ -57,6 +57,15 @@ const TermMax Term = 1<<31 - 1
 // LeaderEpoch is the term as clients see it. -1 means "not known".
 type LeaderEpoch int32
 
+// LeaderEpochGap is how many leader epochs a partition skips when it may have lost committed
+// entries.
+const LeaderEpochGap = 1 << 10
+
+// Era is higher after a LeaderEpochGap than in any epoch of the lost history. Counters that other
+// partitions remember are derived from it, so they never repeat. It also rises without a loss, once
+// in 512 epochs.
+func (e LeaderEpoch) Era() int64 { return int64(max(e, 0)) / (LeaderEpochGap / 2) }
+
 // Generation orders rewrites of one index on one replica's disk. It is local
 // to a data folder and rises after a truncation, a failed write or sync, and
 // every unclean start.

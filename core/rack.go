@@ -11,3 +11,10 @@ func rackProblem(name string) string {
 	}
 	return "a rack name must be 1 to 63 characters from A-Z a-z 0-9 . _ : -"
 }
+
+func clusterNameProblem(name string) string {
+	if rackName.MatchString(name) {
+		return ""
+	}
+	return "a cluster name must be 1 to 63 characters from A-Z a-z 0-9 . _ : -"
+}

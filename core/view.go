@@ -39,6 +39,7 @@ type Broker struct {
 	// Incarnation names its data folder, and Start counts the starts of it.
 	Incarnation [16]byte
 	Start       uint64
+	Token       StartToken // the newest one that it has registered
 	// Vacant says that its data folder was given up, and that the next one takes its place.
 	Vacant bool
 }

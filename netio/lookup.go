@@ -12,7 +12,7 @@ func (r *Reactor) Partition(id [16]byte, number uint32) (*core.Topic, *core.Topi
 	*proto.Error) {
 	topic := r.view.TopicByID(core.TopicID(id))
 	if topic == nil {
-		return nil, nil, UnknownTopicID(core.TopicID(id))
+		return nil, nil, r.UnlessStale(UnknownTopicID(core.TopicID(id)))
 	}
 	return r.partitionOf(topic, number)
 }
@@ -62,12 +62,23 @@ func (r *Reactor) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 		if topic := r.view.TopicByID(core.TopicID(id)); topic != nil {
 			return topic, nil
 		}
-		return nil, UnknownTopicID(core.TopicID(id))
+		return nil, r.UnlessStale(UnknownTopicID(core.TopicID(id)))
 	}
 	if topic := r.view.TopicByName(name); topic != nil {
 		return topic, nil
 	}
-	return nil, UnknownTopicName(name)
+	return nil, r.UnlessStale(UnknownTopicName(name))
+}
+
+// UnlessStale returns e, unless it reports an unknown topic while this node is out of touch with its
+// cluster. The topic may have been created since, so the client gets a retriable error instead.
+func (r *Reactor) UnlessStale(e *proto.Error) *proto.Error {
+	reason := r.views.Stale()
+	if reason == "" || e.Code != proto.CodeUnknownTopic {
+		return e
+	}
+	return proto.CodeNotLeader.Errorf("node %d does not know the topic, but its metadata may be out of date because %s; try another node",
+		r.settings.NodeID, reason)
 }
 
 // UnknownTopicID refuses the id of a topic that does not exist.

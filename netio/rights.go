@@ -64,7 +64,7 @@ func (c *Conn) AllowTopicID(id core.TopicID, right proto.Right) (*core.Topic, *p
 			return nil, e
 		}
 	}
-	return nil, UnknownTopicID(id)
+	return nil, c.reactor.UnlessStale(UnknownTopicID(id))
 }
 
 // AllowPartition is Reactor.Partition for who has a right on the topic.

@@ -51,7 +51,7 @@ func (a *admin) publish() { a.show(a.metadata.View()) }
 
 // show publishes a view. The node has to be registered before it is ready.
 func (a *admin) show(view core.View) {
-	a.ready = len(view.Brokers()) > 0 && (a.member == nil || a.member.registered())
+	a.ready = len(view.Brokers()) > 0 && (a.member == nil || a.member.mayServe())
 	a.machine.Ports.Out.Publish(view)
 }
 

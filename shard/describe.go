@@ -6,7 +6,6 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // describedDamagesMax bounds the damaged ranges that a partition's description
@@ -16,18 +15,21 @@ const describedDamagesMax = 100
 // describe answers with a partition's offsets and size, and with how whole its
 // records are known to be; RequestVerify first has them read again. A partition
 // that cannot serve says why.
-func describe(p *port.Partition, r *mail.Request) {
+func (p *partition) describe(r *mail.Request) {
 	m := p.Shard
 	if r.Kind == mail.RequestVerify {
 		m.Store.Verify(p.Log)
+		p.local.scrubFollowers()
 	}
+	storage := partitionStorage(m.Store, p.Log)
+	storage.Verifying = p.local.followersScrub() || storage.Verifying
 	m.Answer = mail.Answer{
 		Kind: mail.AnswerDescribe, Conn: r.Conn, ID: r.ID, Partition: p.ID,
 		LeaderEpoch: p.LeaderEpoch(),
 		Offset:      -1, Timestamp: -1, LogStartOffset: p.Replica.LogStartOffset(),
 		HighWatermark: p.HighWatermark(),
 		LogEndOffset:  p.Replica.LogEndOffset(), SizeBytes: p.Log.SizeBytes(), Received: r.Received,
-		Body: partitionStorage(m.Store, p.Log),
+		Body: storage,
 	}
 	m.Send(r.Reactor)
 }

@@ -64,6 +64,8 @@ type member struct {
 	confirming core.Term
 	ended      []ended // what the group has told since the last turn
 
+	tokens
+	readiness
 	control
 	awaiting []mail.Message // questions of other nodes for an epoch that clients do not see
 
@@ -93,7 +95,8 @@ func (m *member) show() {
 // registered says whether the cluster knows of this start of the node.
 func (m *member) registered() bool {
 	n := m.admin.metadata.Node(m.admin.machine.Options.Rules.Node)
-	return n != nil && n.Start == m.start && n.Incarnation == m.admin.machine.Options.Incarnation
+	return n != nil && n.Start == m.start && n.Incarnation == m.admin.machine.Options.Incarnation &&
+		m.history.Includes(n.Token)
 }
 
 // Send takes a message of the group to another member.

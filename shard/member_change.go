@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/consensus"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -77,6 +78,11 @@ func (m *member) confirm(r *mail.Request) {
 	machine := m.admin.machine
 	if len(m.asking) >= changesMax {
 		machine.Refuse(r, errOverloadedAdmin)
+		return
+	}
+	if body, ok := r.Body.(*proto.AlterClusterRequest); ok && body.ValidateOnly && m.stale != "" {
+		machine.Refuse(r, proto.CodeNotLeader.Errorf("node %d cannot plan the change because %s; nothing was changed (see pulsectl cluster health)",
+			machine.Options.Rules.Node, m.stale))
 		return
 	}
 	waiting := new(asked)

@@ -84,6 +84,11 @@ func (m *member) publishSilent() {
 			silent = append(silent, b.ID)
 		}
 	}
+	// A node that is cut off cannot tell who is down. If it left the others out, its clients would
+	// forget them.
+	if m.stale != "" || 2*len(silent) > len(view.Brokers()) {
+		silent = nil
+	}
 	machine.Ports.Members.SetSilent(silent)
 }
 

@@ -13,25 +13,30 @@ import (
 //
 //	recordWrite: consensus.Write
 //	recordStart: start u64
-//	state:       version u16 | start u64 | consensus.Kept
+//	recordHistory: core.History, from core.LevelSafeguards on
+//	state:       version u16 | start u64 | core.History, in memberStateHistory only | consensus.Kept
 //
 // The state of the group's snapshots is the cluster's id (16) and that of cluster.Metadata.
 const (
 	memberRecordVersion = 2
 	recordWrite         = 1
 	recordStart         = 2
+	recordHistory       = 3
 
 	memberStateVersion = 0x8001
+	memberStateHistory = 0x8002
 	clusterIDBytes     = 16
 )
 
 // memberRecord is a record of the metadata log with what follows when it is durable.
 type memberRecord struct {
-	value  []byte
-	write  *consensus.Write // nil: of the member's own
-	told   bool             // the group waits for the write
-	marked core.Index
-	next   core.Offset
+	value    []byte
+	write    *consensus.Write // nil: of the member's own
+	told     bool             // the group waits for the write
+	marked   core.Index
+	token    core.StartToken // the newest one in a recordHistory
+	queuedAt int64           // monotonic
+	next     core.Offset
 }
 
 func isMemberRecord(value []byte) bool {
@@ -39,7 +44,8 @@ func isMemberRecord(value []byte) bool {
 }
 
 func isMemberState(state []byte) bool {
-	return len(state) > 10 && binary.BigEndian.Uint16(state) == memberStateVersion
+	return len(state) > 10 && (binary.BigEndian.Uint16(state) == memberStateVersion ||
+		binary.BigEndian.Uint16(state) == memberStateHistory)
 }
 
 var errMemberRecord = errors.New("a metadata record is malformed or was written by a newer release")
@@ -50,6 +56,10 @@ func (m *member) replay(value []byte) error {
 	case value[1] == recordStart && len(body) == 8:
 		m.start = binary.BigEndian.Uint64(body)
 		return nil
+	case value[1] == recordHistory:
+		if rest, ok := m.restoreHistory(body); ok && len(rest) == 0 {
+			return nil
+		}
 	case value[1] == recordWrite:
 		w, err := consensus.ParseWrite(body)
 		if err == nil {
@@ -62,7 +72,13 @@ func (m *member) replay(value []byte) error {
 
 func (m *member) restoreState(state []byte) error {
 	m.start = binary.BigEndian.Uint64(state[2:])
-	w, err := consensus.ParseWrite(state[10:])
+	rest, ok := state[10:], true
+	if binary.BigEndian.Uint16(state) == memberStateHistory {
+		if rest, ok = m.restoreHistory(rest); !ok {
+			return errMemberRecord
+		}
+	}
+	w, err := consensus.ParseWrite(rest)
 	if err == nil {
 		err = m.kept.Take(w)
 	}
@@ -75,8 +91,12 @@ func (m *member) appendState(b []byte) []byte {
 	if m.group != nil {
 		kept.Forget(m.snapshot())
 	}
-	b = binary.BigEndian.AppendUint16(b, memberStateVersion)
-	return kept.Append(binary.BigEndian.AppendUint64(b, m.start))
+	if m.stored.Value == 0 {
+		b = binary.BigEndian.AppendUint16(b, memberStateVersion)
+		return kept.Append(binary.BigEndian.AppendUint64(b, m.start))
+	}
+	b = binary.BigEndian.AppendUint16(b, memberStateHistory)
+	return kept.Append(m.history.Append(binary.BigEndian.AppendUint64(b, m.start)))
 }
 
 // snapshot is the newest applied state.
@@ -105,6 +125,8 @@ func (m *member) keep() {
 			m.group.Written(r.write)
 		case r.marked > 0:
 			m.marked = r.marked
+		case r.token.Value != 0:
+			m.durable = r.token
 		case r.write == nil:
 			m.began = true
 		}
@@ -119,7 +141,7 @@ func (m *member) keep() {
 			err := m.kept.Take(r.write)
 			core.Assert(err == nil, "the metadata group writes its log without gaps")
 		}
-		r.next, r.value = next, nil
+		r.next, r.value, r.queuedAt = next, nil, a.machine.Now
 		m.written.Push(m.records.Pop())
 	}
 	if len(m.kept.Entries) > keptEntriesMax && m.group != nil {

@@ -28,7 +28,7 @@ func (m *member) open() error {
 	switch {
 	case m.kept.Snapshot.Index > 0:
 		m.begin(m.kept)
-	case !options.Cluster.Seeds:
+	case options.Cluster.Seeds == 0 && len(a.metadata.Nodes()) > 0: // it was a standalone broker
 		m.found()
 	case !a.metadata.Unused():
 		return errors.New("this data directory already has topics, so it can bootstrap a cluster but cannot join one: start it once with cluster.listen and without cluster.seeds")
@@ -39,6 +39,10 @@ func (m *member) open() error {
 	if _, err := a.metadata.PlanRegister(options.Rules.Node, options.Incarnation); err != nil {
 		return err
 	}
+	if err := m.checkHistory(); err != nil {
+		return err
+	}
+	m.drawToken()
 	// Behind what founds a cluster: a state that is taken between the two would lack the topics.
 	m.records.Push(&memberRecord{value: binary.BigEndian.AppendUint64(
 		[]byte{memberRecordVersion, recordStart}, m.start)})

@@ -39,7 +39,9 @@ func (m *member) Expire() {
 		m.group.Tick()
 		m.stepDue = true
 	}
+	m.renewToken()
 	m.register()
+	m.checkStale()
 	m.publishSilent()
 	m.admin.reserveAhead()
 	if !m.admin.ready && machine.Now >= m.waitsAt {
@@ -57,7 +59,10 @@ func (m *member) waitsFor() string {
 	case m.group == nil:
 		return "this node has not joined a cluster yet, and some of cluster.seeds are unreachable"
 	case m.group.Status().Leader == 0:
-		return "a majority of the metadata voters must be up"
+		return fmt.Sprintf("a majority of the metadata voters %v must be up; this node is connected to %v. If addresses have changed, list the new ones in cluster.seeds",
+			m.group.Members().Voters, m.living())
+	case m.registered():
+		return "the new cluster does not have three metadata voters yet"
 	}
 	return "the cluster has not registered this node yet"
 }
@@ -65,7 +70,11 @@ func (m *member) waitsFor() string {
 // register tells the cluster that this node has started, until it knows.
 func (m *member) register() {
 	machine := m.admin.machine
-	if !m.began || m.registered() || machine.Now < m.registerAt {
+	if err := m.checkHistory(); err != nil {
+		machine.fatal = err
+		return
+	}
+	if !m.began || m.group == nil || m.registered() && !m.tokenPending() || machine.Now < m.registerAt {
 		return
 	}
 	m.registerAt = machine.Now + int64(registerEvery)
@@ -78,7 +87,10 @@ func (m *member) register() {
 		Start: m.start, Level: core.LevelNewest, ReplicasMax: core.PartitionsPerNodeMax,
 		Listeners: options.Cluster.Listeners, Shards: uint16(options.Shards),
 		Rack: options.Cluster.Rack}
-	if m.group != nil && m.group.Status().Leader != 0 {
+	if m.tokenPending() {
+		command.History = m.history
+	}
+	if m.group.Status().Leader != 0 {
 		m.propose(&change{admin: m.admin, command: command, answered: true})
 		return
 	}
@@ -118,10 +130,12 @@ func (m *member) receive(r *mail.Message) {
 	case mail.MessageFound:
 		if m.group == nil && m.kept.Promise == (consensus.Promise{}) {
 			m.expected = slices.Compact(slices.Sorted(slices.Values(parseNodeIDs(r.Body))))
+			m.expectVoters()
 			m.found()
 		}
 	case mail.MessageJoin:
 		if m.group == nil {
+			m.expectVoters()
 			m.begin(m.kept)
 		}
 	case mail.MessageAwaitMetadata:
@@ -134,6 +148,8 @@ func (m *member) receive(r *mail.Message) {
 		m.nodeEnded(r.From.Node)
 	case mail.MessageReplicaReport:
 		m.reported(r)
+	case mail.MessageExpelled:
+		machine.fatal = fmt.Errorf("the cluster refused this node: %s", r.Body)
 	case mail.MessageRefused:
 		if !m.registered() {
 			machine.fatal = fmt.Errorf("the cluster refused to admit this node: %s", r.Body)
@@ -159,7 +175,7 @@ func (m *member) run() {
 		m.mark()
 	}
 	m.keep()
-	if !a.ready && m.registered() && a.applied == nil && a.queued.Len() == 0 {
+	if !a.ready && m.mayServe() && a.applied == nil && a.queued.Len() == 0 {
 		a.publish()
 	}
 	if view := a.machine.Ports.View(); len(m.awaiting) > 0 && view != nil {

@@ -20,7 +20,7 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	case mail.RequestListOffset:
 		return listOffset(&p.Partition, r, &p.machine.lookups)
 	case mail.RequestDescribe, mail.RequestVerify:
-		describe(&p.Partition, r)
+		p.describe(r)
 		return nil
 	case mail.RequestReplicas:
 		p.describeReplicas(r)

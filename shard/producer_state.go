@@ -172,9 +172,12 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 	if t.byID == nil {
 		t.byID = make(map[core.ProducerID]*producer)
 	}
+	spared := 0 // a scheduler adds a producer in each era, which must not fill the table
 	for t.oldest != nil && (len(t.byID) >= core.ProducersPerPartitionMax ||
 		t.expiry > 0 && now-t.oldest.appended > t.expiry) {
-		if p := t.oldest; schedule.IsProducer(p.id) { // it repeats a batch after any downtime
+		// A scheduler repeats a batch after any downtime.
+		if p := t.oldest; schedule.IsProducer(p.id) && spared < core.ProducersPerPartitionMax/2 {
+			spared++
 			t.unlink(p)
 			t.link(p)
 			p.appended = now

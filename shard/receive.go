@@ -87,6 +87,8 @@ func (m *Machine) Message(r *mail.Message) {
 		if m.replicas == nil || m.replicas.servesAll(r) {
 			m.groups.ListOffsets(r)
 		}
+	case mail.MessageScrubReplica:
+		m.replicas.scrub(r)
 	case mail.MessageListLagging:
 		m.listLagging(r)
 	case mail.MessageSetOffset, mail.MessageGetOffset:
@@ -107,7 +109,7 @@ func (m *Machine) Message(r *mail.Message) {
 		m.AnswerQuestion(r.From, r.Question, mail.Message{})
 	case mail.MessageAwaitMetadata, mail.MessageConsensus, mail.MessageNodeStart, mail.MessageFound,
 		mail.MessageJoin, mail.MessageEnded, mail.MessageReplicaReport,
-		mail.MessageHeard, mail.MessageRefused:
+		mail.MessageHeard, mail.MessageRefused, mail.MessageExpelled:
 		if m.admin != nil && m.admin.member != nil { // another node may not know which shard it is
 			m.admin.member.receive(r)
 		}

@@ -34,6 +34,9 @@ type localReplica struct {
 	// the round of confirmations that all requests wait for; 0: none
 	doubt uint32
 
+	scrubs   []*followerScrub // that this leader has asked for
+	scrubbed uint64           // the leader's question for which this follower last began a scrub
+
 	damageYieldAt int64 // monotonic, before which it does not yield for damage again
 
 	moved, watched bool // in these lists of replicas

@@ -57,6 +57,7 @@ func (r *localReplica) serve() {
 // stepDown ends an epoch that this node has led.
 func (r *localReplica) stepDown() {
 	r.log.Resign()
+	r.endScrubs(func(*followerScrub) bool { return true })
 	r.heir, r.yielded, r.doubt = 0, false, 0
 	if p := r.serving; p != nil {
 		r.serving, r.applied.Stats = nil, p.Stats
@@ -74,6 +75,7 @@ func (r *localReplica) remove() {
 	s := r.replicas
 	r.removed, s.sorted = true, nil
 	r.endReaders()
+	r.endScrubs(func(*followerScrub) bool { return true })
 	delete(s.byID, r.applied.ID)
 	if log := r.log; log != nil {
 		log.Remove()

@@ -8,6 +8,9 @@ type Replication struct {
 	Leaderless      int   `metric:"pulsemq_leaderless_partitions Partitions that this node is assigned to lead but cannot serve."`
 	UnderReplicated int   `metric:"pulsemq_under_replicated_partitions Partitions led by this node that have a voting replica out of sync."`
 	Suspects        int   `metric:"pulsemq_suspect_replicas Replicas that may have lost acknowledged data and have not caught up yet."`
+	SetAside        int   `metric:"pulsemq_set_aside_replicas Replicas that stopped replicating because the leader's log contradicts messages that they had committed."`
+	ClockSkewNanos  int64 `metric:"pulsemq_clock_skew_seconds How far this node's clock is from the other nodes' clocks; 0 while it is within cluster.clock-skew-max."`
+	StalledShards   int   `metric:"pulsemq_disk_stalled_shards Shards of this cluster node whose disk writes have made no progress for seconds."`
 	LagRecords      int64 `metric:"pulsemq_replication_lag_records Committed messages that this node's followers have not yet received, summed over followers."`
 	LagBytes        int64 `metric:"pulsemq_replication_lag_bytes Committed bytes that this node's followers have not yet received, estimated from the average message size."`
 	LagNanos        int64 `metric:"pulsemq_replication_lag_seconds Time by which this node's slowest follower lags."`
@@ -17,6 +20,11 @@ type Replication struct {
 func (s *replicas) snapshot(to *Snapshot) {
 	now := s.machine.Now
 	to.Replicas = len(s.byID)
+	ahead := s.machine.Ports.ClusterClock.Correction()
+	to.ClockSkewNanos = max(ahead, -ahead)
+	if a := s.machine.admin; s.replicator.Stalled() || a != nil && a.member.diskStalled() {
+		to.StalledShards = 1
+	}
 	to.Partitions = make([]PartitionSnapshot, 0, len(s.byID))
 	if s.sorted == nil {
 		s.sorted = sortedByID(s.byID)
@@ -24,6 +32,9 @@ func (s *replicas) snapshot(to *Snapshot) {
 	for _, r := range s.sorted {
 		if r.log != nil && r.log.State().Suspect {
 			to.Suspects++
+		}
+		if r.log != nil && r.log.SetAside() {
+			to.SetAside++
 		}
 		if r.serving != nil {
 			to.Partitions = append(to.Partitions, r.serving.snapshot(now))

@@ -93,6 +93,9 @@ func (s *replicas) Expire() {
 	if s.leaving || m.Store.Full() || s.replicator.Stalled() {
 		s.note(controller.Note{Kind: controller.NoteUnfit})
 	}
+	if m.Ports.ClusterClock.Correction() != 0 {
+		s.note(controller.Note{Kind: controller.NoteClockWrong})
+	}
 }
 
 func (s *replicas) tickWatched() {

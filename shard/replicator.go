@@ -82,9 +82,14 @@ func (s *replicas) Discarded(slot replica.Slot) {
 		"topic", p.Topic.Name, "partition", int(p.Number))
 }
 
-// Diverged tells that a replica has returned too late.
+// Diverged logs that the leader's log contradicts entries that this replica had committed.
 func (s *replicas) Diverged(slot replica.Slot) {
 	p := s.bySlot[slot].applied
+	if s.bySlot[slot].log.SetAside() {
+		s.machine.Ports.Log.Error("a replica has acknowledged messages that its leader lacks; it is set aside and keeps them",
+			"topic", p.Topic.Name, "partition", int(p.Number))
+		return
+	}
 	s.machine.Ports.Log.Error("a replica has records that were given up, and is copied anew",
 		"topic", p.Topic.Name, "partition", int(p.Number))
 }

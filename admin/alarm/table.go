@@ -54,6 +54,27 @@ var Table = []*Alarm{down, {
 	Next:    "Find the nodes that are down with `pulsectl cluster nodes`, and start them.",
 	when:    []condition{{lowest, "pulsemq_leaderless_partitions", 1, ">", 0}},
 }, {
+	Name: "ReplicaSetAside", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "Node %s has acknowledged messages that the other nodes have lost",
+	Meaning: "a leader's log contradicts a replica on this node, so the replica has stopped replicating and keeps its messages",
+	Check:   "The node's log names the partition. Find out which other node was restored from a snapshot or lost fsynced data.",
+	Next:    "Stop the node, save its whole data directory, and replace the node with `pulsectl cluster replace`.",
+	when:    positive("pulsemq_set_aside_replicas"),
+}, {
+	Name: "DiskStalled", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "The disk of node %s is not completing writes",
+	Meaning: "writes have made no progress for seconds, so the node hands its partitions to other nodes",
+	Check:   "Look for I/O errors in the kernel log, and for a frozen or detached volume.",
+	Next:    "Fix the volume, or stop the node and replace it.",
+	when:    positive("pulsemq_disk_stalled_shards"),
+}, {
+	Name: "ClockSkew", Severity: Act, Scope: Node, Page: "operations/cluster.md",
+	Summary: "The clock on node %s differs from the other nodes' clocks",
+	Meaning: "the difference is more than cluster.clock-skew-max, so the node uses their time and avoids leading partitions",
+	Check:   "Compare the nodes' clocks, for example with `timedatectl`.",
+	Next:    "Fix the node's time synchronization (NTP). No restart is needed.",
+	when:    positive("pulsemq_clock_skew_seconds"),
+}, {
 	Name: "GroupWithoutMembers", Severity: Act, Scope: Group, Page: "groups.md",
 	Summary: "Group %s has no consumers",
 	Meaning: "the group has had no consumers for a minute, and its oldest pending message is more than a minute old",

@@ -33,7 +33,7 @@ var ErrMessage = errors.New("malformed metadata message")
 
 // ErrTailLost reports that this node has acknowledged entries that it does not have: its disk was
 // wiped, is an older copy, or lies about what is durable. It must stop, and be replaced.
-var ErrTailLost = errors.New("this node's metadata log is missing entries that it had acknowledged, so its disk was wiped, was restored from an older copy or lost fsynced data; start it with an empty data directory and a new broker.node-id")
+var ErrTailLost = errors.New("this node's metadata log is missing entries that it had acknowledged, so its disk was wiped, was restored from an older copy or lost fsynced data; start it with its newest data directory, or run pulsectl cluster replace for it and start it with an empty one")
 
 func appendToken(kind byte, token Token) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, uint64(token))

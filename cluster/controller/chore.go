@@ -70,7 +70,7 @@ func (c *Controller) heir(now int64, m *cluster.Metadata,
 	least := 0
 	for _, id := range a.Voters {
 		n := m.Node(id)
-		if n == nil || id == a.Leader || n.Draining || !c.may(id, a, now) || c.nodes[id].Unfit {
+		if n == nil || id == a.Leader || n.Draining || !c.may(id, a, now) || c.shunned(id, now) {
 			continue
 		}
 		if heir == 0 || n.Leaders < least {

@@ -164,7 +164,7 @@ func (c *Controller) close(now int64, m *cluster.Metadata, e *election,
 				continue
 			}
 			if slices.Contains(a.Voters, p.node) && c.may(p.node, &a, now) &&
-				(best == nil || c.compare(p, best, newest, leads) > 0) {
+				(best == nil || c.compare(now, p, best, newest, leads) > 0) {
 				best = p
 			}
 		}
@@ -199,13 +199,14 @@ func compareLogs(a, b *claim) int {
 // compare is positive when a is to lead rather than b. With newest the newer log wins even if it is
 // unfit or suspect: an older one has failed to open, and never will if what it lacks is trimmed,
 // compacted or damaged.
-func (c *Controller) compare(a, b *claim, newest bool, leads map[core.NodeID]int) int {
+func (c *Controller) compare(now int64, a, b *claim, newest bool,
+	leads map[core.NodeID]int) int {
 	logs := compareLogs(a, b)
 	if newest && logs != 0 {
 		return logs
 	}
 	return cmp.Or(
-		-order(c.nodes[a.node].Unfit, c.nodes[b.node].Unfit),
+		-order(c.shunned(a.node, now), c.shunned(b.node, now)),
 		-order(a.Suspect, b.Suspect),
 		logs,
 		cmp.Compare(leads[b.node], leads[a.node]),

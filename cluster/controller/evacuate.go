@@ -22,10 +22,22 @@ func (c *Controller) unfit(id core.NodeID, now int64) {
 	}
 }
 
+// clockWrong keeps a node from leading. It still gets replicas, which do not depend on its clock.
+func (c *Controller) clockWrong(id core.NodeID, now int64) {
+	if n := c.nodes[id]; n != nil {
+		n.clockWrongUntil = now + unfitFor
+	}
+}
+
+// shunned reports whether a node should lead only the partitions that no other node can.
+func (c *Controller) shunned(id core.NodeID, now int64) bool {
+	return c.nodes[id].Unfit || now < c.nodes[id].clockWrongUntil
+}
+
 // evacuate asks all leaders on unfit nodes to yield, at once. Only a leader knows who is in sync,
 // and ignores any other heir: each round names the next one.
 func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Orders) {
-	unfit := func(id core.NodeID) bool { return c.alive(id, now) && c.nodes[id].Unfit }
+	unfit := func(id core.NodeID) bool { return c.alive(id, now) && c.shunned(id, now) }
 	if now < c.evacuateAt || !slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {
 		return n.Leaders > 0 && unfit(n.ID)
 	}) {

@@ -11,8 +11,8 @@ type Report struct {
 	Node core.NodeID
 	// Heard are the nodes that it hears.
 	Heard []core.NodeID
-	// Unfit nodes lead only what nobody else can: their disk is full or fails, or their clock is
-	// far from the others'.
+	// Unfit nodes lead only what nobody else can: their disk is full or fails, or they are
+	// stopping. They get no new replicas either.
 	Unfit bool
 }
 
@@ -24,6 +24,8 @@ type node struct {
 	ended bool
 	// unfitUntil is for how long the last NoteUnfit holds.
 	unfitUntil int64
+	// clockWrongUntil is the same for the last NoteClockWrong.
+	clockWrongUntil int64
 }
 
 // Heard takes the report of a node, this one's own included.
@@ -37,7 +39,7 @@ func (c *Controller) Heard(r Report, now int64) {
 		n.since = now
 	}
 	n.Report, n.at = r, now
-	if n.Unfit = n.Unfit || now < n.unfitUntil; n.Unfit {
+	if n.Unfit = n.Unfit || now < n.unfitUntil; c.shunned(r.Node, now) {
 		n.since = now
 	}
 	if r.Node == c.own || slices.Contains(r.Heard, c.own) {
@@ -71,7 +73,7 @@ func (c *Controller) dead(id core.NodeID, now int64) bool {
 
 // healthy says whether a node has lived for long enough to be given work that others do well.
 func (c *Controller) healthy(id core.NodeID, now int64) bool {
-	return c.alive(id, now) && !c.nodes[id].Unfit && now-c.nodes[id].since >= int64(healthyAfter)
+	return c.alive(id, now) && !c.shunned(id, now) && now-c.nodes[id].since >= int64(healthyAfter)
 }
 
 // reaches says whether a node and a majority of others hear each other.

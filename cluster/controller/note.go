@@ -27,6 +27,8 @@ const (
 	NotePosition
 	// NoteAbsent answers NoteAsk where there is no replica that could lead.
 	NoteAbsent
+	// NoteClockWrong: this node's clock is far from the others'. It names no partition.
+	NoteClockWrong
 )
 
 // What shards are told.
@@ -111,6 +113,8 @@ func (c *Controller) Take(from core.NodeID, notes []Note, now int64) {
 			c.Yielded([]Yield{{epoch, n.Node}})
 		case NoteUnfit:
 			c.unfit(from, now)
+		case NoteClockWrong:
+			c.clockWrong(from, now)
 		case NotePosition:
 			c.election.answer(from, n.Partition, &Position{Partition: n.Partition,
 				Promised: n.Epoch, Term: n.Term, Index: n.Index, Suspect: n.Suspect,

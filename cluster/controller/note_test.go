@@ -44,6 +44,20 @@ func TestUnfitNodeIsEvacuated(t *testing.T) {
 	}
 }
 
+func TestNodeWithAWrongClockKeepsReplicasButDoesNotLead(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.topic("orders", 30, 3)
+	w.until(10, "every partition is led", w.served)
+	for range 5 {
+		w.c.Take(2, []Note{{Kind: NoteClockWrong}}, w.now)
+		w.step()
+	}
+	if leaders := w.m.Node(2).Leaders; leaders != 0 || !w.c.fit(2, w.now) {
+		t.Errorf("node 2 leads %d partitions, and can be given replicas: %v; want 0 and true", leaders,
+			w.c.fit(2, w.now))
+	}
+}
+
 // An epoch that does not become active goes to another node, unless its leader says that it waits
 // for the others.
 func TestOverdueEpoch(t *testing.T) {

@@ -3,7 +3,7 @@
 //	Peers      the connections of one thread; hears who lives (Liveness)
 //	Link       the way from one shard to one node: when to dial, and how often again
 //	Session    one connection: HELLO, credit, acks, pings
-//	frames     hello.go, refuse.go, ping.go, batch.go, ack.go, message.go
+//	frames     hello.go, refuse.go, ping.go, time.go, batch.go, ack.go, message.go
 //
 // Each shard has a connection of its own to each other node, which it dials, and the node has one
 // more (Control) for pings and messages that must not wait behind batches. Both sides may send.
@@ -26,7 +26,7 @@
 //
 //	1 HELLO    magic "PMQN" | cluster 16 | node u32 | incarnation 16 | start u64
 //	           | oldest level u16 | newest level u16 | shards u16 | link u16 | credit u32
-//	           | metadata epoch u64, left out when 0 | what later releases add
+//	           | metadata epoch u64, left out when 0 and last | optional fields, see hello.go
 //	2 REFUSE   reason u8 | words
 //	3 PING     metadata epoch u64 | free disk u64 | load u16 | nodes heard, u32 each
 //	4 BATCH    sequence u64 | to shard u16 | entries, 40 bytes each: partition u64, epoch u32,
@@ -34,6 +34,7 @@
 //	5 ACK      bytes released u64 | sequences, u64 each
 //	6 MESSAGE  from shard u16 | to shard u16 | kind u16 | checksum of the body u32 | body
 //	7 RELEASE  to shard u16 | bytes released u64
+//	8 TIME     wall clock i64 | agreed time i64; only to nodes that read core.LevelSafeguards
 //
 // The node that dials says HELLO first. The other one answers with its own, or either ends the
 // connection with REFUSE. HELLO settles who talks and in which feature levels, so that nothing

@@ -27,6 +27,8 @@ const (
 	KindMessage
 	// KindRelease gives credit back to a shard that has answered on another's link.
 	KindRelease
+	// KindTime reports the sender's clock.
+	KindTime
 )
 
 const (
@@ -66,6 +68,7 @@ var kinds = [...]bounds{
 	KindAck:     {"ACK", ackBytesMin, ackBytesMin + 8*AcksMax, 0},
 	KindMessage: {"MESSAGE", messageHeadBytes, messageHeadBytes, BodyBytesMax},
 	KindRelease: {"RELEASE", releaseBytes, releaseBytes, 0},
+	KindTime:    {"TIME", timeBytes, timeBytes, 0},
 }
 
 // Header begins every frame; doc.go draws it.

@@ -46,6 +46,42 @@ type Hello struct {
 	Credit uint32
 	// Epoch is that of the node's metadata, if they know it with this data folder; else 0.
 	Epoch uint64
+
+	// The remaining fields are zero in the HELLO of release 0.2.
+
+	History *core.History // of the data directory, as of this startup
+	Name    string        // cluster.name
+	To      core.NodeID   // the node that was dialed; 0 for a seed, and in a response
+}
+
+// Optional fields follow the epoch, each as tag u8 | length u16 | bytes.
+const (
+	helloTagHistory = 1
+	helloTagName    = 2
+	helloTagTo      = 3
+)
+
+func appendTagged(b []byte, tag byte, value []byte) []byte {
+	return append(binary.BigEndian.AppendUint16(append(b, tag), uint16(len(value))), value...)
+}
+
+// decodeTagged reads the optional fields and skips those of later releases.
+func (h *Hello) decodeTagged(b []byte) {
+	for len(b) >= 3 {
+		end := 3 + int(binary.BigEndian.Uint16(b[1:]))
+		if end > len(b) {
+			return
+		}
+		switch tag, value := b[0], b[3:end]; {
+		case tag == helloTagHistory:
+			h.History, _ = core.ParseHistory(value)
+		case tag == helloTagName:
+			h.Name = string(value)
+		case tag == helloTagTo && len(value) == 4:
+			h.To = core.NodeID(binary.BigEndian.Uint32(value))
+		}
+		b = b[end:]
+	}
 }
 
 // AppendHello appends a HELLO.
@@ -61,8 +97,18 @@ func AppendHello(b []byte, h *Hello) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(h.Shards))
 	b = binary.BigEndian.AppendUint16(b, uint16(h.Link))
 	b = binary.BigEndian.AppendUint32(b, h.Credit)
-	if h.Epoch != 0 {
-		b = binary.BigEndian.AppendUint64(b, h.Epoch)
+	var tagged []byte
+	if h.History != nil {
+		tagged = appendTagged(tagged, helloTagHistory, h.History.Append(nil))
+	}
+	if h.Name != "" {
+		tagged = appendTagged(tagged, helloTagName, []byte(h.Name))
+	}
+	if h.To != 0 {
+		tagged = appendTagged(tagged, helloTagTo, binary.BigEndian.AppendUint32(nil, uint32(h.To)))
+	}
+	if h.Epoch != 0 || tagged != nil {
+		b = append(binary.BigEndian.AppendUint64(b, h.Epoch), tagged...)
 	}
 	return finish(b, start, KindHello, 0)
 }
@@ -83,6 +129,7 @@ func decodeHello(head []byte) (h Hello, err error) {
 	h.Credit = binary.BigEndian.Uint32(head[56:])
 	if len(head) >= helloBytes+8 {
 		h.Epoch = binary.BigEndian.Uint64(head[helloBytes:])
+		h.decodeTagged(head[helloBytes+8:])
 	}
 	if h.Node == 0 || h.Shards < 1 || h.Shards > core.ShardsMax || h.Link > Control ||
 		h.Levels.Oldest > h.Levels.Newest || h.Credit == 0 {
@@ -96,6 +143,7 @@ func decodeHello(head []byte) (h Hello, err error) {
 type Registration struct {
 	Incarnation Incarnation
 	Start       uint64
+	Token       core.StartToken
 	Epoch       uint64 // of the metadata that say so
 }
 
@@ -105,7 +153,17 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 	no := func(reason Reason, format string, args ...any) *Refusal {
 		return &Refusal{Reason: reason, Text: fmt.Sprintf(format, args...)}
 	}
+	joining := peer.Cluster == ClusterID{} || own.Cluster == ClusterID{}
+	// Nodes of other clusters are sorted out first, so that nobody acts on their other refusals.
 	switch {
+	case !joining && peer.Cluster != own.Cluster:
+		return no(ReasonCluster,
+			"node %d belongs to cluster %v, but node %d belongs to cluster %v: check cluster.seeds, and whether an address was reused",
+			peer.Node, peer.Cluster, own.Node, own.Cluster)
+	case joining && peer.Name != own.Name:
+		return no(ReasonCluster,
+			"node %d has cluster.name %s, but node %d has %s: check cluster.name and cluster.seeds on the new node",
+			peer.Node, core.Quote(peer.Name), own.Node, core.Quote(own.Name))
 	case peer.Node == own.Node && peer.Incarnation == own.Incarnation:
 		return no(ReasonSelf,
 			"node %d connected to itself or to a copy of its data directory: use the addresses of other nodes",
@@ -114,10 +172,6 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 		return no(ReasonNumber,
 			"two nodes have the ID %d: give one of them a different broker.node-id and an empty data directory",
 			own.Node)
-	case peer.Cluster != own.Cluster && peer.Cluster != ClusterID{} && own.Cluster != ClusterID{}:
-		return no(ReasonCluster,
-			"node %d belongs to cluster %v, but node %d belongs to cluster %v: to move a node to another cluster, start it with an empty data directory",
-			peer.Node, peer.Cluster, own.Node, own.Cluster)
 	case peer.Levels.Oldest > own.Levels.Newest || own.Levels.Oldest > peer.Levels.Newest:
 		return no(ReasonLevels,
 			"node %d supports feature levels %d to %d, but node %d supports %d to %d: upgrade the older node to an intermediate release first",
@@ -135,9 +189,11 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 			"node %d comes with the data folder %v, but the cluster knows it with %v: start it with its original data directory; if that is lost, run pulsectl cluster replace %d and start it again",
 			peer.Node, peer.Incarnation, known.Incarnation, peer.Node)
 	case peer.Start < known.Start:
-		return no(ReasonStart,
-			"the data directory of node %d is an old copy (it is at startup %d, and the cluster has seen startup %d), so it is missing acknowledged data: start the node with its latest directory, or as a new node with an empty directory and a new broker.node-id",
-			peer.Node, peer.Start, known.Start)
+		return no(ReasonStart, "%s", core.OldCopyText(peer.Node))
+	case peer.History.Newest().Value == known.Token.Value:
+		return nil // this process registered the token, and may have renewed it since its HELLO
+	case !peer.History.Includes(known.Token):
+		return no(ReasonStart, "%s", core.OldCopyText(peer.Node))
 	}
 	return nil
 }

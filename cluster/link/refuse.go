@@ -18,6 +18,7 @@ const (
 	ReasonReplaced                      // a newer connection for the same link
 	ReasonRemoved                       // the link is given up
 	ReasonNumber                        // another node has its number
+	ReasonRetired                       // the node was decommissioned or replaced; release 0.2 gets ReasonIncarnation
 )
 
 const (

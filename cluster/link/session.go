@@ -35,6 +35,8 @@ type Self struct {
 	Registered func(core.NodeID) (Registration, bool)
 	// Refuse has the owner's reasons against a connection, beyond those of HELLO. May be nil.
 	Refuse func(peer *Hello) *Refusal
+	// Clocks exchanges the time with peers. May be nil.
+	Clocks Clocks
 }
 
 // Check says why this node does not talk to a peer, or nil. It is asked at HELLO, and again by the
@@ -163,7 +165,7 @@ func (s *Session) Certify(node core.NodeID) { s.proved = node }
 
 func (s *Session) hello() {
 	hello := s.self.Hello
-	hello.Link = s.shard
+	hello.Link, hello.To = s.shard, s.want
 	s.out = AppendHello(s.out, &hello)
 }
 
@@ -344,6 +346,9 @@ func (s *Session) Tick(now int64) {
 	if s.unsaid += passed; s.state == stateOpen && s.unsaid >= pace*PingInterval-PingInterval/2 &&
 		s.written-uint64(s.conn.Buffered()) >= s.pinged {
 		s.unsaid = 0
+		if s.Pulse() {
+			s.appendTime()
+		}
 		s.out = AppendPing(s.out, &s.self.Ping)
 		s.pinged = s.written + uint64(len(s.out))
 	}
@@ -383,6 +388,10 @@ func (s *Session) received(kind Kind, head []byte) (err error) {
 		if err = s.ping.decode(head); err == nil {
 			s.owner.Pinged(s, &s.ping)
 		}
+	case KindTime:
+		if s.self.Clocks != nil {
+			s.self.Clocks.Reported(&s.peer, decodeTime(head))
+		}
 	case KindAck:
 		if s.ack, err = decodeAck(head, s.shard); err == nil {
 			err = s.acked(&s.ack)
@@ -413,9 +422,11 @@ func (s *Session) greeted(head []byte) (err error) {
 		return refusal
 	}
 	if s.want != 0 && s.peer.Node != s.want {
-		return &Refusal{Reason: ReasonNode,
-			Text: fmt.Sprintf("node %d responded at the address of node %d: the address has been reassigned",
-				s.peer.Node, s.want)}
+		return wrongNode(s.peer.Node, s.want)
+	}
+	// Refusing here keeps the connection from displacing the one that the peer really has to us.
+	if s.peer.To != 0 && s.peer.To != s.self.Hello.Node {
+		return wrongNode(s.self.Hello.Node, s.peer.To)
 	}
 	if !s.dialed {
 		s.hello()
@@ -432,9 +443,15 @@ func (s *Session) greeted(head []byte) (err error) {
 		s.intake[i].Credit = NewCredit(s.self.Hello.Credit / uint32(theirs))
 	}
 	s.state = stateOpen
+	s.appendTime()
 	s.unsaid = idlePace * PingInterval // the first ping is due
 	s.owner.Opened(s)
 	return nil
+}
+
+func wrongNode(found, wanted core.NodeID) *Refusal {
+	return &Refusal{Reason: ReasonNode, Text: fmt.Sprintf("node %d responded at the address of node %d: the address has been reassigned",
+		found, wanted)}
 }
 
 func (s *Session) acked(a *Ack) error {

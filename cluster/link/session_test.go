@@ -143,6 +143,14 @@ func TestHelloBothWays(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	withTokens := func(known core.StartToken, history ...core.StartToken) func(*pair) {
+		return func(p *pair) {
+			p.self[0].Hello.History = &core.History{Tokens: history}
+			p.self[1].Registered = func(core.NodeID) (Registration, bool) {
+				return Registration{Incarnation: Incarnation{1}, Start: 1, Token: known}, true
+			}
+		}
+	}
 	registered := func(incarnation Incarnation, start uint64) func(core.NodeID) (Registration,
 		bool) {
 		return func(core.NodeID) (Registration, bool) {
@@ -170,7 +178,7 @@ func TestRefusals(t *testing.T) {
 				1)
 		}, ReasonIncarnation, "the cluster knows it with 09"},
 		{"older start", func(p *pair) { p.self[1].Registered = registered(Incarnation{1}, 2) },
-			ReasonStart, "at startup 1, and the cluster has seen startup 2"},
+			ReasonStart, "node 1 is an old copy"},
 		{"older start of the one that is dialed",
 			func(p *pair) { p.self[0].Registered = registered(Incarnation{2}, 2) }, ReasonStart,
 			"an old copy"},
@@ -178,6 +186,23 @@ func TestRefusals(t *testing.T) {
 			p.self[1].Registered,
 				p.self[0].Hello.Start = registered(Incarnation{1}, 2), 3
 		}, 0, ""},
+		{"a copy that lacks the registered token", withTokens(core.StartToken{Start: 1, Value: 7},
+			core.StartToken{Start: 1, Value: 8}), ReasonStart, "node 1 is an old copy"},
+		{"a restart", withTokens(core.StartToken{Start: 1, Value: 7},
+			core.StartToken{Start: 1, Value: 7}, core.StartToken{Start: 2, Value: 8}), 0, ""},
+		{"a token that was renewed since the HELLO",
+			withTokens(core.StartToken{Start: 1, Value: 7, Renewals: 3},
+				core.StartToken{Start: 1, Value: 7}), 0, ""},
+		{"joining under another name", func(p *pair) {
+			p.self[0].Hello.Cluster, p.self[0].Hello.Name = ClusterID{}, "staging"
+		}, ReasonCluster, `node 1 has cluster.name "staging"`},
+		{"joining under the same name", func(p *pair) {
+			p.self[0].Hello.Cluster, p.self[0].Hello.Name, p.self[1].Hello.Name = ClusterID{}, "a", "a"
+		}, 0, ""},
+		{"a member that was given a name", func(p *pair) { p.self[0].Hello.Name = "a" }, 0, ""},
+		{"a stranger with the same ID", func(p *pair) {
+			p.self[0].Hello.Cluster, p.self[0].Hello.Node = ClusterID{8}, 2
+		}, ReasonCluster, "belongs to cluster 08000"},
 		{"levels meet", func(p *pair) {
 			p.self[0].Hello.Levels,
 				p.self[1].Hello.Levels = Levels{1, 2}, Levels{2, 3}

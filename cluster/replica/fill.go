@@ -62,7 +62,7 @@ func (r *Replicator) offered(c *contact, o stretch) {
 }
 
 func (r *Replicator) queueFill(p *partition, source *contact, repairs bool) {
-	if l := p.stored; l != nil && p.fill == nil && r.now >= l.fillAt {
+	if l := p.stored; l != nil && p.fill == nil && r.now >= l.fillAt && p.setAsideIn == 0 {
 		p.fill = &fill{log: l, source: source, repairs: repairs}
 		*r.fillsWaiting.push() = p.fill
 		r.beginFills()

@@ -89,6 +89,9 @@ func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
 		return 0
 	}
 	p.leader.contact, p.refused = c, false
+	if verdict != Held { // this leader continues all that the replica has committed
+		p.setAsideIn = 0
+	}
 	p.Took(h.Index)
 	if p.Trust() {
 		p.log.Trust()

@@ -34,6 +34,9 @@ type partition struct {
 	stored    *Replicated // log, when it is one of the storage engine: others cannot be copied
 	fill      *fill       // nil: no copy is to take its place
 
+	// setAsideIn is the last epoch whose log contradicted this synced replica; 0 if none does.
+	setAsideIn core.Term
+
 	// What was not durable at the last look, and for how many looks that has been so.
 	undurable    core.Index
 	stalledLooks uint8

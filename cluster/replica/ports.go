@@ -78,7 +78,8 @@ type Owner interface {
 	Lacks(s Slot, node core.NodeID)
 	// Unclean tells that an epoch is opened without replicas that may have kept more.
 	Unclean(s Slot)
-	// Diverged tells that this replica has committed entries that were given up, and takes a copy.
+	// Diverged tells that this replica has committed entries that were given up. It takes a copy,
+	// unless it is set aside.
 	Diverged(s Slot)
 	// Discarded tells that a leader has cut off a damaged tail that was never committed.
 	Discarded(s Slot)

@@ -55,7 +55,9 @@ func (l *Replicated) Replica() Replica {
 // SetDurability takes a changed setting of the topic.
 func (l *Replicated) SetDurability(level core.Durability) {
 	l.synced = level == core.DurabilitySync
-	l.partition().synced = l.synced
+	if l.partition().synced = l.synced; !l.synced {
+		l.partition().setAsideIn = 0
+	}
 	l.replicator.Advanced(l.Slot)
 }
 

@@ -23,8 +23,22 @@ func (r *Replicator) awaitSuspects(s Slot, p *partition) {
 func (p *partition) diverges(e *Entry) bool { return p.stored != nil && p.Diverges(e, p.log) }
 
 // replaceDiverged has a follower copy the log of the leader that it has promised.
+//
+// A topic with syncs has no unclean elections. If its leader contradicts a committed entry, some
+// disk has gone back in time, and this replica may have the only copy of acknowledged messages. It
+// is set aside instead: it keeps its log and takes nothing until an operator removes it.
 func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *contact) {
 	p.leader.contact = leader
+	if p.synced {
+		known := p.setAsideIn != 0
+		if p.setAsideIn = p.Promise.Epoch; p.fill != nil {
+			r.endFill(p.fill)
+		}
+		if !known {
+			r.ports.Owner.Diverged(s)
+		}
+		return
+	}
 	if r.queueFill(p, leader, false); p.fill != nil && !p.awaitsCopy() {
 		p.fill.divergedIn = p.Promise.Epoch
 		r.ports.Owner.Diverged(s)
@@ -33,5 +47,9 @@ func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *contact) {
 
 // awaitsCopy says that entries are of no use to a follower. Its leader sends none until it answers.
 func (p *partition) awaitsCopy() bool {
-	return p.fill != nil && p.fill.divergedIn == p.Promise.Epoch
+	return p.fill != nil && p.fill.divergedIn == p.Promise.Epoch ||
+		p.setAsideIn != 0 && p.setAsideIn == p.Promise.Epoch
 }
+
+// SetAside reports whether the replica has stopped following to protect committed entries.
+func (l *Replicated) SetAside() bool { return l.partition().setAsideIn != 0 }

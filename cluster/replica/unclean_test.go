@@ -29,18 +29,37 @@ func TestSuspectsCountAfterTheirTimeout(t *testing.T) {
 	}
 }
 
-// Node 2 begins an epoch without the records that node 1 has committed.
-func TestDivergedReplicaIsCopiedAnew(t *testing.T) {
-	s := newStored(t, Voters{1})
+// diverge has node 2 begin an epoch without the records that node 1 has committed.
+func diverge(t *testing.T, level core.Durability) (s *stored, returned, leader *storedNode) {
+	s = newStored(t, Voters{1})
 	s.produce(3)
-	returned, leader := s.nodes[0], s.nodes[1]
+	returned, leader = s.nodes[0], s.nodes[1]
 	s.pass(1e9)
 	s.cuts = true
+	returned.SetDurability(level)
+	leader.SetDurability(level)
 	returned.Resign()
 	for _, r := range s.replicators {
 		r.Appointed(0, Appointment{Epoch: 2, Leader: 2, Voters: Voters{2}, Base: Voters{2},
 			Target: Voters{1, 2}})
 	}
+	return s, returned, leader
+}
+
+func TestDivergedSyncReplicaIsSetAside(t *testing.T) {
+	s, returned, leader := diverge(t, core.DurabilitySync)
+	last, end := returned.Last(), returned.log.EndOffset()
+	s.until("the contradiction", returned.SetAside)
+	s.pass(10e9)
+	if !returned.SetAside() || leader.InSync(1) || returned.Last() != last ||
+		returned.log.EndOffset() != end || end == 0 {
+		t.Errorf("the replica ends at %v, offset %d; want it set aside at %v, offset %d",
+			returned.Last(), returned.log.EndOffset(), last, end)
+	}
+}
+
+func TestDivergedReplicaIsCopiedAnew(t *testing.T) {
+	s, returned, leader := diverge(t, core.DurabilityBatch)
 	s.until("the copy", func() bool { return leader.InSync(1) })
 	appender := leader.Replica()
 	_, err := appender.AppendControl([]byte{1}, core.DurabilitySync)

@@ -139,6 +139,7 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	b.node = node
+	health.WatchCluster(node.Views.Stale)
 	// The replay has kept up to a tail cache of the journal on the heap, which would grow to twice
 	// that before it is collected.
 	debug.FreeOSMemory()

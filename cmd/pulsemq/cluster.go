@@ -49,6 +49,7 @@ func (b *broker) connect(n *reactor.Node, between *mail.Nodes) (err error) {
 	b.members = &between.Members
 	b.nodes, err = peer.ConnectNodes(peer.NodesOptions{
 		Node: b.config.Broker.NodeID, Incarnation: n.Incarnation, Start: n.Starts,
+		History: n.History, ClusterName: b.config.Cluster.Name,
 		Listen: b.config.Cluster.Listen, Seeds: b.config.Cluster.SeedList(), Mail: between,
 		Clock: b.clock, Log: b.log, TLS: b.security.certificates.nodes,
 	})

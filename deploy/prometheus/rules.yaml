@@ -52,6 +52,30 @@ groups:
         annotations:
           summary: "Partitions on node {{ $labels.instance }} have no leader"
           description: "Some partitions assigned to this node have been unavailable for a minute. Find the nodes that are down with `pulsectl cluster nodes`, and start them."
+      - alert: PulseMQReplicaSetAside
+        expr: |
+          sum by (job, instance) (pulsemq_set_aside_replicas) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Node {{ $labels.instance }} has acknowledged messages that the other nodes have lost"
+          description: "A leader's log contradicts a replica on this node, so the replica has stopped replicating and keeps its messages. Stop the node, save its whole data directory, and replace the node with `pulsectl cluster replace`."
+      - alert: PulseMQDiskStalled
+        expr: |
+          sum by (job, instance) (pulsemq_disk_stalled_shards) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk of node {{ $labels.instance }} is not completing writes"
+          description: "Writes have made no progress for seconds, so the node hands its partitions to other nodes. Fix the volume, or stop the node and replace it."
+      - alert: PulseMQClockSkew
+        expr: |
+          max by (job, instance) (pulsemq_clock_skew_seconds) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The clock on node {{ $labels.instance }} differs from the other nodes' clocks"
+          description: "The difference is more than cluster.clock-skew-max, so the node uses their time and avoids leading partitions. Fix the node's time synchronization (NTP). No restart is needed."
       - alert: PulseMQGroupWithoutMembers
         expr: |
           sum by (job, group) (pulsemq_group_lag_records{group!~"dlq-replay\\..*"}) > 0

@@ -154,7 +154,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 					Error: *cmp.Or(s.noScheduleTopic(target), netio.ErrOverloaded)})
 			} else {
 				page.unknown(proto.MetadataTopic{Name: m.Names[i],
-					Error: *netio.UnknownTopicName(m.Names[i])})
+					Error: *s.reactor.UnlessStale(netio.UnknownTopicName(m.Names[i]))})
 			}
 		})
 	case proto.TopicSelectionIDs:

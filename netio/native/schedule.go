@@ -67,7 +67,7 @@ func (s *session) noScheduleTopic(target string) *proto.Error {
 	view := s.reactor.View()
 	switch over := len(proto.ScheduleTopic(target)) - core.TopicNameBytesMax; {
 	case view.TopicByName(target) == nil || core.TopicReserved(target):
-		return netio.UnknownTopicName(target)
+		return s.reactor.UnlessStale(netio.UnknownTopicName(target))
 	case view.Level() < core.LevelQueues:
 		return proto.CodeUnsupportedVersion.Errorf("scheduled messages need feature %v: run pulsectl upgrade finalize",
 			core.LevelQueues)

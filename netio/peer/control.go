@@ -33,7 +33,7 @@ func (r *Router) sendMessages(from core.ShardID) {
 			continue
 		}
 		for _, c := range slices.Clone(r.open) { // to whoever is there
-			if c.Shard() == link.Control && c.Dialed() {
+			if c == r.control(c.Peer().Node) {
 				sendMessage(c, from, &m)
 			}
 		}
@@ -105,6 +105,10 @@ func (r *Router) release() {
 
 // Pinged tells the shards who lives.
 func (r *Router) Pinged(s *link.Session, p *link.Ping) {
+	if r.cluster == (link.ClusterID{}) && s.Peer().Cluster != r.cluster {
+		// A cluster keeps a connection to this empty node, so it expects a member at this address.
+		r.tell(&mail.Message{Kind: mail.MessageJoin})
+	}
 	if !s.Pulse() {
 		return
 	}

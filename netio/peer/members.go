@@ -1,62 +1,13 @@
 package peer
 
 import (
-	"encoding/binary"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/ring/mail"
 )
-
-// seed is an address at which a node of the cluster may be.
-type seed struct {
-	link *link.Link
-	self bool // it leads back here
-}
-
-// look asks the seeds for a cluster.
-func (r *Router) look() {
-	if r.seeds == nil {
-		r.dialSeeds()
-	}
-	here, all, lowest := false, true, true
-	var others []byte
-	for _, s := range r.seeds {
-		var why *link.Refusal
-		if !s.self && errors.As(s.link.Err(), &why) && why.Reason == link.ReasonSelf {
-			s.self = true
-			r.Peers.Remove(s.link)
-		}
-		session := s.link.Session()
-		switch {
-		case s.self:
-			here = true
-		case session == nil:
-			all = false
-		case session.Peer().Cluster != link.ClusterID{}:
-			r.tell(&mail.Message{Kind: mail.MessageJoin})
-			return
-		default:
-			lowest = lowest && r.options.Node < session.Peer().Node
-			others = binary.BigEndian.AppendUint32(others, uint32(session.Peer().Node))
-		}
-	}
-	if here && all && lowest {
-		r.tell(&mail.Message{Kind: mail.MessageFound, Body: others})
-	}
-}
-
-func (r *Router) dialSeeds() {
-	for _, address := range r.options.Seeds {
-		l := r.Peers.Add(link.Control, 0)
-		l.Address = func() string { return address }
-		r.seeds = append(r.seeds, &seed{link: l})
-	}
-}
 
 // follow makes the links what the newest metadata ask for.
 func (r *Router) follow() {
@@ -68,8 +19,8 @@ func (r *Router) follow() {
 	self := &r.Peers.Self
 	self.Ping.MetadataEpoch, self.Hello.Epoch = view.Epoch(), 0
 	member := r.bound(&self.Hello)
-	if member {
-		self.Hello.Epoch = view.Epoch()
+	if r.clocks.members = nil; member {
+		self.Hello.Epoch, r.clocks.members = view.Epoch(), view.Brokers()
 	}
 	var id link.ClusterID // zero while the node belongs to no cluster
 	_, _ = hex.Decode(id[:], []byte(view.ClusterID()))
@@ -100,11 +51,10 @@ func (r *Router) follow() {
 			r.connect(core.ShardID(shard), b.ID)
 		}
 	}
-	if len(r.links) > 0 {
+	if len(r.links) > 0 && !r.searching() {
 		for _, s := range r.seeds { // one may lead to the same node as a link
-			r.Peers.Remove(s.link)
+			r.hangUp(s)
 		}
-		r.seeds = nil
 	}
 }
 
@@ -118,10 +68,9 @@ func (r *Router) connect(shard core.ShardID, node core.NodeID) {
 	// A seed's connection goes on: the node is about to serve, and what it sends must not be lost.
 	var l *link.Link
 	if i := slices.IndexFunc(r.seeds, func(s *seed) bool {
-		return s.link.Session() != nil && s.link.Session().Peer().Node == node
+		return s.session() != nil && s.session().Peer().Node == node
 	}); i >= 0 && shard == link.Control {
-		l = r.seeds[i].link
-		r.seeds = slices.Delete(r.seeds, i, i+1)
+		l, r.seeds[i].link = r.seeds[i].link, nil
 	} else {
 		l = r.Peers.Add(shard, node)
 	}
@@ -154,7 +103,7 @@ func (r *Router) registered(node core.NodeID) (link.Registration, bool) {
 	if b == nil || b.Vacant {
 		return link.Registration{}, false
 	}
-	return link.Registration{Incarnation: b.Incarnation, Start: b.Start,
+	return link.Registration{Incarnation: b.Incarnation, Start: b.Start, Token: b.Token,
 		Epoch: r.view.Epoch()}, true
 }
 
@@ -169,7 +118,11 @@ func (r *Router) bound(node *link.Hello) bool {
 // A folder that was given up while its node was down hears of it here, as Raft tells it nothing.
 func (r *Router) refuse(peer *link.Hello) *link.Refusal {
 	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.Incarnation) {
-		return &link.Refusal{Reason: link.ReasonIncarnation, Text: fmt.Sprintf(
+		reason := link.ReasonRetired
+		if peer.Levels.Newest < core.LevelSafeguards {
+			reason = link.ReasonIncarnation
+		}
+		return &link.Refusal{Reason: reason, Text: fmt.Sprintf(
 			"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start it with an empty one",
 			peer.Node)}
 	}

@@ -13,6 +13,8 @@ type NodesOptions struct {
 	Node        core.NodeID
 	Incarnation [16]byte
 	Start       uint64 // counts the starts of the data folder
+	History     *core.History
+	ClusterName string
 	Listen      string // HOST:PORT
 	Seeds       []string
 	TLS         *secure.Store // nil: plain
@@ -21,8 +23,8 @@ type NodesOptions struct {
 	Log         *slog.Logger
 }
 
-// Nodes is a Router on sockets. It connects with every node that the metadata know, and before it
-// knows any with its seeds.
+// Nodes is a Router on sockets. It connects to every node in the metadata. It dials the seeds while
+// it knows no node, or cannot reach one.
 type Nodes struct{ loop *Loop }
 
 // ConnectNodes begins to listen and to connect.

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
 	"slices"
@@ -29,6 +28,11 @@ type Router struct {
 	seeds   []*seed
 	links   []*link.Link // to the nodes of the metadata
 
+	clocks clocks
+
+	connectedAt int             // the last tick at which every member was connected
+	warned      map[string]bool // refusals that were logged lately
+
 	admittedBy int // the tick from which on a refusal of this data folder is final; 0: none came
 
 	open      []*connection // oldest first
@@ -55,12 +59,17 @@ func NewRouter(o NodesOptions) *Router {
 	r := &Router{options: o, shards: o.Mail.Shards, log: o.Log,
 		home:      core.ShardOf(core.MetadataPartition, shards),
 		intake:    make([]core.Queue[taken], shards),
-		bySession: make(map[*link.Session]*connection), byID: make(map[uint64]*connection)}
+		bySession: make(map[*link.Session]*connection), byID: make(map[uint64]*connection),
+		clocks: clocks{clock: o.Mail.Clock, log: o.Log}, warned: make(map[string]bool)}
+	for _, address := range o.Seeds {
+		r.seeds = append(r.seeds, &seed{address: address})
+	}
 	r.Peers = link.NewPeers(link.Self{
 		Hello: link.Hello{Node: o.Node, Incarnation: o.Incarnation, Start: o.Start,
+			History: o.History, Name: o.ClusterName,
 			Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest},
 			Shards: shards, Credit: o.Mail.Credit},
-		Registered: r.registered, Refuse: r.refuse,
+		Registered: r.registered, Refuse: r.refuse, Clocks: &r.clocks,
 	}, r)
 	r.Peers.Ended = r.ended
 	r.follow()
@@ -71,8 +80,19 @@ func NewRouter(o NodesOptions) *Router {
 func (r *Router) Tick() {
 	r.ticks++
 	r.Send()
+	if !slices.ContainsFunc(r.links, func(l *link.Link) bool {
+		return l.Shard == link.Control && l.Session() == nil
+	}) {
+		r.connectedAt = r.ticks
+	}
 	if r.cluster == (link.ClusterID{}) {
-		r.look()
+		r.findCluster()
+	} else if len(r.links) > 0 {
+		r.findMembers()
+	}
+	r.clocks.tick()
+	if r.ticks%warnTicks == 0 {
+		clear(r.warned)
 	}
 	r.release()
 }
@@ -131,33 +151,9 @@ func (r *Router) Closed(s *link.Session, err error) {
 		r.forget(c, err)
 	}
 	var why *link.Refusal
-	if !errors.As(err, &why) || s.Shard() != link.Control {
-		return
+	if errors.As(err, &why) && s.Shard() == link.Control {
+		r.refused(why)
 	}
-	switch why.Reason {
-	case link.ReasonNumber, link.ReasonCluster, link.ReasonLevels, link.ReasonIncarnation,
-		link.ReasonStart:
-		if why.Theirs && why.Reason == link.ReasonIncarnation && r.mayBeReplacement() {
-			return
-		}
-		if why.Theirs {
-			r.tell(&mail.Message{Kind: mail.MessageRefused, Body: []byte(why.Text)})
-			return
-		}
-		r.log.Warn("refused a connection with another node", "reason", why.Text)
-	}
-}
-
-// admissionTicks is how long after a first refusal every node that admits this one has said so.
-const admissionTicks = 30
-
-// mayBeReplacement says that a node which refuses this data folder may merely not have heard yet
-// that the former one is given up: another node of the cluster admits it, or may still do so.
-func (r *Router) mayBeReplacement() bool {
-	r.admittedBy = cmp.Or(r.admittedBy, r.ticks+admissionTicks)
-	return r.ticks < r.admittedBy || slices.ContainsFunc(r.open, func(c *connection) bool {
-		return c.Dialed() && c.Peer().Epoch > 0
-	})
 }
 
 func (r *Router) forget(c *connection, err error) {

@@ -48,6 +48,18 @@ type Link struct {
 type Views struct {
 	newest atomic.Pointer[core.View]
 	silent atomic.Pointer[[]core.NodeID]
+	stale  atomic.Pointer[string]
+}
+
+// SetStale says why the newest View may be out of date, or "" if there is no such reason.
+func (v *Views) SetStale(reason string) { v.stale.Store(&reason) }
+
+// Stale returns the reason that was last set.
+func (v *Views) Stale() string {
+	if reason := v.stale.Load(); reason != nil {
+		return *reason
+	}
+	return ""
 }
 
 // SetSilent says which other nodes have not been heard for a while. That is this node's own

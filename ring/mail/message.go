@@ -63,6 +63,10 @@ const (
 	MessageListLagging MessageKind = 0x50
 )
 
+// MessageScrubReplica asks a node to scrub its replica of the partition whose ID is in Body, as a
+// u64. It is answered when the scrub has finished. It needs core.LevelSafeguards.
+const MessageScrubReplica MessageKind = 0x51
+
 // What holds a queue group to its limits.
 const (
 	// MessageQueueReport asks the partition that keeps Group for permits, with a limit.Report in
@@ -101,6 +105,9 @@ const (
 	// MessageEnded says that the process of node From.Node has ended: its connections are closed,
 	// and nobody listens at its address. It is said once for each end.
 	MessageEnded
+	// MessageExpelled says that the cluster's metadata rules this data directory out, even if the
+	// node is already running. Body says why.
+	MessageExpelled
 )
 
 // Message is what one shard tells another: a question or its answer. Questions are sent again until

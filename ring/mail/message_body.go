@@ -29,6 +29,7 @@ var ErrMessage = errors.New("not a message between shards")
 //	GET_OFFSET           question u64 | partition u64 | group
 //	LIST_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
 //	LIST_LAGGING         question u64
+//	SCRUB_REPLICA        question u64 | body
 //	APPEND_DEAD_LETTERS  question u64 | partition u64 | batch
 //	AWAIT_METADATA       question u64 | epoch u64
 //	CONSENSUS            question u64 (0) | body
@@ -62,7 +63,8 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
-	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder:
+	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder,
+		MessageScrubReplica:
 		return append(b, m.Body...)
 	}
 	core.Assert(false, "what follows from a change of the metadata stays inside of a node")
@@ -80,7 +82,7 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 func (k MessageKind) Leaves() bool {
 	return k >= MessageAnswer && k <= MessageReplicaOrder ||
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
-		k == MessageQueueReport || k == MessageQueuePermits
+		k == MessageQueueReport || k == MessageQueuePermits || k == MessageScrubReplica
 }
 
 // ParseMessage reads what AppendBody wrote. The message keeps no part of the body but Batch
@@ -117,7 +119,8 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageAwaitMetadata:
 		m.Epoch = r.u64()
 		r.short = r.short || len(r.rest) > 0
-	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder:
+	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder,
+		MessageScrubReplica:
 		m.Body = r.rest
 	}
 	if r.short {

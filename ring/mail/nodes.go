@@ -14,6 +14,8 @@ type Nodes struct {
 	Shards []NodesLink
 	// Members holds the newest metadata that this node has applied.
 	Members Views
+	// Clock is the shards' clock. The connections tell it which time the nodes agree on.
+	Clock *core.ClusterClock
 	// Kicker wakes the thread of the connections.
 	Kicker Kicker
 	// Credit is how many bytes one connection may have under way to this node.

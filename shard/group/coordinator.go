@@ -110,6 +110,9 @@ const (
 	// groupFrameBytesMax bounds a frame of several records; a record alone may be larger.
 	groupFrameBytesMax = core.GatherFrameBytesMax / 2
 
+	// epochsPerEra is far more than a group uses in one era of its partition's leader epochs.
+	epochsPerEra = 1 << 40
+
 	// groupRepliesMax bounds the answers that wait for the disk.
 	groupRepliesMax = 16_384
 )

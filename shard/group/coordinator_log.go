@@ -18,8 +18,12 @@ import (
 // Start begins what time asks for; the log is recovered. Every member has its session
 // time-out, from now on.
 func (c *Coordinator) Start() {
+	// If this log has lost history, partitions remember owner epochs that it does not know.
+	first := c.partition.LeaderEpoch().Era() * epochsPerEra
+	c.floor = max(c.floor, first)
 	for _, name := range c.sorted {
 		e := c.ByName[name]
+		e.Last = max(e.Last, first)
 		if !e.Settled() {
 			e.movingSince = max(1, c.shard().Now)
 			c.count(e)

@@ -52,14 +52,16 @@ type Options struct {
 
 // Cluster is what a node tells the others of itself.
 type Cluster struct {
-	// Seeds says that there are others to ask before an empty node founds a cluster.
-	Seeds     bool
+	// Seeds is the number of addresses in cluster.seeds.
+	Seeds     int
 	Rack      string
 	Listeners []core.Listener // in ascending order of names
 	// Limits are those of this shard's replicator.
 	Limits replica.Limits
 	// ForceController is the metadata epoch at which a start does without a majority; 0: none.
 	ForceController uint64
+	// RenewEvery is the time between two renewals of the node's start token; 0 is the default.
+	RenewEvery time.Duration
 }
 
 // Bounds of waits when the options leave them out.
@@ -116,7 +118,11 @@ type Ports struct {
 	Members *mail.Views
 	// Links carry replication to the shards of other nodes. nil without a cluster.
 	Links replica.Links
-	// TopicIDs gives random ids for new topics; on the metadata's shard.
+	// ClusterClock is Clock in a cluster, and nil otherwise.
+	ClusterClock *core.ClusterClock
+	// SetStale tells the reactors why View may be out of date; see mail.Views. nil without a cluster.
+	SetStale func(reason string)
+	// TopicIDs returns random bytes for topic IDs and start tokens, on the metadata's shard.
 	TopicIDs func() core.TopicID
 	// RaiseLevel writes the feature level into the data folder. It is for workers and the start,
 	// since it blocks; nil: there is no folder.

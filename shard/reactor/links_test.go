@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/cluster/replica"
@@ -117,6 +118,7 @@ func newLinkPair(t *testing.T) *linkPair {
 			Out: ring.NewSPSC[mail.Message](64), In: ring.NewSPSC[mail.Message](64),
 			Sent: mail.NewPackets(2), Received: mail.NewPackets(2), Arena: e.memory, Shard: e}}
 		e.nodes.Members.Publish(members(2))
+		e.nodes.Clock = &core.ClusterClock{Machine: systemClock{time.Now()}, SkewMax: time.Hour}
 		e.router = peer.NewRouter(peer.NodesOptions{Node: id, Incarnation: [16]byte{byte(id)},
 			Mail: &e.nodes, Log: log})
 		e.peerLinks, p.ends[i] = newPeerLinks(link.Address{Node: id}, &e.nodes.Shards[0], log), e

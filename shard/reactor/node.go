@@ -23,10 +23,13 @@ type Node struct {
 	Incarnation [16]byte
 	// Starts counts the starts of a data folder that belongs to a node of a cluster.
 	Starts uint64
+	// History is that of a cluster node's data directory, as of this startup.
+	History *core.History
 	// Unavailable are the partitions that could not be opened, one line each.
 	Unavailable []error
 
 	options  Options
+	clock    *core.ClusterClock // nil without a cluster; otherwise it is options.Clock
 	folder   *datafolder.Folder
 	budget   budget
 	slots    slots

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"runtime"
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
@@ -53,6 +54,8 @@ type Cluster struct {
 	Connect func(*Node, *mail.Nodes) error
 	// Disconnect ends them: after the shards have stopped, before what they share is given back.
 	Disconnect func()
+	// RenewEvery is the time between two renewals of the node's start token; 0 is the default.
+	RenewEvery time.Duration
 }
 
 // ErrStopped is the end of a start that was given up. The next one begins anew.
@@ -104,8 +107,13 @@ func Start(o Options) (*Node, error) {
 }
 
 func newNode(o Options) *Node {
+	var clock *core.ClusterClock
+	if o.Cluster != nil {
+		clock = &core.ClusterClock{Machine: o.Clock, SkewMax: o.Config.Cluster.ClockSkewMax}
+		o.Clock = clock
+	}
 	return &Node{
-		options: o, Views: &mail.Views{}, failed: make(chan struct{}),
+		options: o, clock: clock, Views: &mail.Views{}, failed: make(chan struct{}),
 		finished: make(chan struct{}),
 		budget:   share(o.Config), slots: slots{requestRingSlots, answerRingSlots,
 			messageRingSlots},
@@ -163,7 +171,7 @@ func (n *Node) wire() error {
 		}
 	}
 	if n.options.Cluster != nil {
-		n.nodes = &mail.Nodes{Credit: n.budget.credit}
+		n.nodes = &mail.Nodes{Credit: n.budget.credit, Clock: n.clock}
 		for i := range shards {
 			memory, err := arena.New(n.budget.links)
 			if err != nil {
@@ -242,7 +250,8 @@ func (n *Node) connect() error {
 	if n.options.Cluster == nil {
 		return nil
 	}
-	n.Starts = n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine.Start()
+	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
+	n.Starts, n.History = home.Start(), home.History()
 	err := n.options.Cluster.Connect(n, n.nodes)
 	n.connected = err == nil
 	return err

@@ -106,6 +106,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, &n.nodes.Shards[id],
 			n.options.Log)
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
+		ports.ClusterClock, ports.SetStale = n.clock, n.Views.SetStale
 	}
 	m := shard.New(ports, n.machineOptions(id))
 	loop := &Loop{
@@ -170,8 +171,9 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		Metadata: cluster.Options{ClusterID: n.folder.ClusterID, Defaults: c.TopicDefaults()},
 	}
 	if joined := n.options.Cluster; joined != nil {
-		o.Cluster = &port.Cluster{Seeds: c.Cluster.Seeds != "", Listeners: joined.Listeners,
-			Rack: c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
+		o.Cluster = &port.Cluster{Seeds: len(c.Cluster.SeedList()), Listeners: joined.Listeners,
+			RenewEvery: joined.RenewEvery,
+			Rack:       c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
 		o.Cluster.Limits.SuspectTimeout = c.Cluster.SuspectTimeout
 		o.Cluster.Limits.CopyRate = int64(c.Cluster.CopyRate) / int64(c.Broker.Shards)
 	}

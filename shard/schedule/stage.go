@@ -88,12 +88,14 @@ func isAttribute(h proto.Header) bool { return proto.IsAttribute(string(h.Key)) 
 // close numbers the batches and adds them to the change. Once that is committed, every leader sends
 // the same bytes under the same sequence, and the partition stores them once.
 func (s *stage) close() {
-	sequence := s.table.Sequence
+	// After lost history the sequence goes back, so each era is a different producer. A partition
+	// has only one scheduler, so it does not matter that other topics' schedulers use the same IDs.
+	sequence, era := s.table.Sequence, uint32(s.LeaderEpoch().Era())
 	for i := range s.batches {
 		b := &s.batches[i]
 		batch, err := b.builder.Build()
 		core.Assert(err == nil, "a staged batch has a record")
-		id := int64(uint32(s.ID))<<producerBits + sequence>>sequenceBits%(1<<producerBits)
+		id := int64(uint32(s.ID)+era)<<producerBits + sequence>>sequenceBits%(1<<producerBits)
 		batch.SetProducer(int64(producerFirst)+id, 0,
 			int32(sequence%(1<<sequenceBits)))
 		batch.MarkStored()

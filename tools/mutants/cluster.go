@@ -68,8 +68,8 @@ var consensus = []mutant{
 	{
 		Name:  "older-copy-refused",
 		Rule:  "A data folder that is an older copy does not take part.",
-		Find:  "	if c.Start <= n.Start {\n",
-		Put:   "	if c.Start < n.Start {\n",
+		Find:  "	if c.Start <= n.Start && !renews ||",
+		Put:   "	if c.Start < n.Start && !renews ||",
 		Tests: []string{"TestOlderCopyOfAFolderIsRefused"},
 	},
 	{

@@ -76,7 +76,7 @@ func (w *world) faultsButClocks(c *cluster) {
 		w.faults.begin()
 	} else {
 		c.kinds = append(slices.DeleteFunc(c.kinds, func(f clusterFault) bool {
-			return f.name == "clock"
+			return f.name == "clock" || f.name == "date"
 		}), clusterFaults[0])
 		c.beginFaults()
 	}

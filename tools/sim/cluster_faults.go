@@ -26,6 +26,7 @@ var clusterFaults = []clusterFault{
 	{"delay", (*cluster).delay},
 	{"pause", (*cluster).pause},
 	{"clock", (*cluster).setClock},
+	{"date", single((*cluster).setDate)},
 	{"stuck", (*cluster).stallDisk},
 	{"disk", func(c *cluster, _ *node) { c.plan.diskFaults = true; c.faults.breakDisk() }},
 	{"read", (*cluster).failReads},
@@ -35,6 +36,7 @@ var clusterFaults = []clusterFault{
 	{"drain", single((*cluster).drain)},
 	{"exchange", single((*cluster).exchange)},
 	{"replace", single((*cluster).replace)},
+	{"restore", single((*cluster).restore)},
 }
 
 // chooseFaults gives a run a few kinds of faults: with all of them at once little would be written
@@ -179,11 +181,24 @@ func (c *cluster) pause(n *node) {
 	}
 }
 
+// skewMax is the most that setClock moves a clock.
+const skewMax = 600e9
+
 // setClock stays within what a producer's timestamps may be off by.
 func (c *cluster) setClock(n *node) {
 	c.faults.injected.jumps++
-	most := pick[int64](c.world, 1e9, 30e9, 600e9)
+	most := pick[int64](c.world, 1e9, 30e9, skewMax)
 	n.skew = c.between(-most, most)
+}
+
+// setDate puts one node's clock far beyond every retention time, and may restart the node with it.
+func (c *cluster) setDate(n *node) {
+	c.faults.injected.jumps++
+	n.date = 30 * int64(core.Day)
+	if c.chance(2) {
+		c.end(n, n.kill)
+	}
+	c.after(2*outageMax, func() { n.date = 0 })
 }
 
 // stallDisk has some writes or syncs take seconds.

@@ -16,6 +16,7 @@ import (
 type membership struct {
 	shards int
 	skew   int64 // of its wall clock
+	date   int64 // what a wrong date adds to the skew
 	boots  int   // of its machine
 
 	rejectsUntil int64
@@ -24,6 +25,7 @@ type membership struct {
 	held         bool  // nor while this is set
 	leaves       bool  // it is decommissioned, and may end by itself
 	replaced     bool  // it has got an empty data folder
+	restored     bool  // it runs on an old copy of its data directory
 	dark         bool  // its machine is off, and refuses no connection
 
 	router       *nodes.Router // nil without a process
@@ -34,7 +36,7 @@ type membership struct {
 }
 
 // Now and Monotonic are the node's clocks.
-func (n *node) Now() int64       { return n.world.clock.Now() + n.skew }
+func (n *node) Now() int64       { return n.world.clock.Now() + n.skew + n.date }
 func (n *node) Monotonic() int64 { return n.world.clock.monotonic }
 
 func (n *node) address() string { return fmt.Sprintf("node%d:9091", n.id) }
@@ -55,8 +57,9 @@ func (n *node) join(o *reactor.StepOptions) {
 	n.config.Storage.SegmentTime = pick(n.world, time.Second, time.Hour)
 	n.config.Cluster.SuspectTimeout = pick(n.world, 0, time.Second, time.Hour)
 	n.config.Cluster.CopyRate = pick(n.world, 4*core.MiB, core.SizeUnlimited)
+	n.config.Cluster.ClockSkewMax = 3 * skewMax // only a wrong date is corrected
 	o.Credit, o.BootID = c.credit, fmt.Sprint("boot ", n.boots)
-	o.Cluster = &reactor.Cluster{Connect: n.connect, Listeners: []core.Listener{
+	o.Cluster = &reactor.Cluster{Connect: n.connect, RenewEvery: time.Second, Listeners: []core.Listener{
 		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.id)},
 		{Name: core.ListenerNodes, Address: n.address()}}}
 }
@@ -64,7 +67,8 @@ func (n *node) join(o *reactor.StepOptions) {
 // connect stands for the thread of netio/peer.
 func (n *node) connect(started *reactor.Node, between *mail.Nodes) error {
 	n.router = nodes.NewRouter(nodes.NodesOptions{Node: n.id, Incarnation: started.Incarnation,
-		Start: started.Starts, Seeds: n.config.Cluster.SeedList(), Mail: between, Clock: n,
+		Start: started.Starts, History: started.History,
+		Seeds: n.config.Cluster.SeedList(), Mail: between, Clock: n,
 		Log: n.log()})
 	between.Kicker, n.routerKicked, n.members = n, false, &between.Members
 	var tick func()

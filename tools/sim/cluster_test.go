@@ -34,6 +34,8 @@ func TestClustersWithBadDisks(t *testing.T) {
 }
 func TestClustersWithMoves(t *testing.T)       { checkClusters(t, 3, "move", "drain", "exchange") }
 func TestClustersWithLostDisks(t *testing.T)   { checkClusters(t, 3, "replace", "blackout") }
+func TestClustersWithOldCopies(t *testing.T)   { checkClusters(t, 3, "restore") }
+func TestClustersWithAWrongDate(t *testing.T)  { checkClusters(t, 3, "date", "move") }
 func TestClustersWithFirewalls(t *testing.T)   { checkClusters(t, 3, "reject") }
 func TestClustersWithFailedReads(t *testing.T) { checkClusters(t, 3, "read") }
 func TestClustersOfFive(t *testing.T)          { checkClusters(t, 5) }

@@ -180,6 +180,9 @@ func (f *faults) afterEnd(n *node, err error) {
 	if f.world.plan.diskFaults || f.world.plan.fullDisk || n.leaves {
 		return
 	}
+	if n.restored && strings.Contains(err.Error(), "is an old copy") {
+		return
+	}
 	// A replacement may reach only nodes that have not heard of it. It is started again,
 	// once.
 	if n.replaced && strings.Contains(err.Error(), "the cluster knows it with") {

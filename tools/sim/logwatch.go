@@ -10,10 +10,11 @@ import (
 // others; another start is the way out.
 const refusedPartition = "a partition cannot serve"
 
-// Only the first of these explains the second.
+// Only the first of these explains the others.
 const (
 	uncleanElection = "a partition goes on without all its replicas; records may be lost"
 	divergedReplica = "a replica has records that were given up, and is copied anew"
+	setAsideReplica = "a replica has acknowledged messages that its leader lacks; it is set aside and keeps them"
 )
 
 // logWatch is the nodes' log: a part of the trace, and where faults surface.
@@ -38,8 +39,10 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		}
 	case r.Message == uncleanElection:
 		c.topicOf(r).unclean = true
-	case r.Message == divergedReplica && !c.topicOf(r).unclean:
+	case (r.Message == divergedReplica || r.Message == setAsideReplica) && !c.topicOf(r).unclean:
 		c.fail("%v has committed entries of %s that its leader lacks", l.node, c.topicOf(r).name)
+	case r.Message == setAsideReplica: // the topic's durability was raised after the election
+		c.after(1e6, func() { c.allowCopy(c.topicOf(r)) })
 	}
 	l.world.note(r.Message, int64(l.id))
 	if l.world.trace.loud {

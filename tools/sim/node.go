@@ -241,6 +241,9 @@ func (n *node) work() {
 // ready opens the node to clients.
 func (n *node) ready() {
 	w := n.world
+	if n.restored {
+		w.fail("%v is ready on an old copy of its data directory", n)
+	}
 	n.failures = 0
 	settings := native.NewSettings(&n.config, w.plan.windowBudget/int64(len(n.step.Links)))
 	n.kinds = nil

@@ -41,7 +41,7 @@ func (w *world) runSchedules() {
 	} else {
 		// Clocks are set here, and the readers that come with failed reads know no schedules.
 		c.kinds = append(slices.DeleteFunc(c.kinds, func(f clusterFault) bool {
-			return f.name == "clock" || f.name == "read" ||
+			return f.name == "clock" || f.name == "date" || f.name == "read" ||
 				f.name == "exchange" && s.ledger.skew == 0
 		}), clusterFaults[0])
 		c.beginFaults()

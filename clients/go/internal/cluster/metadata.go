@@ -158,6 +158,9 @@ func (c *Cluster) ask(ctx context.Context, name string) (*Topic, error) {
 			name, len(response.Topics))
 	}
 	answer := &response.Topics[0]
+	if answer.Error.Code == proto.CodeNotLeader { // the broker is out of touch with its cluster
+		c.Suspect(live.Hello.NodeID)
+	}
 	if err := answer.Error.Err(); err != nil {
 		return nil, err
 	}

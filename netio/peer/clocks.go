@@ -1,0 +1,97 @@
+package peer
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// clocks compares this node's wall clock with those of its peers, and tells the shards' clock which
+// time the cluster agrees on. All times are kept as of the moment when the local monotonic clock
+// was 0, so a reading stays valid while its node is down.
+type clocks struct {
+	clock *core.ClusterClock
+	log   *slog.Logger
+
+	members   []core.Broker // nil until this node is one of them
+	readings  []reading     // at most link.NodesMax
+	confirmed int64         // the time that a majority last agreed on; 0 if none has yet
+	wrong     bool          // as last logged
+	sorted    []int64       // reused
+}
+
+// reading is a peer's latest report.
+type reading struct {
+	node         core.NodeID
+	wall, agreed int64
+}
+
+// Time returns what this node reports to its peers.
+func (c *clocks) Time() link.Time {
+	t := link.Time{Wall: c.clock.Machine.Now()}
+	if c.confirmed != 0 {
+		t.Agreed = c.confirmed + c.clock.Monotonic()
+	}
+	return t
+}
+
+// Reported records a peer's clock.
+func (c *clocks) Reported(peer *link.Hello, t link.Time) {
+	now := c.clock.Monotonic()
+	r := reading{node: peer.Node, wall: t.Wall - now}
+	if t.Agreed != 0 {
+		r.agreed = t.Agreed - now
+	}
+	if i := slices.IndexFunc(c.readings, func(o reading) bool { return o.node == r.node }); i >= 0 {
+		c.readings[i] = r
+	} else if len(c.readings) < link.NodesMax {
+		c.readings = append(c.readings, r)
+	}
+	c.compare()
+}
+
+// compare chooses the cluster's time: the median, if a majority of the members is close to it.
+// Without a majority, the last agreement stays in force. A node that has seen none asks its peers
+// for theirs. If they have none either, it takes the lower median, which expires nothing early.
+func (c *clocks) compare() {
+	c.sorted = append(c.sorted[:0], c.clock.Machine.Now()-c.clock.Monotonic())
+	adopted := int64(0)
+	for _, r := range c.readings {
+		c.sorted, adopted = append(c.sorted, r.wall), cmp.Or(adopted, r.agreed)
+	}
+	slices.Sort(c.sorted)
+	median, agreeing := c.sorted[(len(c.sorted)-1)/2], 0
+	for _, wall := range c.sorted {
+		if time.Duration(wall-median).Abs() <= c.clock.SkewMax {
+			agreeing++
+		}
+	}
+	if c.members != nil && 2*agreeing > max(len(c.members), len(c.sorted)) {
+		c.confirmed = median
+	}
+	c.clock.Agree(cmp.Or(c.confirmed, adopted, median))
+}
+
+// tick drops the readings of nodes that are not members, and logs when the clock's state changes.
+func (c *clocks) tick() {
+	c.readings = slices.DeleteFunc(c.readings, func(r reading) bool {
+		_, member := slices.BinarySearchFunc(c.members, r.node, func(b core.Broker, id core.NodeID) int {
+			return cmp.Compare(b.ID, id)
+		})
+		return c.members != nil && !member
+	})
+	c.compare()
+	ahead := c.clock.Correction()
+	switch wrong := ahead != 0; {
+	case wrong && !c.wrong:
+		c.log.Error("this node's clock differs from the other nodes' clocks; it uses their time and gives up leadership until the clock is fixed",
+			"ahead_seconds", ahead/1e9)
+	case !wrong && c.wrong:
+		c.log.Info("this node's clock agrees with the other nodes' clocks again")
+	}
+	c.wrong = ahead != 0
+}

@@ -1,0 +1,69 @@
+package peer
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const (
+	trueTime = int64(1_700_000_000e9)
+	month    = 30 * int64(core.Day)
+)
+
+// testClock stands still, ahead of trueTime.
+type testClock struct{ ahead int64 }
+
+func (c *testClock) Now() int64       { return trueTime + c.ahead }
+func (c *testClock) Monotonic() int64 { return 1e9 }
+
+func TestClocksFollowTheMajority(t *testing.T) {
+	right, fast := link.Time{Wall: trueTime}, link.Time{Wall: trueTime + month}
+	slow := link.Time{Wall: trueTime - month}
+	for name, c := range map[string]struct {
+		ahead int64
+		peers []link.Time
+		want  int64 // ahead of trueTime
+	}{
+		"a small skew is left alone":     {2e9, []link.Time{right, right}, 2e9},
+		"this clock is fast":             {month, []link.Time{right, right}, 0},
+		"this clock is slow":             {-month, []link.Time{right, right}, 0},
+		"a peer is fast":                 {0, []link.Time{fast, right}, 0},
+		"a peer is slow":                 {0, []link.Time{slow, right}, 0},
+		"a tie goes to the earlier time": {month, []link.Time{right}, 0},
+		"a tie goes to a past agreement": {-month, []link.Time{{Wall: trueTime, Agreed: trueTime}}, 0},
+		"a wrong peer knows the time":    {0, []link.Time{{Wall: slow.Wall, Agreed: trueTime}}, 0},
+	} {
+		clock := &core.ClusterClock{Machine: &testClock{c.ahead}, SkewMax: time.Minute}
+		clocks := clocks{clock: clock, members: make([]core.Broker, 3)}
+		for i, report := range c.peers {
+			clocks.Reported(&link.Hello{Node: core.NodeID(i + 2)}, report)
+		}
+		if got := clock.Now() - trueTime; got != c.want || clock.Correction() != c.ahead-c.want {
+			t.Errorf("%s: the time is off by %v after a correction of %v, want %v", name,
+				time.Duration(got), time.Duration(clock.Correction()), time.Duration(c.want))
+		}
+	}
+}
+
+func TestClockStepIsCaughtAtOnce(t *testing.T) {
+	machine := &testClock{}
+	clock := &core.ClusterClock{Machine: machine, SkewMax: time.Minute}
+	c := clocks{clock: clock, log: slog.New(slog.DiscardHandler),
+		members: []core.Broker{{ID: 1}, {ID: 2}, {ID: 3}}}
+	c.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime})
+	machine.ahead = -month
+	before := clock.Now()
+	if c.tick(); before != trueTime || clock.Now() != trueTime {
+		t.Errorf("the time is %d before the next comparison and %d after it, want %d", before,
+			clock.Now(), trueTime)
+	}
+	// When a majority of the clocks is set, the cluster follows.
+	c.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime - month, Agreed: trueTime})
+	if clock.Correction() != 0 {
+		t.Errorf("the clock is still corrected by %v", time.Duration(clock.Correction()))
+	}
+}

@@ -1,0 +1,183 @@
+package peer
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// routerNet connects routers by address, without sockets or shards.
+type routerNet struct {
+	at    map[string]*routerNode
+	nodes []*routerNode
+	wires []*wire
+	now   int64
+}
+
+type routerNode struct {
+	*Router
+	mail mail.Nodes
+	told map[mail.MessageKind]bool
+}
+
+func (*routerNode) Kick() {}
+
+// wire is one direction of a connection.
+type wire struct {
+	core.Conn
+	to    *link.Session
+	bytes []byte
+}
+
+func (w *wire) Buffered() int        { return 0 }
+func (w *wire) Close()               {}
+func (w *wire) Write(b []byte) error { w.bytes = append(w.bytes, b...); return nil }
+
+// clusterView is metadata with nodes 1, 2 and so on.
+type clusterView struct {
+	core.View
+	id      string
+	brokers []core.Broker
+	retired byte // the node whose data directory was given up
+}
+
+func viewOf(id string, addresses ...string) *clusterView {
+	v := &clusterView{id: strings.Repeat(id, 32)}
+	for i, address := range addresses {
+		v.brokers = append(v.brokers, core.Broker{ID: core.NodeID(i + 1), Incarnation: [16]byte{byte(i + 1)},
+			Listeners: []core.Listener{{Name: core.ListenerNodes, Address: address}}})
+	}
+	return v
+}
+
+func (v *clusterView) Epoch() uint64            { return 1 }
+func (v *clusterView) ClusterID() string        { return v.id }
+func (v *clusterView) Brokers() []core.Broker   { return v.brokers }
+func (v *clusterView) Retired(of [16]byte) bool { return of[0] == v.retired }
+
+func (w *routerNet) start(id core.NodeID, address string, view core.View, seeds ...string) *routerNode {
+	n := &routerNode{told: map[mail.MessageKind]bool{}}
+	n.mail.Credit = 1 << 20
+	n.mail.Clock = &core.ClusterClock{Machine: &testClock{}, SkewMax: time.Minute}
+	n.mail.Shards = []mail.NodesLink{{Out: ring.NewSPSC[mail.Message](64),
+		In: ring.NewSPSC[mail.Message](64), Sent: mail.NewPackets(2), Received: mail.NewPackets(2), Shard: n}}
+	n.mail.Members.Publish(view)
+	n.Router = NewRouter(NodesOptions{Node: id, Incarnation: [16]byte{byte(id)}, Seeds: seeds,
+		Mail: &n.mail, Log: slog.New(slog.DiscardHandler)})
+	if w.at == nil {
+		w.at = map[string]*routerNode{}
+	}
+	w.at[address], w.nodes = n, append(w.nodes, n)
+	return n
+}
+
+func (w *routerNet) pass(ticks int) {
+	for range ticks {
+		w.now += int64(link.PingInterval)
+		for _, n := range w.nodes {
+			n.Tick()
+			n.Peers.Tick(w.now, func(l *link.Link) { w.dial(n, l) })
+		}
+		for slices.ContainsFunc(w.wires, func(c *wire) bool { return len(c.bytes) > 0 }) {
+			for _, c := range w.wires {
+				b := c.bytes
+				c.bytes = nil
+				c.to.Receive(b)
+				c.to.Flush()
+			}
+		}
+		for _, n := range w.nodes {
+			in := n.mail.Shards[0].In
+			for m, ok := in.Pop(); ok; m, ok = in.Pop() {
+				n.told[m.Kind] = true
+			}
+		}
+	}
+}
+
+func (w *routerNet) dial(from *routerNode, l *link.Link) {
+	to := w.at[l.Address()]
+	if to == nil {
+		from.Peers.Failed(l, syscall.ECONNREFUSED)
+		return
+	}
+	there, back := &wire{}, &wire{}
+	there.to, back.to = to.Peers.Accept(back), from.Peers.Dialed(l, there)
+	w.wires = append(w.wires, there, back)
+}
+
+func TestMembersAreFoundAtTheSeeds(t *testing.T) {
+	for name, addresses := range map[string][]string{"new": {"x", "y", "z"}, "swapped": {"b", "c", "a"}} {
+		var w routerNet
+		for i, address := range addresses {
+			w.start(core.NodeID(i+1), address, viewOf("1", "a", "b", "c"), addresses...)
+		}
+		w.pass(2 * searchTicks)
+		first := w.nodes[0].controlLink(2).Session()
+		w.pass(2 * searchTicks)
+		for i, n := range w.nodes {
+			for _, l := range n.links {
+				if l.Shard == link.Control && l.Session() == nil {
+					t.Errorf("%s addresses: node %d is not connected to node %d", name, i+1, l.Node)
+				}
+			}
+		}
+		if first == nil || !first.Open() {
+			t.Errorf("%s addresses: the connection from node 1 to node 2 did not last", name)
+		}
+	}
+}
+
+func TestStrangerDoesNotStopAMember(t *testing.T) {
+	for _, id := range []core.NodeID{1, 2, 7} {
+		var w routerNet
+		member := w.start(1, "a", viewOf("1", "a", "b"))
+		w.start(id, "b", viewOf("2"))
+		if w.pass(2 * admissionTicks); member.told[mail.MessageRefused] ||
+			member.told[mail.MessageExpelled] || len(member.warned) == 0 {
+			t.Errorf("stranger %d: the member was told %v and warned of %v", id, member.told, member.warned)
+		}
+	}
+}
+
+func TestEmptyNodeWithoutSeedsJoinsTheClusterThatExpectsIt(t *testing.T) {
+	for id, want := range map[core.NodeID]mail.MessageKind{1: mail.MessageJoin, 7: mail.MessageFound} {
+		var w routerNet
+		view := viewOf("1", "a", "b")
+		view.brokers[0].Vacant = true
+		w.start(2, "b", view, "a")
+		empty := w.start(id, "a", viewOf(""))
+		for range 2 * bootstrapAloneTicks {
+			if w.pass(1); empty.told[mail.MessageJoin] || empty.told[mail.MessageFound] {
+				break
+			}
+		}
+		if !empty.told[want] || empty.told[mail.MessageJoin] && empty.told[mail.MessageFound] {
+			t.Errorf("node %d at the address of node 1 was told %v, want %v", id, empty.told, want)
+		}
+	}
+}
+
+func TestRunningNodeIsExpelled(t *testing.T) {
+	removed, cloned := viewOf("1", "a"), viewOf("1", "a", "b")
+	removed.retired = 2
+	cloned.brokers[1].Token = core.StartToken{Start: 1, Value: 9}
+	for name, view := range map[string]core.View{"decommissioned": removed, "cloned": cloned} {
+		var w routerNet
+		one, two := w.start(1, "a", viewOf("1", "a", "b")), w.start(2, "b", viewOf("1", "a", "b"))
+		w.pass(5)
+		early := two.told[mail.MessageExpelled]
+		one.mail.Members.Publish(view)
+		if w.pass(5); early || !two.told[mail.MessageExpelled] || one.told[mail.MessageExpelled] {
+			t.Errorf("%s: node 1 was told %v, and node 2 %v", name, one.told, two.told)
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package peer
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+const (
+	// bootstrapAloneTicks is how long an empty node without other seeds waits before it bootstraps
+	// a cluster. If it replaces a member of an existing cluster, that cluster dials it by then.
+	bootstrapAloneTicks = 30
+
+	// searchTicks is how long a member must be unreachable before this node tries the seeds.
+	searchTicks = 20
+
+	// strangerTicks is the pause before a seed that led to an empty, unknown node is dialed again.
+	strangerTicks = 100
+)
+
+// seed is an address from cluster.seeds.
+type seed struct {
+	address string
+	link    *link.Link  // nil while the seed is not being dialed
+	self    bool        // the address leads back to this node
+	node    core.NodeID // the member that was found there, while it stays connected
+	retryAt int         // tick
+}
+
+func (s *seed) session() *link.Session {
+	if s.link == nil {
+		return nil
+	}
+	return s.link.Session()
+}
+
+// dial keeps the seed dialed, unless it turns out to be this node's own address.
+func (r *Router) dial(s *seed) {
+	switch {
+	case s.self:
+	case s.link == nil:
+		s.link = r.Peers.Add(link.Control, 0)
+		s.link.Address = func() string { return s.address }
+	case failedWith(s.link, link.ReasonSelf):
+		s.self = true
+		r.hangUp(s)
+	}
+}
+
+func (r *Router) hangUp(s *seed) {
+	if s.link != nil {
+		r.Peers.Remove(s.link)
+		s.link = nil
+	}
+}
+
+func failedWith(l *link.Link, reason link.Reason) bool {
+	var why *link.Refusal
+	return errors.As(l.Err(), &why) && why.Reason == reason
+}
+
+// findCluster decides whether a node without a cluster joins one or bootstraps one.
+func (r *Router) findCluster() {
+	here, all, lowest := len(r.seeds) == 0, true, true
+	var others []byte
+	for _, s := range r.seeds {
+		r.dial(s)
+		session := s.session()
+		switch {
+		case s.self:
+			here = true
+		case session == nil:
+			all = false
+		case session.Peer().Cluster != link.ClusterID{}:
+			r.tell(&mail.Message{Kind: mail.MessageJoin})
+			return
+		default:
+			lowest = lowest && r.options.Node < session.Peer().Node
+			others = binary.BigEndian.AppendUint32(others, uint32(session.Peer().Node))
+		}
+	}
+	if others == nil && (r.ticks < bootstrapAloneTicks || r.admittedBy != 0) {
+		return
+	}
+	if here && all && lowest {
+		r.tell(&mail.Message{Kind: mail.MessageFound, Body: others})
+	}
+}
+
+// searching reports whether some member has been unreachable at its registered address for a while.
+func (r *Router) searching() bool { return r.ticks-r.connectedAt >= searchTicks }
+
+// findMembers looks for unreachable members at the seeds. One connection is enough for a node to
+// register its new address, after which the other links follow.
+func (r *Router) findMembers() {
+	for _, s := range r.seeds {
+		if l := r.controlLink(s.node); l == nil || l.Session() == nil {
+			s.node = 0
+		}
+		switch session := s.session(); {
+		case !r.searching():
+			r.hangUp(s)
+		case session != nil:
+			r.reached(s, session.Peer())
+		case s.node != 0 || r.ticks < s.retryAt || r.dials(s.address):
+			r.hangUp(s)
+		default:
+			r.dial(s)
+		}
+	}
+}
+
+// dials reports whether a member's link already covers the address. Dialing it as a seed too would
+// displace that link's connection.
+func (r *Router) dials(address string) bool {
+	return slices.ContainsFunc(r.links, func(l *link.Link) bool {
+		moved := slices.ContainsFunc(r.seeds, func(s *seed) bool { return s.node == l.Node })
+		return l.Shard == link.Control && r.address(l.Node) == address && !moved &&
+			!failedWith(l, link.ReasonNode)
+	})
+}
+
+// reached handles a seed's open connection. It becomes the control link if the peer is a member. It
+// stays a seed's if the peer joined the cluster while this node was away.
+func (r *Router) reached(s *seed, peer *link.Hello) {
+	if old := r.controlLink(peer.Node); old != nil {
+		r.Peers.Remove(old)
+		r.links = slices.DeleteFunc(r.links, func(l *link.Link) bool { return l == old })
+		s.node = peer.Node
+		r.connect(link.Control, peer.Node)
+	} else if peer.Cluster != r.cluster {
+		r.hangUp(s) // before the first ping, which the peer would take as an invitation to join
+		s.retryAt = r.ticks + strangerTicks
+	}
+}
+
+func (r *Router) controlLink(node core.NodeID) *link.Link {
+	for _, l := range r.links {
+		if l.Shard == link.Control && l.Node == node {
+			return l
+		}
+	}
+	return nil
+}
