@@ -1,7 +1,6 @@
 package access
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -93,18 +92,6 @@ func (p *Permissions) SeesGroup(name string) bool {
 
 // OnAnyTopic are the rights on at least one topic.
 func (p *Permissions) OnAnyTopic() Rights { return p.on[proto.ResourceTopic].anywhere }
-
-// OnPattern are rights on every topic whose whole name can match a regular expression. It goes by
-// the literal text that the expression begins with, so it may find too few and never too many.
-func (p *Permissions) OnPattern(pattern string) Rights {
-	literal := ""
-	if len(pattern) <= core.GroupPatternBytesMax {
-		if re, err := regexp.Compile(strings.TrimPrefix(pattern, "^")); err == nil {
-			literal, _ = re.LiteralPrefix()
-		}
-	}
-	return p.on[proto.ResourceTopic].below(literal)
-}
 
 // KeepsReading says whether p allows every consume and join that was allowed before. Those are the
 // rights whose use outlasts a request.

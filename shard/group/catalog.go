@@ -42,7 +42,7 @@ func (g *Group) look(catalog Catalog, now int64) bool {
 				found[name] = t
 			}
 		}
-		if m.Pattern != "" {
+		if m.pattern != nil {
 			patterns[m.Pattern] = m
 		}
 	}

@@ -2,7 +2,6 @@ package group
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"time"
 
@@ -125,7 +124,9 @@ func joinAllowed(b *proto.JoinGroupRequest) *proto.Error {
 			return proto.CodeInvalidName.Errorf("%s", problem)
 		}
 	}
-	if _, err := regexp.Compile(b.Pattern); err != nil {
+	if err := core.CheckPattern(b.Pattern); errors.Is(err, core.ErrPatternTooLarge) {
+		return invalid("pattern %s: %v", core.Quote(b.Pattern), err)
+	} else if err != nil {
 		return invalid("pattern %s is not a valid regular expression: %v", core.Quote(b.Pattern),
 			err)
 	}

@@ -163,11 +163,11 @@ func compile(pattern string) (*regexp.Regexp, error) {
 	if pattern == "" {
 		return nil, nil
 	}
-	re, err := regexp.Compile("^(?:" + pattern + ")$")
-	if err != nil {
-		return nil, fmt.Errorf("pattern %s: %v", core.Quote(pattern), err)
+	anchored := "^(?:" + pattern + ")$"
+	if err := core.CheckPattern(anchored); err != nil {
+		return nil, fmt.Errorf("pattern %s: %w", core.Quote(pattern), err)
 	}
-	return re, nil
+	return regexp.Compile(anchored)
 }
 
 // take gives a static member's place to a new process. What it has stays with it, under new

@@ -2,6 +2,7 @@ package group
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -112,8 +113,10 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 		for k := r.count(); k > 0 && !r.bad; k-- {
 			m.Names = append(m.Names, r.text())
 		}
+		// Earlier releases stored patterns of any size. One that is too large matches no topic.
 		var err error
-		if m.pattern, err = compile(m.Pattern); err != nil {
+		m.pattern, err = compile(m.Pattern)
+		if err != nil && !errors.Is(err, core.ErrPatternTooLarge) {
 			return nil, fmt.Errorf("stored group %s: %w", core.Quote(name), err)
 		}
 		g.Members = append(g.Members, m)

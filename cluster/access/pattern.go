@@ -1,0 +1,96 @@
+package access
+
+import (
+	"regexp/syntax"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Limits on the work that one pattern can cause. Beyond them, prefixes are cut short.
+const (
+	prefixesMax    = 64
+	prefixBytesMax = 255
+)
+
+// OnPattern returns the permissions that apply to every topic whose whole name can match a regular
+// expression. It checks the literal text at the start of each alternative, so it may return too few
+// permissions but never too many.
+func (p *Permissions) OnPattern(pattern string) Rights {
+	topics := &p.on[proto.ResourceTopic]
+	if len(pattern) > core.KafkaPatternBytesMax {
+		return topics.below("")
+	}
+	re, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return topics.below("")
+	}
+	if core.CheckPattern(pattern) == nil {
+		re = re.Simplify() // expands counted repetitions
+	}
+	prefixes, _ := literalPrefixes(re)
+	rights := topics.below(prefixes[0])
+	for _, prefix := range prefixes[1:] {
+		rights &= topics.below(prefix)
+	}
+	return rights
+}
+
+// literalPrefixes returns one or more strings such that every match of re starts with one of them.
+// If complete is true, every match is equal to one of them.
+func literalPrefixes(re *syntax.Regexp) (prefixes []string, complete bool) {
+	switch re.Op {
+	case syntax.OpEmptyMatch, syntax.OpBeginText, syntax.OpBeginLine:
+		return []string{""}, true
+	case syntax.OpLiteral:
+		if re.Flags&syntax.FoldCase == 0 {
+			return []string{string(re.Rune)}, true
+		}
+	case syntax.OpCharClass: // the parser turns a|b into [ab]
+		for i := 0; i < len(re.Rune); i += 2 {
+			for r := re.Rune[i]; r <= re.Rune[i+1] && len(prefixes) <= prefixesMax; r++ {
+				prefixes = append(prefixes, string(r))
+			}
+		}
+		if len(prefixes) > 0 && len(prefixes) <= prefixesMax {
+			return prefixes, true
+		}
+	case syntax.OpCapture:
+		return literalPrefixes(re.Sub[0])
+	case syntax.OpPlus:
+		prefixes, _ = literalPrefixes(re.Sub[0])
+		return prefixes, false
+	case syntax.OpAlternate:
+		complete = true
+		for _, sub := range re.Sub {
+			more, all := literalPrefixes(sub)
+			prefixes, complete = append(prefixes, more...), complete && all
+		}
+		return prefixes, complete
+	case syntax.OpConcat:
+		return concatPrefixes(re.Sub)
+	}
+	return []string{""}, false
+}
+
+func concatPrefixes(parts []*syntax.Regexp) (prefixes []string, complete bool) {
+	prefixes = []string{""}
+	for _, part := range parts {
+		endings, complete := literalPrefixes(part)
+		multiplies := len(prefixes) > 1 && len(endings) > 1
+		if multiplies && len(prefixes)*len(endings) > prefixesMax ||
+			len(prefixes[0]) > prefixBytesMax {
+			return prefixes, false
+		}
+		var longer []string
+		for _, prefix := range prefixes {
+			for _, ending := range endings {
+				longer = append(longer, prefix+ending)
+			}
+		}
+		if prefixes = longer; !complete {
+			return prefixes, false
+		}
+	}
+	return prefixes, true
+}

@@ -1,0 +1,35 @@
+package access
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+func TestEachAlternativeOfAPatternNeedsAGrant(t *testing.T) {
+	p := permissions("consume on topic:orders.*", "consume on topic:a.*", "consume on topic:b.*")
+	long := strings.Repeat(`(^orders\.eu\..*)|`, 40)
+	for pattern, want := range map[string]bool{
+		`(^orders\..*)`:           true, // as librdkafka sends it
+		`(^orders\..*)|(^a\..*)`:  true,
+		`(a|b)\..*`:               true,
+		`a{1}\.x`:                 true,
+		long + `(^a\..*)`:         true,
+		long + `(^c\..*)`:         false,
+		`(^orders\..*)|(^pay.*)`:  false,
+		`(^orders.*)`:             false,
+		`(a|b|c)\..*`:             false,
+		`(orders\.)?x`:            false,
+		`(?i)orders\..*`:          false,
+		`a+\..*`:                  false,
+		`orders\..*|`:             false,
+		`orders\..*)|(?:payroll`:  false,
+		`[^\x00-\x{10FFFF}]|.*`:   false,
+		`(?:orders\.xxxx){0,999}`: false,
+	} {
+		if got := p.OnPattern(pattern).Has(proto.RightConsume); got != want {
+			t.Errorf("%.60s: allowed is %v, want %v", pattern, got, want)
+		}
+	}
+}
