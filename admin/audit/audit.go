@@ -132,7 +132,7 @@ func (l *Log) write(to *files) {
 			}
 			text, err := json.Marshal(next)
 			core.Assert(err == nil, "texts and numbers have a JSON encoding")
-			if err := to.append(append(text, '\n')); err != nil {
+			if err := to.append(append(core.EscapeC1(text), '\n')); err != nil {
 				l.dropped.Add(1)
 				check(err)
 			}

@@ -62,9 +62,18 @@ type jsonLines struct {
 
 func newJSONLines(w io.Writer) *jsonLines {
 	buffer := bufio.NewWriterSize(w, outputBufferBytes)
-	encoder := json.NewEncoder(buffer)
+	encoder := json.NewEncoder(c1Escaper{buffer})
 	encoder.SetEscapeHTML(false)
 	return &jsonLines{buffer, encoder}
+}
+
+// c1Escaper escapes the control characters that a json.Encoder leaves in its output. The encoder
+// writes one whole value at a time.
+type c1Escaper struct{ io.Writer }
+
+func (e c1Escaper) Write(value []byte) (int, error) {
+	_, err := e.Writer.Write(core.EscapeC1(value))
+	return len(value), err
 }
 
 func (j *jsonLines) print(v any) error { return j.encoder.Encode(v) }
@@ -110,7 +119,7 @@ func appendJSONText[T string | []byte](b []byte, text T) []byte {
 		if c := text[i]; c < ' ' || c == '"' || c == '\\' || c >= utf8.RuneSelf {
 			escaped, err := json.Marshal(string(text))
 			core.Assert(err == nil, "a string has a JSON encoding")
-			return append(b, escaped...)
+			return append(b, core.EscapeC1(escaped)...)
 		}
 	}
 	b = append(b, '"')

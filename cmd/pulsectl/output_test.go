@@ -45,3 +45,15 @@ func TestHealthDoesNotContradictADiskAlert(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestJSONOutputEscapesC1Controls(t *testing.T) {
+	var out strings.Builder
+	lines := newJSONLines(&out)
+	if lines.print("\u009b") != nil || lines.flush() != nil {
+		t.Fatal("cannot write to a buffer")
+	}
+	got := out.String() + string(appendJSONText(nil, "\u009b"))
+	if want := `"\u009b"` + "\n" + `"\u009b"`; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

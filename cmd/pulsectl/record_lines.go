@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // recordLines prints each record as a JSON object on a line. It writes the
@@ -34,7 +35,7 @@ func (l *recordLines) printWith(r *pulsemq.Record, name string, v any) error {
 		return err
 	}
 	b := append(appendJSONText(append(appendRecord(l.line[:0], r), ','), name), ':')
-	l.line = append(append(b, more...), "}\n"...)
+	l.line = append(append(b, core.EscapeC1(more)...), "}\n"...)
 	_, err = l.out.Write(l.line)
 	return err
 }
