@@ -86,6 +86,15 @@ func (p *Policy) HasAdministrator() bool {
 	})
 }
 
+// Manageable reports whether any enabled principal can manage users and grants, as an
+// administrator or through the secure permission.
+func (p *Policy) Manageable() bool {
+	return p.HasAdministrator() || slices.ContainsFunc(p.entries, func(e *Entry) bool {
+		return Kind(e.Name) != Role && !e.Disabled &&
+			p.Permissions(&Identity{Name: e.Name}).On(proto.ResourceCluster, "")&secure != 0
+	})
+}
+
 // size is about what an entry takes in a snapshot.
 func size(e *Entry) int {
 	return (&proto.DescribeAccessResponse{Principals: []Entry{*e}}).Size()

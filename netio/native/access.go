@@ -22,6 +22,12 @@ func (s *session) alterAccess(id uint64, p []byte) {
 	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
 		Changes: m.Changes}
 	rand.Read(a.Key[:])
+	if s.locksOut(a) {
+		s.refuse(id, proto.CodeInvalidRequest.Errorf(
+			"this change would remove the last administrator: create another one first, or make the change through %s in the data directory",
+			netio.SocketName))
+		return
+	}
 	request := mail.Request{
 		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
 		Wait: s.wait(m.TimeoutMs), Received: r.Now(), Body: a,
@@ -32,6 +38,16 @@ func (s *session) alterAccess(id uint64, p []byte) {
 	}
 	s.remember(id, &change{"users or grants were changed",
 		[]any{"changes", accessChanges(m.Changes)}})
+}
+
+// locksOut reports whether a change would leave nobody who can manage users. It guards against a
+// mistake, and is not a rule of the metadata: two concurrent changes can still have that effect.
+func (s *session) locksOut(a *access.Alteration) bool {
+	if s.conn.Permissions() == access.Everything { // the admin socket always works
+		return false
+	}
+	next, err := s.reactor.Policy().Apply(a)
+	return err == nil && !next.Manageable()
 }
 
 // describeAccess answers from the policy.
