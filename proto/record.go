@@ -57,6 +57,13 @@ func (it *RecordIterator) Reset(b Batch, recordBytesMax int) error {
 	return nil
 }
 
+// ResetDecompressed is like Reset for a batch whose records the caller has already decompressed.
+func (it *RecordIterator) ResetDecompressed(b Batch, records []byte) {
+	it.index, it.left, it.err = 0, int(b.Count()), nil
+	it.origin = originOf(b)
+	it.cursor = recordCursor{b: records}
+}
+
 // Next advances to the next record. It returns false at the end or at the first corrupt record.
 func (it *RecordIterator) Next() bool {
 	if it.left == 0 {

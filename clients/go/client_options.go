@@ -20,6 +20,7 @@ type clientConfig struct {
 	security       clientSecurity
 	tracer         Tracer                // nil for none
 	onConnection   func(ConnectionEvent) // nil for none
+	decompress     decompressor          // nil for the built-in one
 	dialTimeout    time.Duration
 	requestTimeout time.Duration
 	keepalive      time.Duration

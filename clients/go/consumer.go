@@ -17,6 +17,8 @@ import (
 // offsets: to resume after a restart, store [Consumer.Positions] with your results. It is safe for
 // concurrent use, but messages arrive in order only if a single goroutine polls.
 type Consumer struct {
+	decompress decompressor
+
 	subscriber
 	config  consumerConfig
 	unwatch func()
@@ -60,12 +62,13 @@ func (c *Client) NewConsumer(options ...ConsumerOption) (*Consumer, error) {
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
 	k := &Consumer{
-		config:  config,
-		polling: make(chan struct{}, 1),
-		ended:   make(chan struct{}),
-		parts:   map[partKey]*part{},
-		follow:  map[string][16]byte{},
-		some:    make(chan struct{}),
+		decompress: c.config.decompress,
+		config:     config,
+		polling:    make(chan struct{}, 1),
+		ended:      make(chan struct{}),
+		parts:      map[partKey]*part{},
+		follow:     map[string][16]byte{},
+		some:       make(chan struct{}),
 	}
 	if config.reuse {
 		k.reuse = &reuse{bytesMax: config.bufferBytes}

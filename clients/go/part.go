@@ -257,14 +257,15 @@ func (p *part) received(batches []byte, highWatermark int64, payload []byte, fro
 // when that does not help. base and next are the offsets they stand for; equal when not even that
 // is known.
 func (p *part) damaged(base, next int64, err error) {
-	if p.refetches < refetchesMax {
+	refused := p.consumer.decompress.refused(err)
+	if p.refetches < refetchesMax && !refused {
 		p.refetches++
 		p.restart(p.position, p.positionEpoch)
 		p.consumer.retryLater(p, time.Now(), nil)
 		return
 	}
 	p.refetches = 0
-	if p.consumer.config.skipCorrupt && next > base {
+	if p.consumer.config.skipCorrupt && next > base && !refused {
 		position, epoch := p.position, p.positionEpoch
 		p.restart(next, -1)
 		p.position, p.positionEpoch = position, epoch

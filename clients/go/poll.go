@@ -217,7 +217,8 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 		k.mu.Unlock()
 		// Decompressing takes its time: neither connections nor other calls wait for it. Nobody
 		// else reads this item, for only one polls, and whoever discards it forgets it.
-		bad := i.decode(p, from, end, k.config.pollRecords, k.config.recordBytesMax)
+		bad := i.decode(p, from, end, k.config.pollRecords, k.config.recordBytesMax,
+			k.decompress)
 		k.mu.Lock()
 		k.unpacking = nil
 		if p.generation != t.generation {
@@ -297,7 +298,8 @@ type badBatch struct {
 
 // decode unpacks batches until there are enough records. Those before from and behind end are left
 // out. With a bad batch it stops before it.
-func (i *item) decode(p *part, from, end int64, enough, bytesMax int) *badBatch {
+func (i *item) decode(p *part, from, end int64, enough, bytesMax int,
+	decompress decompressor) *badBatch {
 	if len(i.decoded) > 0 || len(i.raw) == 0 {
 		return nil
 	}
@@ -312,7 +314,9 @@ func (i *item) decode(p *part, from, end int64, enough, bytesMax int) *badBatch 
 		rest = after
 	}
 	records := i.slab.begin(count)
-	for len(i.raw) > 0 && (len(records) < enough || len(records) == 0) {
+	decompressed := 0
+	for len(i.raw) > 0 &&
+		(len(records) == 0 || len(records) < enough && decompressed < pollDecompressedBytes) {
 		b, rest, err := proto.NextBatch(i.raw)
 		if err != nil {
 			i.decoded = records
@@ -322,7 +326,9 @@ func (i *item) decode(p *part, from, end int64, enough, bytesMax int) *badBatch 
 		before := len(records)
 		err = b.ValidateCRC()
 		if err == nil {
-			err = it.Reset(b, bytesMax)
+			var n int
+			n, err = decompress.open(it, b, bytesMax)
+			decompressed += n
 		}
 		leaderEpoch, timestampType := b.LeaderEpoch(), b.TimestampType()
 		for err == nil && it.Next() {

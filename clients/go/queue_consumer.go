@@ -20,6 +20,8 @@ import (
 // Use [QueueConsumer.Handle] to run a function for each job, [QueueConsumer.Messages] for a loop,
 // or [QueueConsumer.Poll] for full control. All methods are safe for concurrent use.
 type QueueConsumer struct {
+	decompress decompressor
+
 	subscriber // its context ends at the end of Close
 	group      string
 	config     queueConfig
@@ -94,7 +96,8 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 		return nil, fmt.Errorf("pulsemq: %w", err)
 	}
 	q := &QueueConsumer{
-		group: group, config: config,
+		decompress: c.config.decompress,
+		group:      group, config: config,
 		parts: map[partKey]*queuePart{}, all: map[*leasing]struct{}{},
 		some: make(chan struct{}), beats: make(chan struct{}, 1),
 		reporter: make(chan struct{}, 1),

@@ -204,7 +204,7 @@ func (l *leasing) push(payload []byte) {
 	q.mu.Lock()
 	name := l.names[tp]
 	q.mu.Unlock()
-	messages, others := unpack(&d, name) // decompressing takes its time
+	messages, others := unpack(&d, name, q.decompress) // decompressing takes its time
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for i := range d.Leases {
@@ -238,7 +238,8 @@ func (l *leasing) push(payload []byte) {
 
 // unpack makes messages of the records that a push leases, and outcomes for those that are in none
 // of its batches: what compaction has taken out is done, and what is damaged is given back.
-func unpack(d *proto.LeasedPush, topic string) (messages []*QueueMessage, others []QueueOutcome) {
+func unpack(d *proto.LeasedPush, topic string,
+	decompress decompressor) (messages []*QueueMessage, others []QueueOutcome) {
 	ranges := d.Leases
 	// other settles everything up to an offset.
 	other := func(up int64, outcome proto.Settlement, reason string) {
@@ -261,7 +262,7 @@ func unpack(d *proto.LeasedPush, topic string) (messages []*QueueMessage, others
 		rest = after
 		it := new(proto.RecordIterator)
 		if err = b.ValidateCRC(); err == nil {
-			err = it.Reset(b, consumerConfigDefault().recordBytesMax)
+			_, err = decompress.open(it, b, consumerConfigDefault().recordBytesMax)
 		}
 		for err == nil && len(ranges) > 0 && it.Next() {
 			r := it.Record()
@@ -282,7 +283,9 @@ func unpack(d *proto.LeasedPush, topic string) (messages []*QueueMessage, others
 				ranges = ranges[1:]
 			}
 		}
-		if err = errors.Join(err, it.Err()); err != nil {
+		if errors.Is(err, ErrOverloaded) {
+			other(b.NextOffset(), proto.SettlementRelease, "")
+		} else if err = errors.Join(err, it.Err()); err != nil {
 			other(b.NextOffset(), proto.SettlementNack,
 				"the batch could not be decoded: "+err.Error())
 		}

@@ -655,7 +655,7 @@ func TestQueueUnpack(t *testing.T) {
 	}
 	proto.Batch(batch).SetBaseOffset(10)
 	push := func(bytes []byte, leases ...proto.LeasedRange) (string, string) {
-		messages, others := unpack(&proto.LeasedPush{Leases: leases, Batches: bytes}, "jobs")
+		messages, others := unpack(&proto.LeasedPush{Leases: leases, Batches: bytes}, "jobs", nil)
 		var m, o []string
 		for _, x := range messages {
 			m = append(m, fmt.Sprintf("%d.%d", x.Offset, x.Attempt))

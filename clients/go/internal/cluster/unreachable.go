@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -50,7 +51,7 @@ func (c *Cluster) misadvertised(node uint32, cause error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b, known := c.brokers[node]
-	if !known || c.answered[node] != "" {
+	if !known || c.answered[node] != "" || errors.As(cause, &x509.UnknownAuthorityError{}) {
 		return false
 	}
 	if _, unresolved := errors.AsType[*net.DNSError](cause); unresolved {

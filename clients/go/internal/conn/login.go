@@ -11,6 +11,9 @@ import (
 // renewPauseMin keeps a source that hands out the same token to its end from being asked in a loop.
 const renewPauseMin = 250 * time.Millisecond
 
+// credentialBytesMax is what fits in the 16 KiB frame that a broker accepts before authentication.
+const credentialBytesMax = 16<<10 - 32
+
 // logIn does what the broker's HELLO asks for, before anybody else has the connection.
 func (c *Conn) logIn(ctx context.Context) error {
 	switch {
@@ -36,6 +39,11 @@ func (c *Conn) logIn(ctx context.Context) error {
 func (c *Conn) auth(ctx context.Context) (*proto.AuthResponse, error) {
 	rejected := "wrong user name or password"
 	return c.options.Login(ctx, func(m *proto.AuthRequest) (*proto.AuthResponse, error) {
+		if len(m.Data) > credentialBytesMax { // the broker would hang up, which looks retriable
+			return nil, proto.CodeUnauthenticated.Errorf(
+				"the token or user name is %d bytes long; the limit is %d", len(m.Data),
+				credentialBytesMax)
+		}
 		if m.Mechanism == proto.MechanismBearer {
 			rejected = "the broker rejected the token; its audit log has the reason"
 		}
