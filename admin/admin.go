@@ -97,7 +97,7 @@ func New(o Options) *Port {
 		ErrorLog:          slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 	}
 	if o.Guard != nil && o.Guard.TLS != nil {
-		a.tls = o.Guard.TLS.Server()
+		a.tls = o.Guard.TLS.ServerWithOptionalCertificate()
 	}
 	return a
 }

@@ -72,6 +72,9 @@ func (g *Guard) admit(w http.ResponseWriter, r *http.Request, right proto.Right)
 	switch {
 	case err == errChecksFull:
 		http.Error(w, err.Error(), http.StatusTooManyRequests)
+	case err == login.ErrUnavailable:
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case err != nil:
 		w.Header().Set("WWW-Authenticate", `Basic realm="PulseMQ"`)
 		http.Error(w, err.Error(), http.StatusUnauthorized)
@@ -103,16 +106,18 @@ func (g *Guard) identify(r *http.Request, policy *access.Policy) (*access.Identi
 		return nil, errChecksFull
 	}
 	_, data, _ := strings.Cut(header, " ")
-	mechanism, began := proto.MechanismBearer, time.Now()
+	exchange, began := g.Logins.Begin(proto.MechanismBearer), time.Now()
 	if name, secret, basic := r.BasicAuth(); basic {
-		mechanism, data = proto.MechanismPlain, "\x00"+name+"\x00"+secret
+		exchange, data = g.Logins.BeginBasic(), "\x00"+name+"\x00"+secret
 	}
-	exchange := g.Logins.Begin(mechanism)
 	_, id, err := exchange.Step(policy, []byte(data))
 	if err != nil {
 		g.record(r, &access.Identity{Name: exchange.Claimed}, core.AuditLogin, core.AuditDenied,
 			err.Error())
 		time.Sleep(login.FailureDelay - time.Since(began))
+		if errors.Is(err, login.ErrUnavailable) {
+			return nil, login.ErrUnavailable
+		}
 		return nil, errLoginFailed
 	}
 	g.record(r, id, core.AuditLogin, core.AuditOK, "")
@@ -205,14 +210,27 @@ func (g *Guard) routes(next http.Handler) http.Handler {
 		}
 	})
 	probe := func(w http.ResponseWriter, r *http.Request) {
-		if g.Required() {
+		if g.Required() || g.lacksCertificate(r) {
 			w = statusOnly{w}
 		}
 		next.ServeHTTP(w, r)
 	}
-	mux.HandleFunc("/healthz", probe)
-	mux.HandleFunc("/readyz", probe)
-	return mux
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/healthz", r.URL.Path == "/readyz":
+			probe(w, r)
+		case g.lacksCertificate(r):
+			http.Error(w, "this broker requires a client certificate", http.StatusUnauthorized)
+		default:
+			mux.ServeHTTP(w, r)
+		}
+	})
+}
+
+// lacksCertificate enforces mutual TLS. The admin port's handshake does not, because health probes
+// have no certificate.
+func (g *Guard) lacksCertificate(r *http.Request) bool {
+	return g.TLS.Mutual() && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0)
 }
 
 // statusOnly answers a probe without the details.

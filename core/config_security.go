@@ -30,9 +30,10 @@ type SecurityConfig struct {
 
 // OIDCConfig says which bearer tokens are logins. Without an issuer none is.
 type OIDCConfig struct {
-	Issuer, Audience       string
-	KeysURL, CAFile        string
-	NameClaim, GroupsClaim string
+	Issuer                    string
+	Audience, AudienceClaim   string
+	KeysURL, KeysFile, CAFile string
+	NameClaim, GroupsClaim    string
 }
 
 // AuditConfig is where the audit log lies and how much of it is kept.
@@ -181,11 +182,17 @@ var securityKeys = []Key{
 		"OpenID Connect issuer whose tokens the broker accepts. It must match the tokens' iss claim. `auto` turns token authentication off.",
 		func(c *Config) any { return &c.OIDC.Issuer }},
 	{"oidc.audience", "auto", Domain{Kind: KindText, Noun: "name", Auto: true, Check: textProblem},
-		"Value that a token's aud claim must contain. `auto` means not set.",
+		"Accepted audiences, separated by commas. A token's aud claim must contain one of them. `auto` means not set.",
 		func(c *Config) any { return &c.OIDC.Audience }},
+	{"oidc.audience-claim", "aud", claimDomain,
+		"Token claim that is compared with oidc.audience. For access tokens without an aud claim, use the claim that identifies the application, such as client_id.",
+		func(c *Config) any { return &c.OIDC.AudienceClaim }},
 	{"oidc.keys-url", "auto", urlDomain,
 		"URL of the issuer's signing keys (JWKS). `auto` reads it from the issuer's discovery document, which must point to the issuer's own host.",
 		func(c *Config) any { return &c.OIDC.KeysURL }},
+	{"oidc.keys-file", "auto", fileDomain,
+		"File with the issuer's signing keys (JWKS), for an issuer that the broker cannot query. The file is reread every 10 minutes and when a token has an unknown key ID. `auto` fetches the keys from the issuer.",
+		func(c *Config) any { return &c.OIDC.KeysFile }},
 	{"oidc.ca-file", "auto", fileDomain,
 		"PEM file with the CAs that sign the issuer's TLS certificate. `auto` uses the system's CAs.",
 		func(c *Config) any { return &c.OIDC.CAFile }},
@@ -193,7 +200,7 @@ var securityKeys = []Key{
 		"Token claim that provides NAME in the principal token:NAME.",
 		func(c *Config) any { return &c.OIDC.NameClaim }},
 	{"oidc.groups-claim", "groups", claimDomain,
-		"Token claim whose values become the principals group:NAME. Use dots for a nested claim, as in realm_access.roles.",
+		"Token claim whose values become the principals group:NAME. Use dots for a nested claim, as in realm_access.roles. The claims scope and scp are split on spaces. A token can have up to 256 groups.",
 		func(c *Config) any { return &c.OIDC.GroupsClaim }},
 
 	{"audit.dir", "auto", Domain{Kind: KindText, Noun: "path", Auto: true, Check: pathProblem},
@@ -226,6 +233,14 @@ var securityRelations = []Relation{
 		}},
 	needs("oidc.issuer", "oidc.audience"),
 	needs("oidc.audience", "oidc.issuer"),
+	needs("oidc.keys-file", "oidc.issuer"),
+	{"oidc.keys-file", []string{"oidc.keys-url"}, "cannot be combined with oidc.keys-url.",
+		func(c *Config) string {
+			if c.OIDC.KeysFile == "" || c.OIDC.KeysURL == "" {
+				return ""
+			}
+			return "the keys can have only one source: remove this setting or oidc.keys-url"
+		}},
 	{"oidc.issuer", []string{"tls.cert-file", "network.host", "kafka.host", "network.plaintext"},
 		"requires TLS, a loopback address or network.plaintext, because anyone who intercepts a token can use it.",
 		func(c *Config) string {

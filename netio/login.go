@@ -29,6 +29,9 @@ var (
 	// errLoginFailed answers every failed login.
 	errLoginFailed = proto.CodeUnauthenticated.Errorf(
 		"wrong user name or password, or invalid token or certificate; the broker's audit log has the reason")
+	// errLoginUnavailable is retriable, so that a client with valid credentials keeps running.
+	errLoginUnavailable = proto.CodeOverloaded.Errorf(
+		"the broker cannot verify credentials right now, so try again; its audit log has the reason")
 )
 
 // LoginStep is the answer to one message of a login.
@@ -94,6 +97,10 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 	step := LoginStep{Reply: reply}
 	c.review()
 	switch {
+	case errors.Is(err, login.ErrUnavailable): // does not count toward loginFailuresMax
+		step = LoginStep{Err: errLoginUnavailable}
+		c.audit(&access.Identity{}, core.AuditEvent{Event: core.AuditLogin,
+			Outcome: core.AuditDenied, Detail: err.Error()})
 	case err != nil: // written down also when the client has not waited for the answer
 		step = LoginStep{Err: errLoginFailed}
 		c.refuseLogin(&access.Identity{Name: l.exchange.Claimed}, err.Error())

@@ -170,12 +170,17 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "CertificateExpires", Severity: Watch, Scope: Node, Page: "operations/security.md",
 	Summary: "A certificate on node %s expires soon",
-	Meaning: "the certificate has less than 7 days left",
-	Check:   "Run `openssl x509 -noout -enddate -in FILE` on tls.cert-file and cluster.cert-file.",
-	Next:    "Replace the certificate and key files. The broker reloads them without a restart.",
-	when: []condition{
-		{last, "pulsemq_certificate_expires_seconds", 0, "!=", 0},
-		{last, "pulsemq_certificate_expires_seconds", 0, "<", 7 * 24 * 60 * 60}},
+	Meaning: "its certificate or a CA has less than 7 days left, or less than a quarter of the lifetime of a short-lived certificate",
+	Check:   "The node logs the subject and the expiry date of the certificate that expires first.",
+	Next:    "Replace the certificate and key files, and remove CAs that you no longer use. The broker reloads the files without a restart.",
+	when:    positive("pulsemq_certificate_expiring"),
+}, {
+	Name: "IssuerKeysUnavailable", Severity: Watch, Scope: Node, Page: "operations/security.md",
+	Summary: "Node %s cannot load the token issuer's signing keys",
+	Meaning: "clients cannot authenticate with tokens signed by a new key, and cached keys expire after 24 hours",
+	Check:   "The node logs `cannot fetch the signing keys of oidc.issuer` with the cause.",
+	Next:    "Check that the issuer is running and that the node can reach it. If the issuer doesn't allow anonymous requests, set oidc.keys-file.",
+	when:    positive("pulsemq_oidc_keys_failing"),
 }, {
 	Name: "Unprotected", Severity: Watch, Scope: Node, Page: "operations/security.md",
 	Summary: "Node %s is not secured",

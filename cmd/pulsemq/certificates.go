@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -20,6 +21,8 @@ const (
 	reloadEvery = 10 * time.Second
 	// expiryWarning is from when on the log tells each day that a certificate expires.
 	expiryWarning = 14 * core.Day
+	// expiryAlert is how long before a certificate expires the CertificateExpires alert fires.
+	expiryAlert = 7 * core.Day
 
 	// tlsConnectionBytes is the heap of a connection that has read a full record. All of them
 	// together get a part of the heap.
@@ -145,18 +148,28 @@ func (c *certificates) reload(w *watchedStore, audit core.Auditor) {
 		event.Outcome, event.Detail = core.AuditFailed, w.failure
 		audit.Record(event)
 	}
-	if time.Until(leaf.NotAfter) < expiryWarning && time.Since(w.warned) > core.Day {
+	if set := w.Current(); set.ExpiresWithin(expiryWarning, time.Now()) &&
+		time.Since(w.warned) > core.Day {
 		w.warned = time.Now()
-		c.log.Warn("a certificate expires soon", "file", w.file, "expires", leaf.NotAfter)
+		first := set.FirstToExpire()
+		c.log.Warn("a certificate expires soon", "file", w.file, "expires", first.NotAfter,
+			"subject", first.Subject.String())
 	}
 }
 
 // left is the time until the first certificate expires; 0 without any.
 func (c *certificates) left() (least time.Duration) {
 	for i, w := range c.watched {
-		if left := time.Until(w.Current().Own.Leaf.NotAfter); i == 0 || left < least {
+		if left := time.Until(w.Current().FirstToExpire().NotAfter); i == 0 || left < least {
 			least = left
 		}
 	}
 	return least
+}
+
+// expiring reports whether a certificate is close enough to its expiry to raise an alert.
+func (c *certificates) expiring() bool {
+	return slices.ContainsFunc(c.watched, func(w *watchedStore) bool {
+		return w.Current().ExpiresWithin(expiryAlert, time.Now())
+	})
 }

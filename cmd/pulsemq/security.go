@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -35,6 +36,7 @@ type security struct {
 	certificates *certificates
 	views        atomic.Pointer[mail.Views] // nil during the recovery
 	server       *netio.Server
+	stopKeys     context.CancelFunc // stops refreshing the issuer's keys
 }
 
 // openSecurity reads the files that the configuration names.
@@ -63,10 +65,14 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 	s.certificates.watch(s.audit)
 	s.Logins, s.Timeout = login.New(c, issuerCAs, log), c.Network.HandshakeTimeout
 	s.TLS, s.Audit = s.certificates.clients, s.audit
+	var ctx context.Context
+	ctx, s.stopKeys = context.WithCancel(context.Background())
+	go s.Logins.WatchKeys(ctx)
 	return s, nil
 }
 
 func (s *security) close() {
+	s.stopKeys()
 	s.certificates.close()
 	s.audit.Close()
 }
@@ -105,6 +111,13 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 	}
 	for _, gap := range s.gaps() {
 		s.log.Warn("this broker is reachable over the network and is not secured", "problem", gap)
+	}
+	if s.TLS != nil && c.Cluster.Enabled() {
+		// The other nodes' certificates most likely come from the same CA as this one.
+		if err := s.verifyChain("", s.TLS.Current().Chain()); err != nil {
+			s.log.Warn("the HTTP API and the console cannot reach nodes that have a different certificate from this node's CA",
+				"error", err.Error())
+		}
 	}
 	if s.Logins.Required(s.policy()) {
 		s.audit.Record(core.AuditEvent{Event: core.AuditStart, Outcome: core.AuditOK,
@@ -188,7 +201,8 @@ func (s *security) gaps() (gaps []string) {
 func (s *security) sample() admin.SecuritySample {
 	return admin.SecuritySample{HandshakeFailures: s.server.HandshakeFailures(),
 		ReloadFailures: s.certificates.failures.Load(), AuditDropped: s.audit.Dropped(),
-		CertificateLeft: int64(s.certificates.left()), Unprotected: len(s.gaps())}
+		CertificateLeft: int64(s.certificates.left()), Expiring: s.certificates.expiring(),
+		KeysFailing: s.Logins.KeysFailing(), Unprotected: len(s.gaps())}
 }
 
 // clientOptions let a client within this process reach the brokers at plain HOST:PORT addresses.
@@ -217,9 +231,18 @@ func (s *security) verifyBroker(host string, chain []*x509.Certificate) error {
 	if chain[0].Equal(s.TLS.Current().Own.Leaf) {
 		return nil
 	}
+	return s.verifyChain(host, chain)
+}
+
+// verifyChain verifies a broker's certificate against tls.ca-file.
+func (s *security) verifyChain(host string, chain []*x509.Certificate) error {
 	roots, err := secure.ReadPool(s.config.TLS.CAFile)
 	if err == nil {
 		_, err = secure.Verify(chain, roots, host)
+	}
+	if errors.As(err, &x509.UnknownAuthorityError{}) {
+		return fmt.Errorf("%w; set tls.ca-file on every node to the CA that signs the brokers' certificates",
+			err)
 	}
 	return err
 }

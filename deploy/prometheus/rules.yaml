@@ -165,13 +165,20 @@ groups:
           description: "Clients got OVERLOADED errors in the last 5 minutes. Find out whether disk, CPU or memory is the bottleneck. Then add capacity or reduce the load."
       - alert: PulseMQCertificateExpires
         expr: |
-          max by (job, instance) (pulsemq_certificate_expires_seconds) != 0
-          and max by (job, instance) (pulsemq_certificate_expires_seconds) < 604800
+          sum by (job, instance) (pulsemq_certificate_expiring) > 0
         labels:
           severity: warning
         annotations:
           summary: "A certificate on node {{ $labels.instance }} expires soon"
-          description: "The certificate has less than 7 days left. Replace the certificate and key files. The broker reloads them without a restart."
+          description: "Its certificate or a CA has less than 7 days left, or less than a quarter of the lifetime of a short-lived certificate. Replace the certificate and key files, and remove CAs that you no longer use. The broker reloads the files without a restart."
+      - alert: PulseMQIssuerKeysUnavailable
+        expr: |
+          sum by (job, instance) (pulsemq_oidc_keys_failing) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} cannot load the token issuer's signing keys"
+          description: "Clients cannot authenticate with tokens signed by a new key, and cached keys expire after 24 hours. Check that the issuer is running and that the node can reach it. If the issuer doesn't allow anonymous requests, set oidc.keys-file."
       - alert: PulseMQUnprotected
         expr: |
           sum by (job, instance) (pulsemq_unprotected) > 0

@@ -1,6 +1,7 @@
 package login
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -8,8 +9,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,19 +24,32 @@ import (
 )
 
 const (
-	// fetchPause is the least time between two fetches: anybody can send a token with a new key id.
-	fetchPause    = 30 * time.Second
+	// fetchPause is the minimum time between fetches, because anyone can send a token with a new
+	// key ID. retryPause applies instead after a failed fetch.
+	fetchPause = 5 * time.Second
+	retryPause = time.Second
+	// retryPauseMax limits the backoff of background fetches.
+	retryPauseMax = 30 * time.Second
 	fetchTimeout  = 5 * time.Second
 	fetchBytesMax = 1 << 20
-	// keysFresh is after how long keys are fetched anew, so that a withdrawn one ends. keysKept is
-	// how long they serve while the issuer is away.
+	// keysFresh is how often keys are refetched, so that a withdrawn key stops working. keysKept is
+	// how long they stay valid while the issuer is down.
 	keysFresh = 10 * time.Minute
 	keysKept  = 24 * time.Hour
-	// refreshWait is how long a token with a known key waits for fresh ones.
+	// refreshWait is how long a token waits for a fetch that it doesn't need, or that is likely to
+	// fail.
 	refreshWait = time.Second
 )
 
-// keys are the public keys of the issuer.
+var (
+	errSignature  = errors.New("the token's signature is invalid")
+	errUnknownKey = errors.New("the token is signed with a key that the issuer is not known to use")
+	errKeyPending = fmt.Errorf("%w: the broker has not been able to load the token's signing key yet",
+		ErrUnavailable)
+	errNoKeys = errors.New("the key set contains no usable signing key")
+)
+
+// keys caches the issuer's public keys.
 type keys struct {
 	oidc   core.OIDCConfig
 	client *http.Client
@@ -41,7 +58,11 @@ type keys struct {
 	mu             sync.Mutex
 	known          []jose.JSONWebKey
 	fetched, tried time.Time
-	done           chan struct{} // closed when the last try is over
+	fetching       bool
+	done           chan struct{} // closed when the latest fetch has finished
+	failure        string        // why the latest fetch failed, or ""
+
+	skipped map[string]bool // the unusable keys in the last set; only the running fetch uses it
 }
 
 func newKeys(c core.OIDCConfig, authorities *x509.CertPool, log *slog.Logger) *keys {
@@ -56,24 +77,72 @@ func newKeys(c core.OIDCConfig, authorities *x509.CertPool, log *slog.Logger) *k
 	}}
 }
 
-// find returns the keys with an id; all of them for a token that names none.
-func (k *keys) find(id string, now time.Time) []jose.JSONWebKey {
+// check returns nil if one of the issuer's keys has signed a token. id is the token's key ID, if it
+// has one. A key counts as unknown only if a fetch that began after the token arrived did not
+// return it. Until then, the error is ErrUnavailable.
+func (k *keys) check(id string, now time.Time, signedBy func(jose.JSONWebKey) bool) error {
 	found, fresh := k.cached(id, now)
-	var impatient <-chan time.Time
-	if len(found) > 0 {
-		if fresh {
-			return found
-		}
-		impatient = time.After(refreshWait)
+	signed := slices.ContainsFunc(found, signedBy)
+	switch {
+	case fresh && signed:
+		return nil
+	case fresh && id != "" && len(found) > 0:
+		return errSignature
 	}
+	var timeout <-chan time.Time
+	if signed || k.failing() {
+		timeout = time.After(refreshWait)
+	}
+	done, current := k.refresh(now)
 	select {
-	case <-k.refresh(now):
-	case <-impatient:
+	case <-done:
+		current = current && !k.failing()
+	case <-timeout:
+		current = false
 	}
 	found, _ = k.cached(id, now)
-	return found
+	switch {
+	case slices.ContainsFunc(found, signedBy):
+		return nil
+	case len(found) > 0 && (id != "" || current):
+		return errSignature
+	case current:
+		return errUnknownKey
+	}
+	return errKeyPending
 }
 
+// failing reports whether the latest fetch failed.
+func (k *keys) failing() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.failure != ""
+}
+
+// watch fetches the keys now and keeps them fresh until ctx is canceled.
+func (k *keys) watch(ctx context.Context) {
+	for backoff := retryPause; ; {
+		if _, fresh := k.cached("", time.Now()); !fresh || k.failing() {
+			done, _ := k.refresh(time.Now())
+			select {
+			case <-done:
+			case <-ctx.Done():
+				return
+			}
+		}
+		pause := backoff
+		if backoff = min(2*backoff, retryPauseMax); !k.failing() {
+			pause, backoff = retryPauseMax, retryPause
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// cached returns the keys with an ID, or all keys if the ID is empty.
 func (k *keys) cached(id string, now time.Time) (found []jose.JSONWebKey, fresh bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -86,50 +155,106 @@ func (k *keys) cached(id string, now time.Time) (found []jose.JSONWebKey, fresh 
 	return found, age < keysFresh
 }
 
-// refresh begins a fetch unless the last one is recent, and tells when that is over.
-func (k *keys) refresh(now time.Time) <-chan struct{} {
+// refresh starts a fetch unless one is running or was tried recently. The channel is closed when
+// the latest fetch has finished.
+func (k *keys) refresh(now time.Time) (_ <-chan struct{}, started bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if now.Sub(k.tried) < fetchPause {
-		return k.done
+	pause := fetchPause
+	if k.failure != "" {
+		pause = retryPause
+	}
+	if k.fetching || now.Sub(k.tried) < pause {
+		return k.done, false
 	}
 	done := make(chan struct{})
-	k.tried, k.done = now, done
+	k.tried, k.done, k.fetching = now, done, true
 	go func() {
 		defer close(done)
 		fetched, err := k.fetch()
-		if err != nil {
-			k.log.Warn("cannot fetch the signing keys of oidc.issuer", "error", err.Error())
-			return
-		}
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		k.known, k.fetched = fetched, now
+		if err == nil || err == errNoKeys { // the issuer may have withdrawn all of its keys
+			k.known, k.fetched = fetched, now
+		}
+		previous := k.failure
+		k.fetching, k.failure = false, ""
+		if err != nil {
+			k.failure = err.Error()
+		}
+		if err != nil && k.failure != previous {
+			k.log.Warn("cannot fetch the signing keys of oidc.issuer", "error", k.failure)
+		}
 	}()
-	return done
+	return done, true
 }
 
 func (k *keys) fetch() (usable []jose.JSONWebKey, err error) {
-	where := k.oidc.KeysURL
-	if where == "" {
-		if where, err = k.discover(); err != nil {
-			return nil, err
-		}
-	}
 	var set struct{ Keys []json.RawMessage }
-	if err := k.get(where, &set); err != nil {
+	if err := k.load(&set); err != nil {
 		return nil, err
 	}
 	if set.Keys == nil {
-		return nil, errors.New("the response is not a JSON Web Key Set")
+		return nil, errors.New("the document is not a JSON Web Key Set")
 	}
-	for _, raw := range set.Keys { // one of an unknown type does not spoil the others
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) == nil && key.IsPublic() && key.Use != "enc" {
+	skipped := map[string]bool{}
+	for _, raw := range set.Keys {
+		key, err := parseKey(raw)
+		switch {
+		case key.Use == "enc":
+		case err == nil:
 			usable = append(usable, key)
+		default:
+			if skipped[key.KeyID] = true; !k.skipped[key.KeyID] {
+				k.log.Warn("ignoring a signing key of oidc.issuer", "kid", core.Quote(key.KeyID),
+					"error", err.Error())
+			}
 		}
 	}
+	if k.skipped = skipped; len(usable) == 0 {
+		return nil, errNoKeys
+	}
 	return usable, nil
+}
+
+// parseKey parses a public key. It sets KeyID and Use even if it fails. It ignores the key's
+// certificate, which adds no trust and which some issuers encode in ways that Go rejects.
+func parseKey(raw json.RawMessage) (key jose.JSONWebKey, err error) {
+	var fields map[string]any
+	if err := json.Unmarshal(raw, &fields); err != nil {
+		return key, err
+	}
+	maps.DeleteFunc(fields, func(name string, _ any) bool { return strings.HasPrefix(name, "x5") })
+	if raw, err = json.Marshal(fields); err == nil {
+		err = key.UnmarshalJSON(raw)
+	}
+	if err == nil && !key.IsPublic() {
+		err = errors.New("it is not a public key")
+	}
+	key.KeyID, _ = fields["kid"].(string)
+	key.Use, _ = fields["use"].(string)
+	return key, err
+}
+
+// load reads the key set from the configured source.
+func (k *keys) load(set any) (err error) {
+	if file := k.oidc.KeysFile; file != "" {
+		text, err := os.ReadFile(file)
+		if err == nil {
+			err = json.Unmarshal(text, set)
+		}
+		if err != nil {
+			return fmt.Errorf("oidc.keys-file %s: %w", file, err)
+		}
+		return nil
+	}
+	where := k.oidc.KeysURL
+	if where == "" {
+		if where, err = k.discover(); err != nil {
+			return err
+		}
+	}
+	return k.get(where, set)
 }
 
 // discover asks the issuer where its keys are. It must not send the broker to another host.
@@ -161,7 +286,12 @@ func (k *keys) get(where string, into any) error {
 		return err
 	}
 	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
+	switch answer.StatusCode {
+	case http.StatusOK:
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return fmt.Errorf("%s returned HTTP status %d: allow anonymous access to it, or set oidc.keys-file",
+			where, answer.StatusCode)
+	default:
 		return fmt.Errorf("%s returned HTTP status %d", where, answer.StatusCode)
 	}
 	if err := json.NewDecoder(io.LimitReader(answer.Body, fetchBytesMax)).Decode(into); err != nil {

@@ -7,6 +7,7 @@
 package login
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"log/slog"
@@ -29,6 +30,10 @@ const (
 	FailureDelay = 200 * time.Millisecond
 )
 
+// ErrUnavailable means that the credentials could not be checked and may well be valid. Clients
+// must get a retriable error for it.
+var ErrUnavailable = errors.New("cannot verify the credentials right now")
+
 // Authenticator checks logins. Any goroutine may use it.
 type Authenticator struct {
 	mode       core.LoginMode
@@ -42,8 +47,8 @@ type Authenticator struct {
 	now  func() time.Time
 }
 
-// New returns the authenticator of a configuration. It asks the issuer nothing before the first
-// token comes. issuerCAs are the authorities of the issuer's certificate; nil is the system's.
+// New returns the authenticator of a configuration. issuerCAs verify the issuer's certificate;
+// nil selects the system's CAs.
 func New(c *core.Config, issuerCAs *x509.CertPool, log *slog.Logger) *Authenticator {
 	a := &Authenticator{mode: c.LoginMode(), mechanisms: []string{proto.MechanismSCRAM},
 		deriving: make(chan struct{}, 1), hash: scram.SHA256, now: time.Now}
@@ -56,6 +61,17 @@ func New(c *core.Config, issuerCAs *x509.CertPool, log *slog.Logger) *Authentica
 	}
 	return a
 }
+
+// WatchKeys loads the issuer's signing keys and keeps them fresh until ctx is canceled. Without an
+// issuer, it returns immediately.
+func (a *Authenticator) WatchKeys(ctx context.Context) {
+	if a.tokens != nil {
+		a.tokens.keys.watch(ctx)
+	}
+}
+
+// KeysFailing reports whether the latest attempt to load the issuer's signing keys failed.
+func (a *Authenticator) KeysFailing() bool { return a.tokens != nil && a.tokens.keys.failing() }
 
 // Required says whether clients have to log in. A nil policy is one that is not known yet.
 func (a *Authenticator) Required(p *access.Policy) bool {
@@ -73,12 +89,20 @@ type Exchange struct {
 
 	authenticator *Authenticator
 	mechanism     string
+	served        bool
 	scram         *scramExchange // after its first step
 }
 
 // Begin starts an attempt. A mechanism that is not served fails at the first step.
 func (a *Authenticator) Begin(mechanism string) *Exchange {
-	return &Exchange{authenticator: a, mechanism: mechanism}
+	return &Exchange{authenticator: a, mechanism: mechanism,
+		served: slices.Contains(a.mechanisms, mechanism)}
+}
+
+// BeginBasic starts a PLAIN exchange for HTTP Basic credentials. Unlike Begin, it works without
+// TLS: HTTP sends the password unasked, so refusing it would protect nothing.
+func (a *Authenticator) BeginBasic() *Exchange {
+	return &Exchange{authenticator: a, mechanism: proto.MechanismPlain, served: true}
 }
 
 var errMalformed = errors.New("malformed SASL message")
@@ -89,7 +113,7 @@ func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access
 	err error) {
 	a := x.authenticator
 	switch {
-	case !slices.Contains(a.mechanisms, x.mechanism):
+	case !x.served:
 		err = errors.New("unsupported SASL mechanism")
 	case len(data) > DataBytesMax:
 		err = errors.New("the SASL message is too long")
@@ -100,9 +124,9 @@ func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access
 	case x.mechanism == proto.MechanismPlain:
 		id, err = x.plain(p, string(data))
 	case x.mechanism == proto.MechanismBearer:
-		id, err = a.tokens.verify(string(data), a.now())
+		id, x.Claimed, err = a.tokens.verify(string(data), a.now())
 	default:
-		id, err = a.tokens.verify(bearerOf(string(data)), a.now())
+		id, x.Claimed, err = a.tokens.verify(bearerOf(string(data)), a.now())
 	}
 	if id != nil {
 		x.Claimed = id.Name

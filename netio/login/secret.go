@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -112,7 +113,7 @@ func (x *Exchange) plain(p *access.Policy, message string) (id *access.Identity,
 	case a.deriving <- struct{}{}:
 		defer func() { <-a.deriving }()
 	case <-time.After(deriveWaitMax):
-		return nil, errors.New("too many password checks are waiting")
+		return nil, fmt.Errorf("%w: too many password checks are waiting", ErrUnavailable)
 	}
 	known := x.lookUp(p, name)
 	client, err := a.hash.NewClientUnprepped(name, secret, "")

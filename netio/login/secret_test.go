@@ -66,6 +66,17 @@ func TestSecrets(t *testing.T) {
 	}
 }
 
+func TestHTTPBasicWorksWherePlainIsNotOffered(t *testing.T) {
+	exposed := &core.Config{Network: core.NetworkConfig{Host: "192.0.2.1"}}
+	a, message := New(exposed, nil, nil), []byte("\x00one\x00"+newer)
+	if _, id, _ := a.Begin(proto.MechanismPlain).Step(testPolicy(), message); id != nil {
+		t.Error("PLAIN is accepted without TLS")
+	}
+	if _, _, err := a.BeginBasic().Step(testPolicy(), message); err != nil {
+		t.Errorf("Basic is rejected: %v", err)
+	}
+}
+
 func TestGuessesTellNothing(t *testing.T) {
 	a, hashes := testAuthenticator(core.OIDCConfig{}), 0
 	a.hash = func() hash.Hash { hashes++; return sha256.New() }

@@ -1,6 +1,7 @@
 package login
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,72 +31,123 @@ type tokens struct {
 	keys *keys
 }
 
-func (t *tokens) verify(text string, now time.Time) (*access.Identity, error) {
+// verify returns the identity that a token proves. If it rejects a correctly signed token, it still
+// returns the principal's name, for the audit log.
+func (t *tokens) verify(text string, now time.Time) (id *access.Identity, name string, err error) {
 	token, err := jwt.ParseSigned(text, algorithms)
 	if err != nil {
-		return nil, errors.New("the token is not a JWT signed with RS256, PS256, ES256 or EdDSA")
+		return nil, "", errors.New("the token is not a JWT signed with RS256, PS256, ES256 or EdDSA")
 	}
 	header := token.Headers[0]
-	keys := t.keys.find(header.KeyID, now)
-	if len(keys) == 0 {
-		return nil, errors.New("the token is signed with a key that the issuer is not known to use")
-	}
-	var registered jwt.Claims
-	var claims map[string]any
-	switch {
-	case !slices.ContainsFunc(keys, func(key jose.JSONWebKey) bool {
+	signatureErr := t.keys.check(header.KeyID, now, func(key jose.JSONWebKey) bool {
 		return (key.Algorithm == "" || key.Algorithm == header.Algorithm) &&
-			token.Claims(key.Key, &registered, &claims) == nil
-	}):
-		return nil, errors.New("the token's signature is invalid")
-	case registered.Issuer != t.oidc.Issuer:
-		return nil, errors.New("the token's iss claim does not match oidc.issuer")
-	case !registered.Audience.Contains(t.oidc.Audience):
-		return nil, errors.New("the token's aud claim does not contain oidc.audience")
-	case !now.Before(registered.Expiry.Time()):
-		return nil, errors.New("the token has expired or has no exp claim")
-	case registered.NotBefore.Time().After(now.Add(earlyMax)):
-		return nil, errors.New("the token is not valid yet")
+			token.Claims(key.Key) == nil
+	})
+	if signatureErr != nil && !errors.Is(signatureErr, ErrUnavailable) {
+		return nil, "", signatureErr
 	}
-	return t.identity(claims, registered.Expiry.Time())
+	var claims map[string]any
+	var times struct {
+		Expiry    *jwt.NumericDate `json:"exp"`
+		NotBefore *jwt.NumericDate `json:"nbf"`
+	}
+	switch {
+	case token.UnsafeClaimsWithoutVerification(&claims, &times) != nil:
+		err = errors.New("the token's claims are not a JSON object with numeric exp and nbf values")
+	case claims["iss"] != t.oidc.Issuer:
+		err = errors.New("the token's iss claim does not match oidc.issuer")
+	case !slices.ContainsFunc(values(claim(claims, t.oidc.AudienceClaim)), t.isAudience):
+		err = fmt.Errorf("the token's %s claim does not contain oidc.audience", t.oidc.AudienceClaim)
+	case !now.Before(times.Expiry.Time()):
+		err = errors.New("the token has expired or has no exp claim")
+	case times.NotBefore.Time().After(now.Add(earlyMax)):
+		err = errors.New("the token is not valid yet")
+	}
+	if signatureErr != nil { // a token that no key could make valid is not worth retrying
+		return nil, "", cmp.Or(err, signatureErr)
+	}
+	name, nameErr := t.principal(claims)
+	if err := cmp.Or(err, nameErr); err != nil {
+		return nil, name, err
+	}
+	groups, err := t.groups(claims)
+	if err != nil {
+		return nil, name, err
+	}
+	return &access.Identity{Name: name, Groups: groups, Via: "token", Expires: times.Expiry.Time()},
+		name, nil
 }
 
-func (t *tokens) identity(claims map[string]any, expires time.Time) (*access.Identity, error) {
-	name, _ := claim(claims, t.oidc.NameClaim).(string)
-	id := &access.Identity{Name: access.Token + name, Via: "token", Expires: expires}
-	if problem := access.NameProblem(id.Name); problem != "" {
-		return nil, fmt.Errorf("the token's %s claim is invalid: %s", t.oidc.NameClaim, problem)
-	}
-	// Some issuers let people enter any address.
-	if verified, said := claims["email_verified"]; t.oidc.NameClaim == "email" && said &&
-		verified != true {
-		return nil, errors.New("the token's email is not verified")
-	}
-	value := claim(claims, t.oidc.GroupsClaim)
-	groups, several := value.([]any)
-	if !several {
-		groups = []any{value}
-	}
-	if len(groups) > groupsMax {
-		return nil, fmt.Errorf("the token has %d groups; the limit is %d", len(groups), groupsMax)
-	}
-	for _, group := range groups {
-		if name, _ := group.(string); access.NameProblem(access.Group+name) == "" {
-			id.Groups = append(id.Groups, access.Group+name)
+// isAudience reports whether a claim's value is in oidc.audience. It also compares the whole
+// setting, because an audience can contain a comma.
+func (t *tokens) isAudience(value any) bool {
+	for audience := range strings.SplitSeq(t.oidc.Audience, ",") {
+		if audience = strings.TrimSpace(audience); audience != "" && value == audience {
+			return true
 		}
 	}
-	slices.Sort(id.Groups)
-	return id, nil
+	return value == t.oidc.Audience
 }
 
-// claim finds a value by its name, or else by a path with points.
-func claim(claims map[string]any, name string) any {
-	if value, ok := claims[name]; ok {
+func (t *tokens) principal(claims map[string]any) (string, error) {
+	name, isString := claim(claims, t.oidc.NameClaim).(string)
+	if !isString {
+		return "", fmt.Errorf("the token's %s claim is missing or is not a string", t.oidc.NameClaim)
+	}
+	if problem := access.NameProblem(access.Token + name); problem != "" {
+		return "", fmt.Errorf("the token's %s claim is invalid: %s", t.oidc.NameClaim, problem)
+	}
+	// Some issuers let people enter any address, and some send the flag as a string.
+	if verified, present := claims["email_verified"]; t.oidc.NameClaim == "email" && present &&
+		verified != true && verified != "true" {
+		return "", errors.New("the token's email is not verified")
+	}
+	return access.Token + name, nil
+}
+
+// groups returns the token's groups as sorted principals.
+func (t *tokens) groups(claims map[string]any) (groups []string, err error) {
+	value := claim(claims, t.oidc.GroupsClaim)
+	list := values(value)
+	if scopes, is := value.(string); is &&
+		(t.oidc.GroupsClaim == "scope" || t.oidc.GroupsClaim == "scp") {
+		list = nil
+		for scope := range strings.FieldsSeq(scopes) {
+			list = append(list, scope)
+		}
+	}
+	if len(list) > groupsMax {
+		return nil, fmt.Errorf("the token has %d groups; the limit is %d", len(list), groupsMax)
+	}
+	for _, group := range list {
+		if name, _ := group.(string); access.NameProblem(access.Group+name) == "" {
+			groups = append(groups, access.Group+name)
+		}
+	}
+	slices.Sort(groups)
+	return groups, nil
+}
+
+// values returns the elements of a claim that is either an array or a single value.
+func values(claim any) []any {
+	if list, is := claim.([]any); is {
+		return list
+	}
+	return []any{claim}
+}
+
+// claim looks up a value by name or by a dotted path. Names such as kubernetes.io contain dots
+// themselves, so each dot is tried as a separator.
+func claim(claims map[string]any, path string) any {
+	if value, ok := claims[path]; ok {
 		return value
 	}
-	first, rest, _ := strings.Cut(name, ".")
-	if inner, ok := claims[first].(map[string]any); ok {
-		return claim(inner, rest)
+	for i := range len(path) {
+		if inner, ok := claims[path[:i]].(map[string]any); ok && path[i] == '.' {
+			if value := claim(inner, path[i+1:]); value != nil {
+				return value
+			}
+		}
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func withIssuer(t testing.TB) (*Authenticator, *logintest.Issuer) {
 	issuer := logintest.NewIssuer()
 	t.Cleanup(issuer.Close)
 	return testAuthenticator(core.OIDCConfig{Issuer: issuer.URL, Audience: logintest.Audience,
-		NameClaim: "sub", GroupsClaim: "realm.roles"}), issuer
+		AudienceClaim: "aud", NameClaim: "sub", GroupsClaim: "realm.roles"}), issuer
 }
 
 func bearer(a *Authenticator, token string) *access.Identity {

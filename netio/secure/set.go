@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
@@ -53,6 +54,10 @@ func (s *Set) readAuthorities(text []byte) (err error) {
 
 func (s *Set) readRevocations(text []byte) error {
 	lists, err := parseAll(text, "X509 CRL", x509.ParseRevocationList)
+	if err != nil && strings.Contains(err.Error(), "unsupported crl version") {
+		return fmt.Errorf("%w: version 2 is required, which openssl ca -gencrl writes if its configuration sets crlnumber",
+			err)
+	}
 	s.revoked = make(map[serial]bool)
 	for _, list := range lists {
 		i := slices.IndexFunc(s.authorities, func(ca *x509.Certificate) bool {

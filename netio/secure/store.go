@@ -3,6 +3,7 @@ package secure
 import (
 	"bytes"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -54,7 +55,7 @@ func (s *Store) Reload() (changed bool, err error) {
 	contents := make([][]byte, len(names))
 	for i, name := range names {
 		if name != "" {
-			if contents[i], err = os.ReadFile(name); err != nil {
+			if contents[i], err = readPEM(name); err != nil {
 				return false, err
 			}
 		}
@@ -64,6 +65,9 @@ func (s *Store) Reload() (changed bool, err error) {
 	}
 	set := &Set{name: o.Name}
 	if set.Own, err = tls.X509KeyPair(contents[0], contents[1]); err != nil {
+		if bytes.Contains(contents[1], []byte("ENCRYPTED")) {
+			err = errors.New("the private key is encrypted, which is not supported: decrypt it with openssl pkey -in FILE -out NEW_FILE")
+		}
 		return false, fmt.Errorf("certificate %s with key %s: %w", o.CertFile, o.KeyFile, err)
 	}
 	if leaf, now := set.Own.Leaf, time.Now(); now.Before(leaf.NotBefore) ||
@@ -87,6 +91,25 @@ func (s *Store) Reload() (changed bool, err error) {
 	s.contents = contents
 	s.current.Store(set)
 	return true, nil
+}
+
+// readPEM reads a file without the byte order marks that Windows tools write. A file that was
+// concatenated from several others can have one before each block.
+func readPEM(name string) ([]byte, error) {
+	text, err := os.ReadFile(name)
+	return bytes.ReplaceAll(text, []byte("\uFEFF"), nil), err
+}
+
+// ServerWithOptionalCertificate is like Server, but admits a client without a certificate even if
+// the store is Mutual. The caller must enforce that requirement itself.
+func (s *Store) ServerWithOptionalCertificate() *tls.Config {
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		c := s.Current().Server.Clone()
+		if c.ClientAuth == tls.RequireAndVerifyClientCert {
+			c.ClientAuth = tls.VerifyClientCertIfGiven
+		}
+		return c, nil
+	}}
 }
 
 // Server is a configuration that serves each handshake with the newest set.

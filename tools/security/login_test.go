@@ -63,7 +63,9 @@ func TestFailedLoginsLookAlike(t *testing.T) {
 		if !errors.Is(err, pulsemq.ErrUnauthenticated) || pulsemq.Retriable(err) {
 			t.Fatal(err)
 		}
-		answers[err.Error()] = true
+		// The client words its error after the credentials that it sent, so compare the broker's.
+		refusal, _ := errors.AsType[*proto.Error](err)
+		answers[refusal.Text] = true
 	}
 	if len(answers) != 1 {
 		t.Error(answers)

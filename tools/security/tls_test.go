@@ -205,7 +205,7 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	_, err := s.launch(settings(s.authority, 1)...)
 	s.says(err, "contain the same CA")
 	_, err = s.launch(settings(nodes, 2)...)
-	s.says(err, "needs the common name node-1")
+	s.says(err, "must have the common name node-1")
 
 	c := must(process.NewCluster(processtest.Broker(t), s.path("cluster"), 3, s.arguments...))
 	t.Cleanup(c.Destroy)
@@ -221,6 +221,8 @@ func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	s.ops = s.client(pulsemq.ClientUser("ops", secret))
 	s.topic("t")
 	check(s.send(s.ops, "t", make([]byte, 900<<10)))
+
+	s.says(s.Said(), "set tls.ca-file")
 
 	// A node that was away learns of a user, and of its end.
 	away := c.Nodes[2]

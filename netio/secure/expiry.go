@@ -1,0 +1,33 @@
+package secure
+
+import (
+	"crypto/x509"
+	"slices"
+	"time"
+)
+
+// Chain returns the set's own certificate, followed by the intermediates that it sends. It leaves
+// out any that Go cannot parse, which clients in other languages may still accept.
+func (s *Set) Chain() []*x509.Certificate {
+	chain := []*x509.Certificate{s.Own.Leaf}
+	for _, der := range s.Own.Certificate[1:] {
+		if c, err := x509.ParseCertificate(der); err == nil {
+			chain = append(chain, c)
+		}
+	}
+	return chain
+}
+
+// FirstToExpire returns the certificate that expires first among the chain and the trusted CAs.
+func (s *Set) FirstToExpire() *x509.Certificate {
+	return slices.MinFunc(append(s.Chain(), s.authorities...),
+		func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+}
+
+// ExpiresWithin reports whether a certificate expires within the notice period. Short-lived
+// certificates are renewed automatically, with a half or a third of their lifetime left, so the
+// notice is at most a quarter of the lifetime of the set's own certificate.
+func (s *Set) ExpiresWithin(notice time.Duration, now time.Time) bool {
+	lifetime := s.Own.Leaf.NotAfter.Sub(s.Own.Leaf.NotBefore)
+	return s.FirstToExpire().NotAfter.Sub(now) < min(notice, lifetime/4)
+}
