@@ -10,7 +10,15 @@ type AuditEvent struct {
 	Conn      string `json:"conn,omitempty"`
 	Object    string `json:"object,omitempty"`
 	Detail    string `json:"detail,omitempty"`
+
+	// ForwardedFor is the HTTP caller that Remote says it acts for. Like X-Forwarded-For, it is only
+	// as trustworthy as Remote.
+	ForwardedFor string `json:"forwarded_for,omitempty"`
 }
+
+// APIClientPrefix starts the client name of a connection that the HTTP API opens for a caller. The
+// caller's IP address follows it.
+const APIClientPrefix = "admin-api for "
 
 // What the audit log tells of.
 const (

@@ -2,6 +2,8 @@ package netio
 
 import (
 	"fmt"
+	"net/netip"
+	"strings"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
@@ -18,6 +20,11 @@ func (c *Conn) Audit(event, outcome, object, detail string) {
 func (c *Conn) audit(who *access.Identity, e core.AuditEvent) {
 	e.Principal, e.Via, e.Remote = who.Name, who.Via, c.Remote()
 	e.Conn = fmt.Sprintf("%d.%d.%d", c.reactor.index, c.ref.Slot, c.ref.Serial)
+	if caller, is := strings.CutPrefix(c.Client.Name, core.APIClientPrefix); is {
+		if address, err := netip.ParseAddr(caller); err == nil {
+			e.ForwardedFor = address.WithZone("").String()
+		}
+	}
 	c.reactor.gate.Audit.Record(e)
 }
 

@@ -1,6 +1,6 @@
 // Package api implements the HTTP API under /api/v1.
 //
-// The API is an ordinary client of the broker, with one connection for each set of credentials. It
+// The API is an ordinary client of the broker, which connects with its caller's credentials. It
 // has no access to shards and no permissions of its own, finds a cluster's leaders itself, and runs
 // in pulsectl console as well as in the broker. Its Go types are the source of
 // docs/api/openapi.yaml and of the console's types.
@@ -61,16 +61,18 @@ type API struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	callers                callers
-	sessions               sessions
-	replays                replays
-	requests, reads, tails limit
+	callers      callers
+	sessions     sessions
+	replays      replays
+	requests     limit // counted on arrival, before the caller is known
+	admitted     limit // the same requests, by principal
+	reads, tails limit
 }
 
 // New creates an API. The caller must close it.
 func New(o Options) *API {
-	a := &API{options: o, requests: make(limit, requestsMax), reads: make(limit, readsMax),
-		tails: make(limit, readsMax)}
+	a := &API{options: o, requests: limit{max: requestsMax}, admitted: limit{max: requestsMax},
+		reads: limit{max: readsMax}, tails: limit{max: readsMax}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.callers.connect = o.Connect
 	return a
@@ -120,11 +122,11 @@ func exchangeOf(ctx context.Context) exchange { return ctx.Value(exchange{}).(ex
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if err := a.requests.enter(); err != nil {
+	if err := a.requests.enter(""); err != nil {
 		WriteProblem(w, err)
 		return
 	}
-	defer a.requests.leave()
+	defer a.requests.leave("")
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), exchange{}, exchange{w, r}))
 	defer cancel()
 	defer context.AfterFunc(a.ctx, cancel)()
@@ -176,6 +178,10 @@ func register[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation
 			return nil, problemOf(err)
 		}
 		defer c.release()
+		if err := a.admitted.enter(c.principal); err != nil {
+			return nil, problemOf(err)
+		}
+		defer a.admitted.leave(c.principal)
 		out, err := handle(ctx, c, in)
 		if err != nil {
 			return nil, problemOf(err)
@@ -226,18 +232,3 @@ func alsoAnswers[T any](a *API, op huma.Operation, status int, mediaType string)
 	}
 	return op
 }
-
-// limit caps concurrent operations. When it is full, enter fails instead of waiting.
-type limit chan struct{}
-
-func (l limit) enter() error {
-	select {
-	case l <- struct{}{}:
-		return nil
-	default:
-		return pulsemq.ErrOverloaded.Errorf(
-			"too many concurrent requests of this kind (the limit is %d): try again", cap(l))
-	}
-}
-
-func (l limit) leave() { <-l }

@@ -49,10 +49,14 @@ type user struct {
 
 func newUser(t *testing.T) *user {
 	t.Parallel()
-	brokers := startBroker(t).Address
+	return newUserWith(t, startBroker(t).Address)
+}
+
+// newUserWith starts an API whose clients have the given options.
+func newUserWith(t *testing.T, brokers string, options ...pulsemq.ClientOption) *user {
 	a := New(Options{Anonymous: core.AnonymousAll,
 		Connect: func(ctx context.Context, _ Login) (*pulsemq.Client, error) {
-			return pulsemq.Connect(ctx, brokers)
+			return pulsemq.Connect(ctx, brokers, options...)
 		}})
 	server := httptest.NewServer(a)
 	t.Cleanup(server.Close)

@@ -2,72 +2,60 @@ package api
 
 import (
 	"context"
-	"crypto/sha256"
-	"errors"
-	"fmt"
 	"hash/crc32"
 	"net"
-	"net/http"
-	"strings"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/cluster/access"
 )
 
 const (
-	callersMax = 256
+	// callersMax limits the API's clients, and principalCallersMax those of one principal. At either
+	// limit, the client that has been idle longest is closed.
+	callersMax          = 256
+	principalCallersMax = 32
+	// addressesMax is how many of a principal's addresses get a client of their own. Requests from
+	// further addresses share one.
+	addressesMax = 8
+	// verifiedMax limits the logins that a caller remembers. One that it forgets is verified again.
+	verifiedMax = 1024
 
-	// callerIdleTime is how long a client that nothing uses stays connected.
+	// callerIdleTime is how long an unused client stays connected.
 	callerIdleTime = time.Minute
+	// renewalTime is how long a client needs to switch to a new token.
+	renewalTime = time.Second
 )
 
-// Login holds a caller's credentials.
-type Login struct {
-	User   string `json:"user,omitempty" maxLength:"255"`
-	Secret string `json:"secret,omitempty" maxLength:"1024" doc:"The user's password."`
-	Token  string `json:"token,omitempty" maxLength:"16384" doc:"A token, as an alternative to user and secret."`
-
-	// Chain has the certificates that TLS has proved, in DER, the caller's first. No body sets it.
-	Chain string `json:"-"`
+// identity is who the broker has found a login to be. Logins with equal identities have the same
+// permissions and can share a client.
+type identity struct {
+	principal string // "" for an anonymous caller
+	proof     digest // of a token's groups, or of any other login's credentials
 }
 
-// digest names a login without being one, and can be compared in any time.
-type digest [sha256.Size]byte
-
-func (l Login) digest() digest { return sha256.Sum256(fmt.Appendf(nil, "%q", l)) }
-
-// explain replaces the client's error for rejected credentials with a message for the user.
-// Options.Connect returns a bare protocol error if it refuses before trying the credentials, for
-// example because authentication is off. That error has the real reason, so it is kept.
-func (l Login) explain(err error) error {
-	if _, bare := err.(*proto.Error); bare || !errors.Is(err, pulsemq.ErrUnauthenticated) {
-		return err
-	}
-	p := problemOf(err)
-	switch {
-	case l.User != "":
-		p.Detail = "Wrong user name or password"
-	case l.Token != "":
-		p.Detail = "The token is invalid or has expired"
-	}
-	return p
-}
-
-// caller is the client of one login, shared by its requests.
+// caller is the client that serves one identity's requests from one address.
 type caller struct {
 	*pulsemq.Client
+	identity
+	address  string                  // "" if several addresses share the client
+	token    *atomic.Pointer[string] // nil unless the client authenticates with a token
 	producer func() (*pulsemq.Producer, error)
 	queues   queues
-	login    digest
 
-	pool  *callers
-	users int // requests, streams, replays, members of groups; guarded by pool.mu
-	idle  *time.Timer
+	pool *callers
+	idle *time.Timer
+
+	// These fields are guarded by pool.mu.
+	verified map[digest]bool // the logins that the broker has accepted as this identity
+	users    int             // requests, streams, replays and queue consumers
+	lastUsed time.Time
 }
 
+// callers is the pool of the API's clients.
 type callers struct {
 	connect func(context.Context, Login) (*pulsemq.Client, error)
 
@@ -75,58 +63,26 @@ type callers struct {
 	// attempts, but it sees all of them as coming from the API.
 	turns [32]sync.Mutex
 
-	mu      sync.Mutex
-	byLogin map[digest]*caller
-	closed  bool
+	mu     sync.Mutex
+	open   []*caller
+	closed bool
 }
 
-// admit returns the caller of a request, which has to be released.
-func (a *API) admit(ctx context.Context, r *http.Request, needs core.AnonymousAccess) (*caller,
-	error) {
-	login, err := a.loginOf(r)
-	switch {
-	case err != nil:
-		return nil, err
-	case login != Login{} || a.options.Anonymous >= needs:
-		return a.callers.acquire(ctx, login)
-	case a.options.Anonymous == core.AnonymousNone:
-		return nil, problemf(http.StatusUnauthorized,
-			"authentication required: provide a user name and password, or a token")
-	}
-	return nil, problemf(http.StatusForbidden,
-		"anonymous users cannot read messages or make changes on this port: "+
-			"sign in, use pulsectl console, or set admin.anonymous=all")
-}
-
-func (a *API) loginOf(r *http.Request) (Login, error) {
-	header := r.Header.Get("Authorization")
-	if header == "" {
-		if login := a.sessions.find(r); login != (Login{}) || a.options.Certificate == nil {
-			return login, nil
-		}
-		return a.options.Certificate(r)
-	}
-	if user, secret, ok := r.BasicAuth(); ok && user != "" {
-		return Login{User: user, Secret: secret}, nil
-	}
-	if scheme, token, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") &&
-		token != "" {
-		return Login{Token: token}, nil
-	}
-	return Login{}, problemf(http.StatusUnauthorized,
-		"the Authorization header must be Basic with a user name, or Bearer with a token")
-}
-
+// acquire returns the caller for a login, which must be released. The broker verifies each new
+// combination of credentials and address on a new connection.
 func (p *callers) acquire(ctx context.Context, login Login) (*caller, error) {
-	if c, err := p.enter(login.digest(), nil); c != nil || err != nil {
-		return c, err
-	}
 	host, _, _ := net.SplitHostPort(exchangeOf(ctx).r.RemoteAddr)
+	if login != (Login{}) {
+		login.Address = host
+	}
+	if c := p.find(login); c != nil {
+		return c, nil
+	}
 	turn := &p.turns[crc32.ChecksumIEEE([]byte(host))%uint32(len(p.turns))]
 	turn.Lock()
 	defer turn.Unlock()
-	if c, err := p.enter(login.digest(), nil); c != nil || err != nil {
-		return c, err
+	if c := p.find(login); c != nil {
+		return c, nil
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -134,44 +90,198 @@ func (p *callers) acquire(ctx context.Context, login Login) (*caller, error) {
 	// A caller that hangs up does not shorten the delay of a failed login.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime/3)
 	defer cancel()
-	client, err := p.connect(ctx, login)
-	if err != nil {
-		return nil, login.explain(err)
+	c, err := p.signIn(ctx, login, login.Address)
+	if c == nil && err == nil {
+		c, err = p.signIn(ctx, login, "")
 	}
-	c, err := p.enter(login.digest(), client)
-	if c == nil || c.Client != client { // another request was faster
-		client.Close()
+	return c, login.explain(err)
+}
+
+// find acquires the caller that has already verified a login, or returns nil.
+func (p *callers) find(login Login) *caller {
+	if login.expired() {
+		return nil
+	}
+	key := login.digest()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.open {
+		if c.verified[key] {
+			c.users++
+			return c
+		}
+	}
+	return nil
+}
+
+// signIn connects with a login on behalf of an address, and acquires a caller for it. It returns
+// nil and no error if the principal has too many addresses and no shared client yet.
+func (p *callers) signIn(ctx context.Context, login Login, address string) (*caller, error) {
+	fresh, err := p.newCaller(ctx, login, address)
+	if err != nil {
+		return nil, err
+	}
+	c, evicted, err := p.adopt(fresh, login)
+	if c != fresh {
+		fresh.Close()
+	}
+	if evicted != nil {
+		evicted.Close()
 	}
 	return c, err
 }
 
-// enter counts a user of a login's caller. When there is none it is made of the client, if any.
-func (p *callers) enter(login digest, client *pulsemq.Client) (*caller, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	c := p.byLogin[login]
-	switch {
-	case p.closed:
-		return nil, pulsemq.ErrShuttingDown
-	case c != nil:
-		c.users++
-		return c, nil
-	case len(p.byLogin) >= callersMax:
-		return nil, pulsemq.ErrOverloaded.Errorf(
-			"too many users are using the API (the limit is %d): try again", callersMax)
-	case client == nil:
-		return nil, nil
-	case p.byLogin == nil:
-		p.byLogin = map[digest]*caller{}
+func (p *callers) newCaller(ctx context.Context, login Login, address string) (_ *caller,
+	err error) {
+	c := &caller{address: address, pool: p, verified: map[digest]bool{}}
+	if login.Address = address; login.Token != "" {
+		c.token = new(atomic.Pointer[string])
+		c.token.Store(&login.Token)
+		login.newest = c.token
 	}
-	c = &caller{Client: client, login: login, pool: p, users: 1}
+	if c.Client, err = p.connect(ctx, login); err != nil {
+		return nil, err
+	}
+	if c.identity, err = identify(ctx, c.Client, login); err != nil {
+		c.Close()
+		return nil, err
+	}
 	c.producer = sync.OnceValues(func() (*pulsemq.Producer, error) {
-		return client.NewProducer(pulsemq.ProducerBufferBytes(4*bodyBytesMax),
+		return c.NewProducer(pulsemq.ProducerBufferBytes(4*bodyBytesMax),
 			pulsemq.ProducerDeliveryTimeout(requestTime/3))
 	})
-	c.idle = time.AfterFunc(callerIdleTime, c.expire)
-	p.byLogin[login] = c
 	return c, nil
+}
+
+// identify returns the identity of a client that has connected with a login.
+func identify(ctx context.Context, client *pulsemq.Client, login Login) (identity, error) {
+	switch {
+	case login.Chain != "":
+		return identity{login.User, digestOf(login.Chain)}, nil
+	case login.User != "":
+		return identity{access.User + login.User, digestOf(login.Secret)}, nil
+	case login.Token == "":
+		return identity{}, nil
+	}
+	described, err := client.Admin().DescribeAccess(ctx)
+	if err != nil {
+		return identity{}, err
+	}
+	return identity{described.Caller, digestOf(described.CallerGroups...)}, nil
+}
+
+// adopt acquires an open caller that can serve in place of fresh, or else adds fresh to the pool.
+// It also returns the caller that it evicted to make room, which must be closed.
+func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return nil, nil, pulsemq.ErrShuttingDown
+	}
+	var shared *caller
+	addresses := 0
+	for _, other := range p.open {
+		if other.principal == fresh.principal && other.address != "" {
+			addresses++
+		}
+		switch {
+		case other.identity != fresh.identity || !other.renew(login.Token):
+		case other.address == fresh.address:
+			c = other
+		case other.address == "":
+			shared = other
+		}
+	}
+	switch {
+	case c != nil:
+	case fresh.address != "" && addresses >= addressesMax:
+		if c = shared; c == nil {
+			return nil, nil, nil
+		}
+	default:
+		if evicted, err = p.makeRoom(fresh.principal); err != nil {
+			return nil, nil, err
+		}
+		c, p.open = fresh, append(p.open, fresh)
+		c.idle = time.AfterFunc(callerIdleTime, c.expire)
+	}
+	if len(c.verified) >= verifiedMax {
+		clear(c.verified)
+	}
+	c.verified[login.digest()] = true
+	c.users++
+	return c, evicted, nil
+}
+
+// renew gives the client a verified token of its identity, if that expires later than its own. It
+// returns false if the client's token has run out, because the client may be disconnected then.
+func (c *caller) renew(token string) bool {
+	if c.token == nil {
+		return true
+	}
+	expiry := expiryOf(*c.token.Load())
+	if time.Now().Before(expiry) && expiryOf(token).After(expiry) {
+		c.token.Store(&token)
+	}
+	return time.Until(expiry) > renewalTime
+}
+
+// makeRoom removes and returns an idle caller if a new one for the principal would exceed a limit.
+func (p *callers) makeRoom(principal string) (*caller, error) {
+	candidates := p.filter(principal)
+	full := pulsemq.ErrOverloaded.Errorf(
+		"%s has too many API connections in use (the limit per user is %d): try again", principal,
+		principalCallersMax)
+	if len(candidates) < principalCallersMax {
+		if len(p.open) < callersMax {
+			return nil, nil
+		}
+		candidates = p.open
+		full = pulsemq.ErrOverloaded.Errorf(
+			"too many users are using the API (the limit is %d): try again", callersMax)
+	}
+	var oldest *caller
+	for _, c := range candidates {
+		if c.users == 0 && (oldest == nil || c.lastUsed.Before(oldest.lastUsed)) {
+			oldest = c
+		}
+	}
+	if oldest == nil {
+		return nil, full
+	}
+	p.remove(oldest)
+	return oldest, nil
+}
+
+// filter returns a principal's callers. It requires p.mu.
+func (p *callers) filter(principal string) []*caller {
+	return slices.DeleteFunc(slices.Clone(p.open),
+		func(c *caller) bool { return c.principal != principal })
+}
+
+// remove takes a caller out of the pool and reports whether it was there. It requires p.mu.
+func (p *callers) remove(c *caller) bool {
+	i := slices.Index(p.open, c)
+	if i >= 0 {
+		c.idle.Stop()
+		p.open = slices.Delete(p.open, i, i+1)
+	}
+	return i >= 0
+}
+
+// siblings returns the other callers of the same principal.
+func (c *caller) siblings() []*caller {
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	return slices.DeleteFunc(c.pool.filter(c.principal),
+		func(other *caller) bool { return other == c })
+}
+
+// confirm asks the broker whether the caller's credentials are still valid. A request needs this
+// only if it doesn't go through the caller's own client.
+func (c *caller) confirm(ctx context.Context) error {
+	_, err := c.Admin().Brokers(ctx)
+	return err
 }
 
 // retain keeps the caller beyond its request, until release.
@@ -185,16 +295,14 @@ func (c *caller) release() {
 	c.pool.mu.Lock()
 	defer c.pool.mu.Unlock()
 	if c.users--; c.users == 0 {
+		c.lastUsed = time.Now()
 		c.idle.Reset(callerIdleTime)
 	}
 }
 
 func (c *caller) expire() {
 	c.pool.mu.Lock()
-	unused := c.users == 0 && c.pool.byLogin[c.login] == c
-	if unused {
-		delete(c.pool.byLogin, c.login)
-	}
+	unused := c.users == 0 && c.pool.remove(c)
 	c.pool.mu.Unlock()
 	if unused {
 		c.Close()
@@ -203,8 +311,8 @@ func (c *caller) expire() {
 
 func (p *callers) close() {
 	p.mu.Lock()
-	open := p.byLogin
-	p.byLogin, p.closed = nil, true
+	open := p.open
+	p.open, p.closed = nil, true
 	p.mu.Unlock()
 	var closing sync.WaitGroup
 	for _, c := range open {

@@ -48,7 +48,7 @@ type replays struct {
 
 type replay struct {
 	*operate.Replay
-	owner  digest
+	owner  string            // a principal
 	result *operate.Replayed // nil while it runs
 	err    error
 }
@@ -84,10 +84,10 @@ func listDeadLetterTopics(ctx context.Context, c *caller,
 }
 
 func (a *API) countReasons(ctx context.Context, c *caller, in *TopicPath) (operate.Reasons, error) {
-	if err := a.reads.enter(); err != nil {
+	if err := a.reads.enter(c.principal); err != nil {
 		return operate.Reasons{}, err
 	}
-	defer a.reads.leave()
+	defer a.reads.leave(c.principal)
 	return operate.CountReasons(ctx, c.Client, in.Topic)
 }
 
@@ -112,10 +112,10 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 		}
 		o.Filters = append(o.Filters, filter)
 	}
-	if err := a.reads.enter(); err != nil {
+	if err := a.reads.enter(c.principal); err != nil {
 		return nil, err
 	}
-	defer a.reads.leave()
+	defer a.reads.leave(c.principal)
 	if o.Execute { // where it begins is read with the lock held, when no namesake runs
 		a.replays.mu.Lock()
 		defer a.replays.mu.Unlock()
@@ -124,7 +124,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	if err != nil {
 		return nil, err
 	}
-	r := &replay{Replay: prepared, owner: c.login}
+	r := &replay{Replay: prepared, owner: c.principal}
 	if !o.Execute {
 		defer r.Close()
 		r.result, err = r.Run(ctx)
@@ -148,7 +148,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 
 // add refuses a replay that is already running, because both would send every message.
 func (l *replays) add(r *replay) error {
-	running := 0
+	running, own := 0, 0
 	for _, other := range l.list {
 		if other.result != nil {
 			continue
@@ -156,8 +156,11 @@ func (l *replays) add(r *replay) error {
 		if running++; other.Group() == r.Group() {
 			return problemf(http.StatusConflict, "the same replay is already running")
 		}
+		if r.owner != "" && other.owner == r.owner {
+			own++
+		}
 	}
-	if running >= replaysRunningMax {
+	if running >= replaysRunningMax || own >= shareOf(replaysRunningMax) {
 		return pulsemq.ErrOverloaded.Errorf(
 			"%d replays are already running: wait for one to finish", running)
 	}
@@ -169,13 +172,16 @@ func (l *replays) add(r *replay) error {
 	return nil
 }
 
-func (a *API) getReplay(_ context.Context, c *caller, in *struct {
+func (a *API) getReplay(ctx context.Context, c *caller, in *struct {
 	ID string `path:"id"`
 }) (Replay, error) {
+	if err := c.confirm(ctx); err != nil {
+		return Replay{}, err
+	}
 	a.replays.mu.Lock()
 	defer a.replays.mu.Unlock()
 	for _, r := range slices.Backward(a.replays.list) {
-		if r.Group() == in.ID && r.owner == c.login {
+		if r.Group() == in.ID && r.owner == c.principal {
 			return r.describe(), nil
 		}
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
@@ -19,7 +20,7 @@ type Lease struct {
 
 // Job is a message that is leased to one worker.
 type Job struct {
-	Receipt string `json:"receipt" doc:"Identifies the job in a settle request. It is valid only on this node and with the same credentials."`
+	Receipt string `json:"receipt" doc:"Identifies the job in a settle request. It is valid only on this node and for the same principal."`
 	Attempt int    `json:"attempt"`
 	Last    bool   `json:"last" doc:"True if this is the final attempt. If it fails, the job is not retried."`
 	operate.Message
@@ -81,6 +82,20 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 	sent := make([]*pulsemq.QueueOutcome, len(in.Body.Jobs))
 	for i, o := range in.Body.Jobs {
 		sent[i] = c.queues.settle(in.Group, o)
+	}
+	// The principal may have leased the remaining jobs from another address, or with other
+	// credentials.
+	if siblings := c.siblings(); len(siblings) > 0 && slices.Contains(sent, nil) {
+		if err := c.confirm(ctx); err != nil {
+			return nil, err
+		}
+		for _, other := range siblings {
+			for i, o := range in.Body.Jobs {
+				if sent[i] == nil {
+					sent[i] = other.queues.settle(in.Group, o)
+				}
+			}
+		}
 	}
 	errs := make([]error, len(sent))
 	for i, outcome := range sent {

@@ -75,10 +75,10 @@ func (a *API) search(ctx context.Context, c *caller, in *struct {
 	if err := errors.Join(fromErr, filterErr); err != nil {
 		return operate.Found{}, err
 	}
-	if err := a.reads.enter(); err != nil {
+	if err := a.reads.enter(c.principal); err != nil {
 		return operate.Found{}, err
 	}
-	defer a.reads.leave()
+	defer a.reads.leave(c.principal)
 	s := operate.Search{Topic: in.Topic, Partition: in.Partition, From: from,
 		Backward: from == operate.End, Cursor: in.After, Filter: filter, Limit: in.Limit}
 	return s.Run(ctx, c.Client)
@@ -89,10 +89,10 @@ func (a *API) countKeys(ctx context.Context, c *caller, in *struct {
 	Partition int64 `query:"partition" default:"-1" minimum:"-1" doc:"Read only this partition. The default, -1, reads all partitions."`
 	Limit     int   `query:"limit" default:"10" minimum:"1" maximum:"1000"`
 }) (operate.Keys, error) {
-	if err := a.reads.enter(); err != nil {
+	if err := a.reads.enter(c.principal); err != nil {
 		return operate.Keys{}, err
 	}
-	defer a.reads.leave()
+	defer a.reads.leave(c.principal)
 	return operate.NewKeySample(in.Topic, in.Partition, in.Limit).Run(ctx, c.Client)
 }
 
@@ -151,10 +151,10 @@ func (a *API) getValue(ctx context.Context, c *caller, in *struct {
 	PartitionPath
 	Offset int64 `path:"offset" minimum:"0"`
 }) (*huma.StreamResponse, error) {
-	if err := a.reads.enter(); err != nil {
+	if err := a.reads.enter(c.principal); err != nil {
 		return nil, err
 	}
-	defer a.reads.leave()
+	defer a.reads.leave(c.principal)
 	r, err := operate.GetRecord(ctx, c.Client, in.Topic, in.Partition, in.Offset)
 	return &huma.StreamResponse{Body: func(h huma.Context) {
 		h.SetHeader("Content-Type", "application/octet-stream")
@@ -168,17 +168,18 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 	if err != nil {
 		return nil, err
 	}
-	if err := a.tails.enter(); err != nil {
+	began, _ := a.loginOf(exchangeOf(ctx).r)
+	if err := a.tails.enter(c.principal); err != nil {
 		return nil, err
 	}
 	t, err := operate.NewTail(ctx, c.Client, in.Topic, in.Partition, filter)
 	if err != nil {
-		a.tails.leave()
+		a.tails.leave(c.principal)
 		return nil, err
 	}
 	c.retain()
 	return &huma.StreamResponse{Body: func(h huma.Context) {
-		defer a.tails.leave()
+		defer a.tails.leave(c.principal)
 		defer c.release()
 		defer t.Close()
 		e := exchangeOf(ctx)
@@ -186,7 +187,8 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 		arrived := operate.Arrivals{Items: []operate.Message{}}
 		for sendEvent(e.w, "message", arrived) == nil {
 			arrived, err = t.Next(h.Context())
-			if login, _ := a.loginOf(e.r); login.digest() != c.login {
+			if login, _ := a.loginOf(e.r); login != began || login.expired() ||
+				login == (Login{}) && c.principal != "" {
 				err = problemf(http.StatusUnauthorized, "your session has ended: sign in again")
 			}
 			if err != nil {

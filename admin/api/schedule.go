@@ -118,10 +118,10 @@ func (a *API) listScheduled(ctx context.Context, c *caller, in *struct {
 		return list, operate.Inputf(
 			`after=%.40q is invalid: use the "next" value from the previous page`, in.After)
 	}
-	if err := a.reads.enter(); err != nil {
+	if err := a.reads.enter(c.principal); err != nil {
 		return list, err
 	}
-	defer a.reads.leave()
+	defer a.reads.leave(c.principal)
 	page, err := c.Admin().DescribeScheduled(ctx, in.Topic, in.Limit, cursor)
 	for _, m := range page.Messages {
 		list.Items = append(list.Items, unsent(&m))
@@ -144,10 +144,10 @@ func (a *API) cancelScheduled(ctx context.Context, c *caller, in *struct {
 	case b.Execute:
 		return Cancelled{Executed: true}, c.Admin().CancelByID(ctx, in.Topic, b.ID)
 	}
-	if err := a.reads.enter(); err != nil {
+	if err := a.reads.enter(c.principal); err != nil {
 		return Cancelled{}, err
 	}
-	defer a.reads.leave()
+	defer a.reads.leave(c.principal)
 	var count CancelCount
 	var cursor []byte
 	for end := time.Now().Add(countTime); !count.Complete && time.Now().Before(end); {

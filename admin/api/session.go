@@ -16,6 +16,8 @@ import (
 const (
 	sessionTime = 12 * time.Hour
 	sessionsMax = 1024
+	// principalSessionsMax keeps one user's sign-ins from ending everyone else's sessions.
+	principalSessionsMax = 64
 
 	// loginBytesMax bounds the only body that is read before a login. The longest token fits.
 	loginBytesMax = 20 << 10
@@ -28,8 +30,9 @@ type sessions struct {
 }
 
 type session struct {
-	login Login
-	ends  time.Time
+	login     Login
+	principal string
+	ends      time.Time
 }
 
 // Session tells the console who the caller is.
@@ -70,7 +73,7 @@ func (a *API) sessionRoutes() {
 			if err != nil {
 				return nil, problemOf(err)
 			}
-			a.sessions.begin(exchangeOf(ctx), in.Body)
+			a.sessions.begin(exchangeOf(ctx), in.Body, c.principal)
 			return nil, nil
 		})
 	huma.Register(a.routes, operation("DELETE /session", "logOut", "Sign out"),
@@ -107,8 +110,8 @@ func (s *sessions) find(r *http.Request) Login {
 	return Login{}
 }
 
-// begin makes a session. When there are too many, the oldest one ends.
-func (s *sessions) begin(e exchange, login Login) {
+// begin starts a session. At a limit, it ends the oldest session, or the principal's oldest.
+func (s *sessions) begin(e exchange, login Login, principal string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byCookie == nil {
@@ -118,13 +121,19 @@ func (s *sessions) begin(e exchange, login Login) {
 	maps.DeleteFunc(s.byCookie, func(_ digest, one session) bool {
 		return time.Now().After(one.ends)
 	})
-	if len(s.byCookie) >= sessionsMax {
-		delete(s.byCookie, slices.MinFunc(slices.Collect(maps.Keys(s.byCookie)),
-			func(a, b digest) int { return s.byCookie[a].ends.Compare(s.byCookie[b].ends) }))
+	everyone := slices.Collect(maps.Keys(s.byCookie))
+	own := slices.DeleteFunc(slices.Clone(everyone),
+		func(cookie digest) bool { return s.byCookie[cookie].principal != principal })
+	byEnd := func(a, b digest) int { return s.byCookie[a].ends.Compare(s.byCookie[b].ends) }
+	switch {
+	case len(own) >= principalSessionsMax:
+		delete(s.byCookie, slices.MinFunc(own, byEnd))
+	case len(everyone) >= sessionsMax:
+		delete(s.byCookie, slices.MinFunc(everyone, byEnd))
 	}
 	c := cookieFor(e.r)
 	c.Value, c.MaxAge = rand.Text()+rand.Text(), int(sessionTime.Seconds())
-	s.byCookie[sha256.Sum256([]byte(c.Value))] = session{login, time.Now().Add(sessionTime)}
+	s.byCookie[sha256.Sum256([]byte(c.Value))] = session{login, principal, time.Now().Add(sessionTime)}
 	http.SetCookie(e.w, c)
 }
 

@@ -126,10 +126,11 @@ func readRange(ctx context.Context, c *pulsemq.Client, topic string, partition u
 	return nil
 }
 
-// passedOver says whether a consumer only tells of records that it has left out.
+// passedOver says whether a consumer only tells of records that it has left out. A batch
+// that is too large to decompress is intact, so it is an error.
 func passedOver(err error) bool {
 	about, is := errors.AsType[*pulsemq.PartitionError](err)
-	return is && !about.Stopped
+	return is && !about.Stopped && !errors.Is(err, pulsemq.ErrBatchTooLarge)
 }
 
 // GetRecord reads one record.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -17,11 +18,12 @@ import (
 
 // operators is what the broker keeps for those who run it.
 type operators struct {
-	events  admin.Events
-	monitor *admin.Monitor
-	api     *api.API
-	cancel  context.CancelFunc // ends what runs; nil before the broker serves
-	running sync.WaitGroup
+	events       admin.Events
+	monitor      *admin.Monitor
+	api          *api.API
+	decompressor *api.Decompressor  // shared by all of the API's clients
+	cancel       context.CancelFunc // ends what runs; nil before the broker serves
+	running      sync.WaitGroup
 }
 
 // keepEvents gives the broker a log whose newest lines operators can ask for.
@@ -44,6 +46,7 @@ func (b *broker) serveOperators(startTime time.Duration) {
 	if b.admin.OnLoopback() {
 		anonymous = core.AnonymousAll
 	}
+	o.decompressor = api.NewDecompressor(int64(b.config.Memory.Limit))
 	o.api = api.New(api.Options{Connect: b.connectAs, TraceURL: b.config.Admin.TraceURL,
 		Anonymous:   cmp.Or(b.config.Admin.Anonymous, anonymous),
 		Certificate: b.security.guard().Certificate})
@@ -57,7 +60,12 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	if err != nil {
 		return nil, err
 	}
-	options := append(b.security.clientOptions(chain), pulsemq.ClientName("admin-api"),
+	name := "admin-api"
+	if login.Address != "" {
+		name = core.APIClientPrefix + login.Address
+	}
+	options := append(b.security.clientOptions(chain), pulsemq.ClientName(name),
+		pulsemq.ClientDecompressor(b.operators.decompressor.Decompress),
 		pulsemq.ClientLogger(slog.New(slog.DiscardHandler)))
 	switch required, given := b.security.Logins.Required(b.security.policy()),
 		login != (api.Login{}); {
@@ -77,10 +85,27 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	case login.User != "":
 		options = append(options, pulsemq.ClientUser(login.User, login.Secret))
 	case given:
-		options = append(options,
-			pulsemq.ClientToken(func(context.Context) (string, error) { return login.Token, nil }))
+		options = append(options, pulsemq.ClientToken(login.NewestToken))
 	}
-	return pulsemq.Connect(ctx, here(addressOf(b.server.Addresses())), options...)
+	return connectOnce(ctx, here(addressOf(b.server.Addresses())), options)
+}
+
+// connectOnce is like pulsemq.Connect, but returns the broker's first refusal instead of retrying.
+// Other sign-ins from the same address are waiting, and the HTTP caller can retry by itself.
+func connectOnce(ctx context.Context, address string,
+	options []pulsemq.ClientOption) (*pulsemq.Client, error) {
+	attempt, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	client, err := pulsemq.Connect(attempt, address, append(options,
+		pulsemq.ClientOnConnection(func(e pulsemq.ConnectionEvent) {
+			if e.Kind == pulsemq.ConnectionFailed && errors.Is(e.Err, pulsemq.ErrOverloaded) {
+				stop(e.Err)
+			}
+		}))...)
+	if refusal := context.Cause(attempt); err != nil && refusal != nil && ctx.Err() == nil {
+		return nil, refusal
+	}
+	return client, err
 }
 
 func (o *operators) stop() {

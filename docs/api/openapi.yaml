@@ -912,7 +912,7 @@ components:
           minimum: 0
           type: integer
         receipt:
-          description: Identifies the job in a settle request. It is valid only on this node and with the same credentials.
+          description: Identifies the job in a settle request. It is valid only on this node and for the same principal.
           type: string
         time:
           format: date-time

@@ -1,0 +1,68 @@
+package api
+
+import (
+	"errors"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+func TestDecompressedBatchesShareOneBudget(t *testing.T) {
+	d := NewDecompressor(16 << 20)
+	d.wait = 0
+	compressed := must(proto.Compress(nil, proto.CodecGzip, make([]byte, d.batchBytesMax)))
+	held := [][]byte{must(d.Decompress(proto.CodecGzip, compressed)),
+		must(d.Decompress(proto.CodecGzip, compressed))}
+	if _, err := d.Decompress(proto.CodecGzip, compressed); !errors.Is(err, proto.CodeOverloaded) {
+		t.Errorf("with the budget in use: got %v, want OVERLOADED", err)
+	}
+	runtime.KeepAlive(held)
+	d.wait = time.Minute
+	if _, err := d.Decompress(proto.CodecGzip, compressed); err != nil {
+		t.Errorf("the budget was not returned: %v", err)
+	}
+}
+
+// produceCompressed creates the topic t with one message that decompresses to 100 KiB.
+func produceCompressed(u *user) {
+	u.expect(`POST /topics {"name":"t"}`, "201")
+	client := must(pulsemq.Connect(u.Context(), u.brokers))
+	defer client.Close()
+	producer := must(client.NewProducer(pulsemq.ProducerCompression(pulsemq.CompressionGzip)))
+	must(producer.Send(u.Context(),
+		&pulsemq.Message{Topic: "t", Value: []byte(strings.Repeat("a", 100<<10))}))
+}
+
+func TestABatchThatIsTooLargeIsReportedAndNotSkipped(t *testing.T) {
+	t.Parallel()
+	u := userOf(t, startBroker(t))
+	produceCompressed(u)
+	u.expect("GET /topics/t/messages", `200 .*"value":"aaa`)
+	u.expect(`POST /groups/g/lease {"topic":"t"}`, `200 .*"value":"aaa`)
+
+	small := newUserWith(t, u.brokers,
+		pulsemq.ClientDecompressor(NewDecompressor(1<<20).Decompress))
+	small.expect("GET /topics/t/messages", `413 .*at offset 0.*raise memory.limit`)
+	small.expect("GET /topics/t/messages/0/0", "413")
+}
+
+func TestAJobKeepsItsAttemptWhenMemoryIsShort(t *testing.T) {
+	t.Parallel()
+	var calls atomic.Int32
+	u := newUserWith(t, startBroker(t).Address,
+		pulsemq.ClientDecompressor(func(codec proto.Codec, compressed []byte) ([]byte, error) {
+			if calls.Add(1) == 1 {
+				return nil, pulsemq.ErrOverloaded
+			}
+			return proto.Decompress(nil, codec, compressed, 1<<20)
+		}))
+	produceCompressed(u)
+	if job := u.lease("g", "t", 1)[0]; job.Attempt != 1 || calls.Load() != 2 {
+		t.Errorf("got attempt %d after %d decompressions, want 1 after 2", job.Attempt, calls.Load())
+	}
+}

@@ -1,0 +1,76 @@
+package security
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+func TestOnlyProbesAreExemptFromMutualTLS(t *testing.T) {
+	s := prepare(t)
+	s.Process = must(s.launch("security.login=none", "security.admin-port=protected"))
+	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/metrics": 401,
+		"/config": 401, "/console/": 401, "/api/v1/topics": 401, "/healthz/../config": 401} {
+		if got, body := s.get(path, "", ""); got != want || want == 200 && body != "" {
+			t.Errorf("%s without a certificate: got %d %.100q, want %d", path, got, body, want)
+		}
+	}
+	if got, _ := s.get("/metrics", "", "", "app"); got != http.StatusOK {
+		t.Errorf("/metrics with a certificate: got %d, want 200", got)
+	}
+}
+
+func TestAuditNamesTheHTTPCaller(t *testing.T) {
+	s := prepare(t).start("security.admin-port=protected")
+	s.user("app")
+	s.get("/api/v1/topics", "app", "wrong")
+	s.get("/api/v1/topics/t", "app", secret)
+	check(s.Terminate())
+	var forwarded []string
+	for line := range strings.Lines(s.audit()) {
+		if strings.Contains(line, `"forwarded_for":"127.0.0.1"`) {
+			forwarded = append(forwarded, line)
+		}
+	}
+	s.says(forwarded, `"event":"login","outcome":"denied","principal":"user:app"`)
+	s.says(forwarded, `"event":"access","outcome":"denied","principal":"user:app"`)
+}
+
+func TestAnIssuerThatIsDownRaisesAnAlert(t *testing.T) {
+	s := prepare(t)
+	s.issuer.Close()
+	s.start("security.admin-port=protected")
+	s.await("the alert fires without any token being presented", func() bool {
+		_, health := s.get("/api/v1/health", "ops", secret)
+		return strings.Contains(health, "IssuerKeysUnavailable")
+	})
+	token := s.issuer.Token("app", time.Hour)
+	for _, path := range []string{"/metrics", "/api/v1/topics"} {
+		if got, body := s.get(path, "", token); got != http.StatusServiceUnavailable {
+			t.Errorf("%s: got %d %s, want 503", path, got, body)
+		}
+	}
+	l := s.dial(s.tls(), nil)
+	for range 4 { // more often than a wrong token is tolerated
+		if _, code := s.ask(l, &proto.AuthRequest{Mechanism: proto.MechanismBearer,
+			Data: []byte(token)}); !code.Retriable() {
+			t.Fatalf("got %v, want a retriable error", code)
+		}
+	}
+}
+
+func TestTheLastAdministratorStays(t *testing.T) {
+	s := prepare(t).start()
+	for _, op := range []proto.AccessOp{proto.AccessOpDelete, proto.AccessOpDisable} {
+		s.says(s.ops.Admin().AlterAccess(s.ctx, proto.AccessChange{Op: op, Principal: "user:ops"}),
+			"last administrator")
+	}
+	s.user("keeper", "secure on cluster")
+	keeper := s.client(pulsemq.ClientUser("keeper", secret))
+	check(keeper.Admin().AlterAccess(s.ctx,
+		proto.AccessChange{Op: proto.AccessOpDelete, Principal: "user:ops"}))
+}
