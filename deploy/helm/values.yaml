@@ -1,7 +1,10 @@
 # Number of brokers. Use 3 or more to survive the loss of a node. Decommission a node before you
-# scale down. The chart can't turn a single broker with topics into a cluster, or a cluster back
-# into a single broker.
+# scale down.
 replicas: 1
+
+# Run a single broker as a cluster of one node, so that you can raise `replicas` later. This can't
+# be undone. With more than one replica, the brokers are always clustered.
+clustered: false
 
 image:
   repository: "" # required: where you pushed the image from `make image`
@@ -37,7 +40,7 @@ tolerations: []
 
 monitoring:
   # Creates a ServiceMonitor for the Prometheus operator. Put its tlsConfig and basicAuth under
-  # `endpoint`. Without TLS, basicAuth works only if network.plaintext is true.
+  # `endpoint`. The user needs the viewer role.
   serviceMonitor: false
   endpoint: {}
   labels: {}

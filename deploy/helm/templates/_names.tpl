@@ -1,5 +1,16 @@
+{{/* A StatefulSet with a name of more than 52 characters can't create pods. */}}
 {{- define "pulsemq.name" -}}
-{{ .Release.Name }}{{ if not (contains "pulsemq" .Release.Name) }}-pulsemq{{ end }}
+{{- $name := ternary .Release.Name (print .Release.Name "-pulsemq") (contains "pulsemq" .Release.Name) -}}
+{{- if gt (len $name) 52 -}}
+{{ trunc 43 $name | trimSuffix "." }}-{{ sha256sum $name | trunc 8 }}
+{{- else -}}
+{{ $name }}
+{{- end -}}
+{{- end }}
+
+{{/* Non-empty if the brokers run as cluster nodes. */}}
+{{- define "pulsemq.clustered" -}}
+{{ if or .Values.clustered (gt (int .Values.replicas) 1) }}true{{ end }}
 {{- end }}
 
 {{- define "pulsemq.labels" -}}

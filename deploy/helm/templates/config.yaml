@@ -1,5 +1,5 @@
 {{- $name := include "pulsemq.name" . }}
-{{- $hosts := printf "%[1]s,%[1]s.%[2]s,%[1]s.%[2]s.svc" $name .Release.Namespace }}
+{{- $hosts := printf "%[1]s,%[1]s.%[2]s,%[1]s.%[2]s.svc,%[1]s.%[2]s.svc.cluster.local" $name .Release.Namespace }}
 {{- $config := dict "broker.node-id" "hostname" "admin.allowed-hosts" $hosts }}
 {{- if gt (int .Values.replicas) 1 }}
   {{- /* Use at most three seeds, so that adding a node doesn't restart the others. */}}
@@ -8,6 +8,9 @@
     {{- $seeds = append $seeds (printf "%s-%d.%s:9091" $name . (include "pulsemq.domain" $)) }}
   {{- end }}
   {{- $_ := set $config "cluster.seeds" (join "," $seeds) }}
+{{- else if .Values.clustered }}
+  {{- /* Without seeds, a broker bootstraps a cluster from the data that it has. */}}
+  {{- $_ := set $config "cluster.listen" "0.0.0.0:9091" }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap

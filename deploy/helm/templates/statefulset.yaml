@@ -1,3 +1,4 @@
+{{- include "pulsemq.checkUpgrade" . }}
 {{- $name := include "pulsemq.name" . }}
 {{- $scheme := include "pulsemq.scheme" . | upper }}
 apiVersion: apps/v1
@@ -53,7 +54,7 @@ spec:
             {{- if not (hasKey .Values.config "network.advertised-host") }}
             - --set=network.advertised-host=$(POD).{{ include "pulsemq.domain" . }}
             {{- end }}
-            {{- if gt (int .Values.replicas) 1 }}
+            {{- if include "pulsemq.clustered" . }}
             - --set=cluster.advertised=$(POD).{{ include "pulsemq.domain" . }}:9091
             {{- with .Values.nodeCertificates }}
             - --set=cluster.ca-file=/secrets/{{ . }}/ca.pem
