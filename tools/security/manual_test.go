@@ -15,8 +15,8 @@ import (
 // The blocks of shell in the manual are typed in their order, in an empty folder.
 func TestManual(t *testing.T) {
 	text := string(must(os.ReadFile("../../docs/operations/security.md")))
-	t.Chdir(t.TempDir())
 	t.Setenv("PATH", processtest.Programs(t)+string(os.PathListSeparator)+os.Getenv("PATH"))
+	t.Chdir(t.TempDir()) // after the build, which needs the module's directory
 	t.Setenv("PULSECTL_PROFILES", must(filepath.Abs("profiles.yaml")))
 	t.Setenv("PULSECTL_PROFILE", "")
 	t.Setenv("PULSECTL_BROKERS", "")
