@@ -74,9 +74,12 @@ const (
 	producerRefuse
 )
 
-// check compares a batch with what the partition remembers. For a duplicate it
-// returns the offset of the original. The batch has a producer id. A producer that is not known
-// begins with 0, or anywhere: Kafka's clients go on after the partition has forgotten them.
+// check compares a batch that has a producer ID with what the partition remembers. For a duplicate
+// it returns the offset of the original.
+//
+// An unknown producer must start at sequence 0, unless anySequence is set: Kafka clients continue
+// after the partition has forgotten them. For those clients, a lower sequence is no evidence that
+// the batch was ever stored, so only a remembered batch counts as a duplicate.
 func (t *producerTable) check(b producedBatch, anySequence bool) (producerVerdict, core.Offset,
 	*proto.Error) {
 	id, epoch, sequence, span := b.id, b.epoch, b.sequence, b.span
@@ -113,7 +116,7 @@ func (t *producerTable) check(b producedBatch, anySequence bool) (producerVerdic
 	switch ahead := uint32(sequence-expected) & 0x7fffffff; { // sequences are a circle of 2^31
 	case ahead == 0:
 		return producerAppend, 0, nil
-	case ahead >= 1<<30:
+	case !anySequence && ahead >= 1<<30 && ahead+uint32(span) <= 1<<31: // entirely before expected
 		return producerRefuse, 0, proto.CodeDuplicateSequence.Errorf(
 			"producer %d resent sequence %d, which is older than the last %d batches that the broker tracks (the next sequence is %d)",
 			id, sequence, core.ProducerBatchesRemembered, expected)

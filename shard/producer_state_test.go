@@ -312,3 +312,26 @@ func TestForgottenProducersMayGoOn(t *testing.T) {
 		t.Error("a gap in the sequence is accepted")
 	}
 }
+
+// Clients report DUPLICATE_SEQUENCE as success, so it must never describe an unstored batch.
+func TestUnstoredBatchIsNoDuplicate(t *testing.T) {
+	var table producerTable
+	table.append(Produced(1, 0, 1, 1), 0, 1) // a Kafka producer whose first batch was rejected
+	table.append(Produced(2, 0, 0, 10), 1, 1)
+	for _, c := range []struct {
+		name        string
+		batch       producedBatch
+		anySequence bool
+	}{
+		{"before the first stored batch", Produced(1, 0, 0, 1), true},
+		{"partly stored", Produced(2, 0, 5, 10), false},
+	} {
+		verdict, _, err := table.check(c.batch, c.anySequence)
+		if verdict != producerRefuse || err.Code != proto.CodeOutOfOrderSequence {
+			t.Errorf("%s: verdict %d, %v; want OUT_OF_ORDER_SEQUENCE", c.name, verdict, err)
+		}
+	}
+	if verdict, _, _ := table.check(Produced(1, 0, 1, 1), true); verdict != producerDuplicate {
+		t.Errorf("a stored batch has verdict %d, want a duplicate", verdict)
+	}
+}
