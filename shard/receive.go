@@ -149,6 +149,10 @@ func (m *Machine) groupOffset(r *mail.Message) {
 		m.AnswerQuestion(r.From, r.Question, mail.Message{Code: err.Code})
 	case r.Kind == mail.MessageSetOffset:
 		p.cursorsFor().SetOffset(r)
+	case p.local != nil:
+		if err := p.local.holdQuestion(r); err != nil {
+			m.AnswerQuestion(r.From, r.Question, mail.Message{Code: err.Code})
+		}
 	default:
 		p.cursorsFor().GetOffset(r)
 	}

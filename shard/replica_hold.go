@@ -37,6 +37,8 @@ type heldRequest struct {
 	// refusal is its answer if this node still leads, and its batch is freed; nil: it is not
 	// judged.
 	refusal *proto.Error
+	// question replaces the request when a group coordinator asks for a committed offset.
+	question *mail.Message
 }
 
 // pauses says that the replica is about to serve, or about to know who does.
@@ -120,6 +122,16 @@ func (r *localReplica) hold(in *core.Queue[heldRequest], q *mail.Request,
 	return nil
 }
 
+// holdQuestion delays a coordinator's read of a committed offset until a majority has confirmed the
+// leader. A deposed leader would not know the commits that its successor has taken.
+func (r *localReplica) holdQuestion(question *mail.Message) *proto.Error {
+	err := r.hold(&r.confirming, &mail.Request{}, r.replicas.replicator.AskNewest(r.log.Slot))
+	if err == nil {
+		r.confirming.At(r.confirming.Len() - 1).question = new(*question)
+	}
+	return err
+}
+
 // release goes on with requests that are due, in order: they are served, or told who leads.
 func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequest) bool) {
 	m := r.machine()
@@ -128,6 +140,10 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 		r.replicas.held--
 		var err *proto.Error
 		switch {
+		case h.question != nil && r.serving != nil:
+			r.serving.cursorsFor().GetOffset(h.question)
+		case h.question != nil:
+			err = r.notLeader()
 		case h.refusal != nil && r.serving != nil:
 			err = h.refusal
 		case h.round == 0 && r.needsConfirmation(&h.Request):
@@ -153,9 +169,12 @@ func (r *localReplica) expire(from *core.Queue[heldRequest]) {
 }
 
 func (h *heldRequest) refuse(m *Machine, err *proto.Error) {
-	if h.refusal != nil {
+	switch {
+	case h.question != nil:
+		m.AnswerQuestion(h.question.From, h.question.Question, mail.Message{Code: err.Code})
+	case h.refusal != nil:
 		m.RefuseNow(&h.Request, err)
-	} else {
+	default:
 		m.refuse(&h.Request, err)
 	}
 }
