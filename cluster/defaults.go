@@ -62,7 +62,6 @@ func (m *Metadata) configure() {
 // all have to come to the same.
 func (m *Metadata) readDefaults(settings []Setting) *clusterDefaults {
 	base := builtDefaults()
-	base.MessageBytesMax = core.BatchBytesMax
 	values := make(map[string]string, len(settings))
 	for _, s := range settings {
 		values[s.Key] = s.Value

@@ -253,6 +253,11 @@ func gather(set []proto.TopicConfig, unset []string) (map[string]string, core.Fa
 	for _, key := range core.TopicKeys() {
 		known = append(known, key.Name)
 	}
+	for _, key := range unset {
+		if core.IsKafkaSetting(key) {
+			known = append(known, key)
+		}
+	}
 	return gatherOf("topic", known, set, unset)
 }
 
@@ -302,6 +307,7 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 	faults core.Faults) *proto.Error {
 	after, more := core.ParseTopicConfig(given, m.Defaults())
 	if faults = append(faults, more...); len(more) == 0 {
+		faults = append(faults, after.SizeFaults(m.Defaults(), m.FeatureLevel())...)
 		if fault := m.deadLetterProblem(name, before, after); fault != nil {
 			faults = append(faults, *fault)
 		}

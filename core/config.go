@@ -78,6 +78,7 @@ type KafkaConfig struct {
 	Optional bool
 
 	InitialRebalanceDelay time.Duration
+	PromoteTwoReplicas    bool
 
 	AdvertisedHost string // as in NetworkConfig
 	AdvertisedPort int
@@ -317,6 +318,17 @@ func memoryNeed(threads int) Size {
 	return memoryLimitMin + Size(max(0, threads-2))*memoryPerThreadMin
 }
 
+// IngestBytes is the least memory that each pair of a shard and a reactor has for incoming batches.
+func (c *Config) IngestBytes() Size {
+	return c.Memory.Limit / 4 / Size(max(1, c.Broker.Shards*c.Broker.Reactors))
+}
+
+// LargestBatch is the size up to which this node honors a topic's max.message.bytes. Above
+// producer.max-batch-bytes, two such batches must fit IngestBytes.
+func (c *Config) LargestBatch() Size {
+	return min(BatchBytesMax, max(c.Producer.MaxBatchBytes, c.IngestBytes()/2-SlabClassBytesMax))
+}
+
 // TopicDefaults is what a topic's keys are when the topic does not set them.
 func (c *Config) TopicDefaults() TopicConfig {
 	return TopicConfig{
@@ -328,6 +340,8 @@ func (c *Config) TopicDefaults() TopicConfig {
 		SegmentBytes:        c.Storage.SegmentSize,
 		SegmentTime:         c.Storage.SegmentTime,
 		Cleanup:             CleanupDelete,
+		CompactionLagMax:    DurationUnlimited,
+		TombstoneRetention:  Day,
 		MessageBytesMax:     c.Producer.MaxBatchBytes,
 		Overload:            c.Producer.Overload,
 		Timestamp:           c.Topics.TimestampType,

@@ -31,6 +31,7 @@ func TestKafkaSettings(t *testing.T) {
 			}
 			continue
 		}
+		c.want.PromoteTwoReplicas = true // the default
 		if faults != nil || config.Kafka != c.want {
 			t.Errorf("%v: %+v, %v; want %+v", c.settings, config.Kafka, faults, c.want)
 		}

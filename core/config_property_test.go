@@ -106,8 +106,7 @@ func TestTopicConfigurationReadsBack(t *testing.T) {
 		}
 		config, faults := ParseTopicConfig(given, topicDefaults())
 		if faults != nil {
-			delete(given, "segment.bytes")
-			delete(given, "max.message.bytes")
+			delete(given, "max.compaction.lag.ms")
 			if config, faults = ParseTopicConfig(given, topicDefaults()); faults != nil {
 				t.Fatalf("refused: %v", faults)
 			}

@@ -18,6 +18,9 @@ type TopicConfig struct {
 	SegmentBytes        Size
 	SegmentTime         time.Duration
 	Cleanup             CleanupPolicy
+	CompactionLagMin    time.Duration
+	CompactionLagMax    time.Duration
+	TombstoneRetention  time.Duration
 	MessageBytesMax     Size // of one record batch as sent
 	Timestamp           TimestampType
 	TimestampAheadMax   time.Duration
@@ -73,7 +76,7 @@ type TopicKey struct {
 
 // Fixed is the default of a key that no key of the broker holds, as configuration writes it.
 func (k TopicKey) Fixed() string {
-	fixed := TopicConfig{Cleanup: CleanupDelete, Queue: queueDefaults(), Message: messageDefaults()}
+	fixed := new(Config).TopicDefaults()
 	return k.format(load(k.field(&fixed)))
 }
 
@@ -113,8 +116,17 @@ var topicKeys = []TopicKey{
 	{"cleanup.policy", "", Domain{Kind: KindChoice, Choices: cleanupPolicies},
 		"How old messages are removed: `delete` removes them by age and size, `compact` keeps the newest message for each key, and `compact,delete` does both.",
 		func(c *TopicConfig) any { return &c.Cleanup }},
+	{"min.compaction.lag.ms", "", compactionTimeDomain(0),
+		"How long a message is safe from compaction after it is stored. Until then, it also does not replace older messages with its key.",
+		func(c *TopicConfig) any { return &c.CompactionLagMin }},
+	{"max.compaction.lag.ms", "", compactionTimeDomain(time.Millisecond),
+		"How long a message may wait for compaction, even if the topic gets few writes. The broker checks periodically, so allow for storage.compaction-interval and a few times storage.retention-interval on top.",
+		func(c *TopicConfig) any { return &c.CompactionLagMax }},
+	{"delete.retention.ms", "", compactionTimeDomain(0),
+		"How long a tombstone (a message with a null value) is kept after compaction has removed the older messages with its key. A consumer that falls further behind can miss the delete.",
+		func(c *TopicConfig) any { return &c.TombstoneRetention }},
 	{"max.message.bytes", "producer.max-batch-bytes", batchBytesDomain,
-		"Maximum size of a batch as sent, after any compression. It cannot exceed producer.max-batch-bytes.",
+		"Maximum size of a batch as sent, after any compression. Kafka producers can use a value above producer.max-batch-bytes, as far as memory.limit allows. The SDKs cannot.",
 		func(c *TopicConfig) any { return &c.MessageBytesMax }},
 	{"message.timestamp.type", "topics.timestamp-type",
 		Domain{Kind: KindChoice, Choices: timestampTypes},
@@ -164,6 +176,11 @@ var topicKeys = []TopicKey{
 		func(c *TopicConfig) any { return &c.Message.DedupWindow }},
 }
 
+func compactionTimeDomain(least time.Duration) Domain {
+	return Domain{Kind: KindDuration, Min: int64(least), Max: int64(yearsTen), Unlimited: true,
+		Millis: true}
+}
+
 // TopicKeys returns the declarations in the order in which they are listed.
 func TopicKeys() []TopicKey { return slices.Clone(topicKeys) }
 
@@ -177,6 +194,10 @@ func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfi
 	}
 	slices.Sort(names)
 	for _, name := range names {
+		if IsKafkaSetting(name) {
+			faults = append(faults, kafkaSettingFaults(name, given[name])...)
+			continue
+		}
 		at := slices.IndexFunc(topicKeys, func(k TopicKey) bool { return k.Name == name })
 		if at < 0 {
 			faults = append(faults, Fault{Key: name, Problem: unknownTopicKey(name)})
@@ -189,17 +210,11 @@ func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfi
 		}
 		store(topicKeys[at].field(&config), v)
 	}
-	if config.MessageBytesMax > defaults.MessageBytesMax {
-		faults = append(faults, Fault{Key: "max.message.bytes", Value: given["max.message.bytes"],
-			Problem: fmt.Sprintf(
-				"must be at most the broker's producer.max-batch-bytes (%v), which applies to every topic",
-				defaults.MessageBytesMax)})
-	}
-	if len(faults) == 0 && config.SegmentBytes < config.MessageBytesMax+segmentRoomBytes {
-		faults = append(faults, Fault{Key: "segment.bytes", Value: config.SegmentBytes.String(),
-			Problem: fmt.Sprintf(
-				"a segment must fit the largest batch plus %v of headers: raise it to at least %v, or lower max.message.bytes (%v)",
-				segmentRoomBytes, config.MessageBytesMax+segmentRoomBytes, config.MessageBytesMax)})
+	if config.CompactionLagMax != 0 && config.CompactionLagMax < config.CompactionLagMin {
+		faults = append(faults, Fault{Key: "max.compaction.lag.ms",
+			Value: FormatDuration(config.CompactionLagMax),
+			Problem: fmt.Sprintf("must be at least min.compaction.lag.ms (%s)",
+				FormatDuration(config.CompactionLagMin))})
 	}
 	return config, faults
 }

@@ -120,24 +120,28 @@ func TestParseTopicConfigReportsEveryFaultAtOnce(t *testing.T) {
 	}
 }
 
-func TestParseTopicConfigSegmentHoldsLargestBatch(t *testing.T) {
-	_, faults := ParseTopicConfig(map[string]string{"segment.bytes": "1MB"}, topicDefaults())
-	if len(faults) != 1 || faults[0].Key != "segment.bytes" ||
-		!strings.Contains(faults[0].Problem, "at least 1040KiB") {
-		t.Errorf("got %v", faults)
+// Release 0.2 would drop these settings, so they need the level that it cannot run at.
+func TestSizesThatNeedSafeguards(t *testing.T) {
+	for given, want := range map[string]string{"segment.bytes=1MB": "at least 1040KiB",
+		"max.message.bytes=1048577": "(1MiB)", "max.message.bytes=1MB": ""} {
+		key, value, _ := strings.Cut(given, "=")
+		c, faults := ParseTopicConfig(map[string]string{key: value}, topicDefaults())
+		if faults = append(faults, c.SizeFaults(topicDefaults(), LevelSafeguards)...); faults != nil {
+			t.Errorf("%s: %v", given, faults)
+		}
+		faults = c.SizeFaults(topicDefaults(), LevelWindows)
+		if want == "" && faults != nil || want != "" &&
+			(len(faults) != 1 || faults[0].Key != key || !strings.Contains(faults[0].Problem, want)) {
+			t.Errorf("%s at level 4: got %v, want %q", given, faults, want)
+		}
 	}
 }
 
-func TestParseTopicConfigKeepsBrokerLimit(t *testing.T) {
-	if _, faults := ParseTopicConfig(map[string]string{"max.message.bytes": "1MB"},
-		topicDefaults()); faults != nil {
-		t.Error(faults)
-	}
-	_, faults := ParseTopicConfig(map[string]string{"max.message.bytes": "1048577"},
-		topicDefaults())
-	if len(faults) != 1 || faults[0].Key != "max.message.bytes" ||
-		!strings.Contains(faults[0].Problem, "(1MiB)") {
-		t.Errorf("got %v", faults)
+func TestCompactionLagsAreOrdered(t *testing.T) {
+	_, faults := ParseTopicConfig(map[string]string{"min.compaction.lag.ms": "2h",
+		"max.compaction.lag.ms": "1h"}, topicDefaults())
+	if len(faults) != 1 || faults[0].Key != "max.compaction.lag.ms" {
+		t.Errorf("got %v, want a fault for max.compaction.lag.ms", faults)
 	}
 }
 

@@ -1,12 +1,42 @@
 package core
 
+import "fmt"
+
 // topicKeyLevels are the keys of a topic that the first release does not know.
 var topicKeyLevels = map[string]Level{
 	"queue.priorities": LevelQueues,
 	"message.ttl.ms":   LevelQueues,
 	"queue.expired":    LevelQueues,
 	"dedup.window.ms":  LevelQueues,
+
+	"min.compaction.lag.ms": LevelSafeguards,
+	"max.compaction.lag.ms": LevelSafeguards,
+	"delete.retention.ms":   LevelSafeguards,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.
-func TopicKeyLevel(name string) Level { return max(LevelFirst, topicKeyLevels[name]) }
+func TopicKeyLevel(name string) Level {
+	if IsKafkaSetting(name) {
+		return LevelSafeguards
+	}
+	return max(LevelFirst, topicKeyLevels[name])
+}
+
+// SizeFaults reports the sizes that release 0.2 would not honor, if the level still allows that
+// release to run.
+func (c TopicConfig) SizeFaults(defaults TopicConfig, level Level) Faults {
+	switch {
+	case level >= LevelSafeguards:
+	case c.MessageBytesMax > defaults.MessageBytesMax:
+		return Faults{{Key: "max.message.bytes", Value: c.MessageBytesMax.String(),
+			Problem: fmt.Sprintf(
+				"must be at most the broker's producer.max-batch-bytes (%v) until you run pulsectl upgrade finalize",
+				defaults.MessageBytesMax)}}
+	case c.SegmentBytes < c.MessageBytesMax+segmentRoomBytes:
+		return Faults{{Key: "segment.bytes", Value: c.SegmentBytes.String(),
+			Problem: fmt.Sprintf(
+				"a segment must fit the largest batch plus %v of headers: raise it to at least %v, lower max.message.bytes (%v), or run pulsectl upgrade finalize",
+				segmentRoomBytes, c.MessageBytesMax+segmentRoomBytes, c.MessageBytesMax)}}
+	}
+	return nil
+}

@@ -10,6 +10,8 @@ type Settings struct {
 	SlowReaderTimeout int64 // nanoseconds
 
 	BatchRecordsMax int
+	// BatchBytesMax caps the max.message.bytes of every topic. 0 is core.BatchBytesMax.
+	BatchBytesMax int
 
 	// StrangersMax bounds the connections that wait for their login.
 	StrangersMax int
@@ -22,6 +24,7 @@ func NewSettings(c *core.Config) Settings {
 		SendBufferMax:     int(c.Network.SendBufferMax),
 		SlowReaderTimeout: int64(c.Network.SlowReaderTimeout),
 		BatchRecordsMax:   c.Producer.MaxBatchSize,
+		BatchBytesMax:     int(c.LargestBatch()),
 		StrangersMax: min(strangersMax,
 			max(strangersMin, strangerShare(c)/max(1, c.Broker.Reactors))),
 	}

@@ -21,6 +21,12 @@ const (
 	TopicConfigSegmentMs = "segment.ms"
 	// Delete old segments, keep the newest record for each key, or both.
 	TopicConfigCleanupPolicy = "cleanup.policy"
+	// How long a record is safe from compaction after it is stored. May be unlimited.
+	TopicConfigMinCompactionLagMs = "min.compaction.lag.ms"
+	// How long a record may wait for compaction. May be unlimited.
+	TopicConfigMaxCompactionLagMs = "max.compaction.lag.ms"
+	// How long a tombstone is kept after it is compacted. May be unlimited.
+	TopicConfigDeleteRetentionMs = "delete.retention.ms"
 	// Maximum size of a record batch, including its header.
 	TopicConfigMaxMessageBytes = "max.message.bytes"
 	// Whether records keep the producer's timestamp (create) or get the broker's (append).

@@ -7,6 +7,9 @@ topic_configs:
   - {key: segment.bytes, kind: size, doc: 'The size at which a new segment is started.'}
   - {key: segment.ms, kind: duration, doc: 'The age at which a new segment is started.'}
   - {key: cleanup.policy, kind: choice, values: [delete, compact, 'compact,delete'], doc: 'Delete old segments, keep the newest record for each key, or both.'}
+  - {key: min.compaction.lag.ms, kind: duration, doc: 'How long a record is safe from compaction after it is stored. May be unlimited.'}
+  - {key: max.compaction.lag.ms, kind: duration, doc: 'How long a record may wait for compaction. May be unlimited.'}
+  - {key: delete.retention.ms, kind: duration, doc: 'How long a tombstone is kept after it is compacted. May be unlimited.'}
   - {key: max.message.bytes, kind: size, doc: 'Maximum size of a record batch, including its header.'}
   - {key: message.timestamp.type, kind: choice, values: [create, append], doc: 'Whether records keep the producer''s timestamp (create) or get the broker''s (append).'}
   - {key: message.timestamp.ahead.max.ms, kind: duration, doc: 'A batch is rejected if a timestamp is more than this far ahead of the broker''s clock.'}

@@ -67,7 +67,7 @@ func share(c *core.Config) budget {
 	shards, pairs := int64(c.Broker.Shards), int64(c.Broker.Shards)*int64(c.Broker.Reactors)
 	limit := int64(c.Memory.Limit)
 	b := budget{
-		ingest: max(ingestLeast(c, pairs), limit/4/pairs),
+		ingest: max(ingestLeast(c, pairs), int64(c.IngestBytes())),
 		hold:   max(localMin, limit/4/shards),
 	}
 	b.cache = min(int64(c.Storage.TailCache)/shards, b.ingest*int64(c.Broker.Reactors)/2)

@@ -38,6 +38,7 @@ var Config = core.TopicConfig{
 	Durability: core.DurabilitySync, FlushTime: 10 * time.Millisecond, FlushBytes: core.MiB,
 	RetentionTime: 24 * time.Hour, RetentionBytes: core.SizeUnlimited,
 	SegmentBytes: 64 * core.MiB, SegmentTime: time.Hour,
+	CompactionLagMax: core.DurationUnlimited, TombstoneRetention: core.Day,
 	MessageBytesMax: core.MiB, TimestampAheadMax: time.Hour,
 	Queue: core.QueueConfig{WindowMax: 1000, AckTimeout: 30 * time.Second, DeliveriesMax: 3},
 }
