@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -60,6 +61,7 @@ type Destination struct {
 	Acks        proto.Acks
 	Version     uint8
 	AnySequence bool  // a producer that the partition does not know may begin with any sequence
+	RepairTime  bool  // a wrong max timestamp in the batch header is corrected, not rejected
 	Wait        int64 // how long the request may take, in nanoseconds
 }
 
@@ -70,7 +72,7 @@ func NewIngest(c *Conn) Ingest { return Ingest{conn: c} }
 // much the event still brings.
 func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	in.Damaged = false
-	if e := sizeAllowed(to.Topic, size); e != nil {
+	if e := in.sizeAllowed(to.Topic, size); e != nil {
 		return e
 	}
 	if in.conn.Principal.quota.ProduceBytes != 0 {
@@ -93,6 +95,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 		Acks:        uint8(to.Acks),
 		Version:     to.Version,
 		AnySequence: to.AnySequence,
+		RepairTime:  to.RepairTime,
 		ID:          to.Request,
 		Partition:   to.Partition.ID,
 		LeaderEpoch: to.LeaderEpoch,
@@ -131,7 +134,7 @@ func (in *Ingest) look(batch []byte, n int) *proto.Error {
 	before := in.got
 	in.got += n
 	if before < proto.BatchHeaderBytes && in.got >= proto.BatchHeaderBytes {
-		if e := in.headerAllowed(batch); e != nil {
+		if e := in.headerAllowed(batch, in.request.RepairTime); e != nil {
 			return e
 		}
 	}
@@ -150,7 +153,7 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 		err = b.ValidateCRCParts(in.recordsCRC)
 	}
 	if in.Damaged = err != nil; !in.Damaged {
-		err = b.ValidateRecords() // compressed records are the shard's business
+		err = checkRecords(b, in.request.RepairTime) // compressed records are the shard's business
 	}
 	if err != nil {
 		in.Drop()
@@ -180,14 +183,14 @@ func (in *Ingest) Drop() {
 // pack takes a batch that has arrived as a whole and may share its slab: it is
 // verified where it lies, and copied once it is known to be good.
 func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
-	if e := in.headerAllowed(b); e != nil {
+	if e := in.headerAllowed(b, to.RepairTime); e != nil {
 		return e
 	}
 	if err := b.ValidateCRC(); err != nil {
 		in.Damaged = true
 		return proto.AsError(err)
 	}
-	if err := b.ValidateRecords(); err != nil {
+	if err := checkRecords(b, to.RepairTime); err != nil {
 		return proto.AsError(err)
 	}
 	c, r := in.conn, in.conn.reactor
@@ -205,6 +208,7 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	q.Acks = uint8(to.Acks)
 	q.Version = to.Version
 	q.AnySequence = to.AnySequence
+	q.RepairTime = to.RepairTime
 	q.Conn = c.ref
 	q.ID = to.Request
 	q.Partition = to.Partition.ID
@@ -220,9 +224,23 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	return nil
 }
 
+// checkRecords validates uncompressed records. With repairTime, it corrects their max timestamp.
+func checkRecords(b proto.Batch, repairTime bool) error {
+	if repairTime {
+		return b.RepairRecords()
+	}
+	return b.ValidateRecords()
+}
+
 // headerAllowed checks the header of a batch, of which the rest may be missing.
-func (in *Ingest) headerAllowed(batch []byte) *proto.Error {
-	if err := proto.ValidateHeader(batch[:proto.BatchHeaderBytes], len(batch)); err != nil {
+func (in *Ingest) headerAllowed(batch []byte, repairTime bool) *proto.Error {
+	var err error
+	if header := batch[:proto.BatchHeaderBytes]; repairTime {
+		err = proto.ValidateRepairableHeader(header, len(batch))
+	} else {
+		err = proto.ValidateHeader(header, len(batch))
+	}
+	if err != nil {
 		return proto.AsError(err)
 	}
 	if proto.Batch(batch).HasAttributes() && in.conn.reactor.View().Level() < core.LevelQueues {
@@ -243,12 +261,18 @@ func (in *Ingest) headerAllowed(batch []byte) *proto.Error {
 }
 
 // sizeAllowed checks the size of a batch for a topic.
-func sizeAllowed(topic *core.Topic, size int) *proto.Error {
+func (in *Ingest) sizeAllowed(topic *core.Topic, size int) *proto.Error {
 	if size < proto.BatchHeaderBytes {
 		return proto.CodeCorruptBatch.Errorf("%d bytes is too short for a record batch, whose header alone is %d bytes",
 			size, proto.BatchHeaderBytes)
 	}
-	limit := min(int(topic.Config.MessageBytesMax), core.BatchBytesMax)
+	limit := int(topic.Config.MessageBytesMax)
+	if node := cmp.Or(in.conn.reactor.settings.BatchBytesMax, core.BatchBytesMax); size > node &&
+		node < limit {
+		return &proto.Error{Code: proto.CodeBatchTooLarge, Limit: uint64(node),
+			Text: fmt.Sprintf("the batch is %d bytes, but this node has memory for at most %d; send smaller batches, or raise producer.max-batch-bytes",
+				size, node)}
+	}
 	if size <= limit {
 		return nil
 	}

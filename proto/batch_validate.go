@@ -126,9 +126,20 @@ func (b Batch) ValidateDecompressed(records []byte) error {
 	return b.validateRecords(records, 0)
 }
 
-// validateRecords walks over records; at is where they begin in what the error's offsets count
-// from.
+// validateRecords checks the records, and that the header has their highest timestamp.
 func (b Batch) validateRecords(records []byte, at int) error {
+	latest, err := b.scanRecords(records, at)
+	if err == nil && b.TimestampType() == TimestampCreate && latest != b.MaxTimestamp() {
+		return batchErrorf(CodeInvalidTimestamp, batchMaxTimestampAt,
+			"the max timestamp is %d, but the highest record timestamp is %d", b.MaxTimestamp(),
+			latest)
+	}
+	return err
+}
+
+// scanRecords checks the records and returns their highest timestamp. at is added to the byte
+// offsets in errors.
+func (b Batch) scanRecords(records []byte, at int) (int64, error) {
 	c := recordCursor{b: records}
 	base, latest := b.BaseTimestamp(), int64(math.MinInt64)
 	count := int(b.Count())
@@ -139,24 +150,19 @@ func (b Batch) validateRecords(records []byte, at int) error {
 			problem = problemOffsetDelta
 		}
 		if problem != problemNone {
-			return &BatchError{Code: CodeCorruptBatch, Record: i, Offset: at + c.off,
+			return 0, &BatchError{Code: CodeCorruptBatch, Record: i, Offset: at + c.off,
 				Problem: problem.String()}
 		}
 		timestamp := base + r.timestampDelta
 		if timestamp < 0 { // also when the sum overflows: base is not negative
-			return &BatchError{Code: CodeInvalidTimestamp, Record: i, Offset: at + c.off,
+			return 0, &BatchError{Code: CodeInvalidTimestamp, Record: i, Offset: at + c.off,
 				Problem: "the timestamp must not be negative"}
 		}
 		latest = max(latest, timestamp)
 	}
 	if c.off != len(records) {
-		return batchErrorf(CodeCorruptBatch, at+c.off, "%d bytes after the last record",
+		return 0, batchErrorf(CodeCorruptBatch, at+c.off, "%d bytes after the last record",
 			len(records)-c.off)
 	}
-	if b.TimestampType() == TimestampCreate && latest != b.MaxTimestamp() {
-		return batchErrorf(CodeInvalidTimestamp, batchMaxTimestampAt,
-			"the max timestamp is %d, but the highest record timestamp is %d", b.MaxTimestamp(),
-			latest)
-	}
-	return nil
+	return latest, nil
 }

@@ -27,7 +27,10 @@ type inspectJob struct {
 	batch      proto.Batch
 	validate   bool // compression.validate: every record is checked
 	compacted  bool // every record needs a key
-	err        error
+	repair     bool // the header gets the max timestamp of the records
+
+	maxTimestamp int64 // of the records, with repair
+	err          error
 }
 
 // inspector takes the produces of one partition.
@@ -61,18 +64,23 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 // them, so that is a walk over memory that is in the cache.
 func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 	config := &p.Topic.Config
-	compacted := config.Cleanup.Compacts()
-	if !compacted && !config.CompressionValidate {
-		return false, nil
-	}
-	batch := requestBatch(r)
+	compacted, batch := config.Cleanup.Compacts(), requestBatch(r)
 	if batch.Codec() != proto.CodecNone {
-		return true, nil
+		return compacted || config.CompressionValidate || p.repairsTime(r), nil
 	}
 	if !compacted {
 		return false, nil
 	}
 	return false, keysPresent(&p.Shard.Records, batch)
+}
+
+// repairsTime reports whether a compressed batch gets its max timestamp from its records. That
+// takes a decompression, so it happens only if the header is visibly wrong or the topic validates
+// the records anyway.
+func (p *inspector) repairsTime(r *mail.Request) bool {
+	batch := requestBatch(r)
+	return r.RepairTime &&
+		(batch.MaxTimestamp() < batch.BaseTimestamp() || p.Topic.Config.CompressionValidate)
 }
 
 // keylessMax bounds the records that a refusal names.
@@ -125,10 +133,12 @@ func (p *inspector) inspectError(err error) *proto.Error {
 
 // Run opens the batch on a worker.
 func (j *inspectJob) Run() {
-	if j.validate {
+	if j.validate || j.repair {
 		records, err := proto.Decompress(nil, j.batch.Codec(), j.batch.Records(),
 			core.DecompressedBytesMax)
-		if err == nil {
+		if err == nil && j.repair {
+			j.maxTimestamp, err = j.batch.ScanDecompressed(records)
+		} else if err == nil {
 			err = j.batch.ValidateDecompressed(records)
 		}
 		if j.err = err; err != nil {
@@ -148,6 +158,9 @@ func (j *inspectJob) Done() {
 	r := in.held.Pop()
 	in.submitted = false
 	p.holdBytes(-int64(r.Bytes))
+	if j.repair && j.err == nil {
+		j.batch.SetMaxTimestamp(j.maxTimestamp)
+	}
 	p.finish(&r, j.err)
 	j.err, j.batch = nil, nil
 	p.runHeld()
@@ -206,6 +219,7 @@ func (p *inspector) runHeld() {
 			config := &p.Topic.Config
 			in.job.batch, in.job.validate, in.job.compacted = requestBatch(front),
 				config.CompressionValidate, config.Cleanup.Compacts()
+			in.job.repair = p.repairsTime(front)
 			if in.submitted = p.Shard.Ports.Workers.Submit(&in.job); !in.submitted {
 				p.stalled.Push(p)
 			}

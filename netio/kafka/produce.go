@@ -64,7 +64,7 @@ func (s *session) parseProduce(r *reader) {
 	if timeout <= 0 {
 		in.to.Wait = s.reactor.settings.RequestTimeout
 	}
-	in.to.LeaderEpoch, in.to.AnySequence = -1, true
+	in.to.LeaderEpoch, in.to.AnySequence, in.to.RepairTime = -1, true, true
 	in.topicsLeft, in.partsLeft, in.tags = max(topics, 0), 0, 0
 	if in.topicsLeft == 0 {
 		in.tags = 1

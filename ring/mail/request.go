@@ -114,6 +114,8 @@ type Request struct {
 	Version uint8 // of the command
 	// RequestProduce: a producer that the partition does not know may begin with any sequence
 	AnySequence bool
+	// RequestProduce: the max timestamp of a compressed batch may be wrong, and is to be corrected
+	RepairTime bool
 	// Gaps is for RequestFetch.
 	Gaps Gaps
 
