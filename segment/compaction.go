@@ -110,18 +110,46 @@ func (l *Log) compactable() []compact.Segment {
 
 // start begins a pass over a log when it is worth it.
 func (c *compactor) start(l *Log) bool {
-	segments := l.compactable()
+	segments := c.withoutYoung(l, l.compactable())
 	dirty, all := compact.DirtyBytes(segments)
 	points := compact.CleanPoints(segments)
-	droppable := points.Droppable(c.steady.At(c.mono), compact.TombstoneRetentionDefault)
-	worth := dirty > 0 && dirty*100 >= all*compactDirtyPercent || droppable > l.compaction.dropped
+	droppable := points.Droppable(c.steady.At(c.mono), l.options.TombstoneNanos)
+	worth := dirty > 0 && dirty*100 >= all*compactDirtyPercent ||
+		droppable > l.compaction.dropped || c.overdue(l, l.segments[:len(segments)], points.Next())
 	if !worth {
 		return false
 	}
 	l.compaction.dropped = droppable
-	c.begin(l, &compact.Pass{Segments: segments, MapBytes: compactMapBytes,
-		TombstoneRetention: compact.TombstoneRetentionDefault})
+	job := &compact.Pass{Segments: segments, MapBytes: compactMapBytes,
+		TombstoneRetention: l.options.TombstoneNanos}
+	if lag := l.options.CompactLagMinNanos; lag > 0 {
+		clock, mono := c.steady.Clone(), c.mono
+		job.Young = func(appendTime int64) bool { return clock.Age(appendTime, mono) < lag }
+	}
+	c.begin(l, job)
 	return true
+}
+
+// withoutYoung cuts off the segments that are known to be within the minimum compaction lag, so
+// that they do not cause passes with nothing to do. The pass itself checks every frame.
+func (c *compactor) withoutYoung(l *Log, segments []compact.Segment) []compact.Segment {
+	lag := l.options.CompactLagMinNanos
+	for i, g := range l.segments[:len(segments)] {
+		if lag > 0 && g.header.ReplacesNext == 0 && g.appendLast != 0 && c.age(g.appendLast) < lag {
+			return segments[:i]
+		}
+	}
+	return segments
+}
+
+// overdue reports whether the segments hold records above clean that are close to the compaction
+// deadline. Records of unknown age are assumed to be.
+func (c *compactor) overdue(l *Log, segments []*segment, clean core.Offset) bool {
+	o := &l.options
+	return o.hasCompactionDeadline() && slices.ContainsFunc(segments, func(g *segment) bool {
+		return g.next > clean && (g.appendFirst == 0 ||
+			c.age(g.appendFirst) >= o.CompactLagMaxNanos-o.SegmentNanos)
+	})
 }
 
 // begin hands a pass over a log to a worker.
@@ -154,6 +182,11 @@ func (c *compactor) ended(job *compact.Pass) {
 	for _, number := range job.Irregular {
 		c.log.Warn("compaction skipped a corrupt segment and is keeping tombstones", "log",
 			l.id.String(), "segment", number)
+	}
+	for _, g := range l.segments {
+		if g.appendLast == 0 && job.Young != nil { // unknown since the broker started
+			g.appendLast = job.AppendLast[g.header.Segment]
+		}
 	}
 	c.swaps = job.Outputs
 	c.swapNext()

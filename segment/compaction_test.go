@@ -18,9 +18,15 @@ import (
 // appendKeyed appends one record with a key.
 func (o *rigOwner) appendKeyed(key string, value []byte) {
 	o.rig.t.Helper()
+	o.appendTimed(key, value, 1, 1)
+}
+
+// appendTimed is appendKeyed with a timestamp for the record and one for the batch header.
+func (o *rigOwner) appendTimed(key string, value []byte, timestamp, maxTimestamp int64) {
+	o.rig.t.Helper()
 	l := o.log
 	var builder proto.BatchBuilder
-	if err := builder.Append(&proto.Record{Timestamp: 1, Key: []byte(key),
+	if err := builder.Append(&proto.Record{Timestamp: timestamp, Key: []byte(key),
 		Value: value}); err != nil {
 		o.rig.t.Fatal(err)
 	}
@@ -28,13 +34,14 @@ func (o *rigOwner) appendKeyed(key string, value []byte) {
 	if err != nil {
 		o.rig.t.Fatal(err)
 	}
+	batch.SetMaxTimestamp(maxTimestamp)
 	batch.SetBaseOffset(int64(l.EndOffset()))
 	batch.SetLeaderEpoch(int32(l.Term()))
 	slab := o.rig.options.slabs.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
 	copy(slab.Bytes[core.BatchRoomBytes:], batch)
 	e := Entry{Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(batch)),
 		BaseOffset: l.EndOffset(), Span: 1,
-		MaxTimestamp: 1, RecordsCRC: batch.RecordsCRC(), Level: core.DurabilitySync,
+		MaxTimestamp: maxTimestamp, RecordsCRC: batch.RecordsCRC(), Level: core.DurabilitySync,
 		AppendTime: o.rig.clock.wall}
 	if err := o.rig.store.Append(l, &e); err != nil {
 		slab.Release()

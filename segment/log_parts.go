@@ -43,6 +43,9 @@ type logRetention struct {
 	// nothing has changed since what lies before the start was looked through
 	swept bool
 	aged  agePoint
+	// forcedRolls counts the rolls for the compaction deadline since the log ended at forcedEnd.
+	forcedRolls int
+	forcedEnd   core.Offset
 }
 
 // agePoint is where the last look for old frames has ended: what lies before it may go. It is

@@ -34,7 +34,8 @@ type timeLookup struct {
 	log     *Log
 	query   lookup.Query
 	owner   LookupOwner
-	next    core.SegmentNumber // segments before it have been looked through
+	through core.Index         // segments up to this index have been looked through
+	last    core.SegmentNumber // the last of them, which may have grown since
 	chunk   core.Index         // chunks up to this index have been looked through
 	held    *segment
 	whole   bool // Max: what the indexes said is gone; look at everything
@@ -83,8 +84,9 @@ func (u *timeLookup) step() {
 		return
 	}
 	for _, g := range l.segments {
-		if g.header.Segment < u.next || g.empty() || g.next <= u.query.First ||
-			g.maxTime() < u.query.Timestamp {
+		// Segment numbers do not give the order: a compacted segment has a higher one than those after it.
+		seen := u.through > 0 && (g.lastIndex <= u.through || g.header.Segment == u.last)
+		if seen || g.empty() || g.next <= u.query.First || g.maxTime() < u.query.Timestamp {
 			continue
 		}
 		if !g.indexWhole() {
@@ -94,7 +96,7 @@ func (u *timeLookup) step() {
 			}
 			return
 		}
-		u.next = g.header.Segment + 1
+		u.through, u.last = g.lastIndex, g.header.Segment
 		entry, ok := g.index.FindTime(u.query.Timestamp)
 		if !ok || entry.Position >= l.writtenEnd(g) {
 			continue

@@ -163,13 +163,27 @@ type LogOptions struct {
 	Sole bool
 	// AlsoDelete has a compacted log deleted by age and size all the same.
 	AlsoDelete bool
+	// CompactLagMinNanos is how long a record is safe from compaction.
+	CompactLagMinNanos int64
+	// CompactLagMaxNanos is how long a record may wait for compaction; 0 and -1 set no deadline.
+	CompactLagMaxNanos int64
+	// TombstoneNanos is how long a tombstone stays after it is compacted.
+	TombstoneNanos int64
 }
 
 const (
-	flushNanosDefault   = 1e9
-	flushBytesDefault   = 16 << 20
-	segmentBytesDefault = 1 << 30
-	segmentNanosDefault = 7 * 24 * 3600e9
+	flushNanosDefault     = 1e9
+	flushBytesDefault     = 16 << 20
+	segmentBytesDefault   = 1 << 30
+	segmentNanosDefault   = 7 * 24 * 3600e9
+	tombstoneNanosDefault = 24 * 3600e9
+
+	// segmentNanosMax stands in for "unlimited", which would overflow when added to a time.
+	segmentNanosMax = 1 << 62
+
+	// deadlineRolls is how many times a log rolls within its compaction deadline. A segment can be
+	// compacted after two rolls, and a follower may roll later than its leader.
+	deadlineRolls = 4
 
 	// SegmentBytesMin is the smallest segment size: a header and one largest batch fit.
 	SegmentBytesMin = 64 << 10
@@ -199,5 +213,14 @@ func (o LogOptions) withDefaults() LogOptions {
 	if o.SegmentNanos <= 0 {
 		o.SegmentNanos = segmentNanosDefault
 	}
+	o.SegmentNanos = min(o.SegmentNanos, segmentNanosMax)
+	if o.hasCompactionDeadline() {
+		o.SegmentNanos = min(o.SegmentNanos, max(o.CompactLagMaxNanos/deadlineRolls, 1e9))
+	}
+	if o.TombstoneNanos <= 0 {
+		o.TombstoneNanos = tombstoneNanosDefault
+	}
 	return o
 }
+
+func (o *LogOptions) hasCompactionDeadline() bool { return o.Compact && o.CompactLagMaxNanos > 0 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -288,6 +289,12 @@ func (r *recovery) findState() error {
 	for _, c := range bad {
 		s.log.Warn("a state file is corrupt; using an older one and the log instead", "log",
 			l.id.String(), "file", c.Name, "error", c.Err)
+	}
+	if slices.ContainsFunc(l.segments, func(g *segment) bool {
+		return g.header.ReplacesNext > 0 && (state == nil || state.Index+1 < g.header.ReplacesNext)
+	}) {
+		s.log.Error("no usable state file covers the compacted part of the log; groups may lose their offsets and receive messages again",
+			"log", l.id.String())
 	}
 	whole := len(l.segments) == 0 || l.segments[0].header.BaseIndex <= 1
 	switch {

@@ -57,8 +57,32 @@ func (s *Store) retain(l *Log) {
 		if start > l.start && s.ports.Replicas.Retain(s, l, start) != nil {
 			return
 		}
+		s.rollForCompaction(l)
 	}
 	l.retention.swept = false
+}
+
+// rollForCompaction rolls the segments of an idle log that has a compaction deadline, so that its
+// last records become compactable. A segment rolls only when a frame is written, so the leader
+// repeats the log start, which also reaches the followers.
+func (s *Store) rollForCompaction(l *Log) {
+	g, r := l.active(), &l.retention
+	if r.forcedEnd != l.end {
+		r.forcedEnd, r.forcedRolls = l.end, 0
+	}
+	if !l.options.hasCompactionDeadline() || l.end == 0 || r.forcedRolls >= deadlineRolls ||
+		g == nil || g.rollAt == 0 || s.mono < g.rollAt {
+		return
+	}
+	// Compaction needs a state file in each of the new segments.
+	busy := l.states.busy || len(l.trims) > 0 || l.issued < l.chunks.len() ||
+		l.writing.writer != nil || s.full
+	if busy || s.ports.Replicas.Retain(s, l, l.start) != nil {
+		return
+	}
+	r.forcedRolls++
+	l.writing.rollWanted = true
+	s.logs.requestFlush(l, l.index)
 }
 
 // sweep gives back what lies before the log start, as far as it can go already.

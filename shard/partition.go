@@ -117,6 +117,10 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 		SegmentNanos:   int64(c.SegmentTime),
 		Compact:        c.Cleanup.Compacts(),
 		AlsoDelete:     c.Cleanup == core.CleanupCompactDelete,
+
+		CompactLagMinNanos: int64(c.CompactionLagMin),
+		CompactLagMaxNanos: bound(int64(c.CompactionLagMax)),
+		TombstoneNanos:     max(1, int64(c.TombstoneRetention)), // 0 would select the default
 	}
 }
 

@@ -115,7 +115,21 @@ func mixSalt(seed, n uint64) uint64 {
 	return x ^ x>>31
 }
 
+// changesState reports whether a frame is an offset commit or a similar change of state.
+func changesState(h *format.FrameHeader) bool {
+	return h.Kind == format.FrameCursor || h.Kind == format.FrameControl
+}
+
 func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte) error {
+	if !c.TrimOnly && (changesState(h) || h.Kind == format.FrameData && h.Span == 0) {
+		if h.Index+1 < w.header.ReplacesNext {
+			return nil
+		}
+		// An output must reach the last index that it replaces.
+		last := *h
+		last.Kind = format.FrameData
+		return w.gather(&last)
+	}
 	if h.Kind != format.FrameData {
 		return w.frame(h, payload)
 	}

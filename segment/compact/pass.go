@@ -28,6 +28,9 @@ import (
 // empty payload; neighbours of one term and generation become one frame with the
 // index of the last and the span of all. Readers step over them.
 //
+// Frames that only change the partition's state, such as offset commits, are
+// dropped: the .state files already contain their effect.
+//
 // Records without a key are kept. A tombstone (a null value) is kept until all
 // older records of its key are gone and TombstoneRetention has passed since.
 //
@@ -68,6 +71,9 @@ type Pass struct {
 	TrimOnly bool
 	// TombstoneRetention is in nanoseconds.
 	TombstoneRetention int64
+	// Young, if not nil, reports whether a frame with this append time is too young to compact. The
+	// pass ends before the first such frame.
+	Young func(appendTime int64) bool
 	// Stopped, if not nil, is asked between frames whether to give up.
 	Stopped func() bool
 	// Ended is called on the shard.
@@ -81,8 +87,10 @@ type Pass struct {
 	// damaged or hold frames that later ones replaced. While there are any, no
 	// tombstone is dropped: an older record may lie there for ever.
 	Irregular []core.SegmentNumber
-	Stats     Stats
-	Err       error
+	// AppendLast is the append time of the last frame of each input that is not irregular.
+	AppendLast map[core.SegmentNumber]int64
+	Stats      Stats
+	Err        error
 
 	keys      *keyTable
 	droppable core.Offset // tombstones below it may go
@@ -93,9 +101,6 @@ type Pass struct {
 	filter    proto.BatchFilter
 	payload   []byte
 }
-
-// TombstoneRetentionDefault is a day, in nanoseconds.
-const TombstoneRetentionDefault int64 = 24 * 3600 * 1e9
 
 // Segment is one input.
 type Segment struct {
@@ -136,13 +141,19 @@ func CleanPoints(segments []Segment) format.CleanPoints {
 	return best
 }
 
+// onlyState reports whether a segment has never held a record and has not been compacted.
+func (s *Segment) onlyState() bool {
+	return s.Header.ReplacesNext == 0 && s.End.NextOffset == s.Header.BaseOffset &&
+		s.End.Index >= s.Header.BaseIndex
+}
+
 // DirtyBytes is the size of what no pass has seen, and of all; for scheduling.
 func DirtyBytes(segments []Segment) (dirty, all int64) {
 	clean := CleanNext(segments)
 	for i := range segments {
 		s := &segments[i]
 		all += s.End.Position
-		if s.End.NextOffset > clean {
+		if s.End.NextOffset > clean || s.onlyState() {
 			dirty += s.End.Position
 		}
 	}
@@ -168,6 +179,7 @@ func (c *Pass) run() error {
 	c.CleanNext = points.Next()
 	c.producers = map[int64]core.Offset{}
 	c.irregular = map[core.SegmentNumber]bool{}
+	c.AppendLast = map[core.SegmentNumber]int64{}
 	for i := range c.Segments {
 		if err := c.inspect(&c.Segments[i]); err != nil {
 			return err
@@ -189,7 +201,7 @@ func (c *Pass) run() error {
 	advanced := c.CleanNext > points.Next()
 	for i, group := range groups {
 		last := i == len(groups)-1
-		changes := len(group) > 1 || last && advanced
+		changes := len(group) > 1 || last && advanced || group[0].onlyState()
 		if !changes {
 			var err error
 			if changes, err = c.changes(&group[0]); err != nil {
@@ -251,12 +263,12 @@ func (s *Segment) path(dir string) string {
 // inspect looks for what must not be rewritten, and for each producer's last batch.
 func (c *Pass) inspect(s *Segment) error {
 	index, next := s.Header.BaseIndex-1, s.Header.BaseOffset
-	regular := true
+	regular, appended := true, int64(0)
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
 		if h.Index <= index || h.BaseOffset != next {
 			regular = false
 		}
-		index, next = h.Index, h.Next()
+		index, next, appended = h.Index, h.Next(), h.AppendTime
 		if h.Kind != format.FrameData {
 			return nil
 		}
@@ -279,6 +291,8 @@ func (c *Pass) inspect(s *Segment) error {
 		next != s.End.NextOffset {
 		c.irregular[s.Header.Segment] = true
 		c.Irregular = append(c.Irregular, s.Header.Segment)
+	} else {
+		c.AppendLast[s.Header.Segment] = appended
 	}
 	return nil
 }
@@ -310,6 +324,9 @@ func (c *Pass) learn(clean core.Offset) error {
 		err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
 			if h.Next() <= start {
 				return nil
+			}
+			if c.Young != nil && c.Young(h.AppendTime) {
+				return errEnough
 			}
 			// A frame that does not fit is left for the next pass. The first one must
 			// fit, or no pass would ever get on.
@@ -357,8 +374,8 @@ func (c *Pass) groups() [][]Segment {
 		// Segments that do not follow each other seamlessly stay apart.
 		open = open && s.Header.BaseIndex == c.Segments[i-1].End.Index+1 &&
 			s.Header.BaseOffset == c.Segments[i-1].End.NextOffset
-		if s.Header.BaseOffset >= c.CleanNext || c.irregular[s.Header.Segment] ||
-			s.End.Index < s.Header.BaseIndex {
+		unseen := s.Header.BaseOffset >= c.CleanNext && s.End.NextOffset > c.CleanNext
+		if unseen || c.irregular[s.Header.Segment] || s.End.Index < s.Header.BaseIndex {
 			open = false
 			continue
 		}
@@ -391,6 +408,9 @@ func (c *Pass) keep(r *proto.Record) bool {
 // changes says whether a segment has anything to lose.
 func (c *Pass) changes(s *Segment) (bool, error) {
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
+		if changesState(h) {
+			return errEnough
+		}
 		if h.Kind != format.FrameData {
 			return nil
 		}

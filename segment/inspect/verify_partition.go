@@ -156,15 +156,15 @@ func (p *partitionVerifier) supersede() {
 		left = append(left, p.segments[i])
 	}
 	slices.SortStableFunc(left, func(a, b verifiedSegment) int {
-		if c := cmp.Compare(a.header.BaseOffset, b.header.BaseOffset); c != 0 {
+		if c := cmp.Compare(a.header.BaseIndex, b.header.BaseIndex); c != 0 {
 			return c
 		}
 		return cmp.Compare(a.header.Segment, b.header.Segment)
 	})
 	for i := 1; i < len(left); i++ {
 		if a, b := &left[i-1].header, &left[i].header; format.SegmentsOverlap(a, b) ||
-			a.BaseIndex > b.BaseIndex || a.ReplacesNext > 0 && b.ReplacesNext > 0 &&
-			b.BaseIndex < a.ReplacesNext {
+			a.ReplacesNext > 0 && b.ReplacesNext > 0 &&
+				b.BaseIndex < a.ReplacesNext {
 			p.report.damaged(left[i].name, "overlaps %s", left[i-1].name)
 		}
 	}
