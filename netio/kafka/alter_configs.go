@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -34,14 +33,17 @@ func (s *session) alterResources(m *kmsg.IncrementalAlterConfigsRequest) {
 	p.answer(&kmsg.IncrementalAlterConfigsResponse{Resources: results})
 }
 
-// alterConfigs answers the older request, after which what it does not name has its default.
+// alterConfigs handles the older request, which resets the Kafka settings that it omits. PulseMQ's
+// own settings stay: they are described as read-only, so tools do not send them back.
 func (s *session) alterConfigs(m *kmsg.AlterConfigsRequest) {
 	p := &plan{session: s}
 	results := make([]kmsg.AlterConfigsResponseResource, len(m.Resources))
 	for i, r := range m.Resources {
 		alter := &proto.AlterTopicRequest{Name: r.ResourceName, ValidateOnly: m.ValidateOnly}
 		if topic := s.reactor.View().TopicByName(r.ResourceName); topic != nil {
-			alter.Unset = slices.Sorted(maps.Keys(topic.Overrides))
+			for _, name := range core.KafkaSettingNames {
+				alter.Unset = append(alter.Unset, storedKeys(topic, name)...)
+			}
 		}
 		var changes []configChange
 		for _, c := range r.Configs {
@@ -64,6 +66,7 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 		case kind == kmsg.ConfigResourceTypeTopic:
 			s.logChange("a topic was altered", "topic", alter.Name, "set", alter.Set, "unset",
 				alter.Unset)
+			s.warnOfBatchLimit(alter.Name, alter.Set)
 		default:
 			s.logChange("a group's settings were changed", "group", alter.Name)
 		}
@@ -75,7 +78,7 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 		topic := s.topic(alter.Name, proto.RightManage)
 		e := topic.err
 		if e == nil {
-			e = translateChanges(topic.Topic, changes, alter)
+			e = s.translateChanges(topic.Topic, changes, alter)
 		}
 		if e == nil {
 			e = s.conn.AllowSettings(alter.Set)
@@ -92,8 +95,11 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 }
 
 // translateChanges adds Kafka's changes to our request.
-func translateChanges(topic *core.Topic, changes []configChange,
+func (s *session) translateChanges(topic *core.Topic, changes []configChange,
 	alter *proto.AlterTopicRequest) *proto.Error {
+	if len(changes) > settingsPerTopicMax {
+		return errTooManySettings
+	}
 	for _, c := range changes {
 		value, key := textOf(c.Value), topicKey(c.Name)
 		switch c.Op {
@@ -107,25 +113,30 @@ func translateChanges(topic *core.Topic, changes []configChange,
 		default:
 			return proto.CodeInvalidRequest.Errorf("invalid operation %d: must be 0 to 3", c.Op)
 		}
-		alter.Unset = slices.DeleteFunc(alter.Unset, func(unset string) bool {
-			return unset == key
-		})
-		if c.Op != kmsg.IncrementalAlterConfigOpDelete && c.Value != nil {
-			ours, ok, problem := topicSetting(c.Name, value)
-			if problem != "" {
-				return proto.CodeInvalidConfig.Errorf("%s=%s: %s", c.Name, core.Quote(value),
-					problem)
-			}
-			if ok {
-				alter.Set = append(alter.Set, ours)
-				continue
-			}
+		alter.Unset = append(alter.Unset, storedKeys(topic, c.Name)...)
+		if c.Op == kmsg.IncrementalAlterConfigOpDelete || c.Value == nil {
+			continue
 		}
-		if _, set := topic.Overrides[key]; set {
-			alter.Unset = append(alter.Unset, key)
+		entries, e := storedSettings(c.Name, value, s.replicasOf(topic), s.reactor.View().Level())
+		if e != nil {
+			return e
 		}
+		alter.Set = append(alter.Set, entries...)
 	}
+	slices.Sort(alter.Unset)
+	alter.Unset = slices.DeleteFunc(slices.Compact(alter.Unset), func(key string) bool {
+		return slices.ContainsFunc(alter.Set, func(set proto.TopicConfig) bool { return set.Key == key })
+	})
 	return nil
+}
+
+// storedKeys returns the entries in which a topic currently stores a setting.
+func storedKeys(topic *core.Topic, name string) []string {
+	return slices.DeleteFunc([]string{topicKey(name), core.KafkaSettingPrefix + name},
+		func(key string) bool {
+			_, stored := topic.Overrides[key]
+			return !stored
+		})
 }
 
 func changeList(list string, c configChange) string {

@@ -32,6 +32,8 @@ const (
 	apiCreatePartitions        api = 37
 	apiDeleteGroups            api = 42
 	apiIncrementalAlterConfigs api = 44
+	apiAlterReassignments      api = 45
+	apiListReassignments       api = 46
 	apiOffsetDelete            api = 47
 	apiDescribeCluster         api = 60
 	apiConsumerHeartbeat       api = 68
@@ -58,7 +60,7 @@ type served struct {
 // are configured for and look at no list.
 //
 // PRODUCE is offered from 0, although the record formats of 0 to 2 are refused: librdkafka takes a
-// higher beginning for a broker without compression. So it is with SaslHandshake 0.
+// higher beginning for a broker without compression.
 var apis []served
 
 // servedOf finds an api; nil is one that is not served.

@@ -20,12 +20,18 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 		return r.ResourceType.String() + " " + r.ResourceName
 	})
 	results := make([]kmsg.DescribeConfigsResponseResource, len(resources))
+	room := s.reactor.settings.ConfigsBytesMax
 	for i, asked := range resources {
 		r := &results[i]
 		r.ResourceType, r.ResourceName = asked.ResourceType, asked.ResourceName
 		show := func(configs []describedConfig, e *proto.Error) {
 			r.ErrorCode, r.ErrorMessage = errorOf(e)
 			r.Configs = askedConfigs(configs, asked.ConfigNames, m)
+			room -= describedBytes(r.Configs)
+		}
+		if room < 0 {
+			show(nil, errTooManyConfigs)
+			continue
 		}
 		if asked.ResourceType != kmsg.ConfigResourceTypeGroupConfig {
 			show(s.configsOf(asked.ResourceType, asked.ResourceName))
@@ -41,6 +47,19 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 		})
 	}
 	p.answer(&kmsg.DescribeConfigsResponse{Resources: results})
+}
+
+var errTooManyConfigs = &proto.Error{Code: proto.CodeInvalidRequest,
+	Text: "the response would exceed network.send-buffer-max: describe fewer topics at a time"}
+
+// describedBytes estimates the size of settings in a response.
+func describedBytes(configs []describedConfig) (bytes int) {
+	const fieldBytes = 14
+	for _, c := range configs {
+		bytes += (len(c.Name)+len(textOf(c.Value))+fieldBytes)*(1+len(c.ConfigSynonyms)) +
+			len(textOf(c.Documentation))
+	}
+	return bytes
 }
 
 // askedConfigs are the settings that are named, or all, in the detail that the request wants.
@@ -70,7 +89,7 @@ func (s *session) configsOf(kind kmsg.ConfigResourceType, name string) ([]descri
 		if topic.err != nil {
 			return nil, topic.err
 		}
-		return topicConfigs(topic.Topic), nil
+		return topicConfigs(topic.Topic, s.replicasOf(topic.Topic)), nil
 	case kind != kmsg.ConfigResourceTypeBroker:
 		return nil, proto.CodeInvalidRequest.Errorf("only topics, groups and brokers have settings")
 	case s.allowOperator() != nil:
@@ -84,9 +103,9 @@ func (s *session) configsOf(kind kmsg.ConfigResourceType, name string) ([]descri
 	return s.reactor.settings.Described, nil
 }
 
-// topicConfigs are the settings of a topic as Kafka's tools read them: topicSetting the other way
-// round.
-func topicConfigs(t *core.Topic) []describedConfig {
+// topicConfigs returns the settings of a topic with so many replicas, as Kafka's tools read them.
+// Those that Kafka does not have are read-only, so that MirrorMaker does not copy them to Kafka.
+func topicConfigs(t *core.Topic, replicas int) []describedConfig {
 	var configs []describedConfig
 	settings := t.Config.List(t.Overrides)
 	for i, key := range core.TopicKeys() {
@@ -109,12 +128,29 @@ func topicConfigs(t *core.Topic) []describedConfig {
 		case "message.timestamp.type":
 			c.Value = &timestampTypes[t.Config.Timestamp]
 		}
+		c.ReadOnly = !knownToKafka(c.Name)
 		configs = append(configs, c)
 	}
-	return append(configs, fixedConfigs(kmsg.ConfigSourceDefaultConfig,
-		"compression.type", "producer",
-		"min.insync.replicas", strconv.Itoa(t.Replicas/2+1),
-		"unclean.leader.election.enable", "false")...)
+	add := func(name, value string) {
+		configs = append(configs, describedConfig{Name: name, Value: &value,
+			Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigTypeString})
+	}
+	add("compression.type", "producer")
+	add(minInSyncKey, strconv.Itoa(majority(replicas)))
+	add("unclean.leader.election.enable", "false")
+	for _, name := range core.KafkaSettingNames {
+		given, ok := givenValue(t, name, replicas)
+		if !ok {
+			continue
+		}
+		i := slices.IndexFunc(configs, func(c describedConfig) bool { return c.Name == name })
+		if i < 0 {
+			i = len(configs)
+			add(name, given)
+		}
+		configs[i].Value, configs[i].Source = &given, kmsg.ConfigSourceDynamicTopicConfig
+	}
+	return configs
 }
 
 var timestampTypes = [...]string{core.TimestampCreate: "CreateTime",
@@ -130,7 +166,7 @@ func brokerConfigs(c *core.Config) []describedConfig {
 		"group.initial.rebalance.delay.ms",
 		strconv.FormatInt(c.Kafka.InitialRebalanceDelay.Milliseconds(), 10),
 		"offset.metadata.max.bytes", strconv.Itoa(core.KafkaMetadataBytesMax)}
-	for _, config := range topicConfigs(&core.Topic{Config: c.TopicDefaults()}) {
+	for _, config := range topicConfigs(&core.Topic{Config: c.TopicDefaults()}, 1) {
 		switch config.Name {
 		case "cleanup.policy", "retention.ms", "retention.bytes", "segment.bytes",
 			"message.timestamp.type":

@@ -41,8 +41,8 @@ const (
 	codeInvalidReplicaAssignment code = 39
 	codeInvalidConfig            code = 40
 	codeInvalidRequest           code = 42
+	codePolicyViolation          code = 44
 	codeOutOfOrderSequence       code = 45
-	codeDuplicateSequence        code = 46
 	codeInvalidProducerEpoch     code = 47
 	codeTransactionalID          code = 53
 	codeSecurityDisabled         code = 54
@@ -108,7 +108,7 @@ var codes = map[proto.Code]code{
 	proto.CodeInvalidProducerEpoch:   codeInvalidProducerEpoch,
 	proto.CodeOutOfOrderSequence:     codeOutOfOrderSequence,
 	proto.CodeUnknownProducer:        codeUnknownProducerID,
-	proto.CodeDuplicateSequence:      codeDuplicateSequence,
+	proto.CodeDuplicateSequence:      codeOutOfOrderSequence, // clients take error 46 for success
 	proto.CodeStorageFull:            codeStorageError,
 	proto.CodeStorageError:           codeStorageError,
 	proto.CodeUnknownGroup:           codeGroupIDNotFound,
@@ -131,8 +131,10 @@ func codeOf(e *proto.Error) code {
 		return codeNone
 	case e == errTransactions:
 		return codeTransactionalID
-	case e == errReplicaAssignment:
+	case e == errReplicaAssignment || e == errReassignedReplicas:
 		return codeInvalidReplicaAssignment
+	case e == errCompactedTopic:
+		return codePolicyViolation
 	case e == errGroupNotAllowed:
 		return codeGroupNotAllowed
 	case e == errClusterNotAllowed:

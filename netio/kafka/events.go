@@ -63,7 +63,7 @@ func (s *session) Tick() {
 	case s.reactor.Phase() == netio.Closing:
 		s.end("", nil)
 		return
-	case !s.greeted && s.reactor.Awake()-s.opened >= settings.HandshakeTimeout:
+	case !s.greeted && !s.conn.LoggedIn() && s.reactor.Awake()-s.opened >= settings.HandshakeTimeout:
 		s.end("no valid request arrived within network.handshake-timeout", nil)
 		return
 	case slow:

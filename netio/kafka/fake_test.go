@@ -147,6 +147,7 @@ type bench struct {
 	unreturned int            // that are out
 	failing    *proto.Error   // what produces are answered with
 	asked      int
+	moves      []proto.PartitionMove // that are pending
 }
 
 func newBench(t testing.TB) *bench {
@@ -161,6 +162,7 @@ func newBench(t testing.TB) *bench {
 		Links: []*mail.Link{b.link}, Settings: netio.Settings{NodeID: 1, SendBufferMax: 64 << 10,
 			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,
+			BatchBytesMax: 1 << 20, AdminBytesMax: 1 << 20, ConfigsBytesMax: 64 << 10,
 			WindowBytes: 1 << 20, ReactorWindowBytes: 2 << 20,
 			FetchBytesMax: 2 << 20, FetchRecordsMax: 100_000, FetchWaitMax: 30e9}, nil)
 	b.open()
@@ -276,6 +278,8 @@ func (b *bench) admin(q *mail.Request) {
 		a.Body = &proto.CreateTopicResponse{TopicID: create(m.Name).ID, Partitions: 1, Replicas: 1}
 	case *proto.DeleteTopicRequest:
 		a.Body = &proto.DeleteTopicResponse{TopicID: m.TopicID}
+	case *proto.DescribeClusterRequest:
+		a.Body = &proto.DescribeClusterResponse{Moves: b.moves}
 	case *proto.InitProducerRequest:
 		a.Body = &proto.InitProducerResponse{ProducerID: 77}
 	}

@@ -31,6 +31,8 @@ func init() {
 		{apiCreatePartitions, 0, 3, 2, decoded((*session).createPartitions)},
 		{apiDeleteGroups, 0, 2, 2, decoded((*session).deleteGroups)},
 		{apiIncrementalAlterConfigs, 0, 1, 1, decoded((*session).incrementalAlterConfigs)},
+		{apiAlterReassignments, 0, 1, 0, decoded((*session).alterReassignments)},
+		{apiListReassignments, 0, 0, 0, decoded((*session).listReassignments)},
 		{apiOffsetDelete, 0, 0, 1, decoded((*session).offsetDelete)},
 		{apiDescribeCluster, 0, 2, 0, decoded((*session).describeCluster)},
 		{apiConsumerHeartbeat, 0, 1, 0, decoded((*session).consumerHeartbeat)},

@@ -20,11 +20,14 @@ func (s *session) metadata(m *kmsg.MetadataRequest) {
 		return *t.Topic
 	})
 	var missing []string
-	if s.reactor.settings.AutoCreate && (m.Version < 4 || m.AllowAutoTopicCreation) {
+	if m.Version < 4 || m.AllowAutoTopicCreation {
 		for i := range m.Topics {
-			if name := m.Topics[i].Topic; name != nil && core.TopicNameProblem(*name) == "" &&
-				s.reactor.View().TopicByName(*name) == nil &&
-				s.conn.May(proto.ResourceTopic, *name, proto.RightManage) {
+			switch name := m.Topics[i].Topic; {
+			case name == nil || core.TopicNameProblem(*name) != "" ||
+				s.reactor.View().TopicByName(*name) != nil:
+			case !s.reactor.settings.AutoCreate:
+				s.logMissingTopic(*name)
+			case s.conn.May(proto.ResourceTopic, *name, proto.RightManage):
 				missing = append(missing, *name)
 			}
 		}

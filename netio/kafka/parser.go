@@ -178,12 +178,18 @@ func (s *session) parseHeader(r *reader) {
 		most = fetchBytesMax
 	case apiSyncGroup:
 		most = core.GroupRecordBytesMax
+	case apiMetadata, apiListOffsets, apiOffsetCommit, apiOffsetFetch, apiOffsetForLeaderEpoch,
+		apiCreateTopics, apiDeleteTopics, apiCreatePartitions, apiDeleteRecords, apiDescribeConfigs,
+		apiAlterConfigs, apiIncrementalAlterConfigs, apiDescribeLogDirs, apiAlterReassignments,
+		apiListReassignments, apiDescribeTopicPartitions:
+		most = max(most, s.reactor.settings.AdminBytesMax)
 	}
 	if !s.conn.LoggedIn() {
 		most = netio.LoginBytesMax
 	}
 	if size < 10 || size > most {
-		s.end("invalid request size", nil)
+		s.end("invalid request size", proto.CodeFrameTooLarge.Errorf(
+			"api %d: the request is %d bytes, but must be 10 to %d", h.api, size, most))
 		return
 	}
 	// ApiVersions of any version is answered, so that the client finds one that both know.

@@ -55,10 +55,17 @@ func (s *session) everyNode(replicas []int32) bool {
 var errReplicaAssignment = &proto.Error{Code: proto.CodeInvalidReplicationFactor,
 	Text: "manual replica assignment is not supported: specify the number of partitions and the replication factor"}
 
+// errCompactedTopic protects schema registries and changelogs from a console's "clear messages".
+var errCompactedTopic = &proto.Error{Code: proto.CodeInvalidRequest,
+	Text: "records can be deleted only from a topic whose cleanup.policy includes delete"}
+
 func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 	p, response := &plan{session: s}, &kmsg.DeleteRecordsResponse{}
 	for _, t := range m.Topics {
 		topic := s.topic(t.Topic, proto.RightManage)
+		if topic.err == nil && topic.Config.Cleanup == core.CleanupCompact {
+			topic.err = errCompactedTopic
+		}
 		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
 		for i, asked := range t.Partitions {
 			q := mail.Request{Kind: mail.RequestTrim, LeaderEpoch: -1,

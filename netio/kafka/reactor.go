@@ -34,6 +34,8 @@ type reactor struct {
 	unacked   int               // of all sessions
 	logged    int64             // Awake at the last line
 
+	missing missingTopics
+
 	lagging      mail.Lagging
 	laggingUntil int64 // Awake
 }

@@ -25,6 +25,17 @@ type Settings struct {
 	// AutoCreate has Metadata create the topics that it names and that do not exist.
 	AutoCreate bool
 
+	// ReplicasDefault is replication.factor; 0 is auto.
+	ReplicasDefault int
+	// PromoteTwoReplicas gives a new topic 3 replicas if a client asks for 2.
+	PromoteTwoReplicas bool
+
+	// BatchBytesMax is the largest batch that this node can receive.
+	BatchBytesMax int
+	// AdminBytesMax bounds a request that lists topics or partitions, and ConfigsBytesMax the
+	// response to DescribeConfigs.
+	AdminBytesMax, ConfigsBytesMax int
+
 	// InitialRebalanceDelay is how long an empty classic group waits for more members.
 	InitialRebalanceDelay int64
 
@@ -39,6 +50,11 @@ type Settings struct {
 
 const (
 	requestTimeout = 30 * time.Second
+
+	// adminShare is the part of a reactor's memory that one admin request may have, up to
+	// adminBytesMax. Decoding it can take a hundred times as much.
+	adminShare    = 512
+	adminBytesMax = 8 << 20
 
 	// answerBytesMax bounds the records of one answer.
 	answerBytesMax = 8 << 20
@@ -59,6 +75,11 @@ func NewSettings(c *core.Config) Settings {
 		WindowBytes:           int(min(c.Network.WindowBytes, c.Producer.PartitionMax/4)),
 		ReactorWindowBytes:    int(c.Producer.PartitionMax) / 2,
 		AutoCreate:            c.Topics.AutoCreate,
+		ReplicasDefault:       c.Replication.Factor,
+		PromoteTwoReplicas:    c.Kafka.PromoteTwoReplicas,
+		BatchBytesMax:         int(c.LargestBatch()),
+		AdminBytesMax:         min(int(c.Memory.Limit)/adminShare/c.Broker.Reactors, adminBytesMax),
+		ConfigsBytesMax:       int(c.Network.SendBufferMax),
 		InitialRebalanceDelay: int64(c.Kafka.InitialRebalanceDelay),
 		DataDir:               c.Storage.DataDir,
 		Described:             brokerConfigs(c),

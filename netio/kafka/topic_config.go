@@ -2,107 +2,248 @@ package kafka
 
 import (
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// kafkaMessageBytesDefault is Kafka's default of max.message.bytes, which tools send although
-// nobody chose it. It is 12 bytes above ours.
+// A topic setting from a Kafka client is stored as up to two entries: the PulseMQ setting that puts
+// it into effect, and the original under core.KafkaSettingPrefix, which DescribeConfigs reports.
+// docs/adr/0062-kafka-topic-settings.md has the reasons.
+
+// settingsPerTopicMax bounds the settings that one request may give for a topic.
+const settingsPerTopicMax = 256
+
+// kafkaMessageBytesDefault is Kafka's default max.message.bytes, which is 12 bytes above ours.
 const kafkaMessageBytesDefault = "1048588"
 
-// settingsWithoutEffect are taken and do nothing: they choose how Kafka reaches what is always so
-// here, or what has no counterpart that a client could notice.
-var settingsWithoutEffect = map[string]bool{
-	// an acknowledgement promises what durability says
-	"min.insync.replicas":                     true,
-	"compression.type":                        true, // batches are kept as they were sent
-	"flush.messages":                          true,
-	"index.interval.bytes":                    true,
-	"segment.index.bytes":                     true,
-	"segment.jitter.ms":                       true,
-	"preallocate":                             true,
-	"file.delete.delay.ms":                    true,
-	"delete.retention.ms":                     true,
-	"min.cleanable.dirty.ratio":               true,
-	"message.format.version":                  true,
-	"message.downconversion.enable":           true,
-	"message.timestamp.difference.max.ms":     true,
-	"message.timestamp.before.max.ms":         true,
-	"leader.replication.throttled.replicas":   true,
-	"follower.replication.throttled.replicas": true,
+// numberMinimums has the lowest value that Kafka accepts for each of its numeric settings.
+var numberMinimums = map[string]int64{
+	"compression.gzip.level":              -1,
+	"compression.lz4.level":               1,
+	"compression.zstd.level":              math.MinInt32,
+	"delete.retention.ms":                 0,
+	"file.delete.delay.ms":                0,
+	"flush.messages":                      0,
+	"flush.ms":                            0,
+	"index.interval.bytes":                0,
+	"local.retention.bytes":               -2,
+	"local.retention.ms":                  -2,
+	"max.compaction.lag.ms":               1,
+	"max.message.bytes":                   0,
+	"message.timestamp.after.max.ms":      0,
+	"message.timestamp.before.max.ms":     0,
+	"message.timestamp.difference.max.ms": 0,
+	"min.compaction.lag.ms":               0,
+	"remote.copy.lag.bytes":               -1,
+	"remote.copy.lag.ms":                  -1,
+	"retention.bytes":                     math.MinInt64,
+	"retention.ms":                        -1,
+	"segment.bytes":                       1,
+	"segment.index.bytes":                 0,
+	"segment.jitter.ms":                   0,
+	"segment.ms":                          1,
 }
 
-// settingsFixed are taken with Kafka's default, which tools send that copy topics. Any other value
-// would be a promise that is not kept.
-var settingsFixed = map[string]string{
-	"min.compaction.lag.ms":               "0",
-	"max.compaction.lag.ms":               "9223372036854775807",
-	"unclean.leader.election.enable":      "false",
+// onlyDefaults are settings that ask for a feature or a limit that PulseMQ does not have.
+var onlyDefaults = map[string]string{
 	"errors.deadletterqueue.group.enable": "false",
 	"max.decompressed.message.bytes":      "2147483639",
 	"remote.storage.enable":               "false",
 }
 
-// familiesWithoutEffect tune what never happens here: tiered storage, and compression by the
-// broker.
-var familiesWithoutEffect = regexp.MustCompile(
-	`^(local\.retention|remote\.log|remote\.copy|compression\.(gzip|lz4|zstd))\.`)
+var compressionTypes = []string{"producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"}
 
-// topicSetting translates a setting of Kafka's topics to ours. ok is false when nothing has to be
-// set. Keys that are not Kafka's are taken as ours, so that those can be set with Kafka's tools.
-func topicSetting(key, value string) (ours proto.TopicConfig, ok bool, problem string) {
-	if settingsWithoutEffect[key] || familiesWithoutEffect.MatchString(key) {
-		return ours, false, ""
+// nativeKeys are PulseMQ's topic settings by name.
+var nativeKeys = func() map[string]core.TopicKey {
+	keys := make(map[string]core.TopicKey)
+	for _, key := range core.TopicKeys() {
+		keys[key.Name] = key
 	}
-	if only, fixed := settingsFixed[key]; fixed {
-		if value != only {
-			problem = "only " + only + " is supported"
-		}
-		return ours, false, problem
-	}
-	switch key {
-	case "retention.ms", "retention.bytes":
-		if value == "-1" || value == strconv.FormatInt(math.MaxInt64, 10) {
-			value = "unlimited"
-		}
-	case "flush.ms":
-		if value == strconv.FormatInt(math.MaxInt64, 10) {
-			return ours, false, ""
-		}
-	case "segment.ms", "message.timestamp.after.max.ms":
-		if value == strconv.FormatInt(math.MaxInt64, 10) {
-			value = "unlimited"
-		}
-	case "message.timestamp.type":
-		switch value {
-		case "CreateTime":
-			value = "create"
-		case "LogAppendTime":
-			value = "append"
-		}
-	case "max.message.bytes":
-		if value == kafkaMessageBytesDefault {
-			return ours, false, ""
-		}
-	case "cleanup.policy":
-		value = strings.Join(listItems(value), ",")
-	}
-	return proto.TopicConfig{Key: topicKey(key), Value: value}, true, ""
-}
+	return keys
+}()
 
-// topicKey is our name of a setting.
-func topicKey(key string) string {
-	if key == "message.timestamp.after.max.ms" {
+var errTooManySettings = proto.CodeInvalidConfig.Errorf(
+	"a request can have at most %d settings for a topic", settingsPerTopicMax)
+
+// topicKey returns PulseMQ's name for a setting.
+func topicKey(name string) string {
+	if name == "message.timestamp.after.max.ms" {
 		return "message.timestamp.ahead.max.ms"
 	}
-	return key
+	return name
 }
 
-// listItems are those of a list with commas, ascending and each once.
+func knownToKafka(name string) bool { return slices.Contains(core.KafkaSettingNames, name) }
+
+func invalidSetting(name, value, problem string) *proto.Error {
+	return proto.CodeInvalidConfig.Errorf("%s=%s: %s", name, core.Quote(value), problem)
+}
+
+// storedSettings returns the entries that store one setting of a topic with so many replicas.
+func storedSettings(name, value string, replicas int, level core.Level) ([]proto.TopicConfig,
+	*proto.Error) {
+	if strings.HasPrefix(name, core.KafkaSettingPrefix) {
+		return nil, proto.CodeInvalidConfig.Errorf("%s: unknown topic setting", core.Quote(name))
+	}
+	if name == minInSyncKey {
+		if e := minInSyncAllowed(value, replicas); e != nil {
+			return nil, e
+		}
+	}
+	native, set, problem := nativeValue(name, value)
+	if problem != "" {
+		return nil, invalidSetting(name, value, problem)
+	}
+	var entries []proto.TopicConfig
+	current := level >= core.LevelSafeguards
+	if set && (current || !impliedBeforeSafeguards(name, native)) {
+		entries = append(entries, proto.TopicConfig{Key: topicKey(name), Value: native})
+	}
+	if current && knownToKafka(name) && (!set || reportedValue(name, native) != value) {
+		entries = append(entries, proto.TopicConfig{Key: core.KafkaSettingPrefix + name, Value: value})
+	}
+	return entries, nil
+}
+
+// impliedBeforeSafeguards reports whether a value that cannot be stored yet is close enough to
+// the defaults to be accepted anyway, as it was in release 0.2.
+func impliedBeforeSafeguards(name, native string) bool {
+	switch name {
+	case "max.message.bytes":
+		return native == kafkaMessageBytesDefault
+	case "min.compaction.lag.ms":
+		return native == "0"
+	case "max.compaction.lag.ms":
+		return native == unlimited
+	case "delete.retention.ms":
+		ms, err := strconv.ParseInt(native, 10, 64)
+		return err == nil && ms <= core.Day.Milliseconds()
+	}
+	return false
+}
+
+const unlimited = "unlimited"
+
+// nativeValue translates a setting to the value of the PulseMQ setting topicKey(name). set is false
+// if there is nothing to set. Other names and spellings pass through, so that Kafka's tools can
+// change PulseMQ's own settings.
+func nativeValue(name, value string) (native string, set bool, problem string) {
+	value = strings.TrimSpace(value)
+	key, isNative := nativeKeys[topicKey(name)]
+	n, err := strconv.ParseInt(value, 10, 64)
+	if least, numeric := numberMinimums[name]; numeric {
+		switch {
+		case err != nil && isNative:
+			return value, true, "" // such as 7d or 64MiB
+		case err != nil || n < least:
+			return "", false, "must be a whole number of at least " + strconv.FormatInt(least, 10)
+		case !isNative, name == "flush.ms" && n > time.Duration(key.Max).Milliseconds():
+			return "", false, ""
+		}
+		return nearestAllowed(key, n), true, ""
+	}
+	switch name {
+	case "cleanup.policy":
+		value = strings.Join(listItems(value), ",")
+	case "message.timestamp.type":
+		if i := slices.Index(timestampTypes[:], value); i >= 0 {
+			value = core.TimestampType(i).String()
+		}
+	default:
+		if knownToKafka(name) {
+			return "", false, inactiveProblem(name, value)
+		}
+		if key.Unlimited && n == math.MaxInt64 && err == nil {
+			value = unlimited
+		}
+	}
+	return value, true, ""
+}
+
+// nearestAllowed fits a number of milliseconds or bytes into the range of a key. A negative number
+// means no limit.
+func nearestAllowed(key core.TopicKey, n int64) string {
+	least, most := key.Min, key.Max
+	if key.Kind == core.KindDuration {
+		least, most = time.Duration(least).Milliseconds(), time.Duration(most).Milliseconds()
+	}
+	if key.Unlimited && (n < 0 || n > most) {
+		return unlimited
+	}
+	return strconv.FormatInt(min(max(n, least), most), 10)
+}
+
+// inactiveProblem checks a setting that is not a whole number and has no effect in PulseMQ.
+func inactiveProblem(name, value string) string {
+	if only, ok := onlyDefaults[name]; ok && !strings.EqualFold(value, only) {
+		return "PulseMQ supports only " + only
+	}
+	switch name {
+	case "compression.type":
+		if !slices.Contains(compressionTypes, value) {
+			return "must be one of " + strings.Join(compressionTypes, ", ")
+		}
+	case "min.cleanable.dirty.ratio":
+		if ratio, err := strconv.ParseFloat(value, 64); err != nil || !(ratio >= 0 && ratio <= 1) {
+			return "must be a number from 0 to 1"
+		}
+	case "message.downconversion.enable", "preallocate", "remote.log.copy.disable",
+		"remote.log.delete.on.disable", "unclean.leader.election.enable":
+		if !strings.EqualFold(value, "true") && !strings.EqualFold(value, "false") {
+			return "must be true or false"
+		}
+	}
+	return ""
+}
+
+// reportedValue returns how Kafka spells a value that nativeValue has produced.
+func reportedValue(name, native string) string {
+	switch {
+	case native == unlimited && (name == "retention.ms" || name == "retention.bytes"):
+		return "-1"
+	case native == unlimited:
+		return strconv.FormatInt(math.MaxInt64, 10)
+	case name == "message.timestamp.type" && native == core.TimestampAppend.String():
+		return timestampTypes[core.TimestampAppend]
+	case name == "message.timestamp.type" && native == core.TimestampCreate.String():
+		return timestampTypes[core.TimestampCreate]
+	}
+	return native
+}
+
+// givenValue returns the original spelling of a setting, unless a native client has changed the
+// setting or the number of replicas since.
+func givenValue(t *core.Topic, name string, replicas int) (string, bool) {
+	given, ok := t.Overrides[core.KafkaSettingPrefix+name]
+	if !ok || name == minInSyncKey && minInSyncAllowed(given, replicas) != nil {
+		return "", false
+	}
+	native, _, problem := nativeValue(name, given)
+	return given, problem == "" && native == t.Overrides[topicKey(name)]
+}
+
+// warnOfBatchLimit logs a max.message.bytes that is accepted but above what this node can receive.
+func (s *session) warnOfBatchLimit(topic string, settings []proto.TopicConfig) {
+	const key = "max.message.bytes"
+	var given int64
+	for _, entry := range settings {
+		if entry.Key == key || entry.Key == core.KafkaSettingPrefix+key {
+			n, _ := strconv.ParseInt(entry.Value, 10, 64) // 0 for a value with a unit
+			given = max(given, n)
+		}
+	}
+	if limit := s.reactor.settings.BatchBytesMax; given > int64(limit) {
+		s.reactor.log.Warn("a topic's max.message.bytes is above this node's limit; larger batches will be rejected",
+			"topic", topic, "max_message_bytes", given, "limit", limit)
+	}
+}
+
+// listItems returns the items of a comma-separated list, sorted and without duplicates.
 func listItems(list string) []string {
 	items := strings.FieldsFunc(list, func(c rune) bool { return c == ',' || c == ' ' })
 	slices.Sort(items)

@@ -12,6 +12,7 @@ import (
 func (s *session) createTopics(m *kmsg.CreateTopicsRequest) {
 	c := &topicsCreated{session: s, request: m, response: kmsg.NewPtrCreateTopicsResponse()}
 	c.response.Topics = make([]kmsg.CreateTopicsResponseTopic, len(m.Topics))
+	c.settings = make([][]proto.TopicConfig, len(m.Topics))
 	for i := range m.Topics {
 		c.response.Topics[i].Default()
 		c.response.Topics[i].Topic = m.Topics[i].Topic
@@ -24,6 +25,7 @@ type topicsCreated struct {
 	session  *session
 	request  *kmsg.CreateTopicsRequest
 	response *kmsg.CreateTopicsResponse
+	settings [][]proto.TopicConfig // of each topic, as stored
 }
 
 func (c *topicsCreated) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
@@ -51,21 +53,29 @@ func (c *topicsCreated) build(part int, q *mail.Request) (core.ShardID, *proto.E
 			"invalid replication factor %d: must be at least 1, or -1 for the broker's default",
 			asked.ReplicationFactor)
 	}
-	m.Partitions, m.Replicas = uint32(max(asked.NumPartitions, 0)),
-		uint16(max(asked.ReplicationFactor, 0))
-	for i := range asked.Configs {
-		key, value := asked.Configs[i].Name, asked.Configs[i].Value
-		if value == nil {
+	factor := int(max(asked.ReplicationFactor, 0))
+	if len(asked.ReplicaAssignment) == 0 {
+		factor = c.session.promotedFactor(factor)
+	}
+	m.Partitions, m.Replicas = uint32(max(asked.NumPartitions, 0)), uint16(factor)
+	if factor == 0 {
+		factor = c.session.replicasOf(&core.Topic{Replicas: c.session.reactor.settings.ReplicasDefault})
+	}
+	if len(asked.Configs) > settingsPerTopicMax {
+		return 0, errTooManySettings
+	}
+	for _, config := range asked.Configs {
+		if config.Value == nil {
 			continue // the default
 		}
-		ours, ok, problem := topicSetting(key, *value)
-		if problem != "" {
-			return 0, proto.CodeInvalidConfig.Errorf("%s=%s: %s", key, core.Quote(*value), problem)
+		entries, e := storedSettings(config.Name, *config.Value, factor,
+			c.session.reactor.View().Level())
+		if e != nil {
+			return 0, e
 		}
-		if ok {
-			m.Configs = append(m.Configs, ours)
-		}
+		m.Configs = append(m.Configs, entries...)
 	}
+	c.settings[part] = m.Configs
 	if e := c.session.conn.AllowSettings(m.Configs); e != nil {
 		return 0, e
 	}
@@ -85,14 +95,16 @@ func (c *topicsCreated) done(part int, a *mail.Answer, e *proto.Error) {
 		int16(made.Replicas)
 	c.session.reactor.Refresh()
 	if topic := c.session.reactor.View().TopicByID(made.TopicID); topic != nil {
-		for _, config := range topicConfigs(topic) {
+		for _, config := range topicConfigs(topic, c.session.replicasOf(topic)) {
 			t.Configs = append(t.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: config.Name,
 				Value: config.Value, ReadOnly: config.ReadOnly, Source: int8(config.Source)})
 		}
 	}
 	if !c.request.ValidateOnly {
 		c.session.logChange("a topic was created", "topic", t.Topic, "partitions",
-			made.Partitions)
+			made.Partitions, "replicas", made.Replicas)
+		c.session.warnOfTwoReplicas(t.Topic, int(made.Replicas))
+		c.session.warnOfBatchLimit(t.Topic, c.settings[part])
 	}
 }
 

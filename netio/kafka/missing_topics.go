@@ -1,0 +1,30 @@
+package kafka
+
+import "time"
+
+const (
+	// A reactor logs each missing topic once per missingPeriod, and at most missingTopicsMax of them.
+	missingPeriod    = int64(10 * time.Minute)
+	missingTopicsMax = 100
+)
+
+// missingTopics are the names that a reactor has logged in the current period.
+type missingTopics struct {
+	logged map[string]bool
+	until  int64 // Awake
+}
+
+// logMissingTopic reports a topic that Kafka would have created by default. Its clients wait for it
+// without raising an error, so the log is the only place where an operator can see this.
+func (s *session) logMissingTopic(name string) {
+	r, m := s.reactor, &s.reactor.missing
+	if r.Awake() >= m.until {
+		*m = missingTopics{logged: make(map[string]bool), until: r.Awake() + missingPeriod}
+	}
+	if m.logged[name] || len(m.logged) >= missingTopicsMax {
+		return
+	}
+	m.logged[name] = true
+	r.log.Warn("a Kafka client is waiting for a topic that does not exist: create it, or set topics.auto-create=true",
+		"topic", name, "client", s.conn.Client.Name, "remote", s.conn.Remote())
+}
