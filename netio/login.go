@@ -50,13 +50,24 @@ func (c *Conn) Mechanisms() []string {
 	return nil
 }
 
+// OfferLogin is Mechanisms for a protocol whose clients cannot skip authentication once they have
+// credentials. If users exist but authentication is not required yet, it lets Login check the
+// credentials anyway. The connection then stays anonymous.
+func (c *Conn) OfferLogin() []string {
+	if g := &c.reactor.gate; !g.required && g.policy != nil && g.policy.HadUser() {
+		c.login.optional = true
+		return g.Logins.Mechanisms()
+	}
+	return c.Mechanisms()
+}
+
 // Login takes one message of a SASL mechanism; an empty mechanism goes on with the one before. done
 // is called on the reactor's thread, during this call or later, unless the connection ends first.
 func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
 	r, l := c.reactor, &c.login
 	security, policy := r.gate.Security, r.gate.policy
 	switch {
-	case !r.gate.required:
+	case !r.gate.required && !l.optional:
 		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("authentication is not enabled on this broker")})
 		return
 	case l.stepping:
@@ -97,6 +108,8 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 	case err != nil: // written down also when the client has not waited for the answer
 		step = LoginStep{Err: errLoginFailed}
 		c.refuseLogin(&access.Identity{Name: l.exchange.Claimed}, err.Error())
+	case id != nil && !c.reactor.gate.required:
+		step.Done = true
 	case id != nil && c.Open():
 		step.Err = c.become(id)
 		step.Done = step.Err == nil

@@ -85,6 +85,7 @@ type standing struct {
 
 	exchange *login.Exchange
 	stepping bool
+	optional bool // see Conn.OfferLogin
 	failures uint8
 }
 

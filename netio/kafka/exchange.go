@@ -10,6 +10,7 @@ type header struct {
 	version     int16
 	correlation int32
 	flexible    bool
+	bare        bool // a SASL message without a header; see sasl.bare
 }
 
 // exchange is a request and its answer, in the order of the requests. Those of PRODUCE gather what

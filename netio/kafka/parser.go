@@ -156,6 +156,10 @@ func (s *session) parse(b []byte) []byte {
 
 // parseHeader reads the size and the header of a request.
 func (s *session) parseHeader(r *reader) {
+	if s.sasl.bare {
+		s.parseBareHeader(r)
+		return
+	}
 	in := &s.in
 	size := int(r.i32())
 	h := header{api: api(r.i16()), version: r.i16(), correlation: r.i32()}

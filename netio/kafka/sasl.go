@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +18,8 @@ var _ netio.Guarded = (*session)(nil)
 type sasl struct {
 	begun     bool
 	mechanism string // until its first message
+	// bare follows SaslHandshake version 0: each SASL message is only a length and its bytes.
+	bare bool
 }
 
 // admitted says whether a request may be read at all. If not, the connection is closed.
@@ -34,19 +37,17 @@ func (s *session) EndLogin(why *proto.Error) {
 }
 
 func (s *session) saslHandshake(m *kmsg.SASLHandshakeRequest) {
-	mechanisms := slices.DeleteFunc(slices.Clone(s.conn.Mechanisms()), func(name string) bool {
+	mechanisms := slices.DeleteFunc(slices.Clone(s.conn.OfferLogin()), func(name string) bool {
 		return name == proto.MechanismBearer // the native form of OAUTHBEARER
 	})
 	failed := codeNone
 	switch {
 	case len(mechanisms) == 0:
 		failed = codeIllegalSASLState
-	case m.Version == 0: // messages without headers would follow
-		failed = codeUnsupportedVersion
 	case !slices.Contains(mechanisms, m.Mechanism):
 		failed = codeUnsupportedMechanism
 	default:
-		s.sasl = sasl{begun: true, mechanism: m.Mechanism}
+		s.sasl = sasl{begun: true, mechanism: m.Mechanism, bare: m.Version == 0}
 	}
 	s.answer(&kmsg.SASLHandshakeResponse{ErrorCode: int16(failed), SupportedMechanisms: mechanisms})
 }
@@ -57,19 +58,56 @@ func (s *session) saslAuthenticate(m *kmsg.SASLAuthenticateRequest) {
 			ErrorMessage: new("authentication must start with SaslHandshake")})
 		return
 	}
-	s.call = &s.sasl
-	s.conn.Login(s.sasl.mechanism, m.SASLAuthBytes, func(step netio.LoginStep) {
-		if step.Err != nil && step.Err.Code.Retriable() { // clients would take an answer for final
-			s.end("the broker cannot authenticate the client right now", step.Err)
-			return
-		}
-		s.call, s.sasl = nil, sasl{begun: !step.Done && step.Err == nil}
+	s.loginStep(m.SASLAuthBytes, func(step netio.LoginStep) {
 		response := &kmsg.SASLAuthenticateResponse{SASLAuthBytes: step.Reply,
 			SessionLifetimeMillis: max(0, step.Lifetime.Milliseconds())}
 		if step.Err != nil {
 			response.ErrorCode, response.ErrorMessage = int16(codeSASLFailed), &step.Err.Text
 		}
 		s.answer(response)
+	})
+}
+
+// parseBareHeader reads the length that precedes a bare SASL message.
+func (s *session) parseBareHeader(r *reader) {
+	size := int(r.i32())
+	if r.bad = size < 0 || size > netio.LoginBytesMax; r.short || r.bad {
+		return
+	}
+	in := &s.in
+	in.header = header{api: apiSASLAuthenticate, bare: true}
+	in.size, in.left, in.phase = size, size, phaseBody
+}
+
+// saslBare handles a bare SASL message. That format cannot carry an error, so a failure closes the
+// connection, as it does in Kafka.
+func (s *session) saslBare(x *exchange) {
+	if !s.sasl.bare {
+		s.end("the client sent more SASL messages than the mechanism has", nil)
+		return
+	}
+	s.loginStep(x.body, func(step netio.LoginStep) {
+		if step.Err != nil {
+			s.end("the client failed to authenticate", step.Err)
+			return
+		}
+		head := binary.BigEndian.AppendUint32(s.conn.Head(), uint32(len(step.Reply)))
+		s.conn.SendRecords(append(head, step.Reply...), netio.Records{})
+		s.answered()
+	})
+}
+
+// loginStep has one SASL message checked. Later requests wait until respond has been called.
+func (s *session) loginStep(message []byte, respond func(netio.LoginStep)) {
+	s.call = &s.sasl
+	s.conn.Login(s.sasl.mechanism, message, func(step netio.LoginStep) {
+		if step.Err != nil && step.Err.Code.Retriable() { // clients would take an answer for final
+			s.end("the broker cannot authenticate the client right now", step.Err)
+			return
+		}
+		continues := !step.Done && step.Err == nil
+		s.call, s.sasl = nil, sasl{begun: continues, bare: continues && s.sasl.bare}
+		respond(step)
 		s.conn.AwaitTurn()
 	})
 }

@@ -8,7 +8,13 @@ import (
 )
 
 // serve begins the oldest exchange. It is answered at once, or s.call waits for shards.
-func (s *session) serve(x *exchange) { servedOf(x.api).serve(s, x) }
+func (s *session) serve(x *exchange) {
+	if x.bare {
+		s.saslBare(x)
+		return
+	}
+	servedOf(x.api).serve(s, x)
+}
 
 // decoded serves a request that package kmsg reads.
 func decoded[M kmsg.Request](serve func(*session, M)) func(*session, *exchange) {

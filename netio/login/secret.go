@@ -52,6 +52,7 @@ func (x *Exchange) lookUp(p *access.Policy, name string) *verifiers {
 // sees one.
 type scramExchange struct {
 	verifiers     *verifiers
+	nonce         string // the client's, followed by the server's
 	conversations [access.SecretsMax]*scram.ServerConversation
 }
 
@@ -77,11 +78,15 @@ func (x *Exchange) scramFirst(p *access.Policy, message string) ([]byte, error) 
 		}
 		s.conversations[i] = c
 	}
+	s.nonce, _, _ = strings.Cut(strings.TrimPrefix(reply, "r="), ",")
 	x.scram = s
 	return []byte(reply), nil
 }
 
 var errOnBehalf = errors.New("authenticating on behalf of another user is not supported")
+
+var errRepeatedNonce = errors.New(
+	"the client repeated its SCRAM nonce, as librdkafka before 2.6.1 does: upgrade it, or use PLAIN")
 
 func (x *Exchange) scramFinal(message string) (reply []byte, id *access.Identity, err error) {
 	for i, c := range x.scram.conversations {
@@ -90,6 +95,10 @@ func (x *Exchange) scramFinal(message string) (reply []byte, id *access.Identity
 			id = &access.Identity{Name: x.Claimed, Via: "scram",
 				StoredKey: x.scram.verifiers[i].StoredKey}
 		}
+	}
+	if id == nil && !strings.Contains(message, ",r="+x.scram.nonce+",") &&
+		strings.Contains(message, x.scram.nonce+",") {
+		return nil, nil, errRepeatedNonce
 	}
 	if id == nil {
 		return nil, nil, x.mismatch()

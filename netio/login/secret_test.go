@@ -128,3 +128,16 @@ func FuzzAuth(f *testing.F) {
 		}
 	})
 }
+
+func TestRepeatedNonceIsNamed(t *testing.T) {
+	a := testAuthenticator(core.OIDCConfig{})
+	for prefix, repeated := range map[string]bool{"client": true, "": false} {
+		x := a.Begin(proto.MechanismSCRAM)
+		challenge, _, _ := x.Step(testPolicy(), []byte("n,,n=one,r=client"))
+		nonce, _, _ := strings.Cut(strings.TrimPrefix(string(challenge), "r="), ",")
+		_, id, err := x.Step(testPolicy(), []byte("c=biws,r="+prefix+nonce+",p=AAAA"))
+		if id != nil || (err == errRepeatedNonce) != repeated {
+			t.Errorf("nonce repeated: %v, but the error is %v", repeated, err)
+		}
+	}
+}

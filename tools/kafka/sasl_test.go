@@ -1,0 +1,54 @@
+package kafka
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+)
+
+// loginBare authenticates with SCRAM after SaslHandshake version 0, without request headers.
+func (c conn) loginBare(user, password string) error {
+	handshake := c.ask(&kmsg.SASLHandshakeRequest{Mechanism: "SCRAM-SHA-256"})
+	must(c.t, kerr.ErrorForCode(handshake.(*kmsg.SASLHandshakeResponse).ErrorCode))
+	session, message, err := scram.Auth{User: user, Pass: password}.AsSha256Mechanism().
+		Authenticate(within(c.t), "")
+	for done := false; !done && err == nil; {
+		_, err = c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(message))), message...))
+		must(c.t, err)
+		var size uint32
+		if err := binary.Read(c, binary.BigEndian, &size); err != nil {
+			return err
+		}
+		reply := make([]byte, size)
+		_, err = io.ReadFull(c, reply)
+		must(c.t, err)
+		done, message, err = session.Challenge(reply)
+	}
+	return err
+}
+
+func TestSASLHandshakeVersion0(t *testing.T) {
+	s := startSecured(t)
+	c := s.dial()
+	must(t, c.loginBare("app", s.secret))
+	c.ask(&kmsg.MetadataRequest{Version: 1})
+	if err := s.dial().loginBare("app", "not-the-password"); err == nil {
+		t.Error("a wrong password is accepted")
+	}
+}
+
+// Clients get their credentials before authentication becomes required.
+func TestOptionalAuthentication(t *testing.T) {
+	s := startSecured(t, "security.login=none")
+	s.dial().ask(&kmsg.MetadataRequest{Version: 1})
+	createTopic(t, newClient(t, s.as(s.login("app", s.secret)...)), "orders", 1) // without a grant
+	err := newClient(t, s.as(s.login("app", "not-the-password")...)).Ping(within(t))
+	if !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		t.Errorf("a wrong password: %v", err)
+	}
+}
