@@ -55,8 +55,10 @@ func TestOffsetFetchNeedsConfirmedLeader(t *testing.T) {
 	coordinator, _ := coordinatorOf(t, nodes, "billing")
 	admin := newClient(t, coordinator)
 	createTopic(t, admin, "orders", 3)
-	consume(t, newMember(t, coordinator, "first"), spread(t, coordinator, "orders", "a", "b", "c")...)
+	member := newMember(t, coordinator, "first")
+	consume(t, member, spread(t, coordinator, "orders", "a", "b", "c")...)
 	awaitCommitted(t, admin, "billing", "orders", 3)
+	member.Close() // while it can still leave its group
 	partitions := awaitBrokers(t, coordinator, 3).Topics[0].Partitions
 	local := slices.IndexFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 		return nodes[p.Leader-1] == coordinator
