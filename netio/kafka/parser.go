@@ -156,6 +156,10 @@ func (s *session) parse(b []byte) []byte {
 
 // parseHeader reads the size and the header of a request.
 func (s *session) parseHeader(r *reader) {
+	if s.sasl.bare {
+		s.parseBareHeader(r)
+		return
+	}
 	in := &s.in
 	size := int(r.i32())
 	h := header{api: api(r.i16()), version: r.i16(), correlation: r.i32()}
@@ -178,12 +182,18 @@ func (s *session) parseHeader(r *reader) {
 		most = fetchBytesMax
 	case apiSyncGroup:
 		most = core.GroupRecordBytesMax
+	case apiMetadata, apiListOffsets, apiOffsetCommit, apiOffsetFetch, apiOffsetForLeaderEpoch,
+		apiCreateTopics, apiDeleteTopics, apiCreatePartitions, apiDeleteRecords, apiDescribeConfigs,
+		apiAlterConfigs, apiIncrementalAlterConfigs, apiDescribeLogDirs, apiAlterReassignments,
+		apiListReassignments, apiDescribeTopicPartitions:
+		most = max(most, s.reactor.settings.AdminBytesMax)
 	}
 	if !s.conn.LoggedIn() {
 		most = netio.LoginBytesMax
 	}
 	if size < 10 || size > most {
-		s.end("invalid request size", nil)
+		s.end("invalid request size", proto.CodeFrameTooLarge.Errorf(
+			"api %d: the request is %d bytes, but must be 10 to %d", h.api, size, most))
 		return
 	}
 	// ApiVersions of any version is answered, so that the client finds one that both know.
