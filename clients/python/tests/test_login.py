@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from test_vectors import VECTORS
@@ -33,3 +33,14 @@ async def test_rejected_credentials_text() -> None:
         await with_secret(live, "user", "mistyped")
     with pytest.raises(pulsemq.Refused, match=r"^UNAUTHENTICATED: the broker rejected the token"):
         await with_token(live, "expired")
+
+
+async def test_token_is_renewed(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A token is renewed at 80% of its lifetime, and a failed callback is tried again."""
+    monkeypatch.setattr("asyncio.sleep", sleep := AsyncMock())
+    live = AsyncMock(failure=None)
+    live.ask.side_effect = [Mock(lifetime_ms=100_000), Mock(lifetime_ms=0)]
+    await with_token(live, Mock(side_effect=["first", OSError("issuer down"), "second"]))
+    await live.renewal
+    assert [call.args[0].data for call in live.ask.call_args_list] == [b"first", b"second"]
+    assert [call.args[0] for call in sleep.call_args_list] == [80, 16]

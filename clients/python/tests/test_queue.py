@@ -37,3 +37,36 @@ async def test_loop_left(client: pulsemq.Client, topic: str) -> None:
                 assert message.attempt == attempt
                 break
             await queue.close(600)
+
+
+async def test_cancel_counts_no_attempt(client: pulsemq.Client, topic: str) -> None:
+    await client.producer().send(topic, "long")
+    attempts = asyncio.Queue[int]()
+
+    async def handler(message: pulsemq.QueueMessage) -> None:
+        attempts.put_nowait(message.attempt)
+        await asyncio.Future()
+
+    for _ in range(5):
+        async with asyncio.timeout(60), client.queue_consumer(topic, topic) as queue:
+            handling = asyncio.create_task(queue.handle(handler))
+            assert await attempts.get() == 1
+            handling.cancel()
+            await asyncio.wait([handling])
+
+
+async def test_plain_handler_and_canceled_subtask(client: pulsemq.Client, topic: str) -> None:
+    await client.producer().send(topic, "one")
+    attempts = asyncio.Queue[int]()
+
+    def handler(message: pulsemq.QueueMessage) -> object:
+        attempts.put_nowait(message.attempt)
+        subtask = asyncio.Future[None]()
+        subtask.cancel()
+        return subtask if message.attempt == 1 else None
+
+    async with asyncio.timeout(60), client.queue_consumer(topic, topic) as queue:
+        handling = asyncio.create_task(queue.handle(handler))
+        assert [await attempts.get(), await attempts.get()] == [1, 2]
+    await handling
+    assert (await client.admin.describe_queue(topic))[topic, 0].low_offset == 1

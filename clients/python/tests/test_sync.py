@@ -84,3 +84,12 @@ def test_record_at_which_a_loop_is_left_comes_again(broker: Broker) -> None:
         assert [r.offset for r in islice(group, 2)] == [1, 2]
         group.commit()
         assert [r.offset for r in islice(group, 1)] == [3]
+
+
+def test_poll_without_waiting(shared_broker: Broker, topic: str) -> None:
+    with pulsemq.sync.connect(shared_broker.address) as client:
+        client.producer().send(topic, "v")
+        group, queue = client.group_consumer(topic, topic), client.queue_consumer("q", topic)
+        for consumer in (client.consumer(topic), group):
+            assert any(consumer.poll(timeout=0) for _ in range(200_000))
+        assert any(queue.poll(timeout=0) for _ in range(200_000))

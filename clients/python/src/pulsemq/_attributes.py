@@ -17,13 +17,15 @@ def encode(
     *,
     id: str | None = None,
     deliver_at: datetime | None = None,
-    delay: float = 0,
+    delay: float | timedelta = 0,
     expires_at: datetime | None = None,
-    ttl: float = 0,
+    ttl: float | timedelta = 0,
     priority: int = 0,
 ) -> list[Header]:
     if (deliver_at and delay) or (expires_at and ttl):
         raise ValueError("cannot combine deliver_at with delay, or expires_at with ttl")
+    if id and not isinstance(id, str):
+        raise TypeError(f"id has type {type(id).__name__}; it must be str")
     if id and len(id.encode()) > _ID_BYTES_MAX:
         raise ValueError(f"id is {len(id.encode())} bytes long; the limit is {_ID_BYTES_MAX}")
     if priority not in range(_PRIORITY_MAX + 1):
@@ -37,7 +39,11 @@ def encode(
     return named + [(name, b"%d" % number) for name, number in numbers.items() if number]
 
 
-def _span(name: str, seconds: float) -> int:
+def _span(name: str, seconds: float | timedelta) -> int:
+    if isinstance(seconds, timedelta):
+        seconds = seconds.total_seconds()
+    if not isinstance(seconds, int | float):
+        raise TypeError(f"{name} is {seconds!r}; it must be a number of seconds or a timedelta")
     if not 0 <= seconds * 1000 <= _MS_MAX:
         raise ValueError(f"{name} is {seconds}; it must be 0 to {_MS_MAX // 1000} seconds")
     return _rounded_up(timedelta(seconds=seconds))
@@ -46,6 +52,8 @@ def _span(name: str, seconds: float) -> int:
 def _time(name: str, time: datetime | None) -> int:
     if time is None:
         return 0
+    if not isinstance(time, datetime):
+        raise TypeError(f"{name} is {time!r}; it must be a datetime")
     if time.tzinfo is None or time - _EPOCH > _MS_MAX * _MS:
         raise ValueError(f"{name} is {time}; it must have a time zone and be before 2255")
     return max(_rounded_up(time - _EPOCH), 1)

@@ -71,16 +71,28 @@ class Cluster:
         self._seeds, self.settings, self.dialer = seeds, settings, Dialer(settings)
         self.brokers: dict[int, Address] = {}
         self._lookups: dict[str, asyncio.Task[Topic]] = {}
-        self._process = os.getpid()
+        self._process, self._loop = os.getpid(), asyncio.get_running_loop()
         self.topics: dict[str, Topic] = {}
         self.users: set[Closing] = set()  # producers and consumers that are open
 
     def check(self) -> None:
-        """Refuse what would hang: a closed client, or one that a fork has copied."""
+        """Refuse what would hang: a closed client, or one from another process or event loop."""
         if self.dialer.closed:
             raise Closed("the client is closed")
         if os.getpid() != self._process:
             raise Closed("a client cannot be used after a fork; create one in the child process")
+        self.check_loop()
+
+    def check_loop(self) -> None:
+        try:
+            running = asyncio.get_running_loop()
+        except RuntimeError:  # producers and consumers can be created between runs of the loop
+            return
+        if running is not self._loop:
+            raise Closed(
+                "a client can be used only on the event loop that connected it; "
+                "connect again on this loop, or use pulsemq.sync"
+            )
 
     async def any(self, role: Role = "produce") -> Connection:
         """Give a connection to the broker that answers first."""

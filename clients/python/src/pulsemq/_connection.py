@@ -67,6 +67,7 @@ class Connection(asyncio.Protocol):
         self.silent_ticks = 0  # counted by _failover
         self.last_id = 0
         self.failure: Error | None = None
+        self.renewal: asyncio.Task[None] | None = None  # renews the token
         # Who takes the pushes of a subscription, and at last why the connection has ended.
         self.listeners: dict[int, Callable[[bytes | Error], None]] = {}
 
@@ -198,6 +199,8 @@ class Connection(asyncio.Protocol):
         if self.failure:
             return
         self.failure = failure
+        if self.renewal:
+            self.renewal.cancel()
         self._transport.abort()
         for call in [*self._calls.values(), *(waiting[2] for waiting in self._backlog)]:
             fail(call.answer, failure)

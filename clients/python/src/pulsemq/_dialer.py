@@ -15,7 +15,7 @@ from pulsemq import _login
 from pulsemq._address import Address
 from pulsemq._backoff import Backoff
 from pulsemq._connection import Connection
-from pulsemq._tasks import shared
+from pulsemq._tasks import log, shared
 from pulsemq._wire import Malformed
 from pulsemq.errors import Closed, Code, Error, Unreachable
 from pulsemq.interceptor import Interceptor
@@ -46,6 +46,7 @@ class _Link:
     live: Connection | None = None
     attempt: asyncio.Task[Connection] | None = None  # the last one, which all callers share
     retry_at: float = 0
+    down: bool = False  # a failed reconnect has been logged
     backoff: Backoff = field(default_factory=lambda: Backoff(0.05, 2.0))
 
 
@@ -92,11 +93,18 @@ class Dialer:
         try:
             async with asyncio.timeout(self._settings.connect_timeout):
                 link.live = await self._open(peer, address)
-        except (OSError, ValueError, Malformed, Error) as e:
+        # The RuntimeError comes from an executor that can no longer resolve host names.
+        except (OSError, ValueError, RuntimeError, Malformed, Error) as e:
             link.retry_at = monotonic() + link.backoff.next()
+            if link.live and not link.down and not self.closed:
+                link.down = True
+                log.warning("%s; lost the connection to this broker", _describe(e, peer))
             if isinstance(e, Error) and (self.closed or e.code == Code.UNAUTHENTICATED):
                 raise
             raise Unreachable(_describe(e, peer)) from e
+        if link.down:
+            link.down = False
+            log.info("reconnected to %s", peer)
         link.backoff.reset()
         self.answered[link.live.hello.node_id] = address
         return link.live

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from pulsemq import _attributes
+from pulsemq._arguments import to_bytes
 from pulsemq.record import Header
 
 Headers = Mapping[str, bytes | str | None] | Iterable[tuple[str, bytes | str | None]]
@@ -26,8 +27,10 @@ def own(headers: Headers) -> list[Header]:
     """Give the application's own headers."""
     listed: list[Header] = []
     for name, value in headers.items() if isinstance(headers, Mapping) else headers:
+        if not isinstance(name, str):
+            raise TypeError(f"header name {name!r} has type {type(name).__name__}; it must be str")
         if not name.startswith("mq-"):
-            listed.append((name, value.encode() if isinstance(value, str) else value))
+            listed.append((name, None if value is None else to_bytes(f"header {name!r}", value)))
         elif name not in _LEFT_OUT:
             raise ValueError(f"header {name!r}: the prefix mq- is reserved; choose another name")
     return listed

@@ -53,7 +53,8 @@ class LeasedPartition:
 
     @property
     def busy(self) -> bool:
-        return bool(self.held) or self.settler.busy
+        removal = self.settler.after
+        return bool(self.held) or self.settler.busy or bool(removal and not removal.done())
 
     async def _run(self) -> None:
         backoff, new = Backoff(0.05, 2.0), False

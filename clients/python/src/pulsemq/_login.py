@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import hmac
 import inspect
@@ -11,11 +12,13 @@ from base64 import b64decode, b64encode
 
 from pulsemq._connection import Connection
 from pulsemq._protocol.auth import AuthRequest, AuthResponse
-from pulsemq.errors import Code, Refused, Unreachable
+from pulsemq._tasks import log, spawn
+from pulsemq.errors import Code, Error, Refused, Unreachable
 from pulsemq.options import Token
 
 _WRONG_PASSWORD = "wrong user name or password"
 _WRONG_TOKEN = "the broker rejected the token; its audit log has the reason"
+_RENEWAL_INTERVAL_MIN = 1.0  # a callback may return a cached token that is about to expire
 _ITERATIONS = range(4096, 65536 + 1)
 _CHALLENGE = re.compile(rb"r=([^,]+),s=([A-Za-z0-9+/]+=*),i=(\d{1,9})(?:,.*)?")
 
@@ -63,9 +66,31 @@ async def with_secret(live: Connection, user: str, secret: str) -> None:
 
 
 async def with_token(live: Connection, token: Token) -> None:
+    """Authenticate, and keep renewing a token that comes from a callback."""
+    lifetime = await _present(live, token)
+    if lifetime and callable(token):
+        live.renewal = spawn(_renew(live, token, lifetime))
+
+
+async def _renew(live: Connection, token: Token, lifetime: float) -> None:
+    """Present a new token at 80% of each lifetime, until the connection cancels this task."""
+    while lifetime and not live.failure:
+        await asyncio.sleep(max(lifetime * 0.8, _RENEWAL_INTERVAL_MIN))
+        try:
+            lifetime = await _present(live, token)
+        except Error as e:
+            log.warning("%s; cannot renew the token", e)
+            if not e.retriable:
+                return
+            lifetime *= 0.2  # the part of the old token's lifetime that is left
+
+
+async def _present(live: Connection, token: Token) -> float:
+    """Send a token and return its remaining lifetime in seconds, or 0 if it has no limit."""
     try:
         given = token if isinstance(token, str) else token()
         text = await given if inspect.isawaitable(given) else given
     except Exception as e:  # its issuer may be back at the next attempt
         raise Unreachable(f"the token callback failed: {e}") from e
-    await _step(live, AuthRequest("BEARER", text.encode()), _WRONG_TOKEN)
+    accepted = await _step(live, AuthRequest("BEARER", text.encode()), _WRONG_TOKEN)
+    return (accepted.lifetime_ms or 0) / 1000

@@ -11,11 +11,12 @@ from typing import Protocol
 from pulsemq._backoff import Backoff, retry
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import M
+from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.heartbeat import HeartbeatRequest, HeartbeatResponse
 from pulsemq._protocol.join_group import JoinGroupRequest, JoinGroupResponse
 from pulsemq._protocol.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from pulsemq._protocol.shared import GroupAssignment
-from pulsemq._tasks import Signal, shared, spawn, within
+from pulsemq._tasks import Signal, log, shared, spawn, within
 from pulsemq._wire import Message
 from pulsemq.errors import Code, Error
 from pulsemq.options import require_positive
@@ -70,7 +71,19 @@ class Member:
         self._changed = Signal()
 
     def start(self) -> None:
-        self._task = self._task or spawn(self._belong())
+        if not self._task:
+            self._task = spawn(self._belong())
+            spawn(self._warn_of_missing_topics())
+
+    async def _warn_of_missing_topics(self) -> None:
+        # Unlike METADATA, DESCRIBE_TOPIC never creates the topic.
+        for name in self._join.topics:
+            try:
+                live = await self._cluster.any("coordinate")
+                await live.ask(DescribeTopicRequest(name, bytes(16)), DescribeTopicResponse)
+            except Error as e:
+                if e.code == Code.UNKNOWN_TOPIC:
+                    log.warning("topic %r does not exist; group %r waits for it", name, self.group)
 
     async def _ask(self, request: Message, kind: type[M], wait: float = 0) -> M:
         return await self._cluster.ask_coordinator(self.group, request, kind, wait)

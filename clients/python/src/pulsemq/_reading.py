@@ -7,6 +7,7 @@ from collections import deque
 from time import monotonic
 from typing import Any, Self
 
+from pulsemq._arguments import to_int
 from pulsemq._cluster import Cluster
 from pulsemq._fetcher import Chunk, Fetcher, Partition
 from pulsemq._tasks import Closing, Signal
@@ -77,8 +78,12 @@ class Reading(Closing):
 
         None come when the consumer is closed. It raises what a loop over the consumer does.
         """
+        return await self._poll(most, yielding=True)
+
+    async def _poll(self, most: int, *, yielding: bool) -> list[Record]:
+        most = to_int("most", most, "the maximum number of messages, not a timeout")
         require_positive(most=most)
-        chunk = await self._next()
+        chunk = await self._next(yielding)
         if chunk is None:
             return []
         records, p = chunk.records[: -most - 1 : -1], chunk.partition
@@ -88,14 +93,17 @@ class Reading(Closing):
             notify_received(self._interceptors, record, self._group)
         return records
 
-    async def _next(self) -> Chunk | None:
-        """Wait for a chunk with records; None when the consumer is closed."""
+    async def _next(self, yielding: bool = True) -> Chunk | None:
+        """Wait for a chunk with records. Return None if the consumer is closed.
+
+        Without yielding, a chunk that has arrived is returned before any timeout can fire.
+        """
         if p := self._at_hand:
             p.processed, p.processed_epoch, self._at_hand = p.position, p.position_epoch, None
         self._reader = asyncio.current_task()
         self._asked.notify()
         try:
-            if monotonic() >= self._turn_ends:
+            if yielding and monotonic() >= self._turn_ends:
                 await asyncio.sleep(0)
             if not self._begun and not self._closed:
                 await self.begin()

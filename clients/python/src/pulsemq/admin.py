@@ -82,11 +82,20 @@ class Admin:
         *,
         replicas: int = 0,
         config: Mapping[str, str] | None = None,
+        exist_ok: bool = False,
     ) -> int:
-        """Create a topic and return its partition count. A count of 0 uses the broker's default."""
+        """Create a topic and return its partition count. A count of 0 uses the broker's default.
+
+        With exist_ok, an existing topic is not an error. It keeps its partitions and settings.
+        """
         settings = [TopicConfig(key, value) for key, value in (config or {}).items()]
         request = CreateTopicRequest(name, partitions, replicas, settings, False, 0)
-        return (await self._change_topic(name, request, CreateTopicResponse)).partitions
+        try:
+            return (await self._change_topic(name, request, CreateTopicResponse)).partitions
+        except Refused as e:
+            if not exist_ok or e.code != Code.TOPIC_EXISTS:
+                raise
+        return len((await self._retry(partial(self._cluster.topic, name, True))).places)
 
     async def alter_topic(
         self, name: str, *, partitions: int = 0, config: Mapping[str, str | None] | None = None

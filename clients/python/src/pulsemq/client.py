@@ -11,7 +11,7 @@ from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
 from pulsemq._dialer import Settings
 from pulsemq._protocol.metadata import MetadataRequest, TopicSelection
-from pulsemq._tasks import Closing, spawn
+from pulsemq._tasks import Closing, log, spawn
 from pulsemq.admin import Admin
 from pulsemq.consumer import Consumer
 from pulsemq.group import GroupConsumer
@@ -34,6 +34,20 @@ class Client(Closing):
         self._cluster = cluster
         self.admin = Admin(cluster)
         self._failover = spawn(_failover.watch(cluster))
+        self._failover.add_done_callback(self._report_unacknowledged)
+
+    def _report_unacknowledged(self, task: asyncio.Task[None]) -> None:
+        """Warn if the event loop shuts down, which cancels all tasks, with messages pending."""
+        count = sum(producer._unacknowledged() for producer in self._producers())
+        if count and task.cancelled():
+            log.warning(
+                "the client stopped with %d unacknowledged messages, which may be lost; "
+                "close it before the event loop ends",
+                count,
+            )
+
+    def _producers(self) -> list[Producer]:
+        return [user for user in self._cluster.users if isinstance(user, Producer)]
 
     def producer(self, **options: Unpack[ProducerOptions]) -> Producer:
         """Create a producer. It is idempotent, so retries do not duplicate messages."""

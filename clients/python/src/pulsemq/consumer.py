@@ -10,7 +10,7 @@ from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
 from pulsemq._fetcher import Partition
 from pulsemq._reading import Reading
-from pulsemq._tasks import spawn
+from pulsemq._tasks import shared, spawn
 from pulsemq.errors import Error
 from pulsemq.options import ConsumerOptions
 
@@ -27,17 +27,24 @@ class Consumer(Reading):
             raise ValueError("no topic was given")
         super().__init__(cluster, None, options)
         self._topics = topics
-        self._starting = asyncio.Lock()
+        self._starting: asyncio.Task[None] | None = None
         self._growing: asyncio.Task[None] | None = None
 
     async def begin(self) -> None:
         """Resolve the start offsets now. Otherwise this happens on the first read."""
-        async with self._starting:
-            if self._begun:
-                return
-            for name in self._topics:
-                await retry(partial(self._add, name), self._cluster.settings.request_timeout)
-            self._begun, self._growing = True, spawn(self._grow())
+        # The task outlives a poll that times out, so even the shortest polls make progress.
+        starting = self._starting = self._starting or shared(self._start())
+        try:
+            await asyncio.shield(starting)
+        except Exception:
+            if self._starting is starting:
+                self._starting = None
+            raise
+
+    async def _start(self) -> None:
+        for name in self._topics:
+            await retry(partial(self._add, name), self._cluster.settings.request_timeout)
+        self._begun, self._growing = True, spawn(self._grow())
 
     async def _add(self, name: str) -> None:
         for place in (await self._cluster.topic(name, refresh=True)).places:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from ssl import SSLContext
 from typing import Literal, TypedDict
 
@@ -38,7 +38,7 @@ class ConnectOptions(TypedDict, total=False):
     credentials: tuple[str, str] | None
     """A user name and password for SCRAM-SHA-256."""
     token: Token | None
-    """A JSON Web Token, or a function that returns one for each new connection."""
+    """A JSON Web Token, or a function that returns one for each new connection and renewal."""
     interceptors: Sequence[Interceptor]
     """Hooks that observe every message sent or received."""
 
@@ -71,11 +71,11 @@ class Attributes(TypedDict, total=False):
     """
     deliver_at: datetime | None
     """The time before which the message is not delivered."""
-    delay: float
+    delay: float | timedelta
     """How long to hold the message back after it reaches the broker."""
     expires_at: datetime | None
     """The time after which the message is no longer delivered."""
-    ttl: float
+    ttl: float | timedelta
     """The time to live, counted from the delivery time by the producer's clock."""
     priority: int
     """The priority, from 0 to 3. Queue groups deliver higher priorities first."""

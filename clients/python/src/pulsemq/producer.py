@@ -9,6 +9,7 @@ from time import monotonic, time_ns
 from typing import Literal, Unpack
 
 from pulsemq import _attributes, _codec, _headers
+from pulsemq._arguments import to_bytes, to_int
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster, Topic
 from pulsemq._headers import Headers
@@ -105,8 +106,15 @@ class Producer(Closing):
         This waits only for topic metadata and buffer space. Messages with the same key go to the
         same partition. timestamp is in Unix milliseconds and defaults to the current time.
         """
-        if key is not None and isinstance(key, str):
-            key = key.encode()
+        if key is not None and type(key) is not bytes:
+            key = to_bytes("key", key)
+        if type(value) is not bytes and value is not None:
+            value = to_bytes("value", value)
+        if partition is not None:
+            partition = to_int("partition", partition, "the partition number")
+        if timestamp is not None:
+            timestamp = to_int("timestamp", timestamp, "Unix milliseconds")
+        own = _headers.own(headers) if headers else ()
         listed: Sequence[Header] = ()
         named, placed_by = topic, key
         if attributes:
@@ -126,8 +134,6 @@ class Producer(Closing):
             or (partition is not None and not 0 <= partition < len(found.leaders))
         ):
             found, now = await self._admit(topic, partition), monotonic()
-        if type(value) is not bytes and isinstance(value, str):  # isinstance is slow to say no
-            value = value.encode()
         sender = self._sticky.get(topic) if placed_by is None and partition is None else None
         if sender is None or sender.open is None:
             sender = self._choose(topic, found, placed_by, partition)
@@ -135,8 +141,8 @@ class Producer(Closing):
             timestamp = time_ns() // 1_000_000
         elif not 0 <= timestamp < 1 << 62:
             raise ValueError(f"timestamp is {timestamp}; it must be in Unix milliseconds")
-        if headers or self._interceptors:
-            listed = [*_headers.own(headers), *listed]
+        if own or self._interceptors:
+            listed = [*own, *listed]
             callbacks = self._intercept(named, listed)
 
         # This is not a method of its own, since calls are what sending costs.
@@ -144,6 +150,7 @@ class Producer(Closing):
         if batch and batch.count < self._batch_records and now - batch.opened < _OPEN_MAX:
             size = batch.add(timestamp, key, value, listed, sender.bytes_max)
         if not batch or not size:
+            self._cluster.check()
             if batch:  # it is full: the next records without a key go elsewhere
                 self._sticky.pop(topic, None)
             batch = Batch(Outcome(), 0, now)
@@ -160,7 +167,9 @@ class Producer(Closing):
     def _intercept(
         self, topic: str, headers: list[Header]
     ) -> list[Callable[[Result | Exception], None] | None]:
-        return [interceptor.on_send(topic, headers) for interceptor in self._interceptors]
+        callbacks = [interceptor.on_send(topic, headers) for interceptor in self._interceptors]
+        headers[:] = [(n, v if v is None else to_bytes(f"header {n!r}", v)) for n, v in headers]
+        return callbacks
 
     async def _admit(self, name: str, partition: int | None) -> Topic:
         """Wait for the topic and for room, in the order of the calls."""
@@ -220,12 +229,19 @@ class Producer(Closing):
 
     async def flush(self) -> int:
         """Wait for all pending results and return the number of failures since the last flush."""
+        await self._drain()
+        failed, self._failed = self._failed, 0
+        return failed
+
+    async def _drain(self) -> None:
         began = monotonic()
         for sender in list(self._senders.values()):
             while sender.batches and sender.batches[0].opened <= began:
+                self._cluster.check_loop()
                 await self._changed.wait()
-        failed, self._failed = self._failed, 0
-        return failed
+
+    def _unacknowledged(self) -> int:
+        return sum(batch.count for sender in self._senders.values() for batch in sender.batches)
 
     async def close(self, timeout: float = 30.0) -> int:
         """Stop accepting messages and flush. Messages left at the timeout fail with Closed."""

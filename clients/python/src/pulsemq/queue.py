@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 from collections import OrderedDict, deque
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from time import monotonic
 
 from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._leasing import LeasedPartition, Leasing, give_back
-from pulsemq._member import Member, time_to_close
+from pulsemq._member import CLOSE_LEAST, Member, time_to_close
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
 from pulsemq._tasks import Closing, Signal, log, spawn, within
@@ -75,6 +76,9 @@ class QueueConsumer(Closing):
     async def poll(self) -> QueueMessage | None:
         """Wait for a job, which you must then settle. Return None if the consumer is closed."""
         await asyncio.sleep(0)  # for outcomes and heartbeats, if the application never waits
+        return await self._take()
+
+    async def _take(self) -> QueueMessage | None:
         while not self._ending:
             self._cluster.check()
             self._member.start()
@@ -92,26 +96,41 @@ class QueueConsumer(Closing):
         return None
 
     async def __aiter__(self) -> AsyncIterator[QueueMessage]:
-        """Iterate over jobs. If the loop exits early, its current job is redelivered."""
+        """Iterate over jobs.
+
+        If the loop exits early, its current job is redelivered. That counts as a failed attempt
+        unless the loop's task was canceled.
+        """
+        task = asyncio.current_task()
         while message := await self.poll():
             try:
                 yield message
                 message._settle(Settlement.ACK, self._report)
             finally:
-                message._settle(Settlement.NACK, self._report, 0, "the worker exited its loop")
+                if task and task.cancelling():
+                    message._settle(Settlement.RELEASE, self._report)
+                else:
+                    message._settle(Settlement.NACK, self._report, 0, "the worker exited its loop")
 
-    async def handle(self, handler: Callable[[QueueMessage], Awaitable[object]]) -> None:
+    async def handle(self, handler: Callable[[QueueMessage], object]) -> None:
         """Call a handler for each job, up to concurrency at a time, until the consumer is closed.
 
         Unless the handler settles the job itself, the job is acked when the handler returns and
-        retried when it raises.
+        retried when it raises. Canceling this call releases the running jobs without counting an
+        attempt. A handler that is not async runs on the event loop, so it must not block.
         """
 
         async def work() -> None:
+            task = asyncio.current_task()
             async for message in self:
                 try:
-                    await handler(message)
-                except Exception as e:
+                    if inspect.isawaitable(outcome := handler(message)):
+                        await outcome
+                except (Exception, asyncio.CancelledError) as e:
+                    # A CancelledError can also come from a subtask that the handler awaited.
+                    if isinstance(e, asyncio.CancelledError) and task and task.cancelling():
+                        message._settle(Settlement.RELEASE, self._report)
+                        raise
                     log.warning(
                         "the handler of group %r raised an exception", self._group, exc_info=True
                     )
@@ -199,11 +218,17 @@ class QueueConsumer(Closing):
 
     async def close(self, timeout: float = 30.0) -> None:
         """Release prefetched jobs, wait for the running ones to finish, and leave the group."""
+        await asyncio.shield(self._begin_closing(timeout))
+
+    def _begin_closing(self, timeout: float) -> asyncio.Task[None]:
         self._ending = self._ending or spawn(self._end(monotonic() + timeout))
-        await asyncio.shield(self._ending)
+        return self._ending
 
     async def _end(self, deadline: float) -> None:
         await self._lose_all(None)
+        # Leases that are still in transit have to arrive before they can be released.
+        if removals := [p.settler.after for p in self._partitions if p.settler.after]:
+            await asyncio.wait(removals, timeout=CLOSE_LEAST)
         worked = self._idle.until(lambda: not any(p.held for p in self._partitions))
         await within(deadline - monotonic(), worked)
         told = self._idle.until(lambda: not any(p.settler.busy for p in self._partitions))

@@ -20,7 +20,7 @@ class Record(NamedTuple):
 
 
 class Result(NamedTuple):
-    """Describes where a message was stored.
+    """Describes where a message was stored. It is a tuple; use _asdict() to get a JSON object.
 
     Attributes:
         offset: The message's offset, or None if the broker no longer knows it.

@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Literal, NamedTuple, get_args
 
 from pulsemq import _attributes, _headers
+from pulsemq._arguments import to_bytes
 from pulsemq._backoff import retry
 from pulsemq._cluster import Cluster
 from pulsemq._connection import M
@@ -73,7 +74,7 @@ class Scheduler:
 
     async def cancel_by_key(self, *keys: bytes | str) -> None:
         """Cancel the messages that are not due yet and have one of the keys (up to 1,000)."""
-        await self._cancel([ScheduledMatch(False, _bytes(key)) for key in keys])
+        await self._cancel([ScheduledMatch(False, to_bytes("key", key)) for key in keys])
 
     async def cancel_by_id(self, *ids: str) -> None:
         """Cancel the messages that are not due yet and have one of the IDs (up to 1,000)."""
@@ -126,7 +127,7 @@ class Scheduler:
         listed = _headers.own(headers) + _attributes.encode(priority=priority)
         pairs = [ScheduledHeader(header.encode(), content or b"") for header, content in listed]
         number = -1 if partition is None else partition
-        message = ScheduledMessage(0, number, _bytes(key), _bytes(value), pairs)
+        message = ScheduledMessage(0, number, to_bytes("key", key), to_bytes("value", value), pairs)
         way = get_args(CatchUp).index(catch_up)
         answer = await self._alter(False, RecurringSchedule(name, cron, time_zone, way, message))
         return _time(answer.next_due_ms)
@@ -164,10 +165,6 @@ class Scheduler:
                 return await live.ask(request(place.topic_id), kind)
 
         return await retry(attempt, self._cluster.settings.request_timeout)
-
-
-def _bytes(data: bytes | str) -> bytes:
-    return data.encode() if isinstance(data, str) else data
 
 
 def _time(unix_ms: int) -> datetime:

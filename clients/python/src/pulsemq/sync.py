@@ -3,11 +3,14 @@
 The connections run on a background thread, so a busy program does not lose them. Each call is
 handed to that thread, so use send_all and poll for high throughput. Clients, producers and queue
 consumers are thread-safe. Other consumers belong to one thread, although any thread may close them.
+Buffered messages are flushed when the interpreter exits.
 """
 
 from __future__ import annotations
 
 import asyncio
+import atexit
+import os
 import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
@@ -122,8 +125,8 @@ class Consumer(_Closing):
 
     def poll(self, most: int = 8192, timeout: float | None = None) -> list[Record]:
         """Wait for messages. The result is empty after the timeout or if the consumer is closed."""
-        self._reader = threading.current_thread()
-        return self._loop.wait(lambda: _or_none(self._consumer.poll(most), timeout)) or []
+        self._reader, poll = threading.current_thread(), self._consumer._poll
+        return self._loop.wait(lambda: _or_none(poll(most, yielding=False), timeout)) or []
 
     def positions(self) -> dict[tuple[str, int], int]:
         """Return the offset of the next message by topic and partition."""
@@ -171,20 +174,44 @@ class QueueConsumer(_Closing):
     def __init__(self, loop: Loop, consumer: pulsemq.QueueConsumer) -> None:
         super().__init__(loop, consumer)
         self._consumer = consumer
+        self._looping: list[int] = []  # the thread ID of each running loop
+        self._closers: set[int] = set()  # the threads that called close from their loop
 
     def poll(self, timeout: float | None = None) -> QueueMessage | None:
         """Wait for a job, which you must then settle."""
-        message = self._loop.wait(lambda: _or_none(self._consumer.poll(), timeout))
+        message = self._loop.wait(lambda: _or_none(self._consumer._take(), timeout))
         return QueueMessage(self._loop, message) if message else None
 
     def __iter__(self) -> Iterator[QueueMessage]:
-        while message := self.poll():
-            how = Settlement.NACK
-            try:
-                yield message
-                how = Settlement.ACK
-            finally:
-                self._loop.post(partial(message._message._settle, how, self._consumer._report))
+        thread = threading.get_ident()
+        self._looping.append(thread)
+        try:
+            while message := self.poll():
+                how = Settlement.NACK
+                try:
+                    yield message
+                    how = Settlement.ACK
+                finally:
+                    self._loop.post(partial(message._message._settle, how, self._consumer._report))
+        finally:
+            self._looping.remove(thread)
+        if thread in self._closers:
+            super().close()
+
+    def __exit__(self, *_: object) -> None:
+        super().close()
+
+    def close(self, timeout: float = 30.0) -> None:
+        """Release prefetched jobs, wait for the running ones to finish, and leave the group.
+
+        If this thread is in a loop over the consumer, as a signal handler may be, close returns
+        immediately. The loop then ends after its current job, once the consumer is closed.
+        """
+        if threading.get_ident() in self._looping:
+            self._closers.add(threading.get_ident())
+            self._loop.post(partial(self._consumer._begin_closing, timeout))
+        else:
+            super().close(timeout)
 
 
 class Scheduler:
@@ -242,6 +269,10 @@ class Client(_Closing):
         super().__init__(loop, client)
         self._client = client
         self.admin = Admin(loop, client.admin)
+        _open[self] = os.getpid()
+
+    async def _drain(self) -> None:
+        await asyncio.gather(*(producer._drain() for producer in self._client._producers()))
 
     def producer(self, **options: Unpack[ProducerOptions]) -> Producer:
         return Producer(self._loop, self._loop.call(lambda: self._client.producer(**options)))
@@ -269,6 +300,18 @@ class Client(_Closing):
         """Close all producers, consumers and connections. It is safe to call this twice."""
         super().close(timeout)
         self._loop.end()
+        _open.pop(self, None)
+
+
+_open: dict[Client, int] = {}  # the process that connected each open client
+
+
+@atexit.register
+def _flush_at_exit() -> None:
+    """Wait for buffered messages. Clients stay open for exit handlers that run later."""
+    for client, process in list(_open.items()):
+        if process == os.getpid() and not client._loop.ended:
+            client._loop.wait(client._drain)
 
 
 def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:

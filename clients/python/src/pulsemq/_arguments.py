@@ -1,0 +1,28 @@
+"""Checks and conversions for the arguments of a message."""
+
+from __future__ import annotations
+
+import operator
+from typing import Any
+
+
+def to_bytes(name: str, data: Any) -> bytes:
+    """Encode a string, or copy any buffer, so that len() is its size and it cannot change."""
+    if type(data) is bytes:
+        return data
+    if isinstance(data, str):
+        return data.encode()
+    try:
+        return memoryview(data).tobytes()
+    except TypeError:
+        raise TypeError(
+            f"{name} has type {type(data).__name__}; it must be str or bytes-like, "
+            "so serialize it first"
+        ) from None
+
+
+def to_int(name: str, number: Any, meaning: str) -> int:
+    try:
+        return operator.index(number)
+    except TypeError:
+        raise TypeError(f"{name} is {number!r}; it must be an integer ({meaning})") from None

@@ -1,0 +1,51 @@
+"""Arguments are honored or rejected, never dropped or misread."""
+
+from __future__ import annotations
+
+from array import array
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+import pulsemq
+
+
+async def test_buffers_are_sent_as_their_bytes(client: pulsemq.Client, topic: str) -> None:
+    floats: Any = array("d", [1.5, 2.5])
+    view: Any = memoryview(floats)
+    await client.producer().send(topic, floats, key=view, headers={"h": floats})
+    record = await anext(client.consumer(topic))
+    raw = floats.tobytes()
+    assert (record.value, record.key, record.headers) == (raw, raw, (("h", raw),))
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ({"value": {}}, "value has type dict"),
+        ({"value": []}, "value has type list"),
+        ({"key": 42}, "key has type int"),
+        ({"headers": {"n": 1}}, "header 'n' has type int"),
+        ({"timestamp": 1.5}, "timestamp is 1.5; it must be an integer"),
+        ({"id": 7}, "id has type int"),
+        ({"delay": "5"}, "delay is '5'; it must be a number of seconds"),
+        ({"deliver_at": 5}, "deliver_at is 5; it must be a datetime"),
+    ],
+)
+async def test_wrong_types(client: pulsemq.Client, arguments: Any, message: str) -> None:
+    with pytest.raises(TypeError, match=message):
+        await client.producer().send("unused", **{"value": "v", **arguments})
+
+
+async def test_delay(client: pulsemq.Client, topic: str) -> None:
+    assert (await client.producer().send(topic, "v", delay=timedelta(hours=1))).scheduled
+
+
+async def test_poll_takes_a_count(client: pulsemq.Client, topic: str) -> None:
+    with pytest.raises(TypeError, match="not a timeout"):
+        await client.consumer(topic).poll(1.0)  # type: ignore[arg-type]
+
+
+async def test_exist_ok(client: pulsemq.Client, topic: str) -> None:
+    assert await client.admin.create_topic(topic, 5, exist_ok=True) == 1

@@ -1,0 +1,103 @@
+"""Signals, interpreter exit, event loops and logging."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import sys
+from collections.abc import Iterator
+from logging.handlers import QueueHandler
+from queue import SimpleQueue
+from unittest.mock import Mock
+
+import pytest
+from conftest import Broker
+from test_readme import run
+
+import pulsemq
+import pulsemq.sync
+from pulsemq._loop import Loop
+
+Logged = SimpleQueue[logging.LogRecord]
+
+
+@pytest.fixture
+def logged() -> Iterator[Logged]:
+    records: Logged = SimpleQueue()
+    handler = QueueHandler(records)
+    logging.getLogger("pulsemq").addHandler(handler)
+    yield records
+    logging.getLogger("pulsemq").removeHandler(handler)
+
+
+def script(broker: Broker, topic: str, body: str) -> str:
+    connect = f"client, topic = pulsemq.sync.connect({broker.address!r}), {topic!r}"
+    return run("-c", f"import signal, threading, pulsemq.sync\n{connect}\n{body}")
+
+
+async def test_exit_flushes(shared_broker: Broker, client: pulsemq.Client, topic: str) -> None:
+    body = "p = client.producer(linger=0.05)\nfor _ in range(100): p.submit(topic, 'v')"
+    script(shared_broker, topic, body)
+    assert (await client.producer().send(topic, "next")).offset == 100
+
+
+async def test_close_in_signal_handler(
+    shared_broker: Broker, client: pulsemq.Client, topic: str
+) -> None:
+    await client.producer().send(topic, "v")
+    body = """
+worker = client.queue_consumer(topic, topic)
+signal.signal(signal.SIGTERM, lambda *_: worker.close(3600))
+for job in worker:
+    signal.raise_signal(signal.SIGTERM)
+    print("finished")
+"""
+    assert script(shared_broker, topic, body) == "finished\n"
+    assert (await client.admin.describe_queue(topic))[topic, 0].low_offset == 1
+
+
+def test_name_lookup_after_main_thread_returns(shared_broker: Broker) -> None:
+    body = f"""
+def work():
+    threading.main_thread().join()
+    pulsemq.sync.connect({shared_broker.address.replace("127.0.0.1", "localhost")!r}).close()
+    print("connected")
+threading.Thread(target=work).start()
+"""
+    assert script(shared_broker, "", body) == "connected\n"
+
+
+def test_call_while_the_lock_is_held() -> None:
+    """A signal handler runs on a thread that may be in the middle of another call."""
+    loop = Loop()
+    with loop._lock:
+        assert loop.call(lambda: 1) == 1
+        loop.end()
+
+
+def test_gevent(monkeypatch: pytest.MonkeyPatch, nobody: str) -> None:
+    monkeypatch.setitem(sys.modules, "gevent.monkey", Mock(is_module_patched=lambda _: True))
+    with pytest.raises(pulsemq.Error, match="gevent has patched"):
+        pulsemq.sync.connect(nobody)
+
+
+def test_event_loop_ends(shared_broker: Broker, topic: str, logged: Logged) -> None:
+    async def first() -> pulsemq.Producer:
+        producer = (await pulsemq.connect(shared_broker.address)).producer()
+        await producer.submit(topic, "v")
+        return producer
+
+    producer = asyncio.run(first())
+    assert "1 unacknowledged messages" in logged.get_nowait().getMessage()
+    with pytest.raises(pulsemq.Closed, match="event loop that connected it"):
+        asyncio.run(asyncio.wait_for(producer.flush(), 60))
+    with pytest.raises(pulsemq.Closed, match="event loop that connected it"):
+        asyncio.run(asyncio.wait_for(producer.send(topic, "v", key="k"), 60))
+
+
+def test_missing_topic_and_lost_broker_are_logged(broker: Broker, logged: Logged) -> None:
+    with pulsemq.sync.connect(broker.address) as client:
+        client.group_consumer("g", "odrers").begin()
+        assert "topic 'odrers' does not exist" in logged.get(timeout=60).getMessage()
+        broker.kill()
+        assert "lost the connection" in logged.get(timeout=60).getMessage()
