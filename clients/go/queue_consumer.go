@@ -546,8 +546,10 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 				q.group, err)
 		}
 	}
+	q.awaitRemovals(patience)
 	last, cancel := atLeast(ctx, closeLeast)
 	defer cancel()
+	_ = q.settled(last) // jobs that arrive during this wait are released, so wait for those too
 	err := errors.Join(unfinished, q.settled(last))
 	q.mu.Lock()
 	for l := range q.all {
@@ -598,6 +600,28 @@ func waitFor(ctx context.Context, over <-chan struct{}) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// awaitRemovals waits for the brokers to confirm that they have stopped leasing. Jobs that
+// are in transit arrive in the meantime and are released. Closing the subscription first would
+// count an attempt for each of them.
+func (q *QueueConsumer) awaitRemovals(ctx context.Context) {
+	for {
+		q.mu.Lock()
+		pending, changed := false, q.some
+		for l := range q.all {
+			pending = pending || l.asking
+		}
+		q.mu.Unlock()
+		if !pending {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

@@ -309,6 +309,9 @@ func (l *leasing) retire() {
 
 // idle ends a retired one at the broker, when nothing is held and nothing on its way.
 func (l *leasing) idle() {
+	if l.consumer.closed {
+		l.consumer.signal() // for awaitRemovals
+	}
 	if !l.retired || l.ended || l.asking || len(l.held) > 0 || len(l.remove) > 0 && l.id != 0 {
 		return
 	}

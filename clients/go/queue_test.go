@@ -607,6 +607,59 @@ func TestQueueCloseReleases(t *testing.T) {
 	}
 }
 
+// A job that is leased just before the broker learns of Close keeps its attempt.
+func TestQueueCloseReleasesJobsInTransit(t *testing.T) {
+	c := fake(t, 1)
+	client := connect(t, c)
+	queued(t, c, client, "jobs", 1, 1)
+	q := queueConsumer(t, client, QueuePrefetch(8))
+	m, err := q.Poll(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := m.Ack().Wait(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	p := producer(t, client)
+	removing, leased := make(chan struct{}), make(chan struct{})
+	c.SetFault(func(request proto.Message) fakebroker.Fault {
+		if r, ok := request.(*proto.LeaseRequest); ok && len(r.Remove) > 0 {
+			close(removing)
+			<-leased
+		}
+		return fakebroker.Fault{}
+	})
+	closed := make(chan error, 1)
+	go func() { closed <- q.Close(within(t)) }()
+	<-removing
+	c.SetFault(nil)
+	if _, err := p.Send(within(t), &Message{Topic: "jobs", Value: []byte("late")}); err != nil {
+		t.Error(err)
+	}
+	until(t, "the job is being released, or the subscription is gone", func() bool {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		for l := range q.all {
+			for _, s := range l.settlers {
+				return len(s.sent) > 0
+			}
+		}
+		return true
+	})
+	close(leased)
+	if err := <-closed; err != nil {
+		t.Fatal(err)
+	}
+	m, err = queueConsumer(t, client).Poll(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m.Attempt != 1 {
+		t.Errorf("the job arrived as attempt %d, want 1", m.Attempt)
+	}
+	m.Ack()
+}
+
 // Connections that end and leaders that move cost deliveries, and no message.
 func TestQueueFaults(t *testing.T) {
 	c := fake(t, 2)
