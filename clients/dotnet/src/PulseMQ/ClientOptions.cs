@@ -40,8 +40,8 @@ public sealed record ClientOptions
     public Func<ProducerRecord, ProducerRecord>? OnSend { get; init; }
 
     /// <summary>
-    /// Gets a hook that observes each message before the application receives it. It should not
-    /// throw: an exception skips the messages of that poll.
+    /// Gets a hook that observes each message before the application receives it. If it throws,
+    /// the exception is reported as a warning and the message is still delivered.
     /// </summary>
     public Action<ConsumerRecord>? OnReceive { get; init; }
 

@@ -89,7 +89,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         List<ConsumerRecord> records = [];
         await fetcher.Changed.Until(() => Open.Take(records, max), Deadline.After(timeout), cancel)
             .ConfigureAwait(false);
-        records.ForEach(record => Telemetry.Received(cluster.Options, record, null));
+        records.ForEach(record => Telemetry.Received(cluster, record, null));
         return records;
     }
 

@@ -64,7 +64,7 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         Require.Positive(max, nameof(max));
         var records = await handout.Poll(max, Deadline.After(timeout), cancel)
             .ConfigureAwait(false);
-        records.ForEach(record => Telemetry.Received(cluster.Options, record, Group));
+        records.ForEach(record => Telemetry.Received(cluster, record, Group));
         return records;
     }
 

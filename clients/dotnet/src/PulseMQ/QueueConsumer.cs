@@ -35,7 +35,7 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
         Require.Positive(max, nameof(max));
         var messages = await member.Inbox.Poll(max, Deadline.After(timeout), cancel)
             .ConfigureAwait(false);
-        messages.ForEach(message => Telemetry.Received(cluster.Options, message.Record, Group));
+        messages.ForEach(message => Telemetry.Received(cluster, message.Record, Group));
         return messages;
     }
 
@@ -64,8 +64,8 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
     /// <summary>
     /// Runs up to <c>Concurrency</c> handlers at a time until the consumer is closed. A job is
     /// acked when the handler returns and nacked when it throws, unless the handler already chose
-    /// an outcome. A canceled handler uses up an attempt, so close the consumer for a graceful
-    /// shutdown.
+    /// an outcome. A job whose handler is canceled through the token is released without counting
+    /// an attempt. To let running jobs finish instead, close the consumer.
     /// </summary>
     public Task HandleAsync(
         Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default)
@@ -79,7 +79,7 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
         {
             await foreach (var message in this.WithCancellation(stop))
             {
-                await Process(message, () => handler(message, stop));
+                await Process(message, () => handler(message, stop), stop);
             }
         });
     }
@@ -99,11 +99,15 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
     /// <summary>Closes the consumer, waiting up to 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
 
-    private async Task Process(QueueMessage message, Func<Task> handler)
+    private async Task Process(QueueMessage message, Func<Task> handler, CancellationToken stop)
     {
         try
         {
             await Telemetry.Process(message.Record, Group, handler);
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            _ = message.ReleaseAsync();
         }
         catch (Exception e)
         {

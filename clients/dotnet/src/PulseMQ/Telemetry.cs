@@ -49,14 +49,22 @@ internal static class Telemetry
         return activity;
     }
 
-    public static void Received(ClientOptions options, ConsumerRecord record, string? group)
+    public static void Received(Cluster cluster, ConsumerRecord record, string? group)
     {
-        if (Consumed.Enabled)
+        try
         {
-            Consumed.Add(1, Tags("receive", record.Partition.Topic, group));
-        }
+            if (Consumed.Enabled)
+            {
+                Consumed.Add(1, Tags("receive", record.Partition.Topic, group));
+            }
 
-        options.OnReceive?.Invoke(record);
+            cluster.Options.OnReceive?.Invoke(record);
+        }
+        catch (Exception e)
+        {
+            // The message already counts as returned, so it must reach the application.
+            cluster.Loop.Warn($"a receive hook failed for {record}", e);
+        }
     }
 
     public static async Task Process(ConsumerRecord record, string group, Func<Task> handler)

@@ -131,6 +131,37 @@ internal static class ClientTests
         Assert.Equal(ended.First().Id, ended.Last().ParentId);
     });
 
+    public static async Task AFailingReceiveHookSkipsNothing()
+    {
+        using var broker = await Broker.Start();
+        await using var client =
+            new MqClient(broker.Address, new() { OnReceive = _ => throw new IOException() });
+        await client.Admin.CreateTopicAsync(new("t", 1));
+        await client.CreateProducer().SendAsync("t", "one");
+        var records = await client.CreateGroupConsumer("g", ["t"]).PollAsync(1, Broker.Patience);
+        Assert.Equal("one", records[0].Text);
+    }
+
+    public static Task ACanceledJobKeepsItsAttempt() => With(1, 1, async client =>
+    {
+        List<long> attempts = [];
+        for (var i = 0; i < 3; i++)
+        {
+            using var stopping = new CancellationTokenSource();
+            await using var worker = client.CreateQueueConsumer("q", ["t"]);
+            await Assert.Fails<OperationCanceledException>(worker.HandleAsync(
+                async (job, cancel) =>
+                {
+                    attempts.Add(job.Attempt);
+                    await stopping.CancelAsync();
+                    cancel.ThrowIfCancellationRequested();
+                },
+                stopping.Token));
+        }
+
+        Assert.Equal([1, 1, 1], attempts);
+    });
+
     /// <summary>Runs a test with a topic "t" that has so many partitions and records.</summary>
     private static async Task With(int partitions, int records, Func<MqClient, Task> test)
     {
