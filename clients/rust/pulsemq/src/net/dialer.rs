@@ -123,7 +123,7 @@ impl Dialer {
         Ok(Connection::start(socket, &self.options))
     }
 
-    async fn shake_hands(&self, live: &Connection) -> Result<()> {
+    async fn shake_hands(&self, live: &Arc<Connection>) -> Result<()> {
         live.greet(&self.options.name).await?;
         let same = |other: &Arc<Connection>| other.hello().cluster_id == live.hello().cluster_id;
         require(

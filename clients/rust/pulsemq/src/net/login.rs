@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD as BASE64, Engine};
 use ring::{digest, hmac, pbkdf2, rand};
@@ -10,6 +11,9 @@ use ring::{digest, hmac, pbkdf2, rand};
 use super::Connection;
 use crate::protocol::AuthRequest;
 use crate::{Code, ErrorKind, Result};
+
+/// A provider may return a cached token that is about to expire.
+const RENEWAL_DELAY_MIN: Duration = Duration::from_secs(1);
 
 type Provider = dyn Fn() -> Pin<Box<dyn Future<Output = Result<String>> + Send>> + Send + Sync;
 
@@ -31,8 +35,7 @@ impl Login {
     }
 
     /// Returns credentials for a JSON Web Token. The client calls `provide` for each new
-    /// connection. It does not renew the token, so the broker closes the connection when the token
-    /// expires.
+    /// connection, and again at 80% of the token's lifetime to keep the connection open.
     pub fn token<F, E: Display>(provide: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Result<String, E>> + Send + 'static,
@@ -47,13 +50,23 @@ impl Login {
         })))
     }
 
-    pub(crate) async fn present(&self, live: &Connection) -> Result<()> {
+    pub(crate) async fn present(&self, live: &Arc<Connection>) -> Result<()> {
         let step = |mechanism: &str, data: String| {
             live.ask(&AuthRequest { mechanism: mechanism.into(), data: data.into() })
         };
         let refuse = |why| ErrorKind::Refused(Code::UNAUTHENTICATED).because(why);
         let (name, secret) = match &self.0 {
-            Kind::Token(provide) => return step("BEARER", provide().await?).await.map(drop),
+            Kind::Token(provide) => {
+                let lifetime = present_token(live, provide).await?;
+                let (live, provide) = (live.clone(), provide.clone());
+                tokio::spawn(async move {
+                    tokio::select! {
+                        _ = live.ended() => {}
+                        () = renew(lifetime, || present_token(&live, &provide)) => {}
+                    }
+                });
+                return Ok(());
+            }
             Kind::User { name, secret } => (name.replace('=', "=3D").replace(',', "=2C"), secret),
         };
         let random = rand::generate::<[u8; 32]>(&rand::SystemRandom::new());
@@ -72,6 +85,29 @@ impl Login {
             return Err(refuse("the broker's SCRAM signature is invalid"));
         }
         Ok(())
+    }
+}
+
+/// Sends a token and returns its remaining lifetime, which is zero if it has no limit.
+async fn present_token(live: &Connection, provide: &Arc<Provider>) -> Result<Duration> {
+    let request = AuthRequest { mechanism: "BEARER".into(), data: provide().await?.into() };
+    Ok(Duration::from_millis(live.ask(&request).await?.lifetime_ms))
+}
+
+/// Presents a new token at 80% of each lifetime, until the broker rejects one.
+async fn renew<F: Future<Output = Result<Duration>>>(mut left: Duration, present: impl Fn() -> F) {
+    while !left.is_zero() {
+        tokio::time::sleep((left / 5 * 4).max(RENEWAL_DELAY_MIN)).await;
+        match present().await {
+            Ok(lifetime) => left = lifetime,
+            Err(e) => {
+                log::warn!("{e}; cannot renew the token");
+                if e.code() == Code::UNAUTHENTICATED {
+                    return;
+                }
+                left = (left / 5).max(RENEWAL_DELAY_MIN);
+            }
+        }
     }
 }
 
@@ -102,4 +138,19 @@ fn unsafe_challenges_are_refused() {
     assert!(answer("r=other,s=c2FsdA==,i=4096").is_none());
     assert!(answer("r=mine1,s=c2FsdA==,i=4095").is_none());
     assert!(answer("r=mine1,s=c2FsdA==,i=65537").is_none());
+}
+
+#[tokio::test]
+async fn renewal_continues_after_the_provider_fails() {
+    let calls = std::cell::Cell::new(0);
+    let present = || {
+        calls.set(calls.get() + 1);
+        std::future::ready(match calls.get() {
+            1 => Err(ErrorKind::Unreachable.because("the issuer is down")),
+            2 => Ok(Duration::from_millis(1)),
+            _ => Err(ErrorKind::Refused(Code::UNAUTHENTICATED).because("rejected")),
+        })
+    };
+    renew(Duration::from_millis(1), present).await;
+    assert_eq!(calls.get(), 3);
 }
