@@ -8,8 +8,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Hooks for tracing and metrics. Each hook runs on the thread that sends, polls or handles the
- * message. Hooks should not throw: an exception from {@code onReceive} skips the messages of that
- * poll.
+ * message. An exception from {@code onReceive} is logged, and the message is still delivered.
  */
 public interface Interceptor {
   /** Intercepts a message before it is buffered, and returns the message to send. */

@@ -6,6 +6,7 @@ import io.pulsemq.admin.Admin;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionConsumer;
 import io.pulsemq.internal.Address;
+import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.ClientSettings;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
@@ -110,6 +111,7 @@ public final class MqClient implements AutoCloseable {
     private final Address.Seeds seeds;
     private String name = "pulsemq-java";
     private Duration connectTimeout = Duration.ofSeconds(5);
+    private Duration startupTimeout = Duration.ofSeconds(10);
     private Duration requestTimeout = Duration.ofSeconds(30);
     private Duration keepalive = Duration.ofSeconds(3);
     private @Nullable Supplier<SSLContext> tls;
@@ -134,6 +136,15 @@ public final class MqClient implements AutoCloseable {
      */
     public Builder connectTimeout(Duration timeout) {
       connectTimeout = Require.positive("connectTimeout", timeout);
+      return this;
+    }
+
+    /**
+     * Sets how long {@link #connect} keeps retrying. Zero tries each address once. The default is
+     * 10 seconds.
+     */
+    public Builder startupTimeout(Duration timeout) {
+      startupTimeout = Require.within("startupTimeout", timeout, Duration.ZERO, Deadline.FOREVER);
       return this;
     }
 
@@ -169,7 +180,7 @@ public final class MqClient implements AutoCloseable {
 
     /** Adds an interceptor. Interceptors run in the order they were added. */
     public Builder interceptor(Interceptor added) {
-      interceptor = interceptor.andThen(added);
+      interceptor = interceptor.andThen(new GuardedInterceptor(added));
       return this;
     }
 
@@ -189,18 +200,34 @@ public final class MqClient implements AutoCloseable {
     }
 
     /**
-     * Creates a client and connects it, trying each address once.
+     * Creates a client and connects it, retrying until the startup timeout.
      *
      * @throws MqException if no broker is reachable or authentication fails
      */
     public MqClient connect() {
       MqClient client = build();
       try {
-        Deadline.never().await(client.cluster.any());
+        awaitBroker(client.cluster);
         return client;
       } catch (MqException e) {
         client.close();
         throw e;
+      }
+    }
+
+    private void awaitBroker(Cluster cluster) {
+      Deadline deadline = Deadline.after(startupTimeout);
+      Backoff backoff = Backoff.retry();
+      while (true) {
+        try {
+          Deadline.never().await(cluster.any());
+          return;
+        } catch (MqException e) {
+          if (!e.retriable() || deadline.passed()) {
+            throw e;
+          }
+          deadline.atMost(backoff.next(e)).sleep();
+        }
       }
     }
   }

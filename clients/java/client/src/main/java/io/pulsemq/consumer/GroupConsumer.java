@@ -169,6 +169,14 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
     }
   }
 
+  /**
+   * Returns whether a rebalance is waiting for the messages of the last poll. To let it proceed
+   * sooner, seek back to each partition's first unprocessed message and poll again.
+   */
+  public boolean isRebalanceWaiting() {
+    return handout.holdsRevoked();
+  }
+
   /** Returns the number of messages not yet polled, as of the brokers' latest responses. */
   public long lag() {
     return fetcher.lag();

@@ -155,6 +155,14 @@ final class Handout {
     return atHand.stream().anyMatch(each -> partitions.contains(each.ownership.partition()));
   }
 
+  /** Returns whether a partition of the last poll's records is no longer being read. */
+  boolean holdsRevoked() {
+    synchronized (fetcher) {
+      return atHand.stream()
+          .anyMatch(each -> !fetcher.partitions().contains(each.ownership.partition()));
+    }
+  }
+
   boolean isWithAnotherThread() {
     return !atHand.isEmpty() && holder != Thread.currentThread();
   }

@@ -92,6 +92,22 @@ public record Deadline(long nanoTime) {
     }
   }
 
+  /** Waits on a monitor despite interrupts, and restores the interrupt flag afterward. */
+  public void awaitUninterruptibly(Object monitor, BooleanSupplier condition) {
+    boolean interrupted = Thread.interrupted();
+    awaitQuietly(monitor, condition);
+    while (Thread.interrupted()) {
+      interrupted = true;
+      if (passed()) {
+        break;
+      }
+      awaitQuietly(monitor, condition);
+    }
+    if (interrupted) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
   /** Waits until it has come. */
   public void sleep() {
     await(new Object(), () -> false);

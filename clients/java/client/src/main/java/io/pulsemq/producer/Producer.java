@@ -22,9 +22,9 @@ import org.jspecify.annotations.Nullable;
  * A producer that sends messages to topics. It is thread-safe. Within a partition, messages are
  * stored in send order and without duplicates, even when the producer retries.
  *
- * <p>Check the future that each send returns: it is the only place where a {@link SendException} is
- * reported. Futures complete on a single producer thread, so a callback must never wait for another
- * send on the same producer.
+ * <p>A failed send completes its future with a {@link SendException} and is logged. Futures
+ * complete on a single producer thread, so callbacks should not block. Waiting for another send's
+ * future in a callback throws {@link IllegalStateException}.
  */
 public final class Producer implements AutoCloseable {
   private static final Duration EXPIRY_INTERVAL = Duration.ofMillis(100);
@@ -97,7 +97,7 @@ public final class Producer implements AutoCloseable {
     return Deadline.never().await(send(record));
   }
 
-  /** Waits until every message sent so far has succeeded or failed. It does not report failures. */
+  /** Waits until every message sent so far has succeeded, or has failed and been logged. */
   public void flush() {
     refuseCallback("flush");
     Deadline.never().await(buffer, buffer.flushed());
@@ -116,13 +116,13 @@ public final class Producer implements AutoCloseable {
 
   /**
    * Stops accepting messages and sends the buffered ones. Messages that are still unacknowledged
-   * after the timeout fail.
+   * after the timeout fail. An interrupt does not shorten the wait.
    */
   public void close(Duration timeout) {
     refuseCallback("close");
     buffer.refuseMore();
     BooleanSupplier flushed = buffer.flushed();
-    Deadline.after(timeout).awaitQuietly(buffer, flushed);
+    Deadline.after(timeout).awaitUninterruptibly(buffer, flushed);
     synchronized (topics) {
       accept();
       var closed =
@@ -131,19 +131,24 @@ public final class Producer implements AutoCloseable {
       context.loop().close();
       buffer.close();
     }
-    Deadline.after(Membership.GRACE).awaitQuietly(buffer, flushed);
+    Deadline.after(Membership.GRACE).awaitUninterruptibly(buffer, flushed);
     context.cluster().unregister(this);
   }
 
   private CompletableFuture<SendResult> submit(ProducerRecord record, boolean wait) {
-    var result = new CompletableFuture<SendResult>();
+    var result = new SendFuture<SendResult>(buffer);
     ProducerRecord intercepted = context.cluster().settings().interceptor().onSend(record, result);
     try {
       if (buffer.add(intercepted, result, wait)) {
         context.loop().execute(() -> accept().forEach(TopicSender::route));
       }
     } catch (MqException e) {
-      result.completeExceptionally(new SendException(record.topic(), e, 0, false));
+      var failure = new SendException(record.topic(), e, 0, false);
+      // A full buffer is an expected result of trySend.
+      if (wait || e.kind() != Kind.BUFFER_FULL) {
+        SendBuffer.log(failure, 1);
+      }
+      result.completeExceptionally(failure);
     }
     return result;
   }

@@ -7,6 +7,8 @@ import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Topic;
 import io.pulsemq.internal.batch.BatchWriter;
 import io.pulsemq.protocol.Code;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -28,6 +30,8 @@ import org.jspecify.annotations.Nullable;
  * completes their futures on a thread of its own, so that no callback holds up the sending.
  */
 final class SendBuffer {
+  private static final Logger LOG = System.getLogger(Producer.class.getName());
+
   private final Producer.Settings settings;
   private final ExecutorService results;
   private final Deque<Generation> generations = new ArrayDeque<>(List.of(new Generation()));
@@ -122,7 +126,13 @@ final class SendBuffer {
   }
 
   void fail(List<PendingRecord> records, SendException failure) {
+    results.execute(() -> log(failure, records.size()));
     complete(records, i -> records.get(i).result().completeExceptionally(failure));
+  }
+
+  static void log(SendException failure, int count) {
+    String others = count > 1 ? "; " + count + " messages failed this way" : "";
+    LOG.log(Level.ERROR, failure.getMessage() + others);
   }
 
   /** Fails the records at the head of a queue that were never sent and are {@code due}. */

@@ -17,7 +17,9 @@ import java.util.stream.Collectors;
 record ClientVerbs(MqClient client) implements Adapter.Verbs {
   static MqClient connect(Request request) {
     MqClient.Builder builder =
-        MqClient.builder(request.text("brokers")).connectTimeout(request.timeout());
+        MqClient.builder(request.text("brokers"))
+            .connectTimeout(request.timeout())
+            .startupTimeout(request.timeout());
     request.duration("keepalive").ifPresent(builder::keepalive);
     request.duration("request_timeout").ifPresent(builder::requestTimeout);
     request
