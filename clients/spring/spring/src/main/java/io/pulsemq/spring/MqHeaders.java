@@ -1,7 +1,5 @@
 package io.pulsemq.spring;
 
-import org.springframework.messaging.MessageHeaders;
-
 /** The header names under which {@code Message} and {@code @Header} expose a message's metadata. */
 public final class MqHeaders {
   /** The destination topic, as a {@code String}. */
@@ -12,6 +10,24 @@ public final class MqHeaders {
 
   /** The key of a sent or received message, as bytes or a {@code String}. */
   public static final String KEY = "mq_key";
+
+  /** The deduplication ID of a message to send, as a {@code String}. */
+  public static final String ID = "mq_id";
+
+  /** The delay of a message to send, as a {@code Duration} or in milliseconds. */
+  public static final String DELAY = "mq_delay";
+
+  /** The delivery time of a message to send, as an {@code Instant} or in Unix milliseconds. */
+  public static final String DELIVER_AT = "mq_deliverAt";
+
+  /** The time to live of a message to send, as a {@code Duration} or in milliseconds. */
+  public static final String TTL = "mq_ttl";
+
+  /** The expiration time of a message to send, as an {@code Instant} or in Unix milliseconds. */
+  public static final String EXPIRES_AT = "mq_expiresAt";
+
+  /** The priority of a message to send, from 0 to 3. */
+  public static final String PRIORITY = "mq_priority";
 
   /** The topic that a message was read from, as a {@code String}. */
   public static final String RECEIVED_TOPIC = "mq_receivedTopic";
@@ -29,11 +45,4 @@ public final class MqHeaders {
   public static final String DELIVERY_ATTEMPT = "mq_deliveryAttempt";
 
   private MqHeaders() {}
-
-  /** Whether a header travels in the record. */
-  static boolean isMapped(String name) {
-    return !name.startsWith("mq_")
-        && !name.equals(MessageHeaders.ID)
-        && !name.equals(MessageHeaders.TIMESTAMP);
-  }
 }

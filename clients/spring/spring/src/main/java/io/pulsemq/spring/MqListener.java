@@ -19,7 +19,7 @@ import org.springframework.aot.hint.annotation.Reflective;
  * {@code @Payload}), {@code Message<T>}, {@link ConsumerRecord}, {@code @Header}, {@code @Headers}
  * and {@link Acknowledgment}.
  *
- * <p>Do not add {@code @Async}: the message would be acknowledged before the method runs.
+ * <p>An {@code @Async} listener must take an {@link Acknowledgment}, or startup fails.
  */
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
 @Retention(RetentionPolicy.RUNTIME)

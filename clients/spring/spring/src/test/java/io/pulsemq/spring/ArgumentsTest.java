@@ -21,6 +21,7 @@ import org.springframework.messaging.handler.annotation.Header;
 import org.springframework.messaging.handler.annotation.Headers;
 import org.springframework.messaging.handler.annotation.Payload;
 import org.springframework.messaging.support.MessageBuilder;
+import org.springframework.scheduling.annotation.Async;
 
 class ArgumentsTest extends BrokerFixture {
   @Test
@@ -115,8 +116,34 @@ class ArgumentsTest extends BrokerFixture {
     assertThat(take(1)).containsExactly(new Order("a", 1));
   }
 
+  @Test
+  void aMissingPrimitiveIsZero() {
+    send("{\"id\":\"old\"}");
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}")
+          void on(Order order) {
+            seen.add(order);
+          }
+        });
+    assertThat(take(1)).containsExactly(new Order("old", 0));
+  }
+
+  static class Asynchronous {
+    @Async
+    @MqListener(topic = "t")
+    void on(Order order) {}
+  }
+
+  static class Final {
+    @MqListener(topic = "t")
+    final void on(Order order) {}
+  }
+
   static Stream<Arguments> mistakes() {
     return Stream.of(
+        Arguments.of("with @Async", new ProxyFactory(new Asynchronous()).getProxy()),
+        Arguments.of("remove final", new ProxyFactory(new Final()).getProxy()),
         Arguments.of(
             "no topic is set",
             new Object() {

@@ -34,7 +34,7 @@ import tools.jackson.databind.json.JsonMapper;
  */
 abstract class BrokerFixture {
   static final Duration PATIENCE = Duration.ofMinutes(2);
-  private static final TestBroker BROKER = TestBroker.start();
+  static final TestBroker BROKER = TestBroker.start();
 
   final String topic = UUID.randomUUID().toString();
   final MqClient client = MqClient.builder(BROKER.address()).connectTimeout(PATIENCE).connect();

@@ -1,16 +1,24 @@
 package io.pulsemq.spring;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.pulsemq.MqClient;
 import io.pulsemq.Partition;
 import io.pulsemq.Position;
 import io.pulsemq.admin.GroupInfo;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.RebalanceListener;
 import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.spring.convert.JsonMqMessageConverter;
 import io.pulsemq.spring.listener.MqErrorHandler;
 import io.pulsemq.spring.listener.MqListenerContainer;
+import io.pulsemq.spring.listener.MqListenerContainerFactory;
+import io.pulsemq.spring.listener.MqListenerEndpoint;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
@@ -19,6 +27,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import tools.jackson.databind.json.JsonMapper;
 
 class LifecycleTest extends BrokerFixture {
   private final Semaphore gate = new Semaphore(0);
@@ -114,6 +123,91 @@ class LifecycleTest extends BrokerFixture {
     container.stop();
     worker.join();
     assertThat(seen).isEmpty();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void anInterruptFlagDoesNotStopTheListener(boolean queue) {
+    MqListenerContainer container =
+        listen(
+            queue,
+            text -> {
+              seen.add(text);
+              Thread.currentThread().interrupt();
+            });
+    send("a");
+    eventually(() -> committed() == 1);
+    send("b");
+    assertThat(take(2)).containsExactly("a", "b");
+    assertThat(container.getFailure()).isEmpty();
+  }
+
+  @Test
+  void aRebalanceWaitsOnlyForTheCurrentMessage() {
+    var first = new CompletableFuture<GroupConsumer>();
+    properties.setRebalanceListener(
+        new RebalanceListener() {
+          @Override
+          public void onAssigned(GroupConsumer member, Set<Partition> partitions) {
+            first.complete(member);
+          }
+        });
+    send("a", "b", "c");
+    listen(
+        new Object() {
+          @MqListener(topic = {"${t}", "${t}.dead"})
+          void on(String text) throws InterruptedException {
+            block(text);
+          }
+        });
+    take(1);
+    // The second consumer reads only one of the two topics, so that is the one that moves.
+    GroupConsumer second = client.groupConsumer(topic, topic);
+    eventually(() -> first.join().isRebalanceWaiting());
+    gate.release(3);
+    assertThat(second.poll(1, PATIENCE).get(0).text()).isEqualTo("b");
+    assertThat(seen).isEmpty();
+  }
+
+  /** A worker without a web server, whose listener fails permanently. */
+  static class FailingWorker {
+    public static void main(String[] arguments) {
+      MqClient client = MqClient.connect(arguments[0]);
+      var factory =
+          new MqListenerContainerFactory(client, new JsonMqMessageConverter(JsonMapper.shared()));
+      MqListenerEndpoint.Listener failing =
+          (deliveries, acknowledgment) -> {
+            throw new NoClassDefFoundError("Missing");
+          };
+      factory
+          .createContainer(
+              new MqListenerEndpoint(
+                  "failing", arguments[1], List.of(arguments[1]), "", true, false, failing))
+          .start();
+    }
+  }
+
+  @Test
+  void aFailedWorkerExitsWithOne() throws IOException {
+    send("a");
+    String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
+    Process worker =
+        new ProcessBuilder(
+                java,
+                "-cp",
+                System.getProperty("java.class.path"),
+                FailingWorker.class.getName(),
+                BROKER.address(),
+                topic)
+            .redirectErrorStream(true)
+            .start();
+    try {
+      assertThat(new String(worker.getInputStream().readAllBytes(), UTF_8))
+          .contains("exiting with code 1");
+      assertThat(worker.onExit().join().exitValue()).isOne();
+    } finally {
+      worker.destroyForcibly();
+    }
   }
 
   @Test

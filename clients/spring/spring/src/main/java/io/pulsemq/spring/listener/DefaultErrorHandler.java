@@ -1,6 +1,5 @@
 package io.pulsemq.spring.listener;
 
-import io.micrometer.core.instrument.binder.http.Outcome;
 import io.pulsemq.consumer.ConsumerRecord;
 import java.time.Duration;
 import java.util.HashSet;

@@ -72,6 +72,9 @@ final class Dispatcher {
       return new ExecutionException(e);
     } finally {
       acknowledgment.caller = null;
+      // Listeners restore the flag after catching InterruptedException. It would fail the next
+      // wait.
+      Thread.interrupted();
     }
     if (!properties.ackMode.isManual()) {
       acknowledgment.acknowledge();

@@ -8,6 +8,7 @@ import io.pulsemq.spring.MqHeaders;
 import io.pulsemq.spring.convert.MqMessageConverter;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
 import java.lang.reflect.Type;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -21,6 +22,7 @@ import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.core.GenericTypeResolver;
 import org.springframework.core.MethodParameter;
 import org.springframework.core.ResolvableType;
+import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.SynthesizingMethodParameter;
 import org.springframework.core.convert.TypeDescriptor;
 import org.springframework.core.convert.support.DefaultConversionService;
@@ -32,6 +34,7 @@ import org.springframework.messaging.handler.annotation.Headers;
 import org.springframework.messaging.handler.annotation.Payload;
 import org.springframework.messaging.handler.annotation.ValueConstants;
 import org.springframework.messaging.support.GenericMessage;
+import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.Assert;
 import org.springframework.util.ReflectionUtils;
 
@@ -41,6 +44,7 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
   private final Method method;
   private final MqMessageConverter converter;
   private final List<Argument> arguments = new ArrayList<>();
+  private final boolean async;
   private boolean hasPayload;
 
   private interface Argument {
@@ -56,6 +60,15 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
     Assert.isTrue(
         declared.getReturnType() == void.class,
         "the method must return void: send replies with MqTemplate");
+    Assert.isTrue(
+        !AopUtils.isCglibProxy(bean) || !Modifier.isFinal(declared.getModifiers()),
+        "the method is final, so it would run on the bean's proxy, whose fields are null: remove"
+            + " final");
+    async =
+        AopUtils.isAopProxy(bean)
+            && (AnnotatedElementUtils.hasAnnotation(declared, Async.class)
+                || AnnotatedElementUtils.hasAnnotation(declared.getDeclaringClass(), Async.class)
+                || AnnotatedElementUtils.hasAnnotation(AopUtils.getTargetClass(bean), Async.class));
     this.bean = bean;
     this.converter = converter;
     // Through the proxy, so that @Transactional and its kind apply.
@@ -69,6 +82,11 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
               parameter.getGenericParameterType(), AopUtils.getTargetClass(bean));
       arguments.add(argument(parameter, ResolvableType.forType(type), batch));
     }
+  }
+
+  /** Returns whether a call returns before the method has run. */
+  boolean isAsync() {
+    return async;
   }
 
   boolean takesAcknowledgment() {
@@ -113,7 +131,7 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
           delivery -> header(delivery, name, header.defaultValue(), type));
     }
     if (parameter.hasParameterAnnotation(Headers.class) || type.toClass() == MessageHeaders.class) {
-      return delivery -> new MessageHeaders(headers(delivery));
+      return delivery -> new ReceivedHeaders(headers(delivery));
     }
     if (type.toClass() == ConsumerRecord.class) {
       return Delivery::record;
@@ -123,7 +141,8 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
       Part payload =
           payload(
               content.resolve() == null ? ResolvableType.forClass(byte[].class) : content, true);
-      return delivery -> new GenericMessage<>(payload.of(delivery), headers(delivery));
+      return delivery ->
+          new GenericMessage<>(payload.of(delivery), new ReceivedHeaders(headers(delivery)));
     }
     Assert.isTrue(!hasPayload, "the method has two payload parameters: is a @Header missing?");
     hasPayload = true;

@@ -92,6 +92,10 @@ public class MqListenerAnnotationBeanPostProcessor
                   listener.batch(),
                   target));
       override(container.getContainerProperties(), listener, target.takesAcknowledgment());
+      Assert.isTrue(
+          !target.isAsync() || container.getContainerProperties().ackMode.isManual(),
+          "with @Async, a message would be acknowledged before the method runs: "
+              + "set concurrency instead, or take an Acknowledgment and use a manual ack mode");
       beans.getBean(MqListenerRegistry.class).register(container);
     } catch (IllegalArgumentException | BeansException e) {
       throw new BeanInitializationException("@MqListener on " + name + ": " + e.getMessage(), e);

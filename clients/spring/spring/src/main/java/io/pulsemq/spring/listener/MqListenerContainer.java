@@ -19,7 +19,10 @@ import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.context.SmartLifecycle;
 
-/** A container that runs one listener on its own threads. These threads keep the JVM alive. */
+/**
+ * A container that runs one listener on its own threads. These threads keep the JVM alive. If the
+ * listener fails and no other thread does that, the JVM exits with code 1.
+ */
 public abstract class MqListenerContainer implements SmartLifecycle {
   /** The lifecycle phase of listeners. They start after most other beans and stop before them. */
   public static final int PHASE = Integer.MAX_VALUE - 100;
@@ -51,6 +54,7 @@ public abstract class MqListenerContainer implements SmartLifecycle {
     final Map<Thread, Worker> threads = new HashMap<>();
     final AtomicBoolean stopping = new AtomicBoolean();
     final CompletableFuture<Void> stopped = new CompletableFuture<>();
+    volatile boolean stopRequested;
   }
 
   MqListenerContainer(
@@ -162,10 +166,16 @@ public abstract class MqListenerContainer implements SmartLifecycle {
           failure = e;
         }
       } catch (RuntimeException | Error e) {
-        if (!current.stopping.get()) {
+        if (e instanceof MqException known && known.kind() == MqException.Kind.INTERRUPTED) {
+          // Only the stopping flag ends this loop, never an interrupt.
+          Thread.interrupted();
+        } else if (!current.stopping.get()) {
           LOG.error("listener '" + endpoint.id() + "' failed and is stopping", e);
           failure = e;
-          stop(current);
+          beginStop(current);
+          if (!(e instanceof MqException known && known.kind() == MqException.Kind.CLOSED)) {
+            new FailureExit(endpoint.id(), () -> current.stopRequested || run != current).start();
+          }
         }
       }
     }
@@ -196,10 +206,15 @@ public abstract class MqListenerContainer implements SmartLifecycle {
     if (current == null) {
       return completedFuture(null);
     }
+    current.stopRequested = true;
+    beginStop(current);
+    return current.stopped;
+  }
+
+  private void beginStop(Run current) {
     if (current.stopping.compareAndSet(false, true)) {
       new Thread(() -> awaitEnd(current), endpoint.id() + "-stop").start();
     }
-    return current.stopped;
   }
 
   private void awaitEnd(Run current) {

@@ -64,7 +64,9 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
   public void poll(BooleanSupplier proceed) {
     List<ConsumerRecord> records = consumer.poll(properties.maxPollRecords, applyPauses());
     rewound = new ConcurrentHashMap<>();
-    container.dispatcher.dispatch(records.stream().map(Polled::new).toList(), proceed);
+    container.dispatcher.dispatch(
+        records.stream().map(Polled::new).toList(),
+        () -> proceed.getAsBoolean() && !consumer.isRebalanceWaiting());
     if (properties.ackMode == AckMode.BATCH && !records.isEmpty()) {
       container.dispatcher.confirm(consumer::commitMarked);
     }
