@@ -4,6 +4,7 @@ import { Admin } from './admin.js';
 import { Consumer } from './consume/consumer.js';
 import { GroupConsumer } from './consume/group.js';
 import { withDefaults } from './defaults.js';
+import { checkOptions } from './known-options.js';
 import { parseBrokers } from './net/address.js';
 import { Cluster } from './net/cluster.js';
 import { watchLeaders } from './net/failover.js';
@@ -30,21 +31,25 @@ export class Client {
   }
 
   producer(options: ProducerOptions = {}): Producer {
+    checkOptions.producer(options);
     return new Producer(this.cluster, options);
   }
 
   /** Creates a consumer that reads all partitions of the topics and commits no offsets. */
   consumer(topics: Topics, options: ConsumerOptions = {}): Promise<Consumer> {
+    checkOptions.consumer(options);
     return Consumer.open(this.cluster, [topics].flat(), options);
   }
 
   /** Creates a member of a consumer group. The members divide the partitions among them. */
   groupConsumer(group: string, topics: Topics, options: GroupOptions = {}): GroupConsumer {
+    checkOptions.groupConsumer(options);
     return new GroupConsumer(this.cluster, group, [topics].flat(), options);
   }
 
   /** Creates a worker in a queue group. Each job goes to one of the group's workers. */
   queueConsumer(group: string, topics: Topics, options: QueueOptions = {}): QueueConsumer {
+    checkOptions.queueConsumer(options);
     return new QueueConsumer(this.cluster, group, [topics].flat(), options);
   }
 
@@ -71,6 +76,7 @@ export class Client {
  * authentication fails.
  */
 export async function connect(brokers: string, options: ConnectOptions = {}): Promise<Client> {
+  checkOptions.connect(options);
   const { scheme, seeds } = parseBrokers(brokers);
   const settings = withDefaults(options, {
     name: 'pulsemq-node',

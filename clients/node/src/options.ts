@@ -41,7 +41,7 @@ export interface ConnectOptions extends Abortable {
   tls?: ConnectionOptions;
   /** A user name and password (`secret`) for SCRAM-SHA-256. */
   credentials?: { user: string; secret: string };
-  /** A JSON Web Token, or a function that returns one for each new connection. */
+  /** A JSON Web Token, or a function that returns one for each new connection and renewal. */
   token?: string | (() => string | Promise<string>);
   interceptors?: Interceptor[];
   /** Called with background failures, such as a failed automatic ack. */

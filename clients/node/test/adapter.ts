@@ -23,6 +23,11 @@ type Fields = pulsemq.ConnectOptions &
 
 type Verbs = Record<string, ((f: Fields) => unknown) | undefined>;
 
+// Requests are passed as options, including the fields that are not options.
+process.removeAllListeners('warning').on('warning', (warning: NodeJS.ErrnoException) => {
+  if (warning.code !== 'PULSEMQ_UNKNOWN_OPTION') console.error(warning);
+});
+
 const objects = new Map<string, Verbs>();
 
 const decode = (text = 'null'): Buffer | null =>

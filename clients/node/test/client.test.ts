@@ -1,5 +1,6 @@
 // What the conformance kit does not reach: loops, signals, handlers, hooks and wrong arguments.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { after, test } from 'node:test';
 import { inspect } from 'node:util';
 
@@ -86,4 +87,30 @@ void test('wrong arguments are refused by name', async () => {
   await assert.rejects(client.admin.deleteRecords('wrong', 0, 2 ** 53), /a bigint/);
   await assert.rejects(connect(`mq://${broker.address}`, { tls: {} }), /use mqs/);
   await assert.rejects(connect('mq://me:hush@127.0.0.1'), (e) => !String(e).includes('hush'));
+});
+
+void test('buffers can be reused while a message waits for its topic', async () => {
+  await fill('reused', 0);
+  await using fresh = await connect(broker.address);
+  const [producer, buffer] = [fresh.producer(), Buffer.from('a')];
+  const sent = producer.send('reused', buffer, { key: buffer, headers: { h: buffer } });
+  buffer.write('b');
+  await sent;
+  const job = await fresh.queueConsumer('reused', 'reused').poll();
+  assert.equal(String([job?.value, job?.key, job?.record.headers]), 'a,a,h,a');
+});
+
+void test('results and jobs can be serialized and logged', async () => {
+  await fill('logged', 0);
+  assert.match(JSON.stringify(await client.producer().send('logged', 'v')), /"offset":"0"/);
+  const job = await client.queueConsumer('logged', 'logged').poll();
+  assert.match(JSON.stringify(job), /^{"topic":"logged","partition":0,"offset":"0",/);
+  assert.doesNotMatch(inspect(job, { depth: null }), /Settler/);
+});
+
+void test('an unknown option causes a warning', async () => {
+  await fill('typo', 0);
+  const warned = once(process, 'warning');
+  await client.producer().send('typo', 'v', { dealy: 1 } as never);
+  assert.match(String(await warned), /send ignores the unknown option "dealy"/);
 });

@@ -20,11 +20,23 @@ void test('the package is installed and used', async (t) => {
   run('npm', 'install', '--omit=optional', '--prefer-offline', '--no-audit', `./${packed}`);
 
   assert.equal(run('node', '-p', 'typeof require("pulsemq").connect'), 'function');
+  // Jest cannot require an ES module, and neither can Node with this flag.
+  const required = 'typeof require("pulsemq").connect';
+  assert.equal(run('node', '--no-experimental-require-module', '-p', required), 'function');
+  // Where it can, require and import share their classes, so instanceof works across them.
+  const same =
+    'import("pulsemq").then((m) => console.log(m.PulseError === require("pulsemq").PulseError))';
+  assert.equal(run('node', '-e', same), 'true');
   // The declarations are checked too: stripInternal can leave them with holes.
   copyFileSync('examples/shop.ts', `${folder}/shop.mts`);
   const strict = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node'];
   const modules = `${process.cwd()}/node_modules`;
   run(`${modules}/.bin/tsc`, ...strict, '--typeRoots', `${modules}/@types`, 'shop.mts');
+
+  // A CommonJS bundle has no import.meta.
+  assert.throws(() => run('grep', '-rq', 'import.meta', 'node_modules/pulsemq/build'), {
+    status: 1,
+  });
 
   const blocks = readFileSync('README.md', 'utf8').match(/(?<=```js\n)[^]*?(?=```)/g) ?? [];
   assert.deepEqual(blocks.flatMap(program), ['0n two chairs', 'sent to anna in attempt 2']);

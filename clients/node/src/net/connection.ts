@@ -53,6 +53,8 @@ interface Pending {
 export class Connection {
   hello!: HelloResponse;
   failure: PulseError | undefined;
+  /** The timer that renews the token. */
+  renewal: NodeJS.Timeout | undefined;
   lastId = 0n;
   silentTicks = 0; // counted by watchLeaders
   /** Who takes the pushes of a subscription, and at last why the connection has ended. */
@@ -229,6 +231,7 @@ export class Connection {
     if (this.failure) return;
     this.failure = failure;
     clearInterval(this.watcher);
+    clearTimeout(this.renewal);
     this.socket.destroy();
     for (const pending of [...this.pending.values(), ...this.backlog]) pending.reject(failure);
     for (const listener of this.listeners.values()) listener(failure);

@@ -11,15 +11,18 @@ import type { Connection } from './connection.js';
 /** Sends one AUTH and gives the data of its answer. */
 type Step = (mechanism: string, data: string) => Promise<string>;
 
-export async function logIn(
-  live: Connection,
-  { credentials, token }: ConnectOptions,
-): Promise<void> {
+const renewalDelayMin = 1000; // a callback may return a cached token that is about to expire
+const timerDelayMax = 2 ** 31 - 1;
+
+export async function logIn(live: Connection, options: ConnectOptions): Promise<void> {
   if (!live.hello.mechanisms?.length) return;
+  const { credentials, token } = options;
+  let lifetimeMs = 0;
   const step: Step = async (mechanism, text) => {
     try {
-      const { data } = await live.ask(calls.auth, { mechanism, data: Buffer.from(text) });
-      return Buffer.from(data).toString();
+      const response = await live.ask(calls.auth, { mechanism, data: Buffer.from(text) });
+      lifetimeMs = Number(response.lifetimeMs ?? 0);
+      return Buffer.from(response.data).toString();
     } catch (e) {
       // The broker never says why it rejects credentials.
       if (e instanceof PulseError && e.code === 'UNAUTHENTICATED') {
@@ -33,6 +36,22 @@ export async function logIn(
   };
   if (credentials) await scram(step, credentials.user, credentials.secret, randomUUID());
   else if (token) await step('BEARER', typeof token === 'string' ? token : await token());
+  if (typeof token === 'function' && lifetimeMs) scheduleRenewal(live, options, lifetimeMs);
+}
+
+/** Presents a new token at 80% of the lifetime, because expiry would close the connection. */
+function scheduleRenewal(live: Connection, options: ConnectOptions, lifetimeMs: number): void {
+  if (live.failure) return;
+  const delay = Math.min(Math.max(lifetimeMs * 0.8, renewalDelayMin), timerDelayMax);
+  live.renewal = setTimeout(() => {
+    logIn(live, options).catch((e: unknown) => {
+      if (live.failure) return;
+      const rejected = e instanceof PulseError && e.code === 'UNAUTHENTICATED';
+      if (!rejected) scheduleRenewal(live, options, lifetimeMs - delay);
+      const cause = e instanceof Error ? e.message : String(e);
+      options.onError?.(new Error(`${cause}; cannot renew the token`, { cause: e }));
+    });
+  }, delay).unref();
 }
 
 const hmac = (key: Buffer, text: string): Buffer => createHmac('sha256', key).update(text).digest();

@@ -3,6 +3,14 @@
 import { PulseError } from '../errors.js';
 import type { Result } from '../records/record.js';
 
+/** JSON has no bigint, so the offset is written as a string. */
+function toJSON(this: Result): object {
+  return { ...this, offset: this.offset?.toString() ?? null };
+}
+
+const serializable = (result: Result): Result =>
+  Object.defineProperty(result, 'toJSON', { value: toJSON });
+
 /** The result of one batch. Its messages share it, because a promise each would be too slow. */
 export class Outcome {
   /** By index: the offset of the first record with its id. */
@@ -24,10 +32,9 @@ export class Outcome {
         if (index < from || index >= to) continue;
         if (first instanceof PulseError) throw first;
         const offset = this.duplicates.get(index);
-        if (offset !== undefined) return { ...first, offset, duplicate: true };
-        return first.offset === null
-          ? first
-          : { ...first, offset: first.offset + BigInt(index - from) };
+        if (offset !== undefined) return serializable({ ...first, offset, duplicate: true });
+        const own = first.offset === null ? null : first.offset + BigInt(index - from);
+        return serializable({ ...first, offset: own });
       }
       await (this.changed ??= new Promise((resolve) => (this.wake = resolve)));
     }

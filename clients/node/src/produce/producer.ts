@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 
 import { withDefaults } from '../defaults.js';
 import { PulseError } from '../errors.js';
+import { checkOptions } from '../known-options.js';
 import { type Cluster, placeIn, type Topic } from '../net/cluster.js';
 import type { Abortable, ProducerOptions } from '../options.js';
 import type { Unsent } from '../records/builder.js';
@@ -11,7 +12,7 @@ import { codecFor } from '../records/codec.js';
 import { addAttributes, isScheduled, schedulePrefix } from '../records/attributes.js';
 import { ownHeaders } from '../records/headers.js';
 import { partitionFor } from '../records/partitioner.js';
-import type { Data, Result, SendOptions } from '../records/record.js';
+import type { Data, Header, Result, SendOptions } from '../records/record.js';
 import { Condition, ignore, limited, race, retry, turnMax } from '../waiting.js';
 import { Delivery, Outcome } from './delivery.js';
 import { PendingBatch, Sender, type Shared } from './sender.js';
@@ -21,6 +22,15 @@ const openMax = 100;
 
 /** Scheduled records wait in the one partition of their schedule topic. */
 const partitionOf = (o: SendOptions): number | undefined => (isScheduled(o) ? 0 : o.partition);
+
+const copy = (data: Data): Data => (data instanceof Uint8Array ? Buffer.from(data) : data);
+
+/** Copies the options of a message that has to wait, so that the caller can reuse its buffers. */
+const snapshot = (o: SendOptions): SendOptions => ({
+  ...o,
+  key: copy(o.key ?? null),
+  headers: ownHeaders(o).map(([name, value]): Header => [name, copy(value)]),
+});
 
 /** The senders of a topic by partition, and the one that takes records without a key. */
 interface Senders {
@@ -63,17 +73,22 @@ export class Producer {
     return race((await this.submit(topic, value, options)).result(), options.signal);
   }
 
-  /** Buffers a message for sending. It waits only for topic metadata and buffer space. */
+  /**
+   * Buffers a message for sending. It waits only for topic metadata and buffer space.
+   * You can reuse the message's buffers as soon as the call returns.
+   */
   async submit(topic: string, value: Data, options: SendOptions = {}): Promise<Delivery> {
     if (this.closed) throw new PulseError('CLOSED', 'the producer is closed');
     options.signal?.throwIfAborted();
+    checkOptions.send(options);
     const name = isScheduled(options) ? schedulePrefix + topic : topic;
     const known = this.cluster.topics.get(name);
     const now = performance.now();
     const full = this.shared.held >= this.shared.bufferBytes;
     if (this.queued || full || !known?.partitions[partitionOf(options) ?? 0]) {
+      const [ownValue, ownOptions] = [copy(value), snapshot(options)];
       this.queued++;
-      const taken = this.admission.then(() => this.admit(name, value, options, now));
+      const taken = this.admission.then(() => this.admit(name, ownValue, ownOptions, now));
       this.admission = taken.catch(ignore);
       return race(taken, options.signal);
     }

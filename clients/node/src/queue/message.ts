@@ -9,6 +9,11 @@ import type { Done, Settler } from './settler.js';
 const day = 86_400_000;
 const reasonMax = 341; // characters, of three bytes at most: the broker takes 1024 bytes
 
+interface Source {
+  settler: Settler;
+  forget(message: QueueMessage): void;
+}
+
 /**
  * A job that is leased to this worker. The lease is renewed until you settle the job.
  *
@@ -29,13 +34,15 @@ export class QueueMessage {
   begun: number | undefined;
   /** @internal */
   extendAt: number;
+  readonly #source: Source; // hidden from loggers, which would print the whole client
 
   constructor(
     readonly record: ConsumerRecord,
     lease: LeasedRange,
     private leaseMs: number,
-    private readonly source: { settler: Settler; forget(message: QueueMessage): void },
+    source: Source,
   ) {
+    this.#source = source;
     this.key = record.key;
     this.value = record.value;
     this.attempt = lease.attempt;
@@ -70,6 +77,13 @@ export class QueueMessage {
     return this.awaited(Settlement.extend, this.leaseMs);
   }
 
+  /** Describes the job for logs, without its key, value or headers. The offset is a string. */
+  toJSON(): object {
+    const { topic, partition, offset, timestamp } = this.record;
+    const { attempt, last } = this;
+    return { topic, partition, offset: String(offset), timestamp, attempt, last };
+  }
+
   private awaited(outcome: number, delayMs = 0, reason = ''): Promise<void> {
     if (this.settled) throw new TypeError('the message was already settled');
     const answer = new Promise<void>((resolve, reject) => {
@@ -86,9 +100,9 @@ export class QueueMessage {
   settle(outcome: number, done: Done, delayMs = 0, reason = ''): void {
     if (this.settled) return;
     const what = { attempt: this.attempt, outcome, delayMs, reason: reason.slice(0, reasonMax) };
-    this.source.settler.add(this.record.offset, what, done);
+    this.#source.settler.add(this.record.offset, what, done);
     this.settled = outcome !== Settlement.extend;
-    if (this.settled) this.source.forget(this);
+    if (this.settled) this.#source.forget(this);
   }
 
   /** @internal Extends the lease on the application's behalf. */
@@ -105,6 +119,6 @@ export class QueueMessage {
   /** @internal */
   lose(): void {
     this.lost = true;
-    this.source.forget(this);
+    this.#source.forget(this);
   }
 }

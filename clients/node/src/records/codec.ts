@@ -1,11 +1,11 @@
 /** Compression of the records of a batch: docs/protocol/compression.md. */
 
-import { createRequire } from 'node:module';
 import { gunzipSync, gzipSync } from 'node:zlib';
 
 import { PulseError } from '../errors.js';
 import type { Compression } from '../options.js';
 import { Malformed } from '../wire.js';
+import load from './libraries.cjs';
 
 const names = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;
 const decompressedMax = 128 << 20; // a few bytes can decompress to a very large number of them
@@ -22,12 +22,10 @@ interface Libraries {
   };
 }
 
-const require = createRequire(import.meta.url);
-
 /** Loads a package when it is first needed. */
 function library<Name extends keyof Libraries>(name: Name): Libraries[Name] {
   try {
-    return require(name) as Libraries[Name];
+    return load(name) as Libraries[Name];
   } catch (e) {
     throw new PulseError('UNSUPPORTED_COMPRESSION', `this codec requires the ${name} package`, e);
   }

@@ -1,6 +1,6 @@
 /** CRC-32C: the processor's where the optional package for it is installed. */
 
-import { createRequire } from 'node:module';
+import load from './libraries.cjs';
 
 const table = Int32Array.from({ length: 256 }, (_, crc) => {
   for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
@@ -16,8 +16,7 @@ export function plainCrc32c(data: Buffer): number {
 
 function choose(): typeof plainCrc32c {
   try {
-    const require = createRequire(import.meta.url);
-    return (require('@node-rs/crc32') as { crc32c: typeof plainCrc32c }).crc32c;
+    return (load('@node-rs/crc32') as { crc32c: typeof plainCrc32c }).crc32c;
   } catch {
     return plainCrc32c;
   }

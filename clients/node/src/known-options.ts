@@ -1,0 +1,100 @@
+/** Warns about unknown options, which plain JavaScript would otherwise ignore silently. */
+
+import type {
+  ConnectOptions,
+  ConsumerOptions,
+  GroupOptions,
+  ProducerOptions,
+  QueueOptions,
+} from './options.js';
+import type { SendOptions } from './records/record.js';
+
+/**
+ * Returns a check that warns once about each unknown name. It does not throw, because applications
+ * may pass a larger object, such as their own configuration or a consumed message.
+ */
+function checker<Options extends object>(
+  call: string,
+  known: Record<keyof Options, 1>,
+): (options: Options) => void {
+  const names = Object.keys(known);
+  const seen = new Set(names);
+  return (options) => {
+    for (const name in options) {
+      if (seen.has(name)) continue;
+      seen.add(name);
+      process.emitWarning(
+        `${call} ignores the unknown option "${name}"; its options are ${names.join(', ')}`,
+        { code: 'PULSEMQ_UNKNOWN_OPTION' },
+      );
+    }
+  };
+}
+
+const reading = {
+  start: 1,
+  reset: 1,
+  mode: 1,
+  skipDamaged: 1,
+  fetchBytes: 1,
+  bufferBytes: 1,
+} as const;
+const member = { pattern: 1, instance: 1, sessionTimeout: 1 } as const;
+
+export const checkOptions = {
+  connect: checker<ConnectOptions>('connect', {
+    name: 1,
+    timeout: 1,
+    connectTimeout: 1,
+    requestTimeout: 1,
+    keepalive: 1,
+    metadataAge: 1,
+    tls: 1,
+    credentials: 1,
+    token: 1,
+    interceptors: 1,
+    onError: 1,
+    signal: 1,
+  }),
+  producer: checker<ProducerOptions>('producer', {
+    compression: 1,
+    linger: 1,
+    batchBytes: 1,
+    batchRecords: 1,
+    bufferBytes: 1,
+    whenFull: 1,
+    deliveryTimeout: 1,
+  }),
+  send: checker<SendOptions>('send', {
+    key: 1,
+    headers: 1,
+    partition: 1,
+    timestamp: 1,
+    id: 1,
+    deliverAt: 1,
+    delay: 1,
+    expiresAt: 1,
+    ttl: 1,
+    priority: 1,
+    signal: 1,
+  }),
+  consumer: checker<ConsumerOptions>('consumer', reading),
+  groupConsumer: checker<GroupOptions>('groupConsumer', {
+    ...reading,
+    ...member,
+    rebalanceTimeout: 1,
+    pollInterval: 1,
+    commitInterval: 1,
+    onAssigned: 1,
+    onRevoked: 1,
+    onLost: 1,
+  }),
+  queueConsumer: checker<QueueOptions>('queueConsumer', {
+    ...member,
+    start: 1,
+    concurrency: 1,
+    prefetch: 1,
+    ackTimeout: 1,
+    handleTimeout: 1,
+  }),
+};
