@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -53,6 +54,23 @@ func (m *Metadata) featureFinalize(level core.Level) *proto.Error {
 				level, n.ID, n.Level)
 		}
 	}
+	if m.featureLevel < core.LevelSafeguards && level >= core.LevelSafeguards {
+		m.pinRetention()
+	}
 	m.featureLevel = max(m.featureLevel, level)
 	return nil
+}
+
+// pinRetention sets retention.unfinished=delete on every existing topic, so that none changes its
+// behavior when the default becomes keep.
+func (m *Metadata) pinRetention() {
+	m.byName.all(func(name string, topic *core.Topic) bool {
+		if !core.TopicReserved(name) {
+			after := *topic
+			after.Overrides = map[string]string{proto.TopicConfigRetentionUnfinished: "delete"}
+			maps.Copy(after.Overrides, topic.Overrides)
+			m.topicPut(&after, topic.Config.Queue.DeadLetterTopic)
+		}
+		return true
+	})
 }

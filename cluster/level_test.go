@@ -80,3 +80,29 @@ func TestFinalizeLeavesNobodyBehind(t *testing.T) {
 		t.Errorf("an older node joined: %v", err)
 	}
 }
+
+func TestOnlyNewTopicsKeepUnfinishedJobs(t *testing.T) {
+	m := newTestMetadata(t)
+	create(t, m, "old", topicID(1), 1)
+	check := func(when string, m *Metadata, name string, want bool) {
+		t.Helper()
+		if got := m.View().TopicByName(name).Config.KeepsUnfinished(); got != want {
+			t.Errorf("%s: topic %s keeps unfinished jobs: %v, want %v", when, name, got, want)
+		}
+	}
+	check("before the upgrade", m, "old", false)
+	for _, name := range []string{"new", "newer"} { // a repeated finalize pins nothing
+		if _, err := m.Apply(&FeatureFinalize{core.LevelSafeguards}); err != nil {
+			t.Fatal(err)
+		}
+		create(t, m, name, topicID(byte(len(name))), 1)
+	}
+	restored := newTestMetadata(t)
+	if err := restored.Restore(m.AppendSnapshot(nil)); err != nil {
+		t.Fatal(err)
+	}
+	for when, m := range map[string]*Metadata{"after the upgrade": m, "from a snapshot": restored} {
+		check(when, m, "old", false)
+		check(when, m, "new", true)
+	}
+}

@@ -371,7 +371,11 @@ func runs(partitions []core.TopicPartition) []idRun {
 
 // config is the effective configuration of a topic.
 func (m *Metadata) config(topic *core.Topic) core.TopicConfig {
-	return m.allowedConfig("topic "+topic.Name, topic.Overrides, m.Defaults())
+	defaults := m.Defaults()
+	if m.featureLevel < core.LevelSafeguards || core.TopicReserved(topic.Name) {
+		defaults.RetentionUnfinished = core.UnfinishedDelete // as older nodes behave
+	}
+	return m.allowedConfig("topic "+topic.Name, topic.Overrides, defaults)
 }
 
 // allowedConfig puts stored settings over defaults. They were valid when they were

@@ -153,6 +153,7 @@ func TestDefaultsAreTheClusters(t *testing.T) {
 	}
 	want := ours
 	want.FlushTime = 5_000_000
+	want.RetentionUnfinished = core.UnfinishedDelete // below LevelSafeguards
 	for i, c := range configs() {
 		if c != want {
 			t.Errorf("node %d: %+v, want %+v", i, c, want)

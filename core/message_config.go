@@ -54,5 +54,22 @@ func (c *TopicConfig) RemovesOnlyExpired() bool {
 	return c.TTL() != 0 && c.TTL() <= c.RetentionTime && c.RetentionBytes == math.MaxInt64
 }
 
+// The values of retention.unfinished.
+const (
+	UnfinishedKeep = iota
+	UnfinishedDelete
+)
+
+// AgesOutOnlyDroppedJobs reports whether every job that is removed for its age has expired first,
+// and would have been dropped anyway.
+func (c *TopicConfig) AgesOutOnlyDroppedJobs() bool {
+	return c.TTL() != 0 && c.TTL() <= c.RetentionTime && c.Message.Expired == ExpiredDrop
+}
+
+// KeepsUnfinished reports whether retention by age waits for the unfinished jobs of queue groups.
+func (c *TopicConfig) KeepsUnfinished() bool {
+	return c.RetentionUnfinished == UnfinishedKeep && !c.AgesOutOnlyDroppedJobs()
+}
+
 // HeedsAttributes is false for the broker's own topics, where messages only wait.
 func (t *Topic) HeedsAttributes() bool { return !strings.HasPrefix(t.Name, "__pulsemq.") }

@@ -32,6 +32,7 @@ type QueueConfig struct {
 	AckTimeout      time.Duration
 	DeliveriesMax   int // CountUnlimited when there is no bound
 	Backoff         Backoff
+	JitterPercent   int
 	Attempts        QueueAttempts
 	Priorities      int    // levels
 	DeadLetterTopic string // "" when there is none

@@ -15,6 +15,7 @@ type TopicConfig struct {
 	FlushBytes          Size
 	RetentionTime       time.Duration
 	RetentionBytes      Size // of one partition
+	RetentionUnfinished int  // UnfinishedKeep or UnfinishedDelete
 	SegmentBytes        Size
 	SegmentTime         time.Duration
 	Cleanup             CleanupPolicy
@@ -104,6 +105,9 @@ var topicKeys = []TopicKey{
 	{"retention.bytes", "retention.bytes", retentionBytesDomain,
 		"How many bytes of messages each partition keeps. Above this size, the oldest segments are deleted. Segments are limited to half of this size. Offset commits stored in the partition have a separate allowance of the same size.",
 		func(c *TopicConfig) any { return &c.RetentionBytes }},
+	{"retention.unfinished", "", Domain{Kind: KindChoice, Choices: []string{"keep", "delete"}},
+		"What retention.ms does with jobs that a queue group has not finished: `keep` waits until they are finished, and `delete` deletes them. retention.bytes deletes them either way. Topics that were created before feature level 5 have `delete`.",
+		func(c *TopicConfig) any { return &c.RetentionUnfinished }},
 	{"segment.bytes", "storage.segment-size", segmentBytesDomain,
 		"Size at which a partition starts a new segment file.",
 		func(c *TopicConfig) any { return &c.SegmentBytes }},
@@ -143,6 +147,9 @@ var topicKeys = []TopicKey{
 	{"queue.backoff.ms", "", Domain{Kind: KindBackoff, Max: int64(QueueBackoffMax), Millis: true},
 		"Delays before retrying a failed job: the first applies after the first attempt, the second after the second, and so on. The last delay repeats.",
 		func(c *TopicConfig) any { return &c.Queue.Backoff }},
+	{"queue.backoff.jitter.percent", "", Domain{Kind: KindCount, Max: 100},
+		"Lengthens the backoff of each nacked job by a random amount up to this percentage, so that jobs that fail together are not retried together.",
+		func(c *TopicConfig) any { return &c.Queue.JitterPercent }},
 	{"queue.attempts", "", Domain{Kind: KindChoice, Choices: queueAttempts},
 		"When a job's attempt count is written to disk: before each delivery (`durable`), or with the delivery's result (`relaxed`). With `relaxed`, attempts that were in flight during a broker crash are not counted.",
 		func(c *TopicConfig) any { return &c.Queue.Attempts }},

@@ -6,6 +6,9 @@ var topicKeyLevels = map[string]Level{
 	"message.ttl.ms":   LevelQueues,
 	"queue.expired":    LevelQueues,
 	"dedup.window.ms":  LevelQueues,
+
+	"retention.unfinished":         LevelSafeguards,
+	"queue.backoff.jitter.percent": LevelSafeguards,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.

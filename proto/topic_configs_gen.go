@@ -15,6 +15,8 @@ const (
 	// A partition's oldest segments are deleted while its records exceed this size, or while its total size,
 	// including group state, exceeds twice this size. May be unlimited.
 	TopicConfigRetentionBytes = "retention.bytes"
+	// Whether retention.ms keeps or deletes records that a queue group has not settled.
+	TopicConfigRetentionUnfinished = "retention.unfinished"
 	// The size at which a new segment is started.
 	TopicConfigSegmentBytes = "segment.bytes"
 	// The age at which a new segment is started.
@@ -39,6 +41,8 @@ const (
 	TopicConfigQueueMaxDeliveries = "queue.max.deliveries"
 	// Comma-separated delays before each retry. The last one repeats.
 	TopicConfigQueueBackoffMs = "queue.backoff.ms"
+	// Lengthens the backoff after a nack by a random amount up to this percentage.
+	TopicConfigQueueBackoffJitterPercent = "queue.backoff.jitter.percent"
 	// Whether an attempt is recorded on disk before delivery (durable) or with its outcome (relaxed).
 	TopicConfigQueueAttempts = "queue.attempts"
 	// Number of priority levels for queue groups.

@@ -20,14 +20,15 @@ type retention struct {
 // removed, and one that is written to is ended when most of it does. A segment goes only when
 // a later state can start the log.
 //
-// By age the log start moves to the first frame that is young enough, wherever that lies. By
-// size it moves over whole segments, and into one that alone holds more than it should.
+// By age the log start moves to the first frame that is young enough, wherever that lies, but
+// never past the owner's hold. By size it moves over whole segments, and into one that alone
+// holds more than it should.
 
 // upTo is where the log should start. By size it counts records alone, so that groups
 // which commit often do not shorten what they can read; but what their cursors take beyond
 // as much again counts too, for the disk has a bound.
 func (s *retention) upTo(l *Log) core.Offset {
-	start, most := l.start, l.options.RetentionBytes
+	start, most, hold := l.start, l.options.RetentionBytes, l.retentionHold()
 	size := int64(0) // of the segments from g on, and in it that of their cursors
 	for _, g := range l.segments {
 		size += g.bytes()
@@ -48,7 +49,7 @@ func (s *retention) upTo(l *Log) core.Offset {
 			}
 			tooLarge = left-most >= most || known && left-(cursors-g.cursors()) >= most
 		}
-		tooOld := l.options.RetentionNanos >= 0 && g.appendLast != 0 &&
+		tooOld := l.options.RetentionNanos >= 0 && g.appendLast != 0 && next <= hold &&
 			s.age(g.appendLast) > l.options.RetentionNanos
 		if !tooLarge && !tooOld || !l.restorable(i) {
 			break
@@ -56,12 +57,14 @@ func (s *retention) upTo(l *Log) core.Offset {
 		start, first = next, i+1
 		size, cursors = size-g.bytes(), cursors-g.cursors()
 	}
-	before := int64(0)
 	if most >= 0 && size-2*most > l.options.SegmentBytes && l.segments[first].bytes() > most {
 		// it was written before the log had this bound
-		before = format.FileHeaderBytes + size - most
+		return s.within(l, start, first, format.FileHeaderBytes+size-most)
 	}
-	return s.within(l, start, first, before)
+	if hold = max(hold, start); max(start, l.retention.aged.offset) >= hold {
+		return hold // all records before it are old enough, so there is nothing to look for
+	}
+	return min(s.within(l, start, first, 0), hold)
 }
 
 // cursorBytes adds up what cursors take in segments. Those whose index is not at hand are

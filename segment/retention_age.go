@@ -110,6 +110,7 @@ type ageLook struct {
 	end       format.SealedPoint
 	from      int64 // frames before it are known to go
 	before    int64
+	hold      core.Offset // frames past it do not go for their age
 	// everything before it is known to go; -1: only the segment's own age is wanted
 	start core.Offset
 	clock core.SteadyClock
@@ -131,7 +132,10 @@ func (s *retention) lookForAge(g *segment, start core.Offset, before int64) {
 	}
 	j := &ageLook{retention: s, segment: g, options: g.log.options, path: g.path, header: g.header,
 		end: end, from: format.FileHeaderBytes,
-		before: before, start: start, clock: s.steady.Clone(), mono: s.mono}
+		before: before, hold: NoHold, start: start, clock: s.steady.Clone(), mono: s.mono}
+	if before > 0 { // the caller cannot tell afterward which frames went for their age
+		j.hold = g.log.retentionHold()
+	}
 	if a := &g.log.retention.aged; a.segment == g.header.Segment {
 		j.from = a.position
 	}
@@ -144,7 +148,7 @@ func (s *retention) lookForAge(g *segment, start core.Offset, before int64) {
 
 // goes says whether a frame may go.
 func (j *ageLook) goes(h *format.FrameHeader, position int64) bool {
-	return position < j.before || j.options.RetentionNanos >= 0 &&
+	return position < j.before || j.options.RetentionNanos >= 0 && h.Next() <= j.hold &&
 		j.clock.Age(h.AppendTime, j.mono) > j.options.RetentionNanos
 }
 

@@ -22,7 +22,8 @@ func (m *Message) batchKind() batchKind {
 	switch {
 	case m.Delay != 0 || !m.DeliverAt.IsZero():
 		return batchScheduled
-	case m.ID != "" || m.TTL != 0 || m.Priority != 0 || !m.ExpiresAt.IsZero():
+	case m.ID != "" || m.TTL != 0 || m.Priority != 0 || !m.ExpiresAt.IsZero() ||
+		m.ReplayGroup != "":
 		return batchAttributes
 	}
 	return batchPlain
@@ -63,6 +64,10 @@ func (h *attributeHeaders) fill(m *Message, now time.Time) (size int, err error)
 			proto.AsError(err).Text)
 	}
 	h.list = a.AppendHeaders(h.list[:0], h.text[:0])
+	if m.ReplayGroup != "" {
+		h.list = append(h.list,
+			proto.Header{Key: []byte(proto.HeaderGroup), Value: []byte(m.ReplayGroup)})
+	}
 	for _, header := range h.list {
 		size += headerBytesExtraMax + len(header.Key) + len(header.Value)
 	}

@@ -50,6 +50,11 @@ type Message struct {
 
 	// Priority ranges from 0 to 3. Queue groups deliver higher priorities first.
 	Priority uint8
+
+	// ReplayGroup is for tools that replay dead-lettered jobs. If it is set, other queue groups
+	// skip the message, and its ID is not deduplicated. Consumer groups still receive it. Brokers
+	// older than 0.3 ignore it, so set it only at feature level 5 or higher.
+	ReplayGroup string
 }
 
 // Header is a message header. A nil value (null) is distinct from an empty one.

@@ -222,7 +222,7 @@ func (l *leasing) push(payload []byte) {
 	now := time.Now()
 	for _, m := range messages {
 		m.consumer, m.lease, m.extendAt, m.until = q, l, now.Add(timeout/2), now.Add(timeout)
-		l.held[m] = struct{}{}
+		m.AckTimeout, l.held[m] = timeout, struct{}{}
 		if l.parts[tp] == nil || q.closed { // taken off while this was under way
 			l.release(m)
 		} else {

@@ -21,6 +21,9 @@ type QueueMessage struct {
 	// Last is true on the final attempt. If this attempt fails, the job is dead-lettered.
 	Last bool
 
+	// AckTimeout is how long the broker leased the job for, before any extension.
+	AckTimeout time.Duration
+
 	consumer *QueueConsumer
 	lease    *leasing
 	extendAt time.Time    // when its lease is extended next

@@ -4,6 +4,7 @@ topic_configs:
   - {key: flush.bytes, kind: size, doc: 'With durability batch, the maximum bytes written between fsyncs.'}
   - {key: retention.ms, kind: duration, doc: 'Records older than this may be deleted. With unlimited, they never expire.'}
   - {key: retention.bytes, kind: size, doc: 'A partition''s oldest segments are deleted while its records exceed this size, or while its total size, including group state, exceeds twice this size. May be unlimited.'}
+  - {key: retention.unfinished, kind: choice, values: [keep, delete], doc: 'Whether retention.ms keeps or deletes records that a queue group has not settled.'}
   - {key: segment.bytes, kind: size, doc: 'The size at which a new segment is started.'}
   - {key: segment.ms, kind: duration, doc: 'The age at which a new segment is started.'}
   - {key: cleanup.policy, kind: choice, values: [delete, compact, 'compact,delete'], doc: 'Delete old segments, keep the newest record for each key, or both.'}
@@ -16,6 +17,7 @@ topic_configs:
   - {key: queue.ack.timeout.ms, kind: duration, doc: 'The lease duration, unless LEASE overrides it.'}
   - {key: queue.max.deliveries, kind: number, doc: 'Maximum delivery attempts per record and queue group. May be unlimited.'}
   - {key: queue.backoff.ms, kind: durations, doc: 'Comma-separated delays before each retry. The last one repeats.'}
+  - {key: queue.backoff.jitter.percent, kind: number, doc: 'Lengthens the backoff after a nack by a random amount up to this percentage.'}
   - {key: queue.attempts, kind: choice, values: [durable, relaxed], doc: 'Whether an attempt is recorded on disk before delivery (durable) or with its outcome (relaxed).'}
   - {key: queue.priorities, kind: number, doc: 'Number of priority levels for queue groups.'}
   - {key: dead.letter.topic, kind: text, doc: 'The topic that receives records that a queue group failed to process. Empty means none.'}

@@ -21,6 +21,7 @@ const (
 	// MessageFindOffsets asks a shard what Group has committed to its partitions: Time is that of
 	// the latest commit, Owner the highest owner epoch. In a cluster this and the next are answered
 	// only for all partitions that the shard led by the metadata of Epoch.
+	// Records counts the partitions that need its progress if it is a queue group.
 	MessageFindOffsets MessageKind = 2
 	// MessageDeleteOffsets asks a shard to delete, durably, what Group has committed to its
 	// partitions, except where its owner epoch is above Owner.

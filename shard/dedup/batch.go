@@ -10,7 +10,10 @@ import (
 // eachID calls with the key of each record that has an id, and its place in the batch.
 func eachID(it *proto.RecordIterator, b proto.Batch, each func(k key, place int64)) {
 	for it.Reset(b, core.DecompressedBytesMax); it.Next(); {
-		if a, _ := proto.AttributesOf(it.Record().Headers); len(a.ID) > 0 {
+		// A replayed job repeats the ID of its original on purpose.
+		headers := it.Record().Headers
+		if a, _ := proto.AttributesOf(headers); len(a.ID) > 0 &&
+			len(proto.ReplayGroupOf(headers)) == 0 {
 			each(keyOf(a.ID), it.Record().Offset-b.BaseOffset())
 		}
 	}

@@ -64,6 +64,8 @@ type coordinated struct {
 	dirty       bool       // in coordinator.dirty
 	beats       map[*Member]*heartbeat
 	deletion    *deletion
+	// neededAt is when a queue group was last kept from expiring, in steady milliseconds.
+	neededAt    int64
 	movingSince int64 // monotonic, since when it is being shared out anew; 0: it is settled
 	// epochs for commits of Kafka's clients: so many are left, up to last
 	reserved  struct{ last, left int64 }

@@ -12,8 +12,9 @@ import (
 
 // A group is deleted in three steps: every shard says what the group has committed, then every
 // shard deletes that, durably, and then the coordinator deletes the group. One whose time is over
-// stays when the first step finds that it has committed lately. A crash in between leaves a group
-// without offsets, which is deleted again.
+// stays when the first step finds that it has committed lately, or that it is a queue group whose
+// progress is still needed. A crash in between leaves a group without offsets, which is deleted
+// again.
 //
 // A question that comes late, when there is a new group of the name, does it no harm: it deletes
 // nothing that is owned above the epochs of the old one.
@@ -37,6 +38,7 @@ type deletion struct {
 	deleting  bool            // the second step
 	owner     int64           // the highest epoch that owns a partition
 	latest    int64           // wall clock of the latest commit, milliseconds; 0 none
+	needed    bool            // some partition needs the progress of this queue group
 }
 
 // later is the later one of two moments that carry the wall clock of theirs; 0 is none.
@@ -121,8 +123,23 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 		if s.Offset >= 0 {
 			answer.Time = m.later(answer.Time, s.Time)
 		}
+		if cs.needsProgress(r.Group, s.Offset) {
+			answer.Records++
+		}
 	}
 	m.AnswerQuestion(r.From, r.Question, answer)
+}
+
+// needsProgress reports whether forgetting a queue group would run its finished jobs again, or let
+// retention delete its unfinished ones.
+func (cs *Cursors) needsProgress(group string, committed int64) bool {
+	reached := committed
+	for _, w := range cs.Table.Windows(group) {
+		reached = max(reached, w.High())
+	}
+	return reached > int64(cs.Replica.LogStartOffset()) ||
+		cs.Table.Window(group) != nil && cs.Topic.Config.KeepsUnfinished() &&
+			committed < int64(cs.HighWatermark())
 }
 
 // cursorDeletion is a shard's part: the entries that delete a group's offsets from its partitions.
@@ -193,13 +210,15 @@ func (d *deletion) Answered(answer *mail.Message) {
 	m := c.shard()
 	if !d.deleting {
 		d.owner, d.latest = max(d.owner, answer.Owner), m.later(d.latest, answer.Time)
+		d.needed = d.needed || e.Kind == Queue && answer.Records > 0
 	}
 	if d.left--; d.left > 0 {
 		return
 	}
 	m.Wheel.Disarm(&d.timer)
 	kept := !d.certain && d.latest != 0 && m.SteadyOf(d.latest) > d.before
-	if !d.deleting && !kept {
+	needed := !d.certain && d.needed
+	if !d.deleting && !kept && !needed {
 		d.deleting, d.certain = true, true
 		d.ask(mail.Message{Kind: mail.MessageDeleteOffsets, Group: d.name, Owner: d.owner})
 		return
@@ -209,6 +228,10 @@ func (d *deletion) Answered(answer *mail.Message) {
 	if kept { // somebody has committed since
 		e.EmptySince, e.Dirty = d.latest, true
 		c.Changed(e)
+		return
+	}
+	if needed {
+		e.neededAt = m.SteadyNow()
 		return
 	}
 	c.floor = max(c.floor, e.Last)
@@ -258,7 +281,7 @@ func (c *Coordinator) Expire() {
 		}
 		last = name
 		if e := c.ByName[name]; len(e.Members) == 0 && m.SteadyOf(e.EmptySince) < before &&
-			e.deletion == nil && !e.dirty {
+			e.deletion == nil && !e.dirty && (e.neededAt == 0 || e.neededAt < before) {
 			c.beginDeletion(e, &deletion{before: before})
 		}
 	}

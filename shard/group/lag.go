@@ -159,6 +159,7 @@ func (l *lagPass) look(p *Cursors, most int) (looked int) {
 	for i := range l.behind {
 		age, _ := marks.age(l.behind[i].at, now)
 		l.sum(l.behind[i].group).Add(&Lag{Nanos: age})
+		l.addRetention(p, &l.behind[i], time.Duration(age))
 	}
 	if l.halfway = !all; all {
 		marks.trim(l.oldest)

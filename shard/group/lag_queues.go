@@ -1,5 +1,11 @@
 package group
 
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
 // queueSums are the queue groups among those whose lag a pass adds up; those that it shows, by
 // their sum.
 type queueSums struct {
@@ -12,10 +18,36 @@ func (l *lagPass) addQueue(p *Cursors, group string) {
 	if p.Queues == nil {
 		return
 	}
-	stands, ok := p.Queues.Stands(group)
-	if !ok {
+	if stands, ok := p.Queues.Stands(group); ok {
+		l.queueSum(group).add(&stands)
+	}
+}
+
+// riskShare is how much of a retention limit unfinished jobs may use before they are at risk.
+const riskShare = 0.75
+
+// addRetention notes what retention means for a queue group whose oldest unfinished job in the
+// partition has the given age.
+func (l *lagPass) addRetention(p *Cursors, g *lagging, age time.Duration) {
+	c := &p.Topic.Config
+	if p.Table.Window(g.group) == nil || c.Cleanup == core.CleanupCompact {
 		return
 	}
+	// The size of the unfinished jobs is estimated from their share of the offsets.
+	start, end := p.Replica.LogStartOffset(), p.HighWatermark()
+	bytes := float64(p.Log.SizeBytes()) * float64(end-g.at) / float64(end-start)
+	agesOut := !c.KeepsUnfinished() && !c.AgesOutOnlyDroppedJobs()
+	if bytes >= riskShare*float64(c.RetentionBytes) ||
+		agesOut && float64(age) >= riskShare*float64(c.RetentionTime) {
+		l.queueSum(g.group).AtRisk++
+	}
+	if c.KeepsUnfinished() && age > c.RetentionTime {
+		l.queueSum(g.group).Retaining++
+	}
+}
+
+// queueSum returns the sum that a queue group is added to.
+func (l *lagPass) queueSum(group string) *GroupQueue {
 	to := &l.queues.others
 	if sum := l.sum(group); sum != &l.others {
 		if to = l.queues.bySum[sum]; to == nil {
@@ -26,7 +58,7 @@ func (l *lagPass) addQueue(p *Cursors, group string) {
 			l.queues.bySum[sum] = to
 		}
 	}
-	to.add(&stands)
+	return to
 }
 
 // pushOut adds a group that is not shown any more to the others.

@@ -10,7 +10,7 @@ type QueueCounts struct {
 	Dying       uint64 `metric:"pulsemq_queue_dying_total Jobs that failed permanently and were queued for a dead-letter topic."`
 	Dead        uint64 `metric:"pulsemq_queue_dead_total Jobs that failed permanently in topics that have no dead-letter topic."`
 	Expired     uint64 `metric:"pulsemq_queue_expired_total Jobs whose TTL expired before they were finished." group:"pulsemq_group_queue_expired_total Jobs whose TTL expired before a queue group finished them."`
-	Trimmed     uint64 `metric:"pulsemq_queue_trimmed_total Unfinished jobs that were removed by retention, trimming or deletion."`
+	Trimmed     uint64 `metric:"pulsemq_queue_trimmed_total Unfinished jobs that were removed by retention, trimming or deletion." group:"pulsemq_group_queue_trimmed_total Jobs that retention or a trim deleted before a queue group finished them."`
 
 	BreakerOpened uint64 `metric:"pulsemq_queue_breaker_opened_total Times that a queue group's circuit breaker opened."`
 }
@@ -35,6 +35,7 @@ type GroupQueue struct {
 	Windows     int   // partitions that it has begun in
 	WindowsFull int   `group:"pulsemq_group_queue_windows_full Partitions that deliver no new jobs to a queue group until its oldest job is finished (see queue.window.max)."`
 	Records     int64 `group:"pulsemq_group_queue_window_records Jobs between a queue group's oldest unfinished job and its newest delivered job, summed over partitions."`
+	Ready       int64 `group:"pulsemq_group_queue_ready_records Jobs waiting for a worker, including those held back by a limit. With priorities, this is an upper bound."`
 	Leased      int64 `group:"pulsemq_group_queue_leased_records Jobs in flight: delivered to a worker, but not yet acked or nacked."`
 	Delayed     int64 `group:"pulsemq_group_queue_delayed_records Jobs waiting for a retry."`
 	DyingNow    int64 `group:"pulsemq_group_queue_dying_records Jobs that are being written to the dead-letter topic."`
@@ -43,6 +44,8 @@ type GroupQueue struct {
 	Paused      int   `group:"pulsemq_group_queue_paused_partitions Partitions that deliver nothing because the queue group is paused."`
 	BreakerOpen int   `group:"pulsemq_group_queue_breaker_open_partitions Partitions that deliver nothing because the queue group's circuit breaker is open."`
 	Limited     int   `group:"pulsemq_group_queue_limited_partitions Partitions that are held back by the queue group's in-flight limit or rate limit."`
+	Retaining   int   `group:"pulsemq_group_queue_retaining_partitions Partitions that keep messages past retention.ms because a queue group has not finished them."`
+	AtRisk      int   `group:"pulsemq_group_queue_at_risk_partitions Partitions in which a queue group's unfinished jobs have reached 75% of a retention limit that will delete them."`
 }
 
 func (g *GroupQueue) add(o *GroupQueue) {
@@ -50,6 +53,7 @@ func (g *GroupQueue) add(o *GroupQueue) {
 	g.Windows += o.Windows
 	g.WindowsFull += o.WindowsFull
 	g.Records += o.Records
+	g.Ready += o.Ready
 	g.Leased += o.Leased
 	g.Delayed += o.Delayed
 	g.DyingNow += o.DyingNow
@@ -58,4 +62,6 @@ func (g *GroupQueue) add(o *GroupQueue) {
 	g.Paused += o.Paused
 	g.BreakerOpen += o.BreakerOpen
 	g.Limited += o.Limited
+	g.Retaining += o.Retaining
+	g.AtRisk += o.AtRisk
 }

@@ -221,3 +221,43 @@ func TestGroupsLeaveNoMemory(t *testing.T) {
 		}
 	}
 }
+
+// A queue group outlives offsets.retention until the jobs that it finished are gone, and for as
+// long as retention waits for its unfinished ones.
+func TestAQueueGroupDoesNotExpireWhileItsProgressIsNeeded(t *testing.T) {
+	for _, c := range []struct {
+		unfinished string
+		acked      int64 // of 5 jobs
+		outlives   bool  // the topic's retention
+	}{{"keep", 5, false}, {"keep", 0, true}, {"delete", 3, false}} {
+		n := shardtest.New(t, 2, func(o *port.Options) { o.OffsetsRetention = time.Minute })
+		id := n.Create("jobs", 1, "retention.ms", "20m", "retention.unfinished",
+			c.unfinished).Partitions[0].ID
+		shardtest.ProduceN(n, id, 1, 5, 10)
+		n.Groups()
+		member, err := joinQueue(n, "g", "m1", "jobs")
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := n.Worker(id, 1)
+		if w.Lease(0); c.acked > 0 {
+			w.Credit(uint32(c.acked))
+			w.Ack(1, 0, c.acked)
+		}
+		w.Disconnect()
+		if a := n.One(n.GroupRequest("g", &proto.LeaveGroupRequest{Group: "g", MemberID: "m1",
+			MemberEpoch: member.MemberEpoch})); a.Err != nil {
+			t.Fatal(a.Err)
+		}
+		for _, want := range []bool{true, c.outlives} {
+			for range 15 * 12 {
+				n.Clock.Advance(5 * time.Second)
+				n.Settle()
+			}
+			if s := n.MustCursor(id, mail.Cursor{Group: "g"}); (s.Offset >= 0) != want {
+				t.Errorf("%+v: the group's offset is %d, want it kept: %v (the log starts at %d)",
+					c, s.Offset, want, s.LogStartOffset)
+			}
+		}
+	}
+}

@@ -23,8 +23,11 @@ func (p *Partition) Stands(name string) (group.GroupQueue, bool) {
 // stands is how the group stands in the partition.
 func (q *queueGroup) stands() group.GroupQueue {
 	g := group.GroupQueue{QueueCounts: q.counts, Windows: 1}
+	var unread int64 // every level reads the same records, so they count once
 	for _, v := range q.levels {
 		w := v.window
+		unread = max(unread, int64(w.Unadmitted())+int64(q.partition.HighWatermark())-w.High())
+		g.Ready += int64(w.Ready() + w.KeyWaiting())
 		g.Records = max(g.Records, int64(w.Records()))
 		g.Leased += int64(w.Leased())
 		g.Delayed += int64(w.Delayed())
@@ -35,6 +38,7 @@ func (q *queueGroup) stands() group.GroupQueue {
 			g.WindowsFull = 1
 		}
 	}
+	g.Ready += unread
 	switch q.hold() {
 	case proto.QueueHoldNone:
 	case proto.QueueHoldPaused:

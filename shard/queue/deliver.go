@@ -155,7 +155,8 @@ func (q *queueGroup) trim() {
 		if q.shard().Stopping || int64(start) <= v.window.Oldest() || start <= v.trimmed {
 			continue
 		}
-		unsettled = max(unsettled, v.window.Unsettled(int64(start)))
+		unsettled = max(unsettled,
+			v.window.Unsettled(int64(start))-v.window.Unsettled(int64(v.trimmed)))
 		v.trimmed = start
 		v.add(window.Op{Kind: window.Settle, Base: v.window.Oldest(), Next: int64(start)})
 	}

@@ -111,7 +111,9 @@ func (q *queueGroup) oldest(which func(window.Look) bool) (list []proto.QueueBlo
 			if !ok {
 				break
 			}
-			list = append(list, q.blocker(&look))
+			b := q.blocker(&look)
+			b.Reason = cmp.Or(b.Reason, v.lastErrors.byOffset[look.Offset])
+			list = append(list, b)
 			from = look.Offset + 1
 		}
 	}

@@ -32,8 +32,8 @@ func (v *level) passExpired(span window.Span, r *segment.Read) {
 	v.window.Unclaim(ahead.Tag, ahead.Base, ahead.Next)
 }
 
-// endExpired ends the claimed records of a read that have expired, and the gaps that duplicates
-// have left. It returns how many they were.
+// endExpired ends the claimed records of a read that have expired or were replayed for another
+// group, and the gaps that duplicates have left. It returns how many they were.
 func (v *level) endExpired(span window.Span, r *segment.Read) int {
 	c := expiredClaim{level: v, span: span}
 	for batch := range expiry.Batches(r) {
@@ -55,8 +55,13 @@ func (c *expiredClaim) endRecords(batch proto.Batch, old bool) {
 	for it.Reset(batch, core.DecompressedBytesMax); at < c.span.Next && it.Next(); {
 		if r := it.Record(); r.Offset >= at {
 			c.end(at, r.Offset, false)
-			if at = r.Offset + 1; old || expiry.Expired(m, r) {
+			switch at = r.Offset + 1; {
+			case c.level.queue.isForOtherGroup(r):
+				c.end(r.Offset, at, false)
+			case old || expiry.Expired(m, r):
 				c.end(r.Offset, at, true)
+			default:
+				c.level.noteExpiry(r)
 			}
 		}
 	}
@@ -65,7 +70,13 @@ func (c *expiredClaim) endRecords(batch proto.Batch, old bool) {
 	}
 }
 
-// end ends what is claimed of a range of expired records, or of a gap.
+// isForOtherGroup reports whether a record is a job that was replayed for another queue group.
+func (q *queueGroup) isForOtherGroup(r *proto.Record) bool {
+	only := proto.ReplayGroupOf(r.Headers)
+	return len(only) > 0 && string(only) != q.name
+}
+
+// end ends what is claimed of a range of expired records, or of records that the group skips.
 func (c *expiredClaim) end(from, to int64, expired bool) {
 	v, q := c.level, c.level.queue
 	for from < to {
@@ -93,5 +104,8 @@ func (q *queueGroup) countRemoved(records uint64) {
 		q.count(group.QueueCounts{Expired: records})
 	} else {
 		q.count(group.QueueCounts{Trimmed: records})
+		q.shard().Ports.Log.Warn("unfinished jobs were deleted by retention or a trim",
+			"group", q.name, "topic", q.partition.Topic.Name, "partition", q.partition.Number,
+			"jobs", records)
 	}
 }

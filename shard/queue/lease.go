@@ -360,7 +360,9 @@ func (s *leaseShare) end(back bool) {
 	q.ready.Purge(len(q.shares))
 	if len(q.shares) == 0 {
 		for _, v := range q.levels {
-			v.window.Rest()
+			if v.window.Rest(); v.window.Records() == 0 {
+				v.forgetNotes()
+			}
 		}
 	}
 	q.release()

@@ -31,6 +31,9 @@ type level struct {
 	trimmed     core.Offset       // an op that settles what is below is under way
 	served      int64             // records, in this round of the levels
 	expiredRun  int               // records that have just expired in a row
+
+	lastErrors jobNotes[string] // the reasons that workers gave with their nacks
+	expiries   jobNotes[int64]  // in Unix milliseconds
 }
 
 // loadLevels follows the windows that the table has for the group.

@@ -137,7 +137,7 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 func (v *level) end(base, end int64, r *proto.SettledRange) {
 	attempts := uint16(r.Attempt)
 	op := window.Op{Kind: window.Settle, Base: base, Next: end}
-	q, m := v.queue, v.queue.shard()
+	q := v.queue
 	switch r.Outcome {
 	case proto.SettlementAck:
 		q.countOutcomes(int(end-base), 0)
@@ -155,16 +155,8 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 			return
 		}
 		q.count(group.QueueCounts{Nacked: uint64(end - base)})
-		op.Kind, op.Attempts = window.Retry, attempts
-		delay := int64(r.DelayMs)
-		if delay == 0 {
-			config := q.config()
-			delay = config.Backoff.After(int(attempts)).Milliseconds()
-		}
-		if delay > 0 {
-			// what has passed of this millisecond is not counted: none comes early
-			op.Time = m.SteadyWall() + delay + 1
-		}
+		v.retry(base, end, r)
+		return
 	}
 	v.add(op)
 }

@@ -26,7 +26,7 @@ func TestQueueWindow(t *testing.T) {
 	}
 	stands := group.GroupQueue{Group: "g", QueueCounts: group.QueueCounts{Delivered: 20, Acked: 19},
 		Windows:     1,
-		WindowsFull: 1, Records: 20, Leased: 1}
+		WindowsFull: 1, Records: 20, Ready: 80, Leased: 1}
 	if s := n.Machines[0].Snapshot(); len(s.Queues) != 1 || s.Queues[0] != stands ||
 		s.QueueOthers != (group.GroupQueue{}) || s.Lags[0].Records != 100 {
 		t.Errorf("shown %+v, others %+v, lags %+v", s.Queues, s.QueueOthers, s.Lags)

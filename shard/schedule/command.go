@@ -51,7 +51,13 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 		return submit(w, &r, ops,
 			&proto.AlterScheduleResponse{Existed: w.table.Schedule(s.Name) != nil, NextDueMs: -1})
 	}
-	job := &parseJob{text: s.Cron, zone: s.TimeZone, done: func(e *cron.Expression, err error) {
+	if view := w.Shard.Ports.View(); cron.IsInterval(s.Cron) &&
+		(view == nil || view.Level() < core.LevelSafeguards) {
+		return proto.CodeInvalidRequest.Errorf("@every needs feature %v: run pulsectl upgrade finalize first",
+			core.LevelSafeguards)
+	}
+	job := &parseJob{text: s.Cron, zone: s.TimeZone, parse: cron.ParseNew}
+	job.done = func(e *cron.Expression, err error) {
 		refused := errEnded
 		if err != nil {
 			refused = proto.CodeInvalidRequest.Errorf("%v", err)
@@ -61,7 +67,7 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 		if refused != nil {
 			w.Shard.Refuse(&r, refused)
 		}
-	}}
+	}
 	if !w.Shard.Ports.Workers.Submit(job) {
 		return errRequests
 	}

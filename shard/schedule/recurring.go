@@ -14,12 +14,13 @@ const firedMax = 256
 // parseJob reads a cron expression on a worker, since its zone may lie in a file.
 type parseJob struct {
 	text, zone string
+	parse      func(text, zone string) (*cron.Expression, error)
 	done       func(*cron.Expression, error)
 	expression *cron.Expression
 	err        error
 }
 
-func (j *parseJob) Run()  { j.expression, j.err = cron.Parse(j.text, j.zone) }
+func (j *parseJob) Run()  { j.expression, j.err = j.parse(j.text, j.zone) }
 func (j *parseJob) Done() { j.done(j.expression, j.err) }
 
 // recurring makes the messages of recurring schedules. A schedule moves on in the frame that stages
@@ -61,13 +62,14 @@ func (r *recurring) expression(s *state.Recurring) *cron.Expression {
 	if e, known := r.expressions[s]; known {
 		return e
 	}
-	job := &parseJob{text: s.Cron, zone: s.TimeZone, done: func(e *cron.Expression, err error) {
+	job := &parseJob{text: s.Cron, zone: s.TimeZone, parse: cron.Parse}
+	job.done = func(e *cron.Expression, err error) {
 		if r.expressions[s] = e; err != nil {
 			r.Shard.Ports.Log.Error("a recurring schedule cannot be read on this node",
 				"topic", r.Topic.Name, "schedule", s.Name, "error", err)
 		}
 		r.wake()
-	}}
+	}
 	if !r.Shard.Ports.Workers.Submit(job) {
 		r.wakeIn(retryWait)
 		return nil

@@ -3,6 +3,7 @@ package cursor
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -44,6 +45,16 @@ func (p *place) low() int64 {
 		low = min(low, w.Low())
 	}
 	return low
+}
+
+// OldestUnfinished returns the offset below which every queue group has finished every job. It is
+// math.MaxInt64 if there is no queue group.
+func (t *Table) OldestUnfinished() int64 {
+	oldest := int64(math.MaxInt64)
+	for _, p := range t.windows {
+		oldest = min(oldest, p.low())
+	}
+	return oldest
 }
 
 // reset begins a group anew at an offset, with one level.

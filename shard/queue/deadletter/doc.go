@@ -13,6 +13,9 @@
 //	mq-attempts   how often it was delivered to that group, decimal
 //	mq-reason     why: a word, or a word, ": " and what the member said
 //
+// The headers mq-id and mq-priority are kept for a replay. They have no effect in the dead-letter
+// topic, because the batch is not marked as having attributes.
+//
 // A dead letter's own time is when it was written, so that retention of the dead-letter topic
 // counts from there: a record that was old when it died would else be gone before anybody had
 // looked at it.

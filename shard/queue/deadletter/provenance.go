@@ -20,7 +20,7 @@ const (
 	HeaderPartition = "mq-partition"
 	HeaderOffset    = "mq-offset"
 	HeaderTimestamp = "mq-timestamp"
-	HeaderGroup     = "mq-group"
+	HeaderGroup     = proto.HeaderGroup
 	HeaderAttempts  = "mq-attempts"
 	HeaderReason    = "mq-reason"
 )
@@ -44,9 +44,12 @@ type Provenance struct {
 	Text      string // what the member said; "" when it said nothing
 }
 
-// AppendHeaders appends a record's own headers and then the provenance.
+// AppendHeaders appends a record's own headers, its ID and priority, and then the provenance.
 func (p *Provenance) AppendHeaders(dst, of []proto.Header) []proto.Header {
 	dst = AppendOwn(dst, of)
+	all, _ := proto.AttributesOf(of) // invalid ones were never in effect
+	kept := proto.Attributes{ID: all.ID, Priority: all.Priority}
+	dst = kept.AppendHeaders(dst, nil)
 	reason := p.Reason
 	if p.Text != "" {
 		reason += textSeparator + p.Text

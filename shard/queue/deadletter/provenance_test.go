@@ -81,3 +81,12 @@ func TestForeignRecordsAreNoDeadLetters(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyIDAndPriorityAreKeptOfTheAttributes(t *testing.T) {
+	id, priority := header("mq-id", "invoice-17"), header("mq-priority", "2")
+	got := sample.AppendHeaders(nil, []proto.Header{id, header("mq-expires-at", "5"), priority,
+		header("mq-group", "replayed-for")})
+	if want := sample.AppendHeaders([]proto.Header{id, priority}, nil); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

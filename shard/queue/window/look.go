@@ -97,6 +97,11 @@ func (w *Window) look(i slot, r *record) Look {
 	return l
 }
 
+// Pending reports whether the window holds a record that may still be delivered.
+func (w *Window) Pending(offset int64) bool {
+	return offset >= w.Low() && offset < w.High() && !w.at(w.slotOf(offset)).state.ended()
+}
+
 // Unsettled is how many records below an offset are not settled, those that the window does not
 // hold yet among them.
 func (w *Window) Unsettled(below int64) (records int64) {

@@ -27,7 +27,7 @@ const Never = math.MaxInt64
 const (
 	expressionBytesMax = 512
 	everyHour          = 1<<24 - 1
-	allowed            = "use five fields (minute hour day month weekday), six fields with seconds first, or @hourly, @daily, @weekly, @monthly or @yearly"
+	allowed            = "use five fields (minute hour day month weekday), six fields with seconds first, @every with an interval such as 90m, or @hourly, @daily, @weekly, @monthly or @yearly"
 )
 
 var parser = robfig.NewParser(robfig.SecondOptional | robfig.Minute | robfig.Hour | robfig.Dom |
@@ -40,19 +40,22 @@ var notANumber = regexp.MustCompile(`^failed to parse int from (\S*): `)
 type Expression struct {
 	fields *robfig.SpecSchedule // asked in UTC only, as a calendar without changes of the clock
 	zone   *time.Location
+	every  int64 // the interval of @every, which has no fields; otherwise 0
 }
 
 // Parse reads an expression and the IANA name of a zone; "" is UTC. It may read a file.
+// Use ParseNew for an expression that is not stored yet.
 func Parse(text, zone string) (*Expression, error) {
 	location, err := time.LoadLocation(zone)
 	if err != nil || zone == "Local" || zone == "localtime" { // which differ between nodes
-		return nil, fmt.Errorf("unknown time zone %s: use an IANA name such as Europe/Berlin",
-			core.Quote(zone))
+		return nil, unknownZone(zone)
 	}
-	// The library would take a zone from the text, and intervals that count from any moment.
-	if len(text) > expressionBytesMax || strings.Contains(text, "=") ||
-		strings.HasPrefix(text, "@every") {
+	// The library would take a zone from the text.
+	if len(text) > expressionBytesMax || strings.Contains(text, "=") {
 		return nil, fmt.Errorf("invalid cron expression %s: %s", core.Quote(text), allowed)
+	}
+	if IsInterval(text) {
+		return parseInterval(text, location)
 	}
 	parsed, err := parser.Parse(withSundayZero(text))
 	if err != nil {
@@ -68,6 +71,11 @@ func Parse(text, zone string) (*Expression, error) {
 		return nil, fmt.Errorf("cron expression %s does not match any date", core.Quote(text))
 	}
 	return e, nil
+}
+
+func unknownZone(zone string) error {
+	return fmt.Errorf("unknown time zone %s: use an IANA name such as Europe/Berlin",
+		core.Quote(zone))
 }
 
 var (
@@ -105,6 +113,9 @@ func withSundayZero(text string) string {
 
 // Next is the first time after a moment.
 func (e *Expression) Next(after int64) int64 {
+	if e.every != 0 {
+		return (after/e.every + 1) * e.every
+	}
 	namesHours := e.fields.Hour&everyHour != everyHour
 	at := time.UnixMilli(after).In(e.zone)
 	passed := reading(at)

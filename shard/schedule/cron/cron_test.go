@@ -67,7 +67,8 @@ func TestLatestIsWhereNextLeads(t *testing.T) {
 }
 
 func TestBadExpressionsAndZones(t *testing.T) {
-	for _, text := range []string{"", "* * *", "0 0 30 2 *", "@every 1s", "TZ=UTC", ", * * * * *",
+	for _, text := range []string{"", "* * *", "0 0 30 2 *", "@every 1ms", "@every", "@every 1.5s",
+		"@every 367d", "TZ=UTC", ", * * * * *",
 		"*/0 * * * *", "* * * * 8", "* * * * 17", "* * * * 8-7", "* * * * 1-7/0"} {
 		if _, err := Parse(text, ""); err == nil {
 			t.Errorf("expression %q is taken", text)
@@ -84,5 +85,47 @@ func TestUnsupportedValueIsNamed(t *testing.T) {
 	const want = `"L" is not a valid value (L, W and # are not supported)`
 	if _, err := Parse("0 0 L * *", ""); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want an error that contains %q", err, want)
+	}
+}
+
+func TestNewSchedulesMustMeanWhatTheySay(t *testing.T) {
+	for text, want := range map[string]string{
+		"0 12 * * ? *": "it is the month here", "0 12 ? * 5 *": "it is the hour here",
+		"*/90 * * * *": "minute step is 90", "0 */36 * * *": "hour step is 36",
+		"*-5 * * * *": "must start with a value", "0 0 12 ? * 2": "write weekdays as names",
+		"0 0 */2 * MON": "both match", "0 0 1-7 * */7": "both match",
+	} {
+		if _, err := ParseNew(text, ""); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want an error that contains %q", text, err, want)
+		}
+		if _, err := Parse(text, ""); err != nil {
+			t.Errorf("%q no longer runs if it is already stored: %v", text, err)
+		}
+	}
+	for _, text := range []string{"*/60 */24 * * *", "0 0 12 * * ?", "0 0 12 ? * MON-FRI/2",
+		"0 0 */2 * *", "0 0 1-31/2 * MON", "0 0 13 * 5", "@daily"} {
+		if _, err := ParseNew(text, "Europe/Berlin"); err != nil {
+			t.Errorf("%q is rejected: %v", text, err)
+		}
+	}
+	for _, zone := range []string{"./localtime", "Europe/./Berlin"} {
+		if _, err := ParseNew("@daily", zone); err == nil {
+			t.Errorf("zone %q is accepted", zone)
+		}
+	}
+}
+
+func TestIntervalsCountFromTheEpoch(t *testing.T) {
+	e, err := ParseNew("@every 1h30m", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const step = 90 * 60_000
+	got := [...]int64{e.Next(7*step - 1), e.Next(7 * step), e.Latest(step, 1000*step+5)}
+	if want := [...]int64{7 * step, 8 * step, 1000 * step}; got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if _, err := ParseNew("@every 1d", "Europe/Berlin"); err == nil {
+		t.Error("an interval with a time zone is accepted")
 	}
 }

@@ -1,0 +1,18 @@
+package proto
+
+// HeaderGroup names a queue group. On a dead-lettered message, it is the group in which the job
+// failed. In a batch with attributes, it marks a replayed job: other queue groups skip the record,
+// and its ID is not deduplicated. Send it only to brokers at feature level 5 or higher, because
+// older brokers ignore it.
+const HeaderGroup = "mq-group"
+
+// ReplayGroupOf returns the only queue group that receives a record of a batch with attributes. It
+// is empty if every group does. The result aliases the header's value.
+func ReplayGroupOf(headers []Header) (group []byte) {
+	for i := range headers {
+		if string(headers[i].Key) == HeaderGroup {
+			group = headers[i].Value
+		}
+	}
+	return group
+}

@@ -1,0 +1,24 @@
+package segment
+
+import (
+	"math"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// NoHold is the hold of a log whose records may all be removed for their age.
+const NoHold core.Offset = math.MaxInt64
+
+// RetentionHolder is a LogOwner that still needs some records, however old they are.
+type RetentionHolder interface {
+	// RetentionHold returns the first offset that retention by age must keep, or NoHold. It does
+	// not restrict retention by size or Trim.
+	RetentionHold() core.Offset
+}
+
+func (l *Log) retentionHold() core.Offset {
+	if holder, ok := l.owner.(RetentionHolder); ok {
+		return holder.RetentionHold()
+	}
+	return NoHold
+}
