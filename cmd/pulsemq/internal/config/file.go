@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -36,6 +37,19 @@ func readFile(path string) ([]core.Setting, core.Faults) {
 	return readYAML(printable(path), string(text))
 }
 
+var tabIndent = regexp.MustCompile(`(?m)^ *\t`)
+
+// foldCase lowercases the value of a setting that takes fixed words, because YAML files often
+// spell them FALSE or INFO.
+func foldCase(key, value string) string {
+	for _, k := range core.Keys() {
+		if k.Name == key && (k.Kind == core.KindBool || k.Kind == core.KindChoice) {
+			return strings.ToLower(value)
+		}
+	}
+	return value
+}
+
 // readYAML is readFile behind the file; name stands in the sources.
 func readYAML(name, text string) ([]core.Setting, core.Faults) {
 	decoder := yaml.NewDecoder(strings.NewReader(text))
@@ -43,8 +57,11 @@ func readYAML(name, text string) ([]core.Setting, core.Faults) {
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 		return nil, nil
 	} else if err != nil {
-		return nil, core.Faults{{Key: name,
-			Problem: fmt.Sprintf("invalid YAML: %s", core.Quote(err.Error()))}}
+		problem := "invalid YAML: " + core.Quote(err.Error())
+		if tabIndent.MatchString(text) {
+			problem += "; indent with spaces, not tabs"
+		}
+		return nil, core.Faults{{Key: name, Problem: problem}}
 	}
 	w := walker{name: name, lines: make(map[string]int)}
 	w.walk("", document.Content[0])
@@ -93,7 +110,7 @@ func (w *walker) walk(key string, node *yaml.Node) {
 			return
 		}
 		w.lines[key] = node.Line
-		w.settings = append(w.settings, core.Setting{Key: key, Value: node.Value,
+		w.settings = append(w.settings, core.Setting{Key: key, Value: foldCase(key, node.Value),
 			Source: w.source(node)})
 	case key == "":
 		w.refuse(w.name, node, "must contain settings and their values, such as network.port: 9090")

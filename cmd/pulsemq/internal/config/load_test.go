@@ -124,6 +124,8 @@ func TestYAML(t *testing.T) {
 		{"a: &x {b: 1}\nc: {<<: *x}", `"c" (f:2): setting names must be plain text`},
 		{"[1, 2]", `"f" (f:1): must contain settings and their values, such as network.port: 9090`},
 		{"text", `"f" (f:1): must contain settings and their values, such as network.port: 9090`},
+		{"log.level: INFO\nbroker.pin-threads: FALSE\nnetwork.host: Host",
+			"log.level=info broker.pin-threads=false network.host=Host"},
 		{"a: ~", `"a" (f:1): has no value`},
 		{"[a]: 1", `"" (f:1): setting names must be plain text`},
 		{"a: 1\n---\nb: 2", `"f" (f:2): the file must contain only one YAML document`},
@@ -166,5 +168,12 @@ func TestFileThatCannotBeRead(t *testing.T) {
 			faults[0].Key != "--config" {
 			t.Errorf("%s: %v", path, faults)
 		}
+	}
+}
+
+func TestATabInYAMLIsNamed(t *testing.T) {
+	_, faults := readYAML("f", "network:\n\tport: 1\n")
+	if len(faults) != 1 || !strings.Contains(faults[0].Problem, "indent with spaces, not tabs") {
+		t.Errorf("got %v, want a hint about the tab", faults)
 	}
 }
