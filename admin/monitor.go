@@ -105,6 +105,8 @@ func keep(key history.Key) []history.Resolution {
 		return history.Minutes
 	case "topic_dead_letters_total":
 		return history.TenMinutes
+	case "group_queue_trimmed_total":
+		return history.CoarseHour
 	}
 	switch {
 	case !alarm.NeedsHistory(key):

@@ -21,7 +21,7 @@ const (
 	rateWindow        = 10 * time.Second
 	trendWindow       = time.Minute
 	forecastWindow    = 30 * time.Minute
-	forecastWindowMin = 5 * time.Minute
+	forecastWindowMin = alarm.ForecastHistoryMin
 )
 
 // stages are those of latency, in the order in which people read them.
@@ -115,6 +115,12 @@ func (m *Monitor) groups() (list []report.GroupActivity) {
 			Growth: history.PerSecond(
 				m.history.Delta(seriesKey("group_backlog_records", name), trendWindow)),
 			Topics: map[string]int64{}})
+		if queue {
+			list[len(list)-1].Jobs = &report.Jobs{
+				Ready:    int64(m.last("group_queue_ready_records", name)),
+				InFlight: int64(m.last("group_queue_leased_records", name)),
+				Retrying: int64(m.last("group_queue_delayed_records", name))}
+		}
 	}
 	for reader, lag := range m.readers {
 		if i, found := slices.BinarySearch(names, reader.Group); found {

@@ -58,3 +58,59 @@ func TestDiskForecastComesOrSaysWhyNot(t *testing.T) {
 		}
 	}
 }
+
+// firing returns the names and details of the alerts that a history raises.
+func firing(h *history.Store) (text string) {
+	for _, f := range alarm.Judge([]report.Status{{Signals: alarm.Measure(h)}}) {
+		text += f.Alarm + ": " + f.Detail
+	}
+	return text
+}
+
+func TestAnAlertWaitsForItsWholeDuration(t *testing.T) {
+	for _, key := range []history.Key{seriesKey("group_queue_windows_full", "g"),
+		seriesKey("leaderless_partitions", ""), seriesKey("under_replicated_partitions", "")} {
+		h := history.New(keep)
+		for age := time.Duration(0); age <= 2*time.Minute; age += 2 * time.Second {
+			h.Add(time.Hour+age, map[history.Key]float64{key: 1})
+			if got := firing(h); (got != "") != (age >= time.Minute) {
+				t.Fatalf("%s after %v: alerts are %q, want one from 1m on", key.Metric, age, got)
+			}
+		}
+	}
+}
+
+func TestDiskAlertAgreesWithTheForecast(t *testing.T) {
+	for lasts, want := range map[float64]bool{3.3 * 3600: true, 5 * 3600: false} {
+		h := history.New(keep)
+		for s := 10; s <= 600; s += 10 {
+			h.Add(time.Duration(s)*time.Second, map[history.Key]float64{
+				seriesKey("disk_free_bytes", ""): 1e6 * (lasts + 600 - float64(s))})
+		}
+		if got := firing(h); (got != "") != want {
+			t.Errorf("full in %v s: alerts are %q, want one: %v", lasts, got, want)
+		}
+	}
+}
+
+func TestDeletedJobsRaiseAnAlertForAnHour(t *testing.T) {
+	h := history.New(keep)
+	for now := time.Minute; now < 70*time.Minute; now += time.Minute {
+		h.Add(now, map[history.Key]float64{seriesKey("group_queue_trimmed_total", "g"): 20})
+		got := firing(h)
+		if now <= time.Hour && !strings.HasPrefix(got, "JobsDeleted: 20 deleted") ||
+			now > 65*time.Minute && got != "" {
+			t.Fatalf("after %v: alerts are %q", now, got)
+		}
+	}
+}
+
+func TestAQueueWithoutWorkersIsDescribedByItsDepth(t *testing.T) {
+	h := history.New(keep)
+	h.Add(time.Minute, map[history.Key]float64{seriesKey("group_lag_records", "g"): 1000,
+		seriesKey("group_lag_seconds", "g"): 90, seriesKey("group_queue_delayed_records", "g"): 1})
+	const want = "GroupWithoutMembers: 0 ready, 0 in flight, 1 retrying,"
+	if got := firing(h); !strings.HasPrefix(got, want) {
+		t.Errorf("alerts are %q, want %q", got, want)
+	}
+}

@@ -170,6 +170,9 @@ func (a *Alarm) PromQL() string {
 	}
 	var parts []string
 	for i, c := range a.when {
+		if c.operator == shown {
+			continue
+		}
 		combine := "sum"
 		if report.IsAge(c.key().Metric) {
 			combine = "max"
@@ -182,8 +185,12 @@ func (a *Alarm) PromQL() string {
 		} else if i > 0 {
 			parts = append(parts, "\nand ")
 		}
+		signal := c.signal()
+		if c.function == lowest { // a series that is younger than the window does not count
+			signal += fmt.Sprintf(" and %s offset %dm", c.series, c.minutes)
+		}
 		parts = append(parts, fmt.Sprintf("%s by (%s) (%s) %s %v", combine, by,
-			c.signal(), c.operator, c.threshold))
+			signal, c.operator, c.threshold))
 	}
 	return strings.Join(parts, "")
 }

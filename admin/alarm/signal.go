@@ -26,8 +26,14 @@ const (
 	forecastWindows = 8
 )
 
+// ForecastHistoryMin is the least history that a forecast is made from.
+const ForecastHistoryMin = 5 * time.Minute
+
 // unless holds while a signal is not above its threshold, also where there is no such series.
 const unless = "unless"
+
+// shown marks a condition that always holds. It only supplies a value for the alert's detail.
+const shown = "shown"
 
 // condition compares a signal with a threshold. It is stated once and read twice: by Measure and
 // Judge, and as PromQL.
@@ -35,7 +41,7 @@ type condition struct {
 	function  function
 	series    string // a metric, perhaps with one label: a_total{code="OVERLOADED"}
 	minutes   int    // of the window
-	operator  string // ">", "<", "==", "!=" or unless
+	operator  string // ">", "<", "==", "!=", unless or shown
 	threshold float64
 }
 
@@ -59,15 +65,17 @@ func (c condition) key() history.Key {
 func (c condition) measure(h *history.Store, key history.Key) float64 {
 	window := time.Duration(c.minutes) * time.Minute
 	values, _ := h.Window(key, window)
-	change, _ := h.Delta(key, window)
+	change, in := h.Delta(key, window)
 	switch {
 	case c.function == increase:
 		sum, _ := h.Increase(key, window)
 		return sum
 	case c.function == delta:
 		return change
-	case c.function == forecast:
-		return h.Last(key) + forecastWindows*change
+	case c.function == forecast && in >= ForecastHistoryMin:
+		return h.Last(key) + forecastWindows*window.Seconds()*history.PerSecond(change, in)
+	case c.function == lowest && len(values) > 0 && !h.Covers(key, window):
+		return 0 // nothing has held for the whole window yet
 	case c.function == lowest && len(values) > 0:
 		return float64(slices.Min(values))
 	case c.function == highest && len(values) > 0:
@@ -82,6 +90,8 @@ func (c condition) holds(value float64) bool {
 		return value > c.threshold
 	case "!=":
 		return value != c.threshold
+	case shown:
+		return true
 	case unless:
 		return value <= c.threshold
 	case "<":

@@ -62,10 +62,17 @@ var Table = []*Alarm{down, {
 	when: []condition{
 		{last, "pulsemq_group_lag_records", 0, ">", 0},
 		{last, "pulsemq_group_lag_seconds", 0, ">", 60},
-		{highest, "pulsemq_group_size", 1, "==", 0}},
+		{highest, "pulsemq_group_size", 1, "==", 0},
+		{last, "pulsemq_group_queue_ready_records", 0, shown, 0},
+		{last, "pulsemq_group_queue_leased_records", 0, shown, 0},
+		{last, "pulsemq_group_queue_delayed_records", 0, shown, 0}},
 	detail: func(v []float64) string {
-		return "lag is " + words.Count(v[0]) + ", and the oldest message is " +
-			words.Seconds(v[1]) + " old"
+		waiting := "lag is " + words.Count(v[0])
+		if v[3]+v[4]+v[5] > 0 { // a queue group's lag includes finished jobs
+			waiting = fmt.Sprintf("%s ready, %s in flight, %s retrying", words.Count(v[3]),
+				words.Count(v[4]), words.Count(v[5]))
+		}
+		return waiting + ", and the oldest message is " + words.Seconds(v[1]) + " old"
 	},
 }, {
 	Name: "GroupFallsBehind", Severity: Act, Scope: Group, Page: "groups.md",
@@ -91,6 +98,21 @@ var Table = []*Alarm{down, {
 	Check:   "`pulsectl queue describe GROUP` lists the oldest unfinished jobs. It shows whether each is held by a worker, waiting for a retry or waiting for the dead-letter topic.",
 	Next:    "Find the stuck jobs with `pulsectl queue describe %s`. Fix the worker that holds them, or raise queue.window.max.",
 	when:    []condition{{lowest, "pulsemq_group_queue_windows_full", 1, ">", 0}},
+}, {
+	Name: "JobsAtRisk", Severity: Act, Scope: Group, Page: "operations/retention.md",
+	Summary: "Retention will soon delete unfinished jobs of queue group %s",
+	Meaning: "its unfinished jobs have reached 75% of retention.bytes, or of retention.ms on a topic with retention.unfinished=delete",
+	Check:   "`pulsectl queue list` shows the group's topics, workers and waiting jobs. `pulsectl topic describe TOPIC` shows the retention settings.",
+	Next:    "Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep.",
+	when:    positive("pulsemq_group_queue_at_risk_partitions"),
+}, {
+	Name: "JobsDeleted", Severity: Act, Scope: Group, Page: "operations/retention.md",
+	Summary: "Unfinished jobs of queue group %s were deleted",
+	Meaning: "retention or a trim deleted jobs in the last hour before the group finished them",
+	Check:   "`pulsectl events` shows the topic, the partition and the number of jobs.",
+	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=keep.",
+	when:    []condition{{increase, "pulsemq_group_queue_trimmed_total", 60, ">", 0}},
+	detail:  counted("%s deleted by retention or a trim in the last hour"),
 }, {
 	Name: "BreakerOpen", Severity: Act, Scope: Group, Page: "queues.md",
 	Summary: "The circuit breaker of queue group %s is open",
@@ -144,9 +166,18 @@ var Table = []*Alarm{down, {
 	when:    positive("pulsemq_group_queue_dead_records"),
 	detail:  counted("%s not in a dead-letter topic"),
 }, {
+	Name: "QueueHoldsData", Severity: Watch, Scope: Group, Page: "operations/retention.md",
+	Summary: "Queue group %s is keeping old messages on disk",
+	Meaning: "the group has no workers, and its unfinished jobs keep messages past retention.ms",
+	Check:   "`pulsectl queue list` shows the group's topics and waiting jobs. The topics keep growing until the jobs are finished or dropped.",
+	Next:    "Start its workers. If the jobs are no longer needed, preview dropping them with `pulsectl queue purge %s`.",
+	when: []condition{
+		{last, "pulsemq_group_queue_retaining_partitions", 0, ">", 0},
+		{highest, "pulsemq_group_size", 1, "==", 0}},
+}, {
 	Name: "QueuePaused", Severity: Watch, Scope: Group, Page: "queues.md",
 	Summary: "Queue group %s is paused",
-	Meaning: "its workers receive no jobs, and retention still deletes old ones",
+	Meaning: "its workers receive no jobs until it is resumed",
 	Check:   "`pulsectl events` shows recent changes and who made them.",
 	Next:    "When it is safe to continue, run `pulsectl queue resume %s`.",
 	when:    positive("pulsemq_group_queue_paused_partitions"),

@@ -25,9 +25,11 @@ type DeadLetterTopic struct {
 // NewReplay selects the dead-lettered messages to replay.
 type NewReplay struct {
 	To      string            `json:"to,omitempty" doc:"The destination topic. By default each message returns to its original topic."`
-	Filters map[string]string `json:"filters,omitempty" doc:"Replay only matching messages. The keys are topic, partition, group, reason, text, attempts, key and header.NAME."`
+	Filters map[string]string `json:"filters,omitempty" doc:"Replay only matching messages. The keys are topic, partition, offset, group, reason, text, attempts, key, id and header.NAME."`
 	Rate    int               `json:"rate,omitempty" minimum:"1" doc:"The maximum number of messages per second."`
 	Execute bool              `json:"execute,omitempty" doc:"Set to true to make the change. The default is a dry run."`
+
+	AllGroups bool `json:"all_groups,omitempty" doc:"Deliver each message to every queue group. By default, only the queue group in which it failed receives it."`
 }
 
 // Replay is the progress of a replay.
@@ -104,7 +106,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 	Body NewReplay
 }) (*response[Replay], error) {
 	o := operate.ReplayOptions{Topic: in.Topic, To: in.Body.To, Rate: in.Body.Rate,
-		Execute: in.Body.Execute, Timeout: requestTime / 3}
+		Execute: in.Body.Execute, Timeout: requestTime / 3, AllGroups: in.Body.AllGroups}
 	for name, value := range in.Body.Filters {
 		filter, err := operate.NewLetterFilter(name, value)
 		if err != nil {

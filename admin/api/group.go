@@ -63,6 +63,7 @@ type Queue struct {
 	Dead      uint64    `json:"dead" doc:"Jobs that failed permanently and remain in the group. Jobs in the dead-letter topic are not counted."`
 	Blockers  []Blocker `json:"blockers" doc:"The oldest unfinished jobs."`
 
+	Ready      int64  `json:"ready" doc:"All jobs that are waiting for a worker. Unlike available, this includes key_waiting and the jobs beyond queue.window.max. With priorities, it is an estimate."`
 	KeyWaiting uint64 `json:"key_waiting" doc:"Jobs that are waiting for an earlier job with the same key, or for the key's rate limit."`
 	Hold       string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator" doc:"Why deliveries are stopped or throttled."`
 }
@@ -152,6 +153,9 @@ func getQueue(ctx context.Context, a *pulsemq.Admin, group string) (*Queue, erro
 	q := &Queue{Blockers: []Blocker{}}
 	partitions, err := a.DescribeQueue(ctx, group)
 	for _, p := range partitions {
+		var depth operate.Depth
+		depth.Add(&p)
+		q.Ready += depth.Ready
 		q.Available += p.Available
 		q.Leased += p.Leased
 		q.Delayed += p.Delayed
@@ -206,7 +210,7 @@ func seekGroup(ctx context.Context, c *caller, in *struct {
 		return Effect{}, err
 	}
 	moves, err := seek.Run(ctx, c.Admin())
-	return Effect{operate.Distance(moves), moves, b.Execute}, err
+	return Effect{Records: operate.Distance(moves), Moves: moves, Executed: b.Execute}, err
 }
 
 func discardDead(ctx context.Context, c *caller, in *struct {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -14,7 +15,7 @@ type Lease struct {
 	Topic        string `json:"topic"`
 	Max          int    `json:"max,omitempty" default:"1" minimum:"1" maximum:"100" doc:"The maximum number of jobs to return."`
 	WaitSeconds  int    `json:"wait_seconds,omitempty" default:"10" minimum:"1" maximum:"30" doc:"How long to wait for the first job."`
-	LeaseSeconds int    `json:"lease_seconds,omitempty" default:"30" minimum:"1" maximum:"43200" doc:"How long the worker has to finish a job before it is redelivered. The topic's queue.ack.timeout.ms does not apply."`
+	LeaseSeconds int    `json:"lease_seconds,omitempty" minimum:"1" maximum:"43200" doc:"How long the worker has to finish a job before it is redelivered. The default is the topic's queue.ack.timeout.ms."`
 }
 
 // Job is a message that is leased to one worker.
@@ -29,7 +30,7 @@ type Job struct {
 type Outcome struct {
 	Receipt string `json:"receipt"`
 	Outcome string `json:"outcome" enum:"ack,nack,reject,release,extend" doc:"ack: the job is done. nack: retry it later. reject: fail it permanently. release: return it without using an attempt. extend: renew the lease."`
-	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"43200" doc:"For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). Other outcomes ignore it."`
+	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"43200" doc:"For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). It is an error with release, which takes effect at once. Ack and reject ignore it."`
 	Reason  string `json:"reason,omitempty" maxLength:"1024" doc:"Why the job failed, for nack and reject. It is stored with the dead-lettered message."`
 }
 
@@ -65,7 +66,8 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 		m.retire()
 	}
 	for _, message := range messages {
-		receipt := m.hold(message, time.Duration(in.Body.LeaseSeconds)*time.Second)
+		receipt := m.hold(message,
+			cmp.Or(time.Duration(in.Body.LeaseSeconds)*time.Second, message.AckTimeout))
 		jobs.Items = append(jobs.Items, Job{receipt, message.Attempt, message.Last,
 			operate.NewMessage(&message.Record, math.MaxInt)})
 		// It is kept for its lease, which may be hours; its bytes are not needed for that.
@@ -78,6 +80,12 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 	GroupPath
 	Body Outcomes
 }) (*struct{}, error) {
+	for i, o := range in.Body.Jobs {
+		if o.Outcome == "release" && o.Seconds != 0 {
+			return nil, operate.Inputf(
+				"jobs[%d]: release returns a job at once, so it cannot have seconds; use nack for a delay. No job was settled", i)
+		}
+	}
 	sent := make([]*pulsemq.QueueOutcome, len(in.Body.Jobs))
 	for i, o := range in.Body.Jobs {
 		sent[i] = c.queues.settle(in.Group, o)

@@ -121,7 +121,7 @@ func TestDeadLettersAreReplayedByReasonAndOnce(t *testing.T) {
 	u.await("GET /dead-letters", `200 .*"sources":\["t"\],"records":3`)
 	u.expect("GET /dead-letters/dead", `200 [^}]*"text":"no address","letters":2,.*"reasons":2`)
 	const replay = `POST /dead-letters/dead/replay {"filters":{"text":"no address"}`
-	u.expect(replay+"}", `200 .*"targets":\[{"topic":"t","records":2}\].*"executed":false`)
+	u.expect(replay+"}", `200 .*"targets":\[{"topic":"t","records":2,"queue_groups":\["g"\]}\].*"executed":false`)
 	var id string
 	for _, sent := range []string{"2", "0"} {
 		id = decode[Replay](u, replay+`,"execute":true}`).ID
@@ -143,4 +143,25 @@ func TestDeadLettersAreReplayedByReasonAndOnce(t *testing.T) {
 	u.expect(`POST /dead-letters/dead/purge {}`, `200 {"records":3,"executed":false}`)
 	u.expect(`POST /dead-letters/dead/purge {"execute":true}`, `200 {"records":3,`)
 	u.expect("GET /dead-letters/dead", `200 {"items":\[\]`)
+}
+
+func TestALeaseLastsAsLongAsTheTopicSays(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t","settings":{"queue.ack.timeout.ms":"300ms"}}`, "201")
+	u.produce("t", "a")
+	u.expect(`POST /groups/g/lease {"topic":"t","wait_seconds":30}`, `200 .*"attempt":1,`)
+	// The wait is shorter than the lease that a request would get if the topic were ignored.
+	u.expect(`POST /groups/g/lease {"topic":"t","wait_seconds":20}`, `200 .*"attempt":2,`)
+}
+
+func TestReleaseRejectsADelay(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t"}`, "201")
+	u.produce("t", "a")
+	job := u.lease("g", "t", 1)[0]
+	u.expect(fmt.Sprintf(
+		`POST /groups/g/settle {"jobs":[{"receipt":%q,"outcome":"release","seconds":60}]}`,
+		job.Receipt), `422 .*use nack for a delay`)
+	u.expect("DELETE /topics/t", `200 .*"unfinished":\[{"group":"g","jobs":1}\]`)
+	u.expect(settling("g", job, "ack"), "204")
 }

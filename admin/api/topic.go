@@ -87,6 +87,7 @@ type Effect struct {
 	Records  int64          `json:"records" doc:"The number of messages deleted or skipped. A negative number means that messages will be read again."`
 	Moves    []operate.Move `json:"moves,omitempty"`
 	Executed bool           `json:"executed"`
+	operate.Losses
 }
 
 func (a *API) topicRoutes() {
@@ -161,10 +162,15 @@ func deleteTopic(ctx context.Context, c *caller, in *struct {
 	Execute bool `query:"execute" doc:"Set to true to make the change. The default is a dry run."`
 }) (Effect, error) {
 	t, err := getTopic(ctx, c, &in.TopicPath)
-	if err == nil && in.Execute {
+	effect := Effect{Records: t.Records, Executed: in.Execute}
+	switch {
+	case err != nil:
+	case in.Execute:
 		_, err = c.Admin().DeleteTopic(ctx, in.Topic)
+	default:
+		effect.Losses = operate.DeleteLosses(ctx, c.Admin(), in.Topic)
 	}
-	return Effect{Records: t.Records, Executed: in.Execute}, err
+	return effect, err
 }
 
 func listReaders(ctx context.Context, c *caller, in *TopicPath) (List[report.GroupActivity],
@@ -189,7 +195,11 @@ func trimTopic(ctx context.Context, c *caller, in *struct {
 	}
 	moves, err := operate.Trim(ctx, c.Admin(), in.Topic, chosen(in.Body.Partition), before,
 		in.Body.Execute)
-	return Effect{operate.Distance(moves), moves, in.Body.Execute}, err
+	effect := Effect{Records: operate.Distance(moves), Moves: moves, Executed: in.Body.Execute}
+	if err == nil && !in.Body.Execute {
+		effect.Losses = operate.TrimLosses(ctx, c.Admin(), in.Topic, moves)
+	}
+	return effect, err
 }
 
 func verifyTopic(ctx context.Context, c *caller, in *TopicPath) (Topic, error) {

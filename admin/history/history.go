@@ -28,6 +28,9 @@ var (
 // TenMinutes is for a counter of which no present rate is shown.
 var TenMinutes = []Resolution{{time.Minute, 11}}
 
+// CoarseHour is for a counter of rare events that an alert looks back an hour for.
+var CoarseHour = []Resolution{{5 * time.Minute, 13}}
+
 const (
 	// longSeriesMax bounds the series that are kept for an Hour, seriesMax all: with 150 series
 	// for a Day the values take 5 MB at most.
@@ -49,6 +52,7 @@ type series struct {
 	since time.Duration
 	rings []ring
 	long  bool
+	seen  time.Duration // when it last had a value
 }
 
 // New returns an empty store. keep says for how long a series is kept; with nil only its newest
@@ -57,22 +61,31 @@ func New(keep func(Key) []Resolution) *Store {
 	return &Store{keep: keep, series: map[Key]*series{}}
 }
 
-// Add takes the values of all series, later than the last ones. Series without one are forgotten.
+// Add takes the values of all series, later than the last ones. A series that is kept for an
+// Hour continues with zeros when it has no value, because its partitions may have moved to another
+// node and charts add up all nodes. Other series without a value are forgotten.
 func (s *Store) Add(now time.Duration, values map[Key]float64) {
 	if now <= s.now {
 		return
 	}
+	crowded := s.long+s.countNew(values) > longSeriesMax
 	for key, one := range s.series {
-		if _, there := values[key]; !there {
-			delete(s.series, key)
-			if one.long {
-				s.long--
+		if _, there := values[key]; there {
+			continue
+		}
+		if one.long && !crowded && now-one.seen < time.Hour {
+			for i := range one.rings {
+				one.rings[i].fill(s.now, now, 0, 0, isCounter(key))
 			}
+			continue
+		}
+		delete(s.series, key)
+		if one.long {
+			s.long--
 		}
 	}
 	for key, value := range values {
-		counter := strings.HasSuffix(key.Metric, "_total") ||
-			strings.HasSuffix(key.Metric, "_bucket")
+		counter := isCounter(key)
 		one := s.series[key]
 		if one == nil {
 			if one = s.begin(key); one == nil {
@@ -83,7 +96,7 @@ func (s *Store) Add(now time.Duration, values map[Key]float64) {
 				one.since = s.now + 1
 			}
 		}
-		if counter {
+		if one.seen = now; counter {
 			// A topic's sum falls when a partition leaves the node; the rest of it is not new.
 			value = max(0, value-s.newest[key]) / (now - s.now).Seconds()
 		}
@@ -92,6 +105,21 @@ func (s *Store) Add(now time.Duration, values map[Key]float64) {
 		}
 	}
 	s.now, s.newest = now, values
+}
+
+func isCounter(key Key) bool {
+	return strings.HasSuffix(key.Metric, "_total") || strings.HasSuffix(key.Metric, "_bucket")
+}
+
+// countNew returns how many of the values begin a series that is kept for an Hour.
+func (s *Store) countNew(values map[Key]float64) (n int) {
+	for key := range values {
+		if _, known := s.newest[key]; !known && s.series[key] == nil &&
+			slices.Equal(s.keep(key), Hour) {
+			n++
+		}
+	}
+	return n
 }
 
 func (s *Store) begin(key Key) *series {
@@ -139,6 +167,12 @@ func (s *Store) Window(key Key, span time.Duration) (values []float32, step time
 		rings = rings[1:]
 	}
 	return rings[0].read(max(one.since, s.now-span+1), s.now), rings[0].step
+}
+
+// Covers reports whether a series has existed for the whole of the last span.
+func (s *Store) Covers(key Key, span time.Duration) bool {
+	one := s.series[key]
+	return one != nil && s.now-one.since >= span
 }
 
 // LastStep is the time that the newest value of a Window has had of its step.

@@ -79,3 +79,19 @@ func TestPresentRatesAgree(t *testing.T) {
 		}
 	}
 }
+
+func TestAChartKeepsItsPastWhenItsPartitionsLeave(t *testing.T) {
+	s, key := New(func(Key) []Resolution { return Hour }), Key{"lag", "billing"}
+	s.Add(10*time.Second, map[Key]float64{key: 400})
+	s.Add(20*time.Second, map[Key]float64{key: 400})
+	s.Add(30*time.Second, nil)
+	if values, _ := s.Window(key, time.Hour); !slices.Equal(values, []float32{400, 400, 0}) {
+		t.Errorf("values are %v, want 400, 400, 0", values)
+	}
+	if subjects := s.Subjects("lag"); subjects != nil {
+		t.Errorf("subjects are %v, want none", subjects)
+	}
+	if s.Add(2*time.Hour, nil); len(s.series) != 0 || s.long != 0 {
+		t.Errorf("%d series are left after two hours, want none", len(s.series))
+	}
+}

@@ -43,7 +43,8 @@ func (l *Letter) own() (headers []pulsemq.Header) {
 type LetterFilter struct{ name, value string }
 
 // letterFields are what a filter may name, besides header.NAME.
-var letterFields = []string{"topic", "partition", "group", "reason", "attempts", "key", "text"}
+var letterFields = []string{"topic", "partition", "offset", "group", "reason", "attempts", "key",
+	"id", "text"}
 
 // NewLetterFilter checks the name.
 func NewLetterFilter(name, value string) (LetterFilter, error) {
@@ -77,6 +78,10 @@ func (f *LetterFilter) holds(l *Letter) bool {
 		return p.Topic == f.value
 	case "partition":
 		return strconv.FormatUint(uint64(p.Partition), 10) == f.value
+	case "offset":
+		return strconv.FormatInt(p.Offset, 10) == f.value
+	case "id":
+		return l.ID() == f.value
 	case "group":
 		return p.Group == f.value
 	case "text":

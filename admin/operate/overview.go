@@ -70,6 +70,7 @@ func merge(all []report.Status) Overview {
 			g.Paused = g.Paused || others.Paused
 			g.BreakerOpen = g.BreakerOpen || others.BreakerOpen
 			g.Limited = g.Limited || others.Limited
+			g.Jobs = g.Jobs.Plus(others.Jobs)
 			g.Members += others.Members
 			g.Lag += others.Lag
 			g.LagSeconds = max(g.LagSeconds, others.LagSeconds)

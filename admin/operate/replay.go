@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/alarm"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 const (
@@ -35,6 +35,10 @@ type ReplayOptions struct {
 	Rate    int // records a second at most; 0: no limit
 	Execute bool
 	Timeout time.Duration // of each step
+
+	// AllGroups delivers each message to every queue group, not only to the one in which it failed.
+	// To implies it.
+	AllGroups bool
 
 	// PassedOver is told of letters that are damaged or were deleted meanwhile. It may be nil.
 	PassedOver func(error)
@@ -66,13 +70,9 @@ type Replayed struct {
 	Filtered int64          `json:"filtered"` // letters that the filters leave out
 	Foreign  int64          `json:"foreign"`  // records that are no dead letters
 	Executed bool           `json:"executed"`
-}
 
-// ReplayTarget is a topic that letters go to.
-type ReplayTarget struct {
-	Topic   string `json:"topic"`
-	Records int64  `json:"records"`
-	Missing bool   `json:"-"` // there is no such topic
+	Refused    []ReplayTarget `json:"refused,omitempty" doc:"Messages that were skipped because the topic that they name does not use this dead-letter topic."`
+	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
 }
 
 // Replay is one run through the letters of a topic.
@@ -83,7 +83,8 @@ type Replay struct {
 	producer *pulsemq.Producer // nil in a dry run
 	topics   map[string]int    // all that there are, with their partitions
 	done     Replayed
-	targets  map[string]int64
+
+	destinations map[string]*destination
 
 	letters   int64        // that there are to go through
 	passed    atomic.Int64 // letters gone through
@@ -107,7 +108,7 @@ func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*R
 		return nil, err
 	}
 	r := &Replay{options: o, client: client, consumer: consumer, topics: map[string]int{},
-		targets: map[string]int64{}, begun: time.Now(), committed: time.Now(),
+		destinations: map[string]*destination{}, begun: time.Now(), committed: time.Now(),
 		positions: map[uint32]int64{}, failed: make(chan error, 1),
 		done: Replayed{Topic: o.Topic, Group: replayGroup(o.Topic, o.To, o.Filters),
 			Targets: []ReplayTarget{}, Executed: o.Execute}}
@@ -132,10 +133,7 @@ func (r *Replay) Run(ctx context.Context) (done *Replayed, err error) {
 	} else if r.producer, err = r.client.NewProducer(); err == nil {
 		err = r.end(ctx, r.read(ctx))
 	}
-	for _, topic := range slices.Sorted(maps.Keys(r.targets)) {
-		r.done.Targets = append(r.done.Targets,
-			ReplayTarget{topic, r.targets[topic], r.topics[topic] == 0})
-	}
+	r.summarize(ctx)
 	return &r.done, err
 }
 
@@ -236,11 +234,28 @@ func (r *Replay) one(ctx context.Context, record *pulsemq.Record) error {
 func (r *Replay) send(ctx context.Context, l *Letter) error {
 	m := pulsemq.Message{Topic: cmp.Or(r.options.To, l.Provenance.Topic), Key: l.Key,
 		Value:   l.Value,
-		Headers: l.own(), Timestamp: time.UnixMilli(l.Provenance.Timestamp)}
+		Headers: l.own(), Timestamp: time.UnixMilli(l.Provenance.Timestamp),
+		Priority: min(l.Priority(), proto.PriorityMax)}
 	partitions, known := r.topics[m.Topic]
 	if !known && r.options.Execute {
-		return fmt.Errorf("the message at offset %d of partition %d came from topic %q, which does not exist; create that topic, replay to another topic, or exclude the message with a filter",
-			l.Offset, l.Partition, m.Topic)
+		return fmt.Errorf("the message at offset %d of partition %d came from topic %q, which does not exist; create that topic with dead.letter.topic=%s, replay to another topic, or exclude the message with a filter",
+			l.Offset, l.Partition, m.Topic, r.options.Topic)
+	}
+	to, err := r.destination(ctx, m.Topic)
+	if err != nil {
+		return err
+	}
+	if to.refused {
+		to.records++
+		return nil
+	}
+	// Only a message for one group is exempt from deduplication. With its ID, any other could be
+	// dropped as a duplicate of its original.
+	if group := l.Provenance.Group; !to.allGroups && group != "" {
+		m.ReplayGroup, to.failedIn[group] = group, true
+		if id := l.ID(); len(id) <= proto.IDBytesMax {
+			m.ID = id
+		}
 	}
 	if r.options.To == "" && int64(l.Provenance.Partition) < int64(partitions) {
 		m.Partition = pulsemq.PartitionNumber(l.Provenance.Partition)
@@ -262,7 +277,7 @@ func (r *Replay) send(ctx context.Context, l *Letter) error {
 		}
 	}
 	r.round++
-	r.targets[m.Topic]++
+	to.records++
 	return nil
 }
 

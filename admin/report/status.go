@@ -2,7 +2,10 @@
 // brokers of different releases exchange them, so fields may be added but never removed.
 package report
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // The names of the reports.
 const (
@@ -112,6 +115,23 @@ type GroupActivity struct {
 	Paused      bool `json:"paused,omitempty"`
 	BreakerOpen bool `json:"breaker_open,omitempty"`
 	Limited     bool `json:"limited,omitempty" doc:"True if a rate or concurrency limit of the queue group is delaying deliveries."`
+
+	Jobs *Jobs `json:"jobs,omitempty" doc:"The depth of a queue group. Absent for consumer groups."`
+}
+
+// Jobs counts a queue group's unfinished jobs by state.
+type Jobs struct {
+	Ready    int64 `json:"ready" doc:"Jobs that are waiting for a worker. With priorities, this is an upper bound."`
+	InFlight int64 `json:"in_flight" doc:"Jobs that are leased to a worker."`
+	Retrying int64 `json:"retrying" doc:"Jobs that are waiting for a retry."`
+}
+
+// Plus returns the sum of two brokers' counts, either of which may be nil.
+func (j *Jobs) Plus(o *Jobs) *Jobs {
+	if j == nil || o == nil {
+		return cmp.Or(j, o)
+	}
+	return &Jobs{j.Ready + o.Ready, j.InFlight + o.InFlight, j.Retrying + o.Retrying}
 }
 
 // Setting is a key of the configuration with the value in effect.

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/shard/schedule/cron"
 )
 
 func newCron(s *session) *cobra.Command {
@@ -46,6 +48,22 @@ func (s *session) printSchedules(list ...pulsemq.Schedule) error {
 	return s.table([]string{"NAME", "CRON", "ZONE", "CATCH UP", "NEXT", "VALUE"}, rows)
 }
 
+// printNextRuns shows the first three run times in the schedule's time zone, so that a mistake in
+// the expression is easy to see.
+func (s *session) printNextRuns(schedule pulsemq.Schedule) error {
+	e, err := cron.Parse(schedule.Cron, schedule.TimeZone)
+	zone, zoneErr := time.LoadLocation(schedule.TimeZone)
+	if err != nil || zoneErr != nil {
+		return nil // a newer broker may know expressions and zones that this build does not
+	}
+	text := "\nNext runs:\n"
+	for at, n := schedule.Next.UnixMilli(), 0; n < 3 && at != cron.Never; at, n = e.Next(at), n+1 {
+		text += time.UnixMilli(at).In(zone).Format("  Mon 2006-01-02 15:04:05 MST\n")
+	}
+	_, err = fmt.Fprint(s.out, text)
+	return err
+}
+
 var catchUps = map[string]pulsemq.CatchUp{"latest": pulsemq.CatchUpLatest,
 	"all": pulsemq.CatchUpAll, "none": pulsemq.CatchUpNone}
 
@@ -60,8 +78,11 @@ func newCronSet(s *session) *cobra.Command {
 		Use:   "set TOPIC NAME EXPRESSION",
 		Short: "Create or replace a cron schedule",
 		Long: `EXPRESSION has five fields (minute, hour, day, month, weekday), or six with seconds first.
-It can also be @hourly, @daily, @weekly, @monthly or @yearly. Each occurrence produces one
-message, regardless of the number of nodes.`,
+It can also be @hourly, @daily, @weekly, @monthly or @yearly, or an interval such as
+"@every 90m". Intervals count from 1970-01-01 00:00 UTC, not from when you set them.
+
+Each occurrence produces one message, regardless of the number of nodes. The command prints
+the next three run times.`,
 		Example:           "  pulsectl cron set jobs report '0 9 * * MON-FRI' --zone Europe/Berlin --value daily",
 		Args:              cobra.ExactArgs(3),
 		ValidArgsFunction: s.topicNames,
@@ -86,7 +107,10 @@ message, regardless of the number of nodes.`,
 				if schedule.Next, err = a.SetSchedule(ctx, schedule); err != nil {
 					return err
 				}
-				return s.printSchedules(schedule)
+				if err := s.printSchedules(schedule); err != nil || s.output == outputJSON {
+					return err
+				}
+				return s.printNextRuns(schedule)
 			})
 		},
 	}

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/text/encoding"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -184,7 +186,7 @@ func (s *csvSource) next(m *pulsemq.Message) error {
 		case column.role == csvKey && !s.flags.keyGiven:
 			m.Key = []byte(cell)
 		case column.role == csvTimestamp && !s.flags.timestampGiven:
-			if m.Timestamp, err = inputMoment(cell, time.Now()); err != nil {
+			if m.Timestamp, err = csvMoment(cell); err != nil {
 				return inputError(s.first, err)
 			}
 		case column.role == csvHeader:
@@ -196,4 +198,15 @@ func (s *csvSource) next(m *pulsemq.Message) error {
 	}
 	m.Headers = s.headers
 	return nil
+}
+
+// csvMoment reads a timestamp cell. Spreadsheets export a date as its number of days since 1900,
+// which as a Unix time would be in 1970.
+func csvMoment(cell string) (time.Time, error) {
+	cell = strings.TrimSpace(cell)
+	if n, err := strconv.ParseFloat(cell, 64); err == nil && n > 0 && n < operate.UnixSecondsMin {
+		return time.Time{}, fmt.Errorf("timestamp %q is too small for a Unix time; if it is a spreadsheet date, format the column as YYYY-MM-DD",
+			cell)
+	}
+	return inputMoment(cell, time.Now())
 }

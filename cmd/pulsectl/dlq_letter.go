@@ -5,10 +5,12 @@ import "github.com/pulsemq/pulsemq/admin/operate"
 const filterHelp = `--filter NAME=VALUE selects the messages that match exactly. If you repeat it, all filters
 must match. NAME is one of:
   topic, partition, group   where the message failed
+  offset                    its offset in that partition
   attempts                  the number of delivery attempts
   reason                    the kind of failure, such as rejected
   text                      the error text that follows the reason
   key                       the message key
+  id                        the message ID
   header.NAME               a message header`
 
 func parseFilters(texts []string) ([]operate.LetterFilter, error) {

@@ -14,10 +14,11 @@ import (
 
 // replayFlags are the flags of dlq replay.
 type replayFlags struct {
-	topic   string
-	to      string
-	filters []string
-	rate    int
+	topic     string
+	to        string
+	filters   []string
+	rate      int
+	allGroups bool
 	change
 }
 
@@ -26,11 +27,16 @@ func newDLQReplay(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "replay TOPIC",
 		Short: "Send dead-lettered messages back to their original topic",
-		Long: `Shows how many messages would be replayed to each topic. Add --execute to replay them.
-Each message returns to its original topic and partition, with its original timestamp and
-without the dead-letter headers. With --to, it goes to that topic instead, partitioned by
-key. Every group that reads the target topic receives it, not only the group in which it
-failed.
+		Long: `Shows how many messages would be replayed, and which groups would receive them. Add
+--execute to replay them.
+
+Each message returns to its original topic and partition with its timestamp, ID and
+priority. Only the queue group in which it failed runs it again. Consumer groups read the
+whole topic, so they receive it too. A message is skipped if its original topic does not
+use this dead-letter topic.
+
+With --all-groups, every queue group receives the message, without its ID. The same is true
+below feature level 5, and with --to, which sends it to another topic, partitioned by key.
 
 A replay covers the messages that were there when it started. It does not remove them from
 the dead-letter topic: use dlq purge for that.
@@ -47,6 +53,7 @@ every message.
 ` + filterHelp,
 		Example: `  pulsectl dlq replay orders.dead
   pulsectl dlq replay orders.dead --execute --rate 100
+  pulsectl dlq replay orders.dead --filter id=invoice-17 --execute
   pulsectl dlq replay orders.dead --filter reason=rejected --to orders.review --execute`,
 		Args:              oneArgument("TOPIC"),
 		ValidArgsFunction: s.deadLetterNames,
@@ -66,6 +73,8 @@ every message.
 		"replay to this topic (default: each message's original topic)")
 	flags.StringArrayVar(&f.filters, "filter", nil, "select only messages that match NAME=VALUE (repeatable)")
 	flags.IntVar(&f.rate, "rate", 0, "maximum messages per second (default: unlimited)")
+	flags.BoolVar(&f.allGroups, "all-groups", false,
+		"deliver to every queue group, including those that already acked the message")
 	f.change.flags(cmd)
 	s.completeFlag(cmd, "to", allTopics)
 	return cmd
@@ -83,6 +92,7 @@ func (s *session) replay(ctx context.Context, f *replayFlags) (err error) {
 	defer client.Close()
 	r, err := operate.NewReplay(ctx, client, operate.ReplayOptions{Topic: f.topic, To: f.to,
 		Filters: filters, Rate: f.rate, Execute: f.execute, Timeout: s.timeout,
+		AllGroups: f.allGroups,
 		PassedOver: func(err error) {
 			fmt.Fprintf(s.err, "pulsectl: %s; skipped\n",
 				s.tell(err))
@@ -137,6 +147,16 @@ func replaySummary(done *operate.Replayed) string {
 		fmt.Fprintf(&b, "Would replay %s. Nothing was sent; add --execute to replay.\n",
 			counted(done.Records, "message"))
 	}
+	for _, t := range done.Targets {
+		b.WriteString(replayReceivers(&t))
+	}
+	if done.Incomplete != "" {
+		fmt.Fprintf(&b, "Some groups may be missing above: %s\n", printable(done.Incomplete))
+	}
+	for _, t := range done.Refused {
+		fmt.Fprintf(&b, "Skipped %s from %s, which does not use %s as its dead-letter topic. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
+			counted(t.Records, "message"), t.Topic, done.Topic)
+	}
 	if done.Filtered > 0 {
 		fmt.Fprintf(&b, "Skipped %s that did not match the filters.\n",
 			counted(done.Filtered, "message"))
@@ -150,5 +170,26 @@ func replaySummary(done *operate.Replayed) string {
 			"Skipped %s covered by an earlier run. To start over, run: pulsectl group delete %s\n",
 			counted(done.Before, "message"), done.Group)
 	}
+	return b.String()
+}
+
+// replayReceivers says which groups would receive the messages of a dry run.
+func replayReceivers(t *operate.ReplayTarget) string {
+	var b strings.Builder
+	list := func(format string, groups []string) {
+		if len(groups) > 0 {
+			fmt.Fprintf(&b, format, t.Topic, printable(strings.Join(groups, ", ")))
+		}
+	}
+	if t.AllGroups {
+		list("In %s, every queue group would run every message: %s.\n", t.QueueGroups)
+	} else {
+		list("In %s, each message would run only in the queue group in which it failed: %s.\n",
+			t.QueueGroups)
+	}
+	list("Warning: these queue groups no longer consume %s: %s. To reach other groups, add --all-groups.\n",
+		t.AbsentGroups)
+	list("These consumer groups read all of %s, so they would also receive the messages: %s.\n",
+		t.ConsumerGroups)
 	return b.String()
 }

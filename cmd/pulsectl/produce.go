@@ -268,6 +268,7 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 		return err
 	}
 	defer client.Close()
+	s.warnOfUnusedPriority(ctx, client.Admin(), &message)
 	producer, err := client.NewProducer(pulsemq.ProducerCompression(codec))
 	if err != nil {
 		return err

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"context"
+	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -65,4 +68,21 @@ func (f *attributeFlags) apply(m *pulsemq.Message) (err error) {
 			f.at)
 	}
 	return nil
+}
+
+// warnOfUnusedPriority says so if the topic has no level for the message's priority.
+func (s *session) warnOfUnusedPriority(ctx context.Context, a *pulsemq.Admin, m *pulsemq.Message) {
+	if m.Priority == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	d, _ := a.DescribeTopic(ctx, m.Topic) // sending reports what is wrong with the topic
+	for _, c := range d.Config {
+		levels, _ := strconv.Atoi(c.Value)
+		if c.Key == proto.TopicConfigQueuePriorities && int(m.Priority) >= levels {
+			fmt.Fprintf(s.err, "pulsectl: priority %d counts as %d, because topic %s has %s; set queue.priorities=%d to use it\n",
+				m.Priority, levels-1, m.Topic, counted(levels, "priority level"), m.Priority+1)
+		}
+	}
 }

@@ -16,16 +16,16 @@ import (
 func newQueue(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "queue",
-		Short: "Inspect, configure and pause queue groups",
+		Short: "Create and manage work queues",
 		Long: `A queue group turns a topic into a work queue. Each message goes to one worker, which acks
 or nacks it. To join one, run pulsectl consume TOPIC -g GROUP --queue.
 
-The commands group list, group lag, group seek and group delete also work on queue groups.`,
+The commands group lag, group seek and group delete also work on queue groups.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newQueueDescribe(s), newQueueDiscard(s), newQueueAlter(s), newQueueConfig(s),
-		newQueuePause(s), newQueueResume(s))
+	cmd.AddCommand(newQueueCreate(s), newQueueList(s), newQueueDescribe(s), newQueuePurge(s),
+		newQueueDiscard(s), newQueueAlter(s), newQueueConfig(s), newQueuePause(s), newQueueResume(s))
 	return cmd
 }
 

@@ -183,7 +183,7 @@ func (m *topModel) topics(room int) []string {
 
 func (m *topModel) groups(room int) []string {
 	list := ordered(m.picture.Groups, m.order, func(g report.GroupActivity) [3]float64 {
-		return [3]float64{g.LagSeconds, float64(g.Lag)}
+		return [3]float64{g.LagSeconds, float64(pending(g))}
 	})
 	return m.choices(room, groupTable(list),
 		func(i int) topSubject { return topSubject{group: list[i].Name} })
@@ -219,12 +219,31 @@ func topicTable(list []report.TopicActivity) topTable {
 
 func groupTable(list []report.GroupActivity) topTable {
 	table := topTable{header: []string{"GROUP", "CONSUMERS", "TIME LAG", "LAG", "GROWTH/S", "TOPICS"}}
+	queues := slices.ContainsFunc(list, func(g report.GroupActivity) bool { return g.Jobs != nil })
+	if queues {
+		table.header = append(table.header, "READY", "IN FLIGHT", "RETRYING")
+	}
+	count := func(n int64) string { return words.Count(float64(n)) }
 	for _, g := range list {
-		table.add(g.Name, g.Members, words.Seconds(g.LagSeconds), words.Count(float64(g.Lag)),
+		row := []any{g.Name, g.Members, words.Seconds(g.LagSeconds), count(pending(g)),
 			fmt.Sprintf("%+d", int64(math.Round(g.Growth))),
-			strings.Join(slices.Sorted(maps.Keys(g.Topics)), ","))
+			strings.Join(slices.Sorted(maps.Keys(g.Topics)), ",")}
+		if j := g.Jobs; j != nil {
+			row = append(row, count(j.Ready), count(j.InFlight), count(j.Retrying))
+		} else if queues {
+			row = append(row, "-", "-", "-")
+		}
+		table.add(row...)
 	}
 	return table
+}
+
+// pending is a group's lag, without the jobs that a queue group has already finished.
+func pending(g report.GroupActivity) int64 {
+	if j := g.Jobs; j != nil {
+		return j.Ready + j.InFlight + j.Retrying
+	}
+	return g.Lag
 }
 
 // choices draws the rows that the filter leaves, and lets the cursor reach those that fit.

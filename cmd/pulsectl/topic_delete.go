@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -31,6 +32,7 @@ schedules.
 				if c.dryRun {
 					return s.printHeld(held)
 				}
+				fmt.Fprint(s.err, lossesText(&held.Losses, false))
 				if err := s.confirm(cmd.Context(),
 					fmt.Sprintf("Delete topic %s and its %s", held.Topic,
 						counted(held.Records, "message"))); err != nil {
@@ -63,6 +65,7 @@ type heldTopic struct {
 	ID       string `json:"id"`
 	Records  int64  `json:"records"` // offsets from the logs' starts to their ends
 	Executed bool   `json:"executed"`
+	operate.Losses
 }
 
 func (s *session) topicHeld(ctx context.Context, name string) (held heldTopic, err error) {
@@ -75,6 +78,7 @@ func (s *session) topicHeld(ctx context.Context, name string) (held heldTopic, e
 		for _, p := range d.Partitions {
 			held.Records += p.LogEndOffset - p.LogStartOffset
 		}
+		held.Losses = operate.DeleteLosses(ctx, a, name)
 		return nil
 	})
 	return held, err
@@ -84,7 +88,7 @@ func (s *session) printHeld(held heldTopic) error {
 	if s.output == outputJSON {
 		return printJSON(s, held)
 	}
-	_, err := fmt.Fprintf(s.out, "topic %s contains %s; nothing was deleted\n", held.Topic,
-		counted(held.Records, "message"))
+	_, err := fmt.Fprintf(s.out, "topic %s contains %s; nothing was deleted\n%s", held.Topic,
+		counted(held.Records, "message"), lossesText(&held.Losses, false))
 	return err
 }

@@ -50,6 +50,7 @@ all).
 				if c.dryRun {
 					return s.printTrimmed(gone)
 				}
+				fmt.Fprint(s.err, lossesText(&gone.Losses, true))
 				if err := s.confirm(cmd.Context(),
 					fmt.Sprintf("Delete %s from topic %s partition %d",
 						counted(gone.Records, "message"), gone.Topic, partition)); err != nil {
@@ -123,6 +124,7 @@ type trimmedPartition struct {
 	LogStartOffset int64  `json:"log_start_offset"` // after it
 	Records        int64  `json:"records"`          // offsets that would go
 	Executed       bool   `json:"executed"`
+	operate.Losses
 }
 
 func (s *session) trimmed(ctx context.Context, topic string, partition uint32,
@@ -146,7 +148,8 @@ func (s *session) trimmed(ctx context.Context, topic string, partition uint32,
 		}
 		start := max(before, p.LogStartOffset)
 		gone = trimmedPartition{Topic: topic, Partition: partition, LogStartOffset: start,
-			Records: start - p.LogStartOffset}
+			Records: start - p.LogStartOffset,
+			Losses:  operate.TrimLosses(ctx, a, topic, []operate.Move{{Partition: partition, To: start}})}
 		return nil
 	})
 	return gone, err
@@ -157,7 +160,8 @@ func (s *session) printTrimmed(gone trimmedPartition) error {
 		return printJSON(s, gone)
 	}
 	_, err := fmt.Fprintf(s.out,
-		"topic %s partition %d would start at offset %d and lose %s; nothing was deleted\n",
-		gone.Topic, gone.Partition, gone.LogStartOffset, counted(gone.Records, "message"))
+		"topic %s partition %d would start at offset %d and lose %s; nothing was deleted\n%s",
+		gone.Topic, gone.Partition, gone.LogStartOffset, counted(gone.Records, "message"),
+		lossesText(&gone.Losses, true))
 	return err
 }

@@ -46,7 +46,7 @@ groups:
           description: "The broker could not open a partition. Find the cause in the node's log, fix it, and restart the node."
       - alert: PulseMQNoLeader
         expr: |
-          sum by (job, instance) (min_over_time(pulsemq_leaderless_partitions[1m])) > 0
+          sum by (job, instance) (min_over_time(pulsemq_leaderless_partitions[1m]) and pulsemq_leaderless_partitions offset 1m) > 0
         labels:
           severity: critical
         annotations:
@@ -66,7 +66,7 @@ groups:
         expr: |
           max by (job, group) (pulsemq_group_lag_seconds{group!~"dlq-replay\\..*"}) > 60
           and sum by (job, group) (delta(pulsemq_group_backlog_records[5m])) > 0
-          and sum by (job, group) (min_over_time(pulsemq_group_backlog_records[1m])) > 0
+          and sum by (job, group) (min_over_time(pulsemq_group_backlog_records[1m]) and pulsemq_group_backlog_records offset 1m) > 0
           and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) > 0
           unless sum by (job, group) (pulsemq_group_queue_paused_partitions) > 0
           unless sum by (job, group) (pulsemq_group_queue_breaker_open_partitions) > 0
@@ -77,12 +77,28 @@ groups:
           description: "The group has consumers and is not paused, but it lags by more than a minute and its backlog has grown in the last 5 minutes. Add consumers, or find out what is slowing them down. `pulsectl group lag GROUP` shows the lag by partition."
       - alert: PulseMQQueueBlocked
         expr: |
-          sum by (job, group) (min_over_time(pulsemq_group_queue_windows_full{group!~"dlq-replay\\..*"}[1m])) > 0
+          sum by (job, group) (min_over_time(pulsemq_group_queue_windows_full{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_queue_windows_full{group!~"dlq-replay\\..*"} offset 1m) > 0
         labels:
           severity: critical
         annotations:
           summary: "Queue group {{ $labels.group }} is blocked by its oldest jobs"
           description: "A partition has been at its queue.window.max limit for a minute, so it delivers no new jobs. Find the stuck jobs with `pulsectl queue describe GROUP`. Fix the worker that holds them, or raise queue.window.max."
+      - alert: PulseMQJobsAtRisk
+        expr: |
+          sum by (job, group) (pulsemq_group_queue_at_risk_partitions{group!~"dlq-replay\\..*"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Retention will soon delete unfinished jobs of queue group {{ $labels.group }}"
+          description: "Its unfinished jobs have reached 75% of retention.bytes, or of retention.ms on a topic with retention.unfinished=delete. Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep."
+      - alert: PulseMQJobsDeleted
+        expr: |
+          sum by (job, group) (increase(pulsemq_group_queue_trimmed_total{group!~"dlq-replay\\..*"}[60m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Unfinished jobs of queue group {{ $labels.group }} were deleted"
+          description: "Retention or a trim deleted jobs in the last hour before the group finished them. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=keep."
       - alert: PulseMQBreakerOpen
         expr: |
           sum by (job, group) (pulsemq_group_queue_breaker_open_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -109,7 +125,7 @@ groups:
           description: "A client got an INTERNAL error in the last hour, which indicates a bug in the broker. Report the bug, and include the node's log."
       - alert: PulseMQUnderReplicated
         expr: |
-          sum by (job, instance) (min_over_time(pulsemq_under_replicated_partitions[1m])) > 0
+          sum by (job, instance) (min_over_time(pulsemq_under_replicated_partitions[1m]) and pulsemq_under_replicated_partitions offset 1m) > 0
         labels:
           severity: warning
         annotations:
@@ -139,6 +155,15 @@ groups:
         annotations:
           summary: "Queue group {{ $labels.group }} has permanently failed jobs"
           description: "Jobs failed permanently and are not in a dead-letter topic. Review them with `pulsectl queue describe GROUP`. Set dead.letter.topic on the topic so that future failures can be replayed."
+      - alert: PulseMQQueueHoldsData
+        expr: |
+          sum by (job, group) (pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"}) > 0
+          and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) == 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Queue group {{ $labels.group }} is keeping old messages on disk"
+          description: "The group has no workers, and its unfinished jobs keep messages past retention.ms. Start its workers. If the jobs are no longer needed, preview dropping them with `pulsectl queue purge GROUP`."
       - alert: PulseMQQueuePaused
         expr: |
           sum by (job, group) (pulsemq_group_queue_paused_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -146,7 +171,7 @@ groups:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} is paused"
-          description: "Its workers receive no jobs, and retention still deletes old ones. When it is safe to continue, run `pulsectl queue resume GROUP`."
+          description: "Its workers receive no jobs until it is resumed. When it is safe to continue, run `pulsectl queue resume GROUP`."
       - alert: PulseMQScheduledLate
         expr: |
           max by (job, topic) (pulsemq_scheduled_late_seconds) > 60

@@ -580,6 +580,9 @@ components:
       properties:
         executed:
           type: boolean
+        incomplete:
+          description: Why some scheduled messages or groups could not be counted.
+          type: string
         moves:
           items:
             $ref: "#/components/schemas/Move"
@@ -588,6 +591,19 @@ components:
           description: The number of messages deleted or skipped. A negative number means that messages will be read again.
           format: int64
           type: integer
+        scheduled:
+          description: The number of scheduled messages that would be deleted.
+          format: int64
+          type: integer
+        schedules:
+          description: The number of cron schedules that would be deleted.
+          format: int64
+          type: integer
+        unfinished:
+          description: The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound.
+          items:
+            $ref: "#/components/schemas/GroupJobs"
+          type: array
       required:
         - records
         - executed
@@ -778,6 +794,9 @@ components:
           description: The change in the backlog per second over the last minute.
           format: double
           type: number
+        jobs:
+          $ref: "#/components/schemas/Jobs"
+          description: The depth of a queue group. Absent for consumer groups.
         lag:
           description: The number of messages after the committed offsets. For a queue group, this includes finished jobs that follow an unfinished one.
           format: int64
@@ -814,6 +833,18 @@ components:
         - growth
         - arrivals
         - topics
+      type: object
+    GroupJobs:
+      additionalProperties: false
+      properties:
+        group:
+          type: string
+        jobs:
+          format: int64
+          type: integer
+      required:
+        - group
+        - jobs
       type: object
     GroupPartition:
       additionalProperties: false
@@ -936,6 +967,26 @@ components:
         - time
         - value_bytes
       type: object
+    Jobs:
+      additionalProperties: false
+      properties:
+        in_flight:
+          description: Jobs that are leased to a worker.
+          format: int64
+          type: integer
+        ready:
+          description: Jobs that are waiting for a worker. With priorities, this is an upper bound.
+          format: int64
+          type: integer
+        retrying:
+          description: Jobs that are waiting for a retry.
+          format: int64
+          type: integer
+      required:
+        - ready
+        - in_flight
+        - retrying
+      type: object
     KeyShare:
       additionalProperties: false
       properties:
@@ -1013,8 +1064,7 @@ components:
       additionalProperties: false
       properties:
         lease_seconds:
-          default: 30
-          description: How long the worker has to finish a job before it is redelivered. The topic's queue.ack.timeout.ms does not apply.
+          description: How long the worker has to finish a job before it is redelivered. The default is the topic's queue.ack.timeout.ms.
           format: int64
           maximum: 43200
           minimum: 1
@@ -1422,13 +1472,16 @@ components:
     NewReplay:
       additionalProperties: false
       properties:
+        all_groups:
+          description: Deliver each message to every queue group. By default, only the queue group in which it failed receives it.
+          type: boolean
         execute:
           description: Set to true to make the change. The default is a dry run.
           type: boolean
         filters:
           additionalProperties:
             type: string
-          description: Replay only matching messages. The keys are topic, partition, group, reason, text, attempts, key and header.NAME.
+          description: Replay only matching messages. The keys are topic, partition, offset, group, reason, text, attempts, key, id and header.NAME.
           type: object
         rate:
           description: The maximum number of messages per second.
@@ -1567,7 +1620,7 @@ components:
         receipt:
           type: string
         seconds:
-          description: "For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). Other outcomes ignore it."
+          description: "For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). It is an error with release, which takes effect at once. Ack and reject ignore it."
           format: int64
           maximum: 43200
           minimum: 0
@@ -1831,6 +1884,10 @@ components:
           format: int64
           minimum: 0
           type: integer
+        ready:
+          description: All jobs that are waiting for a worker. Unlike available, this includes key_waiting and the jobs beyond queue.window.max. With priorities, it is an estimate.
+          format: int64
+          type: integer
       required:
         - available
         - leased
@@ -1838,6 +1895,7 @@ components:
         - dying
         - dead
         - blockers
+        - ready
         - key_waiting
       type: object
     QueueChange:
@@ -1965,6 +2023,24 @@ components:
     ReplayTarget:
       additionalProperties: false
       properties:
+        absent_groups:
+          description: The queue_groups that do not consume the topic now. Dry runs only.
+          items:
+            type: string
+          type: array
+        all_groups:
+          description: True if every queue group receives the messages. Otherwise, each goes only to the queue group in which it failed.
+          type: boolean
+        consumer_groups:
+          description: The consumer groups that would also receive the messages, because they read the whole topic. Dry runs only.
+          items:
+            type: string
+          type: array
+        queue_groups:
+          description: The queue groups that would receive messages. Dry runs only.
+          items:
+            type: string
+          type: array
         records:
           format: int64
           type: integer
@@ -1990,9 +2066,17 @@ components:
           type: integer
         group:
           type: string
+        incomplete:
+          description: Why some groups may be missing from targets.
+          type: string
         records:
           format: int64
           type: integer
+        refused:
+          description: Messages that were skipped because the topic that they name does not use this dead-letter topic.
+          items:
+            $ref: "#/components/schemas/ReplayTarget"
+          type: array
         targets:
           items:
             $ref: "#/components/schemas/ReplayTarget"

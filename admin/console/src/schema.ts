@@ -178,8 +178,12 @@ export interface Deleted {
 
 export interface Effect {
   executed: boolean;
+  incomplete?: string;
   moves?: Move[];
   records: number;
+  scheduled?: number;
+  schedules?: number;
+  unfinished?: GroupJobs[];
 }
 
 export interface EndedSchedule {
@@ -243,6 +247,7 @@ export interface GroupActivity {
   backlog: number;
   breaker_open?: boolean;
   growth: number;
+  jobs?: Jobs;
   lag: number;
   lag_seconds: number;
   limited?: boolean;
@@ -251,6 +256,11 @@ export interface GroupActivity {
   paused?: boolean;
   queue: boolean;
   topics: Record<string, number>;
+}
+
+export interface GroupJobs {
+  group: string;
+  jobs: number;
 }
 
 export interface GroupPartition {
@@ -291,6 +301,12 @@ export interface Job {
   value?: string;
   value_base64?: string;
   value_bytes: number;
+}
+
+export interface Jobs {
+  in_flight: number;
+  ready: number;
+  retrying: number;
 }
 
 export interface KeyShare {
@@ -456,6 +472,7 @@ export interface NewMessages {
 }
 
 export interface NewReplay {
+  all_groups?: boolean;
   execute?: boolean;
   filters?: Record<string, string>;
   rate?: number;
@@ -573,6 +590,7 @@ export interface Queue {
   hold?: "paused" | "breaker" | "concurrency" | "rate" | "coordinator";
   key_waiting: number;
   leased: number;
+  ready: number;
 }
 
 export interface QueueChange {
@@ -615,6 +633,10 @@ export interface Replay {
 }
 
 export interface ReplayTarget {
+  absent_groups?: string[];
+  all_groups?: boolean;
+  consumer_groups?: string[];
+  queue_groups?: string[];
   records: number;
   topic: string;
 }
@@ -625,7 +647,9 @@ export interface Replayed {
   filtered: number;
   foreign: number;
   group: string;
+  incomplete?: string;
   records: number;
+  refused?: ReplayTarget[];
   targets: ReplayTarget[];
   topic: string;
 }

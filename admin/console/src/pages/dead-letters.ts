@@ -5,11 +5,27 @@ import { code } from "../code";
 import { preview } from "../dialog";
 import { action, heading, link, section, table, tabs } from "../parts";
 import { may } from "../permissions";
-import type { DeadLetterTopic, Message, Reason, Reasons, Replay } from "../schema";
+import type { DeadLetterTopic, Message, Reason, Reasons, Replay, ReplayTarget } from "../schema";
 import { cached, href, type Page, type Route } from "../state";
 import { clock, counted, descending, exact } from "../words";
 import { brief, position } from "./message";
 import { messageHref } from "./messages";
+
+/** Says which groups will get the messages that are replayed to a topic. */
+function receivers(t: ReplayTarget): unknown[] {
+  const list = (text: string, groups?: string[]) =>
+    groups ? html`<p>${text}: ${groups.join(", ")}.</p>` : nothing;
+  return [
+    list(
+      t.all_groups
+        ? `In ${t.topic}, every queue group will run every message`
+        : `In ${t.topic}, each message will run only in the queue group in which it failed`,
+      t.queue_groups,
+    ),
+    list(`These queue groups no longer consume ${t.topic}`, t.absent_groups),
+    list(`These consumer groups read all of ${t.topic} and will also get them`, t.consumer_groups),
+  ];
+}
 
 function plan({ result }: Replay): TemplateResult {
   return html`${table(
@@ -21,8 +37,9 @@ function plan({ result }: Replay): TemplateResult {
       ["Messages", (t) => exact(t.records), "number"],
     ],
   )}
-    <p>Every group that consumes the topic will receive these messages again, not just the group in
-      which they failed.</p>
+    ${result?.targets.map(receivers)}
+    ${result?.incomplete ? html`<p>Some groups may be missing here: ${result.incomplete}</p>` : nothing}
+    ${result?.refused?.map((t) => html`<p>Skipping ${counted(t.records, "message")} from ${t.topic}, which does not use this dead-letter topic.</p>`)}
     <p>The messages also stay in the dead-letter topic. Repeating this replay won't send them twice,
       but a replay of a different selection will.</p>`;
 }

@@ -66,12 +66,12 @@ const jobStates: Record<string, string> = {
 };
 
 function jobCounts(q: Queue): (Figure | false | undefined)[] {
-  const figure = (s: "available" | "leased" | "delayed" | "dying" | "dead"): Figure => [
+  const figure = (s: "leased" | "delayed" | "dying" | "dead"): Figure => [
     jobStates[s],
     count(q[s]),
   ];
   return [
-    figure("available"),
+    [jobStates.available, count(q.ready)],
     figure("leased"),
     figure("delayed"),
     q.dying > 0 && figure("dying"),

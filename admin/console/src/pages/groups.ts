@@ -50,8 +50,13 @@ export async function groupTable(rows: Row[]): Promise<TemplateResult> {
     600,
   );
   const known = (say: (g: GroupActivity) => unknown) => (g: Row) => ("lag" in g ? say(g) : "–");
+  const jobs: Column<Row>[] = [
+    ["In flight", known((g) => (g.jobs ? count(g.jobs.in_flight) : "–")), "number"],
+    ["Retrying", known((g) => (g.jobs ? count(g.jobs.retrying) : "–")), "number"],
+  ];
   const metrics: Column<Row>[] = [
-    ["Lag", known((g) => count(g.lag)), "number"],
+    ["Waiting", known((g) => count(g.jobs?.ready ?? g.lag)), "number"],
+    ...(rows.some((g) => g.queue) ? jobs : []),
     [
       "Time lag",
       known((g) => (g.lag > 0 && g.lag_seconds < 2 ? "< 2 s" : seconds(g.lag_seconds))),

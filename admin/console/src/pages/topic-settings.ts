@@ -76,7 +76,17 @@ function grow(t: Topic): void {
 }
 
 function gone(effect: Effect): TemplateResult {
-  return html`<p>This permanently deletes ${counted(effect.records, "message")}.</p>`;
+  const bound = effect.moves ? "up to " : "";
+  const losses = [
+    effect.scheduled && counted(effect.scheduled, "scheduled message"),
+    effect.schedules && counted(effect.schedules, "cron schedule"),
+    ...(effect.unfinished ?? []).map(
+      (g) => `${bound}${counted(g.jobs, "unfinished job")} of queue group ${g.group}`,
+    ),
+    effect.incomplete && `anything that could not be counted (${effect.incomplete})`,
+  ].filter(Boolean);
+  return html`<p>This permanently deletes ${counted(effect.records, "message")}.</p>
+    ${losses.length > 0 ? html`<p>You would lose ${losses.join(", ")}.</p>` : ""}`;
 }
 
 function trim(topic: string): void {
@@ -102,10 +112,7 @@ function remove(topic: string): void {
     `Delete topic ${topic}`,
     { destructive: "Delete topic" },
     (execute) => call("deleteTopic", { topic, execute }),
-    (effect) => [
-      gone(effect),
-      html`<p>The topic's scheduled messages and cron schedules are also deleted.</p>`,
-    ],
+    gone,
     () => location.assign("#/topics"),
   );
 }

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func newQueueCreate(s *session) *cobra.Command {
+	var spec pulsemq.TopicSpec
+	var group string
+	var config []string
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create a work queue with retries and a dead-letter topic",
+		Long: `Creates the topic NAME, a queue group of the same name, and the dead-letter topic
+NAME.dead, which keeps messages for ` + operate.QueueDeadLetterRetention + `. The topic gets these settings, which --config
+overrides:
+  queue.max.deliveries           ` + operate.QueueAttempts + `
+  queue.backoff.ms               ` + operate.QueueBackoff + `
+  queue.backoff.jitter.percent   ` + operate.QueueJitterPercent + ` (from feature level 5)
+
+If the topic already exists, the command leaves it unchanged and adds only the group.`,
+		Example: `  pulsectl queue create emails
+  pulsectl queue create renders --group renderers --config queue.ack.timeout.ms=10m`,
+		Args: oneArgument("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			spec.Name = args[0]
+			if spec.Config, err = settings(config); err != nil {
+				return err
+			}
+			for flag, zero := range map[string]bool{"partitions": spec.Partitions == 0,
+				"replicas": spec.Replicas == 0} {
+				if zero && cmd.Flags().Changed(flag) {
+					return usagef("--%s 0: must be at least 1", flag)
+				}
+			}
+			return s.createQueue(cmd.Context(), spec, cmp.Or(group, spec.Name))
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&group, "group", "g", "", "name of the queue group (default: NAME)")
+	flags.Uint32Var(&spec.Partitions, "partitions", 0,
+		"number of partitions (default: set by the broker)")
+	flags.Uint16Var(&spec.Replicas, "replicas", 0, "replication factor (default: set by the broker)")
+	flags.StringArrayVar(&config, "config", nil, "topic setting, as KEY=VALUE (repeatable)")
+	_ = cmd.RegisterFlagCompletionFunc("config", completeSetting)
+	return cmd
+}
+
+func (s *session) createQueue(ctx context.Context, spec pulsemq.TopicSpec, group string) error {
+	client, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	q, err := operate.CreateQueue(ctx, client, spec, group)
+	if err != nil {
+		return err
+	}
+	if s.output == outputJSON {
+		return printJSON(s, *q)
+	}
+	state := "created"
+	if q.TopicExisted {
+		state = "already exists and was not changed"
+	}
+	_, err = fmt.Fprintf(s.out,
+		"topic %s %s: %s\nqueue group: %s\nattempts: %s, with backoff %s\ndead-letter topic: %s\n",
+		q.Topic, state, counted(q.Partitions, "partition"), printable(q.Group), q.Attempts,
+		q.Backoff, cmp.Or(q.DeadLetterTopic, "none"))
+	return err
+}

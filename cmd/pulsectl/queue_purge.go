@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// queuePurge holds the arguments of queue purge.
+type queuePurge struct {
+	group, topic string
+	force        bool
+	change
+}
+
+// purgedTopic is a topic in JSON output of queue purge.
+type purgedTopic struct {
+	Group string `json:"group"`
+	Topic string `json:"topic"`
+	operate.Depth
+	Executed bool `json:"executed"`
+
+	ends map[uint32]int64 // by partition, as of when the jobs were counted
+}
+
+func newQueuePurge(s *session) *cobra.Command {
+	var f queuePurge
+	cmd := &cobra.Command{
+		Use:   "purge GROUP",
+		Short: "Drop all of a queue group's unfinished jobs",
+		Long: `Shows how many jobs a queue group has not finished. Add --execute to drop them, along with
+its dead jobs. The group then receives only newer jobs.
+
+The messages stay in the topic, so other groups are not affected. Scheduled messages and
+the dead-letter topic are not affected either.
+
+Stop the workers first, or add --force, which ends their leases and makes them rejoin.`,
+		Example:           "  pulsectl queue purge mailer\n  pulsectl queue purge mailer --execute --force",
+		Args:              oneArgument("GROUP"),
+		ValidArgsFunction: s.groupNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.group = args[0]
+			return s.admin(cmd.Context(), func(ctx context.Context, a *pulsemq.Admin) error {
+				return s.purgeQueue(ctx, a, &f)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&f.topic, "topic", "", "purge only this topic (default: all of the group's topics)")
+	cmd.Flags().BoolVar(&f.force, "force", false, "purge even if the group has workers")
+	f.change.flags(cmd)
+	s.completeFlag(cmd, "topic", allTopics)
+	return cmd
+}
+
+func (s *session) purgeQueue(ctx context.Context, a *pulsemq.Admin, f *queuePurge) error {
+	topics, err := f.count(ctx, a)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		t, verb := topics[name], "would drop"
+		if f.execute {
+			if err := a.SeekGroup(ctx, f.group, name, t.ends, f.force); err != nil {
+				return fmt.Errorf("topic %s: %w", name, err)
+			}
+			verb = "dropped"
+		}
+		if s.output == outputJSON {
+			err = printJSON(s, *t)
+		} else {
+			_, err = fmt.Fprintf(s.out,
+				"topic %s: %s %s (%d ready, %d in flight, %d retrying, %d failed)\n", name, verb,
+				counted(t.Unfinished()+t.Dead, "job"), t.Ready, t.InFlight, t.Retrying, t.Dying+t.Dead)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !f.execute && s.output != outputJSON {
+		_, err = fmt.Fprintln(s.out, "nothing was changed; add --execute to purge")
+	}
+	return err
+}
+
+// count returns the group's jobs by topic.
+func (f *queuePurge) count(ctx context.Context, a *pulsemq.Admin) (map[string]*purgedTopic, error) {
+	if err := wantQueueGroup(ctx, a, f.group); err != nil {
+		return nil, err
+	}
+	partitions, err := a.DescribeQueue(ctx, f.group)
+	if err != nil {
+		return nil, err
+	}
+	topics := map[string]*purgedTopic{}
+	for _, p := range partitions {
+		if p.Topic == "" || f.topic != "" && p.Topic != f.topic {
+			continue
+		}
+		if p.Err != nil {
+			return nil, fmt.Errorf("topic %s partition %d: %w", p.Topic, p.Partition, p.Err)
+		}
+		if topics[p.Topic] == nil {
+			topics[p.Topic] = &purgedTopic{Group: f.group, Topic: p.Topic, Executed: f.execute,
+				ends: map[uint32]int64{}}
+		}
+		topics[p.Topic].Add(&p)
+		topics[p.Topic].ends[p.Partition] = p.HighWatermark
+	}
+	switch {
+	case len(topics) > 0:
+		return topics, nil
+	case f.topic != "":
+		return nil, fmt.Errorf("queue group %q does not consume topic %q (see pulsectl queue list)",
+			f.group, f.topic)
+	}
+	return nil, fmt.Errorf("queue group %q does not consume any topic", f.group)
+}

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/admin/operate"
+)
+
+// lossesText lists the pending work that a deletion would destroy, or is empty. atMost says that
+// the job counts are upper bounds.
+func lossesText(l *operate.Losses, atMost bool) string {
+	var lines []string
+	if l.Scheduled > 0 {
+		lines = append(lines, counted(l.Scheduled, "scheduled message"))
+	}
+	if l.Schedules > 0 {
+		lines = append(lines, counted(l.Schedules, "cron schedule"))
+	}
+	for _, g := range l.Unfinished {
+		line := fmt.Sprintf("%s of queue group %q", counted(g.Jobs, "unfinished job"), g.Group)
+		if atMost {
+			line = "up to " + line
+		}
+		lines = append(lines, line)
+	}
+	if l.Incomplete != "" {
+		lines = append(lines, "anything that could not be counted: "+printable(l.Incomplete))
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	return "This would lose:\n  " + strings.Join(lines, "\n  ") + "\n"
+}
