@@ -9,9 +9,11 @@ var topicKeyLevels = map[string]Level{
 	"queue.expired":    LevelQueues,
 	"dedup.window.ms":  LevelQueues,
 
-	"min.compaction.lag.ms": LevelSafeguards,
-	"max.compaction.lag.ms": LevelSafeguards,
-	"delete.retention.ms":   LevelSafeguards,
+	"min.compaction.lag.ms":        LevelSafeguards,
+	"max.compaction.lag.ms":        LevelSafeguards,
+	"delete.retention.ms":          LevelSafeguards,
+	"retention.unfinished":         LevelSafeguards,
+	"queue.backoff.jitter.percent": LevelSafeguards,
 }
 
 // TopicKeyLevel is the lowest level at which a topic may set a key.
