@@ -75,7 +75,7 @@ func TestOffsetFetchNeedsConfirmedLeader(t *testing.T) {
 	must(t, fetch())
 	for _, b := range nodes {
 		if b != coordinator {
-			b.kill()
+			must(t, b.process.Halt()) // a kill would close the links, which the leader notices
 		}
 	}
 	if err := fetch(); !kerr.IsRetriable(err) {
