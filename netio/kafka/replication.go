@@ -38,6 +38,16 @@ func (s *session) warnOfTwoReplicas(topic string, replicas int) {
 	}
 }
 
+// minInSyncAccepted is minInSyncAllowed for a value that a client sets. A topic with one replica
+// accepts any count, so that settings written for production also work on a single broker.
+// DescribeConfigs then reports 1.
+func minInSyncAccepted(value string, replicas int) *proto.Error {
+	if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil && n > 1 && replicas == 1 {
+		return nil
+	}
+	return minInSyncAllowed(value, replicas)
+}
+
 // minInSyncAllowed rejects a min.insync.replicas that a majority of the replicas does not satisfy.
 func minInSyncAllowed(value string, replicas int) *proto.Error {
 	n, err := strconv.Atoi(strings.TrimSpace(value))

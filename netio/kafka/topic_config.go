@@ -91,7 +91,7 @@ func storedSettings(name, value string, replicas int, level core.Level) ([]proto
 		return nil, proto.CodeInvalidConfig.Errorf("%s: unknown topic setting", core.Quote(name))
 	}
 	if name == minInSyncKey {
-		if e := minInSyncAllowed(value, replicas); e != nil {
+		if e := minInSyncAccepted(value, replicas); e != nil {
 			return nil, e
 		}
 	}

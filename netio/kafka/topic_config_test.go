@@ -93,6 +93,17 @@ func TestRejectedSettingsAreNamed(t *testing.T) {
 	}
 }
 
+// Release 0.2 accepted this, and test setups with a single broker rely on it.
+func TestMinInSyncWithOneReplica(t *testing.T) {
+	for _, level := range []core.Level{core.LevelWindows, core.LevelNewest} {
+		for value, accepted := range map[string]bool{"1": true, "2": true, "0": false, "two": false} {
+			if _, e := storedSettings(minInSyncKey, value, 1, level); (e == nil) != accepted {
+				t.Errorf("%v, min.insync.replicas=%s: got %v, want accepted=%v", level, value, e, accepted)
+			}
+		}
+	}
+}
+
 // Tools copy all settings of a topic, to PulseMQ or, except for the read-only ones, to Kafka.
 func TestDescribedSettingsCanBeCopied(t *testing.T) {
 	for _, c := range topicConfigs(topicWith(t, "durability", "batch"), 3) {
