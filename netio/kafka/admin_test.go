@@ -73,6 +73,7 @@ func TestLargeAdminRequests(t *testing.T) {
 	}
 }
 
+// Only the response to a large request is cut short. Release 0.2 answered small ones in full.
 func TestDescribeConfigsResponseIsBounded(t *testing.T) {
 	b, m := newBench(t), &kmsg.DescribeConfigsRequest{Version: 4}
 	for i := range 200 {
@@ -81,6 +82,12 @@ func TestDescribeConfigsResponseIsBounded(t *testing.T) {
 		m.Resources = append(m.Resources, kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic.Name})
 	}
+	if last := ask(b, m, &kmsg.DescribeConfigsResponse{}).Resources[199]; len(last.Configs) == 0 {
+		t.Errorf("a small request is not answered in full: %+v", last)
+	}
+	m.Resources = append(m.Resources, kmsg.DescribeConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders",
+		ConfigNames: slices.Repeat([]string{"retention.ms"}, requestBytesMax/10)})
 	got := ask(b, m, &kmsg.DescribeConfigsResponse{}).Resources
 	if first, last := got[0], got[199]; len(first.Configs) == 0 || len(last.Configs) != 0 ||
 		code(last.ErrorCode) != codeInvalidRequest {

@@ -20,7 +20,10 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 		return r.ResourceType.String() + " " + r.ResourceName
 	})
 	results := make([]kmsg.DescribeConfigsResponseResource, len(resources))
-	room := s.reactor.settings.ConfigsBytesMax
+	room := math.MaxInt // a small request bounds its own response
+	if len((*s.exchanges.Front()).body) > requestBytesMax {
+		room = s.reactor.settings.ConfigsBytesMax
+	}
 	for i, asked := range resources {
 		r := &results[i]
 		r.ResourceType, r.ResourceName = asked.ResourceType, asked.ResourceName

@@ -33,7 +33,7 @@ type Settings struct {
 	// BatchBytesMax is the largest batch that this node can receive.
 	BatchBytesMax int
 	// AdminBytesMax bounds a request that lists topics or partitions, and ConfigsBytesMax the
-	// response to DescribeConfigs.
+	// response to a DescribeConfigs request above requestBytesMax.
 	AdminBytesMax, ConfigsBytesMax int
 
 	// InitialRebalanceDelay is how long an empty classic group waits for more members.
