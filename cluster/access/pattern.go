@@ -9,8 +9,9 @@ import (
 
 // Limits on the work that one pattern can cause. Beyond them, prefixes are cut short.
 const (
-	prefixesMax    = 64
-	prefixBytesMax = 255
+	prefixesMax     = 64  // more prefixes than this are not extended
+	alternativesMax = 512 // the most prefixes that one alternation can have
+	prefixBytesMax  = 255
 )
 
 // OnPattern returns the permissions that apply to every topic whose whole name can match a regular
@@ -65,6 +66,9 @@ func literalPrefixes(re *syntax.Regexp) (prefixes []string, complete bool) {
 		for _, sub := range re.Sub {
 			more, all := literalPrefixes(sub)
 			prefixes, complete = append(prefixes, more...), complete && all
+			if len(prefixes) > alternativesMax {
+				return []string{""}, false
+			}
 		}
 		return prefixes, complete
 	case syntax.OpConcat:
@@ -77,8 +81,7 @@ func concatPrefixes(parts []*syntax.Regexp) (prefixes []string, complete bool) {
 	prefixes = []string{""}
 	for _, part := range parts {
 		endings, complete := literalPrefixes(part)
-		multiplies := len(prefixes) > 1 && len(endings) > 1
-		if multiplies && len(prefixes)*len(endings) > prefixesMax ||
+		if len(prefixes) > 1 && len(prefixes)*len(endings) > prefixesMax ||
 			len(prefixes[0]) > prefixBytesMax {
 			return prefixes, false
 		}

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"regexp/syntax"
 	"strings"
 	"testing"
 
@@ -30,6 +31,21 @@ func TestEachAlternativeOfAPatternNeedsAGrant(t *testing.T) {
 	} {
 		if got := p.OnPattern(pattern).Has(proto.RightConsume); got != want {
 			t.Errorf("%.60s: allowed is %v, want %v", pattern, got, want)
+		}
+	}
+}
+
+func TestAPatternCausesLittleWork(t *testing.T) {
+	for _, alternatives := range []int{8, 100} {
+		pattern := "(" + strings.Repeat(`([0-o])|`, alternatives-1) + "([0-o]))x{200}"
+		re, err := syntax.Parse(pattern, syntax.Perl)
+		if err != nil {
+			t.Fatal(err)
+		}
+		prefixes, _ := literalPrefixes(re.Simplify())
+		if got, most := len(strings.Join(prefixes, "")), prefixesMax*prefixBytesMax; got > most {
+			t.Errorf("%d alternatives: got %d bytes of prefixes, want at most %d", alternatives, got,
+				most)
 		}
 	}
 }
