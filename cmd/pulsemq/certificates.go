@@ -148,10 +148,9 @@ func (c *certificates) reload(w *watchedStore, audit core.Auditor) {
 		event.Outcome, event.Detail = core.AuditFailed, w.failure
 		audit.Record(event)
 	}
-	if set := w.Current(); set.ExpiresWithin(expiryWarning, time.Now()) &&
+	if first := w.Current().Expiring(expiryWarning, time.Now()); first != nil &&
 		time.Since(w.warned) > core.Day {
 		w.warned = time.Now()
-		first := set.FirstToExpire()
 		c.log.Warn("a certificate expires soon", "file", w.file, "expires", first.NotAfter,
 			"subject", first.Subject.String())
 	}
@@ -170,6 +169,6 @@ func (c *certificates) left() (least time.Duration) {
 // expiring reports whether a certificate is close enough to its expiry to raise an alert.
 func (c *certificates) expiring() bool {
 	return slices.ContainsFunc(c.watched, func(w *watchedStore) bool {
-		return w.Current().ExpiresWithin(expiryAlert, time.Now())
+		return w.Current().Expiring(expiryAlert, time.Now()) != nil
 	})
 }

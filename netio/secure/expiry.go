@@ -24,10 +24,18 @@ func (s *Set) FirstToExpire() *x509.Certificate {
 		func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
-// ExpiresWithin reports whether a certificate expires within the notice period. Short-lived
-// certificates are renewed automatically, with a half or a third of their lifetime left, so the
-// notice is at most a quarter of the lifetime of the set's own certificate.
-func (s *Set) ExpiresWithin(notice time.Duration, now time.Time) bool {
-	lifetime := s.Own.Leaf.NotAfter.Sub(s.Own.Leaf.NotBefore)
-	return s.FirstToExpire().NotAfter.Sub(now) < min(notice, lifetime/4)
+// Expiring returns the first certificate to expire within the notice period, or nil if there is
+// none. Short-lived certificates are renewed automatically, with a half or a third of their lifetime
+// left, so the notice is at most a quarter of the lifetime. A CA never gets less notice than the
+// set's own certificate.
+func (s *Set) Expiring(notice time.Duration, now time.Time) (first *x509.Certificate) {
+	for _, c := range append(s.Chain(), s.authorities...) {
+		due := c.NotAfter.Sub(now) < min(notice, max(lifetime(c), lifetime(s.Own.Leaf))/4)
+		if due && (first == nil || c.NotAfter.Before(first.NotAfter)) {
+			first = c
+		}
+	}
+	return first
 }
+
+func lifetime(c *x509.Certificate) time.Duration { return c.NotAfter.Sub(c.NotBefore) }

@@ -49,23 +49,33 @@ func TestExpiryCoversTheChainAndTheCAs(t *testing.T) {
 	const week = 7 * core.Day
 	own, soon, now := issued(t, 90*core.Day), issued(t, core.Day), time.Now()
 	plain := Options{CertFile: own.Cert, KeyFile: own.Key}
-	if openSet(t, plain).ExpiresWithin(week, now) {
+	if openSet(t, plain).Expiring(week, now) != nil {
 		t.Error("a new certificate is reported")
 	}
-	if !openSet(t, Options{CertFile: own.Cert, KeyFile: own.Key,
-		CAFile: soon.Cert}).ExpiresWithin(week, now) {
+	if openSet(t, Options{CertFile: own.Cert, KeyFile: own.Key,
+		CAFile: soon.Cert}).Expiring(week, now) == nil {
 		t.Error("a CA that expires tomorrow is not reported")
 	}
 	intermediate, _ := os.ReadFile(soon.Cert)
 	rewrite(t, own.Cert, func(leaf string) string { return leaf + string(intermediate) })
-	if !openSet(t, plain).ExpiresWithin(week, now) {
+	if openSet(t, plain).Expiring(week, now) == nil {
 		t.Error("an intermediate that expires tomorrow is not reported")
 	}
 
 	short := openSet(t, Options{CertFile: soon.Cert, KeyFile: soon.Key})
-	if short.ExpiresWithin(week, now.Add(16*time.Hour)) ||
-		!short.ExpiresWithin(week, now.Add(19*time.Hour)) {
+	if short.Expiring(week, now.Add(16*time.Hour)) != nil ||
+		short.Expiring(week, now.Add(19*time.Hour)) == nil {
 		t.Error("want a one-day certificate reported only in the last quarter of its lifetime")
+	}
+}
+
+func TestALongLivedCAGetsFullNoticeWithAShortLivedCertificate(t *testing.T) {
+	own, now := issued(t, core.Day), time.Now()
+	set := openSet(t, Options{CertFile: own.Cert, KeyFile: own.Key})
+	ca := &x509.Certificate{NotBefore: now.Add(-365 * core.Day), NotAfter: now.Add(5 * core.Day)}
+	set.authorities = append(set.authorities, ca)
+	if set.Expiring(7*core.Day, now) != ca {
+		t.Error("a CA with 5 days left is not reported")
 	}
 }
 
