@@ -18,9 +18,11 @@ const (
 	// limit, the client that has been idle longest is closed.
 	callersMax          = 256
 	principalCallersMax = 32
-	// addressesMax is how many of a principal's addresses get a client of their own. Requests from
-	// further addresses share one.
-	addressesMax = 8
+	// addressesMax is how many of a principal's addresses get a client of their own, and
+	// allAddressesMax is the limit for all principals together. Requests from further addresses
+	// share one client for each identity, so that a few fleets of workers can't fill the pool.
+	addressesMax    = 8
+	allAddressesMax = callersMax / 2
 	// verifiedMax limits the logins that a caller remembers. One that it forgets is verified again.
 	verifiedMax = 1024
 
@@ -115,7 +117,7 @@ func (p *callers) find(login Login) *caller {
 }
 
 // signIn connects with a login on behalf of an address, and acquires a caller for it. It returns
-// nil and no error if the principal has too many addresses and no shared client yet.
+// nil and no error if the address must use a shared client, and there is none yet.
 func (p *callers) signIn(ctx context.Context, login Login, address string) (*caller, error) {
 	fresh, err := p.newCaller(ctx, login, address)
 	if err != nil {
@@ -179,10 +181,13 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 		return nil, nil, pulsemq.ErrShuttingDown
 	}
 	var shared *caller
-	addresses := 0
+	addresses, allAddresses := 0, 0
 	for _, other := range p.open {
-		if other.principal == fresh.principal && other.address != "" {
-			addresses++
+		if other.address != "" {
+			allAddresses++
+			if other.principal == fresh.principal {
+				addresses++
+			}
 		}
 		switch {
 		case other.identity != fresh.identity || !other.renew(login.Token):
@@ -194,7 +199,7 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 	}
 	switch {
 	case c != nil:
-	case fresh.address != "" && addresses >= addressesMax:
+	case fresh.address != "" && (addresses >= addressesMax || allAddresses >= allAddressesMax):
 		if c = shared; c == nil {
 			return nil, nil, nil
 		}

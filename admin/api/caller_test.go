@@ -112,6 +112,19 @@ func TestOnePrincipalCannotUseUpTheClients(t *testing.T) {
 	}
 }
 
+func TestFleetsOfWorkersDoNotFillThePool(t *testing.T) {
+	t.Parallel()
+	_, acquire := testPool(t, startBroker(t).Address)
+	for service := range 100 {
+		for worker := range addressesMax + 1 { // each stays in use, like a worker that holds a job
+			login := Login{User: fmt.Sprint("service", service)}
+			if _, err := acquire(login, fmt.Sprint("192.0.2.", worker)); err != nil {
+				t.Fatalf("worker %d of %s: %v", worker, login.User, err)
+			}
+		}
+	}
+}
+
 func TestALimitLeavesRoomForOtherPrincipals(t *testing.T) {
 	l := limit{max: 4}
 	var admitted []bool
