@@ -115,7 +115,7 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 	if s.TLS != nil && c.Cluster.Enabled() {
 		// The other nodes' certificates most likely come from the same CA as this one.
 		if err := s.verifyChain("", s.TLS.Current().Chain()); err != nil {
-			s.log.Warn("the HTTP API and the console cannot reach nodes that have a different certificate from this node's CA",
+			s.log.Warn("this node does not trust the CA of its own certificate, so its HTTP API and console may report other nodes as down",
 				"error", err.Error())
 		}
 	}
