@@ -15,7 +15,6 @@ func (p *plog) aged(logStart int64) {
 	if t.keeps == 0 || t.sized {
 		return
 	}
-	p.world.queues.kept(p, logStart)
 	for _, e := range p.entries {
 		if e.next > logStart {
 			return
