@@ -71,7 +71,7 @@ func (s *replicas) Lacks(slot replica.Slot, node core.NodeID) {
 func (s *replicas) Unclean(slot replica.Slot) {
 	p := s.bySlot[slot].applied
 	s.machine.counts.UncleanElections++
-	s.machine.Ports.Log.Warn("a partition goes on without all its replicas; records may be lost",
+	s.machine.Ports.Log.Warn("a partition is continuing without some of its replicas; messages may be lost",
 		"topic", p.Topic.Name, "partition", int(p.Number))
 }
 
@@ -90,6 +90,6 @@ func (s *replicas) Diverged(slot replica.Slot) {
 			"topic", p.Topic.Name, "partition", int(p.Number))
 		return
 	}
-	s.machine.Ports.Log.Error("a replica has records that were given up, and is copied anew",
+	s.machine.Ports.Log.Error("a replica has messages that the cluster abandoned and will get a full copy",
 		"topic", p.Topic.Name, "partition", int(p.Number))
 }

@@ -84,7 +84,7 @@ type Seek struct {
 	Topic     string  `json:"topic"`
 	Partition *uint32 `json:"partition,omitempty" doc:"Reset only this partition. The default is all partitions."`
 	To        string  `json:"to,omitempty" doc:"The new position: start, end, an offset, or a time such as -1h."`
-	Shift     int64   `json:"shift,omitempty" doc:"Move by this many offsets, as an alternative to to. A negative number moves back."`
+	Shift     int64   `json:"shift,omitempty" doc:"Move by this many offsets instead of to a given position. A negative number moves back."`
 	Force     bool    `json:"force,omitempty" doc:"Remove the group's consumers first. Without force, the group must have none."`
 	Execute   bool    `json:"execute,omitempty" doc:"Set to true to make the change. The default is a dry run."`
 }

@@ -61,7 +61,7 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 	}
 	for _, b := range m.Brokers {
 		if b.GroupsMoving > 0 {
-			v.note("Node %d has groups that are rebalancing: %d.", b.Node, b.GroupsMoving)
+			v.note("Groups rebalancing on node %d: %d.", b.Node, b.GroupsMoving)
 		}
 		if b.Error == "" && (node == 0 || node == b.Node) {
 			v.note("Node %d last started up in %s.", b.Node, words.Seconds(b.StartSeconds))
@@ -76,7 +76,7 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 	if len(m.Brokers) == 1 {
 		v.note("This is the only node, so clients will wait and retry until it is back.")
 	} else if waiting > 0 {
-		v.note("Partitions with fewer than three replicas will be unavailable while their node restarts: %d.",
+		v.note("Partitions that will be unavailable during the restart because they have fewer than three replicas: %d.",
 			waiting)
 	}
 	return v

@@ -19,10 +19,10 @@
 //	+--------+------+------+--------+----------+------~-----+------~
 //	   u32      u8     u8     u16       u32
 //
-// All integers are big-endian. length counts what follows it, the u16 the bytes of the head. The
-// checksum is the CRC32C of the first 8 bytes and the head. Only batches and messages have a body:
-// the storage frames of a batch have checksums of their own, and the head of a message has that of
-// its body.
+// All integers are big-endian. length is the number of bytes after it, and the u16 is the size of
+// the head. The checksum is the CRC32C of the first 8 bytes and the head. Only BATCH and MESSAGE
+// have a body. The storage frames in a BATCH have their own checksums. The head of a MESSAGE
+// contains the checksum of its body.
 //
 //	1 HELLO    magic "PMQN" | cluster 16 | node u32 | incarnation 16 | start u64
 //	           | oldest level u16 | newest level u16 | shards u16 | link u16 | credit u32
@@ -36,10 +36,10 @@
 //	7 RELEASE  to shard u16 | bytes released u64
 //	8 TIME     wall clock i64 | agreed time i64; only to nodes that read core.LevelSafeguards
 //
-// The node that dials says HELLO first. The other one answers with its own, or either ends the
-// connection with REFUSE. HELLO settles who talks and in which feature levels, so that nothing
-// later repeats it: start number and node belong to every ping, both nodes to every message. Only
-// HELLO may grow; other frames change by new kinds above a feature level.
+// The connecting node sends HELLO first, and the other node responds with its own HELLO. Either
+// node can end the connection with REFUSE. HELLO establishes the node IDs, start numbers and
+// feature levels, so later frames don't repeat them. Only HELLO may gain fields. Any other change
+// needs a new frame kind and a new feature level.
 //
 // # What is bounded
 //

@@ -33,8 +33,9 @@ func newSweep(s *session) *cobra.Command {
 passes if it reaches the --achieved fraction of its rate with a p99 below --p99-max. The rate
 doubles until a step fails, and a binary search then narrows it down to --precision.
 
-With --scout-duration, the search uses shorter steps and only its result runs at full length.
-If that fails, the rate drops by twice --precision at a time until a step passes.
+With --scout-duration, the search uses shorter steps. The rate that it finds is then tested for
+the full --step-duration. If that test fails, the rate is lowered in steps of twice --precision
+until one passes.
 
 Every step is verified. Each step creates and deletes its own topic, so the disk needs space
 for only one. If the topic already exists, it is used and kept.`,

@@ -140,11 +140,11 @@ func (c *certificates) reload(w *watchedStore, audit core.Auditor) {
 	}
 	switch {
 	case changed:
-		c.log.Info("the files of TLS were read anew", "file", w.file, "expires", leaf.NotAfter)
+		c.log.Info("reloaded the TLS files", "file", w.file, "expires", leaf.NotAfter)
 		event.Outcome, event.Detail = core.AuditOK, "serial "+leaf.SerialNumber.Text(16)
 		audit.Record(event)
 	case err != nil && w.failure != before:
-		c.log.Error("the files of TLS cannot be used; those before stay", "error", w.failure)
+		c.log.Error("cannot reload the TLS files; keeping the previous certificates", "error", w.failure)
 		event.Outcome, event.Detail = core.AuditFailed, w.failure
 		audit.Record(event)
 	}

@@ -2185,7 +2185,7 @@ components:
           minimum: 0
           type: integer
         shift:
-          description: Move by this many offsets, as an alternative to to. A negative number moves back.
+          description: Move by this many offsets instead of to a given position. A negative number moves back.
           format: int64
           type: integer
         to:

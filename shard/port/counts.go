@@ -47,6 +47,6 @@ type PartitionStats struct {
 	BytesOut    int64 `topic:"pulsemq_topic_bytes_consumed_total Bytes sent to consumers, by topic."`
 
 	Deduplicated int64 `topic:"pulsemq_topic_messages_deduplicated_total Messages dropped as duplicates because of their message ID."`
-	Expired      int64 `topic:"pulsemq_topic_messages_expired_total Expired messages skipped when serving stream consumers. A message counts each time it is skipped."`
+	Expired      int64 `topic:"pulsemq_topic_messages_expired_total Expired messages skipped by consumers that are not in a queue group. A message counts each time it is skipped."`
 	DeadLetters  int64 `topic:"pulsemq_topic_dead_letters_total Dead-lettered messages stored, by dead-letter topic."`
 }

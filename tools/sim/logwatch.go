@@ -12,8 +12,8 @@ const refusedPartition = "a partition cannot serve"
 
 // Only the first of these explains the others.
 const (
-	uncleanElection = "a partition goes on without all its replicas; records may be lost"
-	divergedReplica = "a replica has records that were given up, and is copied anew"
+	uncleanElection = "a partition is continuing without some of its replicas; messages may be lost"
+	divergedReplica = "a replica has messages that the cluster abandoned and will get a full copy"
 	setAsideReplica = "a replica has acknowledged messages that its leader lacks; it is set aside and keeps them"
 )
 
