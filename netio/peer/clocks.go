@@ -16,6 +16,7 @@ import (
 type clocks struct {
 	clock *core.ClusterClock
 	log   *slog.Logger
+	empty bool // the node started with a data directory that belonged to no cluster
 
 	members   []core.Broker // nil until this node is one of them
 	readings  []reading     // at most link.NodesMax
@@ -56,9 +57,12 @@ func (c *clocks) Reported(peer *link.Hello, t link.Time) {
 
 // compare chooses the cluster's time: the median, if a majority of the members is close to it.
 // Without a majority, the last agreement stays in force. A node that has seen none asks its peers
-// for theirs. If they have none either, it takes the lower median, which expires nothing early.
+// for theirs. If they have none either, it trusts its own clock, because a peer's may have been
+// reset. Retention is safe then: core.SteadyClock checks the clock against the data directory. An
+// empty directory has no such check, so its node takes the lower median, which expires nothing early.
 func (c *clocks) compare() {
-	c.sorted = append(c.sorted[:0], c.clock.Machine.Now()-c.clock.Monotonic())
+	own := c.clock.Machine.Now() - c.clock.Monotonic()
+	c.sorted = append(c.sorted[:0], own)
 	adopted := int64(0)
 	for _, r := range c.readings {
 		c.sorted, adopted = append(c.sorted, r.wall), cmp.Or(adopted, r.agreed)
@@ -73,7 +77,11 @@ func (c *clocks) compare() {
 	if c.members != nil && 2*agreeing > max(len(c.members), len(c.sorted)) {
 		c.confirmed = median
 	}
-	c.clock.Agree(cmp.Or(c.confirmed, adopted, median))
+	fallback := own
+	if c.empty {
+		fallback = median
+	}
+	c.clock.Agree(cmp.Or(c.confirmed, adopted, fallback))
 }
 
 // tick drops the readings of nodes that are not members, and logs when the clock's state changes.

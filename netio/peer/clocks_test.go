@@ -33,7 +33,6 @@ func TestClocksFollowTheMajority(t *testing.T) {
 		"this clock is slow":             {-month, []link.Time{right, right}, 0},
 		"a peer is fast":                 {0, []link.Time{fast, right}, 0},
 		"a peer is slow":                 {0, []link.Time{slow, right}, 0},
-		"a tie goes to the earlier time": {month, []link.Time{right}, 0},
 		"a tie goes to a past agreement": {-month, []link.Time{{Wall: trueTime, Agreed: trueTime}}, 0},
 		"a wrong peer knows the time":    {0, []link.Time{{Wall: slow.Wall, Agreed: trueTime}}, 0},
 	} {
@@ -45,6 +44,31 @@ func TestClocksFollowTheMajority(t *testing.T) {
 		if got := clock.Now() - trueTime; got != c.want || clock.Correction() != c.ahead-c.want {
 			t.Errorf("%s: the time is off by %v after a correction of %v, want %v", name,
 				time.Duration(got), time.Duration(clock.Correction()), time.Duration(c.want))
+		}
+	}
+}
+
+// Two nodes of three are up, their clocks disagree, and neither has seen an agreement.
+func TestClocksWithoutAMajority(t *testing.T) {
+	members := viewOf("a", "one", "two", "three")
+	for name, c := range map[string]struct {
+		atStartup   core.View
+		ahead, peer int64
+	}{
+		"a member ignores a slow peer":            {members, 0, -month},
+		"a member ignores a fast peer":            {members, 0, month},
+		"an empty node ignores a fast peer":       {viewOf(""), 0, month},
+		"an empty node's fast clock is corrected": {viewOf(""), month, 0},
+	} {
+		n := new(routerNet).start(1, "one", c.atStartup)
+		clock := n.mail.Clock
+		clock.Machine = &testClock{c.ahead}
+		n.mail.Members.Publish(members)
+		n.follow()
+		n.clocks.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime + c.peer})
+		if clock.Now() != trueTime || clock.Correction() != c.ahead {
+			t.Errorf("%s: the time is off by %v after a correction of %v, want the true time", name,
+				time.Duration(clock.Now()-trueTime), time.Duration(clock.Correction()))
 		}
 	}
 }

@@ -73,6 +73,7 @@ func NewRouter(o NodesOptions) *Router {
 	}, r)
 	r.Peers.Ended = r.ended
 	r.follow()
+	r.clocks.empty = r.cluster == (link.ClusterID{})
 	return r
 }
 
