@@ -55,8 +55,13 @@ func (l *Replicated) Replica() Replica {
 // SetDurability takes a changed setting of the topic.
 func (l *Replicated) SetDurability(level core.Durability) {
 	l.synced = level == core.DurabilitySync
-	if l.partition().synced = l.synced; !l.synced {
-		l.partition().setAsideIn = 0
+	p := l.partition()
+	if p.synced = l.synced; !p.synced && p.setAsideIn != 0 {
+		p.setAsideIn = 0
+		// The leader sends nothing until it gets the answer that was withheld.
+		if c := p.leader.contact; c != nil && c.Node == p.Promise.Leader {
+			p.leader.owed = true
+		}
 	}
 	l.replicator.Advanced(l.Slot)
 }

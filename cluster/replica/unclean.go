@@ -27,6 +27,9 @@ func (p *partition) diverges(e *Entry) bool { return p.stored != nil && p.Diverg
 // A topic with syncs has no unclean elections. If its leader contradicts a committed entry, some
 // disk has gone back in time, and this replica may have the only copy of acknowledged messages. It
 // is set aside instead: it keeps its log and takes nothing until an operator removes it.
+//
+// Only the current durability is known here, so a replica is also set aside if its topic was raised
+// to sync after an unclean election. Lowering the durability again lets it take the copy.
 func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *contact) {
 	p.leader.contact = leader
 	if p.synced {

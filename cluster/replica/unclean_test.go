@@ -58,6 +58,22 @@ func TestDivergedSyncReplicaIsSetAside(t *testing.T) {
 	}
 }
 
+func TestLoweringDurabilityReleasesSetAsideReplica(t *testing.T) {
+	s, returned, leader := diverge(t, core.DurabilitySync)
+	s.until("the contradiction", returned.SetAside)
+	s.pass(10e9)
+	returned.SetDurability(core.DurabilityBatch)
+	leader.SetDurability(core.DurabilityBatch)
+	s.until("the copy", func() bool { return leader.InSync(1) })
+	returned.SetDurability(core.DurabilitySync)
+	leader.SetDurability(core.DurabilitySync)
+	s.pass(10e9)
+	if returned.SetAside() || !leader.InSync(1) || returned.Last() != leader.Last() {
+		t.Errorf("the replica ends at %v (set aside: %v); want it in sync at %v", returned.Last(),
+			returned.SetAside(), leader.Last())
+	}
+}
+
 func TestDivergedReplicaIsCopiedAnew(t *testing.T) {
 	s, returned, leader := diverge(t, core.DurabilityBatch)
 	s.until("the copy", func() bool { return leader.InSync(1) })
