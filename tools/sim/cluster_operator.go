@@ -238,7 +238,8 @@ func (c *cluster) removeDamaged(n *node, refusal slog.Record) {
 	}
 }
 
-// allowCopy lowers a topic's durability, so that a replica that was set aside takes a copy.
+// allowCopy lowers a topic's durability, so that a replica that was set aside takes a copy. No
+// checker is relaxed: the topic was below sync before, and its history is held to its lowest level.
 func (c *cluster) allowCopy(t *clusterTopic) {
 	c.admin.insist(&proto.AlterTopicRequest{TopicID: t.id,
 		Set: []proto.TopicConfig{{Key: "durability", Value: "batch"}}},

@@ -12,9 +12,9 @@ type clusterTopic struct {
 	id         [16]byte
 	configs    []proto.TopicConfig
 	partitions []*history
-	factor     int // the lowest that it has had
-	level      proto.Durability
-	forgets    bool // retention removes records
+	factor     int              // the lowest that it has had
+	level      proto.Durability // the lowest that it has had
+	forgets    bool             // retention removes records
 	compacted  bool
 	grouped    bool // a group has to read all of it
 	letters    bool // the broker writes it

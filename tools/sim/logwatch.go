@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // refusedPartition is what a start says of a partition whose files it could not read. It serves the
@@ -39,7 +41,7 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		}
 	case r.Message == uncleanElection:
 		c.topicOf(r).unclean = true
-	case (r.Message == divergedReplica || r.Message == setAsideReplica) && !c.topicOf(r).unclean:
+	case (r.Message == divergedReplica || r.Message == setAsideReplica) && !c.topicOf(r).mayDiverge():
 		c.fail("%v has committed entries of %s that its leader lacks", l.node, c.topicOf(r).name)
 	case r.Message == setAsideReplica: // the topic's durability was raised after the election
 		c.after(1e6, func() { c.allowCopy(c.topicOf(r)) })
@@ -52,6 +54,10 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 	}
 	return nil
 }
+
+// mayDiverge reports whether an unclean election explains a diverged replica. Nothing explains one
+// on a topic that was always sync.
+func (t *clusterTopic) mayDiverge() bool { return t.unclean && t.level != proto.DurabilitySync }
 
 // WithAttrs and WithGroup change nothing here.
 func (l *logWatch) WithAttrs([]slog.Attr) slog.Handler { return l }
