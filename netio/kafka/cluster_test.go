@@ -1,0 +1,50 @@
+package kafka
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// threeNodeView is a testView of a cluster with nodes 1, 2 and 3.
+type threeNodeView struct{ *testView }
+
+func (threeNodeView) Brokers() (brokers []core.Broker) {
+	for id := core.NodeID(1); id <= 3; id++ {
+		brokers = append(brokers, core.Broker{ID: id, Listeners: []core.Listener{
+			{Name: core.ListenerKafka, Address: fmt.Sprintf("node%d.test:9092", id)}}})
+	}
+	return brokers
+}
+
+// The shard decides which peers are silent: see TestIsolatedNodeReportsNoSilentPeers there.
+func TestMetadataListsAllBrokersButSilentOnes(t *testing.T) {
+	for name, c := range map[string]struct {
+		stale  string
+		silent []core.NodeID
+		want   []int32
+	}{
+		"this node is isolated": {stale: "it cannot reach a controller", want: []int32{1, 2, 3}},
+		"node 3 is down":        {silent: []core.NodeID{3}, want: []int32{1, 2}},
+	} {
+		b := newBench(t)
+		b.views.Publish(threeNodeView{b.view})
+		b.views.SetStale(c.stale)
+		b.views.SetSilent(c.silent)
+		b.reactor.settings.Silent = b.views.Silent
+		b.reactor.Refresh()
+		b.reactor.laggingUntil = math.MaxInt64 // the fake shard does not report lag
+		var got []int32
+		for _, broker := range ask(b, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()).Brokers {
+			got = append(got, broker.NodeID)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: Metadata lists brokers %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package shard
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+type threeBrokers struct{ core.View }
+
+func (threeBrokers) Brokers() []core.Broker { return []core.Broker{{ID: 1}, {ID: 2}, {ID: 3}} }
+
+// Kafka's Metadata response omits silent nodes, so a node that is cut off must report none.
+func TestIsolatedNodeReportsNoSilentPeers(t *testing.T) {
+	for name, c := range map[string]struct {
+		heard map[core.NodeID]int64
+		stale string
+		want  []core.NodeID
+	}{
+		"one peer is down":       {heard: map[core.NodeID]int64{2: 0}, want: []core.NodeID{3}},
+		"no peer is heard":       {},
+		"there is no controller": {heard: map[core.NodeID]int64{2: 0}, stale: staleCluster},
+	} {
+		machine, members := &Machine{}, &mail.Views{}
+		members.Publish(threeBrokers{})
+		machine.Ports.Members, machine.Options.Rules.Node = members, 1
+		m := &member{admin: &admin{machine: machine}}
+		m.heard, m.stale = c.heard, c.stale
+		m.publishSilent()
+		got := slices.DeleteFunc([]core.NodeID{1, 2, 3}, func(id core.NodeID) bool {
+			return !members.Silent(id)
+		})
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: the silent nodes are %v, want %v", name, got, c.want)
+		}
+	}
+}
