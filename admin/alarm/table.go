@@ -57,7 +57,7 @@ var Table = []*Alarm{down, {
 	Name: "ReplicaSetAside", Severity: Act, Scope: Node, Page: "operations/cluster.md",
 	Summary: "Node %s has acknowledged messages that the other nodes have lost",
 	Meaning: "a leader's log contradicts a replica on this node, so the replica has stopped replicating and keeps its messages",
-	Check:   "The node's log names the partition. Find out which other node was restored from a snapshot or lost fsynced data.",
+	Check:   "The node's log names the partition. Find out whether another node was restored from a snapshot or lost fsynced data. If the topic was instead raised to `sync` after an unclean election, the runbook has a simpler remedy.",
 	Next:    "Stop the node, save its whole data directory, and replace the node with `pulsectl cluster replace`.",
 	when:    positive("pulsemq_set_aside_replicas"),
 }, {
