@@ -7,9 +7,11 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"slices"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
 // What a batch holds at most, unless one record is larger.
@@ -33,14 +35,19 @@ type attributeKind uint8
 const (
 	attributesNone   attributeKind = iota
 	attributesActive               // they are to count after a restore
-	attributesInert                // they only look like attributes, or their message waits
+	attributesInert                // they only look like attributes, or their message is scheduled or dead-lettered
 )
 
+// kindOf infers from a record's headers whether they were in effect. Both a dead letter and a
+// replayed job name a group, but only the replayed job is restricted to it.
 func kindOf(headers []proto.Header) attributeKind {
+	deadLetter := slices.ContainsFunc(headers, func(h proto.Header) bool {
+		return string(h.Key) == deadletter.HeaderReason
+	})
 	switch a, err := proto.AttributesOf(headers); {
-	case err != nil, a.Scheduled():
+	case err != nil, a.Scheduled(), deadLetter:
 		return attributesInert
-	case len(a.ID) > 0, a.ExpiresAt != 0, a.Priority != 0:
+	case len(a.ID) > 0, a.ExpiresAt != 0, a.Priority != 0, len(proto.ReplayGroupOf(headers)) > 0:
 		return attributesActive
 	}
 	return attributesNone

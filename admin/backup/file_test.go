@@ -1,0 +1,43 @@
+package backup
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+func TestOnlyReplayedJobsAreRestrictedToTheirGroup(t *testing.T) {
+	group := pulsemq.Header{Key: proto.HeaderGroup, Value: []byte("billing")}
+	reason := pulsemq.Header{Key: "mq-reason", Value: []byte("rejected")}
+	id := pulsemq.Header{Key: proto.HeaderID, Value: []byte("invoice-17")}
+	name, p := filepath.Join(t.TempDir(), "0"), &Partition{}
+	w, err := newWriter(name, p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, headers := range [][]pulsemq.Header{
+		{id, group, reason}, {group}, {group, reason}, {id, group},
+	} {
+		r := pulsemq.Record{Offset: int64(i), Timestamp: time.UnixMilli(1), Headers: headers}
+		if err := w.add(&r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.close(); err != nil {
+		t.Fatal(err)
+	}
+	var active []bool
+	err = readBatches(name, p, func(b proto.Batch) error {
+		for range b.Count() {
+			active = append(active, b.HasAttributes())
+		}
+		return nil
+	})
+	if want := []bool{false, true, false, true}; err != nil || !slices.Equal(active, want) {
+		t.Errorf("attributes are in effect for %v, want %v (error: %v)", active, want, err)
+	}
+}
