@@ -53,6 +53,8 @@ type agePoint struct {
 	segment  core.SegmentNumber // in which it lies, 0 in none
 	position int64              // of the write in which it lies
 	fresh    bool               // nobody has acted on it yet
+
+	ignoresHold bool // it was found by age alone, so it may be past the owner's hold
 }
 
 // logScrub is how far a log has been read again. It belongs to the scrubber.

@@ -24,6 +24,9 @@ func (s *retention) within(l *Log, start core.Offset, first int, before int64) c
 	if first < len(l.segments) {
 		g = l.segments[first]
 	}
+	if before > 0 && a.ignoresHold {
+		*a = agePoint{} // the caller does not cap this result at the hold
+	}
 	if a.offset >= start {
 		start = a.offset
 		if fresh := a.fresh; fresh && a.time != 0 {
@@ -39,7 +42,7 @@ func (s *retention) within(l *Log, start core.Offset, first int, before int64) c
 	}
 	if i, cached := l.cached(start); cached && before == 0 {
 		*a = s.agedInMemory(l, i)
-		a.offset = max(a.offset, start)
+		a.offset, a.ignoresHold = max(a.offset, start), true
 		return a.offset
 	}
 	if g = l.segmentAt(start); g != nil {
@@ -223,6 +226,7 @@ func (j *ageLook) Done() {
 	if j.start >= 0 && l.options == j.options && l.state == logServing {
 		a := &l.retention.aged
 		*a = j.found
+		a.ignoresHold = j.before == 0
 		if a.offset = max(a.offset, j.start); !a.fresh && a.offset < j.end.NextOffset {
 			if !s.endsOld(g) {
 				return // until the next interval

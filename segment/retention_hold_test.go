@@ -1,0 +1,60 @@
+package segment
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+type holdingOwner struct {
+	*rigOwner
+	hold core.Offset
+}
+
+func (o holdingOwner) RetentionHold() core.Offset { return o.hold }
+
+// When the size limit cuts into an oversized segment, held records go only for their size, even if
+// an earlier lookup found that all of them are too old.
+func TestSizeLimitKeepsHeldRecordsThatFit(t *testing.T) {
+	const records, hold = 300, 5
+	for _, restart := range []bool{false, true} {
+		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
+			r, o := agedRig(t, func(o *rigOptions) {
+				o.store.FlushBytes, o.store.StateBytes = 4<<10, 16<<10
+			})
+			for range records {
+				o.append(1, 3000)
+				r.settle()
+				r.tick(1e6)
+			}
+			if restart { // the lookup then reads the file
+				r.stop()
+				r.start()
+				o = r.reopen(16)[0]
+			}
+			o.log.owner = holdingOwner{o, hold}
+			options := o.log.options
+			options.SegmentBytes = 32 << 10
+			options.RetentionBytes = o.log.segments[0].bytes() * 55 / 100
+			r.store.SetOptions(o.log, options)
+			for range 20 {
+				r.tick(second)
+			}
+			if start, aged := o.log.StartOffset(), o.log.retention.aged.offset; start != hold ||
+				aged < records*9/10 {
+				t.Fatalf("the log starts at %d and is too old up to %d, want %d and about %d",
+					start, aged, hold, records)
+			}
+			for range records / 4 {
+				o.append(1, 3000)
+				r.settle()
+				r.tick(second)
+			}
+			start, end := o.log.StartOffset(), o.log.EndOffset()
+			if start <= hold || end-start < records*4/10 {
+				t.Fatalf("the log is [%d, %d), want about %d records", start, end, records*55/100)
+			}
+		})
+	}
+}
