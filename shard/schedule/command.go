@@ -56,7 +56,7 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 		return proto.CodeInvalidRequest.Errorf("@every needs feature %v: run pulsectl upgrade finalize first",
 			core.LevelSafeguards)
 	}
-	job := &parseJob{text: s.Cron, zone: s.TimeZone, parse: cron.ParseNew}
+	job := &parseJob{text: s.Cron, zone: s.TimeZone, parse: parserFor(&s, w.table.Schedule(s.Name))}
 	job.done = func(e *cron.Expression, err error) {
 		refused := errEnded
 		if err != nil {
@@ -74,13 +74,28 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 	return nil
 }
 
+// parserFor exempts a stored expression from the checks for new ones, because applications set
+// their schedules again at every startup.
+func parserFor(s *proto.RecurringSchedule,
+	old *state.Recurring) func(text, zone string) (*cron.Expression, error) {
+	if sameTimes(s, old) {
+		return cron.Parse
+	}
+	return cron.ParseNew
+}
+
+// sameTimes reports whether old exists and has the expression and time zone of s.
+func sameTimes(s *proto.RecurringSchedule, old *state.Recurring) bool {
+	return old != nil && old.Cron == s.Cron && old.TimeZone == s.TimeZone
+}
+
 func set(w *writer, r *mail.Request, s proto.RecurringSchedule, e *cron.Expression) *proto.Error {
 	if err := checkSchedule(&s, w.target()); err != nil {
 		return err
 	}
 	old := w.table.Schedule(s.Name)
 	s.Message.DueMs = e.Next(w.Shard.WallMillis())
-	if old != nil && old.Cron == s.Cron && old.TimeZone == s.TimeZone {
+	if sameTimes(&s, old) {
 		s.Message.DueMs = old.Message.DueMs
 	}
 	var ops state.Ops

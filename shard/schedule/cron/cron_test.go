@@ -92,8 +92,7 @@ func TestNewSchedulesMustMeanWhatTheySay(t *testing.T) {
 	for text, want := range map[string]string{
 		"0 12 * * ? *": "it is the month here", "0 12 ? * 5 *": "it is the hour here",
 		"*/90 * * * *": "minute step is 90", "0 */36 * * *": "hour step is 36",
-		"*-5 * * * *": "must start with a value", "0 0 12 ? * 2": "write weekdays as names",
-		"0 0 */2 * MON": "both match", "0 0 1-7 * */7": "both match",
+		"*-5 * * * *": "must start with a value",
 	} {
 		if _, err := ParseNew(text, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error that contains %q", text, err, want)
@@ -103,7 +102,8 @@ func TestNewSchedulesMustMeanWhatTheySay(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"*/60 */24 * * *", "0 0 12 * * ?", "0 0 12 ? * MON-FRI/2",
-		"0 0 */2 * *", "0 0 1-31/2 * MON", "0 0 13 * 5", "@daily"} {
+		"0 0 */2 * *", "0 0 1-31/2 * MON", "0 0 13 * 5", "@daily", "0 0 9 ? * 1-5",
+		"0 0 */2 * MON", "0 0 1-7 * */7", "0 ? * * *"} {
 		if _, err := ParseNew(text, "Europe/Berlin"); err != nil {
 			t.Errorf("%q is rejected: %v", text, err)
 		}

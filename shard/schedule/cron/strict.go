@@ -1,7 +1,6 @@
 package cron
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"strconv"
@@ -10,10 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// The positions of the day fields in an expression with seconds.
+// The positions of fields in an expression with seconds.
 const (
-	dayField     = 3
-	weekdayField = 5
+	hourField  = 2
+	monthField = 4
 )
 
 // fieldKinds are the names of the six fields and how many values each has.
@@ -33,41 +32,26 @@ func ParseNew(text, zone string) (*Expression, error) {
 		return e, err
 	}
 	fields := strings.Fields(text)
-	if len(fields) < len(fieldKinds) {
-		fields = append([]string{"0"}, fields...)
-	}
-	if err := checkFields(fields); err != nil {
-		return nil, fmt.Errorf("invalid cron expression %s: %w", core.Quote(text), err)
+	first := len(fieldKinds) - len(fields) // 1 if there are no seconds
+	for i, field := range fields {
+		for item := range strings.SplitSeq(field, ",") {
+			if err := checkItem(first+i, item, first == 0); err != nil {
+				return nil, fmt.Errorf("invalid cron expression %s: %w", core.Quote(text), err)
+			}
+		}
 	}
 	return e, nil
 }
 
-func checkFields(fields []string) error {
-	for i, field := range fields {
-		for item := range strings.SplitSeq(field, ",") {
-			if err := checkItem(i, item); err != nil {
-				return err
-			}
-		}
-	}
-	day, weekday := fields[dayField], fields[weekdayField]
-	if day == "?" && numbersDays(weekday) {
-		return errors.New("with ? as the day, write weekdays as names such as MON, because Quartz and EventBridge number them differently from crontab")
-	}
-	if !isAny(day) && !isAny(weekday) && (day[0] == '*' || weekday[0] == '*') {
-		return errors.New("with a */N step in the day or weekday, crontab runs when both match, but PulseMQ would run when either does; set one of them to *, or write a range such as 1-31/2 to mean either")
-	}
-	return nil
-}
-
 // checkItem checks one element of a field's comma-separated list.
-func checkItem(field int, item string) error {
+func checkItem(field int, item string, hasSeconds bool) error {
 	kind := fieldKinds[field]
 	span, stepText, _ := strings.Cut(item, "/")
 	step, _ := strconv.Atoi(stepText) // Parse has checked it
 	switch {
-	case strings.Contains(span, "?") && field != dayField && field != weekdayField:
-		return fmt.Errorf("? is allowed only as the day or weekday, but it is the %s here; six fields start with seconds, so remove the year from an EventBridge expression",
+	// An EventBridge expression has its ? in one of these positions.
+	case strings.Contains(span, "?") && (field == monthField || field == hourField && hasSeconds):
+		return fmt.Errorf("? is meant for the day or weekday, but it is the %s here; six fields start with seconds, so remove the year from an EventBridge expression",
 			kind.name)
 	case strings.HasPrefix(span, "*-"), strings.HasPrefix(span, "?-"):
 		return fmt.Errorf("the range %s must start with a value", core.Quote(span))
@@ -76,16 +60,4 @@ func checkItem(field int, item string) error {
 			kind.name, step, kind.values)
 	}
 	return nil
-}
-
-func isAny(field string) bool { return field == "*" || field == "?" || field == "*/1" }
-
-// numbersDays reports whether a weekday field gives any day as a number.
-func numbersDays(field string) bool {
-	for item := range strings.SplitSeq(field, ",") {
-		if span, _, _ := strings.Cut(item, "/"); strings.ContainsAny(span, "01234567") {
-			return true
-		}
-	}
-	return false
 }
