@@ -30,7 +30,7 @@ type Job struct {
 type Outcome struct {
 	Receipt string `json:"receipt"`
 	Outcome string `json:"outcome" enum:"ack,nack,reject,release,extend" doc:"ack: the job is done. nack: retry it later. reject: fail it permanently. release: return it without using an attempt. extend: renew the lease."`
-	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"43200" doc:"For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). It is an error with release, which takes effect at once. Ack and reject ignore it."`
+	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"43200" doc:"For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). Other outcomes ignore it: a release always takes effect at once."`
 	Reason  string `json:"reason,omitempty" maxLength:"1024" doc:"Why the job failed, for nack and reject. It is stored with the dead-lettered message."`
 }
 
@@ -80,12 +80,6 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 	GroupPath
 	Body Outcomes
 }) (*struct{}, error) {
-	for i, o := range in.Body.Jobs {
-		if o.Outcome == "release" && o.Seconds != 0 {
-			return nil, operate.Inputf(
-				"jobs[%d]: release returns a job at once, so it cannot have seconds; use nack for a delay. No job was settled", i)
-		}
-	}
 	sent := make([]*pulsemq.QueueOutcome, len(in.Body.Jobs))
 	for i, o := range in.Body.Jobs {
 		sent[i] = c.queues.settle(in.Group, o)

@@ -154,14 +154,17 @@ func TestALeaseLastsAsLongAsTheTopicSays(t *testing.T) {
 	u.expect(`POST /groups/g/lease {"topic":"t","wait_seconds":20}`, `200 .*"attempt":2,`)
 }
 
-func TestReleaseRejectsADelay(t *testing.T) {
+func TestReleaseIgnoresSeconds(t *testing.T) {
 	u := newUser(t)
 	u.expect(`POST /topics {"name":"t"}`, "201")
-	u.produce("t", "a")
-	job := u.lease("g", "t", 1)[0]
-	u.expect(fmt.Sprintf(
-		`POST /groups/g/settle {"jobs":[{"receipt":%q,"outcome":"release","seconds":60}]}`,
-		job.Receipt), `422 .*use nack for a delay`)
+	u.produce("t", "a", "b")
+	jobs := u.lease("g", "t", 2)
+	u.expect(fmt.Sprintf(`POST /groups/g/settle {"jobs":[
+		{"receipt":%q,"outcome":"ack"},{"receipt":%q,"outcome":"release","seconds":3600}]}`,
+		jobs[0].Receipt, jobs[1].Receipt), "204")
+	if again := u.lease("g", "t", 1)[0]; *again.Text != *jobs[1].Text || again.Attempt != 1 {
+		t.Errorf("got attempt %d of %s, want attempt 1 of %s", again.Attempt, *again.Text,
+			*jobs[1].Text)
+	}
 	u.expect("DELETE /topics/t", `200 .*"unfinished":\[{"group":"g","jobs":1}\]`)
-	u.expect(settling("g", job, "ack"), "204")
 }

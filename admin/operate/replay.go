@@ -71,7 +71,7 @@ type Replayed struct {
 	Foreign  int64          `json:"foreign"`  // records that are no dead letters
 	Executed bool           `json:"executed"`
 
-	Refused    []ReplayTarget `json:"refused,omitempty" doc:"Messages that were skipped because the topic that they name does not use this dead-letter topic."`
+	Refused    []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. A replay stops with an error at the first of them. Dry runs only."`
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
 }
 
@@ -244,6 +244,10 @@ func (r *Replay) send(ctx context.Context, l *Letter) error {
 	to, err := r.destination(ctx, m.Topic)
 	if err != nil {
 		return err
+	}
+	if to.refused && r.options.Execute {
+		return fmt.Errorf("the message at offset %d of partition %d came from topic %q, which does not use %s as its dead-letter topic; set dead.letter.topic=%[4]s on that topic, name a destination with --to, or select other messages with a filter",
+			l.Offset, l.Partition, m.Topic, r.options.Topic)
 	}
 	if to.refused {
 		to.records++

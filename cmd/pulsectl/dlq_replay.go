@@ -32,8 +32,8 @@ func newDLQReplay(s *session) *cobra.Command {
 
 Each message returns to its original topic and partition with its timestamp, ID and
 priority. Only the queue group in which it failed runs it again. Consumer groups read the
-whole topic, so they receive it too. A message is skipped if its original topic does not
-use this dead-letter topic.
+whole topic, so they receive it too. The replay stops with an error at a message whose
+original topic does not exist or does not use this dead-letter topic.
 
 With --all-groups, every queue group receives the message, without its ID. The same is true
 below feature level 5, and with --to, which sends it to another topic, partitioned by key.
@@ -154,7 +154,7 @@ func replaySummary(done *operate.Replayed) string {
 		fmt.Fprintf(&b, "Some groups may be missing above: %s\n", printable(done.Incomplete))
 	}
 	for _, t := range done.Refused {
-		fmt.Fprintf(&b, "Skipped %s from %s, which does not use %s as its dead-letter topic. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
+		fmt.Fprintf(&b, "Cannot replay %s from %s, which does not use %s as its dead-letter topic. With --execute, the replay stops there. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
 			counted(t.Records, "message"), t.Topic, done.Topic)
 	}
 	if done.Filtered > 0 {

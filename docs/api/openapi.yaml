@@ -1620,7 +1620,7 @@ components:
         receipt:
           type: string
         seconds:
-          description: "For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). It is an error with release, which takes effect at once. Ack and reject ignore it."
+          description: "For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). Other outcomes ignore it: a release always takes effect at once."
           format: int64
           maximum: 43200
           minimum: 0
@@ -2073,7 +2073,7 @@ components:
           format: int64
           type: integer
         refused:
-          description: Messages that were skipped because the topic that they name does not use this dead-letter topic.
+          description: Messages whose original topic does not use this dead-letter topic. A replay stops with an error at the first of them. Dry runs only.
           items:
             $ref: "#/components/schemas/ReplayTarget"
           type: array

@@ -39,7 +39,7 @@ function plan({ result }: Replay): TemplateResult {
   )}
     ${result?.targets.map(receivers)}
     ${result?.incomplete ? html`<p>Some groups may be missing here: ${result.incomplete}</p>` : nothing}
-    ${result?.refused?.map((t) => html`<p>Skipping ${counted(t.records, "message")} from ${t.topic}, which does not use this dead-letter topic.</p>`)}
+    ${result?.refused?.map((t) => html`<p>Cannot replay ${counted(t.records, "message")} from ${t.topic}, which does not use this dead-letter topic. The replay will stop there.</p>`)}
     <p>The messages also stay in the dead-letter topic. Repeating this replay won't send them twice,
       but a replay of a different selection will.</p>`;
 }
