@@ -74,6 +74,9 @@ func createQueueTopics(ctx context.Context, a *pulsemq.Admin, spec pulsemq.Topic
 	if !given {
 		dead = spec.Name + ".dead"
 	}
+	if dead == spec.Name {
+		return Inputf("topic %s cannot be its own dead-letter topic; choose another name", dead)
+	}
 	// Validate first, so that a wrong setting leaves no dead-letter topic behind.
 	delete(config, proto.TopicConfigDeadLetterTopic)
 	spec.Config, spec.ValidateOnly = config, true

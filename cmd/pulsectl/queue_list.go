@@ -21,6 +21,25 @@ type listedQueue struct {
 	Workers int      `json:"workers"`
 	operate.Depth
 	Hold string `json:"hold,omitempty"`
+
+	Incomplete string `json:"incomplete,omitempty"` // why the counts lack a partition
+}
+
+func (q *listedQueue) addPartition(p *pulsemq.QueuePartition) {
+	if p.Topic == "" {
+		return // the topic is being deleted
+	}
+	if !slices.Contains(q.Topics, p.Topic) {
+		q.Topics = append(q.Topics, p.Topic)
+	}
+	if p.Err != nil {
+		q.Incomplete = fmt.Sprintf("topic %s partition %d: %v", p.Topic, p.Partition, p.Err)
+		return
+	}
+	q.Add(p)
+	if p.Hold != pulsemq.QueueHoldNone {
+		q.Hold = p.Hold.String()
+	}
 }
 
 func newQueueList(s *session) *cobra.Command {
@@ -46,6 +65,12 @@ func (s *session) printQueues(ctx context.Context, a *pulsemq.Admin) error {
 	queues, err := listQueues(ctx, a)
 	if err != nil {
 		return err
+	}
+	for _, q := range queues {
+		if q.Incomplete != "" {
+			fmt.Fprintf(s.err, "pulsectl: the counts of group %q are incomplete: %s\n", q.Group,
+				printable(q.Incomplete))
+		}
 	}
 	if s.output == outputJSON {
 		return printJSON(s, queues...)
@@ -76,15 +101,7 @@ func listQueues(ctx context.Context, a *pulsemq.Admin) (queues []listedQueue, _ 
 		}
 		q := listedQueue{Group: g.Group, Topics: []string{}, Workers: g.Members}
 		for _, p := range partitions {
-			if p.Topic == "" || p.Err != nil {
-				continue // the topic is being deleted
-			}
-			if q.Add(&p); !slices.Contains(q.Topics, p.Topic) {
-				q.Topics = append(q.Topics, p.Topic)
-			}
-			if p.Hold != pulsemq.QueueHoldNone {
-				q.Hold = p.Hold.String()
-			}
+			q.addPartition(&p)
 		}
 		slices.Sort(q.Topics)
 		queues = append(queues, q)
