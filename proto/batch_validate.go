@@ -61,7 +61,7 @@ func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 	count, last := h.Count(), h.LastOffsetDelta()
 	if count < 0 || last < 0 || count-1 > last {
 		return batchErrorf(CodeCorruptBatch, batchCountAt,
-			"%d records with a last offset delta of %d", count, last)
+			"the batch cannot have %d records with a last offset delta of %d", count, last)
 	}
 	if h.Codec() == CodecNone && int(count) > (batchBytes-BatchHeaderBytes)/recordBytesMin {
 		return batchErrorf(CodeCorruptBatch, batchCountAt, "%d records do not fit in %d bytes",

@@ -19,7 +19,7 @@ import (
 //  3. The log's folder is removed, and the copy's gets its name.
 //  4. The log becomes what the copy holds, and an ordinary checkpoint says so.
 
-var errCopyGap = errors.New("the source replica had also lost them")
+var errCopyGap = errors.New("the source replica had also lost these records")
 
 // swapping says that the log is between steps 1 and 4.
 func (l *Log) swapping() bool {

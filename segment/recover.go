@@ -191,17 +191,17 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 		format.AlignUp(size)
 	if err == nil {
 		if h.Kind != format.FileSegment {
-			return false, fmt.Errorf("%w: %s is of kind %d", format.ErrFileForeign, g.path, h.Kind)
+			return false, fmt.Errorf("%w: %s is of kind %d, not a segment", format.ErrFileForeign, g.path, h.Kind)
 		}
 		if err := format.CheckOwner(&h, &want); err != nil {
 			return false, fmt.Errorf("%s: %w", g.path, err)
 		}
 		if h.BaseOffset != want.BaseOffset {
-			return false, fmt.Errorf("%w: %s says base offset %d", format.ErrFileForeign, g.path,
+			return false, fmt.Errorf("%w: the header of %s says base offset %d", format.ErrFileForeign, g.path,
 				h.BaseOffset)
 		}
 		if h.BaseIndex == 0 {
-			return false, fmt.Errorf("%w: %s says base index 0, indexes begin at 1",
+			return false, fmt.Errorf("%w: the header of %s says base index 0, but indexes begin at 1",
 				format.ErrFileForeign, g.path)
 		}
 		g.header = h

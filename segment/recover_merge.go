@@ -96,7 +96,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 			continue
 		}
 		if f.Base != next {
-			return 0, 0, fmt.Errorf("%w: index %d begins at offset %d, the frame before it ends at %d",
+			return 0, 0, fmt.Errorf("%w: index %d begins at offset %d, but the frame before it ends at %d",
 				ErrFrameNonsense, f.Index, f.Base, next)
 		}
 		f.copied = f.segment != nil && r.journaled(i)
@@ -181,7 +181,7 @@ func first(a bool) int {
 func (r *recovery) plausible() error {
 	for i := range r.frames {
 		if f := &r.frames[i]; f.Index > indexMax || f.Base < 0 || f.Base > offsetMax {
-			return fmt.Errorf("%w: index %d at offset %d", ErrFrameNonsense, f.Index, f.Base)
+			return fmt.Errorf("%w: index %d at offset %d is out of range", ErrFrameNonsense, f.Index, f.Base)
 		}
 	}
 	l := r.log

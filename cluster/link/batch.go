@@ -114,5 +114,5 @@ func decodeBatch(h Header, payload []byte) (Batch, error) {
 
 // errLists says that a list ends inside an item.
 func errLists(kind Kind) error {
-	return fmt.Errorf("%w: a %s whose list ends inside an item", ErrProtocol, kinds[kind].name)
+	return fmt.Errorf("%w: a %s has a list that ends inside an item", ErrProtocol, kinds[kind].name)
 }

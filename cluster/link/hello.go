@@ -116,7 +116,7 @@ func AppendHello(b []byte, h *Hello) []byte {
 // decodeHello reads the head of a HELLO. What a later release has added behind is left alone.
 func decodeHello(head []byte) (h Hello, err error) {
 	if magic := binary.BigEndian.Uint32(head); magic != helloMagic {
-		return h, fmt.Errorf("%w: a HELLO that begins with %08x", ErrProtocol, magic)
+		return h, fmt.Errorf("%w: wrong magic number in a HELLO that begins with %08x", ErrProtocol, magic)
 	}
 	copy(h.Cluster[:], head[4:])
 	h.Node = core.NodeID(binary.BigEndian.Uint32(head[20:]))
@@ -133,7 +133,7 @@ func decodeHello(head []byte) (h Hello, err error) {
 	}
 	if h.Node == 0 || h.Shards < 1 || h.Shards > core.ShardsMax || h.Link > Control ||
 		h.Levels.Oldest > h.Levels.Newest || h.Credit == 0 {
-		return h, fmt.Errorf("%w: a HELLO of node %d with %d shards, link %d, levels %d to %d, credit %d",
+		return h, fmt.Errorf("%w: invalid values in a HELLO of node %d with %d shards, link %d, levels %d to %d, credit %d",
 			ErrProtocol, h.Node, h.Shards, h.Link, h.Levels.Oldest, h.Levels.Newest, h.Credit)
 	}
 	return h, nil

@@ -96,11 +96,11 @@ func (s *Session) headReceived() error {
 			s.shard)
 	}
 	if int(in.to) >= s.self.Hello.Shards {
-		return fmt.Errorf("%w: a %s for shard %d of %d", ErrProtocol, kinds[in.header.Kind].name,
+		return fmt.Errorf("%w: a %s is for shard %d, but this node has %d shards", ErrProtocol, kinds[in.header.Kind].name,
 			in.to, s.self.Hello.Shards)
 	}
 	if !s.intake[s.sender(!s.dialed, from)].Take(in.header.FrameBytes()) {
-		return fmt.Errorf("%w: a %s of %d bytes without credit", ErrProtocol,
+		return fmt.Errorf("%w: the other node sent a %s of %d bytes without credit", ErrProtocol,
 			kinds[in.header.Kind].name, in.header.FrameBytes())
 	}
 	body := s.owner.Memory(s, in.to, len(head), in.header.BodyBytes)

@@ -411,7 +411,7 @@ func (s *Session) greeted(head []byte) (err error) {
 	if s.dialed {
 		s.peer.Link = s.shard
 	} else if s.shard = s.peer.Link; s.shard != Control && int(s.shard) >= s.peer.Shards {
-		return fmt.Errorf("%w: the link of shard %d of %d", ErrProtocol, s.shard, s.peer.Shards)
+		return fmt.Errorf("%w: the other node opened the link of shard %d, but its shard count is %d", ErrProtocol, s.shard, s.peer.Shards)
 	}
 	if s.proved != 0 && s.peer.Node != s.proved {
 		return &Refusal{Reason: ReasonNode,
@@ -456,7 +456,7 @@ func wrongNode(found, wanted core.NodeID) *Refusal {
 
 func (s *Session) acked(a *Ack) error {
 	if !s.sends(s.dialed, a.From, s.self.Hello.Shards) {
-		return fmt.Errorf("%w: a RELEASE for shard %d of %d", ErrProtocol, a.From,
+		return fmt.Errorf("%w: unexpected RELEASE for shard %d (this node has %d shards)", ErrProtocol, a.From,
 			s.self.Hello.Shards)
 	}
 	if credit := &s.credit[s.sender(s.dialed, a.From)]; !credit.Return(a.Released) {
@@ -465,7 +465,7 @@ func (s *Session) acked(a *Ack) error {
 	}
 	for i := range a.Sequences.Len() {
 		if sequence := a.Sequences.At(i); sequence == 0 || sequence > s.sequence {
-			return fmt.Errorf("%w: an ACK of batch %d, the last one was %d", ErrProtocol, sequence,
+			return fmt.Errorf("%w: received an ACK of batch %d, but the last one was %d", ErrProtocol, sequence,
 				s.sequence)
 		}
 	}

@@ -126,20 +126,20 @@ func appendAnswer(b []byte, a *answer) []byte {
 // parseAnswer reads an item into a. Its starts fall in term and index.
 func parseAnswer(a *answer, b []byte) ([]byte, error) {
 	if len(b) < answerBytes || b[25] > startsMax || len(b) < answerBytes+int(b[25])*startBytes {
-		return nil, fmt.Errorf("%w: an answer of %d bytes", errMessage, len(b))
+		return nil, fmt.Errorf("%w: an answer of %d bytes has an invalid length", errMessage, len(b))
 	}
 	a.partition = core.PartitionID(binary.BigEndian.Uint64(b))
 	a.epoch = core.Term(binary.BigEndian.Uint32(b[8:]))
 	a.last, a.flags, a.count = parsePosition(b[12:]), b[24], b[25]
 	if a.flags&^answerFlags != 0 {
-		return nil, fmt.Errorf("%w: an answer with flags %#x", errMessage, a.flags)
+		return nil, fmt.Errorf("%w: received an answer with flags %#x, some of which are unknown", errMessage, a.flags)
 	}
 	b = b[answerBytes:]
 	newer := Position{a.last.Term + 1, a.last.Index + 1}
 	for i := range a.count {
 		s := parsePosition(b)
 		if s.Term >= newer.Term || s.Index >= newer.Index || s.Term == 0 || s.Index == 0 {
-			return nil, fmt.Errorf("%w: an answer with term %d from %d on, before %d from %d on",
+			return nil, fmt.Errorf("%w: an answer with terms out of order: term %d at index %d must precede term %d at index %d",
 				errMessage, s.Term, s.Index, newer.Term, newer.Index)
 		}
 		a.starts[i], newer, b = s, s, b[startBytes:]
@@ -184,7 +184,7 @@ func appendConfirm(b []byte, c confirm) []byte {
 
 func parseConfirm(b []byte) (confirm, []byte, error) {
 	if len(b) < confirmBytes {
-		return confirm{}, nil, fmt.Errorf("%w: a confirmation of %d bytes", errMessage, len(b))
+		return confirm{}, nil, fmt.Errorf("%w: a confirmation is truncated (%d bytes)", errMessage, len(b))
 	}
 	c := confirm{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Term(binary.BigEndian.Uint32(b[8:])), binary.BigEndian.Uint32(b[12:])}
@@ -225,7 +225,7 @@ func appendDamage(b []byte, d damage) []byte {
 
 func parseDamage(b []byte) (damage, []byte, error) {
 	if len(b) < damageBytes {
-		return damage{}, nil, fmt.Errorf("%w: damage in %d bytes", errMessage, len(b))
+		return damage{}, nil, fmt.Errorf("%w: a corruption report is truncated (%d bytes)", errMessage, len(b))
 	}
 	return damage{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Offset(binary.BigEndian.Uint64(b[8:]))}, b[damageBytes:], nil

@@ -34,7 +34,7 @@ func HeldFrames(b []byte) ([]byte, error) {
 }
 
 // ErrHeld reports a file of held/ that is not what was written.
-var ErrHeld = errors.New("held frames: damaged")
+var ErrHeld = errors.New("set-aside journal data is corrupt")
 
 // ParseHeldName reads what HeldPath made.
 func ParseHeldName(name string) (id core.PartitionID, number uint64, ok bool) {

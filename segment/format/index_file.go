@@ -34,7 +34,7 @@ const (
 )
 
 // ErrIndexFile reports an index file that is cut short, flipped or inconsistent.
-var ErrIndexFile = errors.New("index file: damaged")
+var ErrIndexFile = errors.New("index file: corrupt")
 
 // AppendIndexFile appends the file of a segment's index to b. segment is the
 // header of the segment's own file.
@@ -72,7 +72,7 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 		return h, nil, err
 	}
 	if h.Kind != FileIndex {
-		return h, nil, fmt.Errorf("%w: kind %d where an index (%d) is expected", ErrFileForeign,
+		return h, nil, fmt.Errorf("%w: the file kind is %d, but an index (%d) is expected", ErrFileForeign,
 			h.Kind, FileIndex)
 	}
 	if len(b) < FileHeaderBytes+indexHeadBytes+4 {
@@ -82,7 +82,7 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 	n := binary.BigEndian.Uint32(p)
 	if want := FileHeaderBytes + indexHeadBytes + int64(n)*indexEntryBytes +
 		4; int64(len(b)) != want {
-		return h, nil, fmt.Errorf("%w: %d bytes, %d entries take %d", ErrIndexFile, len(b), n, want)
+		return h, nil, fmt.Errorf("%w: the file has %d bytes, but %d entries need %d", ErrIndexFile, len(b), n, want)
 	}
 	if binary.BigEndian.Uint32(b[len(b)-4:]) != crc32.Checksum(b[:len(b)-4], Castagnoli) {
 		return h, nil, fmt.Errorf("%w: checksum mismatch", ErrIndexFile)
@@ -98,7 +98,7 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 		AppendTimeLast:     int64(binary.BigEndian.Uint64(p[48:])),
 	}
 	if x.CursorBytes > max(0, x.End) {
-		return h, nil, fmt.Errorf("%w: %d bytes of cursors in %d", ErrIndexFile, x.CursorBytes,
+		return h, nil, fmt.Errorf("%w: it records %d bytes of cursors in a segment of only %d bytes", ErrIndexFile, x.CursorBytes,
 			x.End)
 	}
 	p = p[indexHeadBytes:]
@@ -144,7 +144,7 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 		return nil, err
 	}
 	if h.Salt != segment.Salt || h.BaseOffset != segment.BaseOffset {
-		return nil, fmt.Errorf("%w: made for another file of that name", ErrIndexStale)
+		return nil, fmt.Errorf("%w: it was made for another file of that name", ErrIndexStale)
 	}
 	// The file may go on with frames that were taken back.
 	if AlignUp(x.End) > AlignUp(sealed.Position) || x.LastIndex != sealed.Index ||

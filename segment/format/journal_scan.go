@@ -84,7 +84,7 @@ func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error
 		return s.fail(err)
 	}
 	if h.Kind != FileJournal {
-		return s.fail(fmt.Errorf("%w: kind %d where a journal (%d) is expected", ErrFileForeign,
+		return s.fail(fmt.Errorf("%w: found file kind %d where a journal (%d) is expected", ErrFileForeign,
 			h.Kind, FileJournal))
 	}
 	if want != nil {
@@ -142,7 +142,7 @@ func (s *JournalScanner) Next() bool {
 	}
 	h, err := s.parse(s.at)
 	if err == nil && s.started && h.Sequence != s.Expected && !s.restarts(&h) {
-		err = fmt.Errorf("%w: %d where %d is expected", ErrGroupSequence, h.Sequence, s.Expected)
+		err = fmt.Errorf("%w: found %d where %d is expected", ErrGroupSequence, h.Sequence, s.Expected)
 	}
 	at := s.at
 	if err != nil {
@@ -238,7 +238,7 @@ func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
 		at = AlignUp(at + GroupHeaderBytes + int64(h.Bytes))
 	}
 	if s.window.Unreadable > ScanUnreadableMax {
-		s.fail(fmt.Errorf("%w: more than %d blocks, last: %w", ErrUnreadable, ScanUnreadableMax,
+		s.fail(fmt.Errorf("%w: more than %d blocks are unreadable; last error: %w", ErrUnreadable, ScanUnreadableMax,
 			s.window.Err))
 	}
 	if s.err != nil {

@@ -61,7 +61,7 @@ func (l *Layout) Body() []byte {
 func ReadIdentity(files core.FS) (incarnation [16]byte, clusterID string, err error) {
 	h, body, err := LoadMetaFile(files, IdentityPath)
 	if err == nil && len(body) != 16 {
-		err = fmt.Errorf("%w: %s: a cluster id of %d bytes, 16 are expected", ErrLayout,
+		err = fmt.Errorf("%w: %s: found a cluster id of %d bytes, but 16 are expected", ErrLayout,
 			IdentityPath, len(body))
 	}
 	return h.Incarnation, hex.EncodeToString(body), err

@@ -26,7 +26,7 @@ const (
 
 var (
 	// ErrFileForeign reports a file of another data folder, partition or segment.
-	ErrFileForeign = errors.New("file belongs elsewhere")
+	ErrFileForeign = errors.New("file belongs to another data directory, partition or segment")
 	// ErrFrameForeign reports a valid frame of another partition inside a segment.
 	ErrFrameForeign = errors.New("frame: belongs to another partition")
 	// ErrFrameBytes reports a header that claims more bytes than any frame has.
@@ -34,7 +34,7 @@ var (
 	// ErrPadding reports bytes that are not zero between a write's end and the next 4 KiB boundary.
 	ErrPadding = errors.New("padding is not zero")
 	// ErrWriteMissing reports zeros where a write is missing, with a later one in place.
-	ErrWriteMissing = errors.New("zeros where a write is missing")
+	ErrWriteMissing = errors.New("found zeros where a write is missing")
 	// ErrUnreadable reports a block that the device did not give.
 	ErrUnreadable = errors.New("block cannot be read")
 )
@@ -120,7 +120,7 @@ func (s *Scanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
 		return s.fail(err)
 	}
 	if h.Kind != FileSegment {
-		return s.fail(fmt.Errorf("%w: kind %d where a segment (%d) is expected", ErrFileForeign,
+		return s.fail(fmt.Errorf("%w: found file kind %d where a segment (%d) is expected", ErrFileForeign,
 			h.Kind, FileSegment))
 	}
 	if want != nil {
@@ -226,7 +226,7 @@ func (s *Scanner) Next() bool {
 			s.resync(err, s.At)
 		}
 		if s.Window.Unreadable > ScanUnreadableMax {
-			s.fail(fmt.Errorf("%w: more than %d blocks, last: %w", ErrUnreadable, ScanUnreadableMax,
+			s.fail(fmt.Errorf("%w: more than %d blocks are unreadable; last error: %w", ErrUnreadable, ScanUnreadableMax,
 				s.Window.Err))
 		}
 	}

@@ -102,7 +102,7 @@ func (w *ScanWindow) refill(b []byte, got int, err error) {
 			continue
 		}
 		if e == nil || e == io.EOF {
-			e = fmt.Errorf("the file ends at %d, its size is %d", w.start+int64(from+n), w.Size)
+			e = fmt.Errorf("the file ends at byte %d, although its size is %d", w.start+int64(from+n), w.Size)
 		}
 		clear(block)
 		w.Err = e

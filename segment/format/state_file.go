@@ -31,7 +31,7 @@ const (
 
 var (
 	// ErrStateFile reports a state file that is cut short, flipped or inconsistent.
-	ErrStateFile = errors.New("state file: damaged")
+	ErrStateFile = errors.New("state file: corrupt")
 	// ErrStateReadBack reports that a state file did not come back as it was written.
 	ErrStateReadBack = errors.New("state file: reads back differently")
 	// ErrStateUnusable reports state files of which none will do. Unless the log still
@@ -89,7 +89,7 @@ func ParseStateFile(b []byte) (FileHeader, *State, error) {
 		return h, nil, err
 	}
 	if h.Kind != FileState {
-		return h, nil, fmt.Errorf("%w: kind %d where a state (%d) is expected", ErrFileForeign,
+		return h, nil, fmt.Errorf("%w: found file kind %d where a state file (%d) is expected", ErrFileForeign,
 			h.Kind, FileState)
 	}
 	if len(b) < FileHeaderBytes+StateHeadBytes+4+4+4 {
@@ -117,7 +117,7 @@ func ParseStateFile(b []byte) (FileHeader, *State, error) {
 		return h, nil, fmt.Errorf("%w: %w", ErrStateFile, err)
 	}
 	if len(p) < 4 || uint64(binary.BigEndian.Uint32(p)) != uint64(len(p)-4) {
-		return h, nil, fmt.Errorf("%w: %d bytes where the owner's part is expected", ErrStateFile,
+		return h, nil, fmt.Errorf("%w: found an invalid section of %d bytes where the owner's part is expected", ErrStateFile,
 			len(p))
 	}
 	s.Owner = p[4:]
@@ -237,7 +237,7 @@ func LoadState(files core.FS, name string, want *FileHeader, base core.Offset) (
 		return nil, err
 	}
 	if h.BaseOffset != base {
-		return nil, fmt.Errorf("%w: base offset %d under the name of %d", ErrFileForeign,
+		return nil, fmt.Errorf("%w: a file with base offset %d is stored under the name of offset %d", ErrFileForeign,
 			h.BaseOffset, base)
 	}
 	return s, nil

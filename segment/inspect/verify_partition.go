@@ -451,7 +451,7 @@ func (p *partitionVerifier) judgeRuns() {
 		case r.first > next:
 			p.gap(next, r.first, end, r.base, r.file)
 		case r.first == next && end >= 0 && r.base != end:
-			p.report.damaged(r.file, "index %d is at offset %d, the frame before it ends at %d",
+			p.report.damaged(r.file, "index %d is at offset %d, but the frame before it ends at %d",
 				r.first, r.base, end)
 		}
 		if r.next > next {

@@ -178,10 +178,10 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	if f.Bad == nil {
 		switch h := &f.Header; {
 		case h.Kind != format.FileJournal:
-			return nil, fmt.Errorf("%w: %s is of kind %d", format.ErrFileForeign, name, h.Kind)
+			return nil, fmt.Errorf("%w: %s is of kind %d, not a journal", format.ErrFileForeign, name, h.Kind)
 		case h.Incarnation != d.Incarnation || h.Layout != d.Layout || h.Shard != d.Shard ||
 			h.FileNumber != listed.Number:
-			return nil, fmt.Errorf("%w: %s says incarnation %x, layout %d, shard %d, file %d",
+			return nil, fmt.Errorf("%w: the header of %s has incarnation %x, layout %d, shard %d, file %d",
 				format.ErrFileForeign, name, h.Incarnation, h.Layout, h.Shard, h.FileNumber)
 		}
 	}

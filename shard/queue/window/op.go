@@ -207,7 +207,7 @@ func (r *reader) uvarint(most uint64) uint64 {
 func (r *reader) time() int64 {
 	v := r.varint()
 	if v < 0 || v > timeMax {
-		r.fail(fmt.Errorf("a time of %d milliseconds", v))
+		r.fail(fmt.Errorf("a time of %d milliseconds is out of range", v))
 		return 0
 	}
 	return v
@@ -216,7 +216,7 @@ func (r *reader) time() int64 {
 func (r *reader) reason() (Reason, string) {
 	reason := Reason(r.u8())
 	if reason >= reasons {
-		r.fail(fmt.Errorf("a reason of kind %d", reason))
+		r.fail(fmt.Errorf("a reason of kind %d is unknown", reason))
 		return 0, ""
 	}
 	n := int(r.uvarint(core.SettleReasonBytesMax))
@@ -238,7 +238,7 @@ func Parse(body []byte, ops []Op) (Head, []Op, error) {
 		first := r.u8()
 		op := Op{Kind: OpKind(first & (1<<kindBits - 1)), Level: first >> kindBits}
 		if op.Level >= core.QueuePrioritiesMax {
-			r.fail(fmt.Errorf("an op for level %d, which this build does not read", op.Level))
+			r.fail(fmt.Errorf("found an operation for priority level %d, which this build does not read", op.Level))
 		}
 		delta := r.varint()
 		op.Base = behind + delta
@@ -255,10 +255,10 @@ func Parse(body []byte, ops []Op) (Head, []Op, error) {
 		case MarkDying, MarkDead:
 			op.Reason, op.Text = r.reason()
 		default:
-			r.fail(fmt.Errorf("an op of kind %d, which this build does not read", op.Kind))
+			r.fail(fmt.Errorf("found an operation of kind %d, which this build does not read", op.Kind))
 		}
 		if op.Base < 0 || op.Next < op.Base {
-			r.fail(fmt.Errorf("an op for records %d up to %d", op.Base, op.Next))
+			r.fail(fmt.Errorf("an operation for records %d up to %d has an invalid range", op.Base, op.Next))
 		}
 		if r.err == nil {
 			ops, behind = append(ops, op), op.Next

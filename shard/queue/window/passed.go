@@ -143,7 +143,7 @@ func (w *Window) readPassed(r *reader) {
 			return
 		}
 		if p.next == p.base {
-			r.fail(errors.New("a place without records"))
+			r.fail(errors.New("found an offset range without records"))
 			return
 		}
 		p.tag = w.causes.addAll(reason, text, int(p.next-p.base))

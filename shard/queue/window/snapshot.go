@@ -126,7 +126,7 @@ func Restore(b []byte) (*Window, error) {
 	r := reader{b: b}
 	low := r.varint()
 	if low < 0 || low > math.MaxInt64-core.QueueWindowMax {
-		r.fail(fmt.Errorf("a low offset of %d", low))
+		r.fail(fmt.Errorf("a low offset of %d is out of range", low))
 	}
 	w := New(low, r.u64())
 	w.numbered = r.uvarint(timeMax)
@@ -150,7 +150,7 @@ func Restore(b []byte) (*Window, error) {
 					w.numbered))
 			}
 		default:
-			r.fail(fmt.Errorf("a record in state %d", d.state))
+			r.fail(fmt.Errorf("found a record in state %d, which is invalid", d.state))
 		}
 		if d.state == Dying || d.state == Dead {
 			d.reason, d.text = r.reason()
@@ -160,7 +160,7 @@ func Restore(b []byte) (*Window, error) {
 		}
 		for ; n > 0 && r.err == nil; n-- {
 			if d.state == Settled && i == w.low {
-				r.fail(fmt.Errorf("a low offset that is settled"))
+				r.fail(fmt.Errorf("the window starts at a low offset that is settled already"))
 				break
 			}
 			w.put(i, d)
