@@ -75,10 +75,13 @@ def test_call_while_the_lock_is_held() -> None:
         loop.end()
 
 
-def test_gevent(monkeypatch: pytest.MonkeyPatch, nobody: str) -> None:
+def test_gevent(
+    monkeypatch: pytest.MonkeyPatch, shared_broker: Broker, topic: str, logged: Logged
+) -> None:
     monkeypatch.setitem(sys.modules, "gevent.monkey", Mock(is_module_patched=lambda _: True))
-    with pytest.raises(pulsemq.Error, match="gevent has patched"):
-        pulsemq.sync.connect(nobody)
+    with pulsemq.sync.connect(shared_broker.address) as client:
+        assert client.producer().send(topic, "v").offset == 0
+    assert "gevent has patched" in logged.get_nowait().getMessage()
 
 
 def test_event_loop_ends(shared_broker: Broker, topic: str, logged: Logged) -> None:

@@ -23,6 +23,13 @@ _LEFT_OUT = {
 }
 
 
+def encode(name: str, value: bytes | str | None) -> bytes | None:
+    """Convert a header's value. The common types skip formatting the name for an error."""
+    if value is None or type(value) is bytes:
+        return value
+    return value.encode() if isinstance(value, str) else to_bytes(f"header {name!r}", value)
+
+
 def own(headers: Headers) -> list[Header]:
     """Give the application's own headers."""
     listed: list[Header] = []
@@ -30,7 +37,7 @@ def own(headers: Headers) -> list[Header]:
         if not isinstance(name, str):
             raise TypeError(f"header name {name!r} has type {type(name).__name__}; it must be str")
         if not name.startswith("mq-"):
-            listed.append((name, None if value is None else to_bytes(f"header {name!r}", value)))
+            listed.append((name, encode(name, value)))
         elif name not in _LEFT_OUT:
             raise ValueError(f"header {name!r}: the prefix mq- is reserved; choose another name")
     return listed

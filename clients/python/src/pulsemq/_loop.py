@@ -12,8 +12,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from queue import SimpleQueue
 from typing import ParamSpec, TypeVar
 
-from pulsemq._tasks import shared
-from pulsemq.errors import Closed, Error
+from pulsemq._tasks import log, shared
+from pulsemq.errors import Closed
 
 T = TypeVar("T")
 P = ParamSpec("P")
@@ -36,13 +36,13 @@ class _ThreadPerCall(ThreadPoolExecutor):
         return future
 
 
-def _reject_gevent() -> None:
-    # The loop's thread would be a greenlet, so every other greenlet would see a running loop.
+def _warn_about_gevent() -> None:
     monkey = sys.modules.get("gevent.monkey")
     if monkey and monkey.is_module_patched("threading"):
-        raise Error(
-            "gevent has patched the threading module, and pulsemq.sync needs a real thread; "
-            "use threads or processes instead, such as gunicorn's gthread workers"
+        log.warning(
+            "gevent has patched the threading module, so every greenlet will see this client's "
+            "event loop; Django's ORM and a second client will fail. To use those, run real "
+            "threads or processes, such as gunicorn's gthread workers"
         )
 
 
@@ -54,7 +54,7 @@ class Loop:
     """
 
     def __init__(self) -> None:
-        _reject_gevent()
+        _warn_about_gevent()
         self._loop = asyncio.new_event_loop()
         self._loop.set_default_executor(_ThreadPerCall())
         self._process, self._lock, self._stop = os.getpid(), threading.RLock(), asyncio.Event()

@@ -168,7 +168,8 @@ class Producer(Closing):
         self, topic: str, headers: list[Header]
     ) -> list[Callable[[Result | Exception], None] | None]:
         callbacks = [interceptor.on_send(topic, headers) for interceptor in self._interceptors]
-        headers[:] = [(n, v if v is None else to_bytes(f"header {n!r}", v)) for n, v in headers]
+        if callbacks:  # an interceptor may have added values of any type
+            headers[:] = [(name, _headers.encode(name, value)) for name, value in headers]
         return callbacks
 
     async def _admit(self, name: str, partition: int | None) -> Topic:
