@@ -69,7 +69,8 @@ final class OutboundHeaders {
    * forwarded message starts without them: with its old ID, it could be dropped as a duplicate.
    */
   private static boolean isForwarded(MessageHeaders headers, String name) {
-    return name.startsWith("mq-")
+    return (name.startsWith("mq-") || name.startsWith("mq_"))
+        && !name.equals(MqHeaders.KEY)
         && headers.containsKey(MqHeaders.RECEIVED_TOPIC)
         && headers.get(name) instanceof byte[];
   }

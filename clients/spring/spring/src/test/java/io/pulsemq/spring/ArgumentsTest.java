@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.pulsemq.RecordHeader;
 import io.pulsemq.consumer.ConsumerRecord;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -116,19 +117,6 @@ class ArgumentsTest extends BrokerFixture {
     assertThat(take(1)).containsExactly(new Order("a", 1));
   }
 
-  @Test
-  void aMissingPrimitiveIsZero() {
-    send("{\"id\":\"old\"}");
-    listen(
-        new Object() {
-          @MqListener(topic = "${t}")
-          void on(Order order) {
-            seen.add(order);
-          }
-        });
-    assertThat(take(1)).containsExactly(new Order("old", 0));
-  }
-
   static class Asynchronous {
     @Async
     @MqListener(topic = "t")
@@ -136,14 +124,28 @@ class ArgumentsTest extends BrokerFixture {
   }
 
   static class Final {
-    @MqListener(topic = "t")
-    final void on(Order order) {}
+    private final Collection<Object> seen;
+
+    Final(Collection<Object> seen) {
+      this.seen = seen;
+    }
+
+    @MqListener(topic = "${t}")
+    final void on(Order order) {
+      seen.add(order);
+    }
+  }
+
+  @Test
+  void aFinalMethodRunsOnTheProxysTarget() {
+    listen(new ProxyFactory(new Final(seen)).getProxy());
+    send(new Order("a", 1));
+    assertThat(take(1)).containsExactly(new Order("a", 1));
   }
 
   static Stream<Arguments> mistakes() {
     return Stream.of(
         Arguments.of("with @Async", new ProxyFactory(new Asynchronous()).getProxy()),
-        Arguments.of("remove final", new ProxyFactory(new Final()).getProxy()),
         Arguments.of(
             "no topic is set",
             new Object() {

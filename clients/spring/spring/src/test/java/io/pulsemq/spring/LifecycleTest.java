@@ -2,6 +2,7 @@ package io.pulsemq.spring;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.pulsemq.MqClient;
 import io.pulsemq.Partition;
@@ -26,6 +27,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -179,16 +181,21 @@ class LifecycleTest extends BrokerFixture {
           (deliveries, acknowledgment) -> {
             throw new NoClassDefFoundError("Missing");
           };
-      factory
-          .createContainer(
+      MqListenerContainer container =
+          factory.createContainer(
               new MqListenerEndpoint(
-                  "failing", arguments[1], List.of(arguments[1]), "", true, false, failing))
-          .start();
+                  "failing", arguments[1], List.of(arguments[1]), "", true, false, failing));
+      container.start();
+      if (arguments[2].equals("stop")) {
+        await().atMost(Duration.ofMinutes(2)).until(() -> container.getFailure().isPresent());
+        container.stop();
+      }
     }
   }
 
-  @Test
-  void aFailedWorkerExitsWithOne() throws IOException {
+  @ParameterizedTest
+  @CsvSource({"return, 1", "stop, 0"})
+  void aFailedWorkerExitsWithOneUnlessItIsStopped(String ending, int code) throws IOException {
     send("a");
     String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
     Process worker =
@@ -198,13 +205,14 @@ class LifecycleTest extends BrokerFixture {
                 System.getProperty("java.class.path"),
                 FailingWorker.class.getName(),
                 BROKER.address(),
-                topic)
+                topic,
+                ending)
             .redirectErrorStream(true)
             .start();
     try {
       assertThat(new String(worker.getInputStream().readAllBytes(), UTF_8))
-          .contains("exiting with code 1");
-      assertThat(worker.onExit().join().exitValue()).isOne();
+          .contains(code == 1 ? "exiting with code 1" : "failed and is stopping");
+      assertThat(worker.onExit().join().exitValue()).isEqualTo(code);
     } finally {
       worker.destroyForcibly();
     }

@@ -56,7 +56,11 @@ class TemplateTest extends BrokerFixture {
   @Test
   void aReceivedMessageCanBeReadAndForwarded() {
     template.send(
-        template.toRecord(topic, new Order("a", 1)).withId("a").withHeader("tenant", "acme"));
+        template
+            .toRecord(topic, new Order("a", 1))
+            .withId("a")
+            .withHeader("tenant", "acme")
+            .withHeader("mq_origin", "another SDK"));
     listen(
         new Object() {
           @MqListener(topic = "${t}")

@@ -18,6 +18,7 @@ import io.pulsemq.spring.listener.MqListenerContainerFactory;
 import io.pulsemq.spring.listener.MqListenerRegistry;
 import io.pulsemq.spring.observation.MqMetrics;
 import java.util.Optional;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.LazyInitializationExcludeFilter;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -30,7 +31,6 @@ import org.springframework.boot.ssl.SslBundles;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.core.env.Environment;
-import tools.jackson.databind.json.JsonMapper;
 
 /**
  * Auto-configuration for the client, template, topics and listeners. Each bean backs off if the
@@ -94,8 +94,8 @@ public final class MqAutoConfiguration {
 
   @Bean
   @ConditionalOnMissingBean
-  MqMessageConverter mqMessageConverter(ObjectProvider<JsonMapper> mapper) {
-    return new JsonMqMessageConverter(mapper.getIfUnique(JsonMapper::shared));
+  MqMessageConverter mqMessageConverter(BeanFactory beans) {
+    return new JsonMqMessageConverter(PayloadMapper.of(beans));
   }
 
   @Bean

@@ -8,25 +8,20 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.messaging.converter.MessageConversionException;
 import tools.jackson.core.JacksonException;
 import tools.jackson.core.exc.StreamReadException;
-import tools.jackson.databind.DeserializationFeature;
-import tools.jackson.databind.ObjectReader;
 import tools.jackson.databind.exc.InvalidDefinitionException;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
  * A converter that passes byte arrays through, encodes strings as UTF-8, and encodes everything
  * else as JSON. The listener's parameter determines the type to decode; a message never names a
- * class. A missing or null primitive is read as 0 or false, so that adding a field to a payload
- * does not fail older messages.
+ * class.
  */
 public class JsonMqMessageConverter implements MqMessageConverter {
   private final JsonMapper mapper;
-  private final ObjectReader reader;
 
   /** Creates a converter that uses the given mapper. */
   public JsonMqMessageConverter(JsonMapper mapper) {
     this.mapper = mapper;
-    reader = mapper.reader().without(DeserializationFeature.FAIL_ON_NULL_FOR_PRIMITIVES);
   }
 
   @Override
@@ -48,7 +43,7 @@ public class JsonMqMessageConverter implements MqMessageConverter {
       return record.text();
     }
     try {
-      return reader.forType(mapper.constructType(type)).readValue(record.value());
+      return mapper.readValue(record.value(), mapper.constructType(type));
     } catch (InvalidDefinitionException e) {
       throw new MessageConversionException(
           "Jackson cannot construct " + e.getType() + ": check its constructors and annotations");

@@ -1,12 +1,12 @@
 package io.pulsemq.spring.listener;
 
-import java.util.Optional;
+import java.util.List;
 import java.util.function.BooleanSupplier;
 
 /**
  * Sets the exit code after a listener fails. Listener threads may be all that keeps the JVM alive,
  * and it would otherwise exit with 0, which tells a supervisor not to restart it. This thread does
- * nothing while any other non-daemon thread is running, such as a web server's.
+ * nothing until {@code main} has returned and every other non-daemon thread has ended.
  */
 final class FailureExit extends Thread {
   private final String listener;
@@ -22,30 +22,48 @@ final class FailureExit extends Thread {
 
   @Override
   public void run() {
-    try {
-      for (Optional<Thread> other = other(); other.isPresent(); other = other()) {
-        while (other.get().isAlive()) {
-          if (resolved.getAsBoolean()) {
-            return;
-          }
-          other.get().join(MqListenerContainer.POLL_TIMEOUT.toMillis());
-        }
+    // A list of threads can miss one that is just starting, so it takes two in a row.
+    boolean wasLast = false;
+    while (!resolved.getAsBoolean() && !isShuttingDown()) {
+      List<Thread> others = otherNonDaemonThreads();
+      // The launcher starts DestroyJavaVM when main returns. It only waits for the other threads.
+      Thread blocker =
+          others.stream()
+              .filter(thread -> !thread.getName().equals("DestroyJavaVM"))
+              .findAny()
+              .orElse(null);
+      boolean last = blocker == null && !others.isEmpty();
+      if (last && wasLast && !resolved.getAsBoolean() && !isShuttingDown()) {
+        MqListenerContainer.LOG.error(
+            "listener '" + listener + "' failed and nothing else is running: exiting with code 1");
+        System.exit(1);
       }
-    } catch (InterruptedException e) {
-      return;
-    }
-    if (!resolved.getAsBoolean()) {
-      MqListenerContainer.LOG.error(
-          "listener '" + listener + "' failed and nothing else is running: exiting with code 1");
-      System.exit(1);
+      wasLast = last;
+      try {
+        do {
+          Thread.sleep(MqListenerContainer.POLL_TIMEOUT.toMillis());
+        } while (blocker != null && blocker.isAlive() && !resolved.getAsBoolean());
+      } catch (InterruptedException e) {
+        return;
+      }
     }
   }
 
-  /** Finds a thread that keeps the JVM alive. DestroyJavaVM only waits for the others. */
-  private static Optional<Thread> other() {
+  private static List<Thread> otherNonDaemonThreads() {
     return Thread.getAllStackTraces().keySet().stream()
         .filter(thread -> !thread.isDaemon() && !(thread instanceof FailureExit))
-        .filter(thread -> !thread.getName().equals("DestroyJavaVM"))
-        .findAny();
+        .toList();
+  }
+
+  /**
+   * The JVM rejects changes to its hooks once a signal or {@code System.exit} has begun a shutdown.
+   */
+  private static boolean isShuttingDown() {
+    try {
+      Runtime.getRuntime().removeShutdownHook(Thread.currentThread());
+      return false;
+    } catch (IllegalStateException e) {
+      return true;
+    }
   }
 }

@@ -17,6 +17,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
+import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.core.GenericTypeResolver;
@@ -36,6 +37,7 @@ import org.springframework.messaging.handler.annotation.ValueConstants;
 import org.springframework.messaging.support.GenericMessage;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.Assert;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /** Calls an annotated method. How each argument is made is settled, and checked, at the start. */
@@ -60,19 +62,15 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
     Assert.isTrue(
         declared.getReturnType() == void.class,
         "the method must return void: send replies with MqTemplate");
-    Assert.isTrue(
-        !AopUtils.isCglibProxy(bean) || !Modifier.isFinal(declared.getModifiers()),
-        "the method is final, so it would run on the bean's proxy, whose fields are null: remove"
-            + " final");
+    this.bean = Modifier.isFinal(declared.getModifiers()) ? unwrap(bean, declared) : bean;
     async =
-        AopUtils.isAopProxy(bean)
+        AopUtils.isAopProxy(this.bean)
             && (AnnotatedElementUtils.hasAnnotation(declared, Async.class)
                 || AnnotatedElementUtils.hasAnnotation(declared.getDeclaringClass(), Async.class)
                 || AnnotatedElementUtils.hasAnnotation(AopUtils.getTargetClass(bean), Async.class));
-    this.bean = bean;
     this.converter = converter;
     // Through the proxy, so that @Transactional and its kind apply.
-    method = AopUtils.selectInvocableMethod(declared, bean.getClass());
+    method = AopUtils.selectInvocableMethod(declared, this.bean.getClass());
     ReflectionUtils.makeAccessible(method);
     for (int i = 0; i < declared.getParameterCount(); i++) {
       MethodParameter parameter = new SynthesizingMethodParameter(declared, i);
@@ -82,6 +80,26 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
               parameter.getGenericParameterType(), AopUtils.getTargetClass(bean));
       arguments.add(argument(parameter, ResolvableType.forType(type), batch));
     }
+  }
+
+  /** A subclass proxy cannot forward a final method, which would see the proxy's null fields. */
+  private static Object unwrap(Object bean, Method method) {
+    if (!AopUtils.isCglibProxy(bean)) {
+      return bean;
+    }
+    MqListenerContainer.LOG.warn(
+        "listener method "
+            + ClassUtils.getQualifiedMethodName(method)
+            + " is final, so @Transactional and other advice do not apply to it: remove final");
+    Object target = bean;
+    while (AopUtils.isCglibProxy(target)) {
+      Object inner = AopProxyUtils.getSingletonTarget(target);
+      if (inner == null) {
+        break;
+      }
+      target = inner;
+    }
+    return target;
   }
 
   /** Returns whether a call returns before the method has run. */
