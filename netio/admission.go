@@ -82,11 +82,29 @@ func (c *Conn) certificateEnded() string {
 	return ""
 }
 
+// ownChangeGrace is how long a connection may wait for the response to a change of users.
+const ownChangeGrace = time.Second
+
+// AltersAccess keeps the connection open briefly if the change that it requests ends its own login.
+// Otherwise, users who change their own password might never learn that the change succeeded. A
+// login that has already ended cannot extend the grace period.
+func (c *Conn) AltersAccess() {
+	r, l := c.reactor, &c.login
+	if l.identity != nil && r.gate.policy.Ended(l.identity, r.Wall()) == "" {
+		l.sparedUntil = r.now + int64(ownChangeGrace)
+	}
+}
+
+// AlteredAccess ends the grace period of AltersAccess.
+func (c *Conn) AlteredAccess() { c.login.sparedUntil = 0 }
+
 func (c *Conn) reviewLogin() {
 	l := &c.login
 	c.Principal.follow(l.policy)
 	if why := l.policy.Ended(l.identity, c.reactor.Wall()); why != "" {
-		c.endLogin(why)
+		if c.reactor.now >= l.sparedUntil {
+			c.endLogin(why)
+		}
 	} else if l.reads && l.narrowed != c.Principal.narrowed {
 		// Subscriptions, long polls and leases of every protocol end with their connection, and the
 		// client's next one is judged anew.

@@ -87,6 +87,9 @@ type standing struct {
 	stepping bool
 	optional bool // see Conn.OfferLogin
 	failures uint8
+
+	// sparedUntil is the reactor time before which an ended login stays open; see AltersAccess.
+	sparedUntil int64
 }
 
 const rightTaken = "a read permission was revoked"

@@ -36,6 +36,7 @@ func (s *session) alterAccess(id uint64, p []byte) {
 		s.refuse(id, netio.ErrOverloaded)
 		return
 	}
+	s.conn.AltersAccess()
 	s.remember(id, &change{"users or grants were changed",
 		[]any{"changes", accessChanges(m.Changes)}})
 }

@@ -100,7 +100,9 @@ func (s *session) logChange(id uint64, err *proto.Error) {
 	if c == nil {
 		return
 	}
-	delete(s.changes, id)
+	if delete(s.changes, id); len(s.changes) == 0 {
+		s.conn.AlteredAccess()
+	}
 	switch {
 	case err == nil:
 		s.logDone(c)
