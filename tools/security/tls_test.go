@@ -114,7 +114,7 @@ func TestCertificatesChangeWhileItRuns(t *testing.T) {
 	check(os.Truncate(s.path("127.0.0.1.key"), 50))
 	s.reload()
 	s.await("half a key is noticed", func() bool {
-		return strings.Contains(s.Said(), "before stay")
+		return strings.Contains(s.Said(), "keeping the previous certificates")
 	})
 	s.says(serial(), first)
 

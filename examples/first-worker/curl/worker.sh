@@ -6,7 +6,7 @@ group=http://127.0.0.1:9080/api/v1/groups/senders
 send_email() { (echo 'Welcome!' >"mailboxes/$1/welcome.txt") 2>/dev/null; }
 
 # Prints one field of the job. Use a JSON parser such as jq for real payloads.
-field() { echo "$job" | sed -nE 's/.*"'"$1"'":"?([^",}]*).*/\1/p'; }
+field() { echo "$job" | sed -nE 's/"headers":[^]]*]//; s/.*"'"$1"'":"?([^",}]*).*/\1/p'; }
 
 settle() {
   curl -fsS "$group/settle" \
