@@ -103,6 +103,27 @@ func TestRevocationTakesOneTick(t *testing.T) {
 	}
 }
 
+func TestOwnAccessChangeDelaysTheEndOfALogin(t *testing.T) {
+	g := newGuardedRig(proto.AccessQuota{})
+	answered, _, _ := g.connect(true)
+	unanswered, _, _ := g.connect(true)
+	for _, c := range []*Conn{answered, unanswered} {
+		c.login.identity.Expires = g.Wall().Add(ownChangeGrace / 4)
+		c.AltersAccess()
+	}
+	if g.pass(ownChangeGrace / 2); !answered.Open() || !unanswered.Open() {
+		t.Fatal("a connection was closed while it waited for the response to its change")
+	}
+	answered.AlteredAccess()
+	unanswered.AltersAccess() // its login has ended, so this gains no time
+	if g.pass(0); answered.Open() {
+		t.Error("an ended login stayed open after its response")
+	}
+	if g.pass(ownChangeGrace / 2); unanswered.Open() {
+		t.Error("an ended login stayed open after the grace period")
+	}
+}
+
 func TestSessionThatChecksNoRightsHearsNothing(t *testing.T) {
 	g, socket := newGuardedRig(proto.AccessQuota{}), new(testSocket)
 	c := g.Open(socket, echo(""), Address{})
