@@ -14,7 +14,7 @@ const (
 	month    = 30 * int64(core.Day)
 )
 
-// testClock stands still, ahead of trueTime.
+// testClock returns a fixed time that is ahead of trueTime.
 type testClock struct{ ahead int64 }
 
 func (c *testClock) Now() int64       { return trueTime + c.ahead }
