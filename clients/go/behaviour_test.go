@@ -48,7 +48,7 @@ func behaviourPage(t *testing.T) map[string][][][]string {
 // refusals are the codes of one of the page's tables, by what a client does with them.
 func refusals(t *testing.T, place int, actions ...string) map[string][]proto.Code {
 	t.Helper()
-	tables := behaviourPage(t)["what it does"]
+	tables := behaviourPage(t)["action"]
 	if len(tables) != 7 {
 		t.Fatalf("the page has %d tables of codes", len(tables))
 	}
@@ -94,8 +94,9 @@ func refuse(c *fakebroker.Cluster, command proto.Command, refusals ...*proto.Err
 }
 
 func TestBehaviourProduce(t *testing.T) {
-	table := refusals(t, 0, "again", "again, unsure", "look up the topic", "again 3 times", "halve",
-		"sift", "number anew", "number anew, if sure", "done", "fail, new id", "fail")
+	table := refusals(t, 0, "retry", "retry, maybe stored", "look up the topic", "retry 3 times",
+		"split the batch", "fail invalid records", "renumber", "renumber if not stored", "succeed",
+		"fail and get a new ID", "fail")
 	for action, codes := range table {
 		for _, code := range codes {
 			t.Run(fmt.Sprintf("%s: %v", action, code), func(t *testing.T) {
@@ -116,16 +117,16 @@ func TestBehaviourProduce(t *testing.T) {
 				r, sent, err := send(code)
 				ids := c.Requests(proto.CommandInitProducer)
 				switch action {
-				case "again", "again, unsure":
+				case "retry", "retry, maybe stored":
 					if err != nil || sent != 2 || ids != 1 {
 						t.Fatalf("%v after %d requests", err, sent)
 					}
 					// A broker that has forgotten the producer shows what it thinks of the batch.
 					_, _, err = send(code, ErrUnknownProducer)
-					if unsure := errors.Is(err, ErrUnknownProducer); unsure != (action != "again") {
+					if unsure := errors.Is(err, ErrUnknownProducer); unsure != (action != "retry") {
 						t.Errorf("it takes it for stored, perhaps: %v", err)
 					}
-				case "again 3 times":
+				case "retry 3 times":
 					if err != nil || sent != 2 {
 						t.Errorf("once: %v after %d requests", err, sent)
 					}
@@ -133,11 +134,11 @@ func TestBehaviourProduce(t *testing.T) {
 						sent != 4 {
 						t.Errorf("always: %v after %d requests", err, sent)
 					}
-				case "number anew", "number anew, if sure":
+				case "renumber", "renumber if not stored":
 					if err != nil || sent != 2 || ids != 2 {
 						t.Errorf("%v after %d requests and %d producer ids", err, sent, ids)
 					}
-				case "done":
+				case "succeed":
 					if err != nil || sent != 1 || !r.Duplicate || r.Offset != OffsetUnknown {
 						t.Errorf("%+v, %v after %d requests", r, err, sent)
 					}
@@ -147,7 +148,7 @@ func TestBehaviourProduce(t *testing.T) {
 					}
 					_, _, err = send()
 					if ids = c.Requests(proto.CommandInitProducer); err != nil ||
-						action == "fail, new id" && ids != 2 {
+						action == "fail and get a new ID" && ids != 2 {
 						t.Errorf("the next one: %v with %d producer ids", err, ids)
 					}
 				}
@@ -157,7 +158,7 @@ func TestBehaviourProduce(t *testing.T) {
 }
 
 func TestBehaviourRead(t *testing.T) {
-	table := refusals(t, 1, "again", "look up the topic", "reset", "go back", "stop, or skip",
+	table := refusals(t, 1, "retry", "look up the topic", "reset", "rewind", "stop or skip",
 		"stop")
 	for mode, command := range map[ConsumerModeKind]proto.Command{
 		ConsumerPull: proto.CommandFetch, ConsumerPush: proto.CommandSubscribe} {
@@ -179,7 +180,7 @@ func TestBehaviourRead(t *testing.T) {
 					records, err := k.Poll(within(t))
 					var about *PartitionError
 					switch action {
-					case "again", "look up the topic", "go back":
+					case "retry", "look up the topic", "rewind":
 						if err != nil || len(records) != 1 {
 							t.Errorf("%v, %v", records, err)
 						}
@@ -195,13 +196,13 @@ func TestBehaviourRead(t *testing.T) {
 }
 
 func TestBehaviourGroup(t *testing.T) {
-	for action, codes := range refusals(t, 2, "again", "join anew", "end") {
+	for action, codes := range refusals(t, 2, "retry", "rejoin", "stop") {
 		for _, code := range codes {
-			is := "end"
+			is := "stop"
 			if memberOver(code) {
-				is = "join anew"
+				is = "rejoin"
 			} else if memberMayGoOn(code) {
-				is = "again"
+				is = "retry"
 			}
 			if is != action {
 				t.Errorf("member, %v: %s, the page says %s", code, is, action)
@@ -210,13 +211,13 @@ func TestBehaviourGroup(t *testing.T) {
 	}
 	client := connect(t, fake(t, 1))
 	g := &GroupConsumer{client: client}
-	for action, codes := range refusals(t, 3, "again", "look up the topic", "done", "leave it",
-		"stop") {
+	for action, codes := range refusals(t, 3, "retry", "look up the topic", "succeed",
+		"skip the partition", "stop") {
 		for _, code := range codes {
 			g.told = nil
 			owned, again := g.taken(taking{key: partKey{"t", 0}}, &proto.Error{Code: code})
-			if owned != (action == "done") ||
-				again != (action == "again" || action == "look up the topic") ||
+			if owned != (action == "succeed") ||
+				again != (action == "retry" || action == "look up the topic") ||
 				len(g.told) > 0 != (action == "stop") {
 				t.Errorf("take over, %v: owned %v, again %v, told %v; the page says %s", code,
 					owned,
@@ -224,15 +225,15 @@ func TestBehaviourGroup(t *testing.T) {
 			}
 		}
 	}
-	for action, codes := range refusals(t, 4, "again", "look up the topic", "done or fail", "lost",
-		"fail") {
+	for action, codes := range refusals(t, 4, "retry", "look up the topic", "succeed or fail",
+		"give up the partition", "fail") {
 		for _, code := range codes {
 			refusal := &proto.Error{Code: code, Offsets: &proto.OffsetRange{Earliest: 5, Latest: 9}}
 			if done := trimmed(refusal, 4) &&
-				!trimmed(refusal, 10); done != (action == "done or fail") {
+				!trimmed(refusal, 10); done != (action == "succeed or fail") {
 				t.Errorf("commit, %v: it counts as done: %v; the page says %s", code, done, action)
 			}
-			if lost := errors.Is(refusal, ErrStaleEpoch); lost != (action == "lost") {
+			if lost := errors.Is(refusal, ErrStaleEpoch); lost != (action == "give up the partition") {
 				t.Errorf("commit, %v: the page says %s", code, action)
 			}
 		}
@@ -244,15 +245,16 @@ func TestBehaviourQueue(t *testing.T) {
 	client := connect(t, c)
 	queued(t, c, client, "jobs", 1, 100)
 	q := queueConsumer(t, client)
-	for action, codes := range refusals(t, 5, "again", "wait", "begin", "stop") {
+	for action, codes := range refusals(t, 5, "retry", "refresh and retry", "set the start offset",
+		"stop") {
 		for _, code := range codes {
 			q.mu.Lock()
 			p := &queuePart{consumer: q, start: -1, partitionBase: partitionBase{topic: "no"}}
 			q.parts[p.key()] = p
 			p.refused(&proto.Error{Code: code, Offsets: &proto.OffsetRange{Earliest: 7}})
 			again := p.failures == 1 && !p.stopped
-			if again != (action == "again" || action == "wait") ||
-				p.start >= 0 != (action == "begin") ||
+			if again != (action == "retry" || action == "refresh and retry") ||
+				p.start >= 0 != (action == "set the start offset") ||
 				p.stopped != (action == "stop") || len(q.told) > 0 != p.stopped {
 				t.Errorf("lease, %v: again %v, from %d, stopped %v; the page says %s", code, again,
 					p.start, p.stopped, action)
@@ -262,14 +264,15 @@ func TestBehaviourQueue(t *testing.T) {
 			q.mu.Unlock()
 		}
 	}
-	for action, codes := range refusals(t, 6, "again", "follow the leader", "one by one", "fail") {
+	for action, codes := range refusals(t, 6, "retry", "follow the leader", "send individually",
+		"fail") {
 		for _, code := range codes {
 			m, err := q.Poll(within(t))
 			if err != nil {
 				t.Fatal(err)
 			}
 			refuse(c, proto.CommandSettle, &proto.Error{Code: code})
-			if err = m.Ack().Wait(within(t)); (err == nil) != (action == "again" ||
+			if err = m.Ack().Wait(within(t)); (err == nil) != (action == "retry" ||
 				action == "follow the leader") ||
 				err != nil && !errors.Is(err, code) { // one alone is the one to blame
 				t.Errorf("settle, %v: %v; the page says %s", code, err, action)
@@ -284,11 +287,11 @@ func TestBehaviourDefaults(t *testing.T) {
 	g, q := groupConfigDefault(), queueConfigDefault()
 	is := map[string]any{
 		"connect timeout": client.dialTimeout, "request timeout": client.requestTimeout,
-		"keepalive":          client.keepalive,
-		"reconnect back-off": []time.Duration{client.reconnectMin, client.reconnectMax},
-		"retry back-off":     []time.Duration{p.retryMin, p.retryMax},
-		"group back-off":     []time.Duration{groupRetry.Min, groupRetry.Max},
-		"metadata age":       client.metadataAge, "linger": p.linger,
+		"keepalive":         client.keepalive,
+		"reconnect backoff": []time.Duration{client.reconnectMin, client.reconnectMax},
+		"retry backoff":     []time.Duration{p.retryMin, p.retryMax},
+		"group backoff":     []time.Duration{groupRetry.Min, groupRetry.Max},
+		"metadata age":      client.metadataAge, "linger": p.linger,
 		"batch bytes": size(p.batchBytes), "batch records": p.batchRecords,
 		"compression": p.compression, "idempotence": map[bool]string{true: "on"}[p.idempotent],
 		"batches in flight": p.inFlight, "producer buffer": size(p.bufferBytes),

@@ -15,19 +15,19 @@
 //
 //	0        4      5      6        8          12
 //	+--------+------+------+--------+----------+------~-----+------~
-//	| length | kind | zero | head's | checksum | head       | body
+//	| length | kind | zero | size   | checksum | head       | body
 //	+--------+------+------+--------+----------+------~-----+------~
 //	   u32      u8     u8     u16       u32
 //
-// All integers are big-endian. length is the number of bytes after it, and the u16 is the size of
-// the head. The checksum is the CRC32C of the first 8 bytes and the head. Only BATCH and MESSAGE
+// All integers are big-endian. length counts the bytes after the length field, and size is the size
+// of the head. The checksum is the CRC32C of the first 8 bytes and the head. Only BATCH and MESSAGE
 // have a body. The storage frames in a BATCH have their own checksums. The head of a MESSAGE
 // contains the checksum of its body.
 //
 //	1 HELLO    magic "PMQN" | cluster 16 | node u32 | incarnation 16 | start u64
 //	           | oldest level u16 | newest level u16 | shards u16 | link u16 | credit u32
 //	           | metadata epoch u64, left out when 0 and last | optional fields, see hello.go
-//	2 REFUSE   reason u8 | words
+//	2 REFUSE   reason u8 | text
 //	3 PING     metadata epoch u64 | free disk u64 | load u16 | nodes heard, u32 each
 //	4 BATCH    sequence u64 | to shard u16 | entries, 40 bytes each: partition u64, epoch u32,
 //	           previous term u32, previous index u64, commit u64, bytes u32, flags u32 | body: the entries' frames

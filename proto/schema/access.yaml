@@ -7,37 +7,37 @@ access:
   - {command: AUTH, open: true}
   - {command: PING, open: true}
   - {command: CREDIT, login: true}
-  - {command: METADATA, topic: see, doc: 'Topics without it are omitted. With topics.auto-create, a missing topic is created if the caller has manage on it.'}
-  - {command: CREATE_TOPIC, topic: manage, doc: 'Also needs produce on the dead.letter.topic, if the request sets one.'}
-  - {command: ALTER_TOPIC, topic: manage, doc: 'Also needs produce on the dead.letter.topic, if the request sets one.'}
+  - {command: METADATA, topic: see, doc: 'Topics that the caller lacks `see` on are omitted. With topics.auto-create, a missing topic is created if the caller has `manage` on it.'}
+  - {command: CREATE_TOPIC, topic: manage, doc: 'If the request sets dead.letter.topic, it also needs `produce` on that topic.'}
+  - {command: ALTER_TOPIC, topic: manage, doc: 'If the request sets dead.letter.topic, it also needs `produce` on that topic.'}
   - {command: DELETE_TOPIC, topic: manage}
   - {command: DELETE_RECORDS, topic: manage}
   - {command: VERIFY_TOPIC, topic: manage}
   - {command: DESCRIBE_TOPIC, topic: see}
   - {command: LIST_OFFSETS, topic: see}
-  - {command: INIT_PRODUCER, login: true, doc: 'PRODUCE checks the permission, because it names the topic.'}
+  - {command: INIT_PRODUCER, login: true, doc: 'The request names no topic, so the permission is checked on PRODUCE.'}
   - {command: PRODUCE, topic: produce}
   - {command: CANCEL_SCHEDULED, topic: produce}
-  - {command: DESCRIBE_SCHEDULED, topic: see, doc: 'Needs consume if messages_max is not 0.'}
-  - {command: ALTER_SCHEDULE, topic: manage, doc: 'Setting a schedule also needs produce.'}
+  - {command: DESCRIBE_SCHEDULED, topic: see, doc: 'Needs `consume` if messages_max is not 0.'}
+  - {command: ALTER_SCHEDULE, topic: manage, doc: 'Setting a schedule also needs `produce`.'}
   - {command: FETCH, topic: consume}
   - {command: SUBSCRIBE, topic: consume}
-  - {command: JOIN_GROUP, group: join, topic: consume, doc: 'A pattern needs consume on a prefix of its leading literal text.'}
+  - {command: JOIN_GROUP, group: join, topic: consume, doc: 'A pattern needs `consume` on a prefix that covers it: the grant `orders.*` covers the pattern `orders\..*`.'}
   - {command: HEARTBEAT, group: join}
   - {command: LEAVE_GROUP, group: join}
   - {command: COMMIT_OFFSET, group: join, topic: consume, managers: true}
-  - {command: FETCH_OFFSETS, group: see, topic: see, doc: 'With an owner_epoch, it needs the same as COMMIT_OFFSET.'}
+  - {command: FETCH_OFFSETS, group: see, topic: see, doc: 'With an owner_epoch, it needs the same permissions as COMMIT_OFFSET.'}
   - {command: LEASE, group: join, topic: consume}
   - {command: SETTLE, group: join, topic: consume, managers: true}
-  - {command: LIST_GROUPS, group: see, doc: 'Groups without it are omitted.'}
-  - {command: DESCRIBE_GROUP, group: see, doc: 'Topics that the caller may not see are omitted.'}
+  - {command: LIST_GROUPS, group: see, doc: 'Groups that the caller lacks `see` on are omitted.'}
+  - {command: DESCRIBE_GROUP, group: see, doc: 'Topics that the caller lacks `see` on are omitted.'}
   - {command: DESCRIBE_QUEUE, group: see, topic: see}
-  - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Groups without it are omitted from the list.'}
+  - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Groups that the caller lacks `see` on are omitted from the list.'}
   - {command: ALTER_QUEUE, group: manage}
   - {command: FENCE_GROUP, group: manage}
   - {command: DELETE_GROUP, group: manage}
   - {command: ALTER_ACCESS, cluster: secure}
-  - {command: DESCRIBE_ACCESS, login: true, doc: 'Listing principals other than the caller''s own needs secure.'}
+  - {command: DESCRIBE_ACCESS, login: true, doc: 'Listing principals other than the caller''s own needs `secure`.'}
   - {command: DESCRIBE_BROKER, cluster: operate}
   - {command: CLOSE_CONNECTION, cluster: manage}
   - {command: DESCRIBE_CLUSTER, cluster: operate}

@@ -5,8 +5,8 @@ answered: true
 errors: [INVALID_NAME, INVALID_REQUEST, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Changes users, passwords, roles, grants and quotas. The changes are applied atomically and in order, and are durable
-  when the response arrives. A principal includes its kind: user:NAME, cert:NAME, token:NAME, group:NAME (a token's
-  group) or role:NAME. Users and roles must be created first. The other kinds are created on first use.
+  when the response arrives. A principal's name starts with its kind: user:NAME, cert:NAME, token:NAME, group:NAME (a
+  token's group) or role:NAME. Users and roles must be created first. The other kinds are created on first use.
 enums:
   - name: access_op
     type: u8
@@ -16,7 +16,7 @@ enums:
       - {name: delete, value: 1, doc: 'Deletes the principal with its passwords, grants and quota. A deleted role is unassigned everywhere.'}
       - {name: disable, value: 2, doc: 'Closes the principal''s connections and rejects its authentication.'}
       - {name: enable, value: 3, doc: 'Reverses disable.'}
-      - {name: set_secret, value: 4, doc: 'Sets a user''s password. The previous one stays valid for keep_old_ms, which requires both to have the same salt.'}
+      - {name: set_secret, value: 4, doc: 'Sets a user''s password. The old password stays valid for keep_old_ms. To use keep_old_ms, give both passwords the same salt.'}
       - {name: drop_old_secret, value: 5, doc: 'Revokes the older of two passwords immediately.'}
       - {name: grant, value: 6, doc: 'Adds a grant if it does not exist.'}
       - {name: revoke, value: 7, doc: 'Removes the grant that matches exactly.'}
@@ -35,7 +35,7 @@ enums:
     doc: A permission.
     values:
       - {name: none, value: 0, doc: 'No permission. It cannot be granted.'}
-      - {name: see, value: 1, doc: 'View the name, settings, offsets and sizes of a topic or group. Every other permission on it includes this one.'}
+      - {name: see, value: 1, doc: 'View the name, settings, offsets and sizes of a topic or group. Any other permission on that topic or group implies this one.'}
       - {name: produce, value: 2, doc: 'Append to a topic.'}
       - {name: consume, value: 3, doc: 'Read the records of a topic.'}
       - {name: manage, value: 4, doc: 'Create, alter, trim and delete a topic. Reset and delete a group. On the cluster, change nodes and close connections.'}
@@ -61,7 +61,7 @@ structs:
       - {tag: 0, name: grant, type: access_grant, doc: 'For grant and revoke.'}
       - {tag: 1, name: role, type: string, doc: 'For assign and unassign, as role:NAME.'}
       - {tag: 2, name: secret, type: access_secret, doc: 'For set_secret.'}
-      - {tag: 3, name: keep_old_ms, type: u64, doc: 'For set_secret. At most one year.'}
+      - {tag: 3, name: keep_old_ms, type: u64, doc: 'For set_secret: how long the old password stays valid. At most one year.'}
       - {tag: 4, name: quota, type: access_quota, doc: 'For set_quota.'}
   - name: access_grant
     doc: A permission on one name, or on all names with a prefix.

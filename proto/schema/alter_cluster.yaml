@@ -16,12 +16,12 @@ enums:
       - {name: drain, value: 1, doc: 'Move as many leaders and replicas as possible off node_id.'}
       - {name: undrain, value: 2, doc: 'Cancel a drain or decommission of node_id, then balance.'}
       - {name: decommission, value: 3, doc: 'Drain node_id and remove it permanently.'}
-      - {name: replace, value: 4, doc: 'Declare the data directory of node_id lost, so that an empty one can replace it.'}
-      - {name: move_replicas, value: 5, doc: 'Move a partition of topic to the nodes in replicas.'}
-      - {name: transfer_leader, value: 6, doc: 'Make node_id the leader of a partition of topic.'}
-      - {name: set_factor, value: 7, doc: 'Set the replication factor of topic.'}
+      - {name: replace, value: 4, doc: 'Declare the data directory of node_id lost, so that the node can restart with an empty directory.'}
+      - {name: move_replicas, value: 5, doc: 'Move the given partition to the nodes listed in `replicas`.'}
+      - {name: transfer_leader, value: 6, doc: 'Make node_id the leader of the given partition.'}
+      - {name: set_factor, value: 7, doc: 'Set the replication factor of the given topic.'}
       - {name: finalize_level, value: 8, doc: 'Finalize a feature level. Builds that do not support it can no longer start.'}
-      - {name: abandon, value: 9, doc: 'Replace the nodes in replicas, even where they form a majority. The returned moves are the partitions that may lose records.'}
+      - {name: abandon, value: 9, doc: 'Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority of a partition''s replicas. The returned moves are the partitions that may lose records.'}
 request:
   doc: Describes the operation. Fields that the action does not use are zero or empty.
   fields:

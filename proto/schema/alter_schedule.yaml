@@ -14,7 +14,7 @@ enums:
     values:
       - {name: latest, value: 0, doc: 'Deliver only the latest missed run.'}
       - {name: all, value: 1, doc: 'Deliver every missed run, in order.'}
-      - {name: none, value: 2, doc: 'Deliver nothing, unless the latest missed run is at most 10 seconds old.'}
+      - {name: none, value: 2, doc: 'Skip missed runs. The latest run is still delivered if it is at most 10 seconds late.'}
 request:
   doc: Carries the schedule.
   fields:

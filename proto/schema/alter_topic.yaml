@@ -5,8 +5,11 @@ answered: true
 errors: [UNKNOWN_TOPIC, INVALID_PARTITION_COUNT, INVALID_CONFIG, INVALID_REQUEST, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Changes a topic's settings or adds partitions. The changes are atomic. Adding partitions maps keys to different
-  partitions, but existing records are not moved. It also remaps deduplication IDs. A topic that sets its own
-  `dedup.window.ms` above 0 therefore returns INVALID_PARTITION_COUNT, unless the request also sets or unsets that key.
+  partitions, but existing records are not moved.
+
+  Adding partitions also remaps deduplication IDs, so duplicates could get through. If the topic sets its own
+  `dedup.window.ms` above 0, the request therefore fails with INVALID_PARTITION_COUNT. To add partitions anyway, set or
+  unset that key in the same request.
 request:
   doc: Names the topic and the changes.
   fields:

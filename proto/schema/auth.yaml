@@ -7,7 +7,7 @@ examples: The SCRAM frames are the exchange in RFC 7677, section 3, with user na
 doc: |-
   Authenticates the connection. A client with credentials sends it after [HELLO](hello.md) if the HELLO response lists
   mechanisms. If it lists none, the client continues without authentication. The client chooses the mechanism from its
-  own configuration, never from that list. It sends one AUTH at a time until a response has done set. AUTH does not
+  own configuration, never from that list. It sends one AUTH at a time until a response has `done` set. AUTH does not
   count against the window.
 
   **TLS.** An `mqs://` address means TLS 1.2 or 1.3 from the first byte, for every broker in the cluster, with no
@@ -17,9 +17,9 @@ doc: |-
 
   **SCRAM-SHA-256** follows RFC 5802 and RFC 7677 in two rounds, with the header `n,,`. User names and passwords are
   printable ASCII, so SASLprep has no effect. The client checks that the broker's nonce starts with its own, and rejects
-  iteration counts outside 4,096 to 65,536. It verifies the signature in the second response before it trusts done.
+  iteration counts outside 4,096 to 65,536. It verifies the signature in the second response before it trusts `done`.
 
-  **BEARER** has one round, in which data is a JSON Web Token from the broker's OpenID Connect issuer. **PLAIN** (RFC
+  **BEARER** has one round, in which `data` is a JSON Web Token from the broker's OpenID Connect issuer. **PLAIN** (RFC
   4616) and **OAUTHBEARER** (RFC 7628) exist for Kafka clients.
 
   **Before authentication**, the broker accepts only HELLO, AUTH and PING, in frames of at most 16 KiB. Other commands
@@ -27,8 +27,8 @@ doc: |-
   and does not retry immediately. The broker closes the connection after three failures, or if it has not authenticated
   within `network.handshake-timeout`.
 
-  **Authentication ends** when the token or certificate expires, the password or user is removed, or a connection that
-  is reading loses a read permission. The broker closes the connection with LOGIN_ENDED, and the client reconnects with
+  **Authentication ends** when the token or certificate expires, the password or user is removed, or a consuming
+  connection loses a read permission. The broker closes the connection with LOGIN_ENDED, and the client reconnects with
   its current credentials. To avoid the interruption, a client can repeat AUTH as the same principal after 80% of
   lifetime_ms. [Permissions](rights.md) lists what each command requires.
 request:
@@ -42,6 +42,6 @@ response:
     - {name: done, type: bool, doc: 'True if the connection is now authenticated.'}
     - {name: data, type: bytes, doc: 'The mechanism''s message. May be empty.'}
   tagged:
-    - {tag: 0, name: principal, type: string, doc: 'The authenticated principal, such as user:billing. Sent with done.'}
-    - {tag: 1, name: lifetime_ms, type: u64, doc: 'Milliseconds until the token expires. Sent with done, and only for tokens.'}
-    - {tag: 2, name: broker_version, type: string, doc: 'The broker''s release, which HELLO omits before authentication. Sent with done.'}
+    - {tag: 0, name: principal, type: string, doc: 'The authenticated principal, such as user:billing. Sent when `done` is true.'}
+    - {tag: 1, name: lifetime_ms, type: u64, doc: 'Milliseconds until the token expires. Sent when `done` is true, and only for tokens.'}
+    - {tag: 2, name: broker_version, type: string, doc: 'The broker''s release, which HELLO omits before authentication. Sent when `done` is true.'}

@@ -6,7 +6,7 @@ errors: [INVALID_NAME, INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_
 doc: |-
   Commits a group's offsets. Each partition's leader stores the offset in that partition's log, with the same durability
   as the topic's records. A committed offset never moves backward: an older commit, such as a late retry, succeeds and
-  has no effect. Only a seek, with an epoch from FENCE_GROUP, can lower it.
+  has no effect. To lower the offset, set `seek` and use an epoch from FENCE_GROUP.
 
   Only the partition's owner can commit. A member becomes the owner when its FETCH_OFFSETS with an owner epoch succeeds.
   A commit after the group was deleted is rejected like one from a former owner.
@@ -26,8 +26,8 @@ structs:
     fields:
       - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
       - {name: partition, type: u32, doc: 'The partition number.'}
-      - {name: owner_epoch, type: i64, doc: 'The epoch from the member''s assignment, or from FENCE_GROUP for a seek. Returns STALE_EPOCH if it is not the owner''s or, for a seek, not higher.'}
-      - {name: offset, type: i64, doc: 'Offset of the next record to read. Outside the range from the log start offset to the high watermark, it returns OFFSET_OUT_OF_RANGE.'}
+      - {name: owner_epoch, type: i64, doc: 'The epoch from the member''s assignment, or from FENCE_GROUP for a seek. A normal commit needs the current owner''s epoch, and a seek needs a higher one. Any other epoch returns STALE_EPOCH.'}
+      - {name: offset, type: i64, doc: 'Offset of the next record to read. An offset below the log start offset or above the high watermark returns OFFSET_OUT_OF_RANGE.'}
       - {name: last_epoch, type: i32, doc: 'Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here passes it to FETCH or SUBSCRIBE.'}
       - {name: metadata, type: string, doc: 'Any text of up to 1024 bytes. FETCH_OFFSETS returns it.'}
   - name: commit_offset_result

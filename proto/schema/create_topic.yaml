@@ -11,7 +11,7 @@ request:
   fields:
     - {name: name, type: string, doc: '1 to 249 characters from a-z, A-Z, 0-9, ".", "_" and "-", but not "." or "..". The prefixes "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state" are reserved.'}
     - {name: partitions, type: u32, doc: 'Number of partitions. 0 uses the broker''s default.'}
-    - {name: replicas, type: u16, doc: 'Replication factor. 0 uses the broker''s default, which may exceed the number of brokers. An explicit value that exceeds it returns INVALID_REPLICATION_FACTOR.'}
+    - {name: replicas, type: u16, doc: 'Replication factor. A value above the number of brokers returns INVALID_REPLICATION_FACTOR. 0 uses the broker''s default, which is accepted even if there are fewer brokers.'}
     - {name: configs, type: '[]topic_config', doc: 'Settings that override the defaults. A duplicate key returns INVALID_CONFIG.'}
     - {name: validate_only, type: bool, doc: 'Validate the request without creating the topic. The returned ID is all zeros.'}
     - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait until the topic is ready. 0 uses the broker''s default. The topic may still be created after TIMED_OUT.'}

@@ -4,8 +4,8 @@ version: 1
 answered: true
 errors: []
 doc: |-
-  Identifies the caller and lists principals with their grants. Results are paginated and sorted by name. Without the
-  secure permission, they include only the caller, its groups and its roles.
+  Identifies the caller and lists principals with their grants. Results are paginated and sorted by name. A caller
+  without the `secure` permission gets only itself, its groups and its roles.
 request:
   doc: Selects a page.
   fields:
@@ -15,7 +15,7 @@ response:
   fields:
     - {name: caller, type: string, doc: 'The connection''s principal, or anonymous if authentication is off.'}
     - {name: caller_groups, type: '[]string', doc: 'The groups in the caller''s token, as group:NAME.'}
-    - {name: complete, type: bool, doc: 'True if the caller has the secure permission, so that every principal is listed.'}
+    - {name: complete, type: bool, doc: 'True if the caller has the `secure` permission, so that every principal is listed.'}
     - {name: principals, type: '[]access_principal', doc: 'The principals on this page.'}
     - {name: more, type: bool, doc: 'True if another page follows.'}
 structs:

@@ -12,10 +12,10 @@ enums:
     doc: The administrative state of a node.
     values:
       - {name: active, value: 0, doc: 'The node hosts and leads partitions.'}
-      - {name: draining, value: 1, doc: 'The node gets no new replicas and hands over those that other nodes can take.'}
+      - {name: draining, value: 1, doc: 'The node gets no new replicas and moves its replicas to other nodes where possible.'}
       - {name: decommissioning, value: 2, doc: 'The node is draining and will be removed when it is empty.'}
       - {name: replacing, value: 3, doc: 'The node''s data directory is lost, but partitions still list it as a replica.'}
-      - {name: vacant, value: 4, doc: 'The next node that starts with this ID and an empty data directory takes its place.'}
+      - {name: vacant, value: 4, doc: 'The node ID is free. The next node that starts with this ID and an empty data directory takes it over.'}
 request:
   doc: Selects the level of detail.
   fields:
@@ -35,7 +35,7 @@ structs:
     fields:
       - {name: node_id, type: u32, doc: 'The node ID.'}
       - {name: state, type: node_state, doc: 'Its administrative state.'}
-      - {name: heard, type: bool, doc: 'True if this broker currently hears from the node.'}
+      - {name: heard, type: bool, doc: 'True if this broker is currently in contact with the node.'}
       - {name: voter, type: bool, doc: 'True if the node votes in the metadata quorum.'}
       - {name: level_max, type: u16, doc: 'The highest feature level that the node supported when it last started.'}
       - {name: leaders, type: u32, doc: 'Number of partitions that it leads, including those of internal topics.'}

@@ -13,7 +13,7 @@ response:
   doc: Describes the group.
   fields:
     - {name: kind, type: group_kind, doc: '0 stream (consumer group), 1 queue (queue group).'}
-    - {name: state, type: group_state, doc: '0 empty, 1 settled, 2 moving.'}
+    - {name: state, type: group_state, doc: '0 empty, 1 settled (stable), 2 moving (rebalancing).'}
     - {name: epoch, type: i64, doc: 'The group epoch.'}
     - {name: empty_since_ms, type: i64, doc: 'When the group became empty, in Unix milliseconds, or -1 if it has members.'}
     - {name: members, type: '[]group_member', doc: 'The members, sorted by ID.'}

@@ -9,12 +9,12 @@ request:
   doc: Selects the group and partitions.
   fields:
     - {name: group, type: string, doc: 'The group name.'}
-    - {name: all, type: bool, doc: 'Select every partition that this broker leads and the group has leased from. Requires items to be empty.'}
+    - {name: all, type: bool, doc: 'Select every partition that this broker leads and the group has leased from. Requires `items` to be empty.'}
     - {name: items, type: '[]topic_partition', doc: 'The partitions to describe.'}
 response:
   doc: Reports the state of each partition.
   fields:
-    - {name: items, type: '[]queue_partition', doc: 'One result per request item, in the same order. With all, results are sorted by topic ID and partition.'}
+    - {name: items, type: '[]queue_partition', doc: 'One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.'}
 structs:
   - name: queue_partition
     doc: The state of a queue group in one partition.
@@ -22,17 +22,17 @@ structs:
       - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
       - {name: partition, type: u32, doc: 'The partition number.'}
       - {name: error, type: error, doc: 'The error, or code NONE on success.'}
-      - {name: low_offset, type: i64, doc: 'All records below this offset are settled. If there are dead records, it stays at the oldest one while the group moves on.'}
+      - {name: low_offset, type: i64, doc: 'All records below this offset are settled. It does not advance past a dead record, although the group keeps processing later records.'}
       - {name: high_offset, type: i64, doc: 'No record at or above this offset has been leased yet.'}
       - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read.'}
       - {name: available, type: u64, doc: 'Records that can be leased now.'}
       - {name: leased, type: u64, doc: 'Records that are currently leased.'}
       - {name: delayed, type: u64, doc: 'Records waiting for a retry delay.'}
       - {name: dying, type: u64, doc: 'Records that are being dead-lettered.'}
-      - {name: dead, type: u64, doc: 'Records that exhausted their attempts or were rejected while the topic had no dead-letter topic.'}
-      - {name: window_records, type: u64, doc: 'Records from the oldest one that is neither settled nor dead up to high_offset.'}
+      - {name: dead, type: u64, doc: 'Records that failed permanently (out of attempts, or rejected) while the topic had no dead-letter topic.'}
+      - {name: window_records, type: u64, doc: 'Number of records in the window, which runs from the oldest unsettled record to high_offset. Dead records do not hold the window back.'}
       - {name: window_records_max, type: u64, doc: 'The limit on window_records. At the limit, no new record is leased until the oldest is settled.'}
-      - {name: blockers, type: '[]queue_blocker', doc: 'Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist.'}
+      - {name: blockers, type: '[]queue_blocker', doc: 'Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that are not dead.'}
     tagged:
       - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records that the group has moved past, oldest first, as many as fit in the response.'}
       - {tag: 1, name: hold, type: queue_hold, doc: 'The reason that deliveries from this partition are held back.'}
@@ -62,7 +62,7 @@ enums:
       - {name: leased, value: 1, doc: 'Leased to a member.'}
       - {name: delayed, value: 2, doc: 'Waiting for a retry delay.'}
       - {name: dying, value: 3, doc: 'Being dead-lettered.'}
-      - {name: dead, value: 4, doc: 'Out of attempts or rejected, and there is no dead-letter topic.'}
+      - {name: dead, value: 4, doc: 'Failed permanently in a topic that has no dead-letter topic.'}
   - name: queue_hold
     type: u8
     doc: The reason that a queue group's deliveries are held back.

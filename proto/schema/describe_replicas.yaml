@@ -5,8 +5,8 @@ answered: true
 errors: [OVERLOADED]
 doc: |-
   Lists the replicas of every partition, including those of internal topics. The broker reports follower lag for the
-  partitions that it leads. For a complete view, ask every broker and take each partition from the one that serves it.
-  Pages contain whole topics, sorted by name.
+  partitions that it leads. For a complete view, ask every broker and use each partition's entry from the broker that
+  reports `served`. Pages contain whole topics, sorted by name.
 request:
   doc: Selects a page.
   fields:
@@ -35,7 +35,7 @@ structs:
     doc: The lag of a follower behind its leader.
     fields:
       - {name: node_id, type: u32, doc: 'The follower''s node ID.'}
-      - {name: voter, type: bool, doc: 'True if the follower counts toward the quorum. One that is still being copied does not.'}
+      - {name: voter, type: bool, doc: 'True if the follower counts toward the quorum. A new follower does not count until it has copied the log.'}
       - {name: in_sync, type: bool, doc: 'True if the follower receives new records as they arrive.'}
       - {name: lag_records, type: u64, doc: 'Lag in records.'}
       - {name: lag_bytes, type: u64, doc: 'Estimated lag in bytes.'}

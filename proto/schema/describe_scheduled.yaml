@@ -6,13 +6,14 @@ errors: [UNKNOWN_TOPIC, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE, TIME
 doc: |-
   Lists a topic's scheduled messages and recurring schedules. Messages are paginated in delivery order.
 
-  Both are stored in the topic's *schedule topic*, whose name is `__pulsemq.scheduled.` followed by the topic name. It
-  has one partition and the same permissions as the topic. METADATA creates it when a caller with the produce permission
-  asks for it by name. DESCRIBE_TOPIC checks whether it exists without creating it.
+  Messages and schedules are stored in the topic's *schedule topic*, whose name is `__pulsemq.scheduled.` followed by
+  the topic name. It has one partition and the same permissions as the topic. The schedule topic is created when a
+  caller with the `produce` permission requests it by name in METADATA. DESCRIBE_TOPIC checks whether it exists without
+  creating it.
 
-  To schedule a message, PRODUCE it to the schedule topic in a batch with attributes, with the header `mq-deliver-at` or
-  `mq-delay`. The header `mq-deliver-partition` selects the target partition as a decimal number. Without it, the broker
-  partitions by key.
+  To schedule a message, PRODUCE it to the schedule topic with the header `mq-deliver-at` or `mq-delay`, and set the
+  batch's [attributes bit](behaviour.md#attributes-of-messages). The header `mq-deliver-partition` selects the target
+  partition as a decimal number. Without it, the broker partitions by key.
 request:
   doc: Selects a page.
   fields:
@@ -23,24 +24,24 @@ response:
   doc: One page of results.
   fields:
     - {name: waiting, type: u64, doc: 'Number of pending messages. It may include canceled ones while cancels_pending is not 0.'}
-    - {name: waiting_bytes, type: u64, doc: 'Their approximate size.'}
-    - {name: cancels_pending, type: u32, doc: 'Canceled keys and IDs whose messages are still on disk.'}
+    - {name: waiting_bytes, type: u64, doc: 'Approximate size of the pending messages.'}
+    - {name: cancels_pending, type: u32, doc: 'Number of canceled keys and IDs whose messages are still on disk.'}
     - {name: next_due_ms, type: i64, doc: 'When the first message after the cursor is due, in Unix milliseconds, or -1 if there is none.'}
     - {name: messages, type: '[]scheduled_message', doc: 'The messages in delivery order, excluding canceled ones. A page ends early at 256 KiB.'}
     - {name: cursor, type: bytes, doc: 'The cursor for the next page, or empty on the last page.'}
     - {name: schedules, type: '[]recurring_schedule', doc: 'All recurring schedules, sorted by name. Only on the first page.'}
   tagged:
-    - {tag: 0, name: in_transit, type: scheduled_transit, doc: 'Present while due messages are no longer listed but may not have reached their topic yet.'}
+    - {tag: 0, name: in_transit, type: scheduled_transit, doc: 'Present while due messages are being moved to their topic. Those messages are not listed, and may not be in the topic yet.'}
     - {tag: 1, name: nulls, type: scheduled_nulls, doc: 'Distinguishes null from empty in `messages`. Absent if all of its lists are empty.'}
 structs:
   - name: scheduled_transit
-    doc: The time range of the messages in transit. They have all arrived once a later first page has no from_ms or next_due_ms at or before this to_ms.
+    doc: The due times of the messages that are being moved to their topic. To wait for these messages, note to_ms and keep requesting the first page. They have all arrived when from_ms and next_due_ms are each either unset or later than the noted time.
     fields:
       - {name: from_ms, type: i64, doc: 'When the earliest message was due, in Unix milliseconds.'}
       - {name: to_ms, type: i64, doc: 'The end of the range, in Unix milliseconds.'}
   - name: scheduled_nulls
-    doc: Lists zero-based positions within a page, in ascending order.
+    doc: Identifies the null and empty fields in `messages`, which encodes both with length 0. By default, a zero-length key is null and a zero-length value is empty. These lists give the exceptions, as zero-based indexes in ascending order.
     fields:
-      - {name: empty_keys, type: '[]u32', doc: 'Messages whose key is empty rather than null.'}
-      - {name: null_values, type: '[]u32', doc: 'Messages whose value is null.'}
-      - {name: null_headers, type: '[]u32', doc: 'Headers whose value is null, counted across all messages.'}
+      - {name: empty_keys, type: '[]u32', doc: 'Indexes of the messages whose key is empty rather than null.'}
+      - {name: null_values, type: '[]u32', doc: 'Indexes of the messages whose value is null.'}
+      - {name: null_headers, type: '[]u32', doc: 'Indexes of the headers whose value is null. Headers are numbered consecutively across all messages on the page.'}

@@ -43,7 +43,7 @@ structs:
   - name: partition_storage
     doc: The integrity of a partition's stored records, as known to its leader.
     fields:
-      - {name: verified_ms, type: i64, doc: 'All data that was sealed at this time, in Unix milliseconds, has since been verified. -1 if unknown.'}
+      - {name: verified_ms, type: i64, doc: 'A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed (closed for writing) at that time has been verified since.'}
       - {name: verifying, type: bool, doc: 'True while a verification requested by VERIFY_TOPIC is pending or running.'}
       - {name: sealed_bytes, type: u64, doc: 'Bytes that a verification reads.'}
       - {name: damages_total, type: u32, doc: 'Number of known corrupt ranges. It can exceed the number listed.'}
@@ -52,7 +52,7 @@ structs:
     doc: A range of offsets whose records are corrupt or missing on disk. Reading it returns CORRUPT_RECORD.
     fields:
       - {name: range, type: damaged_range, doc: 'The offsets.'}
-      - {name: found_ms, type: i64, doc: 'When the broker detected it in its current run, in Unix milliseconds.'}
+      - {name: found_ms, type: i64, doc: 'When the broker detected the corruption, in Unix milliseconds. The time is not kept across restarts.'}
       - {name: file, type: string, doc: 'The affected file in the data directory, or empty if unknown.'}
       - {name: text, type: string, doc: 'A human-readable description of the problem.'}
   - name: topic_config_entry

@@ -34,9 +34,9 @@ errors:
   - {name: LOG_TRUNCATED, number: 53, retriable: false, text: 'the log was truncated, and messages that the client has read no longer exist', details: [truncation], doc: 'Depending on its policy, the client continues at the end offset or reports the error.'}
   - {name: OFFSET_OUT_OF_RANGE, number: 54, retriable: false, text: 'the offset is out of range', details: [offsets], doc: 'Depending on its policy, the client continues at the earliest or latest offset, or reports the error.'}
   - {name: PARTITION_UNAVAILABLE, number: 55, retriable: true, text: 'the partition is unavailable', doc: 'It has no leader, is still recovering, or is offline because of corruption. The text says which.'}
-  - {name: CORRUPT_RECORD, number: 56, retriable: false, text: 'stored messages are corrupt', details: [damage], doc: 'Only the reported range is unreadable. Continue at its next offset.'}
+  - {name: CORRUPT_RECORD, number: 56, retriable: false, text: 'stored messages are corrupt', details: [damage], doc: 'Only the reported range is unreadable. Continue after that range.'}
   - {name: CORRUPT_BATCH, number: 70, retriable: false, text: 'the batch is corrupt or malformed', doc: 'Nothing was stored. A checksum mismatch alone suggests corruption in transit, so a few retries may help.'}
-  - {name: BATCH_TOO_LARGE, number: 71, retriable: false, text: 'the batch is too large', details: [limit], doc: 'The limit is in bytes, either of the batch with its header or of its decompressed records. The text says which. Nothing was stored.'}
+  - {name: BATCH_TOO_LARGE, number: 71, retriable: false, text: 'the batch is too large', details: [limit], doc: 'The limit is in bytes. The text says whether it applies to the whole batch or to the decompressed records. Nothing was stored.'}
   - {name: INVALID_TIMESTAMP, number: 72, retriable: false, text: 'a timestamp is negative or too far in the future', details: [limit], doc: 'The limit is message.timestamp.ahead.max.ms. Nothing was stored.'}
   - {name: UNSUPPORTED_COMPRESSION, number: 73, retriable: false, text: 'the batch''s compression is not supported', doc: 'Nothing was stored.'}
   - {name: INVALID_PRODUCER_EPOCH, number: 74, retriable: false, text: 'a newer producer has taken over this producer ID', doc: 'Nothing was stored. The producer must stop or get a new ID.'}
@@ -46,7 +46,7 @@ errors:
   - {name: STORAGE_FULL, number: 90, retriable: true, text: 'the disk is full', doc: 'Nothing was stored. Reads, trims and deletes still work.'}
   - {name: STORAGE_ERROR, number: 91, retriable: true, text: 'the disk failed', doc: 'Nothing was acknowledged.'}
   - {name: UNKNOWN_GROUP, number: 110, retriable: false, text: 'the group does not exist', doc: 'It was never created, was deleted, or had no members or commits for offsets.retention.'}
-  - {name: UNKNOWN_MEMBER, number: 111, retriable: false, text: 'the group has no such member', doc: 'The member missed its session timeout, did not give up partitions in time, or was removed by an operator. It no longer owns its partitions. It can rejoin with a new ID, which distinguishes it from late requests of the old membership.'}
+  - {name: UNKNOWN_MEMBER, number: 111, retriable: false, text: 'the group has no such member', doc: 'The member missed its session timeout, did not give up partitions in time, or was removed by an operator. It no longer owns its partitions. It can rejoin with a new member ID, so that the broker can tell its new requests from delayed old ones.'}
   - {name: STALE_EPOCH, number: 112, retriable: false, text: 'another consumer has taken over', doc: 'The partition has a newer owner, or another process joined with the same instance ID. Nothing was changed.'}
   - {name: GROUP_NOT_EMPTY, number: 113, retriable: false, text: 'the group has members', doc: 'Nothing was changed. Stop the members first.'}
   - {name: GROUP_KIND_MISMATCH, number: 114, retriable: false, text: 'the group is of a different kind', doc: 'A group is either a consumer group or a queue group for as long as it exists.'}

@@ -6,15 +6,15 @@ errors: [UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REQUEST, NOT_LEADER, FENCED_L
 doc: |-
   Reads record batches from one partition, waiting if too few are available. The first batch may start before the
   requested offset, so the client must skip earlier records. A response larger than about 1 MiB is split into several
-  frames with the same request ID, and all but the last have more set. A batch larger than max_bytes is returned alone,
-  so a consumer always makes progress.
+  frames with the same request ID, and all but the last have `more` set. A batch larger than max_bytes is returned
+  alone, so a consumer always makes progress.
 request:
   doc: Selects the records to read.
   fields:
     - {name: topic_id, type: topic_id, doc: 'The topic ID from METADATA.'}
     - {name: partition, type: u32, doc: 'The partition number.'}
-    - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to return the records that it knows are committed. After any error from a follower, use the leader.'}
-    - {name: offset, type: i64, doc: 'First offset to read. At or above the high watermark, the broker waits. Outside the range from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.'}
+    - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync follower, which returns only records that it knows are committed. After any error from a follower, use the leader.'}
+    - {name: offset, type: i64, doc: 'First offset to read. At or above the high watermark, the broker waits. An offset below the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.'}
     - {name: last_epoch, type: i32, doc: 'Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED if the log has since diverged.'}
     - {name: min_bytes, type: u32, doc: 'Respond as soon as this many record bytes are available. 0 responds immediately.'}
     - {name: max_wait_ms, type: u32, doc: 'Respond after this many milliseconds, even with no records.'}

@@ -4,26 +4,26 @@ version: 1
 answered: true
 errors: [INVALID_NAME, INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, OFFSET_OUT_OF_RANGE, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Returns a group's committed offsets and, with an owner epoch, takes ownership of partitions. Once the broker responds,
-  it durably rejects commits from all previous owners, so they cannot overwrite the new owner's position. A broker
-  reports only on partitions that it leads.
+  Returns a group's committed offsets. A member also takes ownership of a partition by sending its owner epoch. From
+  then on, even after a restart, the broker rejects commits from previous owners, so they cannot overwrite the new
+  owner's position. A broker reports only on partitions that it leads.
 request:
   doc: Selects the group and partitions.
   fields:
     - {name: group, type: string, doc: 'The group name.'}
-    - {name: all, type: bool, doc: 'Select every partition that this broker leads and the group has committed to or owned. Requires items to be empty.'}
+    - {name: all, type: bool, doc: 'Select every partition that this broker leads and the group has committed to or owned. Requires `items` to be empty.'}
     - {name: items, type: '[]fetch_offsets_item', doc: 'One item per partition.'}
 response:
   doc: Reports the committed offsets.
   fields:
-    - {name: items, type: '[]fetch_offsets_result', doc: 'One result per request item, in the same order. With all, results are sorted by topic ID and partition.'}
+    - {name: items, type: '[]fetch_offsets_result', doc: 'One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.'}
 structs:
   - name: fetch_offsets_item
     doc: One requested partition.
     fields:
       - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
       - {name: partition, type: u32, doc: 'The partition number.'}
-      - {name: owner_epoch, type: i64, doc: 'The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the partition has seen a higher one for this group.'}
+      - {name: owner_epoch, type: i64, doc: 'The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the partition already has a higher owner epoch for this group.'}
   - name: fetch_offsets_result
     doc: The committed offset of one partition.
     fields:

@@ -3,10 +3,10 @@ number: 0
 version: 1
 answered: true
 doc: |-
-  Opens a connection. It must be the client's first frame, and any other command returns HANDSHAKE_REQUIRED. Its layouts
-  never change except by adding tagged fields. The broker responds regardless of the version in the frame header, even
-  if no command versions overlap. The client compares the lists and decides whether to continue. A repeated HELLO gets a
-  response and has no other effect.
+  Opens a connection. It must be the client's first frame, and any other command returns HANDSHAKE_REQUIRED. The request
+  and response never change, except to gain tagged fields. The broker responds regardless of the version in the frame
+  header, even if no command versions overlap. The client compares the supported versions with its own and decides
+  whether to continue. A repeated HELLO gets a response and has no other effect.
 request:
   doc: Introduces the client.
   fields:
@@ -21,7 +21,7 @@ response:
     - {name: magic, type: u32, doc: 'The protocol marker 0x504D5131.'}
     - {name: cluster_id, type: string, doc: 'The cluster ID. Brokers with different cluster IDs belong to different clusters.'}
     - {name: node_id, type: u32, doc: 'This broker''s node ID. Node IDs start at 1, and 0 always means no node.'}
-    - {name: broker_version, type: string, doc: 'The broker''s release, for display and logs. Detect capabilities with commands and features instead.'}
+    - {name: broker_version, type: string, doc: 'The broker''s release, for display and logs. To detect capabilities, use `commands` and `features`.'}
     - {name: commands, type: '[]command_range', doc: 'Every supported command with its version range.'}
     - {name: features, type: '[]string', doc: 'Capabilities beyond the command list. "attributes" means support for message attributes. Ignore unknown names.'}
     - {name: limits, type: limits, doc: 'The broker''s request limits.'}
@@ -30,7 +30,7 @@ response:
     - {name: window_requests, type: u32, doc: 'Maximum number of requests in flight on this connection. CREDIT changes it.'}
   tagged:
     - {tag: 0, name: mechanisms, type: '[]string', doc: 'The supported AUTH mechanisms. Absent if authentication is off.'}
-    - {tag: 1, name: principal, type: string, doc: 'The principal, if the connection is already authenticated, for example by a client certificate. Sent only with mechanisms.'}
+    - {tag: 1, name: principal, type: string, doc: 'The principal, if the connection is already authenticated, for example by a client certificate. Sent only if `mechanisms` is present.'}
 structs:
   - name: command_range
     doc: The versions of one command that a peer supports.

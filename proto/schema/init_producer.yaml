@@ -14,4 +14,4 @@ response:
   doc: Carries the producer ID.
   fields:
     - {name: producer_id, type: i64, doc: 'The new producer ID. Never negative.'}
-    - {name: producer_epoch, type: i16, doc: 'The initial epoch. Only clients increase it. The first batch with a higher epoch fences lower ones and restarts at sequence 0.'}
+    - {name: producer_epoch, type: i16, doc: 'The initial epoch. Only clients increase it. A new epoch restarts at sequence 0, and the broker then rejects batches with lower epochs.'}

@@ -5,9 +5,10 @@ answered: true
 examples: The name zażółć shows how non-ASCII text is encoded. CREATE_TOPIC would reject it.
 errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, GROUP_KIND_MISMATCH, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Joins a consumer group or queue group. Send it to the group's coordinator, which leads the partition of the topic
-  __groups that the [partitioner](partitioner.md) selects for the group name. Request METADATA for __groups by name to
-  find it. The topic is created with the first group, and until then any broker accepts the command.
+  Joins a consumer group or queue group. Send it to the group's coordinator. To find the coordinator, request METADATA
+  for the topic `__groups` by name, and apply the [partitioner](partitioner.md) to the group name. The leader of that
+  partition is the coordinator. `__groups` is created with the first group, and until then any broker accepts the
+  command.
 
   To change its topics, a member sends the command again with the same member ID. An identical request has no effect. A
   member that joins with another member's instance ID replaces that member and inherits its partitions.
@@ -24,7 +25,7 @@ request:
     - {name: group, type: string, doc: 'The group name: 1 to 255 bytes of UTF-8 without control characters.'}
     - {name: kind, type: group_kind, doc: '0 stream, 1 queue. Returns GROUP_KIND_MISMATCH if the group exists with the other kind.'}
     - {name: member_id, type: string, doc: 'A unique ID of 1 to 64 bytes chosen by the client, such as 128 random bits in hex. Use a new ID for each rejoin. Keep the same ID when retrying a request that got no response, because the broker may have processed it.'}
-    - {name: instance_id, type: string, doc: 'A static member''s name, stable across restarts, or empty. At most 255 bytes. A member that rejoins with it within the session timeout gets the same partitions without a rebalance.'}
+    - {name: instance_id, type: string, doc: 'A static member''s name, stable across restarts, or empty. At most 255 bytes. A member that rejoins with the same instance ID within the session timeout gets the same partitions without a rebalance.'}
     - {name: client_name, type: string, doc: 'A display name, such as a host name. 0 to 255 bytes.'}
     - {name: session_timeout_ms, type: u32, doc: 'The member is removed after this long without contact. Values outside 500 to 1800000 return INVALID_TIMEOUT.'}
     - {name: rebalance_timeout_ms, type: u32, doc: 'The member is removed if it takes longer than this to give up revoked partitions. 0, or a value outside the broker''s range, returns INVALID_TIMEOUT.'}

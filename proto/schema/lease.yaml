@@ -7,24 +7,24 @@ doc: |-
   Subscribes a queue group member to records, which the broker pushes as LEASED frames. Each record is leased to the
   member until it is settled or the lease expires. The request ID of the first LEASE identifies the subscription in
   LEASED frames and later LEASE requests. Credit is counted in records and shared by the whole subscription. The broker
-  never exceeds it. Settled or lost leases do not restore credit, so the member must grant more.
+  never exceeds the credit. Settled or lost leases do not restore credit, so the member must grant more.
 
-  The first LEASE for a partition sets the group's start offset there. Later start offsets are ignored. LEASED frames
-  may arrive before the response that adds their partition, and a few may arrive after the one that removes it. When the
-  connection closes, its leases are returned and each counts as an attempt.
+  A group's first LEASE for a partition sets the offset where the group starts. Later start offsets are ignored. LEASED
+  frames may arrive before the response that adds their partition, and a few may arrive after the response that removes
+  it. When the connection closes, its leased records return to the queue, and each delivery counts as an attempt.
 request:
   doc: Creates or changes a subscription.
   fields:
-    - {name: subscription, type: u64, doc: '0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to change.'}
+    - {name: subscription, type: u64, doc: '0 creates a subscription. Otherwise, the request ID of the LEASE that created the subscription.'}
     - {name: group, type: string, doc: 'The group name. Empty unless subscription is 0.'}
     - {name: member_id, type: string, doc: 'As in JOIN_GROUP. Empty unless subscription is 0.'}
-    - {name: add, type: '[]lease_partition', doc: 'Partitions to add. One that is already subscribed returns INVALID_REQUEST.'}
+    - {name: add, type: '[]lease_partition', doc: 'Partitions to add. A partition that is already subscribed returns INVALID_REQUEST.'}
     - {name: remove, type: '[]topic_partition', doc: 'Partitions to remove. Their leases remain valid until they are settled or expire.'}
     - {name: credit_records, type: u32, doc: 'Records to add to the credit.'}
     - {name: ack_timeout_ms, type: u32, doc: 'Lease duration for the added partitions. 0 uses the topic''s setting. A value outside the broker''s range returns INVALID_TIMEOUT.'}
-    - {name: close, type: bool, doc: 'Close the subscription and return its leases, each of which counts as an attempt. Requires add and remove to be empty.'}
+    - {name: close, type: bool, doc: 'Close the subscription. Its leased records return to the queue, and each delivery counts as an attempt. Requires `add` and `remove` to be empty.'}
   tagged:
-    - {tag: 0, name: workers, type: u32, doc: 'The member''s concurrency for the added partitions, or 0 if unspecified. Regardless of credit, each partition leases the member at most this many records that are on their final attempt. A crash therefore cannot dead-letter records that were only prefetched.'}
+    - {tag: 0, name: workers, type: u32, doc: 'The member''s concurrency for the added partitions, or 0 if unspecified. It limits how many records on their final attempt the member gets at once from each partition, regardless of credit. Those records are thus never prefetched, so a crash cannot dead-letter them unprocessed.'}
 response:
   doc: Lists the partitions that could not be added. All others were added.
   fields:

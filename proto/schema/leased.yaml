@@ -6,9 +6,11 @@ errors: [UNKNOWN_GROUP, UNKNOWN_TOPIC, STALE_EPOCH, NOT_LEADER, PARTITION_UNAVAI
 doc: |-
   Pushes leased records to a LEASE subscription. The frame has the response bit and the request ID of the LEASE that
   created the subscription. Batches are encoded as in FETCH. A large batch may be reduced to its leased records, which
-  leaves gaps in its offsets. The member must skip records that are not listed in leases, because they are settled or
-  leased to other members. If compaction has removed a leased record, it is in no batch and the member acks it. A push
-  with an error removes the partition from the subscription.
+  leaves gaps in its offsets.
+
+  The member must skip records that are not listed in `leases`, because they are settled or leased to other members. A
+  record that is listed but missing from the batches was removed by compaction, and the member must ack it. A push with
+  an error removes the partition from the subscription.
 push:
   answer: true
   doc: Carries leased records of one partition.

@@ -11,7 +11,7 @@ enums:
     doc: The state of a group.
     values:
       - {name: empty, value: 0, doc: 'The group has no members. Its committed offsets are kept.'}
-      - {name: settled, value: 1, doc: 'The group is stable: every partition is with its intended member.'}
+      - {name: settled, value: 1, doc: 'The group is stable: no partition is waiting to move to another member.'}
       - {name: moving, value: 2, doc: 'The group is rebalancing.'}
 request:
   doc: Selects a page.
@@ -29,6 +29,6 @@ structs:
     fields:
       - {name: group, type: string, doc: 'The group name.'}
       - {name: kind, type: group_kind, doc: '0 stream (consumer group), 1 queue (queue group).'}
-      - {name: state, type: group_state, doc: '0 empty, 1 settled, 2 moving.'}
+      - {name: state, type: group_state, doc: '0 empty, 1 settled (stable), 2 moving (rebalancing).'}
       - {name: epoch, type: i64, doc: 'The group epoch.'}
       - {name: members, type: u32, doc: 'Number of members.'}

@@ -7,16 +7,16 @@ examples: The name zażółć shows how non-ASCII text is encoded. CREATE_TOPIC 
 doc: |-
   Returns topics, partition leaders and broker addresses. The addresses belong to the listener that received the
   request. Large responses are paginated: repeat the request with the returned cursor until it is empty. A page never
-  splits a topic. All topics are sorted by name, and selected topics come in request order. Internal topics such as
-  __groups appear only when requested by name.
+  splits a topic. A request for all topics returns them sorted by name. Otherwise, they come in request order. Internal
+  topics such as __groups appear only when requested by name.
 enums:
   - name: topic_selection
     type: u8
     doc: The way that a METADATA request selects topics.
     values:
       - {name: all, value: 0, doc: 'Every topic.'}
-      - {name: names, value: 1, doc: 'The topics in names.'}
-      - {name: ids, value: 2, doc: 'The topics in ids.'}
+      - {name: names, value: 1, doc: 'The topics listed in `names`.'}
+      - {name: ids, value: 2, doc: 'The topics listed in `ids`.'}
 request:
   doc: Selects the topics.
   fields:
@@ -28,7 +28,7 @@ request:
 response:
   doc: One page of the response.
   fields:
-    - {name: metadata_epoch, type: u64, doc: 'The metadata version, which never decreases. Discard a response with a lower version than one already seen. If it changes between pages, restart for a consistent view.'}
+    - {name: metadata_epoch, type: u64, doc: 'The metadata version, which never decreases. Discard a response with a lower version than one already seen. If it changes between pages, start again from the first page to get a consistent view.'}
     - {name: cluster_id, type: string, doc: 'The cluster ID.'}
     - {name: brokers, type: '[]metadata_broker', doc: 'Every broker in the cluster, repeated on each page.'}
     - {name: topics, type: '[]metadata_topic', doc: 'The topics on this page. A requested topic that is unavailable has an error and no partitions.'}

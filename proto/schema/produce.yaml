@@ -8,9 +8,9 @@ doc: |-
   the batch has arrived. With acks 0, success has no response, but a failure still returns an ERROR.
 
   Requests for one partition on one connection take effect in the order they were sent. If one is rejected, an
-  idempotent producer's later batches are also rejected, with OUT_OF_ORDER_SEQUENCE. Other producers' later batches are
-  stored, so a retry lands after them. To keep order without a producer ID, allow only one request in flight per
-  partition.
+  idempotent producer's later batches are also rejected, with OUT_OF_ORDER_SEQUENCE. Without a producer ID, the later
+  batches are stored, so the retried batch ends up after them. To keep the order in that case, allow only one request in
+  flight per partition.
 enums:
   - name: acks
     type: u8
@@ -23,8 +23,8 @@ enums:
     doc: The durability level of an acknowledged record.
     values:
       - {name: none, value: 0, doc: 'Accepted in memory.'}
-      - {name: batch, value: 1, doc: 'Written, by a quorum if replicated, and fsynced within flush.ms or flush.bytes.'}
-      - {name: sync, value: 2, doc: 'Fsynced, by a quorum if replicated.'}
+      - {name: batch, value: 1, doc: 'Written to the log (on a quorum of replicas, if replicated). The fsync follows within flush.ms or flush.bytes.'}
+      - {name: sync, value: 2, doc: 'Fsynced (on a quorum of replicas, if replicated).'}
 request:
   doc: Carries a batch and its destination.
   fields:

@@ -8,10 +8,10 @@ doc: |-
   regardless of the topic's durability. Records that are no longer leased to the member for that attempt are skipped and
   reported. Records can be settled on a different connection from the one that leased them.
 
-  A lease can be lost through a disconnect, a timeout or a broker restart. The record still belongs to the member for
-  that attempt until it is leased again. Until then an outcome takes effect, and extend restores the lease if the member
-  has a LEASE subscription to the partition. After reconnecting, a member therefore subscribes with a credit of 0,
-  extends the records that it is processing, and then grants credit.
+  A lease can be lost through a disconnect, a timeout or a broker restart. The member can still settle the record until
+  the broker leases it again. During that time, `extend` restores the lease if the member has a LEASE subscription to
+  the partition. After reconnecting, a member therefore subscribes with a credit of 0, extends the records that it is
+  processing, and then grants credit.
 enums:
   - name: settlement
     type: u8
@@ -27,7 +27,7 @@ request:
   doc: Carries the outcomes for one partition.
   fields:
     - {name: group, type: string, doc: 'The group name.'}
-    - {name: member_id, type: string, doc: 'As in JOIN_GROUP. Empty if all outcomes are discard.'}
+    - {name: member_id, type: string, doc: 'As in JOIN_GROUP. Empty if every outcome is `discard`.'}
     - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
     - {name: partition, type: u32, doc: 'The partition number.'}
     - {name: ranges, type: '[]settled_range', doc: '1 to 1024 outcomes in offset order. Ranges must not overlap.'}
@@ -43,7 +43,7 @@ structs:
       - {name: next_offset, type: i64, doc: 'The offset after the last record.'}
       - {name: attempt, type: u32, doc: 'The attempt number from LEASED, or 0 for discard.'}
       - {name: outcome, type: settlement, doc: 'The outcome.'}
-      - {name: delay_ms, type: u32, doc: 'For nack, the retry delay in milliseconds, up to 604800000. 0 uses the topic''s backoff. For extend, the new lease duration, from 100 to 86400000. 0 keeps the previous duration. Other values return INVALID_TIMEOUT.'}
+      - {name: delay_ms, type: u32, doc: 'For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic''s backoff. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.'}
       - {name: reason, type: string, doc: 'For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes.'}
   - name: settled_result
     doc: The result for one range.
@@ -51,4 +51,4 @@ structs:
       - {name: error, type: error, doc: 'LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE.'}
       - {name: settled, type: u32, doc: 'Number of records for which the outcome took effect.'}
     tagged:
-      - {tag: 0, name: dead, type: u32, doc: 'How many of those failed permanently in a topic without a dead-letter topic. They stay in the log and are not delivered again.'}
+      - {tag: 0, name: dead, type: u32, doc: 'How many of the settled records failed permanently in a topic without a dead-letter topic. They stay in the log and are not delivered again.'}

@@ -72,7 +72,7 @@ structs:
     doc: A partition that a member may read.
     fields:
       - {name: partition, type: u32, doc: 'The partition number.'}
-      - {name: owner_epoch, type: i64, doc: 'The member''s owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each later owner gets a higher one.'}
+      - {name: owner_epoch, type: i64, doc: 'The member''s owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each new owner gets a higher epoch.'}
   - name: partition_move
     doc: A change to a partition's replicas or leader.
     fields:
@@ -102,4 +102,4 @@ structs:
       - {name: cron, type: string, doc: 'Five fields, or six with seconds first, or a descriptor such as `@daily`.'}
       - {name: time_zone, type: string, doc: 'An IANA time zone name. Empty means UTC.'}
       - {name: catch_up, type: catch_up, doc: 'The policy for missed runs: 0 latest, 1 all, 2 none.'}
-      - {name: message, type: scheduled_message, doc: 'The next message. The only reserved header that it may have is mq-priority.'}
+      - {name: message, type: scheduled_message, doc: 'The message that the next run delivers. The only reserved header that it may have is mq-priority.'}

@@ -9,15 +9,16 @@ doc: |-
   has credit. Each DELIVER costs its record bytes, and the last one may overdraw the credit by one batch.
 
   To seek, remove and add the partition in one request with a new cookie. Removals are applied before additions.
-  Responses may overtake queued pushes, so use the cookie to tell pushes from before and after the seek apart.
+  Responses may overtake queued pushes, so pushes from before the seek can still arrive. Recognize them by their old
+  cookie.
 request:
   doc: Creates or changes a subscription.
   fields:
-    - {name: subscription, type: u64, doc: '0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the one to change.'}
-    - {name: add, type: '[]subscribe_partition', doc: 'Partitions to add. One that is already subscribed and not in remove returns INVALID_REQUEST.'}
-    - {name: remove, type: '[]topic_partition', doc: 'Partitions to remove. One that is not subscribed is ignored.'}
+    - {name: subscription, type: u64, doc: '0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the subscription.'}
+    - {name: add, type: '[]subscribe_partition', doc: 'Partitions to add. A partition that is already subscribed returns INVALID_REQUEST, unless it is also in `remove`.'}
+    - {name: remove, type: '[]topic_partition', doc: 'Partitions to remove. Partitions that are not subscribed are ignored.'}
     - {name: credit_bytes, type: u64, doc: 'Record bytes to add to the credit.'}
-    - {name: close, type: bool, doc: 'Close the subscription. Requires add and remove to be empty.'}
+    - {name: close, type: bool, doc: 'Close the subscription. Requires `add` and `remove` to be empty.'}
 response:
   doc: Lists the partitions that could not be added. All others were added.
   fields:
@@ -29,7 +30,7 @@ structs:
     fields:
       - {name: topic_id, type: topic_id, doc: 'The topic ID from METADATA.'}
       - {name: partition, type: u32, doc: 'The partition number.'}
-      - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to return the records that it knows are committed. After any error from a follower, use the leader.'}
-      - {name: offset, type: i64, doc: 'First offset to read. At or above the high watermark, the broker waits. Outside the range from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.'}
+      - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync follower, which returns only records that it knows are committed. After any error from a follower, use the leader.'}
+      - {name: offset, type: i64, doc: 'First offset to read. At or above the high watermark, the broker waits. An offset below the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.'}
       - {name: last_epoch, type: i32, doc: 'Leader epoch of the last record read, or -1 if none.'}
       - {name: cookie, type: u32, doc: 'Any number. Every DELIVER for this partition echoes it.'}

@@ -4,9 +4,9 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE]
 doc: |-
-  Starts verifying a topic's stored data on disk. It runs ahead of the broker's periodic verification and within the
-  same budget. The broker responds when the work is queued. DESCRIBE_TOPIC reports progress and any corruption.
-  Repeating the request during a verification has no effect.
+  Starts verifying a topic's stored data on disk. The work takes priority over the broker's periodic verification and
+  shares its I/O budget. The broker responds when the work is queued. DESCRIBE_TOPIC reports progress and any
+  corruption. Repeating the request during a verification has no effect.
 request:
   doc: Names the topic.
   fields:

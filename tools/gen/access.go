@@ -74,7 +74,7 @@ func (d *docs) accessTable() {
 		case r.Login:
 			note = "Any authenticated principal. "
 		case r.Managers:
-			note = "Alternatively, manage on the group and see on the topic. "
+			note = "Also allowed with `manage` on the group and `see` on the topic. "
 		}
 		d.p("| [%s](%s.md) | %s | %s | %s | %s |", r.Command, strings.ToLower(r.Command),
 			r.Topic, r.Group, r.Cluster, strings.TrimSpace(note+r.Doc))

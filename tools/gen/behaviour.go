@@ -137,7 +137,7 @@ func (s *schema) errorNamed(name string) *errorCode {
 }
 
 func (d *docs) brokerTable() {
-	d.p("| request | broker |\n|---|---|")
+	d.p("| request | send it to |\n|---|---|")
 	for _, r := range d.s.behaviour.Brokers {
 		d.p("| %s | %s |", strings.Join(r.Commands, ", "), r.Broker)
 	}
@@ -150,7 +150,7 @@ func (d *docs) refusalTable(name string) (string, error) {
 			continue
 		}
 		d.b.Reset()
-		d.p("| what it does | codes | that is |\n|---|---|---|")
+		d.p("| action | codes | details |\n|---|---|---|")
 		for _, one := range r.Rules {
 			d.p("| %s | %s | %s |", one.Action, strings.Join(one.Codes, ", "), cell(one.Doc))
 		}

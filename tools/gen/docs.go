@@ -253,7 +253,7 @@ func (d *docs) structure(st *structure, blk *bulk) {
 		d.p("No fields.\n")
 	}
 	if len(st.Tagged) == 0 {
-		d.p("Followed by the tagged field count. No tags are defined.\n")
+		d.p("No tags are defined, but the tagged field count still follows.\n")
 	} else {
 		d.p("Tagged fields:\n\n| tag | field | type | meaning |\n|---|---|---|---|")
 		for _, f := range st.Tagged {

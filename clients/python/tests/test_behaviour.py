@@ -20,7 +20,7 @@ PAGE = Path(__file__).parents[3] / "docs" / "protocol" / "behaviour.md"
 
 def rows(table: int) -> list[tuple[str, int]]:
     """Pair each code of one of the page's tables with what a client does."""
-    tables = PAGE.read_text().split("| what it does | codes | that is |\n|---|---|---|\n")
+    tables = PAGE.read_text().split("| action | codes | details |\n|---|---|---|\n")
     found = []
     for line in tables[table + 1].split("\n\n")[0].splitlines():
         action, codes, _ = line.strip("| ").split(" | ", 2)
@@ -67,16 +67,16 @@ async def test_produce(
 
     forgotten = pulsemq.Code.UNKNOWN_PRODUCER
     match action:
-        case "again" | "again, unsure":
+        case "retry" | "retry, maybe stored":
             assert await send(code) == (2, 1, None)
             # A broker that has forgotten the producer shows what it thinks of the record.
-            assert (await send(code, forgotten))[2] == (None if action == "again" else forgotten)
-        case "again 3 times":
+            assert (await send(code, forgotten))[2] == (None if action == "retry" else forgotten)
+        case "retry 3 times":
             assert await send(*[code] * 3) == (4, 1, None)
             assert await send(*[code] * 9) == (4, 1, code)
-        case "number anew" | "number anew, if sure":
+        case "renumber" | "renumber if not stored":
             assert await send(code) == (2, 2, None)
-        case "done":
+        case "succeed":
             assert await send(code) == (1, 1, None)
         case "look up the topic":
             assert await send(*[code] * 9) == (2, 1, code)
@@ -91,7 +91,7 @@ async def test_read(
     await client.producer().send(topic, b"v")
     Refusals(monkeypatch).codes = [code]
     consumer = client.consumer(topic)
-    if action in ("again", "look up the topic", "go back"):
+    if action in ("retry", "look up the topic", "rewind"):
         assert (await anext(consumer)).value == b"v"
         return
     with pytest.raises(pulsemq.PartitionError) as told:
