@@ -118,7 +118,7 @@ func (c *PartitionsPlan) decode(r *reader) {
 
 // appendNodes appends a short list of nodes: count u8, ids u32.
 func appendNodes(b []byte, nodes []core.NodeID) []byte {
-	core.Assert(len(nodes) <= core.ReplicasMax, "a partition has few replicas")
+	core.Assert(len(nodes) <= core.ReplicasMax, "a partition must not exceed the maximum number of replicas")
 	b = append(b, uint8(len(nodes)))
 	for _, node := range nodes {
 		b = binary.BigEndian.AppendUint32(b, uint32(node))

@@ -50,7 +50,7 @@ const (
 var (
 	// ErrCommandUnknown reports a command of a version or kind that this build does
 	// not know: it was written by a newer one. The replay must not go on behind it.
-	ErrCommandUnknown = errors.New("metadata command of an unknown version or kind: this data was written by a newer build; start that one")
+	ErrCommandUnknown = errors.New("metadata command of an unknown version or kind: this data was written by a newer release, so start that release")
 	// ErrCommandMalformed reports bytes that are no command.
 	ErrCommandMalformed = errors.New("metadata command is malformed")
 )
@@ -120,10 +120,10 @@ func AppendCommand(b []byte, c Command) []byte {
 // ParseCommand reads what AppendCommand wrote.
 func ParseCommand(b []byte) (Command, error) {
 	if len(b) < 2 {
-		return nil, fmt.Errorf("%w: it has %d bytes", ErrCommandMalformed, len(b))
+		return nil, fmt.Errorf("%w: it is only %d bytes long", ErrCommandMalformed, len(b))
 	}
 	if b[0] != commandVersion {
-		return nil, fmt.Errorf("%w: version %d, this build knows version %d", ErrCommandUnknown,
+		return nil, fmt.Errorf("%w: found version %d, but this build reads version %d", ErrCommandUnknown,
 			b[0], commandVersion)
 	}
 	var c Command
@@ -178,14 +178,14 @@ func ParseCommand(b []byte) (Command, error) {
 	r := reader{rest: b[2:]}
 	c.decode(&r)
 	if r.short {
-		return nil, fmt.Errorf("%w: kind %d is truncated", ErrCommandMalformed, b[1])
+		return nil, fmt.Errorf("%w: a command of kind %d is truncated", ErrCommandMalformed, b[1])
 	}
 	if len(r.rest) != 0 {
-		return nil, fmt.Errorf("%w: kind %d has %d bytes too many", ErrCommandMalformed, b[1],
+		return nil, fmt.Errorf("%w: a command of kind %d has %d trailing bytes", ErrCommandMalformed, b[1],
 			len(r.rest))
 	}
 	if c.kind() != b[1] {
-		return nil, fmt.Errorf("%w: kind %d has the fields of kind %d", ErrCommandMalformed, b[1],
+		return nil, fmt.Errorf("%w: a command of kind %d has the fields of kind %d", ErrCommandMalformed, b[1],
 			c.kind())
 	}
 	return c, nil
@@ -283,7 +283,7 @@ func (c *FeatureFinalize) append(b []byte) []byte {
 func (c *FeatureFinalize) decode(r *reader) { c.Level = core.Level(r.u16()) }
 
 func appendText(b []byte, text string) []byte {
-	core.Assert(len(text) <= math.MaxUint32, "a text of the metadata is short")
+	core.Assert(len(text) <= math.MaxUint32, "the length of a metadata string must fit in 32 bits")
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(text))), text...)
 }
 

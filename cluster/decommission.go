@@ -74,6 +74,6 @@ func (m *Metadata) Retired(node core.NodeID, incarnation [16]byte) *proto.Error 
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf(
-		"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start it with an empty one",
+		"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start the node with an empty directory",
 		node)
 }

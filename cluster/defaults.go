@@ -66,7 +66,7 @@ func (m *Metadata) readDefaults(settings []Setting) *clusterDefaults {
 	for _, s := range settings {
 		values[s.Key] = s.Value
 	}
-	return &clusterDefaults{settings, m.allowedConfig("defaults of the cluster", values, base)}
+	return &clusterDefaults{settings, m.allowedConfig("cluster defaults", values, base)}
 }
 
 // builtDefaults are what the program brings, on any machine.

@@ -146,7 +146,7 @@ func (m *Metadata) Partition(id core.PartitionID) (*core.Topic, core.PartitionNu
 		return nil, 0, PartitionDeleted
 	}
 	topic, ok := m.byID.get(run.topic)
-	core.Assert(ok, "a range of partition ids belongs to a topic")
+	core.Assert(ok, "every range of partition IDs must belong to a topic")
 	return topic, run.first + core.PartitionNumber(id-first), PartitionLive
 }
 
@@ -205,7 +205,7 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 	case *PartitionsPlan:
 		m.partitionsPlan(c, change)
 	default:
-		core.Assert(false, "every kind of command has its rule")
+		core.Assert(false, "every kind of metadata command must have a rule")
 	}
 	return err
 }

@@ -76,7 +76,7 @@ func (p *planner) topics(each func(*core.Topic)) {
 // at is the place of a node that has replicas, and is therefore registered.
 func (p *planner) at(node core.NodeID) int {
 	at, known := p.m.nodeAt(node)
-	core.Assert(known, "a node is removed only without replicas")
+	core.Assert(known, "a node that has replicas must not be removed")
 	return at
 }
 

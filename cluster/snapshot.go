@@ -118,7 +118,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{rest: snapshot}
 	version := r.u16()
 	if r.short || version < snapshotVersion || version > snapshotVersionSafeguards {
-		return fmt.Errorf("metadata snapshot: version %d, this build reads versions %d to %d",
+		return fmt.Errorf("the metadata snapshot has version %d, but this build reads versions %d to %d",
 			version, snapshotVersion, snapshotVersionSafeguards)
 	}
 	fresh := NewMetadata(m.options)
@@ -156,7 +156,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 		}
 	}
 	if r.short || len(r.rest) != 0 {
-		return fmt.Errorf("metadata snapshot of %d bytes: truncated, or has trailing bytes",
+		return fmt.Errorf("the metadata snapshot (%d bytes) is truncated or has trailing bytes",
 			len(snapshot))
 	}
 	fresh.recount()
@@ -186,7 +186,7 @@ func (m *Metadata) restoreCluster(r *reader) error {
 		voters, base, target := r.nodes(), r.nodes(), r.nodes()
 		topic, number, state := m.Partition(id)
 		if state != PartitionLive || topic == nil || int(number) >= len(topic.Partitions) {
-			return fmt.Errorf("metadata snapshot: partition %d has replicas and belongs to no topic",
+			return fmt.Errorf("metadata snapshot: partition %d has replicas but does not belong to a topic",
 				id)
 		}
 		p := &topic.Partitions[number]

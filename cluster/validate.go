@@ -224,7 +224,7 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	}
 	room := core.PartitionsPerNodeMax - m.partitions
 	if added := int(count) - before; added > room {
-		err := proto.CodeInvalidPartitionCount.Errorf("topic %s needs %d more partitions, but the broker has %d and a limit of %d, which leaves room for %d",
+		err := proto.CodeInvalidPartitionCount.Errorf("topic %s needs %d more partitions, but the broker already has %d of at most %d, so only %d more fit",
 			core.Quote(name), added, m.partitions, core.PartitionsPerNodeMax, room)
 		err.Limit = uint64(before + room)
 		return err
@@ -314,7 +314,7 @@ func (m *Metadata) configAllowed(name string, given map[string]string, before co
 	}
 	if after.Cleanup == core.CleanupCompactDelete && m.FeatureLevel() < core.LevelCluster {
 		faults = append(faults, core.Fault{Key: "cleanup.policy", Value: after.Cleanup.String(),
-			Problem: "release 0.1 cannot read this: run pulsectl upgrade finalize first"})
+			Problem: "release 0.1 cannot read this setting: run pulsectl upgrade finalize first"})
 	}
 	for key, value := range given {
 		if level := core.TopicKeyLevel(key); level > m.FeatureLevel() {

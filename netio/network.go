@@ -43,7 +43,7 @@ func (n *network) start(loops []*loop, pin bool) error {
 		if err := l.wake.Enroll(client, l); err != nil {
 			return fmt.Errorf("cannot start reactor %d: %w", l.reactor.index, err)
 		}
-		core.Assert(!taken[l.events], "each reactor has a loop of its own")
+		core.Assert(!taken[l.events], "each reactor must have its own event loop")
 		taken[l.events] = true
 	}
 	return nil
@@ -153,5 +153,5 @@ func (g gnetLog) Warnf(format string, args ...any)  { g.write(slog.LevelDebug, f
 func (g gnetLog) Errorf(format string, args ...any) { g.write(slog.LevelError, format, args) }
 func (g gnetLog) Fatalf(format string, args ...any) {
 	g.write(slog.LevelError, format, args)
-	panic("the network library gave up")
+	panic("fatal error in the network library")
 }

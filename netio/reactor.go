@@ -97,7 +97,7 @@ type ReactorOptions struct {
 func NewReactor(o ReactorOptions) *Reactor {
 	core.Assert(len(o.Links) > 0 && len(o.Links) <= core.ShardsMax,
 		"a reactor is linked with every shard")
-	core.Assert(o.Index < core.ReactorsMax, "a reactor's index fits its limit")
+	core.Assert(o.Index < core.ReactorsMax, "a reactor's index must be below the maximum number of reactors")
 	r := &Reactor{
 		index:       uint8(o.Index),
 		settings:    o.Settings,

@@ -120,7 +120,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 // must have been published before.
 func (s *Server) Start() error {
 	core.Assert(s.views.Load() != nil,
-		"clients are served when there is metadata to serve them from")
+		"metadata must be loaded before clients are served")
 	for i := range s.listeners {
 		sockets, err := s.listeners[i].listen(s.log)
 		if err != nil {

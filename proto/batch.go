@@ -119,7 +119,7 @@ func NextBatch(b []byte) (batch Batch, rest []byte, err error) {
 func ParseBatch(b []byte) (Batch, error) {
 	batch, rest, err := NextBatch(b)
 	if err == nil && len(rest) > 0 {
-		return nil, batchErrorf(CodeCorruptBatch, len(batch), "%d bytes after the batch", len(rest))
+		return nil, batchErrorf(CodeCorruptBatch, len(batch), "%d unexpected bytes after the batch", len(rest))
 	}
 	return batch, err
 }

@@ -47,7 +47,7 @@ func (f *BatchFilter) Append(dst []byte, b Batch, recordBytesMax int,
 	}
 	if c.off != len(area) {
 		return dst, 0, batchErrorf(CodeCorruptBatch, BatchHeaderBytes,
-			"%d bytes after the last record", len(area)-c.off)
+			"%d unexpected bytes after the last record", len(area)-c.off)
 	}
 	if count == int(b.Count()) {
 		return append(dst, b...), count, nil

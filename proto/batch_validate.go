@@ -161,7 +161,7 @@ func (b Batch) scanRecords(records []byte, at int) (int64, error) {
 		latest = max(latest, timestamp)
 	}
 	if c.off != len(records) {
-		return 0, batchErrorf(CodeCorruptBatch, at+c.off, "%d bytes after the last record",
+		return 0, batchErrorf(CodeCorruptBatch, at+c.off, "%d unexpected bytes after the last record",
 			len(records)-c.off)
 	}
 	return latest, nil

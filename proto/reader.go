@@ -130,13 +130,13 @@ func (r *reader) uvarint(field string) int {
 		}
 		if shift > 28 || shift == 28 && c > 0x07 {
 			r.off = start
-			r.fail(field, "a length or count that does not fit in 31 bits")
+			r.fail(field, "the length or count does not fit in 31 bits")
 			return 0
 		}
 		if c < 0x80 {
 			if c == 0 && shift > 0 {
 				r.off = start
-				r.fail(field, "a length or count with redundant zero bytes")
+				r.fail(field, "the length or count has redundant zero bytes")
 				return 0
 			}
 			return int(v | uint64(c)<<shift)

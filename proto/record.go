@@ -69,7 +69,7 @@ func (it *RecordIterator) Next() bool {
 	if it.left == 0 {
 		if it.err == nil && it.cursor.off != len(it.cursor.b) {
 			it.err = it.problem(CodeCorruptBatch,
-				fmt.Sprintf("%d bytes after the last record", len(it.cursor.b)-it.cursor.off))
+				fmt.Sprintf("%d unexpected bytes after the last record", len(it.cursor.b)-it.cursor.off))
 		}
 		return false
 	}

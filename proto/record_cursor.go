@@ -59,8 +59,8 @@ const (
 var recordProblemTexts = [...]string{
 	problemNone:          "nothing is wrong",
 	problemEnd:           "the record is truncated",
-	problemVarint:        "a varint is longer than it needs to be or does not fit",
-	problemLength:        "the record's length and its content do not agree",
+	problemVarint:        "a varint overflows or has redundant bytes",
+	problemLength:        "the record's length does not match its content",
 	problemAttributes:    "the record's attributes must be 0",
 	problemNegative:      "a length is below -1",
 	problemHeaders:       "the number of headers is negative or larger than the record",

@@ -48,7 +48,7 @@ func Slots(capacity int) int { return 1 << bits.Len(uint(capacity-1)) }
 
 // NewSPSCIn returns an empty ring in the caller's memory, which has a power of two of slots.
 func NewSPSCIn[T any](slots []T) *SPSC[T] {
-	core.Assert(bits.OnesCount(uint(len(slots))) == 1, "a ring has a power of two of slots")
+	core.Assert(bits.OnesCount(uint(len(slots))) == 1, "the number of slots in a ring must be a power of two")
 	return &SPSC[T]{slots: slots, mask: uint64(len(slots) - 1)}
 }
 
@@ -105,7 +105,7 @@ func (r *SPSC[T]) Room() *T {
 
 // Fill stages the value that Room showed and the producer has filled in. Producer only.
 func (r *SPSC[T]) Fill() {
-	core.Assert(r.tailNext-r.headSeen < uint64(len(r.slots)), "what is filled was shown")
+	core.Assert(r.tailNext-r.headSeen < uint64(len(r.slots)), "a full ring must not be written to")
 	r.tailNext++
 }
 
@@ -148,7 +148,7 @@ func (r *SPSC[T]) Peek() *T {
 // Drop clears the value that Peek shows and goes on to the next. The producer gets
 // the room with Free; until then Len counts what was dropped. Consumer only.
 func (r *SPSC[T]) Drop() {
-	core.Assert(r.headNext != r.tailSeen, "what is dropped was shown")
+	core.Assert(r.headNext != r.tailSeen, "an empty ring must not be consumed from")
 	var zero T
 	r.slots[r.headNext&r.mask] = zero
 	r.headNext++

@@ -38,7 +38,7 @@ type Waker struct {
 func NewWaker() (*Waker, error) {
 	w := &Waker{}
 	if err := w.open(); err != nil {
-		return nil, fmt.Errorf("open a waker: %w", err)
+		return nil, fmt.Errorf("cannot create a thread wakeup descriptor: %w", err)
 	}
 	return w, nil
 }

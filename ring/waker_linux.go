@@ -26,7 +26,7 @@ func (w *Waker) write() {
 		if err == nil || err == unix.EAGAIN { // EAGAIN: the counter is full, so it is readable
 			return
 		}
-		core.Assert(err == unix.EINTR, "an open eventfd takes a kick")
+		core.Assert(err == unix.EINTR, "an open eventfd must be writable")
 	}
 }
 

@@ -30,7 +30,7 @@ func (w *Waker) write() {
 		if err == nil || err == unix.EAGAIN { // EAGAIN: the pipe is full, so it is readable
 			return
 		}
-		core.Assert(err == unix.EINTR, "an open pipe takes a kick")
+		core.Assert(err == unix.EINTR, "an open pipe must be writable")
 	}
 }
 

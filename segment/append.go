@@ -14,7 +14,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 		return err
 	}
 	core.Assert(e.BaseOffset == l.end, "a batch is appended at the end")
-	core.Assert(e.Span > 0, "a batch takes at least one offset")
+	core.Assert(e.Span > 0, "a batch must span at least one offset")
 	if l.openNeeded {
 		if err := s.openTerm(l); err != nil {
 			return err
@@ -160,8 +160,8 @@ func (s *Store) appended(l *Log, level core.Durability, bytes int64) {
 // entry of the term; nothing of the term is acked or shown before that is durable.
 func (s *Store) Lead(l *Log, term core.Term) {
 	core.Assert(term >= max(l.term, 1) && term <= core.TermMax,
-		"terms never fall, and fit a leader epoch")
-	core.Assert(l.replica == nil, "a replicated log is led by OpenEpoch")
+		"a term must never decrease and must fit in a leader epoch")
+	core.Assert(l.replica == nil, "a replicated log must become the leader through OpenEpoch")
 	l.term = term
 	l.opening, l.openNeeded, l.recordNeeded = 0, true, false
 }

@@ -59,7 +59,7 @@ func (c *Copy) Next() core.Index { return c.folder.Next.Index }
 // Restore. So the caller removes a state that is older than the log. After an error the copy has
 // ended, and the log is as it was.
 func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
-	core.Assert(c.done == nil && !c.cancelled, "a copy takes one piece at a time")
+	core.Assert(c.done == nil && !c.cancelled, "a copy must receive one piece at a time")
 	c.piece, c.done = p, done
 	at := c.folder.Next
 	if p.First.Index != 0 {
@@ -110,7 +110,7 @@ func (c *Copy) written(err error) {
 	c.store.stats.CopiedBytes += uint64(len(c.piece.Frames))
 	switch {
 	case err != nil:
-		c.store.log.Warn("cannot write the copy of another replica; will retry",
+		c.store.log.Warn("cannot write data copied from another replica; will retry",
 			append(c.log.attributes(), "error", err)...)
 		c.fail(err)
 	case c.cancelled:

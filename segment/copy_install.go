@@ -56,7 +56,7 @@ func (c *Copy) swap() {
 	// The owner has to refuse a state now: later there is no way back.
 	before := l.owner.Snapshot(nil)
 	err := l.owner.Restore(c.piece.State.Owner)
-	core.Assert(l.owner.Restore(before) == nil, "an owner reads its own state")
+	core.Assert(l.owner.Restore(before) == nil, "a log's owner must be able to restore its own state")
 	if err != nil {
 		s.log.Error("cannot read the state copied from another replica",
 			append(l.attributes(), "error", err)...)
@@ -143,7 +143,7 @@ func (c *Copy) install() {
 	}
 	r.copy, r.paused, r.first, r.unapplied = nil, false, 0, unappliedFrames{}
 	l.appliedAt(l.index, l.end)
-	core.Assert(l.owner.Restore(state.Owner) == nil, "an owner reads a state a second time")
+	core.Assert(l.owner.Restore(state.Owner) == nil, "a log's owner must be able to restore a state that it accepted before")
 	s.logs.checkpointFirst(l, nil)
 	s.logs.activate(l)
 	s.stats.Copies++

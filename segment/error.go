@@ -32,7 +32,7 @@ var (
 	ErrFrameNonsense = errors.New("storage: inconsistent frames")
 	// ErrTermsSpent reports a partition whose files name a term or generation behind which
 	// none is left: they are not what any broker wrote.
-	ErrTermsSpent = errors.New("storage: out of term or generation numbers")
+	ErrTermsSpent = errors.New("storage: term or generation numbers are exhausted")
 	// ErrJournalFailed reports a journal write or sync that failed: the process must end.
 	ErrJournalFailed = errors.New("journal: write or sync failed")
 )

@@ -101,7 +101,7 @@ func (s *tails) evictOpen(n int64) {
 // dropFirst takes a log's oldest chunk out of memory.
 func (s *tails) dropFirst(l *Log, c *chunk) {
 	core.Assert(l.chunks.at(0) == c && c.state == chunkSealed,
-		"chunks leave memory in order, and only when the segment has them")
+		"chunks must be evicted in order, and only after they are written to the segment")
 	l.chunks.popFirst()
 	l.issued--
 	s.freeChunk(c)

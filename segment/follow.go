@@ -12,7 +12,7 @@ import (
 // OpenEpoch appends the first entry of an epoch that this replica leads, also on a full disk. The
 // log takes appends from here on, until the next Promise, Resign or roll-back.
 func (s *Store) OpenEpoch(l *Log, term core.Term, payload []byte) (core.Index, error) {
-	core.Assert(term > l.term && term <= core.TermMax, "an epoch is opened once, behind older ones")
+	core.Assert(term > l.term && term <= core.TermMax, "a new epoch must be higher than all earlier epochs")
 	if err := s.takesFrames(l); err != nil {
 		return 0, err
 	}
@@ -86,11 +86,11 @@ func (s *Store) followable(l *Log, h *format.FrameHeader, payload []byte) error 
 	if err := s.takesFrames(l); err != nil {
 		return err
 	}
-	core.Assert(l.follows, "a log that leads follows nobody")
+	core.Assert(l.follows, "only a follower's log may append replicated frames")
 	if h.Partition != l.id.Partition || h.Index != l.index+1 || h.BaseOffset != l.end ||
 		h.Term < max(l.term, 1) || h.Term > core.TermMax || int(h.Bytes) != len(payload) ||
 		!format.FrameIndexed(h.Kind) {
-		return fmt.Errorf("%w: %s of partition %d, index %d, term %d, offset %d after index %d, term %d, offset %d",
+		return fmt.Errorf("%w: a %s frame (partition %d, index %d, term %d, offset %d) cannot follow the end of the log (index %d, term %d, offset %d)",
 			ErrFrameNonsense, h.Kind, h.Partition, h.Index, h.Term, h.BaseOffset, l.index, l.term,
 			l.end)
 	}

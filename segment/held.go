@@ -107,7 +107,7 @@ func (s *Store) takeHeld(identity *LogIdentity, p *replay.Partition) error {
 // readHeld reads one file. Nothing of it counts unless all of it is what was written.
 func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partition) error {
 	damaged := func(text string, args ...any) error {
-		return fmt.Errorf("%s contains messages of this partition that an earlier startup set aside, and %w: %s; restore the file from a backup, or move it away to continue without those messages",
+		return fmt.Errorf("cannot restore this partition's messages from %s: %w: %s; restore the file from a backup, or move it away to continue without those messages",
 			f.path, format.ErrHeld, fmt.Sprintf(text, args...))
 	}
 	file, err := s.ports.FS.OpenRead(f.path)
@@ -130,7 +130,7 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 		return fmt.Errorf("%s: %w: %w", f.path, format.ErrUnreadable, w.Err)
 	}
 	if end < format.FileHeaderBytes {
-		return damaged("it has %d bytes", size)
+		return damaged("its size (%d bytes) is invalid", size)
 	}
 	if b := w.View(end, format.HeldEndBytes); binary.BigEndian.Uint64(b) != uint64(end) ||
 		binary.BigEndian.Uint32(b[8:]) != sum {
@@ -141,20 +141,20 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 		return damaged("%v", err)
 	}
 	if want := s.heldHeader(identity); h != want {
-		return fmt.Errorf("%w: %s belongs to partition %d of topic %s, number %d, of incarnation %x",
+		return fmt.Errorf("%w: %s belongs to partition ID %d (topic %s, partition %d, incarnation %x)",
 			format.ErrFileForeign, f.path, h.Partition, h.Topic, h.Number, h.Incarnation)
 	}
 	for at := int64(format.FileHeaderBytes); at < end; {
 		h, err := format.ParseFrameHeader(w.View(at, format.FrameHeaderBytes))
 		if err != nil && !errors.Is(err, format.ErrFrameUnknown) {
-			return damaged("at %d: %v", at, err)
+			return damaged("at byte %d: %v", at, err)
 		}
 		n := format.FrameHeaderBytes + int64(h.Bytes)
 		_, payload, err := format.ParseFrame(w.View(at, int(min(n, end-at))))
 		switch {
 		case h.Kind == format.FrameCheckpoint && err == nil:
 			if err := format.ParseCheckpoints(payload, into.Merge); err != nil {
-				return damaged("at %d: %v", at, err)
+				return damaged("at byte %d: %v", at, err)
 			}
 		case h.Kind == format.FrameGeneration && err == nil:
 			into.Generations = append(into.Generations,
@@ -162,7 +162,7 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 					Generation: h.Generation, Start: h.Index, Term: h.Term})
 		default:
 			if errors.Is(err, format.ErrFrameUnknown) {
-				into.Unknown = fmt.Errorf("%s at %d: %w: version or kind %d, flags %#x, index %d",
+				into.Unknown = fmt.Errorf("%s at byte %d: %w (version or kind %d, flags %#x, index %d)",
 					f.path, at, format.ErrFrameUnknown, h.Kind, h.Flags, h.Index)
 			}
 			into.Frames = append(into.Frames, replay.Frame{
@@ -189,7 +189,7 @@ func (s *Store) heldHeader(id *LogIdentity) format.FileHeader {
 // OpenLog. When it fails, the store must not start: its journal would recycle what was
 // not set aside.
 func (s *Store) Hold(known func(core.PartitionID) bool) error {
-	core.Assert(!s.started, "frames are set aside before the start")
+	core.Assert(!s.started, "frames must be set aside before the store starts")
 	for _, id := range s.refused {
 		if err := s.hold(id); err != nil {
 			return fmt.Errorf("cannot set aside the journal data of %s, which could not be opened: %w",

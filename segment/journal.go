@@ -426,7 +426,7 @@ func (g *journalGroup) added(b []byte, payload uint32) {
 // issue gives a group its place and sequence and makes its operations.
 func (j *journal) issue(g *journalGroup) {
 	g.sync = g.sync || j.logs.journalSync
-	core.Assert(!g.sync || j.inFlight == 0, "a sync group is issued after its predecessors")
+	core.Assert(!g.sync || j.inFlight == 0, "a journal group with an fsync must wait for earlier groups to complete")
 	j.sequence++
 	j.issuedAt, j.issuedBytes = j.mono, j.stats.AppendBytes
 	g.sequence = j.sequence
@@ -479,7 +479,7 @@ func (g *journalGroup) Complete(op *core.DiskOp) {
 	j := g.journal
 	g.waiting--
 	if op.Err != nil && j.err == nil {
-		j.err = fmt.Errorf("%w: %s at %d of %s, group %d: %w", ErrJournalFailed, op.Kind,
+		j.err = fmt.Errorf("%w: %s at byte %d of %s (journal group %d): %w", ErrJournalFailed, op.Kind,
 			g.write.Offset, j.current.path, g.sequence, op.Err)
 		j.log.Error("the journal failed; nothing in doubt is acked", "error", j.err)
 	}
@@ -518,7 +518,7 @@ func (g *journalGroup) ended() {
 			j.unsyncedLogs = append(j.unsyncedLogs, l)
 		}
 	}
-	core.Assert(g.sequence > j.written, "groups end in order")
+	core.Assert(g.sequence > j.written, "journal groups must complete in order")
 	j.written = g.sequence
 	if g.sync {
 		j.synced = max(j.synced, g.sequence)

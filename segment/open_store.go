@@ -11,8 +11,8 @@ import (
 // OpenStore replays a shard's journal. It blocks; shards may be opened in parallel.
 func OpenStore(folder *datafolder.Folder, shard core.ShardID, ports Ports, options Options) (*Store,
 	error) {
-	core.Assert(ports.Replicas != nil, "somebody decides for the logs")
-	core.Assert(int(shard) < folder.Shards(), "a store is opened for a shard of the layout")
+	core.Assert(ports.Replicas != nil, "the Replicas port must be set")
+	core.Assert(int(shard) < folder.Shards(), "a store's shard must exist in the data directory's layout")
 	if ports.Log == nil {
 		ports.Log = slog.New(slog.DiscardHandler)
 	}

@@ -18,7 +18,7 @@ func (l *Log) Promise() Promise { return l.replica.promise }
 // it is durable. Epochs only rise. The log takes nothing of its own from here on, until OpenEpoch.
 func (s *Store) Promise(l *Log, p Promise, done func(Promise)) {
 	core.Assert(p.Leader != 0 && p.Epoch >= max(l.replica.promise.Epoch, 1) &&
-		p.Epoch <= core.TermMax, "a promise is never taken back")
+		p.Epoch <= core.TermMax, "a promised epoch must never decrease")
 	s.Resign(l)
 	l.replica.promise = p
 	s.logs.checkpointFirst(l, func() {

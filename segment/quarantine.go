@@ -14,7 +14,7 @@ import (
 // Partitions with a recorded deletion count as known; for those that are known and
 // could not be opened there is Hold. It blocks and is called after the last OpenLog.
 func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
-	core.Assert(!s.started, "quarantine comes before the start")
+	core.Assert(!s.started, "data must be quarantined before the store starts")
 	var ids []core.PartitionID
 	for id, p := range s.replay.Partitions {
 		if !p.Opened && !p.Refused && len(p.Frames) > 0 && !known(id) {

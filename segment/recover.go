@@ -191,17 +191,17 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 		format.AlignUp(size)
 	if err == nil {
 		if h.Kind != format.FileSegment {
-			return false, fmt.Errorf("%w: %s is of kind %d, not a segment", format.ErrFileForeign, g.path, h.Kind)
+			return false, fmt.Errorf("%w: %s is not a segment (its file kind is %d)", format.ErrFileForeign, g.path, h.Kind)
 		}
 		if err := format.CheckOwner(&h, &want); err != nil {
 			return false, fmt.Errorf("%s: %w", g.path, err)
 		}
 		if h.BaseOffset != want.BaseOffset {
-			return false, fmt.Errorf("%w: the header of %s says base offset %d", format.ErrFileForeign, g.path,
+			return false, fmt.Errorf("%w: the name of %s does not match the base offset in its header (%d)", format.ErrFileForeign, g.path,
 				h.BaseOffset)
 		}
 		if h.BaseIndex == 0 {
-			return false, fmt.Errorf("%w: the header of %s says base index 0, but indexes begin at 1",
+			return false, fmt.Errorf("%w: the header of %s has base index 0, but indexes begin at 1",
 				format.ErrFileForeign, g.path)
 		}
 		g.header = h
@@ -214,7 +214,7 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	if len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
 		format.AllZero(b[format.FileHeaderBytes:format.FileHeaderBytes+2*format.FrameHeaderBytes]) {
 		if !zerosBehind(f, size) {
-			return false, fmt.Errorf("%s: %w, and its first write is also corrupt, so the data after it cannot be placed in the log",
+			return false, fmt.Errorf("cannot recover segment %s: its header and first write are both corrupt, so the offsets of the remaining data are unknown: %w",
 				g.path, err)
 		}
 		s.log.Info("removing a segment that was only partly created", "file", g.path)
@@ -412,7 +412,7 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 			continue
 		}
 		if h.Partition != l.id.Partition {
-			return fmt.Errorf("%s at %d: %w: partition %d", g.path, sc.Position,
+			return fmt.Errorf("%s at byte %d: %w (ID %d)", g.path, sc.Position,
 				format.ErrFrameForeign, h.Partition)
 		}
 		f := located{segment: g, Frame: replay.Frame{

@@ -187,7 +187,7 @@ func (r *recovery) plausible() error {
 	l := r.log
 	if r.durable > indexMax || l.index > indexMax || r.durableNext < 0 ||
 		r.durableNext > offsetMax || l.end < 0 || l.end > offsetMax {
-		return fmt.Errorf("%w: index %d, offset %d are called durable, a state stands for %d, %d",
+		return fmt.Errorf("%w: the durable point (index %d, offset %d) or the saved state (index %d, offset %d) is out of range",
 			ErrFrameNonsense, r.durable, r.durableNext, l.index, l.end)
 	}
 	return nil

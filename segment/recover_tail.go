@@ -86,7 +86,7 @@ func (r *recovery) finish() error {
 		}
 	} else if !s.replay.Clean && (l.index > 0 || len(r.found.Generations) > 0) {
 		if l.term >= core.TermMax || l.generation == ^core.Generation(0) {
-			return fmt.Errorf("%w: term %d of at most %d, generation %d", ErrTermsSpent, l.term,
+			return fmt.Errorf("%w: the log is at term %d (the limit is %d) and generation %d", ErrTermsSpent, l.term,
 				core.TermMax, l.generation)
 		}
 		l.generation++

@@ -31,11 +31,11 @@ func writeAgain(f core.File, from, to int64) error {
 	for at := from; at < to; {
 		part := b[:min(int64(len(b)), to-at)]
 		if n, err := f.ReadAt(part, at); n < len(part) {
-			return fmt.Errorf("cannot read data that may not be fsynced in order to rewrite it: %w",
+			return fmt.Errorf("cannot read possibly unsynced data to rewrite it: %w",
 				err)
 		}
 		if _, err := f.WriteAt(part, at); err != nil {
-			return fmt.Errorf("cannot rewrite data that may not be fsynced: %w", err)
+			return fmt.Errorf("cannot rewrite possibly unsynced data: %w", err)
 		}
 		at += int64(len(part))
 	}

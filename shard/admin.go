@@ -63,7 +63,7 @@ func (a *admin) append(command []byte, reserve bool) (next core.Offset, refused 
 	record := proto.Record{Timestamp: max(0, m.Wall/int64(time.Millisecond)),
 		Value: command}
 	err := a.builder.Append(&record)
-	core.Assert(err == nil, "a command fits a batch")
+	core.Assert(err == nil, "a metadata command must fit in a batch")
 	batch, err := a.builder.Build()
 	core.Assert(err == nil, "a batch of one record can be built")
 	if len(batch) > core.RequestBytesMax {

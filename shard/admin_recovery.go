@@ -157,7 +157,7 @@ func (a *admin) Replay(h *format.FrameHeader, payload []byte) {
 	}
 	for len(payload) > 0 {
 		batch, rest, err := proto.NextBatch(payload)
-		core.Assert(err == nil, "the log replays whole batches")
+		core.Assert(err == nil, "a log replay must return whole batches")
 		if a.replayErr = a.replayBatch(batch); a.replayErr != nil {
 			return
 		}

@@ -68,9 +68,9 @@ func (m *member) checkStale() {
 	m.stale = reason
 	machine.Ports.SetStale(reason)
 	if reason == "" {
-		machine.Ports.Log.Info("this node is in touch with the cluster again")
+		machine.Ports.Log.Info("this node has regained contact with the cluster")
 		return
 	}
-	machine.Ports.Log.Warn("this node is out of touch with the cluster and reports that it is not ready",
+	machine.Ports.Log.Warn("this node has lost contact with the cluster and reports that it is not ready",
 		"reason", reason)
 }

@@ -61,7 +61,7 @@ func (m *member) found() {
 	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: level},
 		cluster.PlanDefaults(options.Metadata.Defaults)} {
 		_, err := state.Apply(c)
-		core.Assert(err == nil, "a single node can found a cluster")
+		core.Assert(err == nil, "a single node must be able to bootstrap a cluster")
 	}
 	m.beginAlone(state, 1, 1)
 }

@@ -191,7 +191,7 @@ func (p *partition) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []b
 	}
 	for len(payload) > 0 {
 		batch, rest, err := proto.NextBatch(payload)
-		core.Assert(err == nil, "the log replays whole batches")
+		core.Assert(err == nil, "a log replay must return whole batches")
 		if batch.HasAttributes() {
 			b = p.ids.appendExcerpt(append(b, batch[:proto.BatchHeaderBytes]...), batch)
 		} else if batch.ProducerID() != proto.ProducerIDNone {

@@ -106,7 +106,7 @@ func (t *producerTable) check(b producedBatch, anySequence bool) (producerVerdic
 		}
 		return producerAppend, 0, nil
 	}
-	core.Assert(p.count > 0, "a remembered producer has a batch")
+	core.Assert(p.count > 0, "a tracked producer must have at least one batch")
 	for i := int(p.count) - 1; i >= 0; i-- {
 		if p.batches[i].sequence == sequence && p.batches[i].span == span {
 			return producerDuplicate, p.batches[i].offset, nil
@@ -259,7 +259,7 @@ func (t *producerTable) restore(state []byte) error {
 		return nil
 	}
 	if len(state) < 6 || binary.BigEndian.Uint16(state) != producerStateVersion {
-		return fmt.Errorf("producer state of %d bytes: not in format version %d, which this build reads",
+		return fmt.Errorf("producer state of %d bytes: unsupported format; this build reads version %d",
 			len(state), producerStateVersion)
 	}
 	count := binary.BigEndian.Uint32(state[2:])

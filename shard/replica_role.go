@@ -45,7 +45,7 @@ func (r *localReplica) serve() {
 	m, from := r.machine(), r.applied
 	p := m.newPartition(from.ID, from.Topic, from.Number)
 	err := p.Restore(from.Snapshot(nil))
-	core.Assert(err == nil, "a state that was written can be read")
+	core.Assert(err == nil, "a state that was just encoded must be readable")
 	p.local, p.Stats, p.Unavailable, r.serving = r, from.Stats, from.replayErr, p
 	p.begin(from.Log, r.log.Replica())
 	m.counts.Elections++

@@ -86,7 +86,7 @@ func (s *replicas) Discarded(slot replica.Slot) {
 func (s *replicas) Diverged(slot replica.Slot) {
 	p := s.bySlot[slot].applied
 	if s.bySlot[slot].log.SetAside() {
-		s.machine.Ports.Log.Error("a replica has acknowledged messages that its leader lacks; it is set aside and keeps them",
+		s.machine.Ports.Log.Error("a replica has acknowledged messages that its leader lacks; it stops replicating so that they are kept",
 			"topic", p.Topic.Name, "partition", int(p.Number))
 		return
 	}

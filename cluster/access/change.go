@@ -189,7 +189,7 @@ func (d *draft) setSecret(e *Entry, c *proto.AccessChange) *proto.Error {
 	if c.KeepOldMs > 0 && len(e.Secrets) > 0 {
 		old := e.Secrets[0]
 		if !bytes.Equal(old.Salt, s.Salt) {
-			return invalid("the old and new passwords of %s must use the same salt, which DESCRIBE_ACCESS returns",
+			return invalid("the old and new passwords of %s must use the same salt; get it with DESCRIBE_ACCESS",
 				e.Name)
 		}
 		old.ExpiresMs = now + c.KeepOldMs

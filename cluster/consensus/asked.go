@@ -216,7 +216,7 @@ func (g *Group) confirmed(read raft.ReadState) {
 // one change at a time, and Members says when it has happened: a change that meets another one is
 // dropped.
 func (g *Group) ChangeMembers(voters, learners []core.NodeID) error {
-	core.Assert(len(voters) > 0, "the metadata group keeps a voter")
+	core.Assert(len(voters) > 0, "the metadata group must keep at least one voter")
 	s := g.current()
 	switch {
 	case s.Leader != g.node:

@@ -40,5 +40,5 @@ func fromRaft(entries []*raftpb.Entry) []Entry {
 // unmarshal reads a change of members that is in the log, which nobody but this package writes.
 func unmarshal(b []byte, change *raftpb.ConfChangeV2) {
 	err := proto.Unmarshal(b, change)
-	core.Assert(err == nil, "a change of members in the metadata log can be read")
+	core.Assert(err == nil, "a membership change in the metadata log must be readable")
 }

@@ -148,7 +148,7 @@ func (g *Group) Tick() {
 // Written says that a write and all before it are durable.
 func (g *Group) Written(w *Write) {
 	i := slices.Index(g.writes, w)
-	core.Assert(i >= 0, "a write is done once")
+	core.Assert(i >= 0, "a write must complete only once")
 	for _, w := range g.writes[:i+1] {
 		w.done = true
 	}
@@ -257,7 +257,7 @@ func (g *Group) restore(s *Snapshot) {
 
 func (g *Group) apply(e *raftpb.Entry) {
 	at := position{core.Index(e.GetIndex()), core.Term(e.GetTerm())}
-	core.Assert(at.Index == g.applied.Index+1, "entries are applied one after the other")
+	core.Assert(at.Index == g.applied.Index+1, "entries must be applied in order")
 	var result any
 	done := len(e.Data) > 0
 	switch e.GetType() {

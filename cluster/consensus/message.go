@@ -33,7 +33,7 @@ var ErrMessage = errors.New("malformed metadata message")
 
 // ErrTailLost reports that this node has acknowledged entries that it does not have: its disk was
 // wiped, is an older copy, or lies about what is durable. It must stop, and be replaced.
-var ErrTailLost = errors.New("this node's metadata log is missing entries that it had acknowledged, so its disk was wiped, was restored from an older copy or lost fsynced data; start it with its newest data directory, or run pulsectl cluster replace for it and start it with an empty one")
+var ErrTailLost = errors.New("this node's metadata log is missing entries that it had acknowledged: its disk was wiped, was restored from an older copy or lost fsynced data. Start the node with its newest data directory, or run pulsectl cluster replace and start it with an empty directory")
 
 func appendToken(kind byte, token Token) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, uint64(token))
@@ -51,7 +51,7 @@ func parsePosition(b []byte) position {
 
 func (g *Group) send(m *message) {
 	b, err := proto.MarshalOptions{}.MarshalAppend([]byte{messageRaft}, m)
-	core.Assert(err == nil, "a message of raft can be encoded")
+	core.Assert(err == nil, "a Raft message must be encodable")
 	g.links.Send(core.NodeID(m.GetTo()), b)
 }
 
@@ -88,7 +88,7 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	// A confirmation may come by way of a former leader.
 	if m.GetFrom() != uint64(from) && m.GetType() != raftpb.MsgReadIndex ||
 		m.GetTo() != uint64(g.node) {
-		return fmt.Errorf("%w: from node %d to node %d, received by node %d from node %d",
+		return fmt.Errorf("%w: it is addressed from node %d to node %d, but node %d received it from node %d",
 			ErrMessage, m.GetFrom(), m.GetTo(), g.node, from)
 	}
 	if err := g.check(m); err != nil {

@@ -83,7 +83,7 @@ func AppendBatch(b []byte, sequence uint64, to core.ShardID, entries []Entry,
 		b = binary.BigEndian.AppendUint32(b, e.Bytes)
 		b = binary.BigEndian.AppendUint32(b, e.Flags)
 	}
-	core.Assert(sum == frameBytes, "entries measure their frames")
+	core.Assert(sum == frameBytes, "the sizes in a batch's entries must add up to the size of its frames")
 	return finish(b, start, KindBatch, frameBytes)
 }
 
@@ -106,7 +106,7 @@ func decodeBatch(h Header, payload []byte) (Batch, error) {
 		sum += uint64(binary.BigEndian.Uint32(b.Entries[i*EntryBytes+32:]))
 	}
 	if sum != uint64(h.BodyBytes) {
-		return b, fmt.Errorf("%w: a BATCH of %d bytes of frames whose entries say %d", ErrProtocol,
+		return b, fmt.Errorf("%w: a BATCH has %d bytes of frames, but its entries add up to %d", ErrProtocol,
 			h.BodyBytes, sum)
 	}
 	return b, nil

@@ -91,7 +91,7 @@ func DecodeHeader(b []byte) (Header, error) {
 	h := Header{Kind: Kind(kind), HeadBytes: head, BodyBytes: length - (HeaderBytes - 4) - head}
 	k := &kinds[kind]
 	if head < k.headMin || head > k.headMax || h.BodyBytes < 0 || h.BodyBytes > k.bodyMax {
-		return Header{}, fmt.Errorf("%w: invalid size: a %s of %d bytes with a head of %d bytes; heads must be %d to %d bytes, and bodies up to %d",
+		return Header{}, fmt.Errorf("%w: a %s of %d bytes with a %d-byte head has an invalid size: the head must be %d to %d bytes, and the body at most %d",
 			ErrProtocol, k.name, length, head, k.headMin, k.headMax, k.bodyMax)
 	}
 	return h, nil
@@ -101,7 +101,7 @@ func DecodeHeader(b []byte) (Header, error) {
 func checkHead(frame []byte) error {
 	sum := proto.CRCUpdate(proto.CRC(frame[:checkedBytes]), frame[HeaderBytes:])
 	if sum != binary.BigEndian.Uint32(frame[checkedBytes:]) {
-		return fmt.Errorf("%w: the checksum of a %s does not fit its head", ErrProtocol,
+		return fmt.Errorf("%w: checksum mismatch in the head of a %s", ErrProtocol,
 			kinds[frame[4]].name)
 	}
 	return nil
@@ -118,7 +118,7 @@ func finish(b []byte, start int, kind Kind, bodyBytes int) []byte {
 	head := len(frame) - HeaderBytes
 	k := &kinds[kind]
 	core.Assert(head >= k.headMin && head <= k.headMax && bodyBytes <= k.bodyMax,
-		"a frame between nodes keeps to its bounds")
+		"a frame between nodes must be within its size limits")
 	binary.BigEndian.PutUint32(frame, uint32(HeaderBytes-4+head+bodyBytes))
 	frame[4], frame[5] = byte(kind), 0
 	binary.BigEndian.PutUint16(frame[6:], uint16(head))

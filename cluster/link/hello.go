@@ -133,7 +133,7 @@ func decodeHello(head []byte) (h Hello, err error) {
 	}
 	if h.Node == 0 || h.Shards < 1 || h.Shards > core.ShardsMax || h.Link > Control ||
 		h.Levels.Oldest > h.Levels.Newest || h.Credit == 0 {
-		return h, fmt.Errorf("%w: invalid values in a HELLO of node %d with %d shards, link %d, levels %d to %d, credit %d",
+		return h, fmt.Errorf("%w: a HELLO has invalid values (node %d, %d shards, link %d, levels %d to %d, credit %d)",
 			ErrProtocol, h.Node, h.Shards, h.Link, h.Levels.Oldest, h.Levels.Newest, h.Credit)
 	}
 	return h, nil
@@ -186,7 +186,7 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 		return nil // it was replaced while this node was away, and may be the one to tell it so
 	case peer.Incarnation != known.Incarnation:
 		return no(ReasonIncarnation,
-			"node %d comes with the data folder %v, but the cluster knows it with %v: start it with its original data directory; if that is lost, run pulsectl cluster replace %d and start it again",
+			"node %d comes with the data folder %v, but is registered with %v: start the node with its original data directory. If that directory is lost, run pulsectl cluster replace %d and restart the node",
 			peer.Node, peer.Incarnation, known.Incarnation, peer.Node)
 	case peer.Start < known.Start:
 		return no(ReasonStart, "%s", core.OldCopyText(peer.Node))

@@ -92,7 +92,7 @@ func (s *Session) headReceived() error {
 		return s.received(in.header.Kind, head)
 	}
 	if !s.sends(!s.dialed, from, s.peer.Shards) {
-		return fmt.Errorf("%w: a MESSAGE of shard %d on the link of shard %d", ErrProtocol, from,
+		return fmt.Errorf("%w: a MESSAGE from shard %d arrived on the link of shard %d", ErrProtocol, from,
 			s.shard)
 	}
 	if int(in.to) >= s.self.Hello.Shards {
@@ -109,7 +109,7 @@ func (s *Session) headReceived() error {
 			Text: fmt.Sprintf("node %d has no memory for %d bytes", s.self.Hello.Node,
 				in.header.FrameBytes())}
 	}
-	core.Assert(len(body) == len(head)+in.header.BodyBytes, "memory for a frame has its size")
+	core.Assert(len(body) == len(head)+in.header.BodyBytes, "a frame's buffer must match the frame's size")
 	in.body, in.filled = body, copy(body, head)
 	if in.filled == len(body) {
 		return s.bodyReceived()

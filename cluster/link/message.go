@@ -55,7 +55,7 @@ func decodeMessage(h Header, payload []byte, from, to core.NodeID) (Message, err
 		Body: payload[messageHeadBytes:], Cost: h.FrameBytes(),
 	}
 	if proto.CRC(m.Body) != binary.BigEndian.Uint32(payload[6:]) {
-		return m, fmt.Errorf("%w: the checksum of a MESSAGE does not fit its body", ErrProtocol)
+		return m, fmt.Errorf("%w: checksum mismatch in the body of a MESSAGE", ErrProtocol)
 	}
 	return m, nil
 }

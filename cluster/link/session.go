@@ -220,8 +220,8 @@ func (s *Session) SendBatch(to core.ShardID, entries []Entry, frames [][]byte) (
 		bytes += len(frame)
 	}
 	core.Assert(int(to) < s.peer.Shards || s.state != stateOpen,
-		"a batch goes to a shard that there is")
-	core.Assert(s.dialed, "batches travel on the link of the shard that ships them")
+		"a batch's destination shard must exist")
+	core.Assert(s.dialed, "batches must use the link of the sending shard")
 	cost := BatchCost(len(entries), bytes)
 	if s.state != stateOpen || !s.credit[0].TakeBatch(cost) {
 		return 0, false
@@ -237,7 +237,7 @@ func (s *Session) SendBatch(to core.ShardID, entries []Entry, frames [][]byte) (
 // credit it sends nothing and returns false. The body may be used again at once.
 func (s *Session) SendMessage(from, to core.ShardID, kind MessageKind, body []byte) bool {
 	core.Assert(int(to) < s.peer.Shards || s.state != stateOpen,
-		"a message goes to a shard that there is")
+		"a message's destination shard must exist")
 	if s.state != stateOpen ||
 		!s.credit[s.sender(s.dialed, from)].Take(MessageCost(len(body))) {
 		return false
@@ -272,7 +272,7 @@ func (s *Session) sender(dialed bool, from core.ShardID) int {
 // ack, to the shard that has sent it.
 func (s *Session) Release(from core.ShardID, cost int) {
 	in := &s.intake[s.sender(!s.dialed, from)]
-	core.Assert(in.Return(in.returned+uint64(cost)), "what was not received is not given back")
+	core.Assert(in.Return(in.returned+uint64(cost)), "the credit returned must not exceed the bytes received")
 }
 
 // appendAck appends what is new for one sender.
@@ -460,12 +460,12 @@ func (s *Session) acked(a *Ack) error {
 			s.self.Hello.Shards)
 	}
 	if credit := &s.credit[s.sender(s.dialed, a.From)]; !credit.Return(a.Released) {
-		return fmt.Errorf("%w: an ACK that gives %d bytes back, of %d", ErrProtocol, a.Released,
+		return fmt.Errorf("%w: an ACK returns an invalid amount of credit (%d bytes returned, %d sent)", ErrProtocol, a.Released,
 			credit.taken)
 	}
 	for i := range a.Sequences.Len() {
 		if sequence := a.Sequences.At(i); sequence == 0 || sequence > s.sequence {
-			return fmt.Errorf("%w: received an ACK of batch %d, but the last one was %d", ErrProtocol, sequence,
+			return fmt.Errorf("%w: received an ACK for batch %d, but the last batch was %d", ErrProtocol, sequence,
 				s.sequence)
 		}
 	}

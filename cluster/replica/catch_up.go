@@ -140,7 +140,7 @@ func (r *Replicator) catchUp(id ReadID, p *partition, frames []byte, slab *core.
 	before, at := Position{p.log.TermAt(id.from - 1), id.from - 1}, 0
 	for len(k.entries) < link.EntriesMax && at < len(frames) && before.Index < p.closed.Index {
 		h, err := format.ParseFrameHeader(frames[at:])
-		core.Assert(err == nil, "a log reads whole frames")
+		core.Assert(err == nil, "a log read must return whole frames")
 		bytes := format.FrameHeaderBytes + int(h.Bytes)
 		if !together {
 			k.entries = append(k.entries, p.head(f, before, bytes))

@@ -98,7 +98,7 @@ func (r *Replicator) flush(c *contact) bool {
 // Connected tells that this shard's link to a node is open. Nothing is known to have arrived of
 // what was sent before.
 func (r *Replicator) Connected(node core.NodeID, shards int) {
-	core.Assert(shards > 0, "a node has shards")
+	core.Assert(shards > 0, "a node must have at least one shard")
 	r.Disconnected(node)
 	n := r.node(node)
 	n.shards, n.heard = shards, r.now

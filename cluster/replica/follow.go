@@ -51,7 +51,7 @@ func (s *State) place(e *Entry, log Marks) Verdict {
 	case log.TermAt(e.At.Index) == e.At.Term:
 		return Held
 	}
-	core.Assert(e.At.Index > s.commit, "what is committed is never cut")
+	core.Assert(e.At.Index > s.commit, "committed entries must never be truncated")
 	return Replace
 }
 

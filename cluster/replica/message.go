@@ -58,7 +58,7 @@ const (
 )
 
 // errMessage reports bytes that no shard sends.
-var errMessage = errors.New("no message of replicas")
+var errMessage = errors.New("malformed replication message")
 
 // ask is an item of messageAsk.
 type ask struct {
@@ -73,7 +73,7 @@ func appendAsk(b []byte, a ask) []byte {
 
 func parseAsk(b []byte) (ask, []byte, error) {
 	if len(b) < askBytes {
-		return ask{}, nil, fmt.Errorf("%w: a question of %d bytes", errMessage, len(b))
+		return ask{}, nil, fmt.Errorf("%w: a request is truncated (%d bytes)", errMessage, len(b))
 	}
 	return ask{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Term(binary.BigEndian.Uint32(b[8:]))}, b[askBytes:], nil
@@ -126,20 +126,20 @@ func appendAnswer(b []byte, a *answer) []byte {
 // parseAnswer reads an item into a. Its starts fall in term and index.
 func parseAnswer(a *answer, b []byte) ([]byte, error) {
 	if len(b) < answerBytes || b[25] > startsMax || len(b) < answerBytes+int(b[25])*startBytes {
-		return nil, fmt.Errorf("%w: an answer of %d bytes has an invalid length", errMessage, len(b))
+		return nil, fmt.Errorf("%w: a response has an invalid length (%d bytes)", errMessage, len(b))
 	}
 	a.partition = core.PartitionID(binary.BigEndian.Uint64(b))
 	a.epoch = core.Term(binary.BigEndian.Uint32(b[8:]))
 	a.last, a.flags, a.count = parsePosition(b[12:]), b[24], b[25]
 	if a.flags&^answerFlags != 0 {
-		return nil, fmt.Errorf("%w: received an answer with flags %#x, some of which are unknown", errMessage, a.flags)
+		return nil, fmt.Errorf("%w: a response has unknown flags (%#x)", errMessage, a.flags)
 	}
 	b = b[answerBytes:]
 	newer := Position{a.last.Term + 1, a.last.Index + 1}
 	for i := range a.count {
 		s := parsePosition(b)
 		if s.Term >= newer.Term || s.Index >= newer.Index || s.Term == 0 || s.Index == 0 {
-			return nil, fmt.Errorf("%w: an answer with terms out of order: term %d at index %d must precede term %d at index %d",
+			return nil, fmt.Errorf("%w: a response lists terms out of order: term %d at index %d must precede term %d at index %d",
 				errMessage, s.Term, s.Index, newer.Term, newer.Index)
 		}
 		a.starts[i], newer, b = s, s, b[startBytes:]
@@ -162,7 +162,7 @@ func appendStretch(b []byte, s stretch) []byte {
 
 func parseStretch(b []byte) (stretch, []byte, error) {
 	if len(b) < copyBytes {
-		return stretch{}, nil, fmt.Errorf("%w: a stretch of %d bytes", errMessage, len(b))
+		return stretch{}, nil, fmt.Errorf("%w: a log range is truncated (%d bytes)", errMessage, len(b))
 	}
 	s := stretch{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Term(binary.BigEndian.Uint32(b[8:])), parsePosition(b[12:])}
@@ -205,7 +205,7 @@ func appendWant(b []byte, w want) []byte {
 
 func parseWant(b []byte) (want, []byte, error) {
 	if len(b) < wantBytes {
-		return want{}, nil, fmt.Errorf("%w: a question for a piece of %d bytes", errMessage, len(b))
+		return want{}, nil, fmt.Errorf("%w: a request for part of a replica copy is truncated (%d bytes)", errMessage, len(b))
 	}
 	return want{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Term(binary.BigEndian.Uint32(b[8:])), core.Index(binary.BigEndian.Uint64(b[12:])),
@@ -250,7 +250,7 @@ func parseEntry(h *format.FrameHeader, b []byte, partition core.PartitionID, bef
 	}
 	if h.Partition != partition || h.Index != before.Index+1 || h.Term < before.Term ||
 		h.Term > epoch {
-		return nil, nil, fmt.Errorf("%w: the frame of partition %d, index %d, term %d behind that of partition %d, index %d, term %d in epoch %d",
+		return nil, nil, fmt.Errorf("%w: a frame (partition %d, index %d, term %d) cannot follow the previous frame (partition %d, index %d, term %d) in epoch %d",
 			errMessage, h.Partition, h.Index, h.Term, partition, before.Index, before.Term, epoch)
 	}
 	return payload, b[format.FrameHeaderBytes+len(payload):], nil

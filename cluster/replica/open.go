@@ -41,7 +41,7 @@ func (s *State) MayOpen() bool {
 
 // Open begins to lead, with the first entry of the epoch at an index.
 func (s *State) Open(first core.Index) {
-	core.Assert(s.MayOpen(), "an epoch is opened by who has the promises")
+	core.Assert(s.MayOpen(), "a replica must have the required promises before it opens an epoch")
 	s.role, s.first = leads, first
 }
 

@@ -38,7 +38,7 @@ func (s *State) takes(epoch core.Term, leader core.NodeID) bool {
 
 // promise binds the replica to an epoch and its leader.
 func (s *State) promise(epoch core.Term, leader core.NodeID) {
-	core.Assert(epoch >= s.Promise.Epoch, "a promise is never taken back")
+	core.Assert(epoch >= s.Promise.Epoch, "a promised epoch must never decrease")
 	s.follow()
 	if epoch > s.Promise.Epoch {
 		s.matched, s.met = 0, 0

@@ -49,7 +49,7 @@ func (r *Replicator) Message(m *link.Message) error {
 	case messageConfirmed:
 		return each(m.Body, parseConfirm, func(q confirm) { r.confirmed(c.Node, q) })
 	}
-	return fmt.Errorf("%w: kind %#x", errMessage, uint16(m.Kind))
+	return fmt.Errorf("%w: unknown kind %#x", errMessage, uint16(m.Kind))
 }
 
 // Messages says whether a kind of message is for a replicator.

@@ -77,7 +77,7 @@ type Options struct {
 // Add takes a replica in. Its log has recovered.
 func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 	_, known := r.slots[id]
-	core.Assert(id != 0 && !known, "a partition has one replica on a node")
+	core.Assert(id != 0 && !known, "a partition must have at most one replica per node")
 	s := Slot(len(r.partitions))
 	if n := len(r.free); n > 0 {
 		s, r.free = r.free[n-1], r.free[:n-1]

@@ -245,7 +245,7 @@ func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
 		return
 	}
 	core.Assert(f.parts[part].state == partReading && !a.More,
-		"what is read of a partition for FETCH comes in one piece")
+		"a FETCH must get each partition's data in a single response")
 	p := &f.parts[part]
 	f.inFlight--
 	f.reserved -= p.bytesMax

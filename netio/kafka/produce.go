@@ -162,7 +162,7 @@ func (s *session) beginPart(number int32, size int) {
 func (s *session) takeBatch(b []byte) []byte {
 	in := &s.in
 	if in.batchLeft > in.left {
-		s.end("a batch is longer than its request", nil)
+		s.end("a batch extends past the end of the request", nil)
 		return nil
 	}
 	n := min(len(b), in.batchLeft)
@@ -219,7 +219,7 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 
 // produced takes what a shard has done with a batch.
 func (s *session) produced(x *exchange, part int, a *mail.Answer) {
-	core.Assert(part < len(x.parts) && x.waiting > 0, "a batch is answered once")
+	core.Assert(part < len(x.parts) && x.waiting > 0, "a batch must get only one response")
 	x.waiting--
 	s.count(-x.parts[part].bytes)
 	if a.Err != nil {

@@ -39,7 +39,7 @@ func (w *producerIDWanted) done(_ int, a *mail.Answer, e *proto.Error) {
 		return
 	}
 	given, ok := a.Body.(*proto.InitProducerResponse)
-	core.Assert(ok, "an id is answered with an id")
+	core.Assert(ok, "a request for a producer ID must return one")
 	w.response.ProducerID, w.response.ProducerEpoch = given.ProducerID, given.ProducerEpoch
 }
 

@@ -85,7 +85,7 @@ func (c *scatter) fail(part int, e *proto.Error) {
 
 func (c *scatter) answer(shard core.ShardID, part int, a *mail.Answer) {
 	c.session.reactor.Return(shard, a.Batches)
-	core.Assert(c.inFlight > 0 && part < c.next, "a part is answered once, after it was sent")
+	core.Assert(c.inFlight > 0 && part < c.next, "each part of a request must get one response, after it was sent")
 	c.inFlight--
 	if a.Err != nil {
 		c.fail(part, a.Err)

@@ -90,7 +90,7 @@ func (c *topicsCreated) done(part int, a *mail.Answer, e *proto.Error) {
 		return
 	}
 	made, ok := a.Body.(*proto.CreateTopicResponse)
-	core.Assert(ok, "a new topic is answered with its shape")
+	core.Assert(ok, "the response to creating a topic must describe the topic")
 	t.TopicID, t.NumPartitions, t.ReplicationFactor = made.TopicID, int32(made.Partitions),
 		int16(made.Replicas)
 	c.session.reactor.Refresh()
@@ -158,7 +158,7 @@ func (d *topicsDeleted) done(part int, a *mail.Answer, e *proto.Error) {
 		return
 	}
 	deleted, ok := a.Body.(*proto.DeleteTopicResponse)
-	core.Assert(ok, "a deleted topic is answered with its id")
+	core.Assert(ok, "the response to deleting a topic must contain its ID")
 	t.TopicID = deleted.TopicID
 	d.session.logChange("a topic was deleted", "topic", *t.Topic)
 }

@@ -148,5 +148,5 @@ func (x *Exchange) mismatch() error {
 	if x.Claimed == "" {
 		return errors.New("there is no such user")
 	}
-	return errors.New("the secret is wrong")
+	return errors.New("the password is wrong")
 }

@@ -70,11 +70,11 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 		s.push(a.ID, m)
 	case mail.AnswerSettle:
 		m, ok := a.Body.(*proto.SettleResponse)
-		core.Assert(ok, "the answer to SETTLE holds its response")
+		core.Assert(ok, "a shard's reply to SETTLE must contain a SETTLE response")
 		s.push(a.ID, m)
 	case mail.AnswerAdmin:
 		m, ok := a.Body.(proto.Message)
-		core.Assert(ok, "an admin answer holds a response")
+		core.Assert(ok, "a shard's reply to an admin request must contain a response")
 		if group, ok := m.(*proto.DescribeGroupResponse); ok {
 			s.hideTopics(group)
 		}
@@ -83,12 +83,12 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 		}
 		s.push(a.ID, m)
 	default:
-		core.Assert(false, "a shard answers with a known kind")
+		core.Assert(false, "a shard's reply must be of a known kind")
 	}
 }
 
 // errorOf is the error of a failed answer.
 func errorOf(a *mail.Answer) *proto.Error {
-	core.Assert(a.Err != nil, "a failed answer says why")
+	core.Assert(a.Err != nil, "a failure reply must contain an error")
 	return a.Err
 }

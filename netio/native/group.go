@@ -66,7 +66,7 @@ func groupOf(m proto.Message) (name string, makes bool) {
 	case *proto.DeleteGroupRequest:
 		return m.Group, false
 	}
-	core.Assert(false, "a command about a group names it")
+	core.Assert(false, "a group command must contain the group's name")
 	return "", false
 }
 

@@ -75,7 +75,7 @@ func leaseAllowed(m *proto.LeaseRequest) *proto.Error {
 	case m.AckTimeoutMs != 0 && !leaseTimeoutAllowed(m.AckTimeoutMs):
 		return leaseTimeout("ack_timeout_ms", m.AckTimeoutMs)
 	case m.Subscription != 0 && (m.Group != "" || m.MemberID != ""):
-		return invalid("group and member_id must be empty when subscription is not 0; only the LEASE that creates a subscription sets them")
+		return invalid("group and member_id must be empty for an existing subscription; set them only in the LEASE that creates it")
 	case m.Subscription != 0 || m.Close:
 		return nil
 	case m.MemberID == "" || len(m.MemberID) > core.MemberIDBytesMax:

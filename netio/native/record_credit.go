@@ -45,7 +45,7 @@ func (c *recordCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribed
 	loan := &c.shards[shard]
 	loan.wants = loan.wants || a.More
 	if a.Kind == mail.AnswerLeaseCredit {
-		core.Assert(int64(a.Records) <= loan.lent, "a shard gives back what it was lent")
+		core.Assert(int64(a.Records) <= loan.lent, "a shard must not return more credit than it was given")
 		loan.lent -= int64(a.Records)
 		loan.recalled = loan.recalled && !a.Recalled
 	} else {
@@ -67,7 +67,7 @@ func (c *recordCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribe
 	} else {
 		leased := a.Body.(*mail.Leased)
 		core.Assert(int64(leased.Records) <= c.shards[shard].lent,
-			"a shard leases what it was lent")
+			"a shard must not lease more records than it has credit for")
 		c.shards[shard].lent -= int64(leased.Records)
 		c.records -= int64(leased.Records)
 		*m = proto.LeasedPush{TopicID: leased.Topic, Partition: uint32(leased.Number),

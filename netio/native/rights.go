@@ -19,7 +19,7 @@ func (s *session) allowCommand(command proto.Command) *proto.Error {
 	case !s.conn.LoggedIn():
 		return netio.ErrLoginRequired
 	case !need.Listed:
-		return proto.CodeNotAllowed.Errorf("no permission allows %v", command)
+		return proto.CodeNotAllowed.Errorf("no permission grants access to %v", command)
 	case need.Cluster != proto.RightNone:
 		return s.conn.Allow(proto.ResourceCluster, "", need.Cluster)
 	}

@@ -129,7 +129,7 @@ func (sc *scatter) advance() {
 
 // answered takes the answer to a part.
 func (sc *scatter) answered(i int, a *mail.Answer) {
-	core.Assert(sc.inFlight > 0 && i < sc.next, "a part is answered once, after it was sent")
+	core.Assert(sc.inFlight > 0 && i < sc.next, "each part of a request must get one response, after it was sent")
 	sc.inFlight--
 	if a.Err != nil {
 		sc.parts.failed(i, a.Err)

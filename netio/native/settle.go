@@ -78,7 +78,7 @@ func settleAllowed(m *proto.SettleRequest) *proto.Error {
 			return e
 		case r.Outcome == proto.SettlementExtend && r.DelayMs != 0 &&
 			!leaseTimeoutAllowed(r.DelayMs):
-			return leaseTimeout("delay_ms of an extend", r.DelayMs)
+			return leaseTimeout("delay_ms for a lease extension", r.DelayMs)
 		case r.Reason != "" && r.Outcome != proto.SettlementNack &&
 			r.Outcome != proto.SettlementReject:
 			return invalid("range %d: %s cannot have a reason; only nack and reject can", i,

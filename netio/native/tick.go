@@ -40,7 +40,7 @@ func (s *session) tickHandshake() {
 	timeout := s.reactor.settings.HandshakeTimeout
 	if s.reactor.Awake()-s.opened >= timeout {
 		s.end(0,
-			proto.CodeHandshakeRequired.Errorf("no HELLO within %v", time.Duration(timeout)))
+			proto.CodeHandshakeRequired.Errorf("the client did not send HELLO within %v", time.Duration(timeout)))
 	}
 }
 
@@ -52,7 +52,7 @@ func (s *session) tickOpen() {
 	case s.in.midFrame() && silence >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.
 		s.end(0,
-			proto.CodeConnectionIdle.Errorf("the client stopped sending in the middle of a request for %v",
+			proto.CodeConnectionIdle.Errorf("the client sent part of a request and then nothing for %v",
 				time.Duration(silence)))
 	case s.in.midFrame() && r.Awake()-s.in.begun >= s.frameTime():
 		// One that sends a byte now and then is never silent, and holds as much.
@@ -79,7 +79,7 @@ func (s *session) frameTime() int64 {
 }
 
 func slowConsumer(waiting int, settings *Settings) *proto.Error {
-	e := proto.CodeSlowConsumer.Errorf("%d bytes are waiting and the client has read nothing for %v; read faster or request less",
+	e := proto.CodeSlowConsumer.Errorf("%d bytes are waiting to be sent, but the client has read nothing for %v; read faster or request less",
 		waiting, time.Duration(settings.SlowReaderTimeout))
 	e.Limit = uint64(settings.SendBufferMax)
 	return e

@@ -322,5 +322,5 @@ func (quiet) Infof(string, ...any)  {}
 func (quiet) Warnf(string, ...any)  {}
 func (quiet) Errorf(string, ...any) {}
 func (quiet) Fatalf(format string, args ...any) {
-	panic("the network library gave up: " + fmt.Sprintf(format, args...))
+	panic("fatal error in the network library: " + fmt.Sprintf(format, args...))
 }

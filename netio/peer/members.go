@@ -123,13 +123,13 @@ func (r *Router) refuse(peer *link.Hello) *link.Refusal {
 			reason = link.ReasonIncarnation
 		}
 		return &link.Refusal{Reason: reason, Text: fmt.Sprintf(
-			"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start it with an empty one",
+			"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start the node with an empty directory",
 			peer.Node)}
 	}
 	if peer.Link == link.Control || r.bound(peer) && r.bound(&r.Peers.Self.Hello) {
 		return nil
 	}
 	return &link.Refusal{Reason: link.ReasonRemoved,
-		Text: fmt.Sprintf("the metadata on node %d does not list both it and node %d as cluster members",
+		Text: fmt.Sprintf("according to the metadata on node %d, either that node or node %d is not a cluster member",
 			r.options.Node, peer.Node)}
 }

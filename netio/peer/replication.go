@@ -56,7 +56,7 @@ func (r *Router) sendPacket(c *connection, from core.ShardID, p *mail.Packet) {
 	case mail.PacketRelease:
 		c.Release(p.Peer.Shard, p.Cost)
 	}
-	core.Assert(sent || !c.Open(), "a session has the credit that its shard has counted")
+	core.Assert(sent || !c.Open(), "a session's credit must match its shard's count")
 	if p.Cost > 0 && !slices.Contains(r.acked, c.Session) {
 		r.acked = append(r.acked, c.Session)
 	}

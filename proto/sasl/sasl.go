@@ -21,7 +21,7 @@ func Secret(user string, secret func(context.Context) (string, error)) Login {
 	return func(ctx context.Context, ask Ask) (*proto.AuthResponse, error) {
 		text, err := secret(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("get the password: %w", err)
+			return nil, fmt.Errorf("cannot get the password: %w", err)
 		}
 		return converse(user, text, rand.Text(), ask)
 	}
@@ -32,7 +32,7 @@ func Token(token func(context.Context) (string, error)) Login {
 	return func(ctx context.Context, ask Ask) (*proto.AuthResponse, error) {
 		text, err := token(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("get the token: %w", err)
+			return nil, fmt.Errorf("cannot get the token: %w", err)
 		}
 		return ask(&proto.AuthRequest{Mechanism: proto.MechanismBearer, Data: []byte(text)})
 	}

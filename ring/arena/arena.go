@@ -54,7 +54,7 @@ func newWayHome(blocks int) (*ring.SPSC[uint32], error) {
 	}
 	mapping, err := reserve(slots * 4)
 	if err != nil {
-		return nil, fmt.Errorf("reserve %d bytes of address space for an arena: %w", slots*4, err)
+		return nil, fmt.Errorf("cannot reserve %d bytes of address space for a memory arena: %w", slots*4, err)
 	}
 	home := ring.NewSPSCIn(unsafe.Slice((*uint32)(unsafe.Pointer(&mapping[0])), slots))
 	// Not in Close: the slabs of an abandoned arena may still come home.
@@ -80,7 +80,7 @@ func (a *Arena) Put(slab *core.Slab) {
 }
 
 func (a *Arena) arrive(page uint32) {
-	core.Assert(a.home.Push(page), "the way home has room for every slab")
+	core.Assert(a.home.Push(page), "the return queue must have room for every slab")
 }
 
 // Discard takes back a slab that the owner got and never handed over. Owner only.

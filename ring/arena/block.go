@@ -102,7 +102,7 @@ func (b *block) take() *core.Slab {
 // give takes a slab home.
 func (b *block) give(index int) {
 	mask := uint64(1) << (index % 64)
-	core.Assert(b.free[index/64]&mask == 0, "a slab comes home once")
+	core.Assert(b.free[index/64]&mask == 0, "a slab must be freed only once")
 	b.free[index/64] |= mask
 	b.used--
 }

@@ -107,13 +107,13 @@ func (s *space) largeOf(slab *core.Slab) *large {
 			return l
 		}
 	}
-	panic("assertion failed: a slab comes home to the arena it is from")
+	panic("assertion failed: a slab must be returned to the arena that allocated it")
 }
 
 // putLarge takes a large slab home.
 func (s *space) putLarge(page uint32) {
 	l := s.larges[int(page)-len(s.blocks)*slabsPerBlockMax]
-	core.Assert(l != nil && l.out, "a slab comes home once")
+	core.Assert(l != nil && l.out, "a slab must be freed only once")
 	l.out = false
 	s.inUse.Add(-int64(len(l.blocks)) * blockBytes)
 }

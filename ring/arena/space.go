@@ -48,13 +48,13 @@ type home interface {
 func newSpace(budgetBytes int64, home home) (*space, error) {
 	count := budgetBytes / blockBytes
 	if count < 1 || count > 1<<30 {
-		return nil, fmt.Errorf("arena of %d bytes: must be at least %d (one huge page)",
+		return nil, fmt.Errorf("a memory arena of %d bytes is too small: the minimum is %d (one huge page)",
 			budgetBytes, blockBytes)
 	}
 	// One block more than is used, to find an aligned start in it.
 	mapping, err := reserveOrReuse(int((count + 1) * blockBytes))
 	if err != nil {
-		return nil, fmt.Errorf("reserve %d bytes of address space for an arena: %w",
+		return nil, fmt.Errorf("cannot reserve %d bytes of address space for a memory arena: %w",
 			(count+1)*blockBytes, err)
 	}
 	skip := (blockBytes -
@@ -135,7 +135,7 @@ func (s *space) put(page uint32) {
 		return
 	}
 	b := &s.blocks[number]
-	core.Assert(b.used > 0, "a slab comes home to a carved block")
+	core.Assert(b.used > 0, "a freed slab must belong to a block that is in use")
 	wasFull := b.full()
 	b.give(int(page%slabsPerBlockMax) * core.SlabBytesMin / classBytes[b.class])
 	s.inUse.Add(-int64(classBytes[b.class]))
@@ -153,7 +153,7 @@ func (s *space) put(page uint32) {
 // pageOf names a slab of a block by the number of its first page.
 func (s *space) pageOf(slab *core.Slab) uint32 {
 	offset := uintptr(unsafe.Pointer(unsafe.SliceData(slab.Bytes))) - s.base
-	core.Assert(offset < uintptr(len(s.bytes)), "a slab comes home to the arena it is from")
+	core.Assert(offset < uintptr(len(s.bytes)), "a slab must be returned to the arena that allocated it")
 	return uint32(offset / core.SlabBytesMin)
 }
 
@@ -180,7 +180,7 @@ func (s *space) trim(bytesMax int64) int64 {
 }
 
 func (s *space) close() error {
-	core.Assert(s.inUse.Load() == 0, "an arena is closed when every slab is at home")
+	core.Assert(s.inUse.Load() == 0, "every slab must be freed before the arena is closed")
 	return s.end(unreserve)
 }
 

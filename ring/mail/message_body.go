@@ -13,7 +13,7 @@ import (
 const MessageBodyBytesMax = core.BatchBytesMax + 16
 
 // ErrMessage reports a body that no shard sends.
-var ErrMessage = errors.New("not a message between shards")
+var ErrMessage = errors.New("malformed message between shards")
 
 // AppendBody appends what a message says beside its kind and addresses, which the connection
 // between two nodes carries. All integers are big-endian.
@@ -67,7 +67,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		MessageScrubReplica:
 		return append(b, m.Body...)
 	}
-	core.Assert(false, "what follows from a change of the metadata stays inside of a node")
+	core.Assert(false, "messages that apply a metadata change must not leave the node")
 	return nil
 }
 
@@ -90,10 +90,10 @@ func (k MessageKind) Leaves() bool {
 func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, error) {
 	m := Message{Kind: kind, From: from, To: to}
 	if !kind.Leaves() {
-		return m, fmt.Errorf("%w: kind %d, which this build does not know", ErrMessage, kind)
+		return m, fmt.Errorf("%w: this build does not support kind %d", ErrMessage, kind)
 	}
 	if len(body) > MessageBodyBytesMax {
-		return m, fmt.Errorf("%w: a body of %d bytes; the limit is %d", ErrMessage, len(body),
+		return m, fmt.Errorf("%w: the body is %d bytes, but the limit is %d", ErrMessage, len(body),
 			MessageBodyBytesMax)
 	}
 	r := bodyReader{rest: body}
@@ -124,7 +124,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Body = r.rest
 	}
 	if r.short {
-		return m, fmt.Errorf("%w: kind %d with a truncated body of %d bytes", ErrMessage,
+		return m, fmt.Errorf("%w: the body of a message of kind %d is truncated (%d bytes)", ErrMessage,
 			kind, len(body))
 	}
 	switch kind {

@@ -101,7 +101,7 @@ func (c *Pass) rewrite(group []Segment, place core.SegmentNumber,
 		}
 	}
 	if err := w.finish(clean()); err != nil {
-		return fmt.Errorf("compaction: write %s: %w", o.Path(), err)
+		return fmt.Errorf("compaction: cannot write %s: %w", o.Path(), err)
 	}
 	c.Stats.BytesWritten += w.written
 	return c.prove(f, o, w.at, last.End)
@@ -233,15 +233,15 @@ func (w *outputWriter) finish(clean format.CleanPoints) error {
 func (c *Pass) prove(f core.File, o *Output, size int64,
 	end format.SealedPoint) error {
 	if err := c.scanner.Open(f, size, &o.Header); err != nil {
-		return fmt.Errorf("compaction: read back %s: %w", o.Path(), err)
+		return fmt.Errorf("compaction: cannot read back %s: %w", o.Path(), err)
 	}
 	o.Index = format.NewIndex(o.Header.BaseOffset, o.Header.BaseIndex)
 	if err := format.RebuildIndex(&c.scanner, o.Index); err != nil {
-		return fmt.Errorf("compaction: read back %s: %w", o.Path(), err)
+		return fmt.Errorf("compaction: cannot read back %s: %w", o.Path(), err)
 	}
 	if len(c.scanner.Holes) > 0 || c.scanner.Torn || o.Index.LastIndex != end.Index ||
 		o.Index.NextOffset != end.NextOffset {
-		return fmt.Errorf("compaction: read back %s: it ends at index %d, offset %d with %d holes; expected %d, %d",
+		return fmt.Errorf("compaction: %s failed verification: it ends at index %d, offset %d and has %d gaps, but should end at index %d, offset %d",
 			o.Path(), o.Index.LastIndex, o.Index.NextOffset, len(c.scanner.Holes), end.Index,
 			end.NextOffset)
 	}

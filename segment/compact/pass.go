@@ -120,7 +120,7 @@ var (
 	// ErrStopped reports a job that was asked to give up; nothing has changed.
 	ErrStopped = errors.New("compaction: stopped")
 	// ErrGrows reports a frame that recompression made larger than a frame may be.
-	ErrGrows = errors.New("compaction: a frame grows beyond its bound")
+	ErrGrows = errors.New("compaction: a recompressed frame exceeds the maximum frame size")
 	// errEnough ends a walk early.
 	errEnough = errors.New("enough")
 )

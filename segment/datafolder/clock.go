@@ -44,7 +44,7 @@ func parseClock(b []byte) (p core.ClockPast, err error) {
 	if len(b) < clockHeadBytes || b[0] != clockVersion ||
 		(len(b)-clockHeadBytes)%clockEraBytes != 0 ||
 		len(b)-clockHeadBytes > core.ClockErasMax*clockEraBytes {
-		return p, fmt.Errorf("%s (%d bytes) is not in format version %d, which this build reads",
+		return p, fmt.Errorf("%s (%d bytes) has an unsupported format; this build reads version %d",
 			format.ClockPath, len(b), clockVersion)
 	}
 	p.Synced, p.Skipped = b[1] != 0, int64(binary.BigEndian.Uint64(b[2:]))

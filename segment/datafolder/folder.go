@@ -139,7 +139,7 @@ func Open(files core.FS, o Options) (*Folder, error) {
 
 func (o *Options) complete() error {
 	if o.Shards < 1 || o.Shards > core.ShardsMax {
-		return fmt.Errorf("%w: %d shards, must be 1 to %d", format.ErrLayout, o.Shards,
+		return fmt.Errorf("%w: the number of shards is %d, but must be 1 to %d", format.ErrLayout, o.Shards,
 			core.ShardsMax)
 	}
 	if o.JournalFileBytes == 0 {
@@ -150,12 +150,12 @@ func (o *Options) complete() error {
 	}
 	if o.JournalFileBytes < JournalFileBytesMin || o.JournalFileBytes%core.DiskAlignment != 0 ||
 		o.JournalFileBytes > 1<<30 {
-		return fmt.Errorf("%w: journal files of %d bytes, must be a multiple of %d from %d to %d",
+		return fmt.Errorf("%w: the journal file size is %d bytes, but must be a multiple of %d between %d and %d",
 			format.ErrLayout,
 			o.JournalFileBytes, core.DiskAlignment, JournalFileBytesMin, 1<<30)
 	}
 	if n := o.JournalBytes / o.JournalFileBytes; n < journalFilesMin || n > journalFilesMax {
-		return fmt.Errorf("%w: a journal of %d bytes in files of %d bytes needs %d files, must be %d to %d",
+		return fmt.Errorf("%w: a journal of %d bytes with %d bytes per file needs %d files, but the number of files must be %d to %d",
 			format.ErrLayout,
 			o.JournalBytes, o.JournalFileBytes, n, journalFilesMin, journalFilesMax)
 	}
@@ -180,7 +180,7 @@ func (d *Folder) refuseUsed(identity, layout bool) error {
 		return err
 	}
 	if len(entries) > 0 {
-		return fmt.Errorf("%w: %s is missing although %s/ holds data: restore it or start with another folder",
+		return fmt.Errorf("%w: %s is missing, but %s/ contains data: restore the missing file or use another data directory",
 			format.ErrLayout, format.LayoutPath, format.TopicsDir)
 	}
 	return nil
@@ -331,7 +331,7 @@ func ZeroFile(f core.File, from, to int64) error {
 func (d *Folder) Salt() uint64 {
 	var b [8]byte
 	if _, err := io.ReadFull(d.rand, b[:]); err != nil {
-		panic("no random numbers: " + err.Error())
+		panic("cannot generate random numbers: " + err.Error())
 	}
 	return binary.BigEndian.Uint64(b[:])
 }

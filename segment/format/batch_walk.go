@@ -10,7 +10,7 @@ import (
 )
 
 // ErrBatch reports a data frame whose payload is not whole record batches.
-var ErrBatch = errors.New("data frame: payload is not whole record batches")
+var ErrBatch = errors.New("data frame: payload does not consist of complete record batches")
 
 // RecordBytesMax bounds what one batch may decompress to where its records are looked at: by a
 // look-up by time or a compaction. A batch that would be larger is not opened.

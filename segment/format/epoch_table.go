@@ -39,7 +39,7 @@ func (t *EpochTable) Add(term core.Term, index core.Index, offset core.Offset) b
 		if term <= last.Term {
 			return false
 		}
-		core.Assert(index > last.Index && offset >= last.Offset, "a later epoch starts later")
+		core.Assert(index > last.Index && offset >= last.Offset, "an epoch must not start before the previous epoch")
 	}
 	if len(t.Starts) >= EpochTableMax {
 		// The older of the two keeps its start; offsets of the younger now answer
@@ -133,12 +133,12 @@ func AppendEpochTable(b []byte, t *EpochTable) []byte {
 func ParseEpochTable(b []byte) (EpochTable, []byte, error) {
 	var t EpochTable
 	if len(b) < 4 {
-		return t, nil, fmt.Errorf("%w: %d bytes", ErrEpochTable, len(b))
+		return t, nil, fmt.Errorf("%w: truncated to %d bytes", ErrEpochTable, len(b))
 	}
 	n := binary.BigEndian.Uint32(b)
 	b = b[4:]
 	if n > EpochTableMax || uint64(len(b)) < uint64(n)*EpochStartBytes {
-		return t, nil, fmt.Errorf("%w: %d entries in %d bytes, at most %d are allowed",
+		return t, nil, fmt.Errorf("%w: found %d entries in %d bytes; the limit is %d entries",
 			ErrEpochTable, n, len(b), EpochTableMax)
 	}
 	for i := range int(n) {

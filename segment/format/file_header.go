@@ -102,7 +102,7 @@ func (h *FileHeader) Put(b []byte) {
 func ParseFileHeader(b []byte) (FileHeader, error) {
 	var h FileHeader
 	if len(b) < FileHeaderBytes {
-		return h, fmt.Errorf("%w: the file has %d bytes, a header has %d", ErrFileHeader, len(b),
+		return h, fmt.Errorf("%w: the file is %d bytes long, but its header alone needs %d", ErrFileHeader, len(b),
 			FileHeaderBytes)
 	}
 	b = b[:FileHeaderBytes]
@@ -112,7 +112,7 @@ func ParseFileHeader(b []byte) (FileHeader, error) {
 		return h, ErrFileHeader
 	}
 	if v := binary.BigEndian.Uint16(b[4:]); v != fileVersion {
-		return h, fmt.Errorf("file header: format version %d, this build reads version %d", v,
+		return h, fmt.Errorf("file header: found format version %d, but this build reads version %d", v,
 			fileVersion)
 	}
 	if b[7] != 0 || b[78] != 0 || b[79] != 0 ||

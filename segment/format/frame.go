@@ -71,9 +71,9 @@ var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
 	// ErrFrameShort reports bytes that end before the frame does.
-	ErrFrameShort = errors.New("frame: cut short")
+	ErrFrameShort = errors.New("frame: truncated")
 	// ErrFrameMagic reports bytes that are no frame at all (zeros, padding, garbage).
-	ErrFrameMagic = errors.New("frame: no frame magic")
+	ErrFrameMagic = errors.New("frame: wrong magic number")
 	// ErrFrameHeader reports a header whose checksum does not match.
 	ErrFrameHeader = errors.New("frame: header checksum mismatch")
 	// ErrFramePayload reports a payload whose checksum does not match.

@@ -76,7 +76,7 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 			h.Kind, FileIndex)
 	}
 	if len(b) < FileHeaderBytes+indexHeadBytes+4 {
-		return h, nil, fmt.Errorf("%w: %d bytes", ErrIndexFile, len(b))
+		return h, nil, fmt.Errorf("%w: truncated to %d bytes", ErrIndexFile, len(b))
 	}
 	p := b[FileHeaderBytes:]
 	n := binary.BigEndian.Uint32(p)
@@ -98,7 +98,7 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 		AppendTimeLast:     int64(binary.BigEndian.Uint64(p[48:])),
 	}
 	if x.CursorBytes > max(0, x.End) {
-		return h, nil, fmt.Errorf("%w: it records %d bytes of cursors in a segment of only %d bytes", ErrIndexFile, x.CursorBytes,
+		return h, nil, fmt.Errorf("%w: it records %d bytes of group offsets in a segment of only %d bytes", ErrIndexFile, x.CursorBytes,
 			x.End)
 	}
 	p = p[indexHeadBytes:]
@@ -144,12 +144,12 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 		return nil, err
 	}
 	if h.Salt != segment.Salt || h.BaseOffset != segment.BaseOffset {
-		return nil, fmt.Errorf("%w: it was made for another file of that name", ErrIndexStale)
+		return nil, fmt.Errorf("%w: it was built for a different segment file with the same name", ErrIndexStale)
 	}
 	// The file may go on with frames that were taken back.
 	if AlignUp(x.End) > AlignUp(sealed.Position) || x.LastIndex != sealed.Index ||
 		x.NextOffset != sealed.NextOffset {
-		return nil, fmt.Errorf("%w: it ends at position %d, index %d, offset %d; the segment at %d, %d, %d",
+		return nil, fmt.Errorf("%w: it ends at position %d, index %d, offset %d, but the segment ends at position %d, index %d, offset %d",
 			ErrIndexStale, x.End, x.LastIndex, x.NextOffset, sealed.Position, sealed.Index,
 			sealed.NextOffset)
 	}

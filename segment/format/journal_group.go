@@ -18,7 +18,7 @@ const (
 
 var (
 	// ErrGroupMagic reports bytes that are no group.
-	ErrGroupMagic = errors.New("journal group: no group magic")
+	ErrGroupMagic = errors.New("journal group: wrong magic number")
 	// ErrGroupHeader reports a group header whose checksum does not match.
 	ErrGroupHeader = errors.New("journal group: header checksum mismatch")
 	// ErrGroupBody reports a group whose body is cut short or does not match its checksum.

@@ -10,9 +10,9 @@ import (
 
 var (
 	// ErrGroupStale reports a group of an earlier life of a recycled file, or of another file.
-	ErrGroupStale = errors.New("journal group: of an earlier generation of the file")
+	ErrGroupStale = errors.New("journal group: left over from an earlier use of the file")
 	// ErrGroupSequence reports a valid group whose sequence does not follow.
-	ErrGroupSequence = errors.New("journal group: sequence does not follow")
+	ErrGroupSequence = errors.New("journal group: unexpected sequence number")
 )
 
 // JournalHole is a place of a journal file where groups are missing that a later
@@ -90,10 +90,10 @@ func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error
 	if want != nil {
 		switch {
 		case h.Incarnation != want.Incarnation:
-			err = fmt.Errorf("%w: incarnation %x, but the data directory's is %x", ErrFileForeign,
+			err = fmt.Errorf("%w: the file has incarnation %x, but the data directory has %x", ErrFileForeign,
 				h.Incarnation, want.Incarnation)
 		case h.Layout != want.Layout || h.Shard != want.Shard || h.FileNumber != want.FileNumber:
-			err = fmt.Errorf("%w: layout %d, shard %d, file %d; expected %d, %d, %d",
+			err = fmt.Errorf("%w: found layout %d, shard %d, file %d, but expected layout %d, shard %d, file %d",
 				ErrFileForeign,
 				h.Layout, h.Shard, h.FileNumber, want.Layout, want.Shard, want.FileNumber)
 		}
@@ -122,7 +122,7 @@ func (s *JournalScanner) Salvage(r io.ReaderAt, size int64, want *FileHeader) bo
 // Expect tells the sequence with which this file continues the journal, from the
 // file before it.
 func (s *JournalScanner) Expect(sequence uint64) {
-	core.Assert(s.Position == 0, "the first sequence is told before the first group is read")
+	core.Assert(s.Position == 0, "the first sequence number must be set before the first journal group is read")
 	s.Expected, s.started = sequence, true
 }
 
@@ -266,10 +266,10 @@ func EachFrame(body []byte, each func(position int, h *FrameHeader, payload []by
 	for position := 0; position < len(body); {
 		h, payload, err := ParseFrame(body[position:])
 		if err != nil && !errors.Is(err, ErrFrameUnknown) && !errors.Is(err, ErrFramePayload) {
-			return fmt.Errorf("frame at %d of a group's body: %w", position, err)
+			return fmt.Errorf("frame at byte %d of a journal group: %w", position, err)
 		}
 		if int64(position)+FrameHeaderBytes+int64(h.Bytes) > int64(len(body)) {
-			return fmt.Errorf("frame at %d of a group's body: %w", position, ErrFrameShort)
+			return fmt.Errorf("frame at byte %d of a journal group: %w", position, ErrFrameShort)
 		}
 		if e := each(position, &h, payload, err); e != nil {
 			return e

@@ -75,7 +75,7 @@ func ReadLayout(files core.FS, incarnation [16]byte) (l Layout, err error) {
 	}
 	bad := fmt.Errorf("%w: %s: its lists are inconsistent", ErrLayout, LayoutPath)
 	if h.Incarnation != incarnation {
-		return l, fmt.Errorf("%w: %s: incarnation %x, but the data directory's is %x",
+		return l, fmt.Errorf("%w: %s has incarnation %x, but the data directory has %x",
 			ErrFileForeign, LayoutPath,
 			h.Incarnation, incarnation)
 	}

@@ -27,7 +27,7 @@ func ReadLevel(files core.FS) (core.Level, error) {
 		return 0, err
 	}
 	if len(body) < 2 {
-		return 0, fmt.Errorf("%w: %s: %d bytes, a level has 2", ErrLayout, LevelPath, len(body))
+		return 0, fmt.Errorf("%w: %s is truncated: it has %d bytes of data, but a feature level needs 2", ErrLayout, LevelPath, len(body))
 	}
 	level := core.Level(binary.BigEndian.Uint16(body))
 	if level > core.LevelNewest {

@@ -30,7 +30,7 @@ var (
 	// ErrFrameForeign reports a valid frame of another partition inside a segment.
 	ErrFrameForeign = errors.New("frame: belongs to another partition")
 	// ErrFrameBytes reports a header that claims more bytes than any frame has.
-	ErrFrameBytes = errors.New("frame: longer than any frame may be")
+	ErrFrameBytes = errors.New("frame: exceeds the maximum frame size")
 	// ErrPadding reports bytes that are not zero between a write's end and the next 4 KiB boundary.
 	ErrPadding = errors.New("padding is not zero")
 	// ErrWriteMissing reports zeros where a write is missing, with a later one in place.
@@ -149,7 +149,7 @@ func (s *Scanner) begin(h *FileHeader) {
 // Seek continues the scan at a sealed point of this segment, or at another
 // place where a frame or a write is known to begin.
 func (s *Scanner) Seek(p SealedPoint) {
-	core.Assert(p.Position >= FileHeaderBytes, "a scan starts behind the file header")
+	core.Assert(p.Position >= FileHeaderBytes, "a scan must start after the file header")
 	s.At = p.Position
 	s.End = AlignUp(p.Position)
 	s.index, s.next, s.indexed = p.Index, p.NextOffset, true
@@ -159,7 +159,7 @@ func (s *Scanner) Seek(p SealedPoint) {
 // SeekMark continues the scan at the first write that begins at or behind a position. Unlike
 // Seek it may be given any: record bytes that look like frames do not mislead it.
 func (s *Scanner) SeekMark(position int64) {
-	core.Assert(position >= FileHeaderBytes, "a scan starts behind the file header")
+	core.Assert(position >= FileHeaderBytes, "a scan must start after the file header")
 	s.At, s.indexed, s.HoleOpen, s.Done = position, false, false, false
 	s.resync(ErrWriteMissing, position-1)
 	s.HoleOpen = false
@@ -234,8 +234,8 @@ func (s *Scanner) Next() bool {
 }
 
 var (
-	errScanPadding = errors.New("zeros up to the boundary")
-	errScanZeros   = errors.New("a block of zeros, or the end")
+	errScanPadding = errors.New("zero padding up to the block boundary")
+	errScanZeros   = errors.New("a block of zeros or the end of the file")
 )
 
 // parse looks at one position. Besides the frame errors it tells padding within
@@ -419,7 +419,7 @@ func FrameIndexed(k FrameKind) bool {
 func CheckOwner(got, want *FileHeader) error {
 	switch {
 	case got.Incarnation != want.Incarnation:
-		return fmt.Errorf("%w: incarnation %x, but the data directory's is %x", ErrFileForeign,
+		return fmt.Errorf("%w: the file has incarnation %x, but the data directory has %x", ErrFileForeign,
 			got.Incarnation, want.Incarnation)
 	case got.Topic != want.Topic:
 		return fmt.Errorf("%w: topic %s, expected %s", ErrFileForeign, got.Topic, want.Topic)

@@ -33,10 +33,10 @@ var (
 	// ErrStateFile reports a state file that is cut short, flipped or inconsistent.
 	ErrStateFile = errors.New("state file: corrupt")
 	// ErrStateReadBack reports that a state file did not come back as it was written.
-	ErrStateReadBack = errors.New("state file: reads back differently")
+	ErrStateReadBack = errors.New("state file: the data read back differs from the data written")
 	// ErrStateUnusable reports state files of which none will do. Unless the log still
 	// reaches back to its first frame, the partition must not start.
-	ErrStateUnusable = errors.New("state file: none is usable")
+	ErrStateUnusable = errors.New("no usable state file")
 )
 
 // State is a partition's derived state at one point of its log: everything that
@@ -62,8 +62,8 @@ func (s *State) Sealed() SealedPoint {
 // AppendStateFile appends the whole file of a state. segment is the header of
 // the segment file in which the state's point lies.
 func AppendStateFile(b []byte, segment *FileHeader, s *State) []byte {
-	core.Assert(segment.Segment == s.Segment, "a state lies in the segment it names")
-	core.Assert(len(s.Owner) <= core.StateOwnerBytesMax, "the owner's state is bounded")
+	core.Assert(segment.Segment == s.Segment, "a state file must belong to the segment that it refers to")
+	core.Assert(len(s.Owner) <= core.StateOwnerBytesMax, "the owner's state must be within its size limit")
 	start := len(b)
 	b = slices.Grow(b, stateFileBytes(s))[:start+FileHeaderBytes]
 	clear(b[start:])
@@ -93,7 +93,7 @@ func ParseStateFile(b []byte) (FileHeader, *State, error) {
 			h.Kind, FileState)
 	}
 	if len(b) < FileHeaderBytes+StateHeadBytes+4+4+4 {
-		return h, nil, fmt.Errorf("%w: %d bytes", ErrStateFile, len(b))
+		return h, nil, fmt.Errorf("%w: truncated to %d bytes", ErrStateFile, len(b))
 	}
 	if binary.BigEndian.Uint32(b[len(b)-4:]) != crc32.Checksum(b[:len(b)-4], Castagnoli) {
 		return h, nil, fmt.Errorf("%w: checksum mismatch", ErrStateFile)
@@ -110,14 +110,14 @@ func ParseStateFile(b []byte) (FileHeader, *State, error) {
 	}
 	if s.Position < FileHeaderBytes || s.Position%core.DiskAlignment != 0 || s.NextOffset < 0 ||
 		s.LogStart < 0 || s.LogStart > s.NextOffset {
-		return h, nil, fmt.Errorf("%w: position %d, offsets [%d, %d)", ErrStateFile, s.Position,
+		return h, nil, fmt.Errorf("%w: invalid position %d or offset range [%d, %d)", ErrStateFile, s.Position,
 			s.LogStart, s.NextOffset)
 	}
 	if s.Epochs, p, err = ParseEpochTable(p[StateHeadBytes:]); err != nil {
 		return h, nil, fmt.Errorf("%w: %w", ErrStateFile, err)
 	}
 	if len(p) < 4 || uint64(binary.BigEndian.Uint32(p)) != uint64(len(p)-4) {
-		return h, nil, fmt.Errorf("%w: found an invalid section of %d bytes where the owner's part is expected", ErrStateFile,
+		return h, nil, fmt.Errorf("%w: the partition state section (%d bytes) is invalid", ErrStateFile,
 			len(p))
 	}
 	s.Owner = p[4:]
@@ -264,7 +264,7 @@ func LatestValidState(files core.FS, dir string, want *FileHeader,
 		}
 	}
 	if state == nil && len(found) > 0 {
-		return nil, bad, fmt.Errorf("%w of %d in %s", ErrStateUnusable, len(found), dir)
+		return nil, bad, fmt.Errorf("%w among the %d found in %s", ErrStateUnusable, len(found), dir)
 	}
 	return state, bad, nil
 }

@@ -23,7 +23,7 @@ func ReadFile(files core.FS, path string, bytesMax int64) ([]byte, error) {
 		return nil, err
 	}
 	if size > bytesMax {
-		return nil, fmt.Errorf("%s: %d bytes, at most %d are expected", path, size, bytesMax)
+		return nil, fmt.Errorf("%s is %d bytes long, but the limit is %d", path, size, bytesMax)
 	}
 	return readWhole(f, path, make([]byte, size))
 }
@@ -55,14 +55,14 @@ func readInto(files core.FS, path string, room []byte) ([]byte, error) {
 		return nil, err
 	}
 	if size > int64(len(room)) {
-		return nil, fmt.Errorf("%s: %d bytes, at most %d are expected", path, size, len(room))
+		return nil, fmt.Errorf("%s is %d bytes long, but the limit is %d", path, size, len(room))
 	}
 	return readWhole(f, path, room[:size])
 }
 
 func readWhole(f core.File, path string, b []byte) ([]byte, error) {
 	if n, err := f.ReadAt(b, 0); n < len(b) {
-		return nil, fmt.Errorf("%s: read %d of %d bytes: %w", path, n, len(b), err)
+		return nil, fmt.Errorf("%s: could read only %d of %d bytes: %w", path, n, len(b), err)
 	}
 	return b, nil
 }

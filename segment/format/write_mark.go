@@ -17,7 +17,7 @@ import (
 // wrong place do not match.
 
 // ErrMarkSeal reports a write mark that was made for another file or position.
-var ErrMarkSeal = errors.New("write mark: made for another file or position")
+var ErrMarkSeal = errors.New("write mark: belongs to another file or position")
 
 // WriteMark is the decoded form of a FrameWriteMark. It has no payload.
 type WriteMark struct {

@@ -319,7 +319,7 @@ func (v *verifier) owned(name string, h *format.FileHeader) bool {
 		v.incarnation, v.known = h.Incarnation, true
 	}
 	if h.Incarnation != v.incarnation {
-		v.report.damaged(name, "foreign file: incarnation %x, but the data directory's is %x",
+		v.report.damaged(name, "foreign file: it has incarnation %x, but the data directory has %x",
 			h.Incarnation,
 			v.incarnation)
 		return false

@@ -278,7 +278,7 @@ func (p *partitionVerifier) judgeState(v *verifiedSegment, s *format.State, inde
 	next core.Offset) {
 	if s.Index != index || s.NextOffset != next {
 		p.report.damaged(stateName(v.name),
-			"refers to index %d, next offset %d at position %d, but the segment has %d, %d there",
+			"expects index %d and next offset %d at position %d, but the segment has index %d and next offset %d",
 			s.Index, s.NextOffset, s.Position, index, next)
 	}
 }

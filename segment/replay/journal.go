@@ -163,7 +163,7 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	name := format.JournalPath(d.Layout, d.Shard, listed.Number)
 	file, err := d.Files.OpenRead(name)
 	if err != nil {
-		return nil, fmt.Errorf("journal of shard %d: a file that %s lists cannot be opened; votes and acknowledged records may be lost, so the broker refuses to start: %w",
+		return nil, fmt.Errorf("shard %d cannot open a journal file listed in %s; the broker will not start, because votes and acknowledged records could be lost: %w",
 			d.Shard, format.LayoutPath, err)
 	}
 	defer file.Close()
@@ -178,10 +178,10 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	if f.Bad == nil {
 		switch h := &f.Header; {
 		case h.Kind != format.FileJournal:
-			return nil, fmt.Errorf("%w: %s is of kind %d, not a journal", format.ErrFileForeign, name, h.Kind)
+			return nil, fmt.Errorf("%w: %s is not a journal file (its file kind is %d)", format.ErrFileForeign, name, h.Kind)
 		case h.Incarnation != d.Incarnation || h.Layout != d.Layout || h.Shard != d.Shard ||
 			h.FileNumber != listed.Number:
-			return nil, fmt.Errorf("%w: the header of %s has incarnation %x, layout %d, shard %d, file %d",
+			return nil, fmt.Errorf("%w: %s is not the journal file that this shard expects (its header has incarnation %x, layout %d, shard %d, file %d)",
 				format.ErrFileForeign, name, h.Incarnation, h.Layout, h.Shard, h.FileNumber)
 		}
 	}
@@ -200,7 +200,7 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 		f.zeros = false
 		h, err := format.ParseGroupHeader(b)
 		if errors.Is(err, format.ErrGroupUnknown) && salted && h.Salt == f.Header.Salt {
-			return nil, fmt.Errorf("%s at %d: %w", name, at, err)
+			return nil, fmt.Errorf("%s at byte %d: %w", name, at, err)
 		}
 		if err == nil {
 			f.MaxGen = max(f.MaxGen, h.FileGeneration)
@@ -490,7 +490,7 @@ func (r *Journal) frame(g *Group, h *format.FrameHeader, payload []byte, at int6
 	p := r.partition(h.Partition)
 	switch {
 	case errors.Is(err, format.ErrFrameUnknown):
-		p.Unknown = fmt.Errorf("%s at %d: %w: version or kind %d, flags %#x, index %d", g.file.Path,
+		p.Unknown = fmt.Errorf("%s at byte %d: %w (version or kind %d, flags %#x, index %d)", g.file.Path,
 			at, format.ErrFrameUnknown, h.Kind, h.Flags, h.Index)
 		// It stops the partition, and is set aside with the rest for a build that knows it.
 		p.Frames = append(p.Frames, Frame{Index: h.Index, Bytes: h.Bytes, Kind: h.Kind,

@@ -91,11 +91,11 @@ func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, er
 	if err != nil && y.window.Unreadable > 0 {
 		// It was whole a moment before. The next try opens the file anew.
 		defer y.Close()
-		return h, nil, fmt.Errorf("%s at %d: %w: %w", name, f.Position, format.ErrUnreadable,
+		return h, nil, fmt.Errorf("%s at byte %d: %w: %w", name, f.Position, format.ErrUnreadable,
 			y.window.Err)
 	}
 	if err != nil {
-		return h, nil, fmt.Errorf("%s at %d: %w", name, f.Position, err)
+		return h, nil, fmt.Errorf("%s at byte %d: %w", name, f.Position, err)
 	}
 	return h, b, nil
 }

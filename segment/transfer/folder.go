@@ -77,7 +77,7 @@ func (d *Folder) add(h *format.FrameHeader, payload []byte, compacted bool) erro
 	}
 	if d.Next.Index == 0 || h.Partition != d.Header.Partition || !format.FrameIndexed(h.Kind) ||
 		h.Index < d.Next.Index || h.BaseOffset < max(d.Next.Offset, 0) {
-		return fmt.Errorf("%w: received %s of partition %d, index %d, offset %d, but %+v is next", ErrPiece,
+		return fmt.Errorf("%w: received a %s frame (partition %d, index %d, offset %d), but expected %+v", ErrPiece,
 			h.Kind, h.Partition, h.Index, h.BaseOffset, d.Next)
 	}
 	gap := !d.Next.follows(h, compacted)
@@ -157,7 +157,7 @@ func (d *Folder) flush() error {
 // Finish writes the state behind the last frame, and makes the folder durable with all its names.
 func (d *Folder) Finish(s *format.State) error {
 	if len(d.Segments) == 0 || d.Next != (Point{s.Index + 1, s.NextOffset}) {
-		return fmt.Errorf("%w: received a state of index %d, offset %d, but %+v is next", ErrPiece, s.Index,
+		return fmt.Errorf("%w: received a state at index %d, offset %d, but expected %+v", ErrPiece, s.Index,
 			s.NextOffset, d.Next)
 	}
 	g := d.last()

@@ -45,7 +45,7 @@ const (
 )
 
 // ErrPiece reports bytes that no source sends.
-var ErrPiece = errors.New("invalid piece of a copy")
+var ErrPiece = errors.New("invalid part of a replica copy")
 
 // Append appends the piece's encoding.
 func (p *Piece) Append(b []byte) []byte {
@@ -72,7 +72,7 @@ func (p *Piece) Append(b []byte) []byte {
 func ParsePiece(b []byte) (*Piece, error) {
 	end := len(b) - 4
 	if end < pieceHeadBytes || binary.BigEndian.Uint32(b[end:]) != proto.CRC(b[:end]) {
-		return nil, fmt.Errorf("%w: received %d bytes without their checksum, or with a wrong one", ErrPiece, len(b))
+		return nil, fmt.Errorf("%w: the checksum is missing or wrong (%d bytes received)", ErrPiece, len(b))
 	}
 	flags, n, rest := b[0], int64(binary.BigEndian.Uint32(b[17:])), b[pieceHeadBytes:end]
 	if flags&^(pieceCompacted|pieceState) != 0 || n > int64(len(rest)) ||
@@ -103,7 +103,7 @@ func parseState(b []byte) (s *format.State, err error) {
 	last, ok := s.Epochs.Last()
 	if !ok || last.Index > s.Index || last.Offset > s.NextOffset || last.Term > core.TermMax ||
 		s.LogStart < 0 || s.LogStart > s.NextOffset || len(s.Owner) > core.StateOwnerBytesMax {
-		return nil, fmt.Errorf("%w: inconsistent values in a state of %d bytes at index %d, offsets [%d, %d), last epoch %+v",
+		return nil, fmt.Errorf("%w: the state is inconsistent (%d bytes, index %d, offsets [%d, %d), last epoch %+v)",
 			ErrPiece, len(s.Owner), s.Index, s.LogStart, s.NextOffset, last)
 	}
 	s.Term = last.Term

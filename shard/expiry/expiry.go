@@ -24,7 +24,7 @@ func Batches(r *segment.Read) iter.Seq[proto.Batch] {
 		for _, rest := range r.Slices {
 			for len(rest) > 0 {
 				batch, after, err := proto.NextBatch(rest)
-				core.Assert(err == nil, "the log reads whole batches")
+				core.Assert(err == nil, "a log read must return whole batches")
 				if rest = after; !yield(batch) {
 					return
 				}

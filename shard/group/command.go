@@ -213,7 +213,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 		return errDeposedCoordinator
 	}
 	if b.Applied > member.Version {
-		return proto.CodeInvalidRequest.Errorf("applied is %d, but the member's latest assignment is %d",
+		return proto.CodeInvalidRequest.Errorf("the member reports that it applied assignment %d, but its latest assignment is %d",
 			b.Applied, member.Version)
 	}
 	m := c.shard()

@@ -208,7 +208,7 @@ func (c *Coordinator) Check() error {
 		}
 	}
 	if tally != c.Tally || weight != c.weight || len(c.sorted) != len(c.ByName) {
-		return fmt.Errorf("a coordinator has tallied %+v, weight %d, %d names; in truth %+v, %d, %d",
+		return fmt.Errorf("the coordinator's counters (%+v, weight %d, %d names) differ from the actual values (%+v, weight %d, %d names)",
 			c.Tally, c.weight, len(c.sorted), tally, weight, len(c.ByName))
 	}
 	return nil

@@ -158,7 +158,7 @@ func (c *Coordinator) RollBack(last core.Index, err *proto.Error) {
 			continue
 		}
 		g, bad := parseRecord(name, back[name], m.Now)
-		core.Assert(bad == nil, "a record that was written can be read")
+		core.Assert(bad == nil, "a group record that was just encoded must be readable")
 		e := c.add(g)
 		// of its frames the last one may be in flight
 		e.record, e.deletion, e.stored = back[name], forget, last
@@ -213,7 +213,7 @@ func (c *Coordinator) Retire(err *proto.Error) {
 // Replay learns from a frame of the log.
 func (c *Coordinator) Replay(payload []byte) error {
 	if len(payload) == 0 || payload[0] != groupFrameVersion {
-		return fmt.Errorf("stored groups (%d bytes) are not in format version %d, which this build reads",
+		return fmt.Errorf("stored groups (%d bytes) have an unsupported format; this build reads version %d",
 			len(payload), groupFrameVersion)
 	}
 	for rest := payload[1:]; len(rest) > 0; {

@@ -11,7 +11,7 @@ type outbox struct{ answers core.Queue[mail.Answer] }
 
 // Send hands s.Answer to a reactor, or keeps a copy until its ring has room.
 func (s *Shard) Send(reactor uint8) {
-	core.Assert(int(reactor) < len(s.outboxes), "a request names the reactor that sent it")
+	core.Assert(int(reactor) < len(s.outboxes), "a request must identify the reactor that sent it")
 	box := &s.outboxes[reactor].answers
 	if s.Answer.Kind == mail.AnswerError || s.Answer.Err != nil {
 		s.Stats.failed(s.Answer.Err)

@@ -68,7 +68,7 @@ func (s *Shard) Release(c *Connection) {
 	if s.connections[c.key] != c || len(c.fetches) > 0 || len(c.subscriptions) > 0 || c.held != 0 {
 		return
 	}
-	core.Assert(c.waiting.Len() == 0, "nothing waits for memory that is all there")
+	core.Assert(c.waiting.Len() == 0, "no request may wait for memory while all of it is free")
 	delete(s.connections, c.key)
 	*c = Connection{fetches: c.fetches[:0], subscriptions: c.subscriptions[:0]}
 	connections.Put(s, c)

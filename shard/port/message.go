@@ -118,7 +118,7 @@ func (s *Shard) Questions() int { return len(s.messages.questions) }
 // Ask sends a question until it is answered: one for a partition to where that lives at the time,
 // any other to m.To.
 func (s *Shard) Ask(q *Question, asker Asker, m *mail.Message) {
-	core.Assert(q.shard == nil, "a question is over before it is asked anew")
+	core.Assert(q.shard == nil, "a request to another shard must finish before it is reused")
 	s.messages.number++
 	q.shard, q.asker, q.message, q.wait = s, asker, *m, askAgainMin
 	q.message.From, q.message.Question = s.Address(), s.messages.number

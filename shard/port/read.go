@@ -25,7 +25,7 @@ func (p *Partition) ReadableAt(offset core.Offset, lastEpoch core.LeaderEpoch) *
 		at, end, ok := p.Log.Epochs().End(core.Term(lastEpoch), p.Replica.LogEndOffset())
 		if ok && (core.LeaderEpoch(at) < lastEpoch || end < offset) {
 			err := proto.CodeLogTruncated.Errorf(
-				"the log was truncated: the message before offset %d was read in leader epoch %d, but epoch %d now ends at offset %d, and the messages read after that no longer exist",
+				"the log was truncated: the consumer read up to offset %d in leader epoch %d, but epoch %d now ends at offset %d. The messages read past that offset no longer exist",
 				offset, lastEpoch, at, end)
 			err.Truncation = &proto.Truncation{Epoch: int32(at), EndOffset: int64(end)}
 			return err

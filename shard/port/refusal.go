@@ -19,7 +19,7 @@ var (
 	errOverloadedFiles = Overloaded("the broker is out of file descriptors")
 	errOverloadedShare = Overloaded("the partition has reached its memory limit (producer.partition-max)")
 	ErrOverloadedTotal = Overloaded("the broker is out of memory for incoming batches")
-	errOverloadedDisk  = Overloaded("the broker has too many disk reads in progress, or no memory or file descriptors for another")
+	errOverloadedDisk  = Overloaded("the broker cannot start a disk read: too many are in progress, or it is out of memory or file descriptors")
 
 	ErrShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
 		Text: "the broker is shutting down"}

@@ -108,7 +108,7 @@ func eachBatch(slices [][]byte, each func(proto.Batch)) {
 	for _, rest := range slices {
 		for len(rest) > 0 {
 			batch, after, err := proto.NextBatch(rest)
-			core.Assert(err == nil, "the log reads whole batches")
+			core.Assert(err == nil, "a log read must return whole batches")
 			each(batch)
 			rest = after
 		}

@@ -35,7 +35,7 @@ func (c *cut) Run() {
 	for _, rest := range c.batches.Slices {
 		for len(rest) > 0 {
 			batch, after, err := proto.NextBatch(rest)
-			core.Assert(err == nil, "the log reads whole batches")
+			core.Assert(err == nil, "a log read must return whole batches")
 			before, records := len(c.out), 0
 			if c.out, records, err = c.filter.Append(c.out, batch, core.DecompressedBytesMax,
 				leased); err != nil {

@@ -97,7 +97,7 @@ func (g *grant) take(r *segment.Read) {
 		keep := -1
 		for rest := slice; len(rest) > 0; {
 			batch, after, err := proto.NextBatch(rest)
-			core.Assert(err == nil, "the log reads whole batches")
+			core.Assert(err == nil, "a log read must return whole batches")
 			begin := len(slice) - len(rest)
 			base, next := batch.BaseOffset(), batch.NextOffset()
 			g.skip(at, base)

@@ -180,7 +180,7 @@ func (b *queueBegin) Written(_ *group.CursorWrite, outcome cursor.Outcome) {
 		m.Refuse(&b.Request, group.StaleOwner(q.name, q.partition.Partition, s.owner, now.Owner))
 		s.end(false)
 	default:
-		core.Assert(outcome == cursor.Done, "a begin is read as it was written")
+		core.Assert(outcome == cursor.Done, "a begin entry that was just encoded must apply cleanly")
 		s.start(&b.Request)
 	}
 }

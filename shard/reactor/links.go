@@ -186,7 +186,7 @@ func (l *peerLinks) take(r replicator, p *mail.Packet) {
 		if p.Dialed {
 			c = l.dialed[p.Peer.Node]
 		}
-		core.Assert(c.credit.Return(p.Credit), "a shard counts credit as its session does")
+		core.Assert(c.credit.Return(p.Credit), "a shard's credit count must match its session's")
 		if p.Dialed {
 			r.Acked(p.Peer.Node, p.Body)
 		}

@@ -269,7 +269,7 @@ func (l *Loop) rest() error {
 		err = l.driver.Flush() // what a turn of another thread has left does not wait for the next
 	}
 	if err != nil {
-		return fmt.Errorf("shard %d: park: %w", l.id, err)
+		return fmt.Errorf("shard %d: cannot wait for events: %w", l.id, err)
 	}
 	l.spin.Parked(time.Duration(l.clock.Monotonic() - start))
 	return nil

@@ -62,7 +62,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	}
 	n.topicIDs = func() (id core.TopicID) {
 		_, err := io.ReadFull(o.Random, id[:])
-		core.Assert(err == nil, "the source of a stepwise node never ends")
+		core.Assert(err == nil, "the random source of a stepwise node must never fail")
 		return id
 	}
 	if err := n.openFolder(o.Random); err != nil {

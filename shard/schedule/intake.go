@@ -132,7 +132,7 @@ func (in *intake) run() {
 	}
 	for rest := in.reader.batches; len(rest) > 0; {
 		batch, behind, err := proto.NextBatch(rest)
-		core.Assert(err == nil, "the log reads whole batches")
+		core.Assert(err == nil, "a log read must return whole batches")
 		if rest = behind; batch.HasAttributes() {
 			in.add(batch)
 		}
@@ -146,7 +146,7 @@ func (in *intake) add(batch proto.Batch) {
 	it, c := &in.Shard.Records, &in.content
 	for it.Reset(batch, 0); it.Next(); {
 		r := it.Record()
-		core.Assert(c.take(r, r.Timestamp) == nil, "a stored message was checked")
+		core.Assert(c.take(r, r.Timestamp) == nil, "a stored scheduled message must be valid")
 		in.body = c.appendBody(in.body[:0])
 		m := message{state.Position{Due: c.Timestamp, Offset: core.Offset(r.Offset)}, in.body}
 		if !in.table.Sorted.Has(m.Position) && in.waits(m) {

@@ -111,7 +111,7 @@ func (d *decoder) message() message {
 
 func (d *decoder) number() int64 {
 	n, size := binary.Varint(*d)
-	core.Assert(size > 0, "a block holds whole messages")
+	core.Assert(size > 0, "a block must contain whole messages")
 	*d = (*d)[size:]
 	return n
 }

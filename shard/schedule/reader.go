@@ -50,7 +50,7 @@ func (r *reader) value(offset core.Offset) (value []byte, loaded bool) {
 		return nil, r.done
 	}
 	it := &r.Shard.Records
-	core.Assert(it.Reset(r.batches, 0) == nil && it.Next(), "the table names a record")
+	core.Assert(it.Reset(r.batches, 0) == nil && it.Next(), "the table must point to an existing record")
 	return it.Record().Value, true
 }
 

@@ -78,7 +78,7 @@ func (s *stage) add(c *content) {
 		b.builder.UseAttributes()
 	}
 	before := b.builder.Bytes()
-	core.Assert(b.builder.Append(&c.Record) == nil, "a due message fits a batch")
+	core.Assert(b.builder.Append(&c.Record) == nil, "a due message must fit in a batch")
 	b.Count, b.Due = b.Count+1, min(b.Due, c.Timestamp)
 	s.bytes += b.builder.Bytes() - before
 }

@@ -157,7 +157,7 @@ func (w *writer) appendRecord(value []byte) (core.Offset, error) {
 	w.builder.Reset(proto.CodecNone)
 	_ = w.builder.Append(&proto.Record{Timestamp: max(0, s.WallMillis()), Value: value})
 	built, err := w.builder.Build()
-	core.Assert(err == nil, "a block fits a batch")
+	core.Assert(err == nil, "a block must fit in a batch")
 	slab := s.Ports.Slabs.Get(core.BatchRoomBytes + len(built) + core.DiskAlignment)
 	if slab == nil {
 		s.Store.Relieve()
@@ -183,7 +183,7 @@ func (w *writer) appendOps(ops state.Ops, r *request) error {
 	if err != nil {
 		return err
 	}
-	core.Assert(w.table.Apply(ops) == nil, "ops that were written can be read")
+	core.Assert(w.table.Apply(ops) == nil, "operations that were just encoded must be readable")
 	w.appendedBytes += int64(len(ops))
 	w.frames.Push(frame{index, ops, w.Replica.LogEndOffset(), w.appendedBytes, r})
 	return nil
@@ -195,7 +195,7 @@ func (w *writer) commit(index core.Index) {
 		f := w.frames.Pop()
 		w.committedEnd, w.committedBytes = f.end, f.bytes
 		if w.committed != nil {
-			core.Assert(w.committed.Apply(f.ops) == nil, "ops that were written can be read")
+			core.Assert(w.committed.Apply(f.ops) == nil, "operations that were just encoded must be readable")
 		}
 		if f.request != nil {
 			f.request.answer(nil)

@@ -46,7 +46,7 @@ func NewIssuer() *Issuer {
 // Rotate replaces the key.
 func (i *Issuer) Rotate() {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	core.Assert(err == nil, "a key can be made")
+	core.Assert(err == nil, "key generation must succeed")
 	i.Key.Store(&jose.JSONWebKey{Key: key, KeyID: rand.Text(), Algorithm: string(jose.ES256)})
 }
 

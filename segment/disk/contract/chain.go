@@ -18,17 +18,17 @@ func Chain(op *core.DiskOp) int {
 	for ; op != nil; op = op.Next {
 		operation(op)
 		count++
-		core.Assert(count <= chainMax, "a chain has an end")
+		core.Assert(count <= chainMax, "a chain of disk operations must not exceed the maximum length")
 	}
 	core.Assert(count > 0, "a chain has at least one operation")
 	return count
 }
 
 func operation(op *core.DiskOp) {
-	core.Assert(op.Owner != nil, "a disk operation has an owner to be told")
+	core.Assert(op.Owner != nil, "a disk operation must have an owner to notify")
 	switch op.Kind {
 	case core.DiskRead, core.DiskWrite:
-		core.Assert(op.File > 0, "a disk operation names an open file")
+		core.Assert(op.File > 0, "a disk operation must refer to an open file")
 		core.Assert(len(op.Buf) > 0 && len(op.Buf)%core.DiskAlignment == 0,
 			"a disk buffer is a multiple of 4 KiB")
 		core.Assert(uintptr(unsafe.Pointer(unsafe.SliceData(op.Buf)))%core.DiskAlignment == 0,
@@ -36,16 +36,16 @@ func operation(op *core.DiskOp) {
 		core.Assert(op.Offset >= 0 && op.Offset%core.DiskAlignment == 0,
 			"a disk offset is a multiple of 4 KiB")
 	case core.DiskAllocate:
-		core.Assert(op.File > 0, "a disk operation names an open file")
+		core.Assert(op.File > 0, "a disk operation must refer to an open file")
 		core.Assert(op.Offset >= 0 && op.Offset%core.DiskAlignment == 0,
 			"a disk offset is a multiple of 4 KiB")
 		core.Assert(op.Length > 0 && op.Length%core.DiskAlignment == 0,
 			"an allocation is a multiple of 4 KiB")
 	case core.DiskTruncate:
-		core.Assert(op.File > 0, "a disk operation names an open file")
+		core.Assert(op.File > 0, "a disk operation must refer to an open file")
 		core.Assert(op.Length >= 0, "a file size is not negative")
 	case core.DiskSync, core.DiskClose:
-		core.Assert(op.File > 0, "a disk operation names an open file")
+		core.Assert(op.File > 0, "a disk operation must refer to an open file")
 	case core.DiskOpen, core.DiskCreate, core.DiskRemove, core.DiskRename, core.DiskSyncDir,
 		core.DiskMakeDir:
 	default:

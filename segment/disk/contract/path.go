@@ -8,7 +8,7 @@ import (
 )
 
 // ErrPath reports a path that may not be used in a data folder.
-var ErrPath = errors.New("path is not allowed in a data folder")
+var ErrPath = errors.New("path is not allowed in a data directory")
 
 // Path checks a path relative to a data folder and returns it in the form that
 // the os package wants. The data folder itself is "" or ".".
@@ -17,7 +17,7 @@ func Path(path string) (string, error) {
 		return ".", nil
 	}
 	if !fs.ValidPath(path) || strings.ContainsAny(path, "\x00\\") {
-		return "", fmt.Errorf("%w: %q (allowed are names joined by '/', without '..', empty names, '\\' and NUL)",
+		return "", fmt.Errorf("%w: %q (use non-empty names separated by '/', without '..', '\\' or NUL)",
 			ErrPath, path)
 	}
 	return path, nil
@@ -27,7 +27,7 @@ func Path(path string) (string, error) {
 func FilePath(path string) (string, error) {
 	clean, err := Path(path)
 	if err == nil && clean == "." {
-		err = fmt.Errorf("%w: %q names the data folder itself", ErrPath, path)
+		err = fmt.Errorf("%w: %q is the data directory itself", ErrPath, path)
 	}
 	return clean, err
 }

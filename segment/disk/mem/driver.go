@@ -75,7 +75,7 @@ func (s *FS) Driver(options DriverOptions) *Driver {
 // Submit takes a chain, or returns false when it does not fit.
 func (d *Driver) Submit(op *core.DiskOp) bool {
 	count := contract.Chain(op)
-	core.Assert(count <= d.options.OpsMax, "a chain fits the disk's queue")
+	core.Assert(count <= d.options.OpsMax, "a chain of operations must fit in the disk queue")
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	if d.pending+count > d.options.OpsMax {
@@ -90,7 +90,7 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 			h := d.handle(each.File)
 			if each.Kind == core.DiskClose {
 				core.Assert(h.uses == chain.usesOf(each.File),
-					"a file is closed when nothing else uses it")
+					"a file must not be closed while it is in use")
 			}
 			h.uses++
 		}
@@ -105,9 +105,9 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 }
 
 func (d *Driver) handle(id core.FileID) *handle {
-	core.Assert(id > 0 && int(id) <= len(d.files), "a file id comes from an open")
+	core.Assert(id > 0 && int(id) <= len(d.files), "a file ID must come from an open operation")
 	h := &d.files[id-1]
-	core.Assert(h.node != nil, "a file is used before it is closed")
+	core.Assert(h.node != nil, "a file must not be used after it is closed")
 	return h
 }
 
@@ -242,7 +242,7 @@ func (d *Driver) do(op *core.DiskOp) error {
 func (d *Driver) open(op *core.DiskOp) error {
 	id := slices.IndexFunc(d.files, func(h handle) bool { return h.node == nil })
 	if id < 0 && len(d.files) == d.options.FilesMax {
-		return fmt.Errorf("%w: as many are open as one shard may have: %w", core.ErrDiskFiles,
+		return fmt.Errorf("%w: the shard has reached its limit of open files: %w", core.ErrDiskFiles,
 			syscall.EMFILE)
 	}
 	n, err := d.fs.openOp(op.Kind, op.Path)
@@ -268,14 +268,14 @@ func (d *Driver) Park(timeout int64) error {
 		return nil
 	}
 	if err := waitReadable(d.options.Waker.FD(), timeout); err != nil {
-		return fmt.Errorf("disk: wait for the waker: %w", err)
+		return fmt.Errorf("disk: cannot wait for a wakeup: %w", err)
 	}
 	return nil
 }
 
 // Close detaches the driver and closes the files that are still open.
 func (d *Driver) Close() error {
-	core.Assert(d.pending == 0, "a disk is closed when nothing is pending")
+	core.Assert(d.pending == 0, "a disk must not be closed while operations are pending")
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	for i := range d.files {

@@ -56,7 +56,7 @@ var _ core.DiskDriver = (*Driver)(nil)
 // Park announces its sleep on.
 func NewDriver(folder *Folder, waker core.Waker, options DriverOptions) *Driver {
 	core.Assert(options.OpsMax > 0 && options.Workers > 0,
-		"a driver has room for an operation and a worker to do it")
+		"a driver must have at least one queue slot and one worker")
 	d := &Driver{
 		folder:  folder,
 		waker:   waker,
@@ -74,7 +74,7 @@ func NewDriver(folder *Folder, waker core.Waker, options DriverOptions) *Driver 
 // Submit takes a chain, or returns false when it does not fit.
 func (d *Driver) Submit(op *core.DiskOp) bool {
 	count := contract.Chain(op)
-	core.Assert(count <= d.options.OpsMax, "a chain fits the disk's queue")
+	core.Assert(count <= d.options.OpsMax, "a chain of operations must fit in the disk queue")
 	if d.pending+count > d.options.OpsMax {
 		return false
 	}
@@ -177,14 +177,14 @@ func (d *Driver) Park(timeout int64) error {
 		return nil
 	}
 	if err := waitReadable(d.waker.FD(), timeout); err != nil {
-		return fmt.Errorf("disk: wait for the waker: %w", err)
+		return fmt.Errorf("disk: cannot wait for a wakeup: %w", err)
 	}
 	return nil
 }
 
 // Close ends the workers and closes the files that are still open.
 func (d *Driver) Close() error {
-	core.Assert(d.pending == 0, "a disk is closed when nothing is pending")
+	core.Assert(d.pending == 0, "a disk must not be closed while operations are pending")
 	close(d.queue)
 	d.workers.Wait()
 	d.table.Close()

@@ -38,9 +38,9 @@ func (t *Table) Set(id core.FileID, file *File) { t.files[id-1] = file }
 
 // Get is the open file that id names.
 func (t *Table) Get(id core.FileID) *File {
-	core.Assert(id > 0 && int(id) <= len(t.files), "a file id comes from an open")
+	core.Assert(id > 0 && int(id) <= len(t.files), "a file ID must come from an open operation")
 	file := t.files[id-1]
-	core.Assert(file != nil, "a file is used before it is closed")
+	core.Assert(file != nil, "a file must not be used after it is closed")
 	return file
 }
 

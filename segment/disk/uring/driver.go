@@ -67,7 +67,7 @@ var _ core.DiskDriver = (*Driver)(nil)
 func New(folder *posix.Folder, waker core.Waker, options Options) (*Driver, error) {
 	core.Assert(options.OpsMax > 0 && options.OpsMax <= opsLimit,
 		"a ring has room for 1 to 16384 operations")
-	core.Assert(options.NameWorkers > 0, "a driver has a worker for names")
+	core.Assert(options.NameWorkers > 0, "a driver must have a worker for path operations")
 	size := 1 << bits.Len(uint(options.OpsMax)) // above OpsMax: the waker's poll needs an entry too
 	k, err := newKernel(size, 2*size)
 	if err != nil {
@@ -88,7 +88,7 @@ func New(folder *posix.Folder, waker core.Waker, options Options) (*Driver, erro
 // Submit takes a chain, or returns false when it does not fit.
 func (d *Driver) Submit(op *core.DiskOp) bool {
 	count := contract.Chain(op)
-	core.Assert(count <= d.options.OpsMax, "a chain fits the disk's queue")
+	core.Assert(count <= d.options.OpsMax, "a chain of operations must fit in the disk queue")
 	if d.pending+count > d.options.OpsMax {
 		return false
 	}
@@ -143,7 +143,7 @@ func (d *Driver) enter(wait bool, timeout int64) error {
 	case 0, syscall.EINTR, syscall.EAGAIN, syscall.EBUSY, syscall.ETIME:
 		return nil
 	case syscall.EEXIST:
-		return fmt.Errorf("disk: io_uring_enter on another thread than the ring was made on: %w",
+		return fmt.Errorf("disk: io_uring_enter was called from a thread that did not create the ring: %w",
 			errno)
 	}
 	return fmt.Errorf("disk: io_uring_enter: %w", errno)
@@ -227,7 +227,7 @@ const pollIn = unix.POLLIN
 
 // Close ends the workers, releases the ring and closes the files still open.
 func (d *Driver) Close() error {
-	core.Assert(d.pending == 0, "a disk is closed when nothing is pending")
+	core.Assert(d.pending == 0, "a disk must not be closed while operations are pending")
 	d.names.close()
 	d.table.Close()
 	return d.kernel.close()

@@ -98,13 +98,13 @@ func (k *kernel) mapQueues(params *iouring.IOURingParams) error {
 	k.rings, err = unix.Mmap(k.fd, int64(iouring.IORING_OFF_SQ_RING), int(bytes),
 		unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED|unix.MAP_POPULATE)
 	if err != nil {
-		return fmt.Errorf("map the queues: %w", err)
+		return fmt.Errorf("cannot map the queues: %w", err)
 	}
 	k.entries, err = unix.Mmap(k.fd, int64(iouring.IORING_OFF_SQES),
 		int(params.SQEntries)*int(unsafe.Sizeof(submission{})),
 		unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED|unix.MAP_POPULATE)
 	if err != nil {
-		return fmt.Errorf("map the submission entries: %w", err)
+		return fmt.Errorf("cannot map the submission entries: %w", err)
 	}
 	word := func(offset uint32) *uint32 { return (*uint32)(unsafe.Pointer(&k.rings[offset])) }
 	k.sqHead, k.sqTailShared, k.sqFlags = word(sq.Head), word(sq.Tail), word(sq.Flags)

@@ -79,7 +79,7 @@ func (p *places) giveSlot(i int32) {
 
 func (p *places) takeChain() int32 {
 	i := p.chainsFree
-	core.Assert(i != slotNone, "there is a place for every pending chain")
+	core.Assert(i != slotNone, "there must be a slot for every pending chain")
 	p.chainsFree = p.chains[i].next
 	p.chains[i] = chain{first: slotNone}
 	return i

@@ -67,7 +67,7 @@ func (e *Entry) Append(b []byte) []byte {
 // Parse hands on each entry of a payload, in order.
 func Parse(payload []byte, each func(*Entry) error) error {
 	if len(payload) == 0 || payload[0] != frameVersion {
-		return fmt.Errorf("stored offsets (%d bytes) are not in format version %d, which this build reads",
+		return fmt.Errorf("stored offsets (%d bytes) have an unsupported format; this build reads version %d",
 			len(payload), frameVersion)
 	}
 	for rest := payload[1:]; len(rest) > 0; {

@@ -244,7 +244,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 	}
 	if len(b) < 6 || binary.BigEndian.Uint16(b) != queueSnapshotVersion {
 		*t = Table{}
-		return fmt.Errorf("queue state of %d bytes: not in format version %d, which this build reads",
+		return fmt.Errorf("queue state of %d bytes: unsupported format; this build reads version %d",
 			len(b), queueSnapshotVersion)
 	}
 	count, rest := binary.BigEndian.Uint32(b[2:]), b[6:]
@@ -279,7 +279,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 		p.Offset = p.low()
 	}
 	if len(rest) != 0 {
-		return bad("bytes behind its end")
+		return bad("it has trailing bytes")
 	}
 	return nil
 }

@@ -170,7 +170,7 @@ func (t *Table) Apply(index core.Index, e *Entry, undo bool) Outcome {
 		}
 		after = State{e.Epoch, e.Offset, e.LastEpoch, e.Time, e.Metadata}
 		if t.Window(e.Group) != nil {
-			core.Assert(!undo, "what changes a window is durable")
+			core.Assert(!undo, "an entry that changes a queue window must never be undone")
 			t.byGroup[e.Group].reset(e.Offset)
 		}
 	case Forget:
@@ -183,14 +183,14 @@ func (t *Table) Apply(index core.Index, e *Entry, undo bool) Outcome {
 		t.remove(e.Group)
 		return Done
 	case Queue:
-		core.Assert(!undo, "what changes a window is durable")
+		core.Assert(!undo, "an entry that changes a queue window must never be undone")
 		head, ops, err := window.Parse(e.Queue, t.ops[:0])
 		if t.ops = ops; err != nil {
 			return Unreadable
 		}
 		return t.ApplyQueue(e.Group, head, ops)
 	default:
-		core.Assert(false, "a table is given entries of its own kinds")
+		core.Assert(false, "an offset table must receive only entries of known kinds")
 	}
 	t.set(index, e.Group, now, known, after, undo)
 	return Done
@@ -318,7 +318,7 @@ func (t *Table) Restore(b []byte) error {
 		return fmt.Errorf("offset state of %d bytes: corrupt after group number %d", len(b), n)
 	}
 	if len(b) < 6 || binary.BigEndian.Uint16(b) != snapshotVersion {
-		return fmt.Errorf("offset state of %d bytes: not in format version %d, which this build reads",
+		return fmt.Errorf("offset state of %d bytes: unsupported format; this build reads version %d",
 			len(b), snapshotVersion)
 	}
 	count, rest := binary.BigEndian.Uint32(b[2:]), b[6:]

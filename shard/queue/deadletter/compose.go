@@ -100,7 +100,7 @@ func (c *Composer) Compose(source [][]byte, origin Origin, deaths []Death, now i
 			return c.alone(origin, &deaths[0], letter, bytesMax)
 		}
 		err = c.builder.Append(&letter)
-		core.Assert(err == nil, "a small record fits a batch")
+		core.Assert(err == nil, "a small record must fit in a batch")
 	}
 	return c.built(len(deaths))
 }

@@ -145,7 +145,7 @@ func appendReason(b []byte, reason Reason, text string) []byte {
 	return append(b, text...)
 }
 
-var errCut = errors.New("cut short")
+var errCut = errors.New("truncated")
 
 // reader takes a body or a snapshot apart; what fails first stays.
 type reader struct {
@@ -197,7 +197,7 @@ func (r *reader) uvarint(most uint64) uint64 {
 		r.fail(errCut)
 		return 0
 	case v > most:
-		r.fail(fmt.Errorf("a number of %d, and at most %d is allowed", v, most))
+		r.fail(fmt.Errorf("the value %d exceeds the limit of %d", v, most))
 		return 0
 	}
 	r.b = r.b[n:]
@@ -216,7 +216,7 @@ func (r *reader) time() int64 {
 func (r *reader) reason() (Reason, string) {
 	reason := Reason(r.u8())
 	if reason >= reasons {
-		r.fail(fmt.Errorf("a reason of kind %d is unknown", reason))
+		r.fail(fmt.Errorf("unknown kind of failure reason: %d", reason))
 		return 0, ""
 	}
 	n := int(r.uvarint(core.SettleReasonBytesMax))

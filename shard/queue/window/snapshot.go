@@ -126,7 +126,7 @@ func Restore(b []byte) (*Window, error) {
 	r := reader{b: b}
 	low := r.varint()
 	if low < 0 || low > math.MaxInt64-core.QueueWindowMax {
-		r.fail(fmt.Errorf("a low offset of %d is out of range", low))
+		r.fail(fmt.Errorf("the window's start offset %d is out of range", low))
 	}
 	w := New(low, r.u64())
 	w.numbered = r.uvarint(timeMax)
@@ -146,7 +146,7 @@ func Restore(b []byte) (*Window, error) {
 		case Dying:
 			d.at = int64(r.uvarint(timeMax))
 			if uint64(d.at+n) > w.numbered {
-				r.fail(fmt.Errorf("a dying record of number %d, and there were %d", d.at,
+				r.fail(fmt.Errorf("a record awaiting dead-lettering has sequence number %d, but only %d numbers were assigned", d.at,
 					w.numbered))
 			}
 		default:
@@ -156,11 +156,11 @@ func Restore(b []byte) (*Window, error) {
 			d.reason, d.text = r.reason()
 		}
 		if n == 0 || n > int64(w.high-i) {
-			r.fail(fmt.Errorf("a run of %d records, and %d are left", n, w.high-i))
+			r.fail(fmt.Errorf("invalid run of %d records with %d records remaining", n, w.high-i))
 		}
 		for ; n > 0 && r.err == nil; n-- {
 			if d.state == Settled && i == w.low {
-				r.fail(fmt.Errorf("the window starts at a low offset that is settled already"))
+				r.fail(fmt.Errorf("the window starts at a record that is already finished"))
 				break
 			}
 			w.put(i, d)
@@ -178,7 +178,7 @@ func Restore(b []byte) (*Window, error) {
 		r.u8()
 	}
 	if len(r.b) > 0 {
-		r.fail(fmt.Errorf("%d bytes behind its end", len(r.b)))
+		r.fail(fmt.Errorf("%d unexpected trailing bytes", len(r.b)))
 	}
 	if r.err != nil {
 		return nil, fmt.Errorf("queue state of %d bytes: %w", len(b), r.err)

@@ -51,7 +51,7 @@ func checkItem(field int, item string, hasSeconds bool) error {
 	switch {
 	// An EventBridge expression has its ? in one of these positions.
 	case strings.Contains(span, "?") && (field == monthField || field == hourField && hasSeconds):
-		return fmt.Errorf("? is meant for the day or weekday, but it is the %s here; six fields start with seconds, so remove the year from an EventBridge expression",
+		return fmt.Errorf("? is allowed only in the day and weekday fields, not in the %s field. A six-field expression starts with seconds: if this one is from EventBridge, remove the year",
 			kind.name)
 	case strings.HasPrefix(span, "*-"), strings.HasPrefix(span, "?-"):
 		return fmt.Errorf("the range %s must start with a value", core.Quote(span))
