@@ -50,7 +50,7 @@ const (
 var (
 	// ErrCommandUnknown reports a command of a version or kind that this build does
 	// not know: it was written by a newer one. The replay must not go on behind it.
-	ErrCommandUnknown = errors.New("metadata command of an unknown version or kind: this data was written by a newer release, so start that release")
+	ErrCommandUnknown = errors.New("metadata command of an unknown version or kind: this data was written by a newer build, so start that build")
 	// ErrCommandMalformed reports bytes that are no command.
 	ErrCommandMalformed = errors.New("metadata command is malformed")
 )

@@ -240,7 +240,7 @@ func TestPartitionsPerNodeAreBounded(t *testing.T) {
 	_, err := m.PlanCreate(&proto.CreateTopicRequest{Name: "more", Partitions: 1}, topicID(200),
 		testRules)
 	if err == nil || err.Code != proto.CodeInvalidPartitionCount ||
-		!strings.Contains(err.Text, "leaves room for 0") {
+		!strings.Contains(err.Text, "only 0 more fit") {
 		t.Fatalf("err %v", err)
 	}
 	// Two that were planned while there was room for one of them.

@@ -107,7 +107,7 @@ func TestForeignFilesAreRefusedByName(t *testing.T) {
 			func(r *rig) { r.addFile(segmentPath(16, 9, 9), r.readAll(segmentPath(17, 1, 2))) }},
 		{"a copy under another number", segmentPath(16, 1, 9), "segment number 2, expected 9",
 			func(r *rig) { r.addFile(segmentPath(16, 1, 9), r.readAll(second)) }},
-		{"a copy under another offset", segmentPath(16, 7, 2), "says base offset 1",
+		{"a copy under another offset", segmentPath(16, 7, 2), "base offset in its header (1)",
 			func(r *rig) { r.addFile(segmentPath(16, 7, 2), r.readAll(second)) }},
 		{"of another kind", second, "kind",
 			func(r *rig) {

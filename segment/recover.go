@@ -197,8 +197,8 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 			return false, fmt.Errorf("%s: %w", g.path, err)
 		}
 		if h.BaseOffset != want.BaseOffset {
-			return false, fmt.Errorf("%w: the name of %s does not match the base offset in its header (%d)", format.ErrFileForeign, g.path,
-				h.BaseOffset)
+			return false, fmt.Errorf("%w: the name of %s does not match the base offset in its header (%d)",
+				format.ErrFileForeign, g.path, h.BaseOffset)
 		}
 		if h.BaseIndex == 0 {
 			return false, fmt.Errorf("%w: the header of %s has base index 0, but indexes begin at 1",

@@ -158,7 +158,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 			h.Incarnation[0]++
 			w := formattest.NewSegmentWriter(t, h)
 			d.files.Put(d.dir+"/"+format.SegmentName(400, 9)+format.LogExtension, w.Bytes)
-		}, true, "foreign file: incarnation", false},
+		}, true, "foreign file: it has incarnation", false},
 		"offsets that do not follow": {func(d *dataFolder) {
 			w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(9, 100, 7))
 			w.Gen = 2
@@ -177,7 +177,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 			s := format.State{Index: 3, Segment: 5, Position: format.FileHeaderBytes, NextOffset: 3}
 			d.files.Put(d.stem(1)+format.StateExtension,
 				format.AppendStateFile(nil, &d.logs[1].Header, &s))
-		}, true, "refers to index 3, next offset 3", false},
+		}, true, "expects index 3 and next offset 3", false},
 		"an index of another segment": {func(d *dataFolder) {
 			x := format.NewIndex(4, 4)
 			x.Add(&format.FrameHeader{Kind: format.FrameData, Index: 4, BaseOffset: 4, Span: 1,

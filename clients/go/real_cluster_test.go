@@ -296,6 +296,6 @@ func TestClusterGrowsFromOneBroker(t *testing.T) {
 	wantRecords(t, connect(t, first.broker), "new", 20)
 
 	second.stop()
-	refused(t.TempDir(), second.flags, "start it with its original data directory")
+	refused(t.TempDir(), second.flags, "start the node with its original data directory")
 	refused(second.data, smallBroker, "set cluster.listen")
 }

@@ -176,7 +176,7 @@ func TestRefusals(t *testing.T) {
 		{"other incarnation", func(p *pair) {
 			p.self[1].Registered = registered(Incarnation{9},
 				1)
-		}, ReasonIncarnation, "the cluster knows it with 09"},
+		}, ReasonIncarnation, "is registered with 09"},
 		{"older start", func(p *pair) { p.self[1].Registered = registered(Incarnation{1}, 2) },
 			ReasonStart, "node 1 is an old copy"},
 		{"older start of the one that is dialed",
@@ -413,17 +413,17 @@ func TestBadPeers(t *testing.T) {
 		{"no such shard", append(AppendBatch(nil, 1, 2, []Entry{{Bytes: 1}}, 1), 0),
 			"for shard 2, but this node has 2 shards"},
 		{"ack from who ships", AppendAck(nil, 0, nil), "unexpected ACK"},
-		{"credit never given", AppendRelease(nil, 0, 1), "gives 1 bytes back, of 0"},
+		{"credit never given", AppendRelease(nil, 0, 1), "1 bytes returned, 0 sent"},
 		{"no such shard to release", AppendRelease(nil, 2, 0), "RELEASE for shard 2 (this node has 2 shards)"},
 		{"message of another shard", AppendMessage(nil, &Message{From: Address{Shard: 1}}),
-			"MESSAGE of shard 1 on the link of shard 0"},
+			"MESSAGE from shard 1 arrived on the link of shard 0"},
 		{"half a node", finish(append(AppendPing(nil, &Ping{}), 1, 2, 3), 0, KindPing, 0),
 			"ends inside an item"},
 		{"damaged message", damage(append(AppendMessage(nil, &Message{Body: []byte("hello")}),
-			"hello"...), 25), "does not fit its body"},
+			"hello"...), 25), "checksum mismatch in the body"},
 		{"entries that do not add up",
 			append(finish(slices.Clone(AppendBatch(nil, 1, 0, []Entry{{Bytes: 1}}, 1)), 0,
-				KindBatch, 2), 0, 0), "whose entries say 1"},
+				KindBatch, 2), 0, 0), "entries add up to 1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := newPair(nil)
@@ -454,9 +454,9 @@ func TestBadAcks(t *testing.T) {
 		bytes []byte
 		words string
 	}{
-		{"batch never sent", AppendAck(nil, 0, []uint64{2}), "ACK of batch 2"},
-		{"batch without a number", AppendAck(nil, 0, []uint64{0}), "ACK of batch 0"},
-		{"credit never given", AppendAck(nil, 1000, nil), "gives 1000 bytes back"},
+		{"batch never sent", AppendAck(nil, 0, []uint64{2}), "ACK for batch 2"},
+		{"batch without a number", AppendAck(nil, 0, []uint64{0}), "ACK for batch 0"},
+		{"credit never given", AppendAck(nil, 1000, nil), "1000 bytes returned"},
 		{"half a sequence", finish(append(AppendAck(nil, 0, nil), 1, 2, 3), 0, KindAck, 0),
 			"ends inside an item"},
 		{"release from who answers", AppendRelease(nil, 0, 0), "unexpected RELEASE"},

@@ -127,7 +127,7 @@ func TestLeaseErrors(t *testing.T) {
 		"no subscription 3": func(m *proto.LeaseRequest) {
 			*m = proto.LeaseRequest{Subscription: 3}
 		},
-		"must be empty when subscription is": func(m *proto.LeaseRequest) {
+		"must be empty for an existing subscription": func(m *proto.LeaseRequest) {
 			m.Subscription = 3
 		},
 		"member_id is 0 bytes; it must be 1 to 64": func(m *proto.LeaseRequest) { m.MemberID = "" },

@@ -180,7 +180,7 @@ func (d *Folder) refuseUsed(identity, layout bool) error {
 		return err
 	}
 	if len(entries) > 0 {
-		return fmt.Errorf("%w: %s is missing, but %s/ contains data: restore the missing file or use another data directory",
+		return fmt.Errorf("%w: %s is missing although %s/ holds data: restore it or start with another folder",
 			format.ErrLayout, format.LayoutPath, format.TopicsDir)
 	}
 	return nil

@@ -163,7 +163,7 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	name := format.JournalPath(d.Layout, d.Shard, listed.Number)
 	file, err := d.Files.OpenRead(name)
 	if err != nil {
-		return nil, fmt.Errorf("shard %d cannot open a journal file listed in %s; the broker will not start, because votes and acknowledged records could be lost: %w",
+		return nil, fmt.Errorf("journal of shard %d: a file that %s lists cannot be opened; votes and acknowledged records may be lost, so the broker refuses to start: %w",
 			d.Shard, format.LayoutPath, err)
 	}
 	defer file.Close()

@@ -185,7 +185,7 @@ func (f *faults) afterEnd(n *node, err error) {
 	}
 	// A replacement may reach only nodes that have not heard of it. It is started again,
 	// once.
-	if n.replaced && strings.Contains(err.Error(), "the cluster knows it with") {
+	if n.replaced && strings.Contains(err.Error(), "comes with the data folder") {
 		n.replaced = false
 		return
 	}

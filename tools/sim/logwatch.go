@@ -16,7 +16,7 @@ const refusedPartition = "a partition cannot serve"
 const (
 	uncleanElection = "a partition is continuing without some of its replicas; messages may be lost"
 	divergedReplica = "a replica has messages that the cluster abandoned and will get a full copy"
-	setAsideReplica = "a replica has acknowledged messages that its leader lacks; it is set aside and keeps them"
+	setAsideReplica = "a replica has acknowledged messages that its leader lacks; it stops replicating so that they are kept"
 )
 
 // logWatch is the nodes' log: a part of the trace, and where faults surface.

@@ -279,7 +279,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 		p.Offset = p.low()
 	}
 	if len(rest) != 0 {
-		return bad("it has trailing bytes")
+		return bad("bytes behind its end")
 	}
 	return nil
 }

@@ -178,7 +178,7 @@ func Restore(b []byte) (*Window, error) {
 		r.u8()
 	}
 	if len(r.b) > 0 {
-		r.fail(fmt.Errorf("%d unexpected trailing bytes", len(r.b)))
+		r.fail(fmt.Errorf("%d bytes behind its end", len(r.b)))
 	}
 	if r.err != nil {
 		return nil, fmt.Errorf("queue state of %d bytes: %w", len(b), r.err)

@@ -90,7 +90,7 @@ func TestUnsupportedValueIsNamed(t *testing.T) {
 
 func TestNewSchedulesMustMeanWhatTheySay(t *testing.T) {
 	for text, want := range map[string]string{
-		"0 12 * * ? *": "it is the month here", "0 12 ? * 5 *": "it is the hour here",
+		"0 12 * * ? *": "not in the month field", "0 12 ? * 5 *": "not in the hour field",
 		"*/90 * * * *": "minute step is 90", "0 */36 * * *": "hour step is 36",
 		"*-5 * * * *": "must start with a value",
 	} {
