@@ -90,7 +90,7 @@ func diskForecast(h *history.Store) (seconds float64, whyNot string) {
 	case h.Last(free) == 0:
 		return 0, "the disk is full, or the file system does not report its free space"
 	case in < forecastWindowMin: // files grow by extents: a few of those are no pace
-		return 0, fmt.Sprintf("it needs %s of history, and only %s is available so far",
+		return 0, fmt.Sprintf("a forecast needs %s of history, and only %s is available so far",
 			words.Seconds(forecastWindowMin.Seconds()), words.Seconds(math.Floor(in.Seconds())))
 	case change >= 0:
 		return 0, "free space has not fallen in the last " + words.Seconds(in.Seconds())

@@ -40,8 +40,8 @@ func TestDiskForecastComesOrSaysWhyNot(t *testing.T) {
 		first, step float64 // free bytes, and their change a second
 		want        string
 	}{
-		{10, 1e10, -1e6, "0 it needs 5 min of history, and only 0 s is available so far"},
-		{60, 1e10, -1e6, "0 it needs 5 min of history, and only 50 s is available so far"},
+		{10, 1e10, -1e6, "0 a forecast needs 5 min of history, and only 0 s is available so far"},
+		{60, 1e10, -1e6, "0 a forecast needs 5 min of history, and only 50 s is available so far"},
 		{310, 1e10, -1e6, "9690 "},
 		{7200, 1e10, -1e6, "2800 "},
 		{610, 1e10, 0, "0 free space has not fallen in the last 10 min"},

@@ -16,7 +16,7 @@ type Relation struct {
 
 var relations = append([]Relation{
 	{"memory.limit", []string{"broker.shards", "broker.reactors"},
-		fmt.Sprintf("must be at least %v for the first shard and reactor, plus %v for each additional one.",
+		fmt.Sprintf("must be at least %v for one shard and one reactor, plus %v for each additional shard or reactor.",
 			memoryLimitMin, memoryPerThreadMin),
 		func(c *Config) string {
 			least := memoryNeed(c.Broker.Shards + c.Broker.Reactors)
@@ -27,7 +27,7 @@ var relations = append([]Relation{
 				c.Broker.Shards, c.Broker.Reactors, least)
 		}},
 	{"storage.tail-cache", []string{"memory.limit"},
-		"must be at most 1/16 of memory.limit, because large cached batches occupy the memory that receives new ones.",
+		"must be at most 1/16 of memory.limit, because large cached batches use memory that is needed for incoming batches.",
 		func(c *Config) string {
 			if c.Storage.TailCache <= c.Memory.Limit/tailCacheShare {
 				return ""
@@ -36,7 +36,7 @@ var relations = append([]Relation{
 				c.Memory.Limit)
 		}},
 	{"producer.max-batch-bytes", []string{"memory.limit", "broker.shards", "broker.reactors"},
-		"must be small enough that memory.limit has room for one such batch for each pair of a shard and a reactor.",
+		"must be small enough that memory.limit has room for (shards x reactors) batches of this size.",
 		func(c *Config) string {
 			slab := Size(SlabClassBytes(BatchRoomBytes + int(c.Producer.MaxBatchBytes)))
 			least := slab * Size(c.Broker.Shards*c.Broker.Reactors)
@@ -74,7 +74,7 @@ var relations = append([]Relation{
 			if !c.Cluster.Enabled() || c.Network.Port != 0 || c.Network.AdvertisedPort != 0 {
 				return ""
 			}
-			return "a cluster node registers its port before it opens it, so the port can't be 0: choose a port"
+			return "must not be 0 on a cluster node, which announces its port before it starts listening: choose a port"
 		}},
 	{"network.max-connections-per-ip", []string{"network.max-connections"},
 		"must be at most network.max-connections, or unlimited.",

@@ -175,7 +175,7 @@ var securityKeys = []Key{
 		"File that contains NAME:PASSWORD. If there is no administrator at startup, the broker creates this one. `auto` means not set.",
 		func(c *Config) any { return &c.Security.AdminFile }},
 	{"security.admin-port", "auto", choiceOf("auto", "protected", "open"),
-		"Whether the admin port uses the same TLS and authentication as the client port (`protected`) or neither (`open`). `auto` is `protected` unless admin.host is a loopback address.",
+		"Whether the admin port uses the same TLS and authentication as the client port (`protected`) or has no TLS and no authentication (`open`). `auto` is `protected` unless admin.host is a loopback address.",
 		func(c *Config) any { return &c.Security.AdminPort }},
 
 	{"oidc.issuer", "auto", urlDomain,

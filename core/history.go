@@ -114,6 +114,6 @@ func ParseHistory(b []byte) (h *History, rest []byte) {
 
 // OldCopyText explains why a node whose history lacks the registered token cannot run.
 func OldCopyText(node NodeID) string {
-	return fmt.Sprintf("the data directory of node %d is an old copy or a clone: the node has run with a newer one, so this one may lack acknowledged messages. Start the node with its newest directory. If that is lost, run pulsectl cluster replace %d --execute and start the node with an empty directory",
+	return fmt.Sprintf("the data directory of node %d is an old copy or a clone, and may be missing acknowledged messages. Start the node with its most recent data directory. If that directory is lost, run pulsectl cluster replace %d --execute and start the node with an empty directory",
 		node, node)
 }

@@ -92,7 +92,7 @@ var queueGroupKeys = []QueueGroupKey{
 		"Stop delivering jobs. Workers can still ack or nack the jobs that they already have.",
 		func(c *QueueGroupConfig) any { return &c.Paused }},
 	{"breaker.failure.percent", Domain{Kind: KindCount, Min: 1, Max: 100, Off: true},
-		"Share of failed deliveries at which the circuit breaker opens and stops deliveries.",
+		"Percentage of deliveries that must fail for the circuit breaker to open and stop deliveries.",
 		func(c *QueueGroupConfig) any { return &c.BreakerPercent }},
 	{"breaker.deliveries", Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax},
 		"Minimum number of finished deliveries that the circuit breaker needs before it can open.",

@@ -31,7 +31,7 @@ main() {
 		curl -fsSL -o "$work/$file" "$from/$file" || fail "cannot download $from/$file"
 	done
 	sum=$(cd "$work" && { sha256sum "$archive" 2>/dev/null || shasum -a 256 "$archive"; })
-	grep -qxF "$sum" "$work/SHA256SUMS" || fail "$archive does not have its checksum"
+	grep -qxF "$sum" "$work/SHA256SUMS" || fail "$archive does not match its checksum"
 
 	tar -xzf "$work/$archive" -C "$work" pulsemq pulsectl
 	mkdir -p "$bin"

@@ -68,7 +68,7 @@ type Finding struct {
 	Summary  string   `json:"summary"`
 	Detail   string   `json:"detail"`
 	Next     string   `json:"next" doc:"What to do."`
-	Page     string   `json:"page" doc:"The page of the manual that says more."`
+	Page     string   `json:"page" doc:"The manual page with more information."`
 }
 
 // Judge returns the findings of a cluster, the urgent ones first.

@@ -15,7 +15,7 @@ import (
 // Access lists principals and their permissions.
 type Access struct {
 	Caller     string      `json:"caller"`
-	Complete   bool        `json:"complete" doc:"True if all principals are listed. Without the secure permission, only the caller and its groups and roles are."`
+	Complete   bool        `json:"complete" doc:"True if all principals are listed. A caller without the secure permission sees only itself and its groups and roles."`
 	Principals []Principal `json:"principals"`
 }
 

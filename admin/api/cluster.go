@@ -37,7 +37,7 @@ type PartitionPath struct {
 
 // NewReplicas says where a partition is to be.
 type NewReplicas struct {
-	To []uint32 `json:"to" minItems:"1" maxItems:"100" doc:"The ID of a node for each replica."`
+	To []uint32 `json:"to" minItems:"1" maxItems:"100" doc:"The node IDs, one for each replica."`
 	Confirmation
 }
 

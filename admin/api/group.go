@@ -32,7 +32,7 @@ type Group struct {
 	Members    []Member         `json:"members"`
 	Partitions []GroupPartition `json:"partitions"`
 	Queue      *Queue           `json:"queue,omitempty"`
-	Missing    string           `json:"missing,omitempty" doc:"Set if nodes are unreachable. The partitions that they lead are missing from lag, partitions and queue."`
+	Missing    string           `json:"missing,omitempty" doc:"Set if nodes are unreachable. The fields lag, partitions and queue then omit the partitions that those nodes lead."`
 }
 
 // Member is a consumer or worker in a Group.

@@ -16,7 +16,7 @@ func listOf[T any](items []T) List[T] { return List[T]{Items: append([]T{}, item
 // Paging chooses a page of a list that is sorted by name.
 type Paging struct {
 	Match string `query:"match" doc:"List only items whose name contains this text."`
-	After string `query:"after" doc:"The next value from the previous page."`
+	After string `query:"after" doc:"The value of the next field in the previous page."`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }
 

@@ -66,8 +66,8 @@ func (a *API) messageRoutes() {
 
 func (a *API) search(ctx context.Context, c *caller, in *struct {
 	Selection
-	From  string `query:"from" default:"end" doc:"Where to begin. end searches backward. start, an offset or a time searches forward."`
-	After string `query:"after" doc:"The next value from the previous page."`
+	From  string `query:"from" default:"end" doc:"Where to begin: start, end, an offset or a time. The search runs backward from end, and forward from any other position."`
+	After string `query:"after" doc:"The value of the next field in the previous page."`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }) (operate.Found, error) {
 	from, fromErr := operate.ParsePlace("from", in.From, time.Now())

@@ -109,7 +109,7 @@ func unsent(m *pulsemq.Message) NewMessage {
 
 func (a *API) listScheduled(ctx context.Context, c *caller, in *struct {
 	TopicPath
-	After string `query:"after" doc:"The next value from the previous page."`
+	After string `query:"after" doc:"The value of the next field in the previous page."`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }) (List[NewMessage], error) {
 	list := listOf[NewMessage](nil)

@@ -39,7 +39,7 @@ type Partition struct {
 	Start     int64     `json:"start"`
 	End       int64     `json:"end"`
 	SizeBytes uint64    `json:"size_bytes"`
-	Verified  time.Time `json:"verified,omitzero" required:"false" doc:"All segments that were sealed at this time have since been checked for corruption."`
+	Verified  time.Time `json:"verified,omitzero" required:"false" doc:"All segments that were sealed before this time have been checked for corruption since then."`
 	Verifying bool      `json:"verifying,omitempty"`
 	Damages   []Damage  `json:"damages,omitempty"`
 	Error     string    `json:"error,omitempty" doc:"Why the partition is unavailable."`

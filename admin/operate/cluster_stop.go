@@ -33,7 +33,7 @@ func (c *ClusterState) CanStop(node uint32) StopCheck {
 	if c.Controller == 0 {
 		problem("there is no controller, so leaders cannot move to other nodes")
 	} else if c.Node(node).Voter && 2*left <= voters {
-		problem("the metadata would lose its majority: %d of %s would be left", left,
+		problem("the metadata quorum would lose its majority: %d of %s would be left", left,
 			words.Counted(voters, "voter"))
 	}
 	lost, first := 0, ""

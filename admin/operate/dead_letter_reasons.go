@@ -25,7 +25,7 @@ type Reason struct {
 	First   time.Time `json:"first"`
 	Newest  time.Time `json:"newest"`
 
-	Replayed *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed, either without filters or with filters for exactly this topic, group, reason and text. Absent if the replay groups cannot be read."`
+	Replayed *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed. A filtered replay counts only if its filters are exactly this topic, group, reason and text. Absent if the groups that store replay progress cannot be read."`
 }
 
 // Reasons are the letters of a topic by why they died.

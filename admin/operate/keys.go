@@ -65,7 +65,7 @@ type Keys struct {
 	Topic  string     `json:"topic"`
 	Items  []KeyShare `json:"items" doc:"The keys, largest share first."`
 	Looked int64      `json:"looked" doc:"The number of messages sampled."`
-	Of     int64      `json:"of" doc:"The number of recent messages that the shares refer to. If it exceeds looked, the shares are estimates."`
+	Of     int64      `json:"of" doc:"The number of recent messages that the sample represents. If only some of them were sampled (see looked), the shares are estimates."`
 	Oldest *time.Time `json:"oldest,omitempty" doc:"The earliest timestamp in the sample."`
 	Newest *time.Time `json:"newest,omitempty"`
 	Unread int        `json:"unread_partitions" doc:"The number of low-traffic partitions skipped because the sample reached its time or size limit."`

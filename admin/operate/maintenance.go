@@ -64,7 +64,7 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 			v.note("Groups rebalancing on node %d: %d.", b.Node, b.GroupsMoving)
 		}
 		if b.Error == "" && (node == 0 || node == b.Node) {
-			v.note("Node %d last started up in %s.", b.Node, words.Seconds(b.StartSeconds))
+			v.note("The last startup of node %d took %s.", b.Node, words.Seconds(b.StartSeconds))
 		}
 	}
 	waiting := 0

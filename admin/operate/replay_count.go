@@ -19,9 +19,9 @@ const ReplayCountTime = 10 * time.Second
 // A replay keeps how far it came, and its filters only as a hash in the name of its group. So what
 // lies behind one with filters may have been sent or left out, and is never called replayed.
 type ReplayCount struct {
-	Waiting       *int64 `json:"waiting,omitempty" doc:"The number of messages that no unfiltered replay has sent. Absent if the replay groups cannot be read."`
+	Waiting       *int64 `json:"waiting,omitempty" doc:"The number of messages not yet replayed, ignoring filtered replays. Absent if the groups that store replay progress cannot be read."`
 	Replayed      *int64 `json:"replayed,omitempty" doc:"The number of messages that an unfiltered replay has sent. The sum of waiting and replayed is the total."`
-	MaybeReplayed *int64 `json:"maybe_replayed,omitempty" doc:"The number of waiting messages that a filtered replay has passed. It sent those that matched its filters."`
+	MaybeReplayed *int64 `json:"maybe_replayed,omitempty" doc:"The number of waiting messages that a filtered replay has scanned. Only the messages that matched its filters were sent."`
 }
 
 // CountReplayed returns a count for each topic, also with an error, which says why one is empty.

@@ -32,7 +32,7 @@ func addBench(cmd *cobra.Command, b *table.Bench) {
 	flags.StringVar(&b.Program, "program", "",
 		"`path` of the broker binary to start (default: pulsemq next to pulsebench)")
 	flags.StringVar(&b.Brokers, "brokers", "",
-		"measure the running broker at `HOST:PORT,...`, skipping rows that need their own")
+		"measure the running broker at `HOST:PORT,...`, skipping workloads that must start their own broker")
 	flags.StringVar(&b.Admin, "admin", "",
 		"the running broker's admin port, `HOST:PORT`, for reading its CPU time")
 	flags.StringArrayVar(&b.Settings, "set", nil,

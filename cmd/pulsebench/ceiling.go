@@ -62,7 +62,7 @@ The test file is written in full first and removed afterward.`,
 	flags.Uint32Var(&c.shape.Partitions, "partitions", 128,
 		"partitions to spread the requests over")
 	flags.IntVar(&c.Loops, "loops", loopsDefault(),
-		"event loops in the no-op server, by default as many as in the broker")
+		"event loops in the no-op server (default: the same number as a broker uses)")
 	flags.StringVar(&c.fileSize, "file-size", fileSizeDefault, "`size` of the test file")
 	flags.BoolVar(&c.DiskOnly, "disk-only", false, "skip the loopback test")
 	flags.StringVar(&c.jsonFile, "json", "",

@@ -14,7 +14,7 @@ func newEndToEnd(s *session) *cobra.Command {
 		Long: `Produces and consumes at the same time, verifying records as they arrive. Latency runs from
 a batch's scheduled send time until it is read.
 
-Without --sdk, equal numbers of connections send and read, with one long poll per partition.
+Without --sdk, it uses as many connections for reading as for sending, with one long poll per partition.
 With --group, the consumers join a consumer group, which is reset to the end of the topic and
 must have no other members. With --queue, they join a queue group and ack each message
 individually, in any order.`,

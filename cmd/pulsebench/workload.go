@@ -65,20 +65,20 @@ func (w *runFlags) addShared(cmd *cobra.Command) {
 	flags.Uint16Var(&w.Replicas, "replicas", 0,
 		"replication factor; must match an existing topic (default: the topic's or broker's setting)")
 	flags.StringVar(&w.Durability, "durability", "",
-		"sync, batch or none; must match an existing topic (default: the topic's or broker's setting)")
+		"durability: sync, batch or none; must match an existing topic (default: the topic's or broker's setting)")
 	flags.StringVar(&w.recordSize, "record-size", recordSizeDefault,
 		fmt.Sprintf("`size` of each record's value, such as 256 or 1KB; at least %d",
 			payload.MarkBytes))
 	flags.IntVar(&w.BatchRecords, "batch-records", batchDefault,
-		"records per batch; with --sdk, a maximum that defaults to the SDK's")
+		"records per batch; with --sdk, the maximum per batch (default: set by the SDK)")
 	flags.StringVar(&w.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	flags.IntVar(&w.Connections, "connections", connectionsDefault, "number of raw connections")
 	flags.IntVar(&w.InFlight, "in-flight", inFlightDefault,
-		"requests in flight per connection; with --sdk, batches per partition, defaulting to the SDK's")
+		"requests in flight per connection; with --sdk, batches in flight per partition (default: set by the SDK)")
 	flags.DurationVar(&w.Duration, "duration", durationDefault,
-		"duration of the run; the default does not apply if --records is given")
+		"duration of the run; with --records, there is no time limit unless you set this")
 	flags.Int64Var(&w.Records, "records", 0,
-		"stop after this `number` of records, rounded up to whole batches, or earlier at an explicit --duration")
+		"stop after this `number` of records, rounded up to whole batches; --duration can end the run earlier")
 	flags.StringVar(&w.jsonFile, "json", "",
 		"write the result as JSON to `file`; with -, JSON goes to stdout and the table to stderr")
 	flags.StringVar(&w.hdrFile, "hdr", "",
@@ -94,7 +94,7 @@ func (w *runFlags) addShared(cmd *cobra.Command) {
 func (w *runFlags) addSending(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&w.acks, "acks", "durable",
-		"durable waits for acknowledgments; none does not, and reports no latency")
+		"durable (wait for acknowledgments) or none (don't wait, and report no latency)")
 	flags.Float64Var(&w.Rate, "rate", 0,
 		"total records per second; 0 is unlimited")
 	flags.IntVar(&w.Producers, "producers", 1,
@@ -106,7 +106,7 @@ func (w *runFlags) addReading(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	if flags.Lookup("rate") == nil { // a command that does not send
 		flags.StringVar(&w.acks, "acks", "durable",
-			"durable or none, for filling an empty topic")
+			"acknowledgment mode when filling an empty topic: durable or none")
 		flags.Float64Var(&w.Rate, "rate", 0,
 			"total records per second to fetch; 0 is unlimited")
 	}
@@ -117,7 +117,7 @@ func (w *runFlags) addReading(cmd *cobra.Command) {
 	flags.StringVar(&w.Queue, "queue", "",
 		"`name` of the queue group to join (needs --sdk)")
 	flags.IntVar(&w.Prefetch, "prefetch", 0,
-		"maximum messages leased to each worker of --queue (default: the SDK's)")
+		"with --queue, the maximum messages leased to each worker (default: set by the SDK)")
 	flags.BoolVar(&w.Reuse, "reuse", false,
 		"reuse record memory on the next Poll (needs --sdk)")
 	flags.StringVar(&w.fetchSize, "fetch-size", "4MiB", "maximum `size` of one fetch")

@@ -14,10 +14,10 @@ func newClusterAbandon(s *session) *cobra.Command {
 	return s.ordering(&cobra.Command{
 		Use:   "abandon NODE...",
 		Short: "Recover from permanently lost nodes (can lose messages)",
-		Long: `Use this as a last resort, when cluster replace is refused. Each partition that has no
-majority without the lost nodes continues from the newest surviving replica, or starts
-empty if there is none. Acknowledged messages and committed offsets that only the lost
-nodes had are gone. The lost nodes' data directories can never rejoin the cluster.
+		Long: `Use this as a last resort, when cluster replace is refused. A partition that has lost
+the majority of its replicas continues from its most up-to-date surviving replica, or
+starts empty if none survives. Acknowledged messages and committed offsets that were only
+on the lost nodes are gone. Those nodes can never rejoin with their old data directories.
 
 This command requires a controller. If there is none, see the broker setting
 cluster.force-controller.`,

@@ -13,11 +13,11 @@ func newClusterCanStop(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "can-stop NODE",
 		Short: "Check that the cluster keeps working without a node",
-		Long: `Exits with 0 if the metadata and every partition keep a majority without the node, and
-with 3 if they don't. A partition with one or two replicas needs all of them, so it is never
-safe to stop their nodes.
+		Long: `Exits with 0 if the metadata quorum and every partition keep a majority without the node,
+and with 3 if they don't. A partition with one or two replicas needs all of them, so a node
+that holds such a partition is never safe to stop.
 
-The check reserves nothing. Stop one node at a time, and check again before the next one.`,
+The result is valid only for now. Stop one node at a time, and check again before the next one.`,
 		Example: "  pulsectl cluster can-stop 2\n  pulsectl cluster can-stop 2 -o json",
 		Args:    oneArgument("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {

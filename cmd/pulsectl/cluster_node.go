@@ -71,8 +71,8 @@ func newClusterDecommission(s *session) *cobra.Command {
 		Long: `The node may be down, as long as its partitions still have a majority. The command is
 refused if a topic has more replicas than there would be nodes left.
 
-You can cancel with drain --undo until the node has been removed. After that, its process
-exits and its data directory can never rejoin the cluster.`,
+You can cancel with drain --undo until the node has been removed. After that, the node
+shuts down and can never rejoin with the same data directory.`,
 		Example: "  pulsectl cluster decommission 4\n  pulsectl cluster decommission 4 --execute",
 		Args:    oneArgument("NODE"),
 	}, func(args []string) (*clusterOrder, error) {

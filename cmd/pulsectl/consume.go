@@ -40,7 +40,7 @@ it runs until interrupted.
 
 With -g, it joins a consumer group and shares the partitions with the group's other
 consumers. It resumes from the group's committed offsets, so --from applies only to
-partitions without one. It commits printed messages every second and on exit, unless you
+partitions with no committed offset. It commits printed messages every second and on exit, unless you
 pass --ack none. It runs until it is interrupted or reaches -n.
 
 With -g and --queue, it joins a queue group as a worker. Each message goes to one worker
@@ -98,7 +98,7 @@ value_base64.`,
 	flags.StringVar(&f.format, "format", `%v\n`, "output template for each message")
 	flags.StringVarP(&f.group, "group", "g", "", "join this consumer group")
 	flags.StringVar(&f.ack, "ack", "auto",
-		"with -g: auto commits or acks after printing; none commits nothing (with --queue, it acks before printing)")
+		"with -g: auto (commit or ack after printing) or none (never commit; with --queue, ack before printing)")
 	flags.BoolVar(&f.queue, "queue", false, "with -g: join as a worker of a queue group")
 	s.completeFlag(cmd, "group", allGroups)
 	_ = cmd.RegisterFlagCompletionFunc("from",

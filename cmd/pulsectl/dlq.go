@@ -18,9 +18,9 @@ func newDLQ(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dlq",
 		Short: "Inspect, replay and purge dead-lettered messages",
-		Long: `A dead-letter topic stores the messages that a queue group failed to process. Each one has
-extra headers that say where it came from and why it failed. To give a topic a dead-letter
-topic, run:
+		Long: `A dead-letter topic stores the messages that a queue group failed to process. Extra headers
+say where each message came from and why it failed. To set up dead-lettering for a topic,
+run:
 
   pulsectl topic alter orders --config dead.letter.topic=orders.dead`,
 		Args: noArgument,
@@ -49,12 +49,12 @@ its oldest message failed. The table shows the first three source topics, and -o
 shows all.
 
 REPLAYED counts the messages covered by a replay without --filter, and WAITING counts the
-rest. A filtered replay saves its position but not which messages it matched, so the
-waiting messages that it has passed also count as MAYBE REPLAYED.
+rest. A filtered replay records how far it got, but not which messages it sent. MAYBE
+REPLAYED counts the waiting messages that such a replay has scanned.
 
-These counts come from the groups in which replays save their progress. They show as ? if
-you don't have permission to see those groups. If such a group is deleted, its messages
-count as waiting again.`,
+Each replay saves its progress in a consumer group, and the counts come from those groups.
+The counts show as ? if you don't have permission to see the groups. If you delete a
+replay's group, its messages count as waiting again.`,
 		Example: "  pulsectl dlq list\n  pulsectl dlq list -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -35,15 +35,15 @@ priority. Only the queue group in which it failed runs it again. Consumer groups
 whole topic, so they receive it too. The replay stops with an error at a message whose
 original topic does not exist or does not use this dead-letter topic.
 
-With --all-groups, every queue group receives the message, without its ID. The same is true
-below feature level 5, and with --to, which sends it to another topic, partitioned by key.
+With --all-groups or --to, or below feature level 5, every queue group receives the message,
+and its ID is removed. --to sends messages to another topic, partitioned by key.
 
 A replay covers the messages that were there when it started. It does not remove them from
 the dead-letter topic: use dlq purge for that.
 
 Progress is saved in a consumer group. Run the same command again to resume after an
-interruption or to replay newer messages. If the command was killed, the number of
-messages that are sent twice is at most ` + strconv.Itoa(operate.ReplayRoundMax) + `.
+interruption or to replay newer messages. If the command was killed, up to ` + strconv.Itoa(operate.ReplayRoundMax) + `
+messages may be sent twice.
 
 A different --to or --filter makes a separate replay, which starts from the first message.
 A replay also starts over if you delete its group, or if the group expires

@@ -36,8 +36,8 @@ func newGroupLag(s *session) *cobra.Command {
 		Short: "Show consumer lag by partition",
 		Long: `Shows the lag of one group, or of all groups. There is a row for each partition that the
 group owns or has committed an offset for. COMMITTED is -1 if there is no committed
-offset. LAG is the number of messages from there to the end of the log, and LAG SECONDS is
-the age of the oldest one, by its timestamp.
+offset. LAG is the number of messages between the committed offset and the end of the log.
+LAG SECONDS is the age of the oldest of those messages, based on its timestamp.
 
 With --watch, the output refreshes until interrupted. If a broker becomes unreachable, the
 command prints a warning and keeps trying.

@@ -161,7 +161,7 @@ func (l *principalLine) state() string {
 	case l.SecretSince.IsZero():
 		return "no password"
 	case !l.OldSecretUntil.IsZero():
-		return "two passwords until " + l.OldSecretUntil.Format(time.RFC3339)
+		return "old password valid until " + l.OldSecretUntil.Format(time.RFC3339)
 	}
 	return "password set " + l.SecretSince.Format(time.DateOnly)
 }

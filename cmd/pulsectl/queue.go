@@ -129,8 +129,8 @@ func newQueueDescribe(s *session) *cobra.Command {
   DEAD             failed permanently and not moved to a dead-letter topic
   WINDOW           how much of queue.window.max is in use
 
-It also lists the oldest unacked messages. Unless they are dead, these hold back the
-group's committed offset. With -o json, the output includes the offsets of all dead
+It also lists the oldest unacked messages. The group's committed offset cannot advance
+past them unless they are dead. With -o json, the output includes the offsets of all dead
 messages.`,
 		Example:           "  pulsectl queue describe mailer\n  pulsectl queue describe mailer -o json",
 		Args:              oneArgument("GROUP"),

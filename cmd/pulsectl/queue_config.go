@@ -135,7 +135,7 @@ type queueSetting struct {
 func newQueueConfig(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:               "config [GROUP...]",
-		Short:             "Show a queue group's settings, or the changed settings of all groups",
+		Short:             "Show one queue group's settings, or every group's non-default settings",
 		Example:           "  pulsectl queue config senders\n  pulsectl queue config",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: s.groupNames,

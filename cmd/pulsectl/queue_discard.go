@@ -40,8 +40,8 @@ dead-letter topic. Dead messages do not block the queue.
 This command shows how many there are. Add --execute to make the group stop tracking them.
 The messages themselves stay in the topic.
 
-With --offset, the command fails if that message is not dead. For a message that queue
-describe does not list, a dry run may not detect this.`,
+With --offset, the command fails if that message is not dead. A dry run can check this
+reliably only for messages that queue describe lists.`,
 		Example: `  pulsectl queue discard mailer --topic orders
   pulsectl queue discard mailer --topic orders -p 0 --offset 17 --execute`,
 		Args:              oneArgument("GROUP"),

@@ -47,7 +47,7 @@ func newScrubStatus(s *session) *cobra.Command {
 		Short: "Show when each partition was last verified",
 		Long: `Shows the scrub status of each partition of the given topics (all topics by default): the
 size of its sealed segments, whether a scrub is in progress, and the number of corrupt
-ranges. All data that was sealed at the VERIFIED SINCE time has been verified since then.`,
+ranges. All segments sealed before the VERIFIED SINCE time have been checked since then.`,
 		Example: `  pulsectl scrub status
   pulsectl scrub status orders -o json`,
 		ValidArgsFunction: s.moreTopicNames,

@@ -25,7 +25,7 @@ func lossesText(l *operate.Losses, atMost bool) string {
 		lines = append(lines, line)
 	}
 	if l.Incomplete != "" {
-		lines = append(lines, "anything that could not be counted: "+printable(l.Incomplete))
+		lines = append(lines, "possibly more (the count is incomplete): "+printable(l.Incomplete))
 	}
 	if len(lines) == 0 {
 		return ""

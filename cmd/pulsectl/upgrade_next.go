@@ -37,7 +37,7 @@ down.`,
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if version == "" {
-				return usagef("--to is required: use the version number that the new binary prints for pulsemq version")
+				return usagef("--to is required: to find the version number, run pulsemq version with the new binary")
 			}
 			s.outage.mute()
 			step, err := s.awaitUpgradeStep(cmd.Context(), version, wait)

@@ -101,7 +101,7 @@ func newUserRotate(s *session) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&keepOld, "keep-old", "0s",
-		"how long the old password stays valid before its connections are closed")
+		"how long the old password stays valid; connections that use it are then closed")
 	secret.flags(cmd)
 	return cmd
 }

@@ -12,5 +12,5 @@ for bundle in "${CA_BUNDLE:-}" /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/c
 	/etc/ssl/cert.pem; do
 	[ -f "$bundle" ] && exec cp "$bundle" "$context/ca-certificates.crt"
 done
-echo "no certificate authorities were found: name a PEM file in CA_BUNDLE" >&2
+echo "no CA certificates were found: set CA_BUNDLE to a PEM file" >&2
 exit 1

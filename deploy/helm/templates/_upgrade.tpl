@@ -7,7 +7,7 @@ before the others are added. The check needs an API server, so `helm template` s
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pulsemq.name" .) }}
   {{- $wasClustered := contains "--set=cluster.advertised=" (toJson .spec.template.spec.containers) }}
   {{- if and (not $wasClustered) (gt (int $.Values.replicas) 1) }}
-    {{- fail "this release runs a standalone broker, which grows in two steps: upgrade with --set replicas=1 --set clustered=true --wait, and then raise replicas" }}
+    {{- fail "this release runs a standalone broker. To make it a cluster, first upgrade with --set replicas=1 --set clustered=true --wait, and then raise replicas" }}
   {{- end }}
   {{- if and $wasClustered (not (include "pulsemq.clustered" $)) }}
     {{- fail "a cluster node cannot become a standalone broker again: add --set clustered=true" }}

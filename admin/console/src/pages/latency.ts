@@ -98,7 +98,7 @@ function diagnosis(stages: Stage[], threads: Thread[]): string {
       overview().brokers.length > 1
         ? ["fsync and replication", "A slow disk, a slow network or a busy CPU"]
         : ["fsync", "A slow disk or a busy CPU"];
-    return `Requests spend most of their time waiting for ${steps}. ${causes} can cause this, and these timings can't tell them apart. Check the machine's CPU and disk usage.`;
+    return `Requests spend most of their time waiting for ${steps}. ${causes} can cause this, but the timings don't show which. Check the machine's CPU and disk usage.`;
   }
   return "No single stage accounts for most of the latency.";
 }

@@ -83,7 +83,7 @@ function gone(effect: Effect): TemplateResult {
     ...(effect.unfinished ?? []).map(
       (g) => `${bound}${counted(g.jobs, "unfinished job")} of queue group ${g.group}`,
     ),
-    effect.incomplete && `anything that could not be counted (${effect.incomplete})`,
+    effect.incomplete && `possibly more (the count is incomplete: ${effect.incomplete})`,
   ].filter(Boolean);
   return html`<p>This permanently deletes ${counted(effect.records, "message")}.</p>
     ${losses.length > 0 ? html`<p>You would lose ${losses.join(", ")}.</p>` : ""}`;
