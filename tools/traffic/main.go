@@ -25,7 +25,7 @@ var topics = []struct {
 	name       string
 	partitions uint32
 	perTick    float64
-}{{"clicks", 4, 90}, {"orders", 8, 30}, {"payments", 3, 14}, {"mails", 2, 2}}
+}{{"clicks", 4, 90}, {"orders", 8, 30}, {"payments", 3, 14}, {"emails", 2, 2}}
 
 func main() {
 	if len(os.Args) != 2 {
@@ -34,11 +34,11 @@ func main() {
 	}
 	ctx := context.Background()
 	admin := connect("setup").Admin()
-	must(admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: "mails.dead"}))
+	must(admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: "emails.dead"}))
 	for _, t := range topics {
 		spec := pulsemq.TopicSpec{Name: t.name, Partitions: t.partitions}
-		if t.name == "mails" {
-			spec.Config = map[string]string{"dead.letter.topic": "mails.dead"}
+		if t.name == "emails" {
+			spec.Config = map[string]string{"dead.letter.topic": "emails.dead"}
 		}
 		must(admin.CreateTopic(ctx, spec))
 		go produce(ctx, t.name, t.perTick)
@@ -49,7 +49,7 @@ func main() {
 	go read(ctx, "billing", "payments", 0)
 	go read(ctx, "warehouse", "orders", 14*time.Millisecond)
 	go must(connect("mailer-1").NewQueueConsumer("mailer",
-		pulsemq.QueueTopics("mails"))).Handle(ctx, mail)
+		pulsemq.QueueTopics("emails"))).Handle(ctx, mail)
 	time.Sleep(duration)
 }
 

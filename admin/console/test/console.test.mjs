@@ -111,7 +111,7 @@ test("a page shows its title and breadcrumbs while it loads", async (t) => {
   await see("Loading…");
   assert.match(await page.getByLabel("Breadcrumbs").innerText(), /^Groups \/ mailer$/);
   release();
-  await page.getByRole("link", { name: "mails.dead" }).click();
+  await page.getByRole("link", { name: "emails.dead" }).click();
   await see("550 no such mailbox");
   assert.match(
     await page.getByRole("button", { name: "Delete all" }).getAttribute("class"),
@@ -363,7 +363,7 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
 
 test("messages and schedules are created, listed and canceled", async (t) => {
   const { page, go, see, press, fill, accessible } = await open(t, shop.url);
-  await go("topics/mails/messages");
+  await go("topics/emails/messages");
   await press("Send message");
   await fill("Value", "your cart waits");
   await fill("Deduplication ID", "cart-7");
@@ -375,7 +375,7 @@ test("messages and schedules are created, listed and canceled", async (t) => {
   await accessible();
   await press("Send");
   await page.getByRole("row", { name: /cart-7 your cart waits 2/ }).waitFor();
-  const { items } = await (await fetch(`${shop.url}api/v1/topics/mails/scheduled`)).json();
+  const { items } = await (await fetch(`${shop.url}api/v1/topics/emails/scheduled`)).json();
   assert.equal(Math.round((Date.parse(items[0].deliver_at) - Date.now()) / 3_600_000), 2);
   await press("Add schedule");
   await fill("Name", "digest");

@@ -9,20 +9,20 @@ async function bill(orders: number): Promise<void> {
   await using billing = client.groupConsumer('billing', 'orders');
   for await (const order of billing) {
     console.log(`billed ${String(order.key)} for ${String(order.value)}`);
-    await producer.send('mails', order.key);
+    await producer.send('emails', order.key);
     await billing.commit();
     if (--orders === 0) break; // a real service would keep running
   }
 }
 
 async function mail(known: string[], deliveries: number): Promise<void> {
-  await using mails = client.queueConsumer('mailers', 'mails');
-  for await (const message of mails) {
+  await using emails = client.queueConsumer('mailers', 'emails');
+  for await (const message of emails) {
     const customer = String(message.value);
     if (!known.includes(customer)) {
       await message.reject('no such address');
     } else if (customer === 'anna' && message.attempt === 1) {
-      await message.nack(100, 'her server is busy');
+      await message.nack(100, 'mail server is busy');
     } else {
       console.log(`mailed ${customer} in attempt ${message.attempt}`);
       await message.ack();
@@ -32,15 +32,15 @@ async function mail(known: string[], deliveries: number): Promise<void> {
 }
 
 await client.admin.createTopic('orders', { partitions: 1 });
-await client.admin.createTopic('mails.dead');
-await client.admin.createTopic('mails', { config: { 'dead.letter.topic': 'mails.dead' } });
+await client.admin.createTopic('emails.dead');
+await client.admin.createTopic('emails', { config: { 'dead.letter.topic': 'emails.dead' } });
 await producer.send('orders', 'two chairs', { key: 'anna' });
 await producer.send('orders', 'a table', { key: 'bert' });
 await bill(2);
 await mail(['anna'], 3);
 
-for (const letter of await (await client.consumer('mails.dead')).poll()) {
-  await producer.send('mails', letter.value);
-  console.log(`replayed the mail to ${String(letter.value)}`);
+for (const letter of await (await client.consumer('emails.dead')).poll()) {
+  await producer.send('emails', letter.value);
+  console.log(`replayed the email to ${String(letter.value)}`);
 }
 await mail(['anna', 'bert'], 1);

@@ -44,7 +44,7 @@ void test('the package is installed and used', async (t) => {
     'billed anna for two chairs',
     'billed bert for a table',
     'mailed anna in attempt 2',
-    'replayed the mail to bert',
+    'replayed the email to bert',
     'mailed bert in attempt 1',
   ]);
 });

@@ -16,18 +16,18 @@ async def bill(client: pulsemq.Client, producer: pulsemq.Producer) -> None:
         for _ in ORDERS:  # a real service would use: async for order in billing
             order = await anext(billing)
             print("billed", (order.key or b"").decode(), "for", (order.value or b"").decode())
-            await producer.send("mails", order.key)
+            await producer.send("emails", order.key)
         await billing.commit()
 
 
 async def mail(client: pulsemq.Client, known: set[str], deliveries: int) -> None:
-    async with client.queue_consumer("mailers", "mails") as mails:
-        async for message in mails:
+    async with client.queue_consumer("mailers", "emails") as emails:
+        async for message in emails:
             customer = (message.value or b"").decode()
             if customer not in known:
                 await message.reject("no such address")
             elif customer == "anna" and message.attempt == 1:
-                await message.nack(0.1, "her server is busy")
+                await message.nack(0.1, "mail server is busy")
             else:
                 print("mailed", customer, "in attempt", message.attempt)
                 await message.ack()
@@ -38,17 +38,17 @@ async def mail(client: pulsemq.Client, known: set[str], deliveries: int) -> None
 async def main(brokers: str) -> None:
     async with await pulsemq.connect(brokers) as client:
         await client.admin.create_topic("orders", 1)
-        await client.admin.create_topic("mails.dead", 1)
-        await client.admin.create_topic("mails", 1, config={"dead.letter.topic": "mails.dead"})
+        await client.admin.create_topic("emails.dead", 1)
+        await client.admin.create_topic("emails", 1, config={"dead.letter.topic": "emails.dead"})
         producer = client.producer()
         for customer, goods in ORDERS.items():
             await producer.send("orders", goods, key=customer)
         await bill(client, producer)
         await mail(client, {"anna"}, deliveries=3)
 
-        letter = await anext(client.consumer("mails.dead"))
-        await producer.send("mails", letter.value)
-        print("replayed the mail to", (letter.value or b"").decode())
+        letter = await anext(client.consumer("emails.dead"))
+        await producer.send("emails", letter.value)
+        print("replayed the email to", (letter.value or b"").decode())
         await mail(client, {"anna", "bert"}, deliveries=1)
 
 

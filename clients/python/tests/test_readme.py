@@ -31,7 +31,7 @@ def test_shop(broker: Broker) -> None:
         "billed anna for two chairs",
         "billed bert for a table",
         "mailed anna in attempt 2",
-        "replayed the mail to bert",
+        "replayed the email to bert",
         "mailed bert in attempt 1",
     ]
 

@@ -17,26 +17,26 @@ async fn bill(client: &Client, producer: &Producer, orders: usize) -> Result<()>
     for _ in 0..orders {
         let Some(order) = billing.recv().await.transpose()? else { break };
         println!("billed {} for {}", text(&order.key), text(&order.value));
-        producer.send(Message::new("mails", &text(&order.key))).await?;
+        producer.send(Message::new("emails", &text(&order.key))).await?;
     }
     billing.commit().await
 }
 
 async fn mail(client: &Client, known: &[&str], deliveries: usize) -> Result<()> {
-    let mails = client.queue_consumer("mailers", &["mails"], Default::default())?;
+    let emails = client.queue_consumer("mailers", &["emails"], Default::default())?;
     for _ in 0..deliveries {
-        let Some(message) = mails.recv().await.transpose()? else { break };
+        let Some(message) = emails.recv().await.transpose()? else { break };
         let customer = text(&message.value);
         if !known.contains(&customer.as_str()) {
             message.reject("no such address").await?;
         } else if customer == "anna" && message.attempt() == 1 {
-            message.nack(Duration::from_millis(100), "her server is busy").await?;
+            message.nack(Duration::from_millis(100), "mail server is busy").await?;
         } else {
             println!("mailed {customer} in attempt {}", message.attempt());
             message.ack().await?;
         }
     }
-    mails.close().await;
+    emails.close().await;
     Ok(())
 }
 
@@ -45,9 +45,9 @@ async fn main() -> Result<()> {
     let client = Client::connect(&std::env::args().nth(1).unwrap_or_default()).await?;
     let (admin, single) = (client.admin(), TopicOptions { partitions: 1, ..Default::default() });
     admin.create_topic("orders", single).await?;
-    admin.create_topic("mails.dead", single).await?;
-    let config = &[("dead.letter.topic", "mails.dead")];
-    admin.create_topic("mails", TopicOptions { config, ..single }).await?;
+    admin.create_topic("emails.dead", single).await?;
+    let config = &[("dead.letter.topic", "emails.dead")];
+    admin.create_topic("emails", TopicOptions { config, ..single }).await?;
 
     let producer = client.producer(Default::default())?;
     producer.send(Message::new("orders", "two chairs").key("anna")).await?;
@@ -55,10 +55,10 @@ async fn main() -> Result<()> {
     bill(&client, &producer, 2).await?;
     mail(&client, &["anna"], 3).await?;
 
-    if let Some(letter) = client.consumer(&["mails.dead"], Default::default()).await?.recv().await {
-        let customer = text(&letter?.value);
-        producer.send(Message::new("mails", &customer)).await?;
-        println!("replayed the mail to {customer}");
+    if let Some(dead) = client.consumer(&["emails.dead"], Default::default()).await?.recv().await {
+        let customer = text(&dead?.value);
+        producer.send(Message::new("emails", &customer)).await?;
+        println!("replayed the email to {customer}");
     }
     mail(&client, &["anna", "bert"], 1).await?;
     client.close().await;

@@ -67,7 +67,7 @@ fn examples_run() {
         "billed anna for two chairs",
         "billed bert for a table",
         "mailed anna in attempt 2",
-        "replayed the mail to bert",
+        "replayed the email to bert",
         "mailed bert in attempt 1",
     ];
     assert_eq!(broker.example("shop"), story);

@@ -15,20 +15,20 @@ public class MailApplication {
   }
 
   @Bean
-  NewTopic mails() {
-    return new NewTopic("mails", 2).with("dead.letter.topic", "mails.dead");
+  NewTopic emails() {
+    return new NewTopic("emails", 2).with("dead.letter.topic", "emails.dead");
   }
 
   @Bean
-  NewTopic deadMails() {
-    return new NewTopic("mails.dead", 1);
+  NewTopic deadEmails() {
+    return new NewTopic("emails.dead", 1);
   }
 
   @Bean
   ApplicationRunner replay(MqClient client) {
     return arguments -> {
       if (arguments.containsOption("replay")) {
-        client.admin().replayDeadLetters("mails.dead");
+        client.admin().replayDeadLetters("emails.dead");
       }
     };
   }

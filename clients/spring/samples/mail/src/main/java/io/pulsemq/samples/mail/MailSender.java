@@ -17,7 +17,7 @@ class MailSender {
   }
 
   /** A redelivered email overwrites the same file, so this listener is idempotent. */
-  @MqListener(topic = "mails", group = "senders", queue = true)
+  @MqListener(topic = "emails", group = "senders", queue = true)
   void send(Mail mail) throws IOException {
     Files.writeString(spool.resolve(mail.id() + ".txt"), mail.text());
   }

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.test.annotation.DirtiesContext;
 
-/** Queues mails here, and has them sent by another instance, in a process that can be killed. */
+/** Queues emails and lets a second instance send them, in a process that the test can kill. */
 @MqTest(
     properties = {
       "mq.listener.auto-startup=false",
@@ -34,7 +34,7 @@ class MailApplicationTest {
   @Autowired private MqTemplate template;
 
   @Test
-  void mailsSurviveFailuresAndKills(@TempDir Path folder) throws IOException {
+  void emailsSurviveFailuresAndKills(@TempDir Path folder) throws IOException {
     Path spool = folder.resolve("spool");
     try (var sender =
         TestApplication.start(
@@ -43,7 +43,7 @@ class MailApplicationTest {
             "--mq.connect-timeout=1m",
             "--mail.spool=" + spool)) {
       queue(0, 1);
-      ConsumerRecord letter = client.consumer("mails.dead", Position.EARLIEST).iterator().next();
+      ConsumerRecord letter = client.consumer("emails.dead", Position.EARLIEST).iterator().next();
       assertThat(letter.header("mq-attempts")).contains("3");
       assertThat(letter.header("mq-reason").orElseThrow()).contains("NoSuchFileException");
 
@@ -59,7 +59,7 @@ class MailApplicationTest {
   }
 
   private void queue(int from, int to) {
-    IntStream.range(from, to).forEach(id -> template.send("mails", new Mail(id, "Welcome")));
+    IntStream.range(from, to).forEach(id -> template.send("emails", new Mail(id, "Welcome")));
   }
 
   private static void awaitSent(Path spool, int from, int to) {
