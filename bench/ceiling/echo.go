@@ -72,7 +72,7 @@ func StartEcho(spec EchoSpec) (*Echo, error) {
 	}
 	if err != nil {
 		listener.Close()
-		return nil, fmt.Errorf("start the echo server: %w", err)
+		return nil, fmt.Errorf("start the no-op server: %w", err)
 	}
 	e.accepting.Go(e.accept)
 	return e, nil

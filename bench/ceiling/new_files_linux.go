@@ -31,7 +31,8 @@ func (n NewFiles) Measure(ctx context.Context, a Access, duration time.Duration)
 func (n NewFiles) blocks(a Access) (int64, error) {
 	blocks := n.FileBytes / int64(max(a.Bytes, 1))
 	if n.Files < 1 || blocks == 0 || a.Operation == Read {
-		return 0, fmt.Errorf("writes of %d bytes to %d files of %d", a.Bytes, n.Files, n.FileBytes)
+		return 0, fmt.Errorf("cannot measure %d-byte writes to %d files of %d bytes",
+			a.Bytes, n.Files, n.FileBytes)
 	}
 	return blocks, nil
 }

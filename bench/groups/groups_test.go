@@ -26,7 +26,7 @@ func measureAll(t *testing.T, program string) {
 		{[]string{"lives", "-groups", "300", "-warm", "50"},
 			`before: .* 0 groups\n300 groups were created and used .* 300 groups\nall groups are deleted .* 0 groups\n`},
 		{[]string{"scrape", "-partitions", "50", "-groups", "20", "-each", "10", "-pages", "2",
-			"-time-max", "20s"}, `a page of .* 20 of lag, which is 200 records together`},
+			"-time-max", "20s"}, `MB of metrics, .* \(20 for lag\), total lag 200 records`},
 	} {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 		var out bytes.Buffer

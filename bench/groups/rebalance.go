@@ -40,7 +40,7 @@ func (r *rebalance) measure(ctx context.Context, b *measure.Broker, say measure.
 		}
 		if c.Stayed > r.pauseMax {
 			err = errors.Join(err,
-				fmt.Errorf("%s: a partition that stayed paused for %v; the limit is %v", c.What,
+				fmt.Errorf("%s: an unmoved partition was paused for %v; the limit is %v", c.What,
 					c.Stayed, r.pauseMax))
 		}
 	}

@@ -17,8 +17,8 @@ type scrape struct {
 
 func (s *scrape) flags(set *flag.FlagSet) {
 	set.IntVar(&s.Partitions, "partitions", 10_000, "partitions of the topic")
-	set.IntVar(&s.Groups, "groups", 1_000, "groups that read it")
-	set.IntVar(&s.Each, "each", 100, "partitions that a group has committed to")
+	set.IntVar(&s.Groups, "groups", 1_000, "groups that read the topic")
+	set.IntVar(&s.Each, "each", 100, "partitions that each group commits to")
 	set.IntVar(&s.Pages, "pages", 10, "number of scrapes, one per second")
 	set.DurationVar(&s.timeMax, "time-max", time.Second, "fail if a scrape takes longer than this")
 }

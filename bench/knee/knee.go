@@ -25,7 +25,7 @@ const fromShareMin = 1.0 / 1024
 // the next, lower one, and the knee is what can be relied on.
 func (s Search) Find(try func(rate float64) (good bool, err error)) (float64, error) {
 	if s.From <= 0 || s.Precision <= 0 || s.StepsMax < 1 {
-		return 0, fmt.Errorf("a search from %v to a precision of %v in %d steps: all must be positive",
+		return 0, fmt.Errorf("start rate %v, precision %v and step limit %d must all be positive",
 			s.From, s.Precision, s.StepsMax)
 	}
 	low, high := 0.0, math.Inf(1)
@@ -61,7 +61,7 @@ func (s Search) Find(try func(rate float64) (good bool, err error)) (float64, er
 func Confirm(rate, share float64, triesMax int,
 	try func(rate float64) (good bool, err error)) (float64, error) {
 	if rate <= 0 || share <= 0 || triesMax < 1 {
-		return 0, fmt.Errorf("%d tries from %v in steps of %v: all must be positive", triesMax,
+		return 0, fmt.Errorf("try limit %d, rate %v and step %v must all be positive", triesMax,
 			rate,
 			share)
 	}

@@ -96,7 +96,7 @@ func (b bench) run(l language, c client) (produce, consume float64, err error) {
 		_, err = fmt.Sscanf(string(said), "produce %g\nconsume %g", &produce, &consume)
 	}
 	if err != nil {
-		return 0, 0, fmt.Errorf("%w; it said %q", err, said)
+		return 0, 0, fmt.Errorf("%w; output: %q", err, said)
 	}
 	ends, err := witness.Admin().ListOffsets(ctx, topic, pulsemq.OffsetLatest())
 	if err == nil && ends[0].Offset != count {

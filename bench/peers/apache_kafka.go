@@ -91,7 +91,7 @@ func (k *kafkaJVMs) awaitDeletion(ctx context.Context) error {
 			return err
 		}
 	}
-	return fmt.Errorf("waiting for a deleted topic's files to go: %w", context.Cause(ctx))
+	return fmt.Errorf("wait for a deleted topic's files to be removed: %w", context.Cause(ctx))
 }
 
 // stop ends whatever start has begun.

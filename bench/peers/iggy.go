@@ -95,7 +95,7 @@ func (g *iggy) send(ctx context.Context, w Workload, records int64) (Outcome, er
 	said, err := command.CombinedOutput()
 	reports, _ := filepath.Glob(filepath.Join(g.folder, "reports", "*", "report.json"))
 	if err != nil || len(reports) != 1 {
-		return Outcome{}, fmt.Errorf("iggy-bench has left %d reports (%v):\n%s", len(reports), err,
+		return Outcome{}, fmt.Errorf("iggy-bench wrote %d reports (%v):\n%s", len(reports), err,
 			said)
 	}
 	text, err := os.ReadFile(reports[0])

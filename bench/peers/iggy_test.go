@@ -83,7 +83,7 @@ func TestIggyGoesOnUntilTheTimeIsOver(t *testing.T) {
 
 func TestIggyReportThatProvesNothingFails(t *testing.T) {
 	for report, want := range map[string]string{
-		strings.Replace(iggySample, "1200", "1190", 1):    "the broker counts 1190",
+		strings.Replace(iggySample, "1200", "1190", 1):    "the broker has 1190",
 		strings.Replace(iggySample, "p50_ms", "other", 1): "lacks",
 		"{}": "lacks",
 	} {

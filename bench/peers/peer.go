@@ -53,7 +53,7 @@ func (o *Outcome) setLatency(l *report.Latency) {
 // counts fails unless the broker has stored as many messages as it has acknowledged.
 func (o Outcome) counts(stored int64) error {
 	if stored != o.Acked {
-		return fmt.Errorf("%d messages were acknowledged, the broker counts %d", o.Acked, stored)
+		return fmt.Errorf("%d messages acknowledged, but the broker has %d", o.Acked, stored)
 	}
 	return nil
 }

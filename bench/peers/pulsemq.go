@@ -122,7 +122,7 @@ func (p *pulsemq) Publish(ctx context.Context, w Workload) (Outcome, error) {
 	}
 	var result report.Result
 	if err := json.Unmarshal(text, &result); err != nil {
-		return Outcome{}, fmt.Errorf("pulsebench says %s: %w", text, err)
+		return Outcome{}, fmt.Errorf("parse pulsebench output %s: %w", text, err)
 	}
 	if result.Workload.Reached != p.durability {
 		return Outcome{}, fmt.Errorf("requested durability %s, but got %q", p.durability,

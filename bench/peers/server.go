@@ -117,6 +117,6 @@ func (s *server) end(signal syscall.Signal) error {
 	case <-timeout.C:
 		_ = s.command.Process.Kill() // it may have ended just now
 		<-s.exited
-		return fmt.Errorf("%s did not end within %v", s.command.Path, stopWait)
+		return fmt.Errorf("%s did not exit within %v", s.command.Path, stopWait)
 	}
 }

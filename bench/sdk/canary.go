@@ -127,14 +127,14 @@ func (c *Canary) Verify(ctx context.Context) (messages int64, err error) {
 			return 0, err
 		}
 		if want := strconv.FormatInt(read[r.Partition], 10); string(r.Value) != want {
-			return 0, fmt.Errorf("partition %d has message %q where %s was sent", r.Partition,
+			return 0, fmt.Errorf("partition %d has message %q, expected %s", r.Partition,
 				r.Value, want)
 		}
 		read[r.Partition]++
 	}
 	for partition, acked := range c.acked {
 		if messages += acked; read[partition] < acked {
-			return 0, fmt.Errorf("partition %d has %d messages, and %d were acknowledged",
+			return 0, fmt.Errorf("partition %d has %d messages, but %d were acknowledged",
 				partition,
 				read[partition], acked)
 		}

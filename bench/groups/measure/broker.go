@@ -92,7 +92,7 @@ func (b *Broker) memory(ctx context.Context, groups int) (Memory, error) {
 			return m, nil
 		}
 		if time.Now().After(end) {
-			return m, fmt.Errorf("the page shows %d groups, and there are %d", m.Groups, groups)
+			return m, fmt.Errorf("the metrics show %d groups, expected %d", m.Groups, groups)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -114,7 +114,7 @@ func (b *Broker) Page(ctx context.Context, path string) (Page, error) {
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)
 	if err == nil && answer.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s answers %s", path, answer.Status)
+		err = fmt.Errorf("%s returned %s", path, answer.Status)
 	}
 	return text, err
 }

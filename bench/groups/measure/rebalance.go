@@ -94,7 +94,7 @@ func (r *readers) settled(ctx context.Context, members int) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("the group is not stable: %d partitions are unassigned, %d of %d members read %d to %d",
+			return fmt.Errorf("the group is not stable: %d partitions are unassigned, %d of %d members are reading, with %d to %d partitions each",
 				free, reading, members, least, most)
 		}
 	}
@@ -238,7 +238,7 @@ func (r *Rebalance) Run(ctx context.Context, b *Broker, say Say) (changes []Chan
 		time.Sleep(max(r.Every*5, 250*time.Millisecond))
 		stayed, moved := all.pauses()
 		rate := float64(all.received.Load()-before) / time.Since(began).Seconds()
-		say("%-22s %8s   stay: %4d, latest record of each p50 %v p99 %v max %v   move: %3d, max %v   %.0f records/s",
+		say("%-22s %8s   stay: %4d, longest delay p50 %v p99 %v max %v   move: %3d, max %v   %.0f records/s",
 			what, took.Round(time.Millisecond), len(stayed),
 			part(stayed, 0.5), part(stayed, 0.99), part(stayed, 1), len(moved), part(moved, 1),
 			rate)

@@ -79,7 +79,7 @@ func (s *Scrape) Run(ctx context.Context, b *Broker, say Say) (worst time.Durati
 		}
 	}
 	slices.Sort(took)
-	say("%d partitions, %d groups that have committed to %d each: a page of %.1f MB, %d series, %d of lag, which is %.0f records together; fetched in p50 %v max %v",
+	say("%d partitions, %d groups with commits in %d partitions each: %.1f MB of metrics, %d series (%d for lag), total lag %.0f records; scrape time p50 %v max %v",
 		s.Partitions, s.Groups, s.Each, float64(bytes)/1e6, series, groups, lag,
 		took[len(took)/2].Round(100*time.Microsecond),
 		took[len(took)-1].Round(100*time.Microsecond))

@@ -46,7 +46,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut start = TopicPartitionList::new();
     start.add_partition_offset(topic, 0, Offset::Offset(0))?;
     consumer.assign(&start)?;
-    consumer.poll(PATIENCE).ok_or("no record comes")??;
+    consumer.poll(PATIENCE).ok_or("no record arrived")??;
     let began = Instant::now();
     for record in consumer.iter().take(count - 1) {
         assert_eq!(record?.payload().map(<[u8]>::len), Some(value.len()));

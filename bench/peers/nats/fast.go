@@ -71,7 +71,7 @@ func (s *Streams) fastOne(ctx context.Context, number uint32, name string, load 
 		return sent, fmt.Errorf("commit: %w", err)
 	}
 	if ack.BatchSize < sent {
-		return sent, fmt.Errorf("%d messages were sent, %d are acknowledged", sent, ack.BatchSize)
+		return sent, fmt.Errorf("%d messages sent, only %d acknowledged", sent, ack.BatchSize)
 	}
 	return sent, nil
 }

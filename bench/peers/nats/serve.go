@@ -63,7 +63,7 @@ func Serve(ctx context.Context, log io.Writer, folder, syncInterval string, rout
 	defer s.WaitForShutdown()
 	defer s.Shutdown()
 	if !s.ReadyForConnections(startWait) {
-		return errors.New("the server does not take connections")
+		return errors.New("the server is not accepting connections")
 	}
 	for len(routes) > 1 && !s.JetStreamIsCurrent() && ctx.Err() == nil {
 		time.Sleep(retryPause)

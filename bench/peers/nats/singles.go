@@ -112,7 +112,7 @@ func (p *publisher) run(ctx context.Context, end time.Time) error {
 				return errors.Join(context.Cause(ctx), err)
 			}
 			if slot >= len(p.due) {
-				return errors.New("an acknowledgement of a message that was not sent")
+				return errors.New("got an acknowledgment for an unsent message")
 			}
 			now = time.Now()
 			if p.acked++; p.acked%waitEvery == 1 { // the first one too, of a run that has few

@@ -23,7 +23,7 @@ func (s *Streams) Verify(ctx context.Context, p Published) error {
 	}
 	for producer, n := range next {
 		if n != p.ByCounter[producer] {
-			return fmt.Errorf("producer %d: %d messages were acknowledged, %d are there", producer,
+			return fmt.Errorf("producer %d: %d messages acknowledged, but %d stored", producer,
 				p.ByCounter[producer], n)
 		}
 	}
@@ -65,7 +65,7 @@ func (s *Streams) verifyStream(ctx context.Context, name string, next []uint64) 
 			return
 		}
 		if counter != next[producer] {
-			finish(fmt.Errorf("producer %d: message %d is where %d should be", producer, counter,
+			finish(fmt.Errorf("producer %d: got message %d, expected %d", producer, counter,
 				next[producer]))
 			return
 		}
@@ -86,7 +86,7 @@ func (s *Streams) verifyStream(ctx context.Context, name string, next []uint64) 
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-total.C:
-		return errors.New("reading it back takes too long")
+		return errors.New("timed out reading the messages back")
 	}
 }
 

@@ -57,7 +57,7 @@ func (w *wire) shake() error {
 		case bytes.HasPrefix(line, []byte("PONG")):
 			return w.conn.SetDeadline(time.Time{})
 		case bytes.HasPrefix(line, []byte("-ERR")):
-			return fmt.Errorf("the server says %s", bytes.TrimSpace(line))
+			return fmt.Errorf("server error: %s", bytes.TrimSpace(line))
 		}
 	}
 }
@@ -106,11 +106,11 @@ func (w *wire) ack() (slot int, err error) {
 			fields := bytes.Fields(line)
 			slot, err := strconv.Atoi(string(fields[1][len(w.inbox)+1:]))
 			if err != nil {
-				return 0, fmt.Errorf("the server answers %q", line)
+				return 0, fmt.Errorf("unexpected server response %q", line)
 			}
 			size, err := strconv.Atoi(string(fields[len(fields)-1]))
 			if err != nil {
-				return 0, fmt.Errorf("the server answers %q", line)
+				return 0, fmt.Errorf("unexpected server response %q", line)
 			}
 			body, err := w.in.Peek(size + 2)
 			if err != nil {
@@ -128,7 +128,7 @@ func (w *wire) ack() (slot int, err error) {
 				return 0, err
 			}
 		case bytes.HasPrefix(line, []byte("-ERR")):
-			return 0, fmt.Errorf("the server says %s", bytes.TrimSpace(line))
+			return 0, fmt.Errorf("server error: %s", bytes.TrimSpace(line))
 		}
 	}
 }
