@@ -11,15 +11,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
-// Principals are written with their kind: user:NAME, cert:NAME, token:NAME, group:NAME, role:NAME.
+// A principal's name includes its kind: user:NAME, cert:NAME, token:NAME, group:NAME, role:NAME.
 type (
-	// AccessChange is one change of a principal; proto.AccessOp lists what there is.
+	// AccessChange is one change to a principal. [proto.AccessOp] lists the operations.
 	AccessChange = proto.AccessChange
-	// Grant is a right on a name, or on all names that begin with it.
+	// Grant gives permissions on a name, or on all names with a given prefix.
 	Grant = proto.AccessGrant
-	// Quota is the most that a principal may use of each broker.
+	// Quota limits a principal's use of each broker.
 	Quota = proto.AccessQuota
-	// Principal is one with its roles, grants and quota.
+	// Principal describes an identity and its roles, grants and quota.
 	Principal = proto.AccessPrincipal
 )
 
@@ -57,9 +57,9 @@ func (a *Admin) alterAccess(ctx context.Context, changes []AccessChange) (firstU
 }
 
 // CreateUser creates a user with roles such as "role:admin". The password (secret) must have at
-// least 20 characters, and only a verifier derived from it is sent to the broker. first reports
-// whether this is the cluster's first user, which turns on authentication unless the brokers are
-// configured otherwise.
+// least 20 characters, and only a verifier derived from it is sent to the broker. The result first
+// reports whether this is the cluster's first user. Creating the first user turns on authentication
+// unless the brokers are configured otherwise.
 func (a *Admin) CreateUser(ctx context.Context, name, secret string, roles ...string) (first bool,
 	err error) {
 	verifier, err := sasl.Verifier(secret, random(proto.ScramSaltBytes))

@@ -87,7 +87,7 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange)
 
 // DescribeTopic returns a topic's settings and the state of each partition, as reported by its
 // leader. If a leader does not respond, the partition's Err is set. In a cluster, DescribeTopic
-// first allows time for an election and then reports the leader as 0.
+// first waits for an election, and reports the leader as 0 if none is elected.
 func (a *Admin) DescribeTopic(ctx context.Context, name string) (TopicDescription, error) {
 	election, cancel := context.WithTimeout(ctx, electionWait)
 	defer cancel()

@@ -25,8 +25,8 @@ type absences struct {
 
 // Partial returns an Admin for a single inspection of a cluster in which a broker may be down. Its
 // GroupOffsets, GroupOffsetsIn and DescribeQueue methods skip the partitions of an unresponsive
-// broker and do not contact that broker again. A regular Admin waits for a new leader instead,
-// which a partition with one replica never gets. Call [Admin.Missing] afterward to find out whether
+// broker and do not contact that broker again. A regular Admin waits for a new leader instead, but
+// a partition with one replica cannot elect one. Call [Admin.Missing] afterward to find out whether
 // anything was skipped.
 func (a *Admin) Partial() *Admin {
 	return &Admin{client: a.client, absent: &absences{}}

@@ -77,8 +77,8 @@ func ClientRequestTimeout(d time.Duration) ClientOption {
 // client closes the connection after three such intervals.
 //
 // The default is 3 seconds. It drops to as little as 1 second when a delivery or session timeout is
-// under 30 seconds, so that a request that a firewall or load balancer silently dropped can be
-// retried at least twice.
+// under 30 seconds. This leaves time for at least two retries if a firewall or load balancer
+// silently drops a request.
 func ClientKeepalive(d time.Duration) ClientOption {
 	return func(c *clientConfig) { c.keepalive, c.keepaliveFixed = d, true }
 }

@@ -38,8 +38,8 @@ func DecommissionNode(node uint32) ClusterChange {
 	return nodeChange(proto.ClusterActionDecommission, node)
 }
 
-// ReplaceNode declares the data directory of a stopped node lost. Once the node's state is
-// [NodeVacant], start it with an empty directory, and it copies its data from the other nodes.
+// ReplaceNode marks a stopped node's data directory as lost. Once the node's state is [NodeVacant],
+// start it with an empty directory, and it copies its data from the other nodes.
 func ReplaceNode(node uint32) ClusterChange { return nodeChange(proto.ClusterActionReplace, node) }
 
 // AbandonNodes is like [ReplaceNode], for nodes whose loss has left partitions without a majority.

@@ -46,7 +46,7 @@ type ConnectionEvent struct {
 // connections per broker: one for producers and one for consumers.
 //
 // Calls to f never overlap, and they block the client, so f must return quickly and must not call
-// Close. The end of every reported connection is reported before [Client.Close] returns.
+// Close. Every [ConnectionMade] gets a matching [ConnectionEnded] before [Client.Close] returns.
 func ClientOnConnection(f func(ConnectionEvent)) ClientOption {
 	return func(c *clientConfig) { c.onConnection = f }
 }

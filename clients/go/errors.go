@@ -137,8 +137,8 @@ type PartitionError struct {
 	// called. Otherwise the error is informational, and reading continues at Next.
 	Stopped bool
 
-	// Base and Next are the missing or requested offsets, [Base, Next). If they are equal, they are
-	// the consumer's position.
+	// [Base, Next) is the range of missing or requested offsets. If the range is empty, both fields
+	// hold the consumer's position.
 	Base, Next int64
 }
 

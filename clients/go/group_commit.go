@@ -16,7 +16,7 @@ import (
 // what it has.
 
 // Commit commits all processed messages and waits until the commit is durable. It includes the
-// messages from the last Poll, or the message that a Records loop is on or exited at. It returns
+// messages from the last Poll, or the last message that a Records loop yielded. It returns
 // [ErrStaleEpoch] if a partition has been revoked or lost, in which case another consumer may
 // process the same messages.
 func (g *GroupConsumer) Commit(ctx context.Context) error {
@@ -47,7 +47,7 @@ func (g *GroupConsumer) CommitRecord(ctx context.Context, record *Record) error 
 	return nil
 }
 
-// CommitOffset commits exactly the given offset, which is that of the next message to process. It
+// CommitOffset commits exactly the given offset. Pass the offset of the next message to process. It
 // fails without changing anything if the offset is out of range or the group has already committed
 // a later one. To rewind a group, use [Admin.SeekGroup].
 func (g *GroupConsumer) CommitOffset(ctx context.Context, topic string, partition uint32,

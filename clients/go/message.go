@@ -22,9 +22,9 @@ type Message struct {
 	Key   []byte
 	Value []byte
 
-	// Headers keep their order, and names may repeat. Names that start with "mq-" are reserved and
-	// rejected, except for those that brokers and message attributes use, which are dropped. You
-	// can therefore resend a consumed message, such as a dead-lettered one, with its Headers.
+	// Headers keep their order, and names may repeat. The prefix "mq-" is reserved: headers that
+	// PulseMQ itself sets are dropped, and other names with that prefix are rejected. You can
+	// therefore resend a consumed message, such as a dead-lettered one, with its Headers.
 	Headers []Header
 
 	// Timestamp is the message's event time, with millisecond precision. The zero value means the

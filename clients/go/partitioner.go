@@ -7,7 +7,7 @@ import (
 )
 
 // A Partitioner chooses the partition for a message that does not specify one. It must be safe for
-// concurrent use. partitions is at least 1, and a result outside that range fails the message with
+// concurrent use. The partition count is at least 1. An out-of-range result fails the message with
 // [ErrInvalidPartition].
 //
 // If it returns [StickyPartition], the producer uses one partition until its batch is full or sent,

@@ -103,8 +103,8 @@ func ProducerBufferBlock(block bool) ProducerOption {
 }
 
 // ProducerDeliveryTimeout limits the time from when a message is buffered until its result,
-// including all retries. The messages in a batch share a deadline, so a message can time out up to
-// one sixteenth early. The default is 30 seconds.
+// including all retries. The messages in a batch share a deadline, so a message can fail early by
+// up to 1/16 of the timeout. The default is 30 seconds.
 func ProducerDeliveryTimeout(d time.Duration) ProducerOption {
 	return func(c *producerConfig) { c.deliveryTimeout = d }
 }

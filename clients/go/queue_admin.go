@@ -54,7 +54,7 @@ type QueuePartition struct {
 	Delayed       uint64
 	Dying         uint64
 	Dead          uint64
-	Window        uint64 // offsets from the oldest unfinished job that is not dead to HighOffset
+	Window        uint64 // distance from the oldest unfinished, non-dead job to HighOffset
 	WindowMax     uint64 // at this size, leasing waits for the oldest job to finish
 	Blockers      []QueueBlocker
 	DeadPlaces    []QueuePlace // dead jobs that the group has moved past, oldest first

@@ -131,8 +131,8 @@ func (q *QueueConsumer) Poll(ctx context.Context) (*QueueMessage, error) {
 	return q.wait(ctx)
 }
 
-// PollBatch waits like [QueueConsumer.Poll] and returns up to most of the available jobs. Unless
-// [QueuePrefetch] is set, it also raises the prefetch to at least that number.
+// PollBatch waits like [QueueConsumer.Poll] and returns the available jobs, up to the limit given
+// by most. Unless [QueuePrefetch] is set, it also raises the prefetch to at least that number.
 func (q *QueueConsumer) PollBatch(ctx context.Context, most int) ([]*QueueMessage, error) {
 	if most < 1 || most > paceMax {
 		return nil, ErrInvalidRequest.Errorf("the PollBatch size is %d; it must be between 1 and %d", most,

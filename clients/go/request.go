@@ -66,8 +66,8 @@ func (c *Client) NewRequester(ctx context.Context, replyTopic string,
 }
 
 // Request sends a message and returns the first reply, or a [*ReplyError]. ctx must have a
-// deadline. The deadline replaces the message's TTL or ExpiresAt, so that no responder starts the
-// request afterward. If ctx is done first, the request may still have been processed.
+// deadline. The deadline replaces the message's TTL or ExpiresAt, so that no responder starts
+// processing an expired request. If ctx is done first, the request may still have been processed.
 func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 	deadline, has := ctx.Deadline()
 	if !has {
@@ -108,7 +108,7 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 	case <-ctx.Done():
 		// Not known earlier: a second try of this very request is a duplicate too.
 		if sent.Duplicate && m.ID != "" {
-			return Record{}, fmt.Errorf("pulsemq: no reply to a request to topic %q, which dropped it as a duplicate of ID %q: %w",
+			return Record{}, fmt.Errorf("pulsemq: no reply: topic %q dropped the request as a duplicate of ID %q: %w",
 				m.Topic, m.ID, ctx.Err())
 		}
 		return Record{}, fmt.Errorf("pulsemq: no reply to a request to topic %q: %w", m.Topic,

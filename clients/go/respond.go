@@ -13,10 +13,10 @@ import (
 //
 // The context passed to respond expires at the request's deadline. An error from respond is sent to
 // the requester as text, as is the error for an oversized reply. A [RetryAfter] error retries the
-// request instead, and a [Rejected] error also rejects it.
+// request instead. A [Rejected] error is sent, and the request is then rejected.
 //
-// A request whose reply topic is not one of the given topics is rejected. Otherwise, anyone who can
-// send requests could write to any topic that this producer can.
+// A request whose reply topic is not one of the given topics is rejected. Without this check, a
+// requester could write to any topic that the producer has access to.
 func (p *Producer) Responder(respond func(context.Context, *Record) ([]byte, error),
 	replyTopic string, more ...string) func(context.Context, *QueueMessage) error {
 	allowed := append([]string{replyTopic}, more...)

@@ -28,6 +28,6 @@ type Result struct {
 	Offset     int64     // OffsetUnknown only when Duplicate or Scheduled
 	Timestamp  time.Time // the producer's or the broker's time, depending on the topic
 	Durability Durability
-	Duplicate  bool // an earlier attempt, or a message with the same ID, is at Offset
+	Duplicate  bool // already stored at Offset, by an earlier attempt or under the same ID
 	Scheduled  bool // the message is delayed and has no partition or offset yet
 }

@@ -48,9 +48,10 @@ type Scheduled struct {
 	Cursor    []byte     // identifies the next page; empty on the last page
 	Schedules []Schedule // sorted by name; only on the first page
 
-	// TransitFrom and TransitTo cover the due messages that are being moved to the topic and are
-	// therefore not listed. Both are zero if there are none. Those messages have arrived once a
-	// later first page has neither a TransitFrom nor a Next at or before this TransitTo.
+	// TransitFrom and TransitTo give the time range of the due messages that are being moved to the
+	// topic and are therefore not listed. Both are zero if there are none. To check that they have
+	// arrived, request the first page again: its TransitFrom and Next must each be zero or later
+	// than this TransitTo.
 	TransitFrom, TransitTo time.Time
 }
 
@@ -80,9 +81,9 @@ func cancelScheduled[T string | []byte](ctx context.Context, a *Admin, topic str
 	return err
 }
 
-// SetSchedule creates or replaces a recurring schedule and returns its next run time. That time is
-// unchanged if Cron and TimeZone are, so every instance of an application can call SetSchedule at
-// startup.
+// SetSchedule creates or replaces a recurring schedule and returns its next run time. The next run
+// stays the same unless Cron or TimeZone changes, so every instance of an application can call
+// SetSchedule at startup.
 func (a *Admin) SetSchedule(ctx context.Context, s Schedule) (next time.Time, err error) {
 	m := &s.Message
 	var attributes attributeHeaders

@@ -72,8 +72,8 @@ type PartitionDescription struct {
 
 // PartitionStorage describes the integrity of a partition's stored data.
 type PartitionStorage struct {
-	// VerifiedSince is a time such that all data sealed by then has since been verified. It is zero
-	// if unknown.
+	// VerifiedSince shows how recent the verification is: every segment that was sealed before this
+	// time has been verified since. It is zero if unknown.
 	VerifiedSince time.Time
 	// Verifying is true while a check started by [Admin.VerifyTopic] is running.
 	Verifying bool
@@ -88,7 +88,7 @@ type PartitionStorage struct {
 // reaches it gets [ErrCorruptRecord].
 type StoredDamage struct {
 	Base, Next int64     // the offsets, [Base, Next)
-	Found      time.Time // when the broker detected it, since its last startup
+	Found      time.Time // when the broker first detected it after its last startup
 	// File is the affected file in the broker's data directory, or "" if unknown.
 	File string
 	Text string // a human-readable description

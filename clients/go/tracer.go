@@ -13,11 +13,12 @@ type Tracer interface {
 	// message's own, and a function that receives the result.
 	Send(ctx context.Context, m *Message) ([]Header, func(Result, error))
 
-	// Receive is called with the result of a Consumer or GroupConsumer poll that started at began.
-	// The records are from one partition. For a Consumer, group is empty.
+	// Receive is called with the result of a Consumer or GroupConsumer poll and its start time. The
+	// records are from one partition. For a Consumer, group is empty.
 	Receive(ctx context.Context, group string, began time.Time, records []Record)
 
-	// Process is called before a QueueConsumer.Handle handler, which gets the returned context.
+	// Process is called before QueueConsumer.Handle runs a handler. The handler receives the
+	// returned context.
 	Process(ctx context.Context, group string, r *Record) (context.Context, func(error))
 
 	// Settle is called when a job gets an outcome, such as "ack". The returned function receives

@@ -10,7 +10,7 @@ const producer = client.producer();
 const value = Buffer.alloc(size);
 let began = performance.now();
 for (let i = 0; i < count; i++) await producer.submit(topic, value);
-if (await producer.flush()) throw new Error('records are not stored');
+if (await producer.flush()) throw new Error('some messages were not stored');
 console.log('produce', (performance.now() - began) / 1000);
 
 began = performance.now();

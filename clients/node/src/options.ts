@@ -60,7 +60,7 @@ export interface ProducerOptions {
   bufferBytes?: number;
   /** Whether a send waits or fails with BUFFER_FULL when the buffer is full. Default: 'wait'. */
   whenFull?: 'wait' | 'refuse';
-  /** The limit from accepting a message to its result, including retries. Default: 30 s. */
+  /** How long a buffered message may take to send, including retries. Default: 30 s. */
   deliveryTimeout?: number;
 }
 

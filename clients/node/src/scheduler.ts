@@ -118,8 +118,8 @@ export class Scheduler {
   }
 
   /**
-   * Creates or replaces a cron schedule and returns its next run time. That time is unchanged if
-   * the expression and time zone are, so every instance of an application can call this at startup.
+   * Creates or replaces a cron schedule and returns its next run time. That time changes only with
+   * the expression or time zone, so every instance of an application can call this at startup.
    */
   async setSchedule(
     name: string,

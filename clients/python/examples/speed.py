@@ -16,7 +16,7 @@ async def main(brokers: str, topic: str, count: int, size: int) -> None:
         for _ in range(count):
             await producer.submit(topic, value)
         if failed := await producer.flush():
-            sys.exit(f"{failed} records are not stored")
+            sys.exit(f"{failed} messages were not stored")
         print("produce", perf_counter() - began)
 
         consumer, left, began = client.consumer(topic), count * size, perf_counter()

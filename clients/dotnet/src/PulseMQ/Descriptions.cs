@@ -58,8 +58,8 @@ public sealed record QueueInfo(
     QueueHold Hold);
 
 /// <summary>
-/// A cron schedule. Each occurrence sends one message in the whole cluster. The expression has five
-/// fields, or six with seconds first. The time zone is an IANA name, or empty for UTC.
+/// A cron schedule. Each occurrence sends one message, not one per node. The expression has five fields, or six with
+/// seconds first. The time zone is an IANA name, or empty for UTC.
 /// </summary>
 public sealed record Schedule(
     string Name, string Cron, string TimeZone = "", CatchUp CatchUp = CatchUp.Latest);

@@ -68,7 +68,7 @@ export async function scram(
   const [, nonces = '', salt = '', count] = /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(challenge) ?? [];
   const rounds = Number(count);
   if (!nonces.startsWith(nonce) || rounds < 4096 || rounds > 65536) {
-    throw new PulseError('UNAUTHENTICATED', "the broker's SCRAM challenge is unsafe");
+    throw new PulseError('UNAUTHENTICATED', "the broker's SCRAM challenge is invalid");
   }
   const salted = await promisify(pbkdf2)(secret, Buffer.from(salt, 'base64'), rounds, 32, 'sha256');
   const final = `c=biws,r=${nonces}`;

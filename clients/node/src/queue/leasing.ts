@@ -46,7 +46,7 @@ export class Leasing extends Subscription<LeaseRequest> {
     const push = readLeasedPush(r);
     for (const lease of push.leases)
       this.credit -= Math.abs(Number(lease.nextOffset - lease.baseOffset));
-    if (this.credit < 0) throw new Malformed('the broker leased more jobs than its credit allows');
+    if (this.credit < 0) throw new Malformed('the broker leased more jobs than were requested');
     const partition = this.partitions.get(idOf(push));
     partition?.receive(push);
     if (partition && push.error) this.end(partition, PulseError.refused(push.error));

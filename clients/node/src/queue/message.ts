@@ -70,7 +70,7 @@ export class QueueMessage {
     return this.awaited(Settlement.release);
   }
 
-  /** Renews the lease for 100 ms to 1 day. By default, it reuses the previous duration. */
+  /** Renews the lease. The duration is 100 ms to 1 day, and defaults to the previous one. */
   extend(ms = 0): Promise<void> {
     this.leaseMs = Math.min(Math.max(ms || this.leaseMs, 100), day);
     this.extendAt = performance.now() + this.leaseMs / 2;

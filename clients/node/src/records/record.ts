@@ -47,13 +47,13 @@ export interface Result extends TopicPartition {
   offset: bigint | null;
   /** 'sync' (fsynced), 'batch' (written) or 'none' (in memory), as the topic is configured. */
   durability: 'sync' | 'batch' | 'none';
-  /** Whether an earlier attempt, or a message with the same ID, is stored at `offset`. */
+  /** Whether the message was already stored by an earlier attempt or under the same ID. */
   duplicate: boolean;
   /** Whether the message is delayed and has no partition or offset yet. */
   scheduled: boolean;
 }
 
-/** A consumed message. Its buffers share memory with its batch, so copy any you keep long. */
+/** A consumed message. Its buffers share the batch's memory; copy them for long-term use. */
 export interface ConsumerRecord extends TopicPartition {
   offset: bigint;
   /** The message's time in Unix milliseconds. */

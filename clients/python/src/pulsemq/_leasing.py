@@ -169,7 +169,7 @@ class Leasing(Subscription[LeasedPartition]):
         push = LeasedPush.decode(payload)
         count = sum(max(lease.next_offset - lease.base_offset, 0) for lease in push.leases)
         if count > self._credit:
-            raise Malformed(f"the broker leased {count} jobs on a credit of {self._credit}")
+            raise Malformed(f"the broker leased {count} jobs; the limit was {self._credit}")
         self._credit -= count
         if partition := self.partitions.get((bytes(push.topic_id), push.partition)):
             partition.receive(push)

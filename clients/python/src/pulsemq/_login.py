@@ -35,7 +35,7 @@ class Scram:
         """Give the final message, and what a broker that knows the secret answers to it."""
         found = _CHALLENGE.fullmatch(challenge)
         if not found or not found[1].startswith(self._nonce) or int(found[3]) not in _ITERATIONS:
-            raise Refused.of(Code.UNAUTHENTICATED, "the broker's SCRAM challenge is unsafe")
+            raise Refused.of(Code.UNAUTHENTICATED, "the broker's SCRAM challenge is invalid")
         salted = hashlib.pbkdf2_hmac("sha256", self._secret, b64decode(found[2]), int(found[3]))
         final = b"c=biws,r=" + found[1]
         signed = b",".join((self._bare, challenge, final))

@@ -83,7 +83,7 @@ class Member:
                 await live.ask(DescribeTopicRequest(name, bytes(16)), DescribeTopicResponse)
             except Error as e:
                 if e.code == Code.UNKNOWN_TOPIC:
-                    log.warning("topic %r does not exist; group %r waits for it", name, self.group)
+                    log.warning("topic %r does not exist; group %r is waiting", name, self.group)
 
     async def _ask(self, request: Message, kind: type[M], wait: float = 0) -> M:
         return await self._cluster.ask_coordinator(self.group, request, kind, wait)

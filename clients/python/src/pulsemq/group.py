@@ -198,7 +198,7 @@ class GroupConsumer(Reading):
     async def close(self, timeout: float = 30.0) -> None:
         """Commit the processed messages and leave the group.
 
-        This waits for the current message to be processed, unless the task that holds it is the
+        This waits for the current message to be processed, unless the reading task is the
         caller or has ended. In that case, the message is redelivered if it was not committed. A
         static member (see the instance option) keeps its partitions until its session times out.
         """

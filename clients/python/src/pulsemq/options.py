@@ -58,7 +58,7 @@ class ProducerOptions(TypedDict, total=False):
     when_full: Literal["wait", "refuse"]
     """Whether a send waits or raises BufferFull when the buffer is full. Default: "wait"."""
     delivery_timeout: float
-    """The limit from accepting a message to its result, including retries. Default: 30."""
+    """How long a buffered message may take to send, including retries. Default: 30."""
 
 
 class Attributes(TypedDict, total=False):

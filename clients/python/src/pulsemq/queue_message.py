@@ -61,7 +61,7 @@ class QueueMessage:
         return self._awaited(Settlement.RELEASE)
 
     def extend(self, seconds: float = 0) -> asyncio.Future[None]:
-        """Renew the lease for 0.1 seconds to 1 day. A value of 0 reuses its previous duration."""
+        """Renew the lease. The duration is 0.1 seconds to 1 day, or 0 for the previous one."""
         self._lease_seconds = min(max(seconds or self._lease_seconds, 0.1), _DAY)
         return self._awaited(Settlement.EXTEND, self._lease_seconds)
 

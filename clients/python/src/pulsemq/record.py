@@ -25,7 +25,7 @@ class Result(NamedTuple):
     Attributes:
         offset: The message's offset, or None if the broker no longer knows it.
         durability: "sync" (fsynced), "batch" (written) or "none" (in memory), as the topic sets.
-        duplicate: Whether an earlier attempt, or a message with the same ID, is at offset.
+        duplicate: Whether it was already stored by an earlier attempt or under the same ID.
         scheduled: Whether the message is delayed and has no partition or offset yet.
     """
 

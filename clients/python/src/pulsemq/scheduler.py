@@ -119,7 +119,7 @@ class Scheduler:
     ) -> datetime:
         """Create or replace a cron schedule and return its next run time.
 
-        That time is unchanged if the expression and time zone (UTC by default) are, so every
+        That time changes only with the expression or time zone (UTC by default), so every
         instance of an application can call this at startup. catch_up selects which of the runs
         missed during downtime are delivered.
         """

@@ -37,13 +37,13 @@ T = TypeVar("T")
 
 
 class _Closing:
-    """What ends with its with statement."""
+    """A base class for objects that close at the end of a with block."""
 
     def __init__(self, loop: Loop, inner: Closing) -> None:
         self._loop, self._inner = loop, inner
 
     def close(self, timeout: float = 30.0) -> object:
-        """Close as the asynchronous one does. It may be called twice."""
+        """Close this object and wait until it is closed. It is safe to call this twice."""
         return None if self._loop.ended else self._loop.wait(lambda: self._inner.close(timeout))
 
     def __enter__(self) -> Self:
@@ -65,7 +65,7 @@ def _with_future(
     submit: Callable[P, Awaitable[pulsemq.Delivery]],
 ) -> Callable[P, Awaitable[Future[Result]]]:
     async def take(*arguments: P.args, **keywords: P.kwargs) -> Future[Result]:
-        """Take a record to be sent, and return its result to come."""
+        """Buffer a message for sending and return a Future for its result."""
         future: Future[Result] = Future()
         future.set_running_or_notify_cancel()  # it is on its way: nobody can cancel it
         (await submit(*arguments, **keywords)).when_done(

@@ -114,7 +114,7 @@ pub(crate) fn check(item: &Failure) -> Result<()> {
 pub(crate) fn exactly<T, const N: usize>(items: Vec<T>) -> Result<[T; N]> {
     items
         .try_into()
-        .map_err(|_| ErrorKind::Unreadable.because("a response has the wrong item count"))
+        .map_err(|_| ErrorKind::Unreadable.because("a response has the wrong number of items"))
 }
 
 pub(crate) fn require(holds: bool, rule: &str) -> Result<()> {

@@ -38,8 +38,8 @@ pub enum Rebalance {
     Lost,
 }
 
-/// A callback for rebalances. It must not block. To look up an offset, pause the partition and seek
-/// later.
+/// A callback for rebalances. It must not block. If you need to look up a start offset, pause the
+/// partition here and seek once you have the offset.
 pub type OnRebalance = Arc<dyn Fn(Rebalance, &[TopicPartition], &Reader) + Send + Sync>;
 
 /// A callback that receives the result of a send.

@@ -10,7 +10,7 @@ use crate::records::SCHEDULE_PREFIX;
 use crate::waiting::retry;
 use crate::{Admin, Message, Result};
 
-/// A cron schedule. Each occurrence sends one message in the whole cluster.
+/// A cron schedule. Each occurrence sends one message, not one per node.
 #[derive(Clone, Debug, Default)]
 pub struct Schedule<'a> {
     /// The schedule's name, unique within its topic.

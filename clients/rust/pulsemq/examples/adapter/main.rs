@@ -206,7 +206,7 @@ async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
     let find = |name: &str| OBJECTS.lock().unwrap()[name].clone();
     let client = || match &*find(f.text("client")) {
         Object::Client(client) => client.clone(),
-        _ => panic!("that is no client"),
+        _ => panic!("the object is not a client"),
     };
     let (group, topics) = (f.text("group"), &[f.text("topic")]);
     let made = match verb {

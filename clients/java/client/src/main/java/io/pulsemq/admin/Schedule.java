@@ -1,7 +1,7 @@
 package io.pulsemq.admin;
 
 /**
- * A cron schedule. Each occurrence sends one message in the whole cluster.
+ * A cron schedule. Each occurrence sends one message, not one per node.
  *
  * @param name the schedule's name, unique within its topic
  * @param cron a cron expression: five fields, six with seconds first, or a shortcut such as

@@ -1,6 +1,6 @@
 package io.pulsemq.spring;
 
-/** When a processed message is committed or acknowledged. No mode does so before processing. */
+/** Controls when a message is committed or acknowledged. This is always after processing. */
 public enum AckMode {
   /** Commits after each listener call, before the next one. */
   RECORD,

@@ -190,7 +190,7 @@ final class ListenerMethod implements MqListenerEndpoint.Listener {
     return delivery -> {
       try {
         Object value = part.of(delivery);
-        Assert.isTrue(value != null || !required, "it is missing, but the parameter is required");
+        Assert.isTrue(value != null || !required, "the value is required but missing");
         return value == null && type.toClass() == Optional.class ? Optional.empty() : value;
       } catch (RuntimeException e) {
         throw new MessageConversionException(

@@ -21,7 +21,7 @@ import org.springframework.context.SmartLifecycle;
 
 /**
  * A container that runs one listener on its own threads. These threads keep the JVM alive. If the
- * listener fails and no other thread does that, the JVM exits with code 1.
+ * listener fails and no other non-daemon thread is running, the JVM exits with code 1.
  */
 public abstract class MqListenerContainer implements SmartLifecycle {
   /** The lifecycle phase of listeners. They start after most other beans and stop before them. */
