@@ -14,6 +14,7 @@ import (
 )
 
 func TestGoClientConforms(t *testing.T) {
+	processtest.Broker(t) // puts the test in the process layer
 	if err := conform("go", nil, "", false, false); err != nil {
 		t.Fatal(err)
 	}
