@@ -48,7 +48,7 @@ func (s *Slab) Issue() *Slab {
 
 // Retain adds a reference.
 func (s *Slab) Retain() {
-	Assert(s.refs > 0, "a slab at home cannot be retained")
+	Assert(s.refs > 0, "a free slab cannot be retained")
 	s.refs++
 }
 

@@ -19,8 +19,8 @@ const (
 	AccessOpDisable AccessOp = 2
 	// Reverses disable.
 	AccessOpEnable AccessOp = 3
-	// Sets a user's password. The previous one stays valid for keep_old_ms, which requires both to have the same
-	// salt.
+	// Sets a user's password. The old password stays valid for keep_old_ms. To use keep_old_ms, give both passwords
+	// the same salt.
 	AccessOpSetSecret AccessOp = 4
 	// Revokes the older of two passwords immediately.
 	AccessOpDropOldSecret AccessOp = 5
@@ -114,8 +114,8 @@ type Right uint8
 const (
 	// No permission. It cannot be granted.
 	RightNone Right = 0
-	// View the name, settings, offsets and sizes of a topic or group. Every other permission on it includes this
-	// one.
+	// View the name, settings, offsets and sizes of a topic or group. Any other permission on that topic or group
+	// implies this one.
 	RightSee Right = 1
 	// Append to a topic.
 	RightProduce Right = 2
@@ -279,7 +279,7 @@ type AccessChange struct {
 	Role string
 	// For set_secret. (Tag 2; omitted if nil.)
 	Secret *AccessSecret
-	// For set_secret. At most one year. (Tag 3; omitted if 0.)
+	// For set_secret: how long the old password stays valid. At most one year. (Tag 3; omitted if 0.)
 	KeepOldMs uint64
 	// For set_quota. (Tag 4; omitted if nil.)
 	Quota *AccessQuota

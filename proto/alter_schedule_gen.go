@@ -15,7 +15,7 @@ const (
 	CatchUpLatest CatchUp = 0
 	// Deliver every missed run, in order.
 	CatchUpAll CatchUp = 1
-	// Deliver nothing, unless the latest missed run is at most 10 seconds old.
+	// Skip missed runs. The latest run is still delivered if it is at most 10 seconds late.
 	CatchUpNone CatchUp = 2
 )
 

@@ -59,11 +59,12 @@ type AuthResponse struct {
 	Done bool
 	// The mechanism's message. May be empty.
 	Data []byte
-	// The authenticated principal, such as user:billing. Sent with done. (Tag 0; omitted if empty.)
+	// The authenticated principal, such as user:billing. Sent when `done` is true. (Tag 0; omitted if empty.)
 	Principal string
-	// Milliseconds until the token expires. Sent with done, and only for tokens. (Tag 1; omitted if 0.)
+	// Milliseconds until the token expires. Sent when `done` is true, and only for tokens. (Tag 1; omitted if 0.)
 	LifetimeMs uint64
-	// The broker's release, which HELLO omits before authentication. Sent with done. (Tag 2; omitted if empty.)
+	// The broker's release, which HELLO omits before authentication. Sent when `done` is true. (Tag 2; omitted if
+	// empty.)
 	BrokerVersion string
 }
 

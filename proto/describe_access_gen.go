@@ -54,7 +54,7 @@ type DescribeAccessResponse struct {
 	Caller string
 	// The groups in the caller's token, as group:NAME.
 	CallerGroups []string
-	// True if the caller has the secure permission, so that every principal is listed.
+	// True if the caller has the `secure` permission, so that every principal is listed.
 	Complete bool
 	// The principals on this page.
 	Principals []AccessPrincipal

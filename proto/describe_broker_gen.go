@@ -6,7 +6,7 @@ package proto
 type DescribeBrokerRequest struct {
 	// One of status, history, connections, commands, events and settings.
 	Report string
-	// A JSON object that filters history and connections. Empty for other reports.
+	// A JSON object that filters the history or connections report. Empty for other reports.
 	Query []byte
 }
 

@@ -13,13 +13,13 @@ type NodeState uint8
 const (
 	// The node hosts and leads partitions.
 	NodeStateActive NodeState = 0
-	// The node gets no new replicas and hands over those that other nodes can take.
+	// The node gets no new replicas and moves its replicas to other nodes where possible.
 	NodeStateDraining NodeState = 1
 	// The node is draining and will be removed when it is empty.
 	NodeStateDecommissioning NodeState = 2
 	// The node's data directory is lost, but partitions still list it as a replica.
 	NodeStateReplacing NodeState = 3
-	// The next node that starts with this ID and an empty data directory takes its place.
+	// The node ID is free. The next node that starts with this ID and an empty data directory takes it over.
 	NodeStateVacant NodeState = 4
 )
 
@@ -187,7 +187,7 @@ type ClusterNode struct {
 	NodeID uint32
 	// Its administrative state.
 	State NodeState
-	// True if this broker currently hears from the node.
+	// True if this broker is currently in contact with the node.
 	Heard bool
 	// True if the node votes in the metadata quorum.
 	Voter bool

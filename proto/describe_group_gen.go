@@ -52,7 +52,7 @@ func (m *DescribeGroupRequest) Decode(b []byte) error {
 type DescribeGroupResponse struct {
 	// 0 stream (consumer group), 1 queue (queue group).
 	Kind GroupKind
-	// 0 empty, 1 settled, 2 moving.
+	// 0 empty, 1 settled (stable), 2 moving (rebalancing).
 	State GroupState
 	// The group epoch.
 	Epoch int64

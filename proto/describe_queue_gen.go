@@ -19,7 +19,7 @@ const (
 	QueueRecordStateDelayed QueueRecordState = 2
 	// Being dead-lettered.
 	QueueRecordStateDying QueueRecordState = 3
-	// Out of attempts or rejected, and there is no dead-letter topic.
+	// Failed permanently in a topic that has no dead-letter topic.
 	QueueRecordStateDead QueueRecordState = 4
 )
 
@@ -99,7 +99,7 @@ func (v QueueHold) String() string {
 type DescribeQueueRequest struct {
 	// The group name.
 	Group string
-	// Select every partition that this broker leads and the group has leased from. Requires items to be empty.
+	// Select every partition that this broker leads and the group has leased from. Requires `items` to be empty.
 	All bool
 	// The partitions to describe.
 	Items []TopicPartition
@@ -162,7 +162,7 @@ func (m *DescribeQueueRequest) Decode(b []byte) error {
 
 // DescribeQueueResponse reports the state of each partition.
 type DescribeQueueResponse struct {
-	// One result per request item, in the same order. With all, results are sorted by topic ID and partition.
+	// One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.
 	Items []QueuePartition
 }
 
@@ -224,8 +224,8 @@ type QueuePartition struct {
 	Partition uint32
 	// The error, or code NONE on success.
 	Error Error
-	// All records below this offset are settled. If there are dead records, it stays at the oldest one while the
-	// group moves on.
+	// All records below this offset are settled. It does not advance past a dead record, although the group keeps
+	// processing later records.
 	LowOffset int64
 	// No record at or above this offset has been leased yet.
 	HighOffset int64
@@ -239,13 +239,14 @@ type QueuePartition struct {
 	Delayed uint64
 	// Records that are being dead-lettered.
 	Dying uint64
-	// Records that exhausted their attempts or were rejected while the topic had no dead-letter topic.
+	// Records that failed permanently (out of attempts, or rejected) while the topic had no dead-letter topic.
 	Dead uint64
-	// Records from the oldest one that is neither settled nor dead up to high_offset.
+	// Number of records in the window, which runs from the oldest unsettled record to high_offset. Dead records do
+	// not hold the window back.
 	WindowRecords uint64
 	// The limit on window_records. At the limit, no new record is leased until the oldest is settled.
 	WindowRecordsMax uint64
-	// Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist.
+	// Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that are not dead.
 	Blockers []QueueBlocker
 	// Ranges of dead records that the group has moved past, oldest first, as many as fit in the response. (Tag 0;
 	// omitted if empty.)

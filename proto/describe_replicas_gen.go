@@ -222,7 +222,7 @@ func (m *PartitionReplicas) decode(r *reader) {
 type FollowerLag struct {
 	// The follower's node ID.
 	NodeID uint32
-	// True if the follower counts toward the quorum. One that is still being copied does not.
+	// True if the follower counts toward the quorum. A new follower does not count until it has copied the log.
 	Voter bool
 	// True if the follower receives new records as they arrive.
 	InSync bool

@@ -61,9 +61,9 @@ func (m *DescribeScheduledRequest) Decode(b []byte) error {
 type DescribeScheduledResponse struct {
 	// Number of pending messages. It may include canceled ones while cancels_pending is not 0.
 	Waiting uint64
-	// Their approximate size.
+	// Approximate size of the pending messages.
 	WaitingBytes uint64
-	// Canceled keys and IDs whose messages are still on disk.
+	// Number of canceled keys and IDs whose messages are still on disk.
 	CancelsPending uint32
 	// When the first message after the cursor is due, in Unix milliseconds, or -1 if there is none.
 	NextDueMs int64
@@ -73,8 +73,8 @@ type DescribeScheduledResponse struct {
 	Cursor []byte
 	// All recurring schedules, sorted by name. Only on the first page.
 	Schedules []RecurringSchedule
-	// Present while due messages are no longer listed but may not have reached their topic yet. (Tag 0; omitted if
-	// nil.)
+	// Present while due messages are being moved to their topic. Those messages are not listed, and may not be in
+	// the topic yet. (Tag 0; omitted if nil.)
 	InTransit *ScheduledTransit
 	// Distinguishes null from empty in `messages`. Absent if all of its lists are empty. (Tag 1; omitted if nil.)
 	Nulls *ScheduledNulls
@@ -196,8 +196,9 @@ func (m *DescribeScheduledResponse) Decode(b []byte) error {
 	return r.finish("DESCRIBE_SCHEDULED response")
 }
 
-// ScheduledTransit is the time range of the messages in transit. They have all arrived once a later first page
-// has no from_ms or next_due_ms at or before this to_ms.
+// ScheduledTransit is the due times of the messages that are being moved to their topic. To wait for these
+// messages, note to_ms and keep requesting the first page. They have all arrived when from_ms and next_due_ms
+// are each either unset or later than the noted time.
 type ScheduledTransit struct {
 	// When the earliest message was due, in Unix milliseconds.
 	FromMs int64
@@ -225,13 +226,16 @@ func (m *ScheduledTransit) decode(r *reader) {
 	r.skipTags("scheduled_transit")
 }
 
-// ScheduledNulls lists zero-based positions within a page, in ascending order.
+// ScheduledNulls identifies the null and empty fields in `messages`, which encodes both with length 0. By
+// default, a zero-length key is null and a zero-length value is empty. These lists give the exceptions, as
+// zero-based indexes in ascending order.
 type ScheduledNulls struct {
-	// Messages whose key is empty rather than null.
+	// Indexes of the messages whose key is empty rather than null.
 	EmptyKeys []uint32
-	// Messages whose value is null.
+	// Indexes of the messages whose value is null.
 	NullValues []uint32
-	// Headers whose value is null, counted across all messages.
+	// Indexes of the headers whose value is null. Headers are numbered consecutively across all messages on the
+	// page.
 	NullHeaders []uint32
 }
 

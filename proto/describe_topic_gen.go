@@ -264,7 +264,8 @@ func (m *PartitionDescription) decode(r *reader) {
 
 // PartitionStorage is the integrity of a partition's stored records, as known to its leader.
 type PartitionStorage struct {
-	// All data that was sealed at this time, in Unix milliseconds, has since been verified. -1 if unknown.
+	// A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed (closed for writing) at
+	// that time has been verified since.
 	VerifiedMs int64
 	// True while a verification requested by VERIFY_TOPIC is pending or running.
 	Verifying bool
@@ -320,7 +321,7 @@ func (m *PartitionStorage) decode(r *reader) {
 type StoredDamage struct {
 	// The offsets.
 	Range DamagedRange
-	// When the broker detected it in its current run, in Unix milliseconds.
+	// When the broker detected the corruption, in Unix milliseconds. The time is not kept across restarts.
 	FoundMs int64
 	// The affected file in the data directory, or empty if unknown.
 	File string

@@ -79,13 +79,13 @@ const (
 	// The partition is unavailable. It has no leader, is still recovering, or is offline because of corruption. The
 	// text says which.
 	CodePartitionUnavailable Code = 55
-	// Stored messages are corrupt. Only the reported range is unreadable. Continue at its next offset.
+	// Stored messages are corrupt. Only the reported range is unreadable. Continue after that range.
 	CodeCorruptRecord Code = 56
 	// The batch is corrupt or malformed. Nothing was stored. A checksum mismatch alone suggests corruption in
 	// transit, so a few retries may help.
 	CodeCorruptBatch Code = 70
-	// The batch is too large. The limit is in bytes, either of the batch with its header or of its decompressed
-	// records. The text says which. Nothing was stored.
+	// The batch is too large. The limit is in bytes. The text says whether it applies to the whole batch or to the
+	// decompressed records. Nothing was stored.
 	CodeBatchTooLarge Code = 71
 	// A timestamp is negative or too far in the future. The limit is message.timestamp.ahead.max.ms. Nothing was
 	// stored.
@@ -109,8 +109,8 @@ const (
 	// offsets.retention.
 	CodeUnknownGroup Code = 110
 	// The group has no such member. The member missed its session timeout, did not give up partitions in time, or
-	// was removed by an operator. It no longer owns its partitions. It can rejoin with a new ID, which distinguishes
-	// it from late requests of the old membership.
+	// was removed by an operator. It no longer owns its partitions. It can rejoin with a new member ID, so that the
+	// broker can tell its new requests from delayed old ones.
 	CodeUnknownMember Code = 111
 	// Another consumer has taken over. The partition has a newer owner, or another process joined with the same
 	// instance ID. Nothing was changed.

@@ -10,11 +10,11 @@ type FetchRequest struct {
 	TopicID [16]byte
 	// The partition number.
 	Partition uint32
-	// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to return the records
-	// that it knows are committed. After any error from a follower, use the leader.
+	// The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync follower, which
+	// returns only records that it knows are committed. After any error from a follower, use the leader.
 	LeaderEpoch int32
-	// First offset to read. At or above the high watermark, the broker waits. Outside the range from the log start
-	// offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
+	// First offset to read. At or above the high watermark, the broker waits. An offset below the log start offset
+	// or above the log end offset returns OFFSET_OUT_OF_RANGE.
 	Offset int64
 	// Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED if the log has since
 	// diverged.

@@ -8,7 +8,7 @@ import "encoding/binary"
 type FetchOffsetsRequest struct {
 	// The group name.
 	Group string
-	// Select every partition that this broker leads and the group has committed to or owned. Requires items to be
+	// Select every partition that this broker leads and the group has committed to or owned. Requires `items` to be
 	// empty.
 	All bool
 	// One item per partition.
@@ -72,7 +72,7 @@ func (m *FetchOffsetsRequest) Decode(b []byte) error {
 
 // FetchOffsetsResponse reports the committed offsets.
 type FetchOffsetsResponse struct {
-	// One result per request item, in the same order. With all, results are sorted by topic ID and partition.
+	// One result per request item, in the same order. If `all` is set, results are sorted by topic ID and partition.
 	Items []FetchOffsetsResult
 }
 
@@ -132,8 +132,8 @@ type FetchOffsetsItem struct {
 	TopicID [16]byte
 	// The partition number.
 	Partition uint32
-	// The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the partition has seen a
-	// higher one for this group.
+	// The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the partition already
+	// has a higher owner epoch for this group.
 	OwnerEpoch int64
 }
 

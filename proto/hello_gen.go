@@ -111,7 +111,7 @@ type HelloResponse struct {
 	ClusterID string
 	// This broker's node ID. Node IDs start at 1, and 0 always means no node.
 	NodeID uint32
-	// The broker's release, for display and logs. Detect capabilities with commands and features instead.
+	// The broker's release, for display and logs. To detect capabilities, use `commands` and `features`.
 	BrokerVersion string
 	// Every supported command with its version range.
 	Commands []CommandRange
@@ -127,8 +127,8 @@ type HelloResponse struct {
 	WindowRequests uint32
 	// The supported AUTH mechanisms. Absent if authentication is off. (Tag 0; omitted if empty.)
 	Mechanisms []string
-	// The principal, if the connection is already authenticated, for example by a client certificate. Sent only with
-	// mechanisms. (Tag 1; omitted if empty.)
+	// The principal, if the connection is already authenticated, for example by a client certificate. Sent only if
+	// `mechanisms` is present. (Tag 1; omitted if empty.)
 	Principal string
 }
 

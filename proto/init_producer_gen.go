@@ -47,8 +47,8 @@ func (m *InitProducerRequest) Decode(b []byte) error {
 type InitProducerResponse struct {
 	// The new producer ID. Never negative.
 	ProducerID int64
-	// The initial epoch. Only clients increase it. The first batch with a higher epoch fences lower ones and
-	// restarts at sequence 0.
+	// The initial epoch. Only clients increase it. A new epoch restarts at sequence 0, and the broker then rejects
+	// batches with lower epochs.
 	ProducerEpoch int16
 }
 

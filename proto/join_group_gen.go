@@ -47,8 +47,8 @@ type JoinGroupRequest struct {
 	// rejoin. Keep the same ID when retrying a request that got no response, because the broker may have processed
 	// it.
 	MemberID string
-	// A static member's name, stable across restarts, or empty. At most 255 bytes. A member that rejoins with it
-	// within the session timeout gets the same partitions without a rebalance.
+	// A static member's name, stable across restarts, or empty. At most 255 bytes. A member that rejoins with the
+	// same instance ID within the session timeout gets the same partitions without a rebalance.
 	InstanceID string
 	// A display name, such as a host name. 0 to 255 bytes.
 	ClientName string

@@ -6,13 +6,13 @@ import "encoding/binary"
 
 // LeaseRequest creates or changes a subscription.
 type LeaseRequest struct {
-	// 0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to change.
+	// 0 creates a subscription. Otherwise, the request ID of the LEASE that created the subscription.
 	Subscription uint64
 	// The group name. Empty unless subscription is 0.
 	Group string
 	// As in JOIN_GROUP. Empty unless subscription is 0.
 	MemberID string
-	// Partitions to add. One that is already subscribed returns INVALID_REQUEST.
+	// Partitions to add. A partition that is already subscribed returns INVALID_REQUEST.
 	Add []LeasePartition
 	// Partitions to remove. Their leases remain valid until they are settled or expire.
 	Remove []TopicPartition
@@ -21,12 +21,12 @@ type LeaseRequest struct {
 	// Lease duration for the added partitions. 0 uses the topic's setting. A value outside the broker's range
 	// returns INVALID_TIMEOUT.
 	AckTimeoutMs uint32
-	// Close the subscription and return its leases, each of which counts as an attempt. Requires add and remove to
-	// be empty.
+	// Close the subscription. Its leased records return to the queue, and each delivery counts as an attempt.
+	// Requires `add` and `remove` to be empty.
 	Close bool
-	// The member's concurrency for the added partitions, or 0 if unspecified. Regardless of credit, each partition
-	// leases the member at most this many records that are on their final attempt. A crash therefore cannot
-	// dead-letter records that were only prefetched. (Tag 0; omitted if 0.)
+	// The member's concurrency for the added partitions, or 0 if unspecified. It limits how many records on their
+	// final attempt the member gets at once from each partition, regardless of credit. Those records are thus never
+	// prefetched, so a crash cannot dead-letter them unprocessed. (Tag 0; omitted if 0.)
 	Workers uint32
 }
 

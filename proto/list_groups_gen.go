@@ -13,7 +13,7 @@ type GroupState uint8
 const (
 	// The group has no members. Its committed offsets are kept.
 	GroupStateEmpty GroupState = 0
-	// The group is stable: every partition is with its intended member.
+	// The group is stable: no partition is waiting to move to another member.
 	GroupStateSettled GroupState = 1
 	// The group is rebalancing.
 	GroupStateMoving GroupState = 2
@@ -156,7 +156,7 @@ type ListedGroup struct {
 	Group string
 	// 0 stream (consumer group), 1 queue (queue group).
 	Kind GroupKind
-	// 0 empty, 1 settled, 2 moving.
+	// 0 empty, 1 settled (stable), 2 moving (rebalancing).
 	State GroupState
 	// The group epoch.
 	Epoch int64

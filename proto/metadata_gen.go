@@ -13,9 +13,9 @@ type TopicSelection uint8
 const (
 	// Every topic.
 	TopicSelectionAll TopicSelection = 0
-	// The topics in names.
+	// The topics listed in `names`.
 	TopicSelectionNames TopicSelection = 1
-	// The topics in ids.
+	// The topics listed in `ids`.
 	TopicSelectionIDs TopicSelection = 2
 )
 
@@ -128,7 +128,7 @@ func (m *MetadataRequest) Decode(b []byte) error {
 // MetadataResponse is one page of the response.
 type MetadataResponse struct {
 	// The metadata version, which never decreases. Discard a response with a lower version than one already seen. If
-	// it changes between pages, restart for a consistent view.
+	// it changes between pages, start again from the first page to get a consistent view.
 	MetadataEpoch uint64
 	// The cluster ID.
 	ClusterID string

@@ -43,9 +43,9 @@ type Durability uint8
 const (
 	// Accepted in memory.
 	DurabilityNone Durability = 0
-	// Written, by a quorum if replicated, and fsynced within flush.ms or flush.bytes.
+	// Written to the log (on a quorum of replicas, if replicated). The fsync follows within flush.ms or flush.bytes.
 	DurabilityBatch Durability = 1
-	// Fsynced, by a quorum if replicated.
+	// Fsynced (on a quorum of replicas, if replicated).
 	DurabilitySync Durability = 2
 )
 

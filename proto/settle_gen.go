@@ -58,7 +58,7 @@ func (v Settlement) String() string {
 type SettleRequest struct {
 	// The group name.
 	Group string
-	// As in JOIN_GROUP. Empty if all outcomes are discard.
+	// As in JOIN_GROUP. Empty if every outcome is `discard`.
 	MemberID string
 	// The topic ID.
 	TopicID [16]byte
@@ -194,8 +194,9 @@ type SettledRange struct {
 	Attempt uint32
 	// The outcome.
 	Outcome Settlement
-	// For nack, the retry delay in milliseconds, up to 604800000. 0 uses the topic's backoff. For extend, the new
-	// lease duration, from 100 to 86400000. 0 keeps the previous duration. Other values return INVALID_TIMEOUT.
+	// For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic's backoff. For extend,
+	// the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values return
+	// INVALID_TIMEOUT.
 	DelayMs uint32
 	// For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes.
 	Reason string
@@ -236,8 +237,8 @@ type SettledResult struct {
 	Error Error
 	// Number of records for which the outcome took effect.
 	Settled uint32
-	// How many of those failed permanently in a topic without a dead-letter topic. They stay in the log and are not
-	// delivered again. (Tag 0; omitted if 0.)
+	// How many of the settled records failed permanently in a topic without a dead-letter topic. They stay in the
+	// log and are not delivered again. (Tag 0; omitted if 0.)
 	Dead uint32
 }
 

@@ -493,7 +493,7 @@ func (m *AssignedTopic) decode(r *reader) {
 type AssignedPartition struct {
 	// The partition number.
 	Partition uint32
-	// The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each later owner gets a higher one.
+	// The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each new owner gets a higher epoch.
 	OwnerEpoch int64
 }
 
@@ -680,7 +680,7 @@ type RecurringSchedule struct {
 	TimeZone string
 	// The policy for missed runs: 0 latest, 1 all, 2 none.
 	CatchUp CatchUp
-	// The next message. The only reserved header that it may have is mq-priority.
+	// The message that the next run delivers. The only reserved header that it may have is mq-priority.
 	Message ScheduledMessage
 }
 

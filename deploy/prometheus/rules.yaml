@@ -67,7 +67,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of node {{ $labels.instance }} is not completing writes"
-          description: "Writes have made no progress for seconds, so the node hands its partitions to other nodes. Fix the volume, or stop the node and replace it."
+          description: "Writes have made no progress for several seconds, so the node hands its partitions to other nodes. Fix the volume, or stop the node and replace it."
       - alert: PulseMQClockSkew
         expr: |
           max by (job, instance) (pulsemq_clock_skew_seconds) > 0
@@ -75,7 +75,7 @@ groups:
           severity: critical
         annotations:
           summary: "The clock on node {{ $labels.instance }} differs from the other nodes' clocks"
-          description: "The difference is more than cluster.clock-skew-max, so the node uses their time and avoids leading partitions. Fix the node's time synchronization (NTP). No restart is needed."
+          description: "The node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids leading partitions. Fix the node's time synchronization (NTP). No restart is needed."
       - alert: PulseMQGroupWithoutMembers
         expr: |
           sum by (job, group) (pulsemq_group_lag_records{group!~"dlq-replay\\..*"}) > 0
@@ -114,7 +114,7 @@ groups:
           severity: critical
         annotations:
           summary: "Retention will soon delete unfinished jobs of queue group {{ $labels.group }}"
-          description: "Its unfinished jobs have reached 75% of retention.bytes, or of retention.ms on a topic with retention.unfinished=delete. Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep."
+          description: "The group's unfinished jobs take up 75% of retention.bytes, or their age has reached 75% of retention.ms on a topic with retention.unfinished=delete. Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep."
       - alert: PulseMQJobsDeleted
         expr: |
           sum by (job, group) (increase(pulsemq_group_queue_trimmed_total{group!~"dlq-replay\\..*"}[60m])) > 0
@@ -195,7 +195,7 @@ groups:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} is paused"
-          description: "Its workers receive no jobs until it is resumed. When it is safe to continue, run `pulsectl queue resume GROUP`."
+          description: "Workers receive no jobs until the group is resumed. When it is safe to continue, run `pulsectl queue resume GROUP`."
       - alert: PulseMQScheduledLate
         expr: |
           max by (job, topic) (pulsemq_scheduled_late_seconds) > 60
@@ -219,7 +219,7 @@ groups:
           severity: warning
         annotations:
           summary: "A certificate on node {{ $labels.instance }} expires soon"
-          description: "Its certificate or a CA has less than 7 days left, or less than a quarter of the lifetime of a short-lived certificate. Replace the certificate and key files, and remove CAs that you no longer use. The broker reloads the files without a restart."
+          description: "The node's certificate or a CA certificate expires within 7 days (or, if it is short-lived, within a quarter of its lifetime). Replace the certificate and key files, and remove CAs that you no longer use. The broker reloads the files without a restart."
       - alert: PulseMQIssuerKeysUnavailable
         expr: |
           sum by (job, instance) (pulsemq_oidc_keys_failing) > 0
@@ -235,7 +235,7 @@ groups:
           severity: warning
         annotations:
           summary: "Node {{ $labels.instance }} is not secured"
-          description: "It is reachable over the network without TLS or without authentication. Enable TLS and authentication. If running without them is intentional, set network.plaintext=true or security.login=none."
+          description: "The node is reachable over the network without TLS or without authentication. Enable TLS and authentication. If running without them is intentional, set network.plaintext=true or security.login=none."
       - alert: PulseMQClockJumped
         expr: |
           sum by (job, instance) (pulsemq_clock_jumped) > 0
@@ -259,7 +259,7 @@ groups:
           severity: warning
         annotations:
           summary: "The scrubber on node {{ $labels.instance }} is behind schedule"
-          description: "Some stored data has not been checked for corruption for twice storage.scrub-interval. Raise storage.scrub-rate."
+          description: "Some stored data was last checked for corruption more than two scrub intervals ago (storage.scrub-interval). Raise storage.scrub-rate."
       - alert: PulseMQUpgradeNotFinal
         expr: |
           sum by (job, instance) (pulsemq_feature_levels_ahead) > 0

@@ -7,7 +7,7 @@ components:
         caller:
           type: string
         complete:
-          description: True if all principals are listed. Without the secure permission, only the caller and its groups and roles are.
+          description: True if all principals are listed. A caller without the secure permission sees only itself and its groups and roles.
           type: boolean
         principals:
           items:
@@ -539,7 +539,7 @@ components:
       additionalProperties: false
       properties:
         maybe_replayed:
-          description: The number of waiting messages that a filtered replay has passed. It sent those that matched its filters.
+          description: The number of waiting messages that a filtered replay has scanned. Only the messages that matched its filters were sent.
           format: int64
           type: integer
         records:
@@ -556,7 +556,7 @@ components:
         topic:
           type: string
         waiting:
-          description: The number of messages that no unfiltered replay has sent. Absent if the replay groups cannot be read.
+          description: The number of messages not yet replayed, ignoring filtered replays. Absent if the groups that store replay progress cannot be read.
           format: int64
           type: integer
       required:
@@ -668,7 +668,7 @@ components:
           description: What to do.
           type: string
         page:
-          description: The page of the manual that says more.
+          description: The manual page with more information.
           type: string
         scope:
           enum:
@@ -757,7 +757,7 @@ components:
             $ref: "#/components/schemas/Member"
           type: array
         missing:
-          description: Set if nodes are unreachable. The partitions that they lead are missing from lag, partitions and queue.
+          description: Set if nodes are unreachable. The fields lag, partitions and queue then omit the partitions that those nodes lead.
           type: string
         name:
           type: string
@@ -1040,7 +1040,7 @@ components:
           format: date-time
           type: string
         of:
-          description: The number of recent messages that the shares refer to. If it exceeds looked, the shares are estimates.
+          description: The number of recent messages that the sample represents. If only some of them were sampled (see looked), the shares are estimates.
           format: int64
           type: integer
         oldest:
@@ -1499,7 +1499,7 @@ components:
           description: Set to true to make the change. The default is a dry run.
           type: boolean
         to:
-          description: The ID of a node for each replica.
+          description: The node IDs, one for each replica.
           items:
             format: int32
             minimum: 0
@@ -1726,7 +1726,7 @@ components:
           format: int64
           type: integer
         verified:
-          description: All segments that were sealed at this time have since been checked for corruption.
+          description: All segments that were sealed before this time have been checked for corruption since then.
           format: date-time
           type: string
         verifying:
@@ -1946,7 +1946,7 @@ components:
         reason:
           type: string
         replayed:
-          description: How many of these messages were replayed, either without filters or with filters for exactly this topic, group, reason and text. Absent if the replay groups cannot be read.
+          description: How many of these messages were replayed. A filtered replay counts only if its filters are exactly this topic, group, reason and text. Absent if the groups that store replay progress cannot be read.
           format: int64
           type: integer
         text:
@@ -2745,12 +2745,12 @@ paths:
           schema:
             description: List only items whose name contains this text.
             type: string
-        - description: The next value from the previous page.
+        - description: The value of the next field in the previous page.
           explode: false
           in: query
           name: after
           schema:
-            description: The next value from the previous page.
+            description: The value of the next field in the previous page.
             type: string
         - explode: false
           in: query
@@ -3027,12 +3027,12 @@ paths:
           schema:
             description: List only items whose name contains this text.
             type: string
-        - description: The next value from the previous page.
+        - description: The value of the next field in the previous page.
           explode: false
           in: query
           name: after
           schema:
-            description: The next value from the previous page.
+            description: The value of the next field in the previous page.
             type: string
         - explode: false
           in: query
@@ -3599,12 +3599,12 @@ paths:
           schema:
             description: List only items whose name contains this text.
             type: string
-        - description: The next value from the previous page.
+        - description: The value of the next field in the previous page.
           explode: false
           in: query
           name: after
           schema:
-            description: The next value from the previous page.
+            description: The value of the next field in the previous page.
             type: string
         - explode: false
           in: query
@@ -3837,20 +3837,20 @@ paths:
             description: "Search terms, all of which must match: TEXT, key:TEXT, header:NAME=TEXT, value.amount>300."
             maxLength: 1000
             type: string
-        - description: Where to begin. end searches backward. start, an offset or a time searches forward.
+        - description: "Where to begin: start, end, an offset or a time. The search runs backward from end, and forward from any other position."
           explode: false
           in: query
           name: from
           schema:
             default: end
-            description: Where to begin. end searches backward. start, an offset or a time searches forward.
+            description: "Where to begin: start, end, an offset or a time. The search runs backward from end, and forward from any other position."
             type: string
-        - description: The next value from the previous page.
+        - description: The value of the next field in the previous page.
           explode: false
           in: query
           name: after
           schema:
-            description: The next value from the previous page.
+            description: The value of the next field in the previous page.
             type: string
         - explode: false
           in: query
@@ -4062,12 +4062,12 @@ paths:
           required: true
           schema:
             type: string
-        - description: The next value from the previous page.
+        - description: The value of the next field in the previous page.
           explode: false
           in: query
           name: after
           schema:
-            description: The next value from the previous page.
+            description: The value of the next field in the previous page.
             type: string
         - explode: false
           in: query

@@ -15,8 +15,8 @@ export const AccessOp = {
   /** Reverses disable. */
   enable: 3,
   /**
-   * Sets a user's password. The previous one stays valid for keep_old_ms, which requires both to
-   * have the same salt.
+   * Sets a user's password. The old password stays valid for keep_old_ms. To use keep_old_ms,
+   * give both passwords the same salt.
    */
   setSecret: 4,
   /** Revokes the older of two passwords immediately. */
@@ -48,8 +48,8 @@ export const Right = {
   /** No permission. It cannot be granted. */
   none: 0,
   /**
-   * View the name, settings, offsets and sizes of a topic or group. Every other permission on it
-   * includes this one.
+   * View the name, settings, offsets and sizes of a topic or group. Any other permission on that
+   * topic or group implies this one.
    */
   see: 1,
   /** Append to a topic. */
@@ -128,7 +128,7 @@ export interface AccessChange {
   role?: string;
   /** For set_secret. */
   secret?: AccessSecret;
-  /** For set_secret. At most one year. */
+  /** For set_secret: how long the old password stays valid. At most one year. */
   keepOldMs?: bigint;
   /** For set_quota. */
   quota?: AccessQuota;

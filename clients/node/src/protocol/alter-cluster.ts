@@ -12,19 +12,22 @@ export const ClusterAction = {
   undrain: 2,
   /** Drain node_id and remove it permanently. */
   decommission: 3,
-  /** Declare the data directory of node_id lost, so that an empty one can replace it. */
+  /**
+   * Declare the data directory of node_id lost, so that the node can restart with an empty
+   * directory.
+   */
   replace: 4,
-  /** Move a partition of topic to the nodes in replicas. */
+  /** Move the given partition to the nodes listed in `replicas`. */
   moveReplicas: 5,
-  /** Make node_id the leader of a partition of topic. */
+  /** Make node_id the leader of the given partition. */
   transferLeader: 6,
-  /** Set the replication factor of topic. */
+  /** Set the replication factor of the given topic. */
   setFactor: 7,
   /** Finalize a feature level. Builds that do not support it can no longer start. */
   finalizeLevel: 8,
   /**
-   * Replace the nodes in replicas, even where they form a majority. The returned moves are the
-   * partitions that may lose records.
+   * Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority
+   * of a partition's replicas. The returned moves are the partitions that may lose records.
    */
   abandon: 9,
 } as const;

@@ -11,7 +11,7 @@ export const CatchUp = {
   latest: 0,
   /** Deliver every missed run, in order. */
   all: 1,
-  /** Deliver nothing, unless the latest missed run is at most 10 seconds old. */
+  /** Skip missed runs. The latest run is still delivered if it is at most 10 seconds late. */
   none: 2,
 } as const;
 

@@ -30,11 +30,11 @@ export interface AuthResponse {
   done: boolean;
   /** The mechanism's message. May be empty. */
   data: Uint8Array;
-  /** The authenticated principal, such as user:billing. Sent with done. */
+  /** The authenticated principal, such as user:billing. Sent when `done` is true. */
   principal?: string;
-  /** Milliseconds until the token expires. Sent with done, and only for tokens. */
+  /** Milliseconds until the token expires. Sent when `done` is true, and only for tokens. */
   lifetimeMs?: bigint;
-  /** The broker's release, which HELLO omits before authentication. Sent with done. */
+  /** The broker's release, which HELLO omits before authentication. Sent when `done` is true. */
   brokerVersion?: string;
 }
 

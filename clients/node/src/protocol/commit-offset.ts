@@ -62,13 +62,14 @@ export interface CommitOffsetItem {
   /** The partition number. */
   partition: number;
   /**
-   * The epoch from the member's assignment, or from FENCE_GROUP for a seek. Returns STALE_EPOCH
-   * if it is not the owner's or, for a seek, not higher.
+   * The epoch from the member's assignment, or from FENCE_GROUP for a seek. A normal commit
+   * needs the current owner's epoch, and a seek needs a higher one. Any other epoch returns
+   * STALE_EPOCH.
    */
   ownerEpoch: bigint;
   /**
-   * Offset of the next record to read. Outside the range from the log start offset to the high
-   * watermark, it returns OFFSET_OUT_OF_RANGE.
+   * Offset of the next record to read. An offset below the log start offset or above the high
+   * watermark returns OFFSET_OUT_OF_RANGE.
    */
   offset: bigint;
   /**

@@ -12,8 +12,8 @@ export interface CreateTopicRequest {
   /** Number of partitions. 0 uses the broker's default. */
   partitions: number;
   /**
-   * Replication factor. 0 uses the broker's default, which may exceed the number of brokers. An
-   * explicit value that exceeds it returns INVALID_REPLICATION_FACTOR.
+   * Replication factor. A value above the number of brokers returns INVALID_REPLICATION_FACTOR.
+   * 0 uses the broker's default, which is accepted even if there are fewer brokers.
    */
   replicas: number;
   /** Settings that override the defaults. A duplicate key returns INVALID_CONFIG. */

@@ -27,7 +27,7 @@ export interface DescribeAccessResponse {
   caller: string;
   /** The groups in the caller's token, as group:NAME. */
   callerGroups: string[];
-  /** True if the caller has the secure permission, so that every principal is listed. */
+  /** True if the caller has the `secure` permission, so that every principal is listed. */
   complete: boolean;
   /** The principals on this page. */
   principals: AccessPrincipal[];

@@ -5,7 +5,7 @@ import type { Reader, Writer } from '../wire.js';
 export interface DescribeBrokerRequest {
   /** One of status, history, connections, commands, events and settings. */
   report: string;
-  /** A JSON object that filters history and connections. Empty for other reports. */
+  /** A JSON object that filters the history or connections report. Empty for other reports. */
   query: Uint8Array;
 }
 

@@ -6,13 +6,16 @@ import { readPartitionMove, type PartitionMove, writePartitionMove } from './sha
 export const NodeState = {
   /** The node hosts and leads partitions. */
   active: 0,
-  /** The node gets no new replicas and hands over those that other nodes can take. */
+  /** The node gets no new replicas and moves its replicas to other nodes where possible. */
   draining: 1,
   /** The node is draining and will be removed when it is empty. */
   decommissioning: 2,
   /** The node's data directory is lost, but partitions still list it as a replica. */
   replacing: 3,
-  /** The next node that starts with this ID and an empty data directory takes its place. */
+  /**
+   * The node ID is free. The next node that starts with this ID and an empty data directory
+   * takes it over.
+   */
   vacant: 4,
 } as const;
 
@@ -84,7 +87,7 @@ export interface ClusterNode {
   nodeId: number;
   /** Its administrative state. */
   state: number;
-  /** True if this broker currently hears from the node. */
+  /** True if this broker is currently in contact with the node. */
   heard: boolean;
   /** True if the node votes in the metadata quorum. */
   voter: boolean;

@@ -25,7 +25,7 @@ export function writeDescribeGroupRequest(w: Writer, m: DescribeGroupRequest): v
 export interface DescribeGroupResponse {
   /** 0 stream (consumer group), 1 queue (queue group). */
   kind: number;
-  /** 0 empty, 1 settled, 2 moving. */
+  /** 0 empty, 1 settled (stable), 2 moving (rebalancing). */
   state: number;
   /** The group epoch. */
   epoch: bigint;

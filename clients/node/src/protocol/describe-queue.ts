@@ -12,7 +12,7 @@ export const QueueRecordState = {
   delayed: 2,
   /** Being dead-lettered. */
   dying: 3,
-  /** Out of attempts or rejected, and there is no dead-letter topic. */
+  /** Failed permanently in a topic that has no dead-letter topic. */
   dead: 4,
 } as const;
 
@@ -40,8 +40,8 @@ export interface DescribeQueueRequest {
   /** The group name. */
   group: string;
   /**
-   * Select every partition that this broker leads and the group has leased from. Requires items
-   * to be empty.
+   * Select every partition that this broker leads and the group has leased from. Requires
+   * `items` to be empty.
    */
   all: boolean;
   /** The partitions to describe. */
@@ -70,8 +70,8 @@ export function writeDescribeQueueRequest(w: Writer, m: DescribeQueueRequest): v
 /** Reports the state of each partition. */
 export interface DescribeQueueResponse {
   /**
-   * One result per request item, in the same order. With all, results are sorted by topic ID and
-   * partition.
+   * One result per request item, in the same order. If `all` is set, results are sorted by topic
+   * ID and partition.
    */
   items: QueuePartition[];
 }
@@ -100,8 +100,8 @@ export interface QueuePartition {
   /** The error, or code NONE on success. */
   error: Failure;
   /**
-   * All records below this offset are settled. If there are dead records, it stays at the oldest
-   * one while the group moves on.
+   * All records below this offset are settled. It does not advance past a dead record, although
+   * the group keeps processing later records.
    */
   lowOffset: bigint;
   /** No record at or above this offset has been leased yet. */
@@ -117,18 +117,24 @@ export interface QueuePartition {
   /** Records that are being dead-lettered. */
   dying: bigint;
   /**
-   * Records that exhausted their attempts or were rejected while the topic had no dead-letter
-   * topic.
+   * Records that failed permanently (out of attempts, or rejected) while the topic had no
+   * dead-letter topic.
    */
   dead: bigint;
-  /** Records from the oldest one that is neither settled nor dead up to high_offset. */
+  /**
+   * Number of records in the window, which runs from the oldest unsettled record to high_offset.
+   * Dead records do not hold the window back.
+   */
   windowRecords: bigint;
   /**
    * The limit on window_records. At the limit, no new record is leased until the oldest is
    * settled.
    */
   windowRecordsMax: bigint;
-  /** Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist. */
+  /**
+   * Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that
+   * are not dead.
+   */
   blockers: QueueBlocker[];
   /**
    * Ranges of dead records that the group has moved past, oldest first, as many as fit in the

@@ -120,7 +120,10 @@ export function writePartitionReplicas(w: Writer, m: PartitionReplicas): void {
 export interface FollowerLag {
   /** The follower's node ID. */
   nodeId: number;
-  /** True if the follower counts toward the quorum. One that is still being copied does not. */
+  /**
+   * True if the follower counts toward the quorum. A new follower does not count until it has
+   * copied the log.
+   */
   voter: boolean;
   /** True if the follower receives new records as they arrive. */
   inSync: boolean;

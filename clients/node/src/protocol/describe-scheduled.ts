@@ -36,9 +36,9 @@ export function writeDescribeScheduledRequest(w: Writer, m: DescribeScheduledReq
 export interface DescribeScheduledResponse {
   /** Number of pending messages. It may include canceled ones while cancels_pending is not 0. */
   waiting: bigint;
-  /** Their approximate size. */
+  /** Approximate size of the pending messages. */
   waitingBytes: bigint;
-  /** Canceled keys and IDs whose messages are still on disk. */
+  /** Number of canceled keys and IDs whose messages are still on disk. */
   cancelsPending: number;
   /**
    * When the first message after the cursor is due, in Unix milliseconds, or -1 if there is
@@ -51,7 +51,10 @@ export interface DescribeScheduledResponse {
   cursor: Uint8Array;
   /** All recurring schedules, sorted by name. Only on the first page. */
   schedules: RecurringSchedule[];
-  /** Present while due messages are no longer listed but may not have reached their topic yet. */
+  /**
+   * Present while due messages are being moved to their topic. Those messages are not listed,
+   * and may not be in the topic yet.
+   */
   inTransit?: ScheduledTransit;
   /** Distinguishes null from empty in `messages`. Absent if all of its lists are empty. */
   nulls?: ScheduledNulls;
@@ -111,8 +114,9 @@ export function writeDescribeScheduledResponse(w: Writer, m: DescribeScheduledRe
 }
 
 /**
- * The time range of the messages in transit. They have all arrived once a later first page has
- * no from_ms or next_due_ms at or before this to_ms.
+ * The due times of the messages that are being moved to their topic. To wait for these messages,
+ * note to_ms and keep requesting the first page. They have all arrived when from_ms and
+ * next_due_ms are each either unset or later than the noted time.
  */
 export interface ScheduledTransit {
   /** When the earliest message was due, in Unix milliseconds. */
@@ -136,13 +140,20 @@ export function writeScheduledTransit(w: Writer, m: ScheduledTransit): void {
   w.noTags();
 }
 
-/** Lists zero-based positions within a page, in ascending order. */
+/**
+ * Identifies the null and empty fields in `messages`, which encodes both with length 0. By
+ * default, a zero-length key is null and a zero-length value is empty. These lists give the
+ * exceptions, as zero-based indexes in ascending order.
+ */
 export interface ScheduledNulls {
-  /** Messages whose key is empty rather than null. */
+  /** Indexes of the messages whose key is empty rather than null. */
   emptyKeys: number[];
-  /** Messages whose value is null. */
+  /** Indexes of the messages whose value is null. */
   nullValues: number[];
-  /** Headers whose value is null, counted across all messages. */
+  /**
+   * Indexes of the headers whose value is null. Headers are numbered consecutively across all
+   * messages on the page.
+   */
   nullHeaders: number[];
 }
 

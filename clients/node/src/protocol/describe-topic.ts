@@ -141,8 +141,8 @@ export function writePartitionDescription(w: Writer, m: PartitionDescription): v
 /** The integrity of a partition's stored records, as known to its leader. */
 export interface PartitionStorage {
   /**
-   * All data that was sealed at this time, in Unix milliseconds, has since been verified. -1 if
-   * unknown.
+   * A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed (closed
+   * for writing) at that time has been verified since.
    */
   verifiedMs: bigint;
   /** True while a verification requested by VERIFY_TOPIC is pending or running. */
@@ -185,7 +185,10 @@ export function writePartitionStorage(w: Writer, m: PartitionStorage): void {
 export interface StoredDamage {
   /** The offsets. */
   range: DamagedRange;
-  /** When the broker detected it in its current run, in Unix milliseconds. */
+  /**
+   * When the broker detected the corruption, in Unix milliseconds. The time is not kept across
+   * restarts.
+   */
   foundMs: bigint;
   /** The affected file in the data directory, or empty if unknown. */
   file: string;

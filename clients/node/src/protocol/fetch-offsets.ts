@@ -8,7 +8,7 @@ export interface FetchOffsetsRequest {
   group: string;
   /**
    * Select every partition that this broker leads and the group has committed to or owned.
-   * Requires items to be empty.
+   * Requires `items` to be empty.
    */
   all: boolean;
   /** One item per partition. */
@@ -37,8 +37,8 @@ export function writeFetchOffsetsRequest(w: Writer, m: FetchOffsetsRequest): voi
 /** Reports the committed offsets. */
 export interface FetchOffsetsResponse {
   /**
-   * One result per request item, in the same order. With all, results are sorted by topic ID and
-   * partition.
+   * One result per request item, in the same order. If `all` is set, results are sorted by topic
+   * ID and partition.
    */
   items: FetchOffsetsResult[];
 }
@@ -66,7 +66,7 @@ export interface FetchOffsetsItem {
   partition: number;
   /**
    * The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the
-   * partition has seen a higher one for this group.
+   * partition already has a higher owner epoch for this group.
    */
   ownerEpoch: bigint;
 }

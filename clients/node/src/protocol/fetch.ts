@@ -8,14 +8,14 @@ export interface FetchRequest {
   /** The partition number. */
   partition: number;
   /**
-   * The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
-   * return the records that it knows are committed. After any error from a follower, use the
-   * leader.
+   * The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync
+   * follower, which returns only records that it knows are committed. After any error from a
+   * follower, use the leader.
    */
   leaderEpoch: number;
   /**
-   * First offset to read. At or above the high watermark, the broker waits. Outside the range
-   * from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
+   * First offset to read. At or above the high watermark, the broker waits. An offset below the
+   * log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
    */
   offset: bigint;
   /**

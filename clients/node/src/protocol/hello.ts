@@ -59,8 +59,8 @@ export interface HelloResponse {
   /** This broker's node ID. Node IDs start at 1, and 0 always means no node. */
   nodeId: number;
   /**
-   * The broker's release, for display and logs. Detect capabilities with commands and features
-   * instead.
+   * The broker's release, for display and logs. To detect capabilities, use `commands` and
+   * `features`.
    */
   brokerVersion: string;
   /** Every supported command with its version range. */
@@ -85,7 +85,7 @@ export interface HelloResponse {
   mechanisms?: string[];
   /**
    * The principal, if the connection is already authenticated, for example by a client
-   * certificate. Sent only with mechanisms.
+   * certificate. Sent only if `mechanisms` is present.
    */
   principal?: string;
 }

@@ -20,8 +20,8 @@ export interface InitProducerResponse {
   /** The new producer ID. Never negative. */
   producerId: bigint;
   /**
-   * The initial epoch. Only clients increase it. The first batch with a higher epoch fences
-   * lower ones and restarts at sequence 0.
+   * The initial epoch. Only clients increase it. A new epoch restarts at sequence 0, and the
+   * broker then rejects batches with lower epochs.
    */
   producerEpoch: number;
 }

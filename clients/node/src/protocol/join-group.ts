@@ -27,7 +27,8 @@ export interface JoinGroupRequest {
   memberId: string;
   /**
    * A static member's name, stable across restarts, or empty. At most 255 bytes. A member that
-   * rejoins with it within the session timeout gets the same partitions without a rebalance.
+   * rejoins with the same instance ID within the session timeout gets the same partitions
+   * without a rebalance.
    */
   instanceId: string;
   /** A display name, such as a host name. 0 to 255 bytes. */

@@ -5,15 +5,15 @@ import { readPartitionError, readTopicPartition, type PartitionError, type Topic
 /** Creates or changes a subscription. */
 export interface LeaseRequest {
   /**
-   * 0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to
-   * change.
+   * 0 creates a subscription. Otherwise, the request ID of the LEASE that created the
+   * subscription.
    */
   subscription: bigint;
   /** The group name. Empty unless subscription is 0. */
   group: string;
   /** As in JOIN_GROUP. Empty unless subscription is 0. */
   memberId: string;
-  /** Partitions to add. One that is already subscribed returns INVALID_REQUEST. */
+  /** Partitions to add. A partition that is already subscribed returns INVALID_REQUEST. */
   add: LeasePartition[];
   /** Partitions to remove. Their leases remain valid until they are settled or expire. */
   remove: TopicPartition[];
@@ -25,14 +25,15 @@ export interface LeaseRequest {
    */
   ackTimeoutMs: number;
   /**
-   * Close the subscription and return its leases, each of which counts as an attempt. Requires
-   * add and remove to be empty.
+   * Close the subscription. Its leased records return to the queue, and each delivery counts as
+   * an attempt. Requires `add` and `remove` to be empty.
    */
   close: boolean;
   /**
-   * The member's concurrency for the added partitions, or 0 if unspecified. Regardless of
-   * credit, each partition leases the member at most this many records that are on their final
-   * attempt. A crash therefore cannot dead-letter records that were only prefetched.
+   * The member's concurrency for the added partitions, or 0 if unspecified. It limits how many
+   * records on their final attempt the member gets at once from each partition, regardless of
+   * credit. Those records are thus never prefetched, so a crash cannot dead-letter them
+   * unprocessed.
    */
   workers?: number;
 }

@@ -5,7 +5,7 @@ import type { Reader, Writer } from '../wire.js';
 export const GroupState = {
   /** The group has no members. Its committed offsets are kept. */
   empty: 0,
-  /** The group is stable: every partition is with its intended member. */
+  /** The group is stable: no partition is waiting to move to another member. */
   settled: 1,
   /** The group is rebalancing. */
   moving: 2,
@@ -65,7 +65,7 @@ export interface ListedGroup {
   group: string;
   /** 0 stream (consumer group), 1 queue (queue group). */
   kind: number;
-  /** 0 empty, 1 settled, 2 moving. */
+  /** 0 empty, 1 settled (stable), 2 moving (rebalancing). */
   state: number;
   /** The group epoch. */
   epoch: bigint;

@@ -6,9 +6,9 @@ import { readFailure, type Failure, writeFailure } from './shared.js';
 export const TopicSelection = {
   /** Every topic. */
   all: 0,
-  /** The topics in names. */
+  /** The topics listed in `names`. */
   names: 1,
-  /** The topics in ids. */
+  /** The topics listed in `ids`. */
   ids: 2,
 } as const;
 
@@ -55,7 +55,8 @@ export function writeMetadataRequest(w: Writer, m: MetadataRequest): void {
 export interface MetadataResponse {
   /**
    * The metadata version, which never decreases. Discard a response with a lower version than
-   * one already seen. If it changes between pages, restart for a consistent view.
+   * one already seen. If it changes between pages, start again from the first page to get a
+   * consistent view.
    */
   metadataEpoch: bigint;
   /** The cluster ID. */

@@ -13,9 +13,12 @@ export const Acks = {
 export const Durability = {
   /** Accepted in memory. */
   none: 0,
-  /** Written, by a quorum if replicated, and fsynced within flush.ms or flush.bytes. */
+  /**
+   * Written to the log (on a quorum of replicas, if replicated). The fsync follows within
+   * flush.ms or flush.bytes.
+   */
   batch: 1,
-  /** Fsynced, by a quorum if replicated. */
+  /** Fsynced (on a quorum of replicas, if replicated). */
   sync: 2,
 } as const;
 

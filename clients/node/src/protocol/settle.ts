@@ -25,7 +25,7 @@ export const Settlement = {
 export interface SettleRequest {
   /** The group name. */
   group: string;
-  /** As in JOIN_GROUP. Empty if all outcomes are discard. */
+  /** As in JOIN_GROUP. Empty if every outcome is `discard`. */
   memberId: string;
   /** The topic ID. */
   topicId: string;
@@ -90,9 +90,9 @@ export interface SettledRange {
   /** The outcome. */
   outcome: number;
   /**
-   * For nack, the retry delay in milliseconds, up to 604800000. 0 uses the topic's backoff. For
-   * extend, the new lease duration, from 100 to 86400000. 0 keeps the previous duration. Other
-   * values return INVALID_TIMEOUT.
+   * For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic's
+   * backoff. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the
+   * previous duration. Other values return INVALID_TIMEOUT.
    */
   delayMs: number;
   /** For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes. */
@@ -129,8 +129,8 @@ export interface SettledResult {
   /** Number of records for which the outcome took effect. */
   settled: number;
   /**
-   * How many of those failed permanently in a topic without a dead-letter topic. They stay in
-   * the log and are not delivered again.
+   * How many of the settled records failed permanently in a topic without a dead-letter topic.
+   * They stay in the log and are not delivered again.
    */
   dead?: number;
 }

@@ -374,8 +374,8 @@ export interface AssignedPartition {
   /** The partition number. */
   partition: number;
   /**
-   * The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each later owner gets a
-   * higher one.
+   * The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each new owner gets a higher
+   * epoch.
    */
   ownerEpoch: bigint;
 }
@@ -511,7 +511,10 @@ export interface RecurringSchedule {
   timeZone: string;
   /** The policy for missed runs: 0 latest, 1 all, 2 none. */
   catchUp: number;
-  /** The next message. The only reserved header that it may have is mq-priority. */
+  /**
+   * The message that the next run delivers. The only reserved header that it may have is
+   * mq-priority.
+   */
   message: ScheduledMessage;
 }
 

@@ -5,17 +5,20 @@ import { readPartitionError, readTopicPartition, type PartitionError, type Topic
 /** Creates or changes a subscription. */
 export interface SubscribeRequest {
   /**
-   * 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the one to
-   * change.
+   * 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the
+   * subscription.
    */
   subscription: bigint;
-  /** Partitions to add. One that is already subscribed and not in remove returns INVALID_REQUEST. */
+  /**
+   * Partitions to add. A partition that is already subscribed returns INVALID_REQUEST, unless it
+   * is also in `remove`.
+   */
   add: SubscribePartition[];
-  /** Partitions to remove. One that is not subscribed is ignored. */
+  /** Partitions to remove. Partitions that are not subscribed are ignored. */
   remove: TopicPartition[];
   /** Record bytes to add to the credit. */
   creditBytes: bigint;
-  /** Close the subscription. Requires add and remove to be empty. */
+  /** Close the subscription. Requires `add` and `remove` to be empty. */
   close: boolean;
 }
 
@@ -76,14 +79,14 @@ export interface SubscribePartition {
   /** The partition number. */
   partition: number;
   /**
-   * The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
-   * return the records that it knows are committed. After any error from a follower, use the
-   * leader.
+   * The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync
+   * follower, which returns only records that it knows are committed. After any error from a
+   * follower, use the leader.
    */
   leaderEpoch: number;
   /**
-   * First offset to read. At or above the high watermark, the broker waits. Outside the range
-   * from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
+   * First offset to read. At or above the high watermark, the broker waits. An offset below the
+   * log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
    */
   offset: bigint;
   /** Leader epoch of the last record read, or -1 if none. */

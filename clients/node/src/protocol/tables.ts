@@ -173,7 +173,7 @@ export const codes = {
    * which.
    */
   PARTITION_UNAVAILABLE: { number: 55, retriable: true, text: "the partition is unavailable" },
-  /** Only the reported range is unreadable. Continue at its next offset. */
+  /** Only the reported range is unreadable. Continue after that range. */
   CORRUPT_RECORD: { number: 56, retriable: false, text: "stored messages are corrupt" },
   /**
    * Nothing was stored. A checksum mismatch alone suggests corruption in transit, so a few
@@ -181,8 +181,8 @@ export const codes = {
    */
   CORRUPT_BATCH: { number: 70, retriable: false, text: "the batch is corrupt or malformed" },
   /**
-   * The limit is in bytes, either of the batch with its header or of its decompressed records.
-   * The text says which. Nothing was stored.
+   * The limit is in bytes. The text says whether it applies to the whole batch or to the
+   * decompressed records. Nothing was stored.
    */
   BATCH_TOO_LARGE: { number: 71, retriable: false, text: "the batch is too large" },
   /** The limit is message.timestamp.ahead.max.ms. Nothing was stored. */
@@ -208,8 +208,8 @@ export const codes = {
   UNKNOWN_GROUP: { number: 110, retriable: false, text: "the group does not exist" },
   /**
    * The member missed its session timeout, did not give up partitions in time, or was removed by
-   * an operator. It no longer owns its partitions. It can rejoin with a new ID, which
-   * distinguishes it from late requests of the old membership.
+   * an operator. It no longer owns its partitions. It can rejoin with a new member ID, so that
+   * the broker can tell its new requests from delayed old ones.
    */
   UNKNOWN_MEMBER: { number: 111, retriable: false, text: "the group has no such member" },
   /**

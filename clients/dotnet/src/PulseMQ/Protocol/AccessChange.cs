@@ -22,7 +22,9 @@ public sealed record AccessChange : IStructure<AccessChange>
     /// <summary>For set_secret.</summary>
     public AccessSecret? Secret { get; set; }
 
-    /// <summary>For set_secret. At most one year.</summary>
+    /// <summary>
+    /// For set_secret: how long the old password stays valid. At most one year.
+    /// </summary>
     public ulong KeepOldMs { get; set; }
 
     /// <summary>For set_quota.</summary>

@@ -11,8 +11,8 @@ public sealed record AssignedPartition : IStructure<AssignedPartition>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each later owner gets a
-    /// higher one.
+    /// The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each new owner gets a
+    /// higher epoch.
     /// </summary>
     public required long OwnerEpoch { get; init; }
 

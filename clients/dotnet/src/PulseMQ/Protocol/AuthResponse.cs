@@ -13,16 +13,18 @@ public sealed record AuthResponse : IMessage<AuthResponse>
     /// <summary>The mechanism's message. May be empty.</summary>
     public required ReadOnlyMemory<byte> Data { get; init; }
 
-    /// <summary>The authenticated principal, such as user:billing. Sent with done.</summary>
+    /// <summary>
+    /// The authenticated principal, such as user:billing. Sent when `done` is true.
+    /// </summary>
     public string Principal { get; set; } = "";
 
     /// <summary>
-    /// Milliseconds until the token expires. Sent with done, and only for tokens.
+    /// Milliseconds until the token expires. Sent when `done` is true, and only for tokens.
     /// </summary>
     public ulong LifetimeMs { get; set; }
 
     /// <summary>
-    /// The broker's release, which HELLO omits before authentication. Sent with done.
+    /// The broker's release, which HELLO omits before authentication. Sent when `done` is true.
     /// </summary>
     public string BrokerVersion { get; set; } = "";
 

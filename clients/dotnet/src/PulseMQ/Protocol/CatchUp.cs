@@ -15,7 +15,7 @@ public enum CatchUp : byte
     All = 1,
 
     /// <summary>
-    /// Deliver nothing, unless the latest missed run is at most 10 seconds old.
+    /// Skip missed runs. The latest run is still delivered if it is at most 10 seconds late.
     /// </summary>
     None = 2,
 }

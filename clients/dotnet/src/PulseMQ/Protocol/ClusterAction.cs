@@ -18,17 +18,18 @@ public enum ClusterAction : byte
     Decommission = 3,
 
     /// <summary>
-    /// Declare the data directory of node_id lost, so that an empty one can replace it.
+    /// Declare the data directory of node_id lost, so that the node can restart with an empty
+    /// directory.
     /// </summary>
     Replace = 4,
 
-    /// <summary>Move a partition of topic to the nodes in replicas.</summary>
+    /// <summary>Move the given partition to the nodes listed in `replicas`.</summary>
     MoveReplicas = 5,
 
-    /// <summary>Make node_id the leader of a partition of topic.</summary>
+    /// <summary>Make node_id the leader of the given partition.</summary>
     TransferLeader = 6,
 
-    /// <summary>Set the replication factor of topic.</summary>
+    /// <summary>Set the replication factor of the given topic.</summary>
     SetFactor = 7,
 
     /// <summary>
@@ -37,8 +38,8 @@ public enum ClusterAction : byte
     FinalizeLevel = 8,
 
     /// <summary>
-    /// Replace the nodes in replicas, even where they form a majority. The returned moves are the
-    /// partitions that may lose records.
+    /// Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority
+    /// of a partition's replicas. The returned moves are the partitions that may lose records.
     /// </summary>
     Abandon = 9,
 }

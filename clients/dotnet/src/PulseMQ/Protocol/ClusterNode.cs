@@ -13,7 +13,7 @@ public sealed record ClusterNode : IStructure<ClusterNode>
     /// <summary>Its administrative state.</summary>
     public required NodeState State { get; init; }
 
-    /// <summary>True if this broker currently hears from the node.</summary>
+    /// <summary>True if this broker is currently in contact with the node.</summary>
     public required bool Heard { get; init; }
 
     /// <summary>True if the node votes in the metadata quorum.</summary>

@@ -14,14 +14,15 @@ public sealed record CommitOffsetItem : IStructure<CommitOffsetItem>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// The epoch from the member's assignment, or from FENCE_GROUP for a seek. Returns
-    /// STALE_EPOCH if it is not the owner's or, for a seek, not higher.
+    /// The epoch from the member's assignment, or from FENCE_GROUP for a seek. A normal commit
+    /// needs the current owner's epoch, and a seek needs a higher one. Any other epoch returns
+    /// STALE_EPOCH.
     /// </summary>
     public required long OwnerEpoch { get; init; }
 
     /// <summary>
-    /// Offset of the next record to read. Outside the range from the log start offset to the high
-    /// watermark, it returns OFFSET_OUT_OF_RANGE.
+    /// Offset of the next record to read. An offset below the log start offset or above the high
+    /// watermark returns OFFSET_OUT_OF_RANGE.
     /// </summary>
     public required long Offset { get; init; }
 

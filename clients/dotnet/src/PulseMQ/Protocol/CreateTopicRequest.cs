@@ -18,8 +18,9 @@ public sealed record CreateTopicRequest : IMessage<CreateTopicRequest>
     public required uint Partitions { get; init; }
 
     /// <summary>
-    /// Replication factor. 0 uses the broker's default, which may exceed the number of brokers.
-    /// An explicit value that exceeds it returns INVALID_REPLICATION_FACTOR.
+    /// Replication factor. A value above the number of brokers returns
+    /// INVALID_REPLICATION_FACTOR. 0 uses the broker's default, which is accepted even if there
+    /// are fewer brokers.
     /// </summary>
     public required ushort Replicas { get; init; }
 

@@ -14,7 +14,7 @@ public sealed record DescribeAccessResponse : IMessage<DescribeAccessResponse>
     public required IReadOnlyList<string> CallerGroups { get; init; }
 
     /// <summary>
-    /// True if the caller has the secure permission, so that every principal is listed.
+    /// True if the caller has the `secure` permission, so that every principal is listed.
     /// </summary>
     public required bool Complete { get; init; }
 

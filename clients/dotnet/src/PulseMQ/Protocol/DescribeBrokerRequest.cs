@@ -11,7 +11,7 @@ public sealed record DescribeBrokerRequest : IMessage<DescribeBrokerRequest>
     public required string Report { get; init; }
 
     /// <summary>
-    /// A JSON object that filters history and connections. Empty for other reports.
+    /// A JSON object that filters the history or connections report. Empty for other reports.
     /// </summary>
     public required ReadOnlyMemory<byte> Query { get; init; }
 

@@ -12,7 +12,7 @@ public sealed record DescribeQueueRequest : IMessage<DescribeQueueRequest>
 
     /// <summary>
     /// Select every partition that this broker leads and the group has leased from. Requires
-    /// items to be empty.
+    /// `items` to be empty.
     /// </summary>
     public required bool All { get; init; }
 

@@ -12,10 +12,10 @@ public sealed record DescribeScheduledResponse : IMessage<DescribeScheduledRespo
     /// </summary>
     public required ulong Waiting { get; init; }
 
-    /// <summary>Their approximate size.</summary>
+    /// <summary>Approximate size of the pending messages.</summary>
     public required ulong WaitingBytes { get; init; }
 
-    /// <summary>Canceled keys and IDs whose messages are still on disk.</summary>
+    /// <summary>Number of canceled keys and IDs whose messages are still on disk.</summary>
     public required uint CancelsPending { get; init; }
 
     /// <summary>
@@ -36,7 +36,8 @@ public sealed record DescribeScheduledResponse : IMessage<DescribeScheduledRespo
     public required IReadOnlyList<RecurringSchedule> Schedules { get; init; }
 
     /// <summary>
-    /// Present while due messages are no longer listed but may not have reached their topic yet.
+    /// Present while due messages are being moved to their topic. Those messages are not listed,
+    /// and may not be in the topic yet.
     /// </summary>
     public ScheduledTransit? InTransit { get; set; }
 

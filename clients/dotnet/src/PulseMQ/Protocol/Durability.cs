@@ -11,10 +11,11 @@ public enum Durability : byte
     None = 0,
 
     /// <summary>
-    /// Written, by a quorum if replicated, and fsynced within flush.ms or flush.bytes.
+    /// Written to the log (on a quorum of replicas, if replicated). The fsync follows within
+    /// flush.ms or flush.bytes.
     /// </summary>
     Batch = 1,
 
-    /// <summary>Fsynced, by a quorum if replicated.</summary>
+    /// <summary>Fsynced (on a quorum of replicas, if replicated).</summary>
     Sync = 2,
 }

@@ -15,7 +15,7 @@ public sealed record FetchOffsetsItem : IStructure<FetchOffsetsItem>
 
     /// <summary>
     /// The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the
-    /// partition has seen a higher one for this group.
+    /// partition already has a higher owner epoch for this group.
     /// </summary>
     public required long OwnerEpoch { get; init; }
 

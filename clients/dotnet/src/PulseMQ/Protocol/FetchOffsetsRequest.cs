@@ -12,7 +12,7 @@ public sealed record FetchOffsetsRequest : IMessage<FetchOffsetsRequest>
 
     /// <summary>
     /// Select every partition that this broker leads and the group has committed to or owned.
-    /// Requires items to be empty.
+    /// Requires `items` to be empty.
     /// </summary>
     public required bool All { get; init; }
 

@@ -8,8 +8,8 @@ namespace PulseMQ.Protocol;
 public sealed record FetchOffsetsResponse : IMessage<FetchOffsetsResponse>
 {
     /// <summary>
-    /// One result per request item, in the same order. With all, results are sorted by topic ID
-    /// and partition.
+    /// One result per request item, in the same order. If `all` is set, results are sorted by
+    /// topic ID and partition.
     /// </summary>
     public required IReadOnlyList<FetchOffsetsResult> Items { get; init; }
 

@@ -11,7 +11,8 @@ public sealed record FollowerLag : IStructure<FollowerLag>
     public required uint NodeId { get; init; }
 
     /// <summary>
-    /// True if the follower counts toward the quorum. One that is still being copied does not.
+    /// True if the follower counts toward the quorum. A new follower does not count until it has
+    /// copied the log.
     /// </summary>
     public required bool Voter { get; init; }
 

@@ -8,7 +8,9 @@ public enum GroupState : byte
     /// <summary>The group has no members. Its committed offsets are kept.</summary>
     Empty = 0,
 
-    /// <summary>The group is stable: every partition is with its intended member.</summary>
+    /// <summary>
+    /// The group is stable: no partition is waiting to move to another member.
+    /// </summary>
     Settled = 1,
 
     /// <summary>The group is rebalancing.</summary>

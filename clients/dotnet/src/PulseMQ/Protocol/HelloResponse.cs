@@ -21,8 +21,8 @@ public sealed record HelloResponse : IMessage<HelloResponse>
     public required uint NodeId { get; init; }
 
     /// <summary>
-    /// The broker's release, for display and logs. Detect capabilities with commands and features
-    /// instead.
+    /// The broker's release, for display and logs. To detect capabilities, use `commands` and
+    /// `features`.
     /// </summary>
     public required string BrokerVersion { get; init; }
 
@@ -59,7 +59,7 @@ public sealed record HelloResponse : IMessage<HelloResponse>
 
     /// <summary>
     /// The principal, if the connection is already authenticated, for example by a client
-    /// certificate. Sent only with mechanisms.
+    /// certificate. Sent only if `mechanisms` is present.
     /// </summary>
     public string Principal { get; set; } = "";
 

@@ -11,8 +11,8 @@ public sealed record InitProducerResponse : IMessage<InitProducerResponse>
     public required long ProducerId { get; init; }
 
     /// <summary>
-    /// The initial epoch. Only clients increase it. The first batch with a higher epoch fences
-    /// lower ones and restarts at sequence 0.
+    /// The initial epoch. Only clients increase it. A new epoch restarts at sequence 0, and the
+    /// broker then rejects batches with lower epochs.
     /// </summary>
     public required short ProducerEpoch { get; init; }
 

@@ -24,7 +24,8 @@ public sealed record JoinGroupRequest : IMessage<JoinGroupRequest>
 
     /// <summary>
     /// A static member's name, stable across restarts, or empty. At most 255 bytes. A member that
-    /// rejoins with it within the session timeout gets the same partitions without a rebalance.
+    /// rejoins with the same instance ID within the session timeout gets the same partitions
+    /// without a rebalance.
     /// </summary>
     public required string InstanceId { get; init; }
 

@@ -8,8 +8,8 @@ namespace PulseMQ.Protocol;
 public sealed record LeaseRequest : IMessage<LeaseRequest>
 {
     /// <summary>
-    /// 0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to
-    /// change.
+    /// 0 creates a subscription. Otherwise, the request ID of the LEASE that created the
+    /// subscription.
     /// </summary>
     public required ulong Subscription { get; init; }
 
@@ -20,7 +20,7 @@ public sealed record LeaseRequest : IMessage<LeaseRequest>
     public required string MemberId { get; init; }
 
     /// <summary>
-    /// Partitions to add. One that is already subscribed returns INVALID_REQUEST.
+    /// Partitions to add. A partition that is already subscribed returns INVALID_REQUEST.
     /// </summary>
     public required IReadOnlyList<LeasePartition> Add { get; init; }
 
@@ -39,15 +39,16 @@ public sealed record LeaseRequest : IMessage<LeaseRequest>
     public required uint AckTimeoutMs { get; init; }
 
     /// <summary>
-    /// Close the subscription and return its leases, each of which counts as an attempt. Requires
-    /// add and remove to be empty.
+    /// Close the subscription. Its leased records return to the queue, and each delivery counts
+    /// as an attempt. Requires `add` and `remove` to be empty.
     /// </summary>
     public required bool Close { get; init; }
 
     /// <summary>
-    /// The member's concurrency for the added partitions, or 0 if unspecified. Regardless of
-    /// credit, each partition leases the member at most this many records that are on their final
-    /// attempt. A crash therefore cannot dead-letter records that were only prefetched.
+    /// The member's concurrency for the added partitions, or 0 if unspecified. It limits how many
+    /// records on their final attempt the member gets at once from each partition, regardless of
+    /// credit. Those records are thus never prefetched, so a crash cannot dead-letter them
+    /// unprocessed.
     /// </summary>
     public uint Workers { get; set; }
 

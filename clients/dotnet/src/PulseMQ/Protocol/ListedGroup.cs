@@ -13,7 +13,7 @@ public sealed record ListedGroup : IStructure<ListedGroup>
     /// <summary>0 stream (consumer group), 1 queue (queue group).</summary>
     public required GroupKind Kind { get; init; }
 
-    /// <summary>0 empty, 1 settled, 2 moving.</summary>
+    /// <summary>0 empty, 1 settled (stable), 2 moving (rebalancing).</summary>
     public required GroupState State { get; init; }
 
     /// <summary>The group epoch.</summary>

@@ -9,7 +9,8 @@ public sealed record MetadataResponse : IMessage<MetadataResponse>
 {
     /// <summary>
     /// The metadata version, which never decreases. Discard a response with a lower version than
-    /// one already seen. If it changes between pages, restart for a consistent view.
+    /// one already seen. If it changes between pages, start again from the first page to get a
+    /// consistent view.
     /// </summary>
     public required ulong MetadataEpoch { get; init; }
 

@@ -9,7 +9,7 @@ public enum NodeState : byte
     Active = 0,
 
     /// <summary>
-    /// The node gets no new replicas and hands over those that other nodes can take.
+    /// The node gets no new replicas and moves its replicas to other nodes where possible.
     /// </summary>
     Draining = 1,
 
@@ -22,7 +22,8 @@ public enum NodeState : byte
     Replacing = 3,
 
     /// <summary>
-    /// The next node that starts with this ID and an empty data directory takes its place.
+    /// The node ID is free. The next node that starts with this ID and an empty data directory
+    /// takes it over.
     /// </summary>
     Vacant = 4,
 }

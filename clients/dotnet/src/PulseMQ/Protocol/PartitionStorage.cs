@@ -8,8 +8,8 @@ namespace PulseMQ.Protocol;
 public sealed record PartitionStorage : IStructure<PartitionStorage>
 {
     /// <summary>
-    /// All data that was sealed at this time, in Unix milliseconds, has since been verified. -1
-    /// if unknown.
+    /// A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed
+    /// (closed for writing) at that time has been verified since.
     /// </summary>
     public required long VerifiedMs { get; init; }
 

@@ -17,8 +17,8 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public required Failure Error { get; init; }
 
     /// <summary>
-    /// All records below this offset are settled. If there are dead records, it stays at the
-    /// oldest one while the group moves on.
+    /// All records below this offset are settled. It does not advance past a dead record,
+    /// although the group keeps processing later records.
     /// </summary>
     public required long LowOffset { get; init; }
 
@@ -41,13 +41,14 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public required ulong Dying { get; init; }
 
     /// <summary>
-    /// Records that exhausted their attempts or were rejected while the topic had no dead-letter
-    /// topic.
+    /// Records that failed permanently (out of attempts, or rejected) while the topic had no
+    /// dead-letter topic.
     /// </summary>
     public required ulong Dead { get; init; }
 
     /// <summary>
-    /// Records from the oldest one that is neither settled nor dead up to high_offset.
+    /// Number of records in the window, which runs from the oldest unsettled record to
+    /// high_offset. Dead records do not hold the window back.
     /// </summary>
     public required ulong WindowRecords { get; init; }
 
@@ -58,7 +59,8 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public required ulong WindowRecordsMax { get; init; }
 
     /// <summary>
-    /// Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist.
+    /// Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that
+    /// are not dead.
     /// </summary>
     public required IReadOnlyList<QueueBlocker> Blockers { get; init; }
 

@@ -17,6 +17,6 @@ public enum QueueRecordState : byte
     /// <summary>Being dead-lettered.</summary>
     Dying = 3,
 
-    /// <summary>Out of attempts or rejected, and there is no dead-letter topic.</summary>
+    /// <summary>Failed permanently in a topic that has no dead-letter topic.</summary>
     Dead = 4,
 }

@@ -9,8 +9,8 @@ public enum Right : byte
     None = 0,
 
     /// <summary>
-    /// View the name, settings, offsets and sizes of a topic or group. Every other permission on
-    /// it includes this one.
+    /// View the name, settings, offsets and sizes of a topic or group. Any other permission on
+    /// that topic or group implies this one.
     /// </summary>
     See = 1,
 

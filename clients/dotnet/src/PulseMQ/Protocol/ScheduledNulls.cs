@@ -4,16 +4,23 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Lists zero-based positions within a page, in ascending order.</summary>
+/// <summary>
+/// Identifies the null and empty fields in `messages`, which encodes both with length 0. By
+/// default, a zero-length key is null and a zero-length value is empty. These lists give the
+/// exceptions, as zero-based indexes in ascending order.
+/// </summary>
 public sealed record ScheduledNulls : IStructure<ScheduledNulls>
 {
-    /// <summary>Messages whose key is empty rather than null.</summary>
+    /// <summary>Indexes of the messages whose key is empty rather than null.</summary>
     public required IReadOnlyList<uint> EmptyKeys { get; init; }
 
-    /// <summary>Messages whose value is null.</summary>
+    /// <summary>Indexes of the messages whose value is null.</summary>
     public required IReadOnlyList<uint> NullValues { get; init; }
 
-    /// <summary>Headers whose value is null, counted across all messages.</summary>
+    /// <summary>
+    /// Indexes of the headers whose value is null. Headers are numbered consecutively across all
+    /// messages on the page.
+    /// </summary>
     public required IReadOnlyList<uint> NullHeaders { get; init; }
 
     /// <inheritdoc/>

@@ -5,8 +5,9 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// The time range of the messages in transit. They have all arrived once a later first page has
-/// no from_ms or next_due_ms at or before this to_ms.
+/// The due times of the messages that are being moved to their topic. To wait for these messages,
+/// note to_ms and keep requesting the first page. They have all arrived when from_ms and
+/// next_due_ms are each either unset or later than the noted time.
 /// </summary>
 public sealed record ScheduledTransit : IStructure<ScheduledTransit>
 {

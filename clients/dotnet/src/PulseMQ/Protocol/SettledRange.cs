@@ -20,9 +20,9 @@ public sealed record SettledRange : IStructure<SettledRange>
     public required Settlement Outcome { get; init; }
 
     /// <summary>
-    /// For nack, the retry delay in milliseconds, up to 604800000. 0 uses the topic's backoff.
-    /// For extend, the new lease duration, from 100 to 86400000. 0 keeps the previous duration.
-    /// Other values return INVALID_TIMEOUT.
+    /// For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic's
+    /// backoff. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep
+    /// the previous duration. Other values return INVALID_TIMEOUT.
     /// </summary>
     public required uint DelayMs { get; init; }
 

@@ -16,8 +16,8 @@ public sealed record SettledResult : IStructure<SettledResult>
     public required uint Settled { get; init; }
 
     /// <summary>
-    /// How many of those failed permanently in a topic without a dead-letter topic. They stay in
-    /// the log and are not delivered again.
+    /// How many of the settled records failed permanently in a topic without a dead-letter topic.
+    /// They stay in the log and are not delivered again.
     /// </summary>
     public uint Dead { get; set; }
 

@@ -13,7 +13,10 @@ public sealed record StoredDamage : IStructure<StoredDamage>
     /// <summary>The offsets.</summary>
     public required DamagedRange Range { get; init; }
 
-    /// <summary>When the broker detected it in its current run, in Unix milliseconds.</summary>
+    /// <summary>
+    /// When the broker detected the corruption, in Unix milliseconds. The time is not kept across
+    /// restarts.
+    /// </summary>
     public required long FoundMs { get; init; }
 
     /// <summary>The affected file in the data directory, or empty if unknown.</summary>

@@ -14,15 +14,15 @@ public sealed record SubscribePartition : IStructure<SubscribePartition>
     public required uint Partition { get; init; }
 
     /// <summary>
-    /// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
-    /// return the records that it knows are committed. After any error from a follower, use the
-    /// leader.
+    /// The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync
+    /// follower, which returns only records that it knows are committed. After any error from a
+    /// follower, use the leader.
     /// </summary>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>
-    /// First offset to read. At or above the high watermark, the broker waits. Outside the range
-    /// from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
+    /// First offset to read. At or above the high watermark, the broker waits. An offset below
+    /// the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
     /// </summary>
     public required long Offset { get; init; }
 

@@ -8,24 +8,24 @@ namespace PulseMQ.Protocol;
 public sealed record SubscribeRequest : IMessage<SubscribeRequest>
 {
     /// <summary>
-    /// 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the one
-    /// to change.
+    /// 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the
+    /// subscription.
     /// </summary>
     public required ulong Subscription { get; init; }
 
     /// <summary>
-    /// Partitions to add. One that is already subscribed and not in remove returns
-    /// INVALID_REQUEST.
+    /// Partitions to add. A partition that is already subscribed returns INVALID_REQUEST, unless
+    /// it is also in `remove`.
     /// </summary>
     public required IReadOnlyList<SubscribePartition> Add { get; init; }
 
-    /// <summary>Partitions to remove. One that is not subscribed is ignored.</summary>
+    /// <summary>Partitions to remove. Partitions that are not subscribed are ignored.</summary>
     public required IReadOnlyList<TopicPartition> Remove { get; init; }
 
     /// <summary>Record bytes to add to the credit.</summary>
     public required ulong CreditBytes { get; init; }
 
-    /// <summary>Close the subscription. Requires add and remove to be empty.</summary>
+    /// <summary>Close the subscription. Requires `add` and `remove` to be empty.</summary>
     public required bool Close { get; init; }
 
     /// <inheritdoc/>

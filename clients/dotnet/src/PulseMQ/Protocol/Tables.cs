@@ -174,8 +174,8 @@ public enum Code : ushort
     PartitionUnavailable = 55,
 
     /// <summary>
-    /// Stored messages are corrupt. Only the reported range is unreadable. Continue at its next
-    /// offset.
+    /// Stored messages are corrupt. Only the reported range is unreadable. Continue after that
+    /// range.
     /// </summary>
     CorruptRecord = 56,
 
@@ -186,8 +186,8 @@ public enum Code : ushort
     CorruptBatch = 70,
 
     /// <summary>
-    /// The batch is too large. The limit is in bytes, either of the batch with its header or of
-    /// its decompressed records. The text says which. Nothing was stored.
+    /// The batch is too large. The limit is in bytes. The text says whether it applies to the
+    /// whole batch or to the decompressed records. Nothing was stored.
     /// </summary>
     BatchTooLarge = 71,
 
@@ -242,7 +242,8 @@ public enum Code : ushort
     /// <summary>
     /// The group has no such member. The member missed its session timeout, did not give up
     /// partitions in time, or was removed by an operator. It no longer owns its partitions. It
-    /// can rejoin with a new ID, which distinguishes it from late requests of the old membership.
+    /// can rejoin with a new member ID, so that the broker can tell its new requests from delayed
+    /// old ones.
     /// </summary>
     UnknownMember = 111,
 

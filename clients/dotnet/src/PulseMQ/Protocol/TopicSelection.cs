@@ -10,9 +10,9 @@ public enum TopicSelection : byte
     /// <summary>Every topic.</summary>
     All = 0,
 
-    /// <summary>The topics in names.</summary>
+    /// <summary>The topics listed in `names`.</summary>
     Names = 1,
 
-    /// <summary>The topics in ids.</summary>
+    /// <summary>The topics listed in `ids`.</summary>
     Ids = 2,
 }

@@ -21,8 +21,8 @@ class AccessOp:
         is unassigned everywhere.
     DISABLE: Closes the principal's connections and rejects its authentication.
     ENABLE: Reverses disable.
-    SET_SECRET: Sets a user's password. The previous one stays valid for keep_old_ms,
-        which requires both to have the same salt.
+    SET_SECRET: Sets a user's password. The old password stays valid for keep_old_ms. To
+        use keep_old_ms, give both passwords the same salt.
     DROP_OLD_SECRET: Revokes the older of two passwords immediately.
     GRANT: Adds a grant if it does not exist.
     REVOKE: Removes the grant that matches exactly.
@@ -62,8 +62,8 @@ class Right:
     """A permission. Unknown values are preserved as numbers.
 
     NONE: No permission. It cannot be granted.
-    SEE: View the name, settings, offsets and sizes of a topic or group. Every other
-        permission on it includes this one.
+    SEE: View the name, settings, offsets and sizes of a topic or group. Any other
+        permission on that topic or group implies this one.
     PRODUCE: Append to a topic.
     CONSUME: Read the records of a topic.
     MANAGE: Create, alter, trim and delete a topic. Reset and delete a group. On the
@@ -161,7 +161,8 @@ class AccessChange(Structure):
     grant: For grant and revoke.
     role: For assign and unassign, as role:NAME.
     secret: For set_secret.
-    keep_old_ms: For set_secret. At most one year.
+    keep_old_ms: For set_secret: how long the old password stays valid. At most one
+        year.
     quota: For set_quota.
     """
 

@@ -18,15 +18,16 @@ class ClusterAction:
     DRAIN: Move as many leaders and replicas as possible off node_id.
     UNDRAIN: Cancel a drain or decommission of node_id, then balance.
     DECOMMISSION: Drain node_id and remove it permanently.
-    REPLACE: Declare the data directory of node_id lost, so that an empty one can
-        replace it.
-    MOVE_REPLICAS: Move a partition of topic to the nodes in replicas.
-    TRANSFER_LEADER: Make node_id the leader of a partition of topic.
-    SET_FACTOR: Set the replication factor of topic.
+    REPLACE: Declare the data directory of node_id lost, so that the node can restart
+        with an empty directory.
+    MOVE_REPLICAS: Move the given partition to the nodes listed in `replicas`.
+    TRANSFER_LEADER: Make node_id the leader of the given partition.
+    SET_FACTOR: Set the replication factor of the given topic.
     FINALIZE_LEVEL: Finalize a feature level. Builds that do not support it can no
         longer start.
-    ABANDON: Replace the nodes in replicas, even where they form a majority. The
-        returned moves are the partitions that may lose records.
+    ABANDON: Declare the nodes listed in `replicas` lost, as with replace, even if they
+        hold a majority of a partition's replicas. The returned moves are the partitions
+        that may lose records.
     """
 
     BALANCE = 0

@@ -17,7 +17,8 @@ class CatchUp:
 
     LATEST: Deliver only the latest missed run.
     ALL: Deliver every missed run, in order.
-    NONE: Deliver nothing, unless the latest missed run is at most 10 seconds old.
+    NONE: Skip missed runs. The latest run is still delivered if it is at most 10
+        seconds late.
     """
 
     LATEST = 0

@@ -50,11 +50,12 @@ class AuthResponse(Message):
 
     done: True if the connection is now authenticated.
     data: The mechanism's message. May be empty.
-    principal: The authenticated principal, such as user:billing. Sent with done.
-    lifetime_ms: Milliseconds until the token expires. Sent with done, and only for
-        tokens.
+    principal: The authenticated principal, such as user:billing. Sent when `done` is
+        true.
+    lifetime_ms: Milliseconds until the token expires. Sent when `done` is true, and
+        only for tokens.
     broker_version: The broker's release, which HELLO omits before authentication. Sent
-        with done.
+        when `done` is true.
     """
 
     __slots__ = (

@@ -93,9 +93,10 @@ class CommitOffsetItem(Structure):
     topic_id: The topic ID.
     partition: The partition number.
     owner_epoch: The epoch from the member's assignment, or from FENCE_GROUP for a seek.
-        Returns STALE_EPOCH if it is not the owner's or, for a seek, not higher.
-    offset: Offset of the next record to read. Outside the range from the log start
-        offset to the high watermark, it returns OFFSET_OUT_OF_RANGE.
+        A normal commit needs the current owner's epoch, and a seek needs a higher one. Any
+        other epoch returns STALE_EPOCH.
+    offset: Offset of the next record to read. An offset below the log start offset or
+        above the high watermark returns OFFSET_OUT_OF_RANGE.
     last_epoch: Leader epoch of the last record read, or -1 if unknown. A consumer that
         resumes here passes it to FETCH or SUBSCRIBE.
     metadata: Any text of up to 1024 bytes. FETCH_OFFSETS returns it.

@@ -18,9 +18,9 @@ class CreateTopicRequest(Message):
         The prefixes "__pulsemq", "__groups", "__consumer_offsets" and "__transaction_state"
         are reserved.
     partitions: Number of partitions. 0 uses the broker's default.
-    replicas: Replication factor. 0 uses the broker's default, which may exceed the
-        number of brokers. An explicit value that exceeds it returns
-        INVALID_REPLICATION_FACTOR.
+    replicas: Replication factor. A value above the number of brokers returns
+        INVALID_REPLICATION_FACTOR. 0 uses the broker's default, which is accepted even if
+        there are fewer brokers.
     configs: Settings that override the defaults. A duplicate key returns
         INVALID_CONFIG.
     validate_only: Validate the request without creating the topic. The returned ID is

@@ -40,7 +40,7 @@ class DescribeAccessResponse(Message):
 
     caller: The connection's principal, or anonymous if authentication is off.
     caller_groups: The groups in the caller's token, as group:NAME.
-    complete: True if the caller has the secure permission, so that every principal is
+    complete: True if the caller has the `secure` permission, so that every principal is
         listed.
     principals: The principals on this page.
     more: True if another page follows.

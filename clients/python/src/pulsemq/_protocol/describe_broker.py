@@ -8,7 +8,8 @@ class DescribeBrokerRequest(Message):
     """Names the report.
 
     report: One of status, history, connections, commands, events and settings.
-    query: A JSON object that filters history and connections. Empty for other reports.
+    query: A JSON object that filters the history or connections report. Empty for other
+        reports.
     """
 
     __slots__ = (

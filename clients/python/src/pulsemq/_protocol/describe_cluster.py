@@ -15,13 +15,13 @@ class NodeState:
     """The administrative state of a node. Unknown values are preserved as numbers.
 
     ACTIVE: The node hosts and leads partitions.
-    DRAINING: The node gets no new replicas and hands over those that other nodes can
-        take.
+    DRAINING: The node gets no new replicas and moves its replicas to other nodes where
+        possible.
     DECOMMISSIONING: The node is draining and will be removed when it is empty.
     REPLACING: The node's data directory is lost, but partitions still list it as a
         replica.
-    VACANT: The next node that starts with this ID and an empty data directory takes its
-        place.
+    VACANT: The node ID is free. The next node that starts with this ID and an empty
+        data directory takes it over.
     """
 
     ACTIVE = 0
@@ -134,7 +134,7 @@ class ClusterNode(Structure):
 
     node_id: The node ID.
     state: Its administrative state.
-    heard: True if this broker currently hears from the node.
+    heard: True if this broker is currently in contact with the node.
     voter: True if the node votes in the metadata quorum.
     level_max: The highest feature level that the node supported when it last started.
     leaders: Number of partitions that it leads, including those of internal topics.

@@ -44,7 +44,7 @@ class DescribeGroupResponse(Message):
     """Describes the group.
 
     kind: 0 stream (consumer group), 1 queue (queue group).
-    state: 0 empty, 1 settled, 2 moving.
+    state: 0 empty, 1 settled (stable), 2 moving (rebalancing).
     epoch: The group epoch.
     empty_since_ms: When the group became empty, in Unix milliseconds, or -1 if it has
         members.

@@ -22,7 +22,7 @@ class QueueRecordState:
     LEASED: Leased to a member.
     DELAYED: Waiting for a retry delay.
     DYING: Being dead-lettered.
-    DEAD: Out of attempts or rejected, and there is no dead-letter topic.
+    DEAD: Failed permanently in a topic that has no dead-letter topic.
     """
 
     AVAILABLE = 0
@@ -58,7 +58,7 @@ class DescribeQueueRequest(Message):
 
     group: The group name.
     all: Select every partition that this broker leads and the group has leased from.
-        Requires items to be empty.
+        Requires `items` to be empty.
     items: The partitions to describe.
     """
 
@@ -101,8 +101,8 @@ class DescribeQueueRequest(Message):
 class DescribeQueueResponse(Message):
     """Reports the state of each partition.
 
-    items: One result per request item, in the same order. With all, results are sorted
-        by topic ID and partition.
+    items: One result per request item, in the same order. If `all` is set, results are
+        sorted by topic ID and partition.
     """
 
     __slots__ = (
@@ -137,22 +137,22 @@ class QueuePartition(Structure):
     topic_id: The topic ID.
     partition: The partition number.
     error: The error, or code NONE on success.
-    low_offset: All records below this offset are settled. If there are dead records, it
-        stays at the oldest one while the group moves on.
+    low_offset: All records below this offset are settled. It does not advance past a
+        dead record, although the group keeps processing later records.
     high_offset: No record at or above this offset has been leased yet.
     high_watermark: The offset after the last record that consumers can read.
     available: Records that can be leased now.
     leased: Records that are currently leased.
     delayed: Records waiting for a retry delay.
     dying: Records that are being dead-lettered.
-    dead: Records that exhausted their attempts or were rejected while the topic had no
-        dead-letter topic.
-    window_records: Records from the oldest one that is neither settled nor dead up to
-        high_offset.
+    dead: Records that failed permanently (out of attempts, or rejected) while the topic
+        had no dead-letter topic.
+    window_records: Number of records in the window, which runs from the oldest
+        unsettled record to high_offset. Dead records do not hold the window back.
     window_records_max: The limit on window_records. At the limit, no new record is
         leased until the oldest is settled.
-    blockers: Up to 10 of the oldest unsettled records. At least 5 are not dead, if that
-        many exist.
+    blockers: Up to 10 of the oldest unsettled records. At least 5 entries are reserved
+        for records that are not dead.
     dead_places: Ranges of dead records that the group has moved past, oldest first, as
         many as fit in the response.
     hold: The reason that deliveries from this partition are held back.

@@ -187,8 +187,8 @@ class FollowerLag(Structure):
     """The lag of a follower behind its leader.
 
     node_id: The follower's node ID.
-    voter: True if the follower counts toward the quorum. One that is still being copied
-        does not.
+    voter: True if the follower counts toward the quorum. A new follower does not count
+        until it has copied the log.
     in_sync: True if the follower receives new records as they arrive.
     lag_records: Lag in records.
     lag_bytes: Estimated lag in bytes.

@@ -58,16 +58,16 @@ class DescribeScheduledResponse(Message):
 
     waiting: Number of pending messages. It may include canceled ones while
         cancels_pending is not 0.
-    waiting_bytes: Their approximate size.
-    cancels_pending: Canceled keys and IDs whose messages are still on disk.
+    waiting_bytes: Approximate size of the pending messages.
+    cancels_pending: Number of canceled keys and IDs whose messages are still on disk.
     next_due_ms: When the first message after the cursor is due, in Unix milliseconds,
         or -1 if there is none.
     messages: The messages in delivery order, excluding canceled ones. A page ends early
         at 256 KiB.
     cursor: The cursor for the next page, or empty on the last page.
     schedules: All recurring schedules, sorted by name. Only on the first page.
-    in_transit: Present while due messages are no longer listed but may not have reached
-        their topic yet.
+    in_transit: Present while due messages are being moved to their topic. Those
+        messages are not listed, and may not be in the topic yet.
     nulls: Distinguishes null from empty in `messages`. Absent if all of its lists are
         empty.
     """
@@ -163,8 +163,9 @@ class DescribeScheduledResponse(Message):
 
 
 class ScheduledTransit(Structure):
-    """The time range of the messages in transit. They have all arrived once a later first page
-    has no from_ms or next_due_ms at or before this to_ms.
+    """The due times of the messages that are being moved to their topic. To wait for these
+    messages, note to_ms and keep requesting the first page. They have all arrived when
+    from_ms and next_due_ms are each either unset or later than the noted time.
 
     from_ms: When the earliest message was due, in Unix milliseconds.
     to_ms: The end of the range, in Unix milliseconds.
@@ -195,11 +196,14 @@ class ScheduledTransit(Structure):
 
 
 class ScheduledNulls(Structure):
-    """Lists zero-based positions within a page, in ascending order.
+    """Identifies the null and empty fields in `messages`, which encodes both with length 0. By
+    default, a zero-length key is null and a zero-length value is empty. These lists give
+    the exceptions, as zero-based indexes in ascending order.
 
-    empty_keys: Messages whose key is empty rather than null.
-    null_values: Messages whose value is null.
-    null_headers: Headers whose value is null, counted across all messages.
+    empty_keys: Indexes of the messages whose key is empty rather than null.
+    null_values: Indexes of the messages whose value is null.
+    null_headers: Indexes of the headers whose value is null. Headers are numbered
+        consecutively across all messages on the page.
     """
 
     __slots__ = (

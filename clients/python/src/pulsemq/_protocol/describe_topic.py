@@ -223,8 +223,8 @@ class PartitionDescription(Structure):
 class PartitionStorage(Structure):
     """The integrity of a partition's stored records, as known to its leader.
 
-    verified_ms: All data that was sealed at this time, in Unix milliseconds, has since
-        been verified. -1 if unknown.
+    verified_ms: A time in Unix milliseconds, or -1 if unknown. Every segment that was
+        already sealed (closed for writing) at that time has been verified since.
     verifying: True while a verification requested by VERIFY_TOPIC is pending or
         running.
     sealed_bytes: Bytes that a verification reads.
@@ -284,7 +284,8 @@ class StoredDamage(Structure):
     CORRUPT_RECORD.
 
     range: The offsets.
-    found_ms: When the broker detected it in its current run, in Unix milliseconds.
+    found_ms: When the broker detected the corruption, in Unix milliseconds. The time is
+        not kept across restarts.
     file: The affected file in the data directory, or empty if unknown.
     text: A human-readable description of the problem.
     """

@@ -14,11 +14,11 @@ class FetchRequest(Message):
 
     topic_id: The topic ID from METADATA.
     partition: The partition number.
-    leader_epoch: The leader epoch that the client knows, or -1 if unknown. -2 allows an
-        in-sync follower to return the records that it knows are committed. After any error
-        from a follower, use the leader.
-    offset: First offset to read. At or above the high watermark, the broker waits.
-        Outside the range from the log start offset to the log end offset, it returns
+    leader_epoch: The leader epoch that the client knows, or -1 if unknown. Send -2 to
+        read from an in-sync follower, which returns only records that it knows are
+        committed. After any error from a follower, use the leader.
+    offset: First offset to read. At or above the high watermark, the broker waits. An
+        offset below the log start offset or above the log end offset returns
         OFFSET_OUT_OF_RANGE.
     last_epoch: Leader epoch from the header of the last batch read, or -1 if none.
         Returns LOG_TRUNCATED if the log has since diverged.

@@ -17,7 +17,7 @@ class FetchOffsetsRequest(Message):
 
     group: The group name.
     all: Select every partition that this broker leads and the group has committed to or
-        owned. Requires items to be empty.
+        owned. Requires `items` to be empty.
     items: One item per partition.
     """
 
@@ -60,8 +60,8 @@ class FetchOffsetsRequest(Message):
 class FetchOffsetsResponse(Message):
     """Reports the committed offsets.
 
-    items: One result per request item, in the same order. With all, results are sorted
-        by topic ID and partition.
+    items: One result per request item, in the same order. If `all` is set, results are
+        sorted by topic ID and partition.
     """
 
     __slots__ = (
@@ -96,7 +96,7 @@ class FetchOffsetsItem(Structure):
     topic_id: The topic ID.
     partition: The partition number.
     owner_epoch: The epoch for taking ownership, or -1 to only read the offset. Returns
-        STALE_EPOCH if the partition has seen a higher one for this group.
+        STALE_EPOCH if the partition already has a higher owner epoch for this group.
     """
 
     __slots__ = (

@@ -83,8 +83,8 @@ class HelloResponse(Message):
     cluster_id: The cluster ID. Brokers with different cluster IDs belong to different
         clusters.
     node_id: This broker's node ID. Node IDs start at 1, and 0 always means no node.
-    broker_version: The broker's release, for display and logs. Detect capabilities with
-        commands and features instead.
+    broker_version: The broker's release, for display and logs. To detect capabilities,
+        use `commands` and `features`.
     commands: Every supported command with its version range.
     features: Capabilities beyond the command list. "attributes" means support for
         message attributes. Ignore unknown names.
@@ -97,7 +97,7 @@ class HelloResponse(Message):
         changes it.
     mechanisms: The supported AUTH mechanisms. Absent if authentication is off.
     principal: The principal, if the connection is already authenticated, for example by
-        a client certificate. Sent only with mechanisms.
+        a client certificate. Sent only if `mechanisms` is present.
     """
 
     __slots__ = (

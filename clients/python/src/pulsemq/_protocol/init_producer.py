@@ -29,8 +29,8 @@ class InitProducerResponse(Message):
     """Carries the producer ID.
 
     producer_id: The new producer ID. Never negative.
-    producer_epoch: The initial epoch. Only clients increase it. The first batch with a
-        higher epoch fences lower ones and restarts at sequence 0.
+    producer_epoch: The initial epoch. Only clients increase it. A new epoch restarts at
+        sequence 0, and the broker then rejects batches with lower epochs.
     """
 
     __slots__ = (

@@ -34,8 +34,8 @@ class JoinGroupRequest(Message):
         bits in hex. Use a new ID for each rejoin. Keep the same ID when retrying a request
         that got no response, because the broker may have processed it.
     instance_id: A static member's name, stable across restarts, or empty. At most 255
-        bytes. A member that rejoins with it within the session timeout gets the same
-        partitions without a rebalance.
+        bytes. A member that rejoins with the same instance ID within the session timeout
+        gets the same partitions without a rebalance.
     client_name: A display name, such as a host name. 0 to 255 bytes.
     session_timeout_ms: The member is removed after this long without contact. Values
         outside 500 to 1800000 return INVALID_TIMEOUT.

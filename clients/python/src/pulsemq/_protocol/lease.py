@@ -16,21 +16,22 @@ class LeaseRequest(Message):
     """Creates or changes a subscription.
 
     subscription: 0 creates a subscription. Otherwise, the request ID of the LEASE that
-        created the one to change.
+        created the subscription.
     group: The group name. Empty unless subscription is 0.
     member_id: As in JOIN_GROUP. Empty unless subscription is 0.
-    add: Partitions to add. One that is already subscribed returns INVALID_REQUEST.
+    add: Partitions to add. A partition that is already subscribed returns
+        INVALID_REQUEST.
     remove: Partitions to remove. Their leases remain valid until they are settled or
         expire.
     credit_records: Records to add to the credit.
     ack_timeout_ms: Lease duration for the added partitions. 0 uses the topic's setting.
         A value outside the broker's range returns INVALID_TIMEOUT.
-    close: Close the subscription and return its leases, each of which counts as an
-        attempt. Requires add and remove to be empty.
-    workers: The member's concurrency for the added partitions, or 0 if unspecified.
-        Regardless of credit, each partition leases the member at most this many records
-        that are on their final attempt. A crash therefore cannot dead-letter records that
-        were only prefetched.
+    close: Close the subscription. Its leased records return to the queue, and each
+        delivery counts as an attempt. Requires `add` and `remove` to be empty.
+    workers: The member's concurrency for the added partitions, or 0 if unspecified. It
+        limits how many records on their final attempt the member gets at once from each
+        partition, regardless of credit. Those records are thus never prefetched, so a crash
+        cannot dead-letter them unprocessed.
     """
 
     __slots__ = (

@@ -13,7 +13,7 @@ class GroupState:
     """The state of a group. Unknown values are preserved as numbers.
 
     EMPTY: The group has no members. Its committed offsets are kept.
-    SETTLED: The group is stable: every partition is with its intended member.
+    SETTLED: The group is stable: no partition is waiting to move to another member.
     MOVING: The group is rebalancing.
     """
 
@@ -101,7 +101,7 @@ class ListedGroup(Structure):
 
     group: The group name.
     kind: 0 stream (consumer group), 1 queue (queue group).
-    state: 0 empty, 1 settled, 2 moving.
+    state: 0 empty, 1 settled (stable), 2 moving (rebalancing).
     epoch: The group epoch.
     members: Number of members.
     """

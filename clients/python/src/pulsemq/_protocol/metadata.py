@@ -18,8 +18,8 @@ class TopicSelection:
     """The way that a METADATA request selects topics. Unknown values are preserved as numbers.
 
     ALL: Every topic.
-    NAMES: The topics in names.
-    IDS: The topics in ids.
+    NAMES: The topics listed in `names`.
+    IDS: The topics listed in `ids`.
     """
 
     ALL = 0
@@ -95,8 +95,8 @@ class MetadataResponse(Message):
     """One page of the response.
 
     metadata_epoch: The metadata version, which never decreases. Discard a response with
-        a lower version than one already seen. If it changes between pages, restart for a
-        consistent view.
+        a lower version than one already seen. If it changes between pages, start again from
+        the first page to get a consistent view.
     cluster_id: The cluster ID.
     brokers: Every broker in the cluster, repeated on each page.
     topics: The topics on this page. A requested topic that is unavailable has an error

@@ -25,9 +25,9 @@ class Durability:
     """The durability level of an acknowledged record. Unknown values are preserved as numbers.
 
     NONE: Accepted in memory.
-    BATCH: Written, by a quorum if replicated, and fsynced within flush.ms or
-        flush.bytes.
-    SYNC: Fsynced, by a quorum if replicated.
+    BATCH: Written to the log (on a quorum of replicas, if replicated). The fsync
+        follows within flush.ms or flush.bytes.
+    SYNC: Fsynced (on a quorum of replicas, if replicated).
     """
 
     NONE = 0

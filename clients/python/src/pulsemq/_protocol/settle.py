@@ -36,7 +36,7 @@ class SettleRequest(Message):
     """Carries the outcomes for one partition.
 
     group: The group name.
-    member_id: As in JOIN_GROUP. Empty if all outcomes are discard.
+    member_id: As in JOIN_GROUP. Empty if every outcome is `discard`.
     topic_id: The topic ID.
     partition: The partition number.
     ranges: 1 to 1024 outcomes in offset order. Ranges must not overlap.
@@ -131,9 +131,9 @@ class SettledRange(Structure):
     next_offset: The offset after the last record.
     attempt: The attempt number from LEASED, or 0 for discard.
     outcome: The outcome.
-    delay_ms: For nack, the retry delay in milliseconds, up to 604800000. 0 uses the
-        topic's backoff. For extend, the new lease duration, from 100 to 86400000. 0 keeps
-        the previous duration. Other values return INVALID_TIMEOUT.
+    delay_ms: For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0
+        for the topic's backoff. For extend, the new lease duration, from 100 to 86400000 (1
+        day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
     reason: For nack and reject, the reason to store with the dead-lettered record. At
         most 1024 bytes.
     """
@@ -195,8 +195,8 @@ class SettledResult(Structure):
     error: LEASE_LOST if any record was not leased for that attempt. Otherwise code
         NONE.
     settled: Number of records for which the outcome took effect.
-    dead: How many of those failed permanently in a topic without a dead-letter topic.
-        They stay in the log and are not delivered again.
+    dead: How many of the settled records failed permanently in a topic without a
+        dead-letter topic. They stay in the log and are not delivered again.
     """
 
     __slots__ = (

@@ -500,8 +500,8 @@ class AssignedPartition(Structure):
     """A partition that a member may read.
 
     partition: The partition number.
-    owner_epoch: The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each
-        later owner gets a higher one.
+    owner_epoch: The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each new
+        owner gets a higher epoch.
     """
 
     __slots__ = (
@@ -690,7 +690,8 @@ class RecurringSchedule(Structure):
     cron: Five fields, or six with seconds first, or a descriptor such as `@daily`.
     time_zone: An IANA time zone name. Empty means UTC.
     catch_up: The policy for missed runs: 0 latest, 1 all, 2 none.
-    message: The next message. The only reserved header that it may have is mq-priority.
+    message: The message that the next run delivers. The only reserved header that it
+        may have is mq-priority.
     """
 
     __slots__ = (

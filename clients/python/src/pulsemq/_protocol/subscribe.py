@@ -14,12 +14,12 @@ class SubscribeRequest(Message):
     """Creates or changes a subscription.
 
     subscription: 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE
-        that created the one to change.
-    add: Partitions to add. One that is already subscribed and not in remove returns
-        INVALID_REQUEST.
-    remove: Partitions to remove. One that is not subscribed is ignored.
+        that created the subscription.
+    add: Partitions to add. A partition that is already subscribed returns
+        INVALID_REQUEST, unless it is also in `remove`.
+    remove: Partitions to remove. Partitions that are not subscribed are ignored.
     credit_bytes: Record bytes to add to the credit.
-    close: Close the subscription. Requires add and remove to be empty.
+    close: Close the subscription. Requires `add` and `remove` to be empty.
     """
 
     __slots__ = (
@@ -119,11 +119,11 @@ class SubscribePartition(Structure):
 
     topic_id: The topic ID from METADATA.
     partition: The partition number.
-    leader_epoch: The leader epoch that the client knows, or -1 if unknown. -2 allows an
-        in-sync follower to return the records that it knows are committed. After any error
-        from a follower, use the leader.
-    offset: First offset to read. At or above the high watermark, the broker waits.
-        Outside the range from the log start offset to the log end offset, it returns
+    leader_epoch: The leader epoch that the client knows, or -1 if unknown. Send -2 to
+        read from an in-sync follower, which returns only records that it knows are
+        committed. After any error from a follower, use the leader.
+    offset: First offset to read. At or above the high watermark, the broker waits. An
+        offset below the log start offset or above the log end offset returns
         OFFSET_OUT_OF_RANGE.
     last_epoch: Leader epoch of the last record read, or -1 if none.
     cookie: Any number. Every DELIVER for this partition echoes it.

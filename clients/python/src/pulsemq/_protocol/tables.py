@@ -162,11 +162,11 @@ class Code:
     PARTITION_UNAVAILABLE: The partition is unavailable. It has no leader, is still
         recovering, or is offline because of corruption. The text says which.
     CORRUPT_RECORD: Stored messages are corrupt. Only the reported range is unreadable.
-        Continue at its next offset.
+        Continue after that range.
     CORRUPT_BATCH: The batch is corrupt or malformed. Nothing was stored. A checksum
         mismatch alone suggests corruption in transit, so a few retries may help.
-    BATCH_TOO_LARGE: The batch is too large. The limit is in bytes, either of the batch
-        with its header or of its decompressed records. The text says which. Nothing was
+    BATCH_TOO_LARGE: The batch is too large. The limit is in bytes. The text says
+        whether it applies to the whole batch or to the decompressed records. Nothing was
         stored.
     INVALID_TIMESTAMP: A timestamp is negative or too far in the future. The limit is
         message.timestamp.ahead.max.ms. Nothing was stored.
@@ -188,8 +188,8 @@ class Code:
         no members or commits for offsets.retention.
     UNKNOWN_MEMBER: The group has no such member. The member missed its session timeout,
         did not give up partitions in time, or was removed by an operator. It no longer owns
-        its partitions. It can rejoin with a new ID, which distinguishes it from late
-        requests of the old membership.
+        its partitions. It can rejoin with a new member ID, so that the broker can tell its
+        new requests from delayed old ones.
     STALE_EPOCH: Another consumer has taken over. The partition has a newer owner, or
         another process joined with the same instance ID. Nothing was changed.
     GROUP_NOT_EMPTY: The group has members. Nothing was changed. Stop the members first.

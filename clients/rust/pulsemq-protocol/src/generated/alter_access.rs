@@ -20,8 +20,8 @@ impl AccessOp {
     pub const DISABLE: Self = Self(2);
     /// Reverses disable.
     pub const ENABLE: Self = Self(3);
-    /// Sets a user's password. The previous one stays valid for keep_old_ms, which requires both
-    /// to have the same salt.
+    /// Sets a user's password. The old password stays valid for keep_old_ms. To use keep_old_ms,
+    /// give both passwords the same salt.
     pub const SET_SECRET: Self = Self(4);
     /// Revokes the older of two passwords immediately.
     pub const DROP_OLD_SECRET: Self = Self(5);
@@ -57,8 +57,8 @@ pub struct Right(pub u8);
 impl Right {
     /// No permission. It cannot be granted.
     pub const NONE: Self = Self(0);
-    /// View the name, settings, offsets and sizes of a topic or group. Every other permission on
-    /// it includes this one.
+    /// View the name, settings, offsets and sizes of a topic or group. Any other permission on
+    /// that topic or group implies this one.
     pub const SEE: Self = Self(1);
     /// Append to a topic.
     pub const PRODUCE: Self = Self(2);
@@ -153,7 +153,7 @@ pub struct AccessChange {
     pub role: String,
     /// For set_secret.
     pub secret: Option<AccessSecret>,
-    /// For set_secret. At most one year.
+    /// For set_secret: how long the old password stays valid. At most one year.
     pub keep_old_ms: u64,
     /// For set_quota.
     pub quota: Option<AccessQuota>,

@@ -19,18 +19,19 @@ impl ClusterAction {
     pub const UNDRAIN: Self = Self(2);
     /// Drain node_id and remove it permanently.
     pub const DECOMMISSION: Self = Self(3);
-    /// Declare the data directory of node_id lost, so that an empty one can replace it.
+    /// Declare the data directory of node_id lost, so that the node can restart with an empty
+    /// directory.
     pub const REPLACE: Self = Self(4);
-    /// Move a partition of topic to the nodes in replicas.
+    /// Move the given partition to the nodes listed in `replicas`.
     pub const MOVE_REPLICAS: Self = Self(5);
-    /// Make node_id the leader of a partition of topic.
+    /// Make node_id the leader of the given partition.
     pub const TRANSFER_LEADER: Self = Self(6);
-    /// Set the replication factor of topic.
+    /// Set the replication factor of the given topic.
     pub const SET_FACTOR: Self = Self(7);
     /// Finalize a feature level. Builds that do not support it can no longer start.
     pub const FINALIZE_LEVEL: Self = Self(8);
-    /// Replace the nodes in replicas, even where they form a majority. The returned moves are the
-    /// partitions that may lose records.
+    /// Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority
+    /// of a partition's replicas. The returned moves are the partitions that may lose records.
     pub const ABANDON: Self = Self(9);
 }
 

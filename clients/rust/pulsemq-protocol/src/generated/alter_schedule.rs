@@ -16,7 +16,7 @@ impl CatchUp {
     pub const LATEST: Self = Self(0);
     /// Deliver every missed run, in order.
     pub const ALL: Self = Self(1);
-    /// Deliver nothing, unless the latest missed run is at most 10 seconds old.
+    /// Skip missed runs. The latest run is still delivered if it is at most 10 seconds late.
     pub const NONE: Self = Self(2);
 }
 

@@ -49,11 +49,11 @@ pub struct AuthResponse {
     pub done: bool,
     /// The mechanism's message. May be empty.
     pub data: Bytes,
-    /// The authenticated principal, such as user:billing. Sent with done.
+    /// The authenticated principal, such as user:billing. Sent when `done` is true.
     pub principal: String,
-    /// Milliseconds until the token expires. Sent with done, and only for tokens.
+    /// Milliseconds until the token expires. Sent when `done` is true, and only for tokens.
     pub lifetime_ms: u64,
-    /// The broker's release, which HELLO omits before authentication. Sent with done.
+    /// The broker's release, which HELLO omits before authentication. Sent when `done` is true.
     pub broker_version: String,
 }
 

@@ -82,11 +82,12 @@ pub struct CommitOffsetItem {
     pub topic_id: [u8; 16],
     /// The partition number.
     pub partition: u32,
-    /// The epoch from the member's assignment, or from FENCE_GROUP for a seek. Returns
-    /// STALE_EPOCH if it is not the owner's or, for a seek, not higher.
+    /// The epoch from the member's assignment, or from FENCE_GROUP for a seek. A normal commit
+    /// needs the current owner's epoch, and a seek needs a higher one. Any other epoch returns
+    /// STALE_EPOCH.
     pub owner_epoch: i64,
-    /// Offset of the next record to read. Outside the range from the log start offset to the high
-    /// watermark, it returns OFFSET_OUT_OF_RANGE.
+    /// Offset of the next record to read. An offset below the log start offset or above the high
+    /// watermark returns OFFSET_OUT_OF_RANGE.
     pub offset: i64,
     /// Leader epoch of the last record read, or -1 if unknown. A consumer that resumes here
     /// passes it to FETCH or SUBSCRIBE.

@@ -15,8 +15,9 @@ pub struct CreateTopicRequest {
     pub name: String,
     /// Number of partitions. 0 uses the broker's default.
     pub partitions: u32,
-    /// Replication factor. 0 uses the broker's default, which may exceed the number of brokers.
-    /// An explicit value that exceeds it returns INVALID_REPLICATION_FACTOR.
+    /// Replication factor. A value above the number of brokers returns
+    /// INVALID_REPLICATION_FACTOR. 0 uses the broker's default, which is accepted even if there
+    /// are fewer brokers.
     pub replicas: u16,
     /// Settings that override the defaults. A duplicate key returns INVALID_CONFIG.
     pub configs: Vec<TopicConfig>,

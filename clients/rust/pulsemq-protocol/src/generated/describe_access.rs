@@ -45,7 +45,7 @@ pub struct DescribeAccessResponse {
     pub caller: String,
     /// The groups in the caller's token, as group:NAME.
     pub caller_groups: Vec<String>,
-    /// True if the caller has the secure permission, so that every principal is listed.
+    /// True if the caller has the `secure` permission, so that every principal is listed.
     pub complete: bool,
     /// The principals on this page.
     pub principals: Vec<AccessPrincipal>,

@@ -11,7 +11,7 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 pub struct DescribeBrokerRequest {
     /// One of status, history, connections, commands, events and settings.
     pub report: String,
-    /// A JSON object that filters history and connections. Empty for other reports.
+    /// A JSON object that filters the history or connections report. Empty for other reports.
     pub query: Bytes,
 }
 

@@ -13,13 +13,14 @@ pub struct NodeState(pub u8);
 impl NodeState {
     /// The node hosts and leads partitions.
     pub const ACTIVE: Self = Self(0);
-    /// The node gets no new replicas and hands over those that other nodes can take.
+    /// The node gets no new replicas and moves its replicas to other nodes where possible.
     pub const DRAINING: Self = Self(1);
     /// The node is draining and will be removed when it is empty.
     pub const DECOMMISSIONING: Self = Self(2);
     /// The node's data directory is lost, but partitions still list it as a replica.
     pub const REPLACING: Self = Self(3);
-    /// The next node that starts with this ID and an empty data directory takes its place.
+    /// The node ID is free. The next node that starts with this ID and an empty data directory
+    /// takes it over.
     pub const VACANT: Self = Self(4);
 }
 
@@ -110,7 +111,7 @@ pub struct ClusterNode {
     pub node_id: u32,
     /// Its administrative state.
     pub state: NodeState,
-    /// True if this broker currently hears from the node.
+    /// True if this broker is currently in contact with the node.
     pub heard: bool,
     /// True if the node votes in the metadata quorum.
     pub voter: bool,

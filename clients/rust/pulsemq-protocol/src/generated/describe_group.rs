@@ -43,7 +43,7 @@ impl crate::Request for DescribeGroupRequest {
 pub struct DescribeGroupResponse {
     /// 0 stream (consumer group), 1 queue (queue group).
     pub kind: GroupKind,
-    /// 0 empty, 1 settled, 2 moving.
+    /// 0 empty, 1 settled (stable), 2 moving (rebalancing).
     pub state: GroupState,
     /// The group epoch.
     pub epoch: i64,

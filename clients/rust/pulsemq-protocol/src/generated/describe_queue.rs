@@ -19,7 +19,7 @@ impl QueueRecordState {
     pub const DELAYED: Self = Self(2);
     /// Being dead-lettered.
     pub const DYING: Self = Self(3);
-    /// Out of attempts or rejected, and there is no dead-letter topic.
+    /// Failed permanently in a topic that has no dead-letter topic.
     pub const DEAD: Self = Self(4);
 }
 
@@ -48,7 +48,7 @@ pub struct DescribeQueueRequest {
     /// The group name.
     pub group: String,
     /// Select every partition that this broker leads and the group has leased from. Requires
-    /// items to be empty.
+    /// `items` to be empty.
     pub all: bool,
     /// The partitions to describe.
     pub items: Vec<TopicPartition>,
@@ -86,8 +86,8 @@ impl crate::Request for DescribeQueueRequest {
 /// Reports the state of each partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeQueueResponse {
-    /// One result per request item, in the same order. With all, results are sorted by topic ID
-    /// and partition.
+    /// One result per request item, in the same order. If `all` is set, results are sorted by
+    /// topic ID and partition.
     pub items: Vec<QueuePartition>,
 }
 
@@ -121,8 +121,8 @@ pub struct QueuePartition {
     pub partition: u32,
     /// The error, or code NONE on success.
     pub error: Failure,
-    /// All records below this offset are settled. If there are dead records, it stays at the
-    /// oldest one while the group moves on.
+    /// All records below this offset are settled. It does not advance past a dead record,
+    /// although the group keeps processing later records.
     pub low_offset: i64,
     /// No record at or above this offset has been leased yet.
     pub high_offset: i64,
@@ -136,15 +136,17 @@ pub struct QueuePartition {
     pub delayed: u64,
     /// Records that are being dead-lettered.
     pub dying: u64,
-    /// Records that exhausted their attempts or were rejected while the topic had no dead-letter
-    /// topic.
+    /// Records that failed permanently (out of attempts, or rejected) while the topic had no
+    /// dead-letter topic.
     pub dead: u64,
-    /// Records from the oldest one that is neither settled nor dead up to high_offset.
+    /// Number of records in the window, which runs from the oldest unsettled record to
+    /// high_offset. Dead records do not hold the window back.
     pub window_records: u64,
     /// The limit on window_records. At the limit, no new record is leased until the oldest is
     /// settled.
     pub window_records_max: u64,
-    /// Up to 10 of the oldest unsettled records. At least 5 are not dead, if that many exist.
+    /// Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that
+    /// are not dead.
     pub blockers: Vec<QueueBlocker>,
     /// Ranges of dead records that the group has moved past, oldest first, as many as fit in the
     /// response.

@@ -144,7 +144,8 @@ impl Structure for PartitionReplicas {
 pub struct FollowerLag {
     /// The follower's node ID.
     pub node_id: u32,
-    /// True if the follower counts toward the quorum. One that is still being copied does not.
+    /// True if the follower counts toward the quorum. A new follower does not count until it has
+    /// copied the log.
     pub voter: bool,
     /// True if the follower receives new records as they arrive.
     pub in_sync: bool,

@@ -52,9 +52,9 @@ impl crate::Request for DescribeScheduledRequest {
 pub struct DescribeScheduledResponse {
     /// Number of pending messages. It may include canceled ones while cancels_pending is not 0.
     pub waiting: u64,
-    /// Their approximate size.
+    /// Approximate size of the pending messages.
     pub waiting_bytes: u64,
-    /// Canceled keys and IDs whose messages are still on disk.
+    /// Number of canceled keys and IDs whose messages are still on disk.
     pub cancels_pending: u32,
     /// When the first message after the cursor is due, in Unix milliseconds, or -1 if there is
     /// none.
@@ -65,7 +65,8 @@ pub struct DescribeScheduledResponse {
     pub cursor: Bytes,
     /// All recurring schedules, sorted by name. Only on the first page.
     pub schedules: Vec<RecurringSchedule>,
-    /// Present while due messages are no longer listed but may not have reached their topic yet.
+    /// Present while due messages are being moved to their topic. Those messages are not listed,
+    /// and may not be in the topic yet.
     pub in_transit: Option<ScheduledTransit>,
     /// Distinguishes null from empty in `messages`. Absent if all of its lists are empty.
     pub nulls: Option<ScheduledNulls>,
@@ -119,8 +120,9 @@ impl Message for DescribeScheduledResponse {
     const ANSWER: bool = true;
 }
 
-/// The time range of the messages in transit. They have all arrived once a later first page has
-/// no from_ms or next_due_ms at or before this to_ms.
+/// The due times of the messages that are being moved to their topic. To wait for these messages,
+/// note to_ms and keep requesting the first page. They have all arrived when from_ms and
+/// next_due_ms are each either unset or later than the noted time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledTransit {
     /// When the earliest message was due, in Unix milliseconds.
@@ -146,14 +148,17 @@ impl Structure for ScheduledTransit {
     }
 }
 
-/// Lists zero-based positions within a page, in ascending order.
+/// Identifies the null and empty fields in `messages`, which encodes both with length 0. By
+/// default, a zero-length key is null and a zero-length value is empty. These lists give the
+/// exceptions, as zero-based indexes in ascending order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledNulls {
-    /// Messages whose key is empty rather than null.
+    /// Indexes of the messages whose key is empty rather than null.
     pub empty_keys: Vec<u32>,
-    /// Messages whose value is null.
+    /// Indexes of the messages whose value is null.
     pub null_values: Vec<u32>,
-    /// Headers whose value is null, counted across all messages.
+    /// Indexes of the headers whose value is null. Headers are numbered consecutively across all
+    /// messages on the page.
     pub null_headers: Vec<u32>,
 }
 

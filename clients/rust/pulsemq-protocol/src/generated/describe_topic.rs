@@ -163,8 +163,8 @@ impl Structure for PartitionDescription {
 /// The integrity of a partition's stored records, as known to its leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionStorage {
-    /// All data that was sealed at this time, in Unix milliseconds, has since been verified. -1
-    /// if unknown.
+    /// A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed
+    /// (closed for writing) at that time has been verified since.
     pub verified_ms: i64,
     /// True while a verification requested by VERIFY_TOPIC is pending or running.
     pub verifying: bool,
@@ -205,7 +205,8 @@ impl Structure for PartitionStorage {
 pub struct StoredDamage {
     /// The offsets.
     pub range: DamagedRange,
-    /// When the broker detected it in its current run, in Unix milliseconds.
+    /// When the broker detected the corruption, in Unix milliseconds. The time is not kept across
+    /// restarts.
     pub found_ms: i64,
     /// The affected file in the data directory, or empty if unknown.
     pub file: String,

@@ -13,12 +13,12 @@ pub struct FetchRequest {
     pub topic_id: [u8; 16],
     /// The partition number.
     pub partition: u32,
-    /// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
-    /// return the records that it knows are committed. After any error from a follower, use the
-    /// leader.
+    /// The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync
+    /// follower, which returns only records that it knows are committed. After any error from a
+    /// follower, use the leader.
     pub leader_epoch: i32,
-    /// First offset to read. At or above the high watermark, the broker waits. Outside the range
-    /// from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
+    /// First offset to read. At or above the high watermark, the broker waits. An offset below
+    /// the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
     pub offset: i64,
     /// Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED
     /// if the log has since diverged.

@@ -12,7 +12,7 @@ pub struct FetchOffsetsRequest {
     /// The group name.
     pub group: String,
     /// Select every partition that this broker leads and the group has committed to or owned.
-    /// Requires items to be empty.
+    /// Requires `items` to be empty.
     pub all: bool,
     /// One item per partition.
     pub items: Vec<FetchOffsetsItem>,
@@ -50,8 +50,8 @@ impl crate::Request for FetchOffsetsRequest {
 /// Reports the committed offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchOffsetsResponse {
-    /// One result per request item, in the same order. With all, results are sorted by topic ID
-    /// and partition.
+    /// One result per request item, in the same order. If `all` is set, results are sorted by
+    /// topic ID and partition.
     pub items: Vec<FetchOffsetsResult>,
 }
 
@@ -84,7 +84,7 @@ pub struct FetchOffsetsItem {
     /// The partition number.
     pub partition: u32,
     /// The epoch for taking ownership, or -1 to only read the offset. Returns STALE_EPOCH if the
-    /// partition has seen a higher one for this group.
+    /// partition already has a higher owner epoch for this group.
     pub owner_epoch: i64,
 }
 

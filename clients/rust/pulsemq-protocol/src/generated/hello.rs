@@ -69,8 +69,8 @@ pub struct HelloResponse {
     pub cluster_id: String,
     /// This broker's node ID. Node IDs start at 1, and 0 always means no node.
     pub node_id: u32,
-    /// The broker's release, for display and logs. Detect capabilities with commands and features
-    /// instead.
+    /// The broker's release, for display and logs. To detect capabilities, use `commands` and
+    /// `features`.
     pub broker_version: String,
     /// Every supported command with its version range.
     pub commands: Vec<CommandRange>,
@@ -89,7 +89,7 @@ pub struct HelloResponse {
     /// The supported AUTH mechanisms. Absent if authentication is off.
     pub mechanisms: Vec<String>,
     /// The principal, if the connection is already authenticated, for example by a client
-    /// certificate. Sent only with mechanisms.
+    /// certificate. Sent only if `mechanisms` is present.
     pub principal: String,
 }
 

@@ -39,8 +39,8 @@ impl crate::Request for InitProducerRequest {
 pub struct InitProducerResponse {
     /// The new producer ID. Never negative.
     pub producer_id: i64,
-    /// The initial epoch. Only clients increase it. The first batch with a higher epoch fences
-    /// lower ones and restarts at sequence 0.
+    /// The initial epoch. Only clients increase it. A new epoch restarts at sequence 0, and the
+    /// broker then rejects batches with lower epochs.
     pub producer_epoch: i16,
 }
 

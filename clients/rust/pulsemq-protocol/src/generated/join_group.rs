@@ -30,7 +30,8 @@ pub struct JoinGroupRequest {
     /// because the broker may have processed it.
     pub member_id: String,
     /// A static member's name, stable across restarts, or empty. At most 255 bytes. A member that
-    /// rejoins with it within the session timeout gets the same partitions without a rebalance.
+    /// rejoins with the same instance ID within the session timeout gets the same partitions
+    /// without a rebalance.
     pub instance_id: String,
     /// A display name, such as a host name. 0 to 255 bytes.
     pub client_name: String,

@@ -9,14 +9,14 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Creates or changes a subscription.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeaseRequest {
-    /// 0 creates a subscription. Otherwise, the request ID of the LEASE that created the one to
-    /// change.
+    /// 0 creates a subscription. Otherwise, the request ID of the LEASE that created the
+    /// subscription.
     pub subscription: u64,
     /// The group name. Empty unless subscription is 0.
     pub group: String,
     /// As in JOIN_GROUP. Empty unless subscription is 0.
     pub member_id: String,
-    /// Partitions to add. One that is already subscribed returns INVALID_REQUEST.
+    /// Partitions to add. A partition that is already subscribed returns INVALID_REQUEST.
     pub add: Vec<LeasePartition>,
     /// Partitions to remove. Their leases remain valid until they are settled or expire.
     pub remove: Vec<TopicPartition>,
@@ -25,12 +25,13 @@ pub struct LeaseRequest {
     /// Lease duration for the added partitions. 0 uses the topic's setting. A value outside the
     /// broker's range returns INVALID_TIMEOUT.
     pub ack_timeout_ms: u32,
-    /// Close the subscription and return its leases, each of which counts as an attempt. Requires
-    /// add and remove to be empty.
+    /// Close the subscription. Its leased records return to the queue, and each delivery counts
+    /// as an attempt. Requires `add` and `remove` to be empty.
     pub close: bool,
-    /// The member's concurrency for the added partitions, or 0 if unspecified. Regardless of
-    /// credit, each partition leases the member at most this many records that are on their final
-    /// attempt. A crash therefore cannot dead-letter records that were only prefetched.
+    /// The member's concurrency for the added partitions, or 0 if unspecified. It limits how many
+    /// records on their final attempt the member gets at once from each partition, regardless of
+    /// credit. Those records are thus never prefetched, so a crash cannot dead-letter them
+    /// unprocessed.
     pub workers: u32,
 }
 

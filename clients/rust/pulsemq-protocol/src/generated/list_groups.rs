@@ -13,7 +13,7 @@ pub struct GroupState(pub u8);
 impl GroupState {
     /// The group has no members. Its committed offsets are kept.
     pub const EMPTY: Self = Self(0);
-    /// The group is stable: every partition is with its intended member.
+    /// The group is stable: no partition is waiting to move to another member.
     pub const SETTLED: Self = Self(1);
     /// The group is rebalancing.
     pub const MOVING: Self = Self(2);
@@ -94,7 +94,7 @@ pub struct ListedGroup {
     pub group: String,
     /// 0 stream (consumer group), 1 queue (queue group).
     pub kind: GroupKind,
-    /// 0 empty, 1 settled, 2 moving.
+    /// 0 empty, 1 settled (stable), 2 moving (rebalancing).
     pub state: GroupState,
     /// The group epoch.
     pub epoch: i64,

@@ -13,9 +13,9 @@ pub struct TopicSelection(pub u8);
 impl TopicSelection {
     /// Every topic.
     pub const ALL: Self = Self(0);
-    /// The topics in names.
+    /// The topics listed in `names`.
     pub const NAMES: Self = Self(1);
-    /// The topics in ids.
+    /// The topics listed in `ids`.
     pub const IDS: Self = Self(2);
 }
 
@@ -71,7 +71,8 @@ impl crate::Request for MetadataRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataResponse {
     /// The metadata version, which never decreases. Discard a response with a lower version than
-    /// one already seen. If it changes between pages, restart for a consistent view.
+    /// one already seen. If it changes between pages, start again from the first page to get a
+    /// consistent view.
     pub metadata_epoch: u64,
     /// The cluster ID.
     pub cluster_id: String,

@@ -24,9 +24,10 @@ pub struct Durability(pub u8);
 impl Durability {
     /// Accepted in memory.
     pub const NONE: Self = Self(0);
-    /// Written, by a quorum if replicated, and fsynced within flush.ms or flush.bytes.
+    /// Written to the log (on a quorum of replicas, if replicated). The fsync follows within
+    /// flush.ms or flush.bytes.
     pub const BATCH: Self = Self(1);
-    /// Fsynced, by a quorum if replicated.
+    /// Fsynced (on a quorum of replicas, if replicated).
     pub const SYNC: Self = Self(2);
 }
 

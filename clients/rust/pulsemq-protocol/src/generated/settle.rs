@@ -31,7 +31,7 @@ impl Settlement {
 pub struct SettleRequest {
     /// The group name.
     pub group: String,
-    /// As in JOIN_GROUP. Empty if all outcomes are discard.
+    /// As in JOIN_GROUP. Empty if every outcome is `discard`.
     pub member_id: String,
     /// The topic ID.
     pub topic_id: [u8; 16],
@@ -113,9 +113,9 @@ pub struct SettledRange {
     pub attempt: u32,
     /// The outcome.
     pub outcome: Settlement,
-    /// For nack, the retry delay in milliseconds, up to 604800000. 0 uses the topic's backoff.
-    /// For extend, the new lease duration, from 100 to 86400000. 0 keeps the previous duration.
-    /// Other values return INVALID_TIMEOUT.
+    /// For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic's
+    /// backoff. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep
+    /// the previous duration. Other values return INVALID_TIMEOUT.
     pub delay_ms: u32,
     /// For nack and reject, the reason to store with the dead-lettered record. At most 1024
     /// bytes.
@@ -154,8 +154,8 @@ pub struct SettledResult {
     pub error: Failure,
     /// Number of records for which the outcome took effect.
     pub settled: u32,
-    /// How many of those failed permanently in a topic without a dead-letter topic. They stay in
-    /// the log and are not delivered again.
+    /// How many of the settled records failed permanently in a topic without a dead-letter topic.
+    /// They stay in the log and are not delivered again.
     pub dead: u32,
 }
 

@@ -366,8 +366,8 @@ impl Structure for AssignedTopic {
 pub struct AssignedPartition {
     /// The partition number.
     pub partition: u32,
-    /// The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each later owner gets a
-    /// higher one.
+    /// The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each new owner gets a
+    /// higher epoch.
     pub owner_epoch: i64,
 }
 
@@ -506,7 +506,8 @@ pub struct RecurringSchedule {
     pub time_zone: String,
     /// The policy for missed runs: 0 latest, 1 all, 2 none.
     pub catch_up: CatchUp,
-    /// The next message. The only reserved header that it may have is mq-priority.
+    /// The message that the next run delivers. The only reserved header that it may have is
+    /// mq-priority.
     pub message: ScheduledMessage,
 }
 

@@ -9,17 +9,17 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Creates or changes a subscription.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SubscribeRequest {
-    /// 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the one
-    /// to change.
+    /// 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE that created the
+    /// subscription.
     pub subscription: u64,
-    /// Partitions to add. One that is already subscribed and not in remove returns
-    /// INVALID_REQUEST.
+    /// Partitions to add. A partition that is already subscribed returns INVALID_REQUEST, unless
+    /// it is also in `remove`.
     pub add: Vec<SubscribePartition>,
-    /// Partitions to remove. One that is not subscribed is ignored.
+    /// Partitions to remove. Partitions that are not subscribed are ignored.
     pub remove: Vec<TopicPartition>,
     /// Record bytes to add to the credit.
     pub credit_bytes: u64,
-    /// Close the subscription. Requires add and remove to be empty.
+    /// Close the subscription. Requires `add` and `remove` to be empty.
     pub close: bool,
 }
 
@@ -95,12 +95,12 @@ pub struct SubscribePartition {
     pub topic_id: [u8; 16],
     /// The partition number.
     pub partition: u32,
-    /// The leader epoch that the client knows, or -1 if unknown. -2 allows an in-sync follower to
-    /// return the records that it knows are committed. After any error from a follower, use the
-    /// leader.
+    /// The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync
+    /// follower, which returns only records that it knows are committed. After any error from a
+    /// follower, use the leader.
     pub leader_epoch: i32,
-    /// First offset to read. At or above the high watermark, the broker waits. Outside the range
-    /// from the log start offset to the log end offset, it returns OFFSET_OUT_OF_RANGE.
+    /// First offset to read. At or above the high watermark, the broker waits. An offset below
+    /// the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
     pub offset: i64,
     /// Leader epoch of the last record read, or -1 if none.
     pub last_epoch: i32,

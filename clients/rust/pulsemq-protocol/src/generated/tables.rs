@@ -152,14 +152,14 @@ impl Code {
     /// The partition is unavailable. It has no leader, is still recovering, or is offline because
     /// of corruption. The text says which.
     pub const PARTITION_UNAVAILABLE: Self = Self(55);
-    /// Stored messages are corrupt. Only the reported range is unreadable. Continue at its next
-    /// offset.
+    /// Stored messages are corrupt. Only the reported range is unreadable. Continue after that
+    /// range.
     pub const CORRUPT_RECORD: Self = Self(56);
     /// The batch is corrupt or malformed. Nothing was stored. A checksum mismatch alone suggests
     /// corruption in transit, so a few retries may help.
     pub const CORRUPT_BATCH: Self = Self(70);
-    /// The batch is too large. The limit is in bytes, either of the batch with its header or of
-    /// its decompressed records. The text says which. Nothing was stored.
+    /// The batch is too large. The limit is in bytes. The text says whether it applies to the
+    /// whole batch or to the decompressed records. Nothing was stored.
     pub const BATCH_TOO_LARGE: Self = Self(71);
     /// A timestamp is negative or too far in the future. The limit is
     /// message.timestamp.ahead.max.ms. Nothing was stored.
@@ -188,7 +188,8 @@ impl Code {
     pub const UNKNOWN_GROUP: Self = Self(110);
     /// The group has no such member. The member missed its session timeout, did not give up
     /// partitions in time, or was removed by an operator. It no longer owns its partitions. It
-    /// can rejoin with a new ID, which distinguishes it from late requests of the old membership.
+    /// can rejoin with a new member ID, so that the broker can tell its new requests from delayed
+    /// old ones.
     pub const UNKNOWN_MEMBER: Self = Self(111);
     /// Another consumer has taken over. The partition has a newer owner, or another process
     /// joined with the same instance ID. Nothing was changed.

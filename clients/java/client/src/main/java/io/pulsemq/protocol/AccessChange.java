@@ -13,7 +13,7 @@ import io.pulsemq.wire.Writer;
  * @param grant For grant and revoke.
  * @param role For assign and unassign, as role:NAME.
  * @param secret For set_secret.
- * @param keepOldMs For set_secret. At most one year.
+ * @param keepOldMs For set_secret: how long the old password stays valid. At most one year.
  * @param quota For set_quota.
  */
 public record AccessChange(

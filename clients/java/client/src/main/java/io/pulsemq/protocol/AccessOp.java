@@ -23,8 +23,8 @@ public final class AccessOp {
   public static final int ENABLE = 3;
 
   /**
-   * Sets a user's password. The previous one stays valid for keep_old_ms, which requires both to
-   * have the same salt.
+   * Sets a user's password. The old password stays valid for keep_old_ms. To use keep_old_ms,
+   * give both passwords the same salt.
    */
   public static final int SET_SECRET = 4;
 

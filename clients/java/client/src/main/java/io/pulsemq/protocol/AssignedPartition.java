@@ -8,8 +8,8 @@ import io.pulsemq.wire.Writer;
  * A partition that a member may read.
  *
  * @param partition The partition number.
- * @param ownerEpoch The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each
- *     later owner gets a higher one.
+ * @param ownerEpoch The member's owner epoch, for FETCH_OFFSETS and COMMIT_OFFSET. Each new
+ *     owner gets a higher epoch.
  */
 public record AssignedPartition(
     long partition,

@@ -11,11 +11,12 @@ import java.nio.ByteBuffer;
  *
  * @param done True if the connection is now authenticated.
  * @param data The mechanism's message. May be empty.
- * @param principal The authenticated principal, such as user:billing. Sent with done.
- * @param lifetimeMs Milliseconds until the token expires. Sent with done, and only for
- *     tokens.
+ * @param principal The authenticated principal, such as user:billing. Sent when `done` is
+ *     true.
+ * @param lifetimeMs Milliseconds until the token expires. Sent when `done` is true, and only
+ *     for tokens.
  * @param brokerVersion The broker's release, which HELLO omits before authentication. Sent
- *     with done.
+ *     when `done` is true.
  */
 public record AuthResponse(
     boolean done,

@@ -14,6 +14,6 @@ public final class CatchUp {
   /** Deliver every missed run, in order. */
   public static final int ALL = 1;
 
-  /** Deliver nothing, unless the latest missed run is at most 10 seconds old. */
+  /** Skip missed runs. The latest run is still delivered if it is at most 10 seconds late. */
   public static final int NONE = 2;
 }

@@ -17,24 +17,27 @@ public final class ClusterAction {
   /** Drain node_id and remove it permanently. */
   public static final int DECOMMISSION = 3;
 
-  /** Declare the data directory of node_id lost, so that an empty one can replace it. */
+  /**
+   * Declare the data directory of node_id lost, so that the node can restart with an empty
+   * directory.
+   */
   public static final int REPLACE = 4;
 
-  /** Move a partition of topic to the nodes in replicas. */
+  /** Move the given partition to the nodes listed in `replicas`. */
   public static final int MOVE_REPLICAS = 5;
 
-  /** Make node_id the leader of a partition of topic. */
+  /** Make node_id the leader of the given partition. */
   public static final int TRANSFER_LEADER = 6;
 
-  /** Set the replication factor of topic. */
+  /** Set the replication factor of the given topic. */
   public static final int SET_FACTOR = 7;
 
   /** Finalize a feature level. Builds that do not support it can no longer start. */
   public static final int FINALIZE_LEVEL = 8;
 
   /**
-   * Replace the nodes in replicas, even where they form a majority. The returned moves are the
-   * partitions that may lose records.
+   * Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority
+   * of a partition's replicas. The returned moves are the partitions that may lose records.
    */
   public static final int ABANDON = 9;
 }

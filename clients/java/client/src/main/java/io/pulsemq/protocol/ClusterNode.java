@@ -9,7 +9,7 @@ import io.pulsemq.wire.Writer;
  *
  * @param nodeId The node ID.
  * @param state Its administrative state.
- * @param heard True if this broker currently hears from the node.
+ * @param heard True if this broker is currently in contact with the node.
  * @param voter True if the node votes in the metadata quorum.
  * @param levelMax The highest feature level that the node supported when it last started.
  * @param leaders Number of partitions that it leads, including those of internal topics.

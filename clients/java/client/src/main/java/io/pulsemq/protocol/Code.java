@@ -119,7 +119,7 @@ public enum Code {
    */
   PARTITION_UNAVAILABLE(55, true, "the partition is unavailable"),
 
-  /** Only the reported range is unreadable. Continue at its next offset. */
+  /** Only the reported range is unreadable. Continue after that range. */
   CORRUPT_RECORD(56, false, "stored messages are corrupt"),
 
   /**
@@ -129,8 +129,8 @@ public enum Code {
   CORRUPT_BATCH(70, false, "the batch is corrupt or malformed"),
 
   /**
-   * The limit is in bytes, either of the batch with its header or of its decompressed records.
-   * The text says which. Nothing was stored.
+   * The limit is in bytes. The text says whether it applies to the whole batch or to the
+   * decompressed records. Nothing was stored.
    */
   BATCH_TOO_LARGE(71, false, "the batch is too large"),
 
@@ -166,8 +166,8 @@ public enum Code {
 
   /**
    * The member missed its session timeout, did not give up partitions in time, or was removed by
-   * an operator. It no longer owns its partitions. It can rejoin with a new ID, which
-   * distinguishes it from late requests of the old membership.
+   * an operator. It no longer owns its partitions. It can rejoin with a new member ID, so that
+   * the broker can tell its new requests from delayed old ones.
    */
   UNKNOWN_MEMBER(111, false, "the group has no such member"),
 

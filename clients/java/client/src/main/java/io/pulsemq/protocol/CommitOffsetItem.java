@@ -11,9 +11,10 @@ import java.util.UUID;
  * @param topicId The topic ID.
  * @param partition The partition number.
  * @param ownerEpoch The epoch from the member's assignment, or from FENCE_GROUP for a seek.
- *     Returns STALE_EPOCH if it is not the owner's or, for a seek, not higher.
- * @param offset Offset of the next record to read. Outside the range from the log start
- *     offset to the high watermark, it returns OFFSET_OUT_OF_RANGE.
+ *     A normal commit needs the current owner's epoch, and a seek needs a higher one. Any other
+ *     epoch returns STALE_EPOCH.
+ * @param offset Offset of the next record to read. An offset below the log start offset or
+ *     above the high watermark returns OFFSET_OUT_OF_RANGE.
  * @param lastEpoch Leader epoch of the last record read, or -1 if unknown. A consumer that
  *     resumes here passes it to FETCH or SUBSCRIBE.
  * @param metadata Any text of up to 1024 bytes. FETCH_OFFSETS returns it.

@@ -10,7 +10,7 @@ import java.util.List;
  *
  * @param caller The connection's principal, or anonymous if authentication is off.
  * @param callerGroups The groups in the caller's token, as group:NAME.
- * @param complete True if the caller has the secure permission, so that every principal is
+ * @param complete True if the caller has the `secure` permission, so that every principal is
  *     listed.
  * @param principals The principals on this page.
  * @param more True if another page follows.

@@ -9,7 +9,8 @@ import java.nio.ByteBuffer;
  * Names the report.
  *
  * @param report One of status, history, connections, commands, events and settings.
- * @param query A JSON object that filters history and connections. Empty for other reports.
+ * @param query A JSON object that filters the history or connections report. Empty for other
+ *     reports.
  */
 public record DescribeBrokerRequest(
     String report,

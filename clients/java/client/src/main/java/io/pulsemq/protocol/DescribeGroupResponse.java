@@ -9,7 +9,7 @@ import java.util.List;
  * Describes the group.
  *
  * @param kind 0 stream (consumer group), 1 queue (queue group).
- * @param state 0 empty, 1 settled, 2 moving.
+ * @param state 0 empty, 1 settled (stable), 2 moving (rebalancing).
  * @param epoch The group epoch.
  * @param emptySinceMs When the group became empty, in Unix milliseconds, or -1 if it has
  *     members.

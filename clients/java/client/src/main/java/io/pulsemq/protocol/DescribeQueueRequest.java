@@ -10,7 +10,7 @@ import java.util.List;
  *
  * @param group The group name.
  * @param all Select every partition that this broker leads and the group has leased from.
- *     Requires items to be empty.
+ *     Requires `items` to be empty.
  * @param items The partitions to describe.
  */
 public record DescribeQueueRequest(

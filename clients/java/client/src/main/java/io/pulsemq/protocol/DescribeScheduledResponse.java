@@ -12,16 +12,16 @@ import java.util.List;
  *
  * @param waiting Number of pending messages. It may include canceled ones while
  *     cancels_pending is not 0.
- * @param waitingBytes Their approximate size.
- * @param cancelsPending Canceled keys and IDs whose messages are still on disk.
+ * @param waitingBytes Approximate size of the pending messages.
+ * @param cancelsPending Number of canceled keys and IDs whose messages are still on disk.
  * @param nextDueMs When the first message after the cursor is due, in Unix milliseconds, or
  *     -1 if there is none.
  * @param messages The messages in delivery order, excluding canceled ones. A page ends early
  *     at 256 KiB.
  * @param cursor The cursor for the next page, or empty on the last page.
  * @param schedules All recurring schedules, sorted by name. Only on the first page.
- * @param inTransit Present while due messages are no longer listed but may not have reached
- *     their topic yet.
+ * @param inTransit Present while due messages are being moved to their topic. Those messages
+ *     are not listed, and may not be in the topic yet.
  * @param nulls Distinguishes null from empty in `messages`. Absent if all of its lists are
  *     empty.
  */

@@ -8,9 +8,12 @@ public final class Durability {
   /** Accepted in memory. */
   public static final int NONE = 0;
 
-  /** Written, by a quorum if replicated, and fsynced within flush.ms or flush.bytes. */
+  /**
+   * Written to the log (on a quorum of replicas, if replicated). The fsync follows within
+   * flush.ms or flush.bytes.
+   */
   public static final int BATCH = 1;
 
-  /** Fsynced, by a quorum if replicated. */
+  /** Fsynced (on a quorum of replicas, if replicated). */
   public static final int SYNC = 2;
 }

@@ -11,7 +11,7 @@ import java.util.UUID;
  * @param topicId The topic ID.
  * @param partition The partition number.
  * @param ownerEpoch The epoch for taking ownership, or -1 to only read the offset. Returns
- *     STALE_EPOCH if the partition has seen a higher one for this group.
+ *     STALE_EPOCH if the partition already has a higher owner epoch for this group.
  */
 public record FetchOffsetsItem(
     UUID topicId,

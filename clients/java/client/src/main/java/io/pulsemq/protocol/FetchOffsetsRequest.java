@@ -10,7 +10,7 @@ import java.util.List;
  *
  * @param group The group name.
  * @param all Select every partition that this broker leads and the group has committed to or
- *     owned. Requires items to be empty.
+ *     owned. Requires `items` to be empty.
  * @param items One item per partition.
  */
 public record FetchOffsetsRequest(

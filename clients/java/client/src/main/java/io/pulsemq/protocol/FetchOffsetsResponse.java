@@ -8,8 +8,8 @@ import java.util.List;
 /**
  * Reports the committed offsets.
  *
- * @param items One result per request item, in the same order. With all, results are sorted
- *     by topic ID and partition.
+ * @param items One result per request item, in the same order. If `all` is set, results are
+ *     sorted by topic ID and partition.
  */
 public record FetchOffsetsResponse(
     List<FetchOffsetsResult> items) {

@@ -10,12 +10,11 @@ import java.util.UUID;
  *
  * @param topicId The topic ID from METADATA.
  * @param partition The partition number.
- * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown. -2 allows an
- *     in-sync follower to return the records that it knows are committed. After any error from a
- *     follower, use the leader.
- * @param offset First offset to read. At or above the high watermark, the broker waits.
- *     Outside the range from the log start offset to the log end offset, it returns
- *     OFFSET_OUT_OF_RANGE.
+ * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown. Send -2 to
+ *     read from an in-sync follower, which returns only records that it knows are committed.
+ *     After any error from a follower, use the leader.
+ * @param offset First offset to read. At or above the high watermark, the broker waits. An
+ *     offset below the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
  * @param lastEpoch Leader epoch from the header of the last batch read, or -1 if none.
  *     Returns LOG_TRUNCATED if the log has since diverged.
  * @param minBytes Respond as soon as this many record bytes are available. 0 responds

@@ -8,8 +8,8 @@ import io.pulsemq.wire.Writer;
  * The lag of a follower behind its leader.
  *
  * @param nodeId The follower's node ID.
- * @param voter True if the follower counts toward the quorum. One that is still being copied
- *     does not.
+ * @param voter True if the follower counts toward the quorum. A new follower does not count
+ *     until it has copied the log.
  * @param inSync True if the follower receives new records as they arrive.
  * @param lagRecords Lag in records.
  * @param lagBytes Estimated lag in bytes.

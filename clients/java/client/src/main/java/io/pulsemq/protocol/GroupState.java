@@ -8,7 +8,7 @@ public final class GroupState {
   /** The group has no members. Its committed offsets are kept. */
   public static final int EMPTY = 0;
 
-  /** The group is stable: every partition is with its intended member. */
+  /** The group is stable: no partition is waiting to move to another member. */
   public static final int SETTLED = 1;
 
   /** The group is rebalancing. */

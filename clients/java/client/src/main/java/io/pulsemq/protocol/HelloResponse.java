@@ -13,8 +13,8 @@ import java.util.List;
  * @param clusterId The cluster ID. Brokers with different cluster IDs belong to different
  *     clusters.
  * @param nodeId This broker's node ID. Node IDs start at 1, and 0 always means no node.
- * @param brokerVersion The broker's release, for display and logs. Detect capabilities with
- *     commands and features instead.
+ * @param brokerVersion The broker's release, for display and logs. To detect capabilities,
+ *     use `commands` and `features`.
  * @param commands Every supported command with its version range.
  * @param features Capabilities beyond the command list. "attributes" means support for
  *     message attributes. Ignore unknown names.
@@ -27,7 +27,7 @@ import java.util.List;
  *     changes it.
  * @param mechanisms The supported AUTH mechanisms. Absent if authentication is off.
  * @param principal The principal, if the connection is already authenticated, for example by
- *     a client certificate. Sent only with mechanisms.
+ *     a client certificate. Sent only if `mechanisms` is present.
  */
 public record HelloResponse(
     long magic,

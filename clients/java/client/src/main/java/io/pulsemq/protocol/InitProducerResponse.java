@@ -8,8 +8,8 @@ import io.pulsemq.wire.Writer;
  * Carries the producer ID.
  *
  * @param producerId The new producer ID. Never negative.
- * @param producerEpoch The initial epoch. Only clients increase it. The first batch with a
- *     higher epoch fences lower ones and restarts at sequence 0.
+ * @param producerEpoch The initial epoch. Only clients increase it. A new epoch restarts at
+ *     sequence 0, and the broker then rejects batches with lower epochs.
  */
 public record InitProducerResponse(
     long producerId,

@@ -15,8 +15,8 @@ import java.util.List;
  *     in hex. Use a new ID for each rejoin. Keep the same ID when retrying a request that got no
  *     response, because the broker may have processed it.
  * @param instanceId A static member's name, stable across restarts, or empty. At most 255
- *     bytes. A member that rejoins with it within the session timeout gets the same partitions
- *     without a rebalance.
+ *     bytes. A member that rejoins with the same instance ID within the session timeout gets the
+ *     same partitions without a rebalance.
  * @param clientName A display name, such as a host name. 0 to 255 bytes.
  * @param sessionTimeoutMs The member is removed after this long without contact. Values
  *     outside 500 to 1800000 return INVALID_TIMEOUT.

@@ -9,7 +9,7 @@ import io.pulsemq.wire.Writer;
  *
  * @param group The group name.
  * @param kind 0 stream (consumer group), 1 queue (queue group).
- * @param state 0 empty, 1 settled, 2 moving.
+ * @param state 0 empty, 1 settled (stable), 2 moving (rebalancing).
  * @param epoch The group epoch.
  * @param members Number of members.
  */

@@ -10,8 +10,8 @@ import java.util.List;
  * One page of the response.
  *
  * @param metadataEpoch The metadata version, which never decreases. Discard a response with
- *     a lower version than one already seen. If it changes between pages, restart for a
- *     consistent view.
+ *     a lower version than one already seen. If it changes between pages, start again from the
+ *     first page to get a consistent view.
  * @param clusterId The cluster ID.
  * @param brokers Every broker in the cluster, repeated on each page.
  * @param topics The topics on this page. A requested topic that is unavailable has an error

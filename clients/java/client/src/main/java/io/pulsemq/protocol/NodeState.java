@@ -8,7 +8,7 @@ public final class NodeState {
   /** The node hosts and leads partitions. */
   public static final int ACTIVE = 0;
 
-  /** The node gets no new replicas and hands over those that other nodes can take. */
+  /** The node gets no new replicas and moves its replicas to other nodes where possible. */
   public static final int DRAINING = 1;
 
   /** The node is draining and will be removed when it is empty. */
@@ -17,6 +17,9 @@ public final class NodeState {
   /** The node's data directory is lost, but partitions still list it as a replica. */
   public static final int REPLACING = 3;
 
-  /** The next node that starts with this ID and an empty data directory takes its place. */
+  /**
+   * The node ID is free. The next node that starts with this ID and an empty data directory
+   * takes it over.
+   */
   public static final int VACANT = 4;
 }

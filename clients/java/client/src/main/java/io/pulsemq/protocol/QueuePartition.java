@@ -13,22 +13,22 @@ import java.util.UUID;
  * @param topicId The topic ID.
  * @param partition The partition number.
  * @param error The error, or code NONE on success.
- * @param lowOffset All records below this offset are settled. If there are dead records, it
- *     stays at the oldest one while the group moves on.
+ * @param lowOffset All records below this offset are settled. It does not advance past a
+ *     dead record, although the group keeps processing later records.
  * @param highOffset No record at or above this offset has been leased yet.
  * @param highWatermark The offset after the last record that consumers can read.
  * @param available Records that can be leased now.
  * @param leased Records that are currently leased.
  * @param delayed Records waiting for a retry delay.
  * @param dying Records that are being dead-lettered.
- * @param dead Records that exhausted their attempts or were rejected while the topic had no
- *     dead-letter topic.
- * @param windowRecords Records from the oldest one that is neither settled nor dead up to
- *     high_offset.
+ * @param dead Records that failed permanently (out of attempts, or rejected) while the topic
+ *     had no dead-letter topic.
+ * @param windowRecords Number of records in the window, which runs from the oldest unsettled
+ *     record to high_offset. Dead records do not hold the window back.
  * @param windowRecordsMax The limit on window_records. At the limit, no new record is leased
  *     until the oldest is settled.
- * @param blockers Up to 10 of the oldest unsettled records. At least 5 are not dead, if that
- *     many exist.
+ * @param blockers Up to 10 of the oldest unsettled records. At least 5 entries are reserved
+ *     for records that are not dead.
  * @param deadPlaces Ranges of dead records that the group has moved past, oldest first, as
  *     many as fit in the response.
  * @param hold The reason that deliveries from this partition are held back.

@@ -17,6 +17,6 @@ public final class QueueRecordState {
   /** Being dead-lettered. */
   public static final int DYING = 3;
 
-  /** Out of attempts or rejected, and there is no dead-letter topic. */
+  /** Failed permanently in a topic that has no dead-letter topic. */
   public static final int DEAD = 4;
 }

@@ -9,8 +9,8 @@ public final class Right {
   public static final int NONE = 0;
 
   /**
-   * View the name, settings, offsets and sizes of a topic or group. Every other permission on it
-   * includes this one.
+   * View the name, settings, offsets and sizes of a topic or group. Any other permission on that
+   * topic or group implies this one.
    */
   public static final int SEE = 1;
 

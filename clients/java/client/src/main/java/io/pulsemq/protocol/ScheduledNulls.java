@@ -6,11 +6,14 @@ import io.pulsemq.wire.Writer;
 import java.util.List;
 
 /**
- * Lists zero-based positions within a page, in ascending order.
+ * Identifies the null and empty fields in `messages`, which encodes both with length 0. By
+ * default, a zero-length key is null and a zero-length value is empty. These lists give the
+ * exceptions, as zero-based indexes in ascending order.
  *
- * @param emptyKeys Messages whose key is empty rather than null.
- * @param nullValues Messages whose value is null.
- * @param nullHeaders Headers whose value is null, counted across all messages.
+ * @param emptyKeys Indexes of the messages whose key is empty rather than null.
+ * @param nullValues Indexes of the messages whose value is null.
+ * @param nullHeaders Indexes of the headers whose value is null. Headers are numbered
+ *     consecutively across all messages on the page.
  */
 public record ScheduledNulls(
     List<Long> emptyKeys,

@@ -5,8 +5,9 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Writer;
 
 /**
- * The time range of the messages in transit. They have all arrived once a later first page has
- * no from_ms or next_due_ms at or before this to_ms.
+ * The due times of the messages that are being moved to their topic. To wait for these messages,
+ * note to_ms and keep requesting the first page. They have all arrived when from_ms and
+ * next_due_ms are each either unset or later than the noted time.
  *
  * @param fromMs When the earliest message was due, in Unix milliseconds.
  * @param toMs The end of the range, in Unix milliseconds.

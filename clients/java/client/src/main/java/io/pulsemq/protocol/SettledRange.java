@@ -11,9 +11,9 @@ import io.pulsemq.wire.Writer;
  * @param nextOffset The offset after the last record.
  * @param attempt The attempt number from LEASED, or 0 for discard.
  * @param outcome The outcome.
- * @param delayMs For nack, the retry delay in milliseconds, up to 604800000. 0 uses the
- *     topic's backoff. For extend, the new lease duration, from 100 to 86400000. 0 keeps the
- *     previous duration. Other values return INVALID_TIMEOUT.
+ * @param delayMs For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0
+ *     for the topic's backoff. For extend, the new lease duration, from 100 to 86400000 (1 day),
+ *     or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
  * @param reason For nack and reject, the reason to store with the dead-lettered record. At
  *     most 1024 bytes.
  */

@@ -11,8 +11,8 @@ import io.pulsemq.wire.Writer;
  * @param error LEASE_LOST if any record was not leased for that attempt. Otherwise code
  *     NONE.
  * @param settled Number of records for which the outcome took effect.
- * @param dead How many of those failed permanently in a topic without a dead-letter topic.
- *     They stay in the log and are not delivered again.
+ * @param dead How many of the settled records failed permanently in a topic without a
+ *     dead-letter topic. They stay in the log and are not delivered again.
  */
 public record SettledResult(
     Failure error,

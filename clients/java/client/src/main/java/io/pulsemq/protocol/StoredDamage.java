@@ -9,7 +9,8 @@ import io.pulsemq.wire.Writer;
  * CORRUPT_RECORD.
  *
  * @param range The offsets.
- * @param foundMs When the broker detected it in its current run, in Unix milliseconds.
+ * @param foundMs When the broker detected the corruption, in Unix milliseconds. The time is
+ *     not kept across restarts.
  * @param file The affected file in the data directory, or empty if unknown.
  * @param text A human-readable description of the problem.
  */

@@ -9,12 +9,12 @@ import java.util.List;
  * Creates or changes a subscription.
  *
  * @param subscription 0 creates a subscription. Otherwise, the request ID of the SUBSCRIBE
- *     that created the one to change.
- * @param add Partitions to add. One that is already subscribed and not in remove returns
- *     INVALID_REQUEST.
- * @param remove Partitions to remove. One that is not subscribed is ignored.
+ *     that created the subscription.
+ * @param add Partitions to add. A partition that is already subscribed returns
+ *     INVALID_REQUEST, unless it is also in `remove`.
+ * @param remove Partitions to remove. Partitions that are not subscribed are ignored.
  * @param creditBytes Record bytes to add to the credit.
- * @param close Close the subscription. Requires add and remove to be empty.
+ * @param close Close the subscription. Requires `add` and `remove` to be empty.
  */
 public record SubscribeRequest(
     long subscription,

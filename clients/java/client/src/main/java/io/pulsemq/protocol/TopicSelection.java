@@ -8,9 +8,9 @@ public final class TopicSelection {
   /** Every topic. */
   public static final int ALL = 0;
 
-  /** The topics in names. */
+  /** The topics listed in `names`. */
   public static final int NAMES = 1;
 
-  /** The topics in ids. */
+  /** The topics listed in `ids`. */
   public static final int IDS = 2;
 }
