@@ -432,7 +432,7 @@ func TestSettle(t *testing.T) {
 			Outcome: proto.SettlementReject, Reason: strings.Repeat("x", 1025)}),
 		"delay_ms is 604800001": one(proto.SettledRange{NextOffset: 1,
 			Outcome: proto.SettlementNack, DelayMs: 604_800_001}),
-		"extend is 99ms, but it must be 100ms": one(proto.SettledRange{NextOffset: 1,
+		"extension is 99ms, but it must be 100ms": one(proto.SettledRange{NextOffset: 1,
 			Outcome: proto.SettlementExtend, DelayMs: 99}),
 		"the topic has partitions 0 to 7": func(m *proto.SettleRequest) { m.Partition = 8 },
 	} {

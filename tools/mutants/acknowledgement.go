@@ -93,8 +93,8 @@ var acknowledgement = []mutant{
 	{
 		Name:  "journal-failure-ends",
 		Rule:  "After a failed journal write or sync nothing in doubt is acked and the process ends.",
-		Find:  "if op.Err != nil && j.err == nil {\n\t\tj.err = fmt.Errorf(\"%w: %s at %d",
-		Put:   "if false {\n\t\tj.err = fmt.Errorf(\"%w: %s at %d",
+		Find:  "if op.Err != nil && j.err == nil {\n\t\tj.err = fmt.Errorf(\"%w: %s at byte %d",
+		Put:   "if false {\n\t\tj.err = fmt.Errorf(\"%w: %s at byte %d",
 		Tests: []string{"TestFailedJournalEnds"},
 	},
 	{
