@@ -394,14 +394,20 @@ func readOnly(command proto.Command) bool {
 		command == proto.CommandVerifyTopic
 }
 
-// askNode calls one broker.
+// askNode calls one broker. Like ask, it repeats a read-only request once if the connection ends,
+// because the broker may have closed the connection before the request was sent.
 func askNode[R any, P answerMessage[R]](ctx context.Context, a *Admin, node uint32,
 	request proto.Message) (*R, error) {
-	live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, node)
-	if err != nil {
-		return nil, err
+	for repeated := false; ; repeated = true {
+		live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, node)
+		if err != nil {
+			return nil, err
+		}
+		answer, err := conn.Call[R, P](ctx, live, request)
+		if repeated || !errors.Is(err, ErrDisconnected) || !readOnly(request.Command()) {
+			return answer, err
+		}
 	}
-	return conn.Call[R, P](ctx, live, request)
 }
 
 // timeoutMs is what the broker may take: all of the context but a little, in which its answer comes

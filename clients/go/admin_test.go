@@ -65,10 +65,6 @@ func TestTopicLife(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	d, err = a.DescribeTopic(ctx, "t")
-	if err == nil && errors.Is(d.Partitions[1].Err, ErrDisconnected) {
-		// asked before it saw the end
-		d, err = a.DescribeTopic(ctx, "t")
-	}
 	if err != nil || d.Partitions[0].Err != nil ||
 		!errors.Is(d.Partitions[1].Err, ErrUnreachable) || d.Partitions[2].Err != nil {
 		t.Errorf("%+v, %v", d, err)
@@ -254,6 +250,16 @@ func TestVerifyTopic(t *testing.T) {
 	}
 	if _, err := a.VerifyTopic(within(t), "u"); !errors.Is(err, ErrUnknownTopic) {
 		t.Error(err)
+	}
+	// A leader that drops the connection is asked again.
+	var dropped atomic.Bool
+	c.SetFault(func(m proto.Message) fakebroker.Fault {
+		r, ok := m.(*proto.VerifyTopicRequest)
+		return fakebroker.Fault{DropBefore: ok && r.Name == "" && !dropped.Swap(true)}
+	})
+	if all, err = a.VerifyTopic(within(t), "t"); err != nil || !dropped.Load() ||
+		errors.Join(all[0].Err, all[1].Err, all[2].Err) != nil {
+		t.Errorf("after a dropped connection: %+v, %v", all, err)
 	}
 	c.Node(2).Stop()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
