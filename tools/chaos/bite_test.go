@@ -14,8 +14,12 @@ func TestBitesAreInTheSource(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
+	source, err := overlay.Read(root)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, b := range bites {
-		if _, err := overlay.Apply(root, b.edits); err != nil {
+		if _, err := source.Apply(b.edits); err != nil {
 			t.Errorf("%s: %v", b.name, err)
 		}
 	}

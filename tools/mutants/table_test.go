@@ -20,6 +20,10 @@ func TestTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	source, err := overlay.Read(root)
+	if err != nil {
+		t.Fatal(err)
+	}
 	names := map[string]bool{}
 	for _, m := range slices.Concat(acknowledgement, recovery, consensus, links, replication,
 		replicatedLog, failover, queues) {
@@ -28,7 +32,7 @@ func TestTable(t *testing.T) {
 				m.Name)
 		}
 		names[m.Name] = true
-		if _, err := overlay.Apply(root, m.edits()); err != nil {
+		if _, err := source.Apply(m.edits()); err != nil {
 			t.Errorf("mutant %s: %v", m.Name, err)
 		}
 		for _, test := range m.Tests {

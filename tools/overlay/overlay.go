@@ -56,10 +56,13 @@ func Root(ctx context.Context) (string, error) {
 	return filepath.EvalSymlinks(strings.TrimSpace(string(out)))
 }
 
-// read reads the Go files of the broker and its clients, but for their tests and for the tools,
-// which repeat texts of them.
-func read(root string) (map[string][]byte, error) {
-	source := map[string][]byte{}
+// Source holds the content of Go files by their names.
+type Source map[string][]byte
+
+// Read reads the Go files of the broker and its clients. It skips tests and tools, which quote
+// parts of those files.
+func Read(root string) (Source, error) {
+	source := Source{}
 	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -77,13 +80,9 @@ func read(root string) (map[string][]byte, error) {
 	return source, err
 }
 
-// Apply is the content of each changed file, by its name.
-func Apply(root string, edits []Edit) (map[string][]byte, error) {
-	source, err := read(root)
-	if err != nil {
-		return nil, err
-	}
-	changed := map[string][]byte{}
+// Apply returns the files that the edits change, with their new content.
+func (source Source) Apply(edits []Edit) (Source, error) {
+	changed := Source{}
 	for _, e := range edits {
 		var in []string
 		text := e.pattern()
@@ -117,7 +116,11 @@ func Apply(root string, edits []Edit) (map[string][]byte, error) {
 // Write writes the changed files into a folder, and what -overlay of the go command takes; it
 // returns the latter's name.
 func Write(root, folder string, edits []Edit) (string, error) {
-	changed, err := Apply(root, edits)
+	source, err := Read(root)
+	if err != nil {
+		return "", err
+	}
+	changed, err := source.Apply(edits)
 	if err != nil {
 		return "", err
 	}
