@@ -32,7 +32,7 @@ const (
 	AccessOpAssign AccessOp = 8
 	// Unassigns a role.
 	AccessOpUnassign AccessOp = 9
-	// Replaces the quota.
+	// Replaces the quota. The principal `default` has the default quota (feature level 5).
 	AccessOpSetQuota AccessOp = 10
 )
 
@@ -546,19 +546,40 @@ func (m *AccessSecret) decode(r *reader) {
 	}
 }
 
-// AccessQuota is the limits of a principal on each broker. 0 means unlimited.
+// AccessQuota is the limits of a principal. 0 means that the default quota applies, or no limit if there is
+// none.
 type AccessQuota struct {
-	// Batch bytes produced per second. At least 1,024.
+	// Batch bytes produced per second on each broker. At least 1,024.
 	ProduceBytes uint64
-	// Batch bytes consumed per second. At least 1,024.
+	// Batch bytes consumed per second on each broker. At least 1,024.
 	FetchBytes uint64
-	// Concurrent connections.
+	// Concurrent connections to each broker.
 	Connections uint32
+	// Topics in the cluster that the principal can manage. Needs feature level 5. (Tag 0; omitted if 0.)
+	Topics uint32
+	// Partitions of those topics. Needs feature level 5. (Tag 1; omitted if 0.)
+	Partitions uint32
+	// Groups in the cluster that the principal can join or manage. Needs feature level 5. (Tag 2; omitted if 0.)
+	Groups uint32
 }
 
 // size is the number of bytes that append writes.
 func (m *AccessQuota) size() int {
-	n := 21 // fixed fields and the count of tags
+	n := 20 // fixed fields
+	tags := uint64(0)
+	if m.Topics != 0 {
+		tags++
+		n += sizeTag(0, 4)
+	}
+	if m.Partitions != 0 {
+		tags++
+		n += sizeTag(1, 4)
+	}
+	if m.Groups != 0 {
+		tags++
+		n += sizeTag(2, 4)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -567,7 +588,30 @@ func (m *AccessQuota) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(m.ProduceBytes))
 	b = binary.BigEndian.AppendUint64(b, uint64(m.FetchBytes))
 	b = binary.BigEndian.AppendUint32(b, uint32(m.Connections))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.Topics != 0 {
+		tags++
+	}
+	if m.Partitions != 0 {
+		tags++
+	}
+	if m.Groups != 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.Topics != 0 {
+		b = appendTag(b, 0, 4)
+		b = binary.BigEndian.AppendUint32(b, uint32(m.Topics))
+	}
+	if m.Partitions != 0 {
+		b = appendTag(b, 1, 4)
+		b = binary.BigEndian.AppendUint32(b, uint32(m.Partitions))
+	}
+	if m.Groups != 0 {
+		b = appendTag(b, 2, 4)
+		b = binary.BigEndian.AppendUint32(b, uint32(m.Groups))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -575,5 +619,20 @@ func (m *AccessQuota) decode(r *reader) {
 	m.ProduceBytes = r.u64("access_quota.produce_bytes")
 	m.FetchBytes = r.u64("access_quota.fetch_bytes")
 	m.Connections = r.u32("access_quota.connections")
-	r.skipTags("access_quota")
+	m.Topics = 0
+	m.Partitions = 0
+	m.Groups = 0
+	tags := r.tags("access_quota")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Topics = r.u32("access_quota.topics")
+		case 1:
+			m.Partitions = r.u32("access_quota.partitions")
+		case 2:
+			m.Groups = r.u32("access_quota.groups")
+		default:
+			tags.skip(r)
+		}
+	}
 }

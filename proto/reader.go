@@ -31,6 +31,9 @@ type reader struct {
 	off int
 	end int
 	err *DecodeError
+
+	// items counts the elements of all lists. Reading fails above itemsMax, unless that is 0.
+	items, itemsMax int
 }
 
 func newReader(b []byte) reader { return reader{b: b, end: len(b)} }
@@ -171,6 +174,10 @@ func (r *reader) count(field string, bytesMin int) int {
 		r.fail(field, fmt.Sprintf("%d items of at least %d bytes do not fit in the %d bytes left",
 			n, bytesMin, left))
 		r.err.Short = r.end == len(r.b)
+		return 0
+	}
+	if r.items += n; r.itemsMax > 0 && r.items > r.itemsMax {
+		r.fail(field, "the request has too many items")
 		return 0
 	}
 	return n

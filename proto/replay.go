@@ -1,5 +1,8 @@
 package proto
 
+// HeaderTopic names the topic that a dead-lettered message came from. A replay writes to that topic.
+const HeaderTopic = "mq-topic"
+
 // HeaderGroup names a queue group. On a dead-lettered message, it is the group in which the job
 // failed. In a batch with attributes, it marks a replayed job: other queue groups skip the record,
 // and its ID is not deduplicated. Send it only to brokers at feature level 5 or higher, because

@@ -22,7 +22,7 @@ enums:
       - {name: revoke, value: 7, doc: 'Removes the grant that matches exactly.'}
       - {name: assign, value: 8, doc: 'Assigns a role.'}
       - {name: unassign, value: 9, doc: 'Unassigns a role.'}
-      - {name: set_quota, value: 10, doc: 'Replaces the quota.'}
+      - {name: set_quota, value: 10, doc: 'Replaces the quota. The principal `default` has the default quota (feature level 5).'}
   - name: resource
     type: u8
     doc: The type of resource that a permission applies to.
@@ -83,8 +83,12 @@ structs:
       - {tag: 0, name: created_ms, type: u64, doc: 'Creation time in Unix milliseconds. Set by the broker.'}
       - {tag: 1, name: expires_ms, type: u64, doc: 'When a replaced password expires. Set by the broker.'}
   - name: access_quota
-    doc: The limits of a principal on each broker. 0 means unlimited.
+    doc: The limits of a principal. 0 means that the default quota applies, or no limit if there is none.
     fields:
-      - {name: produce_bytes, type: u64, doc: 'Batch bytes produced per second. At least 1,024.'}
-      - {name: fetch_bytes, type: u64, doc: 'Batch bytes consumed per second. At least 1,024.'}
-      - {name: connections, type: u32, doc: 'Concurrent connections.'}
+      - {name: produce_bytes, type: u64, doc: 'Batch bytes produced per second on each broker. At least 1,024.'}
+      - {name: fetch_bytes, type: u64, doc: 'Batch bytes consumed per second on each broker. At least 1,024.'}
+      - {name: connections, type: u32, doc: 'Concurrent connections to each broker.'}
+    tagged:
+      - {tag: 0, name: topics, type: u32, doc: 'Topics in the cluster that the principal can manage. Needs feature level 5.'}
+      - {tag: 1, name: partitions, type: u32, doc: 'Partitions of those topics. Needs feature level 5.'}
+      - {tag: 2, name: groups, type: u32, doc: 'Groups in the cluster that the principal can join or manage. Needs feature level 5.'}

@@ -16,7 +16,7 @@ const HeaderPrefix = "mq-"
 
 // The names of the headers.
 const (
-	HeaderTopic     = "mq-topic"
+	HeaderTopic     = proto.HeaderTopic
 	HeaderPartition = "mq-partition"
 	HeaderOffset    = "mq-offset"
 	HeaderTimestamp = "mq-timestamp"

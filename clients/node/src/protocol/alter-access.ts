@@ -29,7 +29,7 @@ export const AccessOp = {
   assign: 8,
   /** Unassigns a role. */
   unassign: 9,
-  /** Replaces the quota. */
+  /** Replaces the quota. The principal `default` has the default quota (feature level 5). */
   setQuota: 10,
 } as const;
 
@@ -317,14 +317,23 @@ export function writeAccessSecret(w: Writer, m: AccessSecret): void {
   w.tags(tags);
 }
 
-/** The limits of a principal on each broker. 0 means unlimited. */
+/**
+ * The limits of a principal. 0 means that the default quota applies, or no limit if there is
+ * none.
+ */
 export interface AccessQuota {
-  /** Batch bytes produced per second. At least 1,024. */
+  /** Batch bytes produced per second on each broker. At least 1,024. */
   produceBytes: bigint;
-  /** Batch bytes consumed per second. At least 1,024. */
+  /** Batch bytes consumed per second on each broker. At least 1,024. */
   fetchBytes: bigint;
-  /** Concurrent connections. */
+  /** Concurrent connections to each broker. */
   connections: number;
+  /** Topics in the cluster that the principal can manage. Needs feature level 5. */
+  topics?: number;
+  /** Partitions of those topics. Needs feature level 5. */
+  partitions?: number;
+  /** Groups in the cluster that the principal can join or manage. Needs feature level 5. */
+  groups?: number;
 }
 
 export function readAccessQuota(r: Reader): AccessQuota {
@@ -333,7 +342,21 @@ export function readAccessQuota(r: Reader): AccessQuota {
     fetchBytes: r.u64('access_quota.fetch_bytes'),
     connections: r.u32('access_quota.connections'),
   };
-  r.skipTags('access_quota');
+  r.tags('access_quota', (tag) => {
+    switch (tag) {
+      case 0:
+        m.topics = r.u32('access_quota.topics');
+        return true;
+      case 1:
+        m.partitions = r.u32('access_quota.partitions');
+        return true;
+      case 2:
+        m.groups = r.u32('access_quota.groups');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -341,5 +364,24 @@ export function writeAccessQuota(w: Writer, m: AccessQuota): void {
   w.u64(m.produceBytes);
   w.u64(m.fetchBytes);
   w.u32(m.connections);
-  w.noTags();
+  const tags = new Tags();
+  const topics = m.topics;
+  if (topics !== undefined && topics !== 0) {
+    tags.add(0, (t) => {
+      t.u32(topics);
+    });
+  }
+  const partitions = m.partitions;
+  if (partitions !== undefined && partitions !== 0) {
+    tags.add(1, (t) => {
+      t.u32(partitions);
+    });
+  }
+  const groups = m.groups;
+  if (groups !== undefined && groups !== 0) {
+    tags.add(2, (t) => {
+      t.u32(groups);
+    });
+  }
+  w.tags(tags);
 }

@@ -43,6 +43,8 @@ public enum AccessOp : byte
     /// <summary>Unassigns a role.</summary>
     Unassign = 9,
 
-    /// <summary>Replaces the quota.</summary>
+    /// <summary>
+    /// Replaces the quota. The principal `default` has the default quota (feature level 5).
+    /// </summary>
     SetQuota = 10,
 }

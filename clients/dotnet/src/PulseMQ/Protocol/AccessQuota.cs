@@ -4,17 +4,33 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>The limits of a principal on each broker. 0 means unlimited.</summary>
+/// <summary>
+/// The limits of a principal. 0 means that the default quota applies, or no limit if there is
+/// none.
+/// </summary>
 public sealed record AccessQuota : IStructure<AccessQuota>
 {
-    /// <summary>Batch bytes produced per second. At least 1,024.</summary>
+    /// <summary>Batch bytes produced per second on each broker. At least 1,024.</summary>
     public required ulong ProduceBytes { get; init; }
 
-    /// <summary>Batch bytes consumed per second. At least 1,024.</summary>
+    /// <summary>Batch bytes consumed per second on each broker. At least 1,024.</summary>
     public required ulong FetchBytes { get; init; }
 
-    /// <summary>Concurrent connections.</summary>
+    /// <summary>Concurrent connections to each broker.</summary>
     public required uint Connections { get; init; }
+
+    /// <summary>
+    /// Topics in the cluster that the principal can manage. Needs feature level 5.
+    /// </summary>
+    public uint Topics { get; set; }
+
+    /// <summary>Partitions of those topics. Needs feature level 5.</summary>
+    public uint Partitions { get; set; }
+
+    /// <summary>
+    /// Groups in the cluster that the principal can join or manage. Needs feature level 5.
+    /// </summary>
+    public uint Groups { get; set; }
 
     /// <inheritdoc/>
     public static AccessQuota Read(Reader r)
@@ -25,7 +41,24 @@ public sealed record AccessQuota : IStructure<AccessQuota>
             FetchBytes = r.U64("access_quota.fetch_bytes"),
             Connections = r.U32("access_quota.connections"),
         };
-        r.SkipTags("access_quota");
+        foreach (var tag in r.Tags("access_quota"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Topics = r.U32("access_quota.topics");
+                    break;
+                case 1:
+                    m.Partitions = r.U32("access_quota.partitions");
+                    break;
+                case 2:
+                    m.Groups = r.U32("access_quota.groups");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -35,6 +68,19 @@ public sealed record AccessQuota : IStructure<AccessQuota>
         w.U64(ProduceBytes);
         w.U64(FetchBytes);
         w.U32(Connections);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Topics != 0)
+        {
+            tags.Add(0, t => t.U32(Topics));
+        }
+        if (Partitions != 0)
+        {
+            tags.Add(1, t => t.U32(Partitions));
+        }
+        if (Groups != 0)
+        {
+            tags.Add(2, t => t.U32(Groups));
+        }
+        w.Tags(tags);
     }
 }

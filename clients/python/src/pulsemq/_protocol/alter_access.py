@@ -28,7 +28,8 @@ class AccessOp:
     REVOKE: Removes the grant that matches exactly.
     ASSIGN: Assigns a role.
     UNASSIGN: Unassigns a role.
-    SET_QUOTA: Replaces the quota.
+    SET_QUOTA: Replaces the quota. The principal `default` has the default quota
+        (feature level 5).
     """
 
     CREATE = 0
@@ -400,17 +401,25 @@ class AccessSecret(Structure):
 
 
 class AccessQuota(Structure):
-    """The limits of a principal on each broker. 0 means unlimited.
+    """The limits of a principal. 0 means that the default quota applies, or no limit if there
+    is none.
 
-    produce_bytes: Batch bytes produced per second. At least 1,024.
-    fetch_bytes: Batch bytes consumed per second. At least 1,024.
-    connections: Concurrent connections.
+    produce_bytes: Batch bytes produced per second on each broker. At least 1,024.
+    fetch_bytes: Batch bytes consumed per second on each broker. At least 1,024.
+    connections: Concurrent connections to each broker.
+    topics: Topics in the cluster that the principal can manage. Needs feature level 5.
+    partitions: Partitions of those topics. Needs feature level 5.
+    groups: Groups in the cluster that the principal can join or manage. Needs feature
+        level 5.
     """
 
     __slots__ = (
         "produce_bytes",
         "fetch_bytes",
         "connections",
+        "topics",
+        "partitions",
+        "groups",
     )
 
     def __init__(
@@ -418,17 +427,54 @@ class AccessQuota(Structure):
         produce_bytes: int,
         fetch_bytes: int,
         connections: int,
+        topics: int = 0,
+        partitions: int = 0,
+        groups: int = 0,
     ) -> None:
         self.produce_bytes = produce_bytes
         self.fetch_bytes = fetch_bytes
         self.connections = connections
+        self.topics = topics
+        self.partitions = partitions
+        self.groups = groups
 
     @classmethod
     def read(cls, r: Reader) -> AccessQuota:
         produce_bytes, fetch_bytes, connections = r.unpack(_L4, "access_quota.produce_bytes")
-        r.skip_tags("access_quota")
-        return cls(produce_bytes, fetch_bytes, connections)
+        topics: int = 0
+        partitions: int = 0
+        groups: int = 0
+        for tag in r.tags("access_quota"):
+            if tag == 0:
+                topics = r.one(_L0, "access_quota.topics")
+            elif tag == 1:
+                partitions = r.one(_L0, "access_quota.partitions")
+            elif tag == 2:
+                groups = r.one(_L0, "access_quota.groups")
+            else:
+                r.skip_value()
+        return cls(
+            produce_bytes,
+            fetch_bytes,
+            connections,
+            topics,
+            partitions,
+            groups,
+        )
 
     def write(self, b: bytearray) -> None:
         b += _L4.pack(self.produce_bytes, self.fetch_bytes, self.connections)
-        b.append(0)
+        tags = TagWriter()
+        if self.topics:
+            value = bytearray()
+            value += _L0.pack(self.topics)
+            tags.add(0, value)
+        if self.partitions:
+            value = bytearray()
+            value += _L0.pack(self.partitions)
+            tags.add(1, value)
+        if self.groups:
+            value = bytearray()
+            value += _L0.pack(self.groups)
+            tags.add(2, value)
+        tags.end(b)

@@ -33,7 +33,7 @@ impl AccessOp {
     pub const ASSIGN: Self = Self(8);
     /// Unassigns a role.
     pub const UNASSIGN: Self = Self(9);
-    /// Replaces the quota.
+    /// Replaces the quota. The principal `default` has the default quota (feature level 5).
     pub const SET_QUOTA: Self = Self(10);
 }
 
@@ -306,25 +306,41 @@ impl Structure for AccessSecret {
     }
 }
 
-/// The limits of a principal on each broker. 0 means unlimited.
+/// The limits of a principal. 0 means that the default quota applies, or no limit if there is
+/// none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessQuota {
-    /// Batch bytes produced per second. At least 1,024.
+    /// Batch bytes produced per second on each broker. At least 1,024.
     pub produce_bytes: u64,
-    /// Batch bytes consumed per second. At least 1,024.
+    /// Batch bytes consumed per second on each broker. At least 1,024.
     pub fetch_bytes: u64,
-    /// Concurrent connections.
+    /// Concurrent connections to each broker.
     pub connections: u32,
+    /// Topics in the cluster that the principal can manage. Needs feature level 5.
+    pub topics: u32,
+    /// Partitions of those topics. Needs feature level 5.
+    pub partitions: u32,
+    /// Groups in the cluster that the principal can join or manage. Needs feature level 5.
+    pub groups: u32,
 }
 
 impl Structure for AccessQuota {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             produce_bytes: r.u64("access_quota.produce_bytes")?,
             fetch_bytes: r.u64("access_quota.fetch_bytes")?,
             connections: r.u32("access_quota.connections")?,
+            ..Self::default()
         };
-        r.skip_tags("access_quota")?;
+        r.tags("access_quota", |tag, r| {
+            match tag {
+                0 => m.topics = r.u32("access_quota.topics")?,
+                1 => m.partitions = r.u32("access_quota.partitions")?,
+                2 => m.groups = r.u32("access_quota.groups")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -332,6 +348,16 @@ impl Structure for AccessQuota {
         b.put_number(self.produce_bytes);
         b.put_number(self.fetch_bytes);
         b.put_number(self.connections);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.topics != u32::default() {
+            tags.add(0, |b| b.put_number(self.topics));
+        }
+        if self.partitions != u32::default() {
+            tags.add(1, |b| b.put_number(self.partitions));
+        }
+        if self.groups != u32::default() {
+            tags.add(2, |b| b.put_number(self.groups));
+        }
+        b.put_tags(&tags);
     }
 }

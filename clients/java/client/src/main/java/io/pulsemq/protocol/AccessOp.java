@@ -43,6 +43,6 @@ public final class AccessOp {
   /** Unassigns a role. */
   public static final int UNASSIGN = 9;
 
-  /** Replaces the quota. */
+  /** Replaces the quota. The principal `default` has the default quota (feature level 5). */
   public static final int SET_QUOTA = 10;
 }

@@ -2,26 +2,68 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * The limits of a principal on each broker. 0 means unlimited.
+ * The limits of a principal. 0 means that the default quota applies, or no limit if there is
+ * none.
  *
- * @param produceBytes Batch bytes produced per second. At least 1,024.
- * @param fetchBytes Batch bytes consumed per second. At least 1,024.
- * @param connections Concurrent connections.
+ * @param produceBytes Batch bytes produced per second on each broker. At least 1,024.
+ * @param fetchBytes Batch bytes consumed per second on each broker. At least 1,024.
+ * @param connections Concurrent connections to each broker.
+ * @param topics Topics in the cluster that the principal can manage. Needs feature level 5.
+ * @param partitions Partitions of those topics. Needs feature level 5.
+ * @param groups Groups in the cluster that the principal can join or manage. Needs feature
+ *     level 5.
  */
 public record AccessQuota(
     long produceBytes,
     long fetchBytes,
-    long connections) {
+    long connections,
+    long topics,
+    long partitions,
+    long groups) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public AccessQuota(
+      long produceBytes,
+      long fetchBytes,
+      long connections) {
+    this(produceBytes, fetchBytes, connections, 0, 0, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AccessQuota withTopics(long topics) {
+    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AccessQuota withPartitions(long partitions) {
+    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AccessQuota withGroups(long groups) {
+    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AccessQuota read(Reader r) {
     long produceBytes = r.u64("access_quota.produce_bytes");
     long fetchBytes = r.u64("access_quota.fetch_bytes");
     long connections = r.u32("access_quota.connections");
-    r.skipTags("access_quota");
-    return new AccessQuota(produceBytes, fetchBytes, connections);
+    long topics = 0;
+    long partitions = 0;
+    long groups = 0;
+    for (Reader.TaggedFields tags = r.tags("access_quota"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> topics = r.u32("access_quota.topics");
+        case 1 -> partitions = r.u32("access_quota.partitions");
+        case 2 -> groups = r.u32("access_quota.groups");
+        default -> tags.skip();
+      }
+    }
+    return new AccessQuota(produceBytes, fetchBytes, connections, topics, partitions, groups);
   }
 
   /** Writes the structure. */
@@ -29,6 +71,16 @@ public record AccessQuota(
     w.u64(produceBytes);
     w.u64(fetchBytes);
     w.u32(connections);
-    w.noTags();
+    Tags tags = new Tags();
+    if (topics != 0) {
+      tags.add(0, t -> t.u32(topics));
+    }
+    if (partitions != 0) {
+      tags.add(1, t -> t.u32(partitions));
+    }
+    if (groups != 0) {
+      tags.add(2, t -> t.u32(groups));
+    }
+    w.tags(tags);
   }
 }
