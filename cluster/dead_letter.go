@@ -117,3 +117,9 @@ func (m *Metadata) deadLetterSources(name string) (sources string) {
 	}
 	return sources
 }
+
+// IsDeadLetterTopic reports whether any topic sends its dead letters to the named topic.
+func (v *view) IsDeadLetterTopic(name string) bool {
+	sources, _ := v.deadLetters.get(name)
+	return sources > 0
+}

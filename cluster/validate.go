@@ -261,9 +261,17 @@ func gather(set []proto.TopicConfig, unset []string) (map[string]string, core.Fa
 	return gatherOf("topic", known, set, unset)
 }
 
+// settingsMax limits the settings in one request. It is more than a topic or group has.
+const settingsMax = 512
+
 // gatherOf turns settings into a map. A key given twice is a fault.
 func gatherOf(noun string, known []string, set []proto.TopicConfig,
 	unset []string) (map[string]string, core.Faults) {
+	// Each fault costs far more memory and time than the few bytes that cause it.
+	if n := len(set) + len(unset); n > settingsMax {
+		return nil, core.Faults{{Key: "settings", Problem: fmt.Sprintf(
+			"the request has %d settings, but the limit is %d", n, settingsMax)}}
+	}
 	given := make(map[string]string, len(set))
 	var faults core.Faults
 	for _, s := range set {

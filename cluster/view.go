@@ -22,6 +22,7 @@ type view struct {
 
 	queueGroups tree[string, *core.QueueGroup]
 	retired     [][16]byte
+	deadLetters tree[string, int]
 }
 
 // View returns the picture of the current state. It is made once per change, by the
@@ -36,7 +37,7 @@ func (m *Metadata) View() core.View {
 				Start: n.Start, Token: n.Token, Vacant: n.Vacant(), Leaders: n.Leaders})
 		}
 		v.access, v.queueGroups = m.access, m.queueGroups
-		v.retired = m.retired
+		v.retired, v.deadLetters = m.retired, m.deadLetters
 		m.view = v
 	}
 	return m.view

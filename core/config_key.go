@@ -134,7 +134,7 @@ var keys = append([]Key{
 		"Declares that running without TLS is intentional, for example behind a service mesh. This silences the warning and allows passwords and tokens to be sent unencrypted.",
 		func(c *Config) any { return &c.Network.Plaintext }},
 	{"network.max-connections", "10000", Domain{Kind: KindCount, Min: 1, Max: 1_000_000},
-		"Maximum number of client connections. Connections over the limit are closed immediately.",
+		"Maximum number of client connections. Connections over the limit are refused. With authentication, a new connection can instead replace one of the principal that has the most.",
 		func(c *Config) any { return &c.Network.MaxConnections }},
 	{"network.max-connections-per-ip", "unlimited",
 		Domain{Kind: KindCount, Min: 1, Max: 1_000_000, Unlimited: true},

@@ -86,8 +86,9 @@ func (c *Conn) certificateEnded() string {
 const ownChangeGrace = time.Second
 
 // AltersAccess keeps the connection open briefly if the change that it requests ends its own login.
-// Otherwise, users who change their own password might never learn that the change succeeded. A
-// login that has already ended cannot extend the grace period.
+// Otherwise, users who change their own password might never learn that the change succeeded. In
+// that time, the connection's requests are discarded and it gets no records. A login that has
+// already ended cannot extend the grace period.
 func (c *Conn) AltersAccess() {
 	r, l := c.reactor, &c.login
 	if l.identity != nil && r.gate.policy.Ended(l.identity, r.Wall()) == "" {
@@ -101,9 +102,12 @@ func (c *Conn) AlteredAccess() { c.login.sparedUntil = 0 }
 func (c *Conn) reviewLogin() {
 	l := &c.login
 	c.Principal.follow(l.policy)
-	if why := l.policy.Ended(l.identity, c.reactor.Wall()); why != "" {
+	if l.ended == "" {
+		l.ended = l.policy.Ended(l.identity, c.reactor.Wall())
+	}
+	if l.ended != "" {
 		if c.reactor.now >= l.sparedUntil {
-			c.endLogin(why)
+			c.endLogin(l.ended)
 		}
 	} else if l.reads && l.narrowed != c.Principal.narrowed {
 		// Subscriptions, long polls and leases of every protocol end with their connection, and the

@@ -80,6 +80,9 @@ func (c *Conn) Ask(shard core.ShardID, request *mail.Request) bool {
 	if !c.reactor.admits(shard) {
 		return false
 	}
+	if quota := c.Principal.creation; quota != nil {
+		attachQuota(request, quota)
+	}
 	c.Tell(shard, request)
 	return true
 }

@@ -13,8 +13,9 @@ func (c *Conn) Receive(b []byte) {
 	c.heard = r.awake
 	r.Stats.BytesReceived += uint64(len(b))
 	c.received += int64(len(b))
+	r.shedUnsent(2*r.settings.UnsentMemory, 0, c)
 	c.admit()
-	if c.state == connOpen {
+	if c.state == connOpen && c.login.ended == "" {
 		c.session.Receive(b)
 	}
 	r.packs.end()
@@ -33,7 +34,7 @@ func (c *Conn) Lost() {
 			c.Tell(core.ShardID(shard), &mail.Request{Kind: mail.RequestDisconnect})
 		}
 	}
-	c.reactor.gate.leave(c.Principal)
+	c.reactor.gate.leave(c.Principal, c.reactor.now)
 	c.reactor.release(c)
 }
 
@@ -61,4 +62,5 @@ func (c *Conn) tick() {
 			c.socket.Close()
 		}
 	}
+	c.giveWay()
 }

@@ -40,6 +40,7 @@ type handshakes struct {
 	mu      sync.Mutex
 	waiting map[limitKey][]*handshake // oldest first
 	count   int
+	lobby   core.Queue[*handshake] // the newest that are above the connection limit
 	stopped bool
 	logged  time.Time
 }
@@ -177,6 +178,9 @@ func (h *handshakes) failed(remote string, err error) {
 // secure gives a connection to its loop once it has shaken hands.
 func (s *Server) secure(conn *net.TCPConn, c *socket) {
 	one := s.handshakes.begin(c.address)
+	if c.awaited != nil {
+		s.handshakes.waitInLobby(one, c.loop.reactor.settings.LobbyMax)
+	}
 	s.accept.running.Go(func() {
 		err := s.handshakes.run(one, conn, c)
 		if err == nil {

@@ -50,6 +50,8 @@ type Ingest struct {
 	got        int
 	recordsCRC uint32
 	request    mail.Request
+
+	deadLetters deadLetterCheck
 }
 
 // Destination says where a batch goes, and what the shard has to know of it.
@@ -80,6 +82,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 			return e
 		}
 	}
+	in.deadLetters.update(in.conn, to.Topic)
 	if len(b) >= size && packable(b[:size]) {
 		return in.pack(to, b[:size], len(b))
 	}
@@ -159,6 +162,12 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 		in.Drop()
 		return proto.AsError(err)
 	}
+	if target := in.deadLetters.target; target != "" {
+		if e := in.conn.allowDeadLetters(target, b); e != nil {
+			in.Drop()
+			return e
+		}
+	}
 	r := in.conn.reactor
 	in.request.RecordsCRC = in.recordsCRC
 	in.request.Received = r.now
@@ -194,6 +203,11 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 		return proto.AsError(err)
 	}
 	c, r := in.conn, in.conn.reactor
+	if target := in.deadLetters.target; target != "" {
+		if e := c.allowDeadLetters(target, b); e != nil {
+			return e
+		}
+	}
 	shard := r.Shard(to.Partition.ID)
 	if !r.admits(shard) {
 		return ErrOverloaded

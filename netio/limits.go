@@ -60,6 +60,21 @@ func (c *connectionLimits) enter(key limitKey) *proto.Error {
 	return nil
 }
 
+// fullFor reports whether the total limit, and only that, keeps out a connection from an address.
+func (c *connectionLimits) fullFor(key limitKey) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.count >= c.max && c.perIP[key] < c.perIPMax
+}
+
+// force counts a connection that replaces one which is about to be closed.
+func (c *connectionLimits) force(key limitKey) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.count++
+	c.perIP[key]++
+}
+
 func (c *connectionLimits) leave(key limitKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

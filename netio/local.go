@@ -17,6 +17,9 @@ const (
 	// login: they could read and write the folder anyway.
 	SocketName = "admin.sock"
 
+	// localPrefix starts the principal of a client of that socket. Its user ID follows.
+	localPrefix = "local:"
+
 	// socketPathBytesMax is what the address of a Unix socket holds on every system.
 	socketPathBytesMax = 103
 	// localConnectionsMax is apart from the other limits, so that the owner gets in during a flood.
@@ -72,7 +75,7 @@ func (s *Server) acceptLocal(l *net.UnixListener) {
 		}
 		c := s.newSocket(0, SocketName, limits, limitKey{})
 		c.advertised = s.listeners[0].advertised(s.Addresses()[0].(*net.TCPAddr))
-		c.proof.identity = &access.Identity{Name: fmt.Sprintf("local:%d", uid), Via: viaSocket}
+		c.proof.identity = &access.Identity{Name: fmt.Sprint(localPrefix, uid), Via: viaSocket}
 		s.enroll(conn, c)
 	}
 }

@@ -117,7 +117,7 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 		c.refuseLogin(&access.Identity{Name: l.exchange.Claimed}, err.Error())
 	case id != nil && !c.reactor.gate.required:
 		step.Done = true
-	case id != nil && c.Open():
+	case id != nil && c.Open() && l.ended == "":
 		step.Err = c.become(id)
 		step.Done = step.Err == nil
 		if !id.Expires.IsZero() {
@@ -152,11 +152,16 @@ func (c *Conn) become(id *access.Identity) *proto.Error {
 	before := c.Principal
 	p, connections := g.enter(id)
 	if most := int(p.quota.Connections); most > 0 && connections > most && p.Name != before.Name {
-		g.leave(p)
+		g.leave(p, c.reactor.now)
 		c.refuseLogin(id, "the principal has reached its connection quota")
 		return tooManyConnections(most, "the quota of "+id.Name)
 	}
-	g.leave(before)
+	if e := c.leaveLobby(p); e != nil {
+		g.leave(p, c.reactor.now)
+		c.refuseLogin(id, "the broker has reached network.max-connections")
+		return e
+	}
+	g.leave(before, c.reactor.now)
 	c.Principal, l.identity, l.narrowed = p, id, p.narrowed
 	c.reactor.Stats.Logins++
 	c.Audit(core.AuditLogin, core.AuditOK, "", "")

@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,9 @@ const (
 type meter struct {
 	produce, fetch bucket
 	connections    int // under meters.mu
+
+	// surplus is how many of the connections have to close to make room for other principals.
+	surplus atomic.Int64
 }
 
 // bucket is a token bucket as one number: the monotonic time at which all bytes are paid for.
@@ -35,11 +39,17 @@ func (b *bucket) charge(now int64, bytes int, perSecond uint64) {
 // debt is for how many nanoseconds the principal has to wait, if it is positive.
 func (b *bucket) debt(now int64) int64 { return b.paid.Load() - now - quotaBurst }
 
-// meters has those of the principals that are connected or have a quota: to connect anew pays no
-// debt. Its lock is taken when a login begins or ends.
+// idle reports whether the principal has no connections and has paid for all of its bytes.
+func (m *meter) idle(now int64) bool {
+	return m.connections == 0 && max(m.produce.paid.Load(), m.fetch.paid.Load()) <= now
+}
+
+// meters has the meters of the principals that are connected or in debt, because reconnecting must
+// not clear a debt. Its lock is taken when a login begins or ends.
 type meters struct {
 	mu     sync.Mutex
 	byName map[string]*meter
+	swept  int // the size of byName after idle meters were last removed
 }
 
 func (l *meters) enter(name string) (m *meter, connections int) {
@@ -56,11 +66,14 @@ func (l *meters) enter(name string) (m *meter, connections int) {
 	return m, m.connections
 }
 
-func (l *meters) leave(name string, hasQuota bool) {
+func (l *meters) leave(name string, now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	m := l.byName[name]
-	if m.connections--; m.connections == 0 && !hasQuota {
+	if m.connections--; m.idle(now) {
 		delete(l.byName, name)
+	} else if len(l.byName) > 2*l.swept {
+		maps.DeleteFunc(l.byName, func(_ string, m *meter) bool { return m.idle(now) })
+		l.swept = len(l.byName)
 	}
 }

@@ -93,6 +93,9 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 		at.conn = at.loop.reactor.Open(at.stream, at.loop.kinds[at.listener], at.advertised)
 		at.conn.polled = at
 		at.conn.login.proof = at.proof
+		if at.awaited != nil {
+			at.conn.waitInLobby()
+		}
 	}
 	return nil, gnet.None
 }

@@ -197,6 +197,7 @@ func (c *Conn) block() {
 		c.out.stuckSince = c.reactor.awake
 		c.out.taken = c.out.written - int64(c.socket.Buffered())
 		c.reactor.blocked = append(c.reactor.blocked, c)
+		c.reactor.unsent += c.unsentBytes()
 	}
 }
 

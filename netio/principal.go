@@ -4,6 +4,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // Principal is on whose behalf connections act. Those of one reactor with the same name and groups
@@ -19,7 +20,9 @@ type Principal struct {
 	policy      *access.Policy // that permissions and quota are from
 	narrowed    uint32         // counts the times that a right to read was lost
 	quota       proto.AccessQuota
+	creation    *mail.Quota // nil without a quota on topics, partitions or groups
 	meter       *meter
+	reserved    int // bytes of its Reservations
 
 	// The rights that have been used: they are still allowed, and stand in the audit log.
 	used       map[object]access.Rights
@@ -51,10 +54,8 @@ func (p *Principal) follow(policy *access.Policy) {
 	if !next.KeepsReading(p.permissions) {
 		p.narrowed++
 	}
-	p.policy, p.permissions, p.quota = policy, next, proto.AccessQuota{}
-	if e := policy.Entry(p.Name); e != nil {
-		p.quota = e.Quota
-	}
+	p.policy, p.permissions, p.quota = policy, next, policy.QuotaOf(p.Name, next)
+	p.creation = p.creationQuota()
 	clear(p.usedTopics)
 	for o, rights := range p.used {
 		p.used[o] = rights & next.On(o.resource, o.name)

@@ -1,6 +1,8 @@
 package netio
 
 import (
+	"cmp"
+	"math"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
@@ -41,6 +43,9 @@ type Reactor struct {
 	dirty   []*Conn // with output to be written at the end of the event
 	blocked []*Conn // whose output did not all fit the socket
 	waiting []*Conn // whose sessions want the next turn
+
+	reserved int // bytes of all Reservations
+	unsent   int // bytes of the blocked connections, as of the last turn or when they blocked
 
 	kickLater bool // a Flush publishes requests and leaves the kick to the next
 	flushing  bool // inside Flush
@@ -98,6 +103,9 @@ func NewReactor(o ReactorOptions) *Reactor {
 	core.Assert(len(o.Links) > 0 && len(o.Links) <= core.ShardsMax,
 		"a reactor is linked with every shard")
 	core.Assert(o.Index < core.ReactorsMax, "a reactor's index must be below the maximum number of reactors")
+	const unlimited = math.MaxInt / 4
+	o.Settings.RequestMemory = cmp.Or(o.Settings.RequestMemory, unlimited)
+	o.Settings.UnsentMemory = cmp.Or(o.Settings.UnsentMemory, unlimited)
 	r := &Reactor{
 		index:       uint8(o.Index),
 		settings:    o.Settings,

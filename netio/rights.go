@@ -16,7 +16,12 @@ import (
 const usedMax = 10_000
 
 // Permissions are those of the connection at this moment. They may go to another thread.
-func (c *Conn) Permissions() *access.Permissions { return c.Principal.permissions }
+func (c *Conn) Permissions() *access.Permissions {
+	if c.login.ended != "" {
+		return stranger.permissions
+	}
+	return c.Principal.permissions
+}
 
 // May says whether the connection has a right on a topic or group, or on the cluster, whose name is
 // empty.

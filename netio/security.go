@@ -54,15 +54,18 @@ type gate struct {
 	view     core.View // that the next two are from
 	policy   *access.Policy
 	required bool
+	changes  uint64 // counts the views
 
 	principals map[string]*Principal    // of its connections, by name and groups
 	strangers  core.Queue[mail.ConnRef] // the newest connections, which may lack a login
+	lobby      core.Queue[mail.ConnRef] // the newest of them that are above the connection limit
 }
 
 // follow takes the policy from the view of an event.
 func (g *gate) follow(view core.View) {
 	if g.Security != nil && view != g.view {
 		g.view, g.policy = view, access.Of(view)
+		g.changes++
 		g.required = g.Logins.Required(g.policy)
 	}
 }
@@ -90,6 +93,7 @@ type standing struct {
 
 	// sparedUntil is the reactor time before which an ended login stays open; see AltersAccess.
 	sparedUntil int64
+	ended       string // why the login has ended; it never resumes
 }
 
 const rightTaken = "a read permission was revoked"
@@ -110,11 +114,11 @@ func (g *gate) enter(id *access.Identity) (p *Principal, connections int) {
 }
 
 // leave undoes enter.
-func (g *gate) leave(p *Principal) {
+func (g *gate) leave(p *Principal, now int64) {
 	if p.identity == nil {
 		return
 	}
-	g.meters.leave(p.Name, p.quota != proto.AccessQuota{})
+	g.meters.leave(p.Name, now)
 	if p.connections--; p.connections == 0 {
 		delete(g.principals, p.key)
 	}

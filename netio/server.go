@@ -44,9 +44,11 @@ type Server struct {
 	owners    []int // by socket: the listener's number
 
 	limits  *connectionLimits
+	lobby   *connectionLimits
 	network network
 	accept  acceptor
 
+	security   *Security   // nil without logins
 	handshakes *handshakes // nil without TLS
 
 	views   *mail.Views
@@ -80,6 +82,8 @@ func NewServer(o ServerOptions) (*Server, error) {
 		pin:       o.Config.Broker.PinThreads,
 		listeners: o.Listeners,
 		limits:    limits,
+		lobby:     newLobby(o.Config),
+		security:  o.Security,
 		network:   network{log: o.Log},
 		accept:    newAcceptor(o.Log),
 		views:     o.Views,
@@ -159,12 +163,18 @@ func (s *Server) Start() error {
 func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 	remote := conn.RemoteAddr().(*net.TCPAddr)
 	key := limitKeyOf(remote)
-	if refusal := s.limits.enter(key); refusal != nil {
-		s.refuse(conn, listener, refusal)
-		enrolled()
-		return
+	inLobby := s.entersLobby(key)
+	if !inLobby {
+		if refusal := s.limits.enter(key); refusal != nil {
+			s.refuse(conn, listener, refusal)
+			enrolled()
+			return
+		}
 	}
 	c := s.newSocket(listener, remote.String(), s.limits, key)
+	if inLobby {
+		c.limits, c.awaited = s.lobby, s.limits
+	}
 	c.advertised = s.listeners[listener].advertised(conn.LocalAddr().(*net.TCPAddr))
 	if s.handshakes != nil {
 		enrolled()

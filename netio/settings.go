@@ -15,10 +15,17 @@ type Settings struct {
 
 	// StrangersMax bounds the connections that wait for their login.
 	StrangersMax int
+	// LobbyMax bounds those of them that were accepted above network.max-connections.
+	LobbyMax int
+
+	// RequestMemory is the budget for large requests, and UnsentMemory the budget for responses that
+	// clients have not read. 0 is unlimited.
+	RequestMemory, UnsentMemory int
 }
 
 // NewSettings takes a reactor's part out of a configuration.
 func NewSettings(c *core.Config) Settings {
+	memory := int(c.Memory.Limit) / max(1, c.Broker.Reactors)
 	return Settings{
 		NodeID:            c.Broker.NodeID,
 		SendBufferMax:     int(c.Network.SendBufferMax),
@@ -27,5 +34,8 @@ func NewSettings(c *core.Config) Settings {
 		BatchBytesMax:     int(c.LargestBatch()),
 		StrangersMax: min(strangersMax,
 			max(strangersMin, strangerShare(c)/max(1, c.Broker.Reactors))),
+		LobbyMax:      lobbyShare(c),
+		RequestMemory: max(memory/requestMemoryShare, requestMemoryMin),
+		UnsentMemory:  max(memory/unsentMemoryShare, 2*int(c.Network.SendBufferMax)),
 	}
 }

@@ -33,6 +33,7 @@ type socket struct {
 	remote     string
 	address    limitKey
 	limits     *connectionLimits // that count it
+	awaited    *connectionLimits // that will count it after the lobby; nil if it is not there
 	proof      proof
 	closed     bool
 }

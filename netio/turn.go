@@ -83,6 +83,7 @@ func (r *Reactor) Turn() (wait int64) {
 		}
 	}
 	r.unblock()
+	r.shedUnsent(2*r.settings.UnsentMemory, 0, nil)
 	r.resume()
 	r.runTasks()
 	wait = r.Flush()
@@ -98,6 +99,7 @@ func (r *Reactor) Tick() (wait int64) {
 			c.tick()
 		}
 	}
+	r.shedUnsent(r.settings.UnsentMemory, unsentStallMax, nil)
 	r.idle.tick(r.now, r.Stats.BatchesReceived, r.links)
 	return r.Turn()
 }
@@ -115,7 +117,7 @@ func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
 		r.gate.follow(r.view)
 		c.admit()
 	}
-	if c == nil || c.state != connOpen {
+	if c == nil || c.state != connOpen || a.Batches != nil && c.login.ended != "" {
 		r.Return(shard, a.Batches)
 		return
 	}
@@ -128,6 +130,7 @@ func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
 // unblock looks whether sockets have taken what was written to them.
 func (r *Reactor) unblock() {
 	r.looks++
+	r.unsent = 0
 	kept := r.blocked[:0]
 	for _, c := range r.blocked {
 		switch {
@@ -142,6 +145,7 @@ func (r *Reactor) unblock() {
 			}
 		default:
 			kept = append(kept, c)
+			r.unsent += c.unsentBytes()
 		}
 	}
 	clear(r.blocked[len(kept):])

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -28,6 +29,8 @@ type admin struct {
 	ids      producerIDs
 	level    levelFile
 	member   *member // of the metadata group; nil: this node decides alone
+
+	quota *mail.Quota // of the request that is being handled; nil if it has none
 
 	serving   bool // recovery is over: replays no longer touch the state
 	ready     bool // the node is registered and a view published

@@ -32,6 +32,10 @@ func (m *Machine) receiveAdmin(r *mail.Request) {
 // receive judges a command by the state, which has everything that was done before it.
 func (a *admin) receive(r *mail.Request) {
 	m := a.machine
+	a.quota = nil
+	if limited, ok := r.Body.(*mail.Limited); ok {
+		r.Body, a.quota = limited.Body, limited.Quota
+	}
 	var err *proto.Error
 	switch body := r.Body.(type) {
 	case *proto.CreateTopicRequest:
@@ -62,6 +66,9 @@ func (a *admin) receive(r *mail.Request) {
 
 func (a *admin) create(r *mail.Request, body *proto.CreateTopicRequest) *proto.Error {
 	command, err := a.metadata.PlanCreate(body, a.machine.Ports.TopicIDs(), a.machine.Options.Rules)
+	if err == nil {
+		err = a.checkTopicQuota(command.Name, command.Partitions)
+	}
 	if err != nil {
 		return err
 	}
@@ -87,6 +94,9 @@ func (a *admin) delete(r *mail.Request, body *proto.DeleteTopicRequest) *proto.E
 
 func (a *admin) alter(r *mail.Request, body *proto.AlterTopicRequest) *proto.Error {
 	command, topic, err := a.metadata.PlanAlter(body, a.machine.Options.Rules)
+	if err == nil {
+		err = a.checkTopicQuota(topic.Name, command.Partitions)
+	}
 	if err != nil {
 		return err
 	}
@@ -119,7 +129,7 @@ func (a *admin) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 	for _, name := range body.Names {
 		command, err := a.metadata.PlanNamed(name, a.machine.Ports.TopicIDs(),
 			a.machine.Options.Rules)
-		if err != nil {
+		if err != nil || a.checkTopicQuota(command.Name, command.Partitions) != nil {
 			continue
 		}
 		c := &change{admin: a, command: command, group: group}

@@ -32,6 +32,7 @@ type Machine struct {
 	fetches       fetchShard
 	subscriptions subscriptionShard
 	groups        group.Shard
+	groupCounts   []*groupCount
 	queues        queue.Shard
 	schedules     schedule.Shard
 

@@ -48,7 +48,9 @@ func (p *partition) receiveOfGroup(r *mail.Request) *proto.Error {
 	}
 	switch r.Kind {
 	case mail.RequestGroup:
-		p.coordinator.Receive(r)
+		if group := p.coordinator.Receive(r); group != "" {
+			return p.machine.countGroups(r, group)
+		}
 	case mail.RequestCursor:
 		p.cursorsFor().Receive(r)
 	case mail.RequestLease:

@@ -93,7 +93,8 @@ func (m *Machine) Message(r *mail.Message) {
 		m.listLagging(r)
 	case mail.MessageSetOffset, mail.MessageGetOffset:
 		m.groupOffset(r)
-	case mail.MessageFindGroup, mail.MessageShareGroup, mail.MessageQueueReport:
+	case mail.MessageFindGroup, mail.MessageShareGroup, mail.MessageQueueReport,
+		mail.MessageCountGroups:
 		m.findGroup(r)
 	case mail.MessageQueuePermits:
 		if p := m.partitions[r.Partition]; p != nil && p.queues != nil {
@@ -134,6 +135,8 @@ func (m *Machine) findGroup(r *mail.Message) {
 	case r.Kind == mail.MessageQueueReport:
 		m.queues.Report(&p.Partition, r)
 		return
+	case r.Kind == mail.MessageCountGroups:
+		answer = m.answerGroupCount(p, r)
 	case !p.coordinator.Keeps(r.Group):
 		answer.Code = proto.CodeUnknownGroup
 	}

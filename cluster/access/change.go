@@ -120,6 +120,10 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 		return invalid("unknown operation %d", uint8(c.Op))
 	case BuiltIn(name):
 		return invalid("%s is built in and cannot be changed; create another role", name)
+	case name == Default:
+		if c.Op != proto.AccessOpSetQuota && c.Op != proto.AccessOpDelete {
+			return invalid("%s is not a principal: it has only the default quota", Default)
+		}
 	case create && !MustBeCreated(name):
 		return invalid("%s does not need to be created: grant it a permission directly", name)
 	case create && exists:

@@ -30,6 +30,7 @@ func NameProblem(principal string) string {
 	kind := Kind(principal)
 	name := principal[len(kind):]
 	switch {
+	case principal == Default:
 	case strings.HasPrefix(name, proto.SecretPrefix):
 		return "a name must not start with " + proto.SecretPrefix +
 			", which marks generated passwords"

@@ -88,6 +88,9 @@ func ChangeText(c *proto.AccessChange) string {
 		if q := c.Quota; q != nil {
 			text += fmt.Sprintf(" produce=%d fetch=%d connections=%d", q.ProduceBytes, q.FetchBytes,
 				q.Connections)
+			if q.Topics|q.Partitions|q.Groups != 0 {
+				text += fmt.Sprintf(" topics=%d partitions=%d groups=%d", q.Topics, q.Partitions, q.Groups)
+			}
 		}
 	}
 	return text

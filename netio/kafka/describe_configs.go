@@ -20,9 +20,9 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 		return r.ResourceType.String() + " " + r.ResourceName
 	})
 	results := make([]kmsg.DescribeConfigsResponseResource, len(resources))
-	room := math.MaxInt // a small request bounds its own response
+	room := s.reactor.ReservationMax() / 2 // a setting takes more memory than its encoding
 	if len((*s.exchanges.Front()).body) > requestBytesMax {
-		room = s.reactor.settings.ConfigsBytesMax
+		room = min(room, s.reactor.settings.ConfigsBytesMax)
 	}
 	for i, asked := range resources {
 		r := &results[i]
@@ -53,7 +53,7 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 }
 
 var errTooManyConfigs = &proto.Error{Code: proto.CodeInvalidRequest,
-	Text: "the response would exceed network.send-buffer-max: describe fewer topics at a time"}
+	Text: "the response would be too large for memory.limit or network.send-buffer-max: describe fewer topics at a time"}
 
 // describedBytes estimates the size of settings in a response.
 func describedBytes(configs []describedConfig) (bytes int) {

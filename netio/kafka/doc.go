@@ -18,6 +18,7 @@
 //	batches on their way to a shard            arena             "try again", with a time to wait
 //	requests and batches without an answer     of a connection   it is closed
 //	bytes of requests, beside their batches    of a reactor      the connection is closed
+//	items of large requests (memory.go)        of a reactor      the request waits
 //	answers that the client does not read      of a connection   its requests wait, then it is closed
 //	records of an answer                       of a connection   the client asks again for the rest
 package kafka

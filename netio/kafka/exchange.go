@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -22,6 +23,8 @@ type exchange struct {
 
 	body []byte // lent; nil for PRODUCE
 	held int    // its part of session.held
+
+	memory netio.Reservation
 
 	topics  []produceTopic
 	parts   []producePart

@@ -150,7 +150,9 @@ type bench struct {
 	moves      []proto.PartitionMove // that are pending
 }
 
-func newBench(t testing.TB) *bench {
+func newBench(t testing.TB) *bench { return newBenchWithMemory(t, 0) }
+
+func newBenchWithMemory(t testing.TB, requestMemory int) *bench {
 	b := &bench{t: t, clock: &testClock{now: 1e9}, views: &mail.Views{}, slabs: &testSlabs{},
 		view: &testView{topics: []*core.Topic{testTopic(1, "orders", 16, 4)}},
 		logs: map[core.PartitionID][][]byte{}}
@@ -160,7 +162,7 @@ func newBench(t testing.TB) *bench {
 		Arena: b.slabs}
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.clock, Views: b.views,
 		Links: []*mail.Link{b.link}, Settings: netio.Settings{NodeID: 1, SendBufferMax: 64 << 10,
-			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
+			RequestMemory: requestMemory, SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,
 			BatchBytesMax: 1 << 20, AdminBytesMax: 1 << 20, ConfigsBytesMax: 64 << 10,
 			WindowBytes: 1 << 20, ReactorWindowBytes: 2 << 20,

@@ -113,6 +113,7 @@ func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 				})
 		}
 	})
+	s.chargeResponse(len(p.steps) * stepBytes) // a small request can ask for all partitions
 	p.then(func() kmsg.Response {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		if s.conn.May(proto.ResourceCluster, "", proto.RightOperate) {

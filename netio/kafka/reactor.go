@@ -59,6 +59,7 @@ func (r *reactor) lendExchange() *exchange {
 
 func (r *reactor) takeExchange(x *exchange) {
 	r.TakeBuffer(x.body)
+	r.Release(&x.memory)
 	if len(r.exchanges) >= exchangesSpareMax || cap(x.topics)+cap(x.parts) > partsSpareMax {
 		return
 	}

@@ -53,6 +53,9 @@ func (c *scatter) resume() {
 		q := mail.Request{ID: requestID(c.number, c.next), LeaderEpoch: -1,
 			Received: s.reactor.Now(), Wait: s.reactor.settings.RequestTimeout}
 		shard, e := c.parts.build(c.next, &q)
+		if e == nil && s.outgrown(&q) {
+			e = netio.ErrOverloaded
+		}
 		if e != nil {
 			c.fail(c.next, e)
 			c.next++
@@ -90,6 +93,7 @@ func (c *scatter) answer(shard core.ShardID, part int, a *mail.Answer) {
 	if a.Err != nil {
 		c.fail(part, a.Err)
 	} else {
+		c.session.chargeResponse(answerBytes(a.Body))
 		c.parts.done(part, a, nil)
 	}
 	c.resume()

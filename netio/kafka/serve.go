@@ -26,7 +26,9 @@ func decoded[M kmsg.Request](serve func(*session, M)) func(*session, *exchange) 
 			s.end("malformed request", nil)
 			return
 		}
-		serve(s, m.(M))
+		if s.reserve(x, costOf(m, len(x.body))) {
+			serve(s, m.(M))
+		}
 	}
 }
 

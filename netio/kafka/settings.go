@@ -52,7 +52,7 @@ const (
 	requestTimeout = 30 * time.Second
 
 	// adminShare is the part of a reactor's memory that one admin request may have, up to
-	// adminBytesMax. Decoding it can take a hundred times as much.
+	// adminBytesMax. Decoding it can take 64 times as much, for a moment.
 	adminShare    = 512
 	adminBytesMax = 8 << 20
 

@@ -465,6 +465,8 @@ type benchOptions struct {
 	shards   int
 	ring     int
 	settings func(*Settings)
+
+	requestMemory int
 }
 
 func testSettings() Settings {
@@ -505,6 +507,7 @@ func newBench(t tb, o benchOptions) *bench {
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{
 		Settings: netio.Settings{NodeID: settings.NodeID, SendBufferMax: settings.SendBufferMax,
 			SlowReaderTimeout: settings.SlowReaderTimeout,
+			RequestMemory:     o.requestMemory,
 			BatchRecordsMax:   settings.BatchRecordsMax},
 		Clock: b.clock, Views: b.views, Links: b.links,
 	}), settings, nil)

@@ -147,6 +147,7 @@ func (s *session) beginFrame() {
 		s.in.skip()
 		return
 	case h.Command == proto.CommandHello:
+		s.reservePayload(h)
 		return // answered whatever version it has
 	case h.Version < rule.versions.VersionMin || h.Version > rule.versions.VersionMax:
 		s.fail(h.RequestID, &proto.Error{
@@ -165,13 +166,18 @@ func (s *session) beginFrame() {
 		return
 	}
 	s.conn.Client.Commands[h.Command&0x7f] = h.Version
-	if !rule.window || !s.charge(h) {
+	if !rule.window {
+		s.reservePayload(h)
+		return
+	}
+	if !s.charge(h) {
 		return
 	}
 	switch {
 	case r.Phase() != netio.Serving:
 		s.refuse(h.RequestID, errShuttingDown)
 		s.in.skip()
+	case !s.reservePayload(h):
 	case h.Command == proto.CommandProduce:
 		s.in.phase = phaseProduce
 		if !s.producing {
@@ -252,7 +258,7 @@ func (s *session) parseBody(b []byte) []byte {
 	if len(in.body) == 0 && n == in.left { // the whole payload lies in b
 		in.left = 0
 		in.phase = phaseHeader
-		s.handle(b[:n])
+		s.serve(b[:n])
 		return b[n:]
 	}
 	if in.body == nil {
@@ -264,7 +270,7 @@ func (s *session) parseBody(b []byte) []byte {
 		body := in.body
 		in.body = nil
 		in.phase = phaseHeader
-		s.handle(body)
+		s.serve(body)
 		s.reactor.TakeBuffer(body)
 	}
 	return b[n:]

@@ -37,6 +37,7 @@ type parser struct {
 	partial [proto.FrameHeaderBytes]byte
 	held    int    // bytes in partial
 	body    []byte // lent by the reactor
+	memory  netio.Reservation
 	batch   netio.Ingest
 	acks    proto.Acks // of the batch
 }
@@ -64,6 +65,7 @@ func (p *parser) frameBytes() int64 {
 func (p *parser) drop(r *reactor) {
 	r.TakeBuffer(p.body)
 	p.body = nil
+	r.Release(&p.memory)
 	p.batch.Drop()
 	p.phase, p.left, p.held = phaseHeader, 0, 0
 }

@@ -44,6 +44,9 @@ type session struct {
 	pendings pendings
 	window   sessionWindow
 
+	// reserved is the memory of the large requests among them; nil mostly.
+	reserved map[uint64]*netio.Reservation
+
 	scatters  map[uint32]*scatter // under way, by their token
 	scatterID uint32
 	blocked   []*scatter // that found every way full
@@ -135,6 +138,9 @@ func (s *session) Lost() {
 		s.logUnanswered(s.changes[id])
 	}
 	s.dropScatters()
+	for id := range s.reserved {
+		s.release(id)
+	}
 }
 
 // refuse answers a request that is not passed on.
@@ -164,6 +170,9 @@ func (s *session) endPending(id uint64) bool {
 	if ok {
 		s.window.bytes -= int64(entry.bytes)
 		s.reactor.Stats.Answered(entry.command, s.reactor.Now()-entry.received)
+		if len(s.reserved) > 0 {
+			s.release(id)
+		}
 	}
 	return ok
 }

@@ -18,6 +18,8 @@ type GroupCommand struct {
 	Host string
 	// Visible says which groups LIST_GROUPS may show; nil is all.
 	Visible func(group string) bool
+	// Quota is nil unless the shard has to check the client's quota before it creates a group.
+	Quota *Quota
 }
 
 // GroupsTopicWanted asks the shard of the metadata to make core.GroupsTopic.

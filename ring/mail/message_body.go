@@ -30,6 +30,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	LIST_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
 //	LIST_LAGGING         question u64
 //	SCRUB_REPLICA        question u64 | body
+//	COUNT_GROUPS         question u64 | partition u64 | body
 //	APPEND_DEAD_LETTERS  question u64 | partition u64 | batch
 //	AWAIT_METADATA       question u64 | epoch u64
 //	CONSENSUS            question u64 (0) | body
@@ -61,6 +62,8 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Group...)
 	case MessageAppendDeadLetters:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
+	case MessageCountGroups:
+		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Body...)
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
 	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder,
@@ -82,6 +85,7 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 func (k MessageKind) Leaves() bool {
 	return k >= MessageAnswer && k <= MessageReplicaOrder ||
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
+		k == MessageCountGroups ||
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageScrubReplica
 }
 
@@ -116,6 +120,9 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Owner, m.Epoch = int64(r.u64()), r.epochBehindGroup()
 	case MessageFindGroup, MessageGetOffset, MessageAppendDeadLetters:
 		m.Partition = core.PartitionID(r.u64())
+	case MessageCountGroups:
+		m.Partition = core.PartitionID(r.u64())
+		m.Body = r.rest
 	case MessageAwaitMetadata:
 		m.Epoch = r.u64()
 		r.short = r.short || len(r.rest) > 0

@@ -21,14 +21,16 @@ const (
 // groupsPageMax bounds a page of LIST_GROUPS.
 const groupsPageMax = 1_000
 
-// Receive takes one command about a group that this shard coordinates.
-func (c *Coordinator) Receive(r *mail.Request) {
+// Receive takes one command about a group that this shard coordinates. If the command would create
+// a group for a principal with a quota, Receive does nothing and returns the group's name.
+func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	var err *proto.Error
 	command := r.Body.(*mail.GroupCommand)
 	if c.waiting.Len()+len(c.fresh) >= groupRepliesMax {
 		c.groups.Refuse(r, errOverloadedGroups)
-		return
+		return ""
 	}
+	c.limited, c.unchecked = command.Quota != nil, ""
 	switch body := command.Message.(type) {
 	case nil:
 		err = c.receiveKafka(r, command)
@@ -50,10 +52,14 @@ func (c *Coordinator) Receive(r *mail.Request) {
 		err = proto.CodeUnknownCommand.Errorf("a coordinator has no command of type %T",
 			command.Message)
 	}
-	if err != nil {
+	if c.limited = false; err != nil && err != errQuotaUnchecked {
 		c.groups.Refuse(r, err)
 	}
+	return c.unchecked
 }
+
+// errQuotaUnchecked stops a command that would create a group. It never reaches a client.
+var errQuotaUnchecked = &proto.Error{Code: proto.CodeOverloaded}
 
 // wanted finds a group, or makes it.
 func (c *Coordinator) wanted(name string, kind Kind) (*coordinated, *proto.Error) {
@@ -63,6 +69,9 @@ func (c *Coordinator) wanted(name string, kind Kind) (*coordinated, *proto.Error
 		return nil, errGroupBeingDeleted
 	case e != nil:
 		return e, nil
+	case c.limited:
+		c.unchecked = name
+		return nil, errQuotaUnchecked
 	case len(c.ByName) >= core.GroupsPerCoordinatorMax:
 		err := proto.CodeGroupFull.Errorf("group coordinator %d has reached its limit of %d groups: delete unused groups",
 			c.partition.Number, len(c.ByName))

@@ -48,6 +48,9 @@ type Coordinator struct {
 	swept   string                 // the last name that the sweep has looked at; empty: it begins
 	pending pendingIDs
 
+	limited   bool   // the command that is being handled has a quota on groups
+	unchecked string // the group that this command would create
+
 	looks   int   // topics that may be looked through for patterns now
 	looksAt int64 // monotonic, when that was counted
 }

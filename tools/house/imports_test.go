@@ -82,6 +82,7 @@ var folderRules = []folderRule{
 		[]string{"golang.org/x/sys", "github.com/HdrHistogram/hdrhistogram-go"}},
 	{"netio/login", []string{"core", "proto", "cluster/access"},
 		[]string{"github.com/xdg-go/scram", "github.com/go-jose/go-jose/v4"}},
+	{"netio/netiotest", nil, nil},
 	{"netio/secure", []string{"core", "cluster/access"}, nil},
 	{"netio/wake", []string{"ring", "ring/blocking"},
 		[]string{"golang.org/x/sys", "github.com/panjf2000/gnet/v2"}},

@@ -1,0 +1,64 @@
+package access
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Default is the name of the entry that has the default quota. Nobody can authenticate as it.
+const Default = "default"
+
+// QuotaOf returns the limits that apply to a principal with the given permissions. The default quota
+// provides each limit that the principal lacks. Administrators are exempt from the default quota, so
+// that they can always change it.
+func (p *Policy) QuotaOf(name string, permissions *Permissions) (q proto.AccessQuota) {
+	if e := p.Entry(name); e != nil {
+		q = e.Quota
+	}
+	e := p.Entry(Default)
+	if e == nil || permissions.Administers() {
+		return q
+	}
+	return proto.AccessQuota{
+		ProduceBytes: cmp.Or(q.ProduceBytes, e.Quota.ProduceBytes),
+		FetchBytes:   cmp.Or(q.FetchBytes, e.Quota.FetchBytes),
+		Connections:  cmp.Or(q.Connections, e.Quota.Connections),
+		Topics:       cmp.Or(q.Topics, e.Quota.Topics),
+		Partitions:   cmp.Or(q.Partitions, e.Quota.Partitions),
+		Groups:       cmp.Or(q.Groups, e.Quota.Groups),
+	}
+}
+
+// Administers reports whether the permissions include secure on the cluster.
+func (p *Permissions) Administers() bool { return p.On(proto.ResourceCluster, "")&secure != 0 }
+
+// Creatable returns the names and prefixes of the topics or groups that the permissions allow to
+// create. Existing topics and groups with these names count toward a quota.
+func (p *Permissions) Creatable(resource proto.Resource) (names, prefixes []string) {
+	const creating = manage | join
+	for name, rights := range p.on[resource].exact {
+		if rights&creating != 0 {
+			names = append(names, name)
+		}
+	}
+	for _, prefix := range p.on[resource].prefixes {
+		if prefix.rights&creating != 0 {
+			prefixes = append(prefixes, prefix.text)
+		}
+	}
+	slices.Sort(names)
+	return names, prefixes
+}
+
+// QuotaLevel returns the feature level that the quotas of an alteration need.
+func (a *Alteration) QuotaLevel() core.Level {
+	for _, c := range a.Changes {
+		if q := c.Quota; c.Principal == Default || q != nil && q.Topics|q.Partitions|q.Groups != 0 {
+			return core.LevelSafeguards
+		}
+	}
+	return core.LevelFirst
+}

@@ -1,0 +1,32 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// Release 0.2 cannot read the new quotas, so they must not be written before the upgrade is final.
+func TestNewQuotasNeedTheirFeatureLevel(t *testing.T) {
+	for _, test := range []struct {
+		principal string
+		quota     proto.AccessQuota
+		want      core.Level
+	}{{"cert:a", proto.AccessQuota{Connections: 1}, core.LevelCluster},
+		{"cert:a", proto.AccessQuota{Groups: 1}, core.LevelSafeguards},
+		{access.Default, proto.AccessQuota{Connections: 1}, core.LevelSafeguards}} {
+		command := &AccessAlter{access.Alteration{Changes: []proto.AccessChange{
+			{Op: proto.AccessOpSetQuota, Principal: test.principal, Quota: &test.quota}}}}
+		if got := levelOf(command); got != test.want {
+			t.Errorf("%+v needs %v", test, got)
+		}
+	}
+}
+
+func TestManySettingsMakeOneFault(t *testing.T) {
+	if _, faults := gather(nil, make([]string, settingsMax+1)); len(faults) != 1 {
+		t.Errorf("got %d faults, want 1", len(faults))
+	}
+}

@@ -1,0 +1,34 @@
+package netio
+
+import (
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// Only shards know whether a request creates a topic or a group, so they enforce the quotas on
+// those. Conn.Ask attaches the quota to the requests of every protocol.
+
+// creationQuota returns the principal's quota in the form that shards need, or nil.
+func (p *Principal) creationQuota() *mail.Quota {
+	if p.quota.Topics|p.quota.Partitions|p.quota.Groups == 0 {
+		return nil
+	}
+	q := &mail.Quota{Principal: p.Name, Topics: int(p.quota.Topics),
+		Partitions: int(p.quota.Partitions), Groups: int(p.quota.Groups)}
+	q.TopicScope.Names, q.TopicScope.Prefixes = p.permissions.Creatable(proto.ResourceTopic)
+	q.GroupScope.Names, q.GroupScope.Prefixes = p.permissions.Creatable(proto.ResourceGroup)
+	return q
+}
+
+func attachQuota(r *mail.Request, q *mail.Quota) {
+	switch body := r.Body.(type) {
+	case *mail.GroupCommand:
+		if q.Groups > 0 {
+			body.Quota = q
+		}
+	case *proto.CreateTopicRequest, *proto.AlterTopicRequest, *proto.MetadataRequest:
+		if q.Topics+q.Partitions > 0 {
+			r.Body = &mail.Limited{Body: body, Quota: q}
+		}
+	}
+}

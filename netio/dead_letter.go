@@ -1,0 +1,71 @@
+package netio
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A replay writes a dead letter to the topic in its mq-topic header, with the permissions of whoever
+// runs the replay. Several topics can share a dead-letter topic, so its producers must not be able
+// to name each other's topics. See ADR 72.
+
+// deadLetterBytesMax limits a compressed batch that the reactor decompresses for this check.
+const deadLetterBytesMax = 4 << 20
+
+// deadLetterCheck remembers whether the batches for the last topic need the check. Batches for
+// other topics cost only the comparisons in update.
+type deadLetterCheck struct {
+	epoch uint64 // gate.changes when topic was looked up
+	topic *core.Topic
+	// target is the name of the dead-letter topic that the batches go to, or "".
+	target string
+}
+
+// deadLetterView is the part of the metadata that the check needs beyond core.View.
+type deadLetterView interface{ IsDeadLetterTopic(name string) bool }
+
+func (d *deadLetterCheck) update(c *Conn, topic *core.Topic) {
+	r := c.reactor
+	if c.login.identity == nil || d.topic == topic && d.epoch == r.gate.changes {
+		return
+	}
+	*d = deadLetterCheck{epoch: r.gate.changes, topic: topic}
+	name, _ := proto.ScheduledFor(topic.Name)
+	if v, ok := r.gate.view.(deadLetterView); ok && v.IsDeadLetterTopic(name) {
+		d.target = name
+	}
+}
+
+// allowDeadLetters checks the headers of a valid batch for a dead-letter topic.
+func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
+	if c.worksOn("") { // all topics
+		return nil
+	}
+	records := b.Records()
+	if b.Codec() != proto.CodecNone {
+		var err error
+		if records, err = proto.Decompress(nil, b.Codec(), records, deadLetterBytesMax); err != nil {
+			return proto.AsError(err).Code.Errorf(
+				"a compressed batch for the dead-letter topic %s must decompress to at most %d bytes: %v",
+				core.Quote(target), deadLetterBytesMax, err)
+		}
+	}
+	for name, value := range proto.AllHeaders(records) {
+		if string(name) != proto.HeaderTopic {
+			continue
+		}
+		source := c.reactor.view.TopicByName(string(value))
+		if source != nil && source.Config.Queue.DeadLetterTopic == target && !c.worksOn(source.Name) {
+			return c.denial("topic:"+source.Name, proto.RightProduce, "topic "+core.Quote(source.Name)+
+				", which the header "+proto.HeaderTopic+" of a message for its dead-letter topic names")
+		}
+	}
+	return nil
+}
+
+// worksOn reports whether the connection may write dead letters for a topic. Consumers may, because
+// libraries dead-letter the messages that they fail to process.
+func (c *Conn) worksOn(topic string) bool {
+	rights := c.Permissions().On(proto.ResourceTopic, topic)
+	return rights.Has(proto.RightProduce) || rights.Has(proto.RightConsume)
+}

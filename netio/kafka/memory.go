@@ -1,0 +1,150 @@
+package kafka
+
+import (
+	"reflect"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// An item of a few bytes, such as a topic name, needs hundreds of bytes for its request to a shard
+// and its part of the response. So a request reserves memory by its number of items before it is
+// served. It waits if there is none, because most Kafka responses cannot say "try again".
+
+const (
+	// itemBytes covers a topic, partition, group or setting in a request, and numberBytes an element
+	// of a list of numbers.
+	itemBytes   = 768
+	numberBytes = 192
+	// bodyCopies covers the decoded request's strings, and their copies in the response.
+	bodyCopies = 4
+
+	// freeBytesMax is the cost up to which a request reserves nothing, so heartbeats always pass.
+	freeBytesMax = 32 << 10
+
+	// stepBytes covers a step of a plan, and createdTopicBytes a new topic's settings in a response.
+	stepBytes         = 384
+	createdTopicBytes = 6 << 10
+)
+
+// costOf estimates the memory that serving a decoded request needs.
+func costOf(m kmsg.Request, bodyBytes int) int {
+	return bodyCopies*bodyBytes + itemsCost(reflect.ValueOf(m))
+}
+
+func itemsCost(v reflect.Value) (bytes int) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		return itemsCost(v.Elem())
+	case reflect.Map: // unknown tagged fields
+		return v.Len() * itemBytes
+	case reflect.Struct:
+		for i := range v.NumField() {
+			bytes += itemsCost(v.Field(i))
+		}
+	case reflect.Slice:
+		switch v.Type().Elem().Kind() {
+		case reflect.Uint8:
+		case reflect.Int8: // share acknowledgments, which become ranges at worst
+			return v.Len() * numberBytes / 3
+		case reflect.String:
+			return v.Len() * itemBytes
+		case reflect.Struct:
+			for i := range v.Len() {
+				bytes += itemBytes + itemsCost(v.Index(i))
+			}
+		default:
+			return v.Len() * numberBytes
+		}
+	}
+	return bytes
+}
+
+// listsState reports whether a small request can have a response as large as the broker's state,
+// which it gathers from shards. Such a request waits while the budget is exhausted.
+func listsState(a api) bool {
+	return a == apiListGroups || a == apiDescribeGroups || a == apiDescribeConsumerGroups ||
+		a == apiDescribeShareGroups || a == apiDescribeShareOffsets || a == apiDescribeLogDirs
+}
+
+// reserve returns true if the oldest exchange has the memory to be served now. Otherwise it is
+// served again when there is room, or the connection is closed if there never will be.
+func (s *session) reserve(x *exchange, cost int) bool {
+	switch limit := s.reactor.ReservationMax(); {
+	case cost <= freeBytesMax && !listsState(x.api):
+		return true
+	case !s.conn.LoggedIn(): // strangers have a small limit of their own
+		return true
+	case cost > limit:
+		s.end("the request has too many items", proto.CodeFrameTooLarge.Errorf(
+			"api %d: serving the request needs about %d bytes, but the limit is %d: send fewer items at a time, or raise memory.limit",
+			x.api, cost, limit))
+		return false
+	case !s.conn.CanReserve(cost):
+		s.call = &memoryWait{session: s, cost: cost}
+		return false
+	}
+	s.conn.Reserve(&x.memory, cost)
+	return true
+}
+
+// memoryWait holds up a connection's requests until there is memory for the oldest.
+type memoryWait struct {
+	session *session
+	cost    int
+}
+
+func (w *memoryWait) resume() {
+	if w.session.conn.CanReserve(w.cost) {
+		w.session.call = nil
+	}
+}
+
+func (*memoryWait) answer(core.ShardID, int, *mail.Answer) {}
+func (*memoryWait) drop()                                  {}
+
+// chargeResponse counts memory that the oldest exchange has gathered for its response.
+func (s *session) chargeResponse(bytes int) {
+	if bytes > 0 && !s.ended {
+		s.conn.Reserve(&(*s.exchanges.Front()).memory, bytes)
+	}
+}
+
+// answerBytes estimates the memory of a shard's response, if it does not depend on the request's size.
+func answerBytes(body any) (bytes int) {
+	const memberBytes, offsetBytes, groupBytes = 512, 256, 128
+	switch body := body.(type) {
+	case *proto.CreateTopicResponse:
+		return createdTopicBytes
+	case *mail.GroupOffsets:
+		for i := 0; body.Op == mail.OffsetsFetchAll && i < len(body.Offsets); i++ {
+			bytes += offsetBytes + len(body.Offsets[i].Metadata)
+		}
+	case []kmsg.ListGroupsResponseGroup:
+		for i := range body {
+			bytes += groupBytes + len(body[i].Group)
+		}
+	case *kmsg.DescribeGroupsResponseGroup:
+		for _, m := range body.Members {
+			bytes += memberBytes + len(m.ProtocolMetadata) + len(m.MemberAssignment)
+		}
+	case *kmsg.ConsumerGroupDescribeResponseGroup:
+		for _, m := range body.Members {
+			bytes += memberBytes + groupBytes*(len(m.SubscribedTopics)+len(m.Assignment.TopicPartitions))
+		}
+	}
+	return bytes
+}
+
+// outgrown reports whether the oldest exchange must not ask for another group, because its response
+// has reached the limit. Clients retry only the groups that failed.
+func (s *session) outgrown(q *mail.Request) bool {
+	if s.ended || q.Kind != mail.RequestGroup {
+		return false
+	}
+	x := *s.exchanges.Front()
+	return x.api != apiListGroups && x.memory.Bytes() > s.reactor.ReservationMax()
+}

@@ -1,0 +1,181 @@
+package kafka
+
+import (
+	"fmt"
+	"sort"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/netiotest"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// worstCases has a request of each type. The test fills each of its lists, nested ones included, up
+// to the size limit. Set the fields that the request needs to get past its first checks.
+var worstCases = []kmsg.Request{
+	&kmsg.ProduceRequest{Acks: acksAll, Topics: []kmsg.ProduceRequestTopic{{Topic: "orders"}}},
+	&kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: core.TopicID{1}}}},
+	&kmsg.ListOffsetsRequest{Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "orders"}}},
+	&kmsg.MetadataRequest{AllowAutoTopicCreation: true},
+	&kmsg.OffsetCommitRequest{Group: "g", Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "orders"}}},
+	&kmsg.OffsetFetchRequest{Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders"}}},
+	&kmsg.FindCoordinatorRequest{},
+	&kmsg.JoinGroupRequest{Group: "g"},
+	&kmsg.HeartbeatRequest{Group: "g"},
+	&kmsg.LeaveGroupRequest{Group: "g"},
+	&kmsg.SyncGroupRequest{Group: "g"},
+	&kmsg.DescribeGroupsRequest{},
+	&kmsg.ListGroupsRequest{},
+	&kmsg.SASLHandshakeRequest{},
+	&kmsg.ApiVersionsRequest{},
+	&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}}},
+	&kmsg.DeleteTopicsRequest{},
+	&kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "orders"}}},
+	&kmsg.InitProducerIDRequest{},
+	&kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders"}}},
+	&kmsg.DescribeACLsRequest{},
+	&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig}}},
+	&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders"}}},
+	&kmsg.DescribeLogDirsRequest{},
+	&kmsg.SASLAuthenticateRequest{},
+	&kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "orders", Count: 9}}},
+	&kmsg.DeleteGroupsRequest{},
+	&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig}}},
+	&kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "orders"}}},
+	&kmsg.ListPartitionReassignmentsRequest{},
+	&kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: "orders"}}},
+	&kmsg.DescribeClusterRequest{},
+	&kmsg.ConsumerGroupHeartbeatRequest{Group: "g"},
+	&kmsg.ConsumerGroupDescribeRequest{},
+	&kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 2000},
+	&kmsg.ShareGroupHeartbeatRequest{GroupID: "g"},
+	&kmsg.ShareGroupDescribeRequest{},
+	&kmsg.ShareFetchRequest{GroupID: new("g"), MemberID: new("m")},
+	&kmsg.ShareAcknowledgeRequest{GroupID: new("g"), MemberID: new("m"), ShareSessionEpoch: 1},
+	&kmsg.DescribeShareGroupOffsetsRequest{},
+	&kmsg.AlterShareGroupOffsetsRequest{GroupID: "g"},
+	&kmsg.DeleteShareGroupOffsetsRequest{GroupID: "g"},
+}
+
+// The test's limits are those of the smallest broker, divided by 8.
+const (
+	testMemoryLimit   = 16 << 20
+	testRequestMemory = testMemoryLimit / 8
+	testRequestBytes  = requestBytesMax / 8
+)
+
+func newMemoryBench(t *testing.T) *bench {
+	b := newBenchWithMemory(t, testRequestMemory)
+	b.view.topics = append(b.view.topics, testTopic(2, core.GroupsTopic, 32, 1))
+	return b
+}
+
+func TestEveryRequestTypeStaysWithinItsMemory(t *testing.T) {
+	covered := map[api]bool{}
+	for _, m := range worstCases {
+		known := servedOf(api(m.Key()))
+		covered[known.api] = true
+		for _, version := range []int16{known.min, known.max} {
+			m.SetVersion(version)
+			for list := range netiotest.Lists(m) {
+				name := fmt.Sprintf("%s v%d %s", kmsg.NameForKey(m.Key()), version, list.Path)
+				list.Fill(1)
+				one := len(request(1, m))
+				list.Fill(101)
+				each := (len(request(1, m)) - one) / 100
+				if each == 0 {
+					continue // this version does not have the list
+				}
+				// The longest list that is read, and the longest that is also served.
+				read := testRequestBytes / each
+				served := sort.Search(read, func(n int) bool {
+					list.Fill(n + 1)
+					return costOf(m, one+(n+1)*(each+1)) > testRequestMemory/4*3
+				})
+				for n := range map[int]bool{read: true, served: true} {
+					list.Fill(n)
+					checkMemory(t, fmt.Sprintf("%s with %d items", name, n), request(1, m))
+				}
+			}
+		}
+	}
+	for _, known := range apis {
+		if !covered[known.api] {
+			t.Errorf("add a %s request to worstCases", kmsg.NameForKey(int16(known.api)))
+		}
+	}
+}
+
+// checkMemory sends a request to shards that do not respond.
+func checkMemory(t *testing.T, name string, request []byte) {
+	b := newMemoryBench(t)
+	b.socket.forgets = true
+	used := netiotest.Measure(func() {
+		b.receive(request)
+		for range 4 { // spare buffers have a limit of their own
+			b.reactor.LendBuffer()
+		}
+	})
+	if used.Allocated > testMemoryLimit/3 {
+		t.Errorf("%s: %v, want at most a third of the memory limit", name, used)
+	}
+	// Produce and Fetch count an estimate toward their own limit.
+	counted := b.reactor.Reserved() + 3*b.reactor.held + 2*freeBytesMax
+	if used.Retained > counted {
+		t.Errorf("%s: %v, but only %d KiB are counted", name, used, counted>>10)
+	}
+	if b.socket.Close(); b.reactor.Reserved() != 0 {
+		t.Errorf("%s: %d bytes stay reserved after the connection closed", name, b.reactor.Reserved())
+	}
+}
+
+func TestLargeRequestsWaitForMemory(t *testing.T) {
+	b, m := newMemoryBench(t), &kmsg.DeleteGroupsRequest{}
+	for list := range netiotest.Lists(m) {
+		list.Fill(1500)
+		b.receive(request(1, m))
+		first := b.socket
+		b.open()
+		b.receive(request(2, m))
+		second, waiting := b.socket, b.session
+		if _, waits := waiting.call.(*memoryWait); !waits || b.reactor.Reserved() > testRequestMemory {
+			t.Fatalf("the second request was started, and %d bytes are reserved", b.reactor.Reserved())
+		}
+		b.open()
+		b.receive(request(3, &kmsg.MetadataRequest{Version: 4}))
+		next(b, 3, 4, &kmsg.MetadataResponse{}) // a small request does not wait
+
+		b.run()
+		b.reactor.Tick()
+		b.run()
+		for i, socket := range []*testSocket{first, second} {
+			b.socket = socket
+			if got := next(b, int32(i+1), 0, &kmsg.DeleteGroupsResponse{}); len(got.Groups) != 1500 {
+				t.Errorf("request %d got %d results, want 1500", i+1, len(got.Groups))
+			}
+		}
+	}
+	if b.reactor.Reserved() != 0 {
+		t.Errorf("%d bytes stay reserved", b.reactor.Reserved())
+	}
+}
+
+func TestDescribingLargeGroupsStopsAtTheLimit(t *testing.T) {
+	b, m := newMemoryBench(t), &kmsg.DescribeGroupsRequest{}
+	for i := range 300 {
+		m.Groups = append(m.Groups, fmt.Sprint(i))
+	}
+	b.receive(request(1, m))
+	for q, ok := b.link.Requests.Pop(); ok; q, ok = b.link.Requests.Pop() {
+		b.answer(&q, mail.Answer{Kind: mail.AnswerAdmin, Body: &kmsg.DescribeGroupsResponseGroup{
+			Members: []kmsg.DescribeGroupsResponseGroupMember{{ProtocolMetadata: make([]byte, 20<<10)}}}})
+		b.reactor.Turn()
+	}
+	groups := next(b, 1, 0, &kmsg.DescribeGroupsResponse{}).Groups
+	if first, last := groups[0], groups[299]; len(first.Members) != 1 ||
+		code(last.ErrorCode) != codeCoordinatorLoading {
+		t.Errorf("want the first group described, and a retriable error for the last: %+v", last)
+	}
+}

@@ -1,0 +1,207 @@
+package netio
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+func (g *guardedRig) publish(entries ...access.Entry) {
+	policy, _ := access.NewPolicy(entries)
+	g.views.Publish(policyView{policy: policy})
+}
+
+// connectAs opens a connection that the limits count, through the lobby if they are full.
+func (g *guardedRig) connectAs(name string, limits *connectionLimits) *guardedSession {
+	c, session, _ := g.connect(false)
+	c.polled = &socket{limits: limits}
+	if limits.fullFor(limitKey{}) {
+		c.polled = &socket{limits: newConnectionLimits(1, 1), awaited: limits}
+	}
+	c.polled.limits.enter(limitKey{})
+	c.login.proof.identity = &access.Identity{Name: name}
+	c.review()
+	return session
+}
+
+func TestFullBrokerSharesConnectionsByPrincipal(t *testing.T) {
+	g, limits := newGuardedRig(proto.AccessQuota{}), newConnectionLimits(6, 100)
+	g.publish(access.Entry{Name: "token:admin", Roles: []string{access.RoleAdmin}})
+	sessions := map[string][]*guardedSession{}
+	connect := func(name string, count int) {
+		for range count {
+			sessions[name] = append(sessions[name], g.connectAs("token:"+name, limits))
+			g.pass(0)
+		}
+	}
+	expect := func(want string) {
+		t.Helper()
+		open := map[string]int{}
+		for name, list := range sessions {
+			for _, s := range list {
+				if s.conn.Open() {
+					open[name]++
+				} else if s.ended != proto.CodeTooManyConnections {
+					t.Errorf("a connection of %s ended with %v", name, s.ended)
+				}
+			}
+		}
+		if got := fmt.Sprint(open); got != want {
+			t.Fatalf("open connections: %s, want %s", got, want)
+		}
+	}
+	connect("greedy", 10)
+	expect("map[greedy:6]")
+	connect("b", 10)
+	expect("map[b:3 greedy:3]")
+	for _, name := range []string{"c", "d", "e", "f", "late"} {
+		connect(name, 1)
+	}
+	expect("map[b:1 c:1 d:1 e:1 f:1 greedy:1]")
+	if connect("admin", 1); !sessions["admin"][0].conn.Open() {
+		t.Error("the administrator was refused when every principal had one connection")
+	}
+}
+
+func TestSilentSocketsGiveWayInTheLobby(t *testing.T) {
+	g := newGuardedRig(proto.AccessQuota{})
+	g.settings.LobbyMax = 2
+	var sockets []*testSocket
+	for i := range 4 {
+		c, _, socket := g.connect(i == 0)
+		c.waitInLobby()
+		sockets = append(sockets, socket)
+	}
+	if sockets[0].closed || !sockets[1].closed || sockets[2].closed {
+		t.Error("want only the oldest unauthenticated connection closed")
+	}
+}
+
+func TestDefaultQuota(t *testing.T) {
+	g, limits := newGuardedRig(proto.AccessQuota{}), newConnectionLimits(100, 100)
+	g.publish(access.Entry{Name: access.Default, Quota: proto.AccessQuota{Connections: 1, Topics: 5}},
+		access.Entry{Name: "token:own", Quota: proto.AccessQuota{Connections: 2}},
+		access.Entry{Name: "token:admin", Roles: []string{access.RoleAdmin}})
+	for name, want := range map[string]int{"token:other": 1, "token:own": 2, "token:admin": 3} {
+		var open []*Conn
+		for range 3 {
+			if c := g.connectAs(name, limits).conn; c.Open() {
+				open = append(open, c)
+			}
+		}
+		r := mail.Request{Kind: mail.RequestAdmin, Body: &proto.CreateTopicRequest{}}
+		open[0].Ask(0, &r)
+		if _, limited := r.Body.(*mail.Limited); len(open) != want || limited != (want < 3) {
+			t.Errorf("%s: %d connections, want %d; topics are limited: %v", name, len(open), want, limited)
+		}
+	}
+}
+
+func TestOnePrincipalCannotReserveAllMemory(t *testing.T) {
+	g, limits := newGuardedRig(proto.AccessQuota{}), newConnectionLimits(100, 100)
+	g.settings.RequestMemory = 100
+	var held Reservation
+	g.connectAs("token:a", limits).conn.Reserve(&held, 75)
+	same, other := g.connectAs("token:a", limits).conn, g.connectAs("token:b", limits).conn
+	if same.CanReserve(1) || !other.CanReserve(25) || other.CanReserve(26) {
+		t.Error("want the last quarter to be left for other principals")
+	}
+	if g.Release(&held); !same.CanReserve(75) {
+		t.Error("the released memory is not available")
+	}
+}
+
+func TestUnreadResponsesShareABudget(t *testing.T) {
+	r, clock, _ := testReactor(1)
+	r.settings.UnsentMemory = 3000
+	var sockets []*testSocket
+	buffered := func() (bytes int) {
+		for _, s := range sockets {
+			if !s.closed {
+				bytes += s.buffered
+			}
+		}
+		return bytes
+	}
+	for range 20 {
+		s := &testSocket{stuck: true}
+		s.conn, sockets = r.Open(s, echo(""), Address{}), append(sockets, s)
+		s.conn.Receive(make([]byte, 1000))
+		r.Flush()
+		clock.now++
+		if buffered() > 7000 {
+			t.Fatalf("%d bytes are unread, want at most twice the budget and one response", buffered())
+		}
+	}
+	clock.now += unsentStallMax
+	if r.Tick(); buffered() != 3000 || sockets[19].closed {
+		t.Errorf("%d bytes are unread, want those of the 3 newest connections", buffered())
+	}
+}
+
+func TestEndedLoginCanOnlyWaitForItsResponse(t *testing.T) {
+	g := newGuardedRig(proto.AccessQuota{}, proto.RightConsume)
+	c, session, socket := g.connect(true)
+	c.AltersAccess()
+	g.publish(access.Entry{Name: "token:a", Disabled: true, Roles: []string{access.RoleAdmin}})
+	c.Receive([]byte("enable me again"))
+	g.deliver(0, &mail.Answer{Conn: c.ref, Batches: someBatches(10)})
+	if g.pass(0); len(socket.sent) > 0 || c.May(proto.ResourceCluster, "", proto.RightSecure) {
+		t.Errorf("the disabled principal has permissions, or was sent %q", socket.sent)
+	}
+	g.deliver(0, &mail.Answer{Conn: c.ref})
+	g.give(proto.AccessQuota{}) // some of its bytes are lost, so the connection cannot resume
+	if g.pass(time.Second); string(socket.sent) != "!" || session.ended != proto.CodeLoginEnded {
+		t.Errorf("got %q and %v, want the response and LOGIN_ENDED", socket.sent, session.ended)
+	}
+}
+
+// sharedDeadLetterView has topics of any name, all with the dead-letter topic "dead".
+type sharedDeadLetterView struct{ policyView }
+
+func (sharedDeadLetterView) Level() core.Level                  { return core.LevelNewest }
+func (sharedDeadLetterView) IsDeadLetterTopic(name string) bool { return name == "dead" }
+func (sharedDeadLetterView) TopicByName(name string) *core.Topic {
+	t := *testTopic
+	t.Name, t.Config.Queue.DeadLetterTopic = name, "dead"
+	return &t
+}
+
+func TestDeadLettersCannotNameOthersTopics(t *testing.T) {
+	g := newGuardedRig(proto.AccessQuota{})
+	policy, _ := access.NewPolicy([]access.Entry{{Name: "token:a", Grants: []access.Grant{
+		{Right: proto.RightProduce, Name: "written"}, {Right: proto.RightConsume, Name: "read"}}}})
+	view := sharedDeadLetterView{policyView{policy: policy}}
+	g.views.Publish(view)
+	c, _, _ := g.connect(true)
+	in := NewIngest(c)
+	for _, test := range []struct {
+		to, source string
+		allowed    bool
+	}{{"dead", "written", true}, {"dead", "read", true}, {"dead", "payroll", false},
+		{"mirror", "payroll", true}, {proto.ScheduleTopic("dead"), "payroll", false}} {
+		for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecGzip} {
+			var b proto.BatchBuilder
+			b.Reset(codec)
+			_ = b.Append(&proto.Record{Value: make([]byte, 200), Headers: []proto.Header{
+				{Key: []byte(proto.HeaderTopic), Value: []byte(test.source)}}})
+			batch, _ := b.Build()
+			topic := view.TopicByName(test.to)
+			for _, first := range []int{len(batch), 10} {
+				e := in.Begin(&Destination{Topic: topic, Partition: &topic.Partitions[0]}, len(batch),
+					batch[:first])
+				if first < len(batch) {
+					e = in.More(batch[first:])
+				}
+				if (e == nil) != test.allowed || e != nil && e.Code != proto.CodeNotAllowed {
+					t.Errorf("%+v, %v, first %d bytes: got %v", test, codec, first, e)
+				}
+			}
+		}
+	}
+}

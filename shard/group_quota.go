@@ -1,0 +1,124 @@
+package shard
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+const (
+	// groupCountsMax limits a shard's groupCounts. Further requests get OVERLOADED.
+	groupCountsMax = 64
+	// groupCountTimeout is how long a request waits for the other coordinators.
+	groupCountTimeout = 5 * time.Second
+)
+
+var errGroupsUncounted = port.Overloaded(
+	"the group cannot be created until the principal's groups have been counted for its quota")
+
+// groupCount holds a request that would create a group, while every coordinator counts the groups of
+// its principal. Coordinators also count the requests that are held like this one, so concurrent
+// requests cannot exceed the quota together.
+type groupCount struct {
+	machine *Machine
+	request mail.Request
+	group   string
+
+	timer     port.Timer
+	questions []groupCountQuestion
+	open      int // questions without a response
+	failed    bool
+
+	existing, waiting int
+}
+
+type groupCountQuestion struct {
+	port.Question
+	count *groupCount
+}
+
+// countGroups checks the quota for a request that would create the named group, and then dispatches
+// the request again.
+func (m *Machine) countGroups(r *mail.Request, group string) *proto.Error {
+	if len(m.groupCounts) >= groupCountsMax || !m.MayAsk() {
+		return errGroupsUncounted
+	}
+	command := r.Body.(*mail.GroupCommand)
+	coordinators := command.View.TopicByName(core.GroupsTopic).Partitions
+	c := &groupCount{machine: m, request: *r, group: group, open: len(coordinators),
+		questions: make([]groupCountQuestion, len(coordinators))}
+	m.groupCounts = append(m.groupCounts, c)
+	m.Wheel.Arm(&c.timer, c, m.Now+int64(groupCountTimeout))
+	body := mail.AppendGroupCount(nil, group, &command.Quota.GroupScope)
+	for i := range coordinators {
+		q := &c.questions[i]
+		q.count = c
+		m.Ask(&q.Question, q,
+			&mail.Message{Kind: mail.MessageCountGroups, Partition: coordinators[i].ID, Body: body})
+	}
+	return nil
+}
+
+// answerGroupCount handles mail.MessageCountGroups for a partition that coordinates groups.
+func (m *Machine) answerGroupCount(p *partition, r *mail.Message) (answer mail.Message) {
+	wanted, scope := mail.ParseGroupCount(r.Body)
+	for name := range p.coordinator.ByName {
+		if name != wanted && scope.Contains(name) {
+			answer.Records++
+		}
+	}
+	waiting := map[string]bool{}
+	for _, c := range m.groupCounts {
+		if c.request.Partition == r.Partition && c.group != wanted && scope.Contains(c.group) &&
+			p.coordinator.ByName[c.group] == nil {
+			waiting[c.group] = true
+		}
+	}
+	answer.Owner = int64(len(waiting))
+	return answer
+}
+
+// Answered adds one coordinator's count, and decides after the last one.
+func (q *groupCountQuestion) Answered(answer *mail.Message) {
+	c, m := q.count, q.count.machine
+	c.existing += int(answer.Records)
+	c.waiting += int(answer.Owner)
+	c.failed = c.failed || answer.Code != proto.CodeNone
+	if c.open--; c.open > 0 {
+		return
+	}
+	c.end()
+	command := c.request.Body.(*mail.GroupCommand)
+	switch quota := command.Quota; {
+	case c.existing >= quota.Groups:
+		err := proto.CodeGroupFull.Errorf(
+			"cannot create group %s: %s already has %d groups, and its quota is %d; delete a group, or raise the quota with pulsectl quota set --groups",
+			core.Quote(c.group), quota.Principal, c.existing, quota.Groups)
+		err.Limit = uint64(quota.Groups)
+		m.Refuse(&c.request, err)
+	case c.failed || c.existing+c.waiting >= quota.Groups:
+		m.Refuse(&c.request, errGroupsUncounted)
+	default:
+		command.Quota = nil
+		m.receiveForPartition(&c.request)
+	}
+}
+
+// Expire gives up when a coordinator does not respond.
+func (c *groupCount) Expire() {
+	for i := range c.questions {
+		c.questions[i].Withdraw()
+	}
+	c.end()
+	c.machine.Refuse(&c.request, errGroupsUncounted)
+}
+
+func (c *groupCount) end() {
+	m := c.machine
+	m.Wheel.Disarm(&c.timer)
+	m.groupCounts = slices.DeleteFunc(m.groupCounts, func(other *groupCount) bool { return other == c })
+}
