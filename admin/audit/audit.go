@@ -19,6 +19,10 @@ const (
 	queueMax = 8192
 	// repeatsMax bounds the different denials of a minute that get lines of their own.
 	repeatsMax = 1024
+	// sourceRepeatsMax bounds those of one source, so that it cannot hide the denials of others.
+	sourceRepeatsMax = 64
+	// summariesMax bounds the lines that count the further denials of a source.
+	summariesMax = 1024
 	// textBytesMax bounds a text that a client has chosen.
 	textBytesMax = 1024
 
@@ -46,6 +50,7 @@ type Log struct {
 	mu      sync.Mutex // never held while the disk is waited for
 	seq     uint64
 	repeats map[core.AuditEvent]int
+	sources map[source]int // how many different denials of this minute each has in repeats
 	closed  bool
 }
 
@@ -70,13 +75,48 @@ func (l *Log) Record(e core.AuditEvent) {
 			l.repeats[like] = count + 1
 			return
 		}
-		if len(l.repeats) >= repeatsMax { // a flood of them must not push history out
-			l.repeats[core.AuditEvent{Event: e.Event, Outcome: e.Outcome, Detail: "others"}]++
+		if !l.hasRoom(like) { // a flood of them must not push history out
+			l.summarize(like)
 			return
 		}
 		l.repeats[like] = 0
 	}
 	l.enqueue(e, 0)
+}
+
+// source is who causes denials: a principal, or the address of a client that failed to authenticate.
+// Such a client can claim any name.
+type source struct{ principal, host string }
+
+func sourceOf(e core.AuditEvent) source {
+	if e.Event == core.AuditLogin {
+		return source{host: e.Remote}
+	}
+	return source{principal: e.Principal}
+}
+
+// hasRoom reports whether a new kind of denial gets a line of its own, and counts it if so.
+func (l *Log) hasRoom(e core.AuditEvent) bool {
+	from := sourceOf(e)
+	if len(l.repeats) >= repeatsMax || l.sources[from] >= sourceRepeatsMax {
+		return false
+	}
+	if l.sources == nil {
+		l.sources = make(map[source]int)
+	}
+	l.sources[from]++
+	return true
+}
+
+// summarize counts a denial in a line that names only its source, or nobody if there are too many.
+func (l *Log) summarize(e core.AuditEvent) {
+	from := sourceOf(e)
+	summary := core.AuditEvent{Event: e.Event, Outcome: e.Outcome, Detail: "others",
+		Principal: from.principal, Remote: from.host}
+	if l.repeats[summary] == 0 && len(l.repeats) >= repeatsMax+summariesMax {
+		summary.Principal, summary.Remote = "", ""
+	}
+	l.repeats[summary]++
 }
 
 func shorten(text string) string {
@@ -109,6 +149,7 @@ func (l *Log) flushRepeats() {
 		}
 	}
 	clear(l.repeats)
+	clear(l.sources)
 }
 
 func (l *Log) write(to *files) {

@@ -63,10 +63,31 @@ func TestLoginsLeaveRoomForChanges(t *testing.T) {
 
 func TestDifferentDenialsAreBounded(t *testing.T) {
 	l := &Log{queue: make(chan *line, queueMax), repeats: map[core.AuditEvent]int{}}
-	for i := range 2 * repeatsMax {
-		l.Record(core.AuditEvent{Outcome: core.AuditDenied, Object: fmt.Sprint(i)})
+	for i := range 4 * repeatsMax {
+		l.Record(core.AuditEvent{Outcome: core.AuditDenied, Principal: fmt.Sprint(i)})
 	}
-	if l.flushRepeats(); len(l.queue) != repeatsMax+1 {
+	if l.flushRepeats(); len(l.queue) != repeatsMax+summariesMax+1 {
 		t.Error(len(l.queue))
+	}
+}
+
+func TestOnePrincipalCannotHideTheDenialsOfOthers(t *testing.T) {
+	l := &Log{queue: make(chan *line, queueMax), repeats: map[core.AuditEvent]int{}}
+	for i := range 2 * repeatsMax {
+		l.Record(core.AuditEvent{Outcome: core.AuditDenied, Principal: "noisy", Object: fmt.Sprint(i)})
+		l.Record(core.AuditEvent{Event: core.AuditLogin, Outcome: core.AuditDenied, Remote: "host:1",
+			Principal: fmt.Sprint("guess-", i)})
+	}
+	l.Record(core.AuditEvent{Outcome: core.AuditDenied, Principal: "other", Object: "payroll"})
+	l.flushRepeats()
+	close(l.queue)
+	var last []string
+	for line := range l.queue {
+		if line.Seq > 2*sourceRepeatsMax {
+			last = append(last, fmt.Sprint(line.Principal, line.Remote, line.Object, " ", line.Repeats))
+		}
+	}
+	if slices.Sort(last); fmt.Sprint(last) != "[host 1984 noisy 1984 otherpayroll 0]" {
+		t.Errorf("the last lines are %q", last)
 	}
 }
