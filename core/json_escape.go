@@ -3,6 +3,7 @@ package core
 import (
 	"bytes"
 	"fmt"
+	"io"
 )
 
 // EscapeC1 escapes the control characters U+0080 to U+009F in valid JSON. encoding/json leaves them
@@ -22,4 +23,12 @@ func EscapeC1(json []byte) []byte {
 		}
 	}
 	return escaped
+}
+
+// C1Escaper applies EscapeC1 to the output of a JSON encoder, which writes one whole value at a time.
+type C1Escaper struct{ io.Writer }
+
+func (e C1Escaper) Write(value []byte) (int, error) {
+	_, err := e.Writer.Write(EscapeC1(value))
+	return len(value), err
 }

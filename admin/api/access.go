@@ -98,6 +98,9 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 	}
 	told := Access{d.Caller, d.Complete, []Principal{}}
 	for _, p := range d.Principals {
+		if p.Name == access.Default { // see GET /quotas
+			continue
+		}
 		one := Principal{Name: p.Name, Disabled: p.Disabled, Roles: p.Roles}
 		for _, g := range p.Grants {
 			one.Grants = append(one.Grants, Grant{g.Right.String(), g.Resource.String(), g.Name,

@@ -52,7 +52,7 @@ func TestAPortForViewingShowsNoRecordsAndChangesNothing(t *testing.T) {
 	for id, request := range everyRequest() {
 		want := "403"
 		if strings.HasPrefix(request, "GET") && !slices.Contains(showRecords, id) &&
-			id != "getReplay" && id != "getAccess" {
+			id != "getReplay" && id != "getAccess" && id != "listQuotas" {
 			want = "(200|404)"
 		}
 		u.expect(request, want)

@@ -9,6 +9,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"math"
 	"net/http"
 	"reflect"
 	"strconv"
@@ -28,12 +29,15 @@ const Prefix = "/api/v1"
 
 const (
 	requestTime  = 45 * time.Second // above the longest wait for jobs
+	bodyTime     = 10 * time.Second // for receiving a body
 	bodyBytesMax = 4 << 20
 
 	// requestsMax limits concurrent requests. readsMax limits those that scan messages, which use
 	// the broker's memory and CPU.
 	requestsMax = 1024
 	readsMax    = 8
+	// signInsMax limits the requests that wait for their credentials to be verified.
+	signInsMax = requestsMax / 2
 )
 
 // Options configures an API.
@@ -46,6 +50,8 @@ type Options struct {
 	Anonymous core.AnonymousAccess
 	// TraceURL is where the console links traces to, with {trace} for the id; "": nowhere.
 	TraceURL string
+	// MemoryLimit is the broker's memory.limit. 0 is unlimited.
+	MemoryLimit int
 }
 
 // API is the handler.
@@ -67,14 +73,17 @@ type API struct {
 	requests     limit // counted on arrival, before the caller is known
 	admitted     limit // the same requests, by principal
 	reads, tails limit
+	memory       memory
 }
 
 // New creates an API. The caller must close it.
 func New(o Options) *API {
-	a := &API{options: o, requests: limit{max: requestsMax}, admitted: limit{max: requestsMax},
+	a := &API{options: o, requests: limit{max: 2 * requestsMax}, admitted: limit{max: requestsMax},
 		reads: limit{max: readsMax}, tails: limit{max: readsMax}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
-	a.callers.connect = o.Connect
+	a.callers.connect, a.callers.signIns.max = o.Connect, signInsMax
+	a.memory = memory{max: cmp.Or(o.MemoryLimit, math.MaxInt) / memoryShare,
+		byPrincipal: map[string]int{}}
 	return a
 }
 
@@ -103,6 +112,7 @@ func (a *API) makeRoutes() {
 	a.deadLetterRoutes()
 	a.sessionRoutes()
 	a.accessRoutes()
+	a.quotaRoutes()
 }
 
 // OpenAPI describes the routes.
@@ -166,8 +176,9 @@ func creation(pattern, id, summary string) huma.Operation {
 // register adds a route whose handler acts through its caller's client.
 func register[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
 	handle func(context.Context, *caller, *In) (*Out, error)) {
-	op.Middlewares = append(op.Middlewares, a.admitBody(needs))
+	op.Middlewares = append(op.Middlewares, a.admitRequest(needs))
 	huma.Register(a.routes, op, func(ctx context.Context, in *In) (*Out, error) {
+		accountOf(ctx).decoded()
 		e := exchangeOf(ctx)
 		// The body has been read; a deadline that passed now would cancel the request.
 		_ = http.NewResponseController(e.w).SetReadDeadline(time.Time{})
@@ -178,10 +189,6 @@ func register[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation
 			return nil, problemOf(err)
 		}
 		defer c.release()
-		if err := a.admitted.enter(c.principal); err != nil {
-			return nil, problemOf(err)
-		}
-		defer a.admitted.leave(c.principal)
 		out, err := handle(ctx, c, in)
 		if err != nil {
 			return nil, problemOf(err)
@@ -190,18 +197,42 @@ func register[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation
 	})
 }
 
-// admitBody refuses a caller before its body is read: decoded, one takes many times bodyBytesMax.
-func (a *API) admitBody(needs core.AnonymousAccess) func(huma.Context, func(huma.Context)) {
+// admitRequest counts a request toward its caller's limits, from before its body is read until its
+// response has been written. A slow client therefore uses only its own share.
+func (a *API) admitRequest(needs core.AnonymousAccess) func(huma.Context, func(huma.Context)) {
 	return func(ctx huma.Context, next func(huma.Context)) {
-		if e := exchangeOf(ctx.Context()); e.r.ContentLength != 0 {
-			c, err := a.admit(ctx.Context(), e.r, needs)
-			if err != nil {
-				WriteProblem(e.w, err)
-				return
-			}
-			defer c.release()
+		e := exchangeOf(ctx.Context())
+		deadlines := http.NewResponseController(e.w)
+		_ = deadlines.SetReadDeadline(time.Time{}) // the waits below are not the client's fault
+		refuse := func(err error) {
+			_ = deadlines.SetReadDeadline(time.Now().Add(bodyTime))
+			WriteProblem(e.w, err)
 		}
-		next(ctx)
+		c, err := a.admit(ctx.Context(), e.r, needs)
+		if err != nil {
+			refuse(err)
+			return
+		}
+		defer c.release()
+		if err := a.admitted.enterAs(ctx.Context(), c); err != nil {
+			refuse(err)
+			return
+		}
+		defer a.admitted.leave(c.principal)
+		account := &account{memory: &a.memory, principal: c.principal}
+		defer account.release()
+		if err := account.charge(ctx.Context(), bodyCost(e.r.ContentLength), memoryWait); err != nil {
+			refuse(err)
+			return
+		}
+		_ = deadlines.SetReadDeadline(time.Now().Add(bodyTime))
+		r, _ := humago.Unwrap(ctx)
+		defer account.decoded()
+		if err := account.receiveBody(r); err != nil {
+			WriteProblem(e.w, err)
+			return
+		}
+		next(turnContext{huma.WithValue(ctx, accountKey{}, account), account})
 	}
 }
 
@@ -216,6 +247,9 @@ func route[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
 	handle func(context.Context, *caller, *In) (Out, error)) {
 	register(a, needs, op, func(ctx context.Context, c *caller, in *In) (*response[Out], error) {
 		body, err := handle(ctx, c, in)
+		if err == nil && op.Method == http.MethodGet { // other requests cannot be safely repeated
+			err = accountOf(ctx).charge(ctx, responseCost(reflect.ValueOf(body)), 0)
+		}
 		return &response[Out]{cmp.Or(op.DefaultStatus, http.StatusOK), body}, err
 	})
 }

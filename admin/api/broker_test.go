@@ -157,7 +157,7 @@ var described = sync.OnceValue(func() description {
 	d := description{http.NewServeMux(), map[string]*huma.Operation{},
 		a.OpenAPI().Components.Schemas}
 	for path, item := range a.OpenAPI().Paths {
-		for _, op := range []*huma.Operation{item.Get, item.Post, item.Patch, item.Delete} {
+		for _, op := range []*huma.Operation{item.Get, item.Post, item.Put, item.Patch, item.Delete} {
 			if op != nil {
 				d.operations[op.Method+" "+path] = op
 				d.mux.Handle(op.Method+" "+path, http.NotFoundHandler())

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"hash/crc32"
 	"net"
 	"slices"
@@ -47,6 +48,7 @@ type caller struct {
 	token    *atomic.Pointer[string] // nil unless the client authenticates with a token
 	producer func() (*pulsemq.Producer, error)
 	queues   queues
+	reserved bool // it may use the administrators' reserve above callersMax
 
 	pool *callers
 	idle *time.Timer
@@ -64,6 +66,8 @@ type callers struct {
 	// turns limits each address to one sign-in attempt at a time. The broker delays failed
 	// attempts, but it sees all of them as coming from the API.
 	turns [32]sync.Mutex
+	// signIns counts the requests that wait for a turn, by address.
+	signIns limit
 
 	mu     sync.Mutex
 	open   []*caller
@@ -80,6 +84,10 @@ func (p *callers) acquire(ctx context.Context, login Login) (*caller, error) {
 	if c := p.find(login); c != nil {
 		return c, nil
 	}
+	if err := p.signIns.enter(host); err != nil {
+		return nil, err
+	}
+	defer p.signIns.leave(host)
 	turn := &p.turns[crc32.ChecksumIEEE([]byte(host))%uint32(len(p.turns))]
 	turn.Lock()
 	defer turn.Unlock()
@@ -124,6 +132,10 @@ func (p *callers) signIn(ctx context.Context, login Login, address string) (*cal
 		return nil, err
 	}
 	c, evicted, err := p.adopt(fresh, login)
+	if errors.Is(err, pulsemq.ErrOverloaded) && fresh.administers(ctx) {
+		fresh.reserved = true
+		c, evicted, err = p.adopt(fresh, login)
+	}
 	if c != fresh {
 		fresh.Close()
 	}
@@ -204,7 +216,7 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 			return nil, nil, nil
 		}
 	default:
-		if evicted, err = p.makeRoom(fresh.principal); err != nil {
+		if evicted, err = p.makeRoom(fresh.principal); err != nil && !p.reserveTakes(fresh) {
 			return nil, nil, err
 		}
 		c, p.open = fresh, append(p.open, fresh)
@@ -216,6 +228,12 @@ func (p *callers) adopt(fresh *caller, login Login) (c, evicted *caller, err err
 	c.verified[login.digest()] = true
 	c.users++
 	return c, evicted, nil
+}
+
+// reserveTakes reports whether a caller may join a full pool. It requires p.mu.
+func (p *callers) reserveTakes(c *caller) bool {
+	return c.reserved && len(p.open) < callersMax+reserveOf(callersMax) &&
+		len(p.filter(c.principal)) < principalCallersMax
 }
 
 // renew gives the client a verified token of its identity, if that expires later than its own. It

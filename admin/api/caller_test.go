@@ -66,6 +66,7 @@ func testPool(t *testing.T, brokers string) (*callers, func(Login, string) (*cal
 		}
 		return pulsemq.Connect(ctx, brokers, pulsemq.ClientToken(l.NewestToken))
 	}}
+	p.signIns.max = signInsMax
 	t.Cleanup(p.close)
 	return p, func(l Login, host string) (*caller, error) {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)

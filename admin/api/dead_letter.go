@@ -86,7 +86,7 @@ func listDeadLetterTopics(ctx context.Context, c *caller,
 }
 
 func (a *API) countReasons(ctx context.Context, c *caller, in *TopicPath) (operate.Reasons, error) {
-	if err := a.reads.enter(c.principal); err != nil {
+	if err := a.reads.enterAs(ctx, c); err != nil {
 		return operate.Reasons{}, err
 	}
 	defer a.reads.leave(c.principal)
@@ -114,7 +114,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 		}
 		o.Filters = append(o.Filters, filter)
 	}
-	if err := a.reads.enter(c.principal); err != nil {
+	if err := a.reads.enterAs(ctx, c); err != nil {
 		return nil, err
 	}
 	defer a.reads.leave(c.principal)
@@ -132,7 +132,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 		r.result, err = r.Run(ctx)
 		return &response[Replay]{http.StatusOK, r.describe()}, err
 	}
-	if err := cmp.Or(a.ctx.Err(), a.replays.add(r)); err != nil {
+	if err := cmp.Or(a.ctx.Err(), a.replays.add(r, c.administers(ctx))); err != nil {
 		r.Close()
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 }
 
 // add refuses a replay that is already running, because both would send every message.
-func (l *replays) add(r *replay) error {
+func (l *replays) add(r *replay, administrator bool) error {
 	running, own := 0, 0
 	for _, other := range l.list {
 		if other.result != nil {
@@ -162,7 +162,11 @@ func (l *replays) add(r *replay) error {
 			own++
 		}
 	}
-	if running >= replaysRunningMax || own >= shareOf(replaysRunningMax) {
+	limit := replaysRunningMax
+	if administrator && own == 0 {
+		limit += reserveOf(replaysRunningMax)
+	}
+	if running >= limit || own >= shareOf(replaysRunningMax) {
 		return pulsemq.ErrOverloaded.Errorf(
 			"%d replays are already running: wait for one to finish", running)
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,16 +16,39 @@ import (
 func TestDecompressedBatchesShareOneBudget(t *testing.T) {
 	d := NewDecompressor(16 << 20)
 	d.wait = 0
-	compressed := must(proto.Compress(nil, proto.CodecGzip, make([]byte, d.batchBytesMax)))
-	held := [][]byte{must(d.Decompress(proto.CodecGzip, compressed)),
-		must(d.Decompress(proto.CodecGzip, compressed))}
-	if _, err := d.Decompress(proto.CodecGzip, compressed); !errors.Is(err, proto.CodeOverloaded) {
+	compressed := batchOf(proto.CodecGzip, &proto.Record{Value: make([]byte, d.batchBytesMax-100)})
+	held := [][]byte{must(d.Decompress(compressed)), must(d.Decompress(compressed))}
+	if _, err := d.Decompress(compressed); !errors.Is(err, proto.CodeOverloaded) {
 		t.Errorf("with the budget in use: got %v, want OVERLOADED", err)
 	}
 	runtime.KeepAlive(held)
 	d.wait = time.Minute
-	if _, err := d.Decompress(proto.CodecGzip, compressed); err != nil {
+	if _, err := d.Decompress(compressed); err != nil {
 		t.Errorf("the budget was not returned: %v", err)
+	}
+}
+
+func batchOf(codec proto.Codec, r *proto.Record) proto.Batch {
+	var b proto.BatchBuilder
+	b.Reset(codec)
+	must(0, b.Append(r))
+	return must(b.Build())
+}
+
+func TestParsedHeadersCountTowardTheBudget(t *testing.T) {
+	for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecGzip} {
+		d := NewDecompressor(16 << 20)
+		withHeaders := func(n int) proto.Batch {
+			return batchOf(codec, &proto.Record{Headers: slices.Repeat([]proto.Header{{Key: []byte{}}}, n)})
+		}
+		if _, err := d.Decompress(withHeaders(100_000)); !errors.Is(err, proto.CodeBatchTooLarge) {
+			t.Errorf("%v: got %v for 100,000 headers, want BATCH_TOO_LARGE", codec, err)
+		}
+		records := must(d.Decompress(withHeaders(10_000)))
+		if held := d.held.Load(); held < 10_000*parsedHeaderBytes {
+			t.Errorf("%v: 10,000 headers are counted as %d bytes", codec, held)
+		}
+		runtime.KeepAlive(records)
 	}
 }
 
@@ -55,11 +79,11 @@ func TestAJobKeepsItsAttemptWhenMemoryIsShort(t *testing.T) {
 	t.Parallel()
 	var calls atomic.Int32
 	u := newUserWith(t, startBroker(t).Address,
-		pulsemq.ClientDecompressor(func(codec proto.Codec, compressed []byte) ([]byte, error) {
+		pulsemq.ClientDecompressor(func(b proto.Batch) ([]byte, error) {
 			if calls.Add(1) == 1 {
 				return nil, pulsemq.ErrOverloaded
 			}
-			return proto.Decompress(nil, codec, compressed, 1<<20)
+			return proto.Decompress(nil, b.Codec(), b.Records(), 1<<20)
 		}))
 	produceCompressed(u)
 	if job := u.lease("g", "t", 1)[0]; job.Attempt != 1 || calls.Load() != 2 {

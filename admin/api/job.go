@@ -66,6 +66,10 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 	if err != nil {
 		m.retire()
 	}
+	leased := len(messages)
+	if messages = affordable(ctx, messages); len(messages) == 0 && leased > 0 {
+		return jobs, errNoMemory
+	}
 	for _, message := range messages {
 		receipt := m.hold(message,
 			cmp.Or(time.Duration(in.Body.LeaseSeconds)*time.Second, message.AckTimeout))

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"sync"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
@@ -37,6 +38,43 @@ func (l *limit) enter(principal string) error {
 	l.total++
 	l.byPrincipal[principal]++
 	return nil
+}
+
+// reserveOf returns how many operations above a limit are allowed for administrators.
+func reserveOf(limit int) int { return max(1, limit/8) }
+
+// enterAs is like enter, but lets an administrator in when other principals have used up the limit.
+func (l *limit) enterAs(ctx context.Context, c *caller) error {
+	err := l.enter(c.principal)
+	if err != nil && l.useReserve(c.principal, 0) && c.administers(ctx) && l.useReserve(c.principal, 1) {
+		return nil
+	}
+	return err
+}
+
+// useReserve counts n operations if the administrators' reserve has room for a principal.
+func (l *limit) useReserve(principal string, n int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.total >= l.max+reserveOf(l.max) || l.byPrincipal[principal] >= reserveOf(l.max) {
+		return false
+	}
+	if n > 0 {
+		l.total += n
+		l.byPrincipal[principal] += n
+	}
+	return true
+}
+
+// administers asks the broker whether the caller has the secure permission.
+func (c *caller) administers(ctx context.Context) bool {
+	if c.principal == "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTime/3)
+	defer cancel()
+	described, err := c.Admin().DescribeAccess(ctx)
+	return err == nil && described.Complete
 }
 
 func (l *limit) leave(principal string) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // Selection selects messages in a topic.
@@ -75,7 +76,7 @@ func (a *API) search(ctx context.Context, c *caller, in *struct {
 	if err := errors.Join(fromErr, filterErr); err != nil {
 		return operate.Found{}, err
 	}
-	if err := a.reads.enter(c.principal); err != nil {
+	if err := a.reads.enterAs(ctx, c); err != nil {
 		return operate.Found{}, err
 	}
 	defer a.reads.leave(c.principal)
@@ -89,7 +90,7 @@ func (a *API) countKeys(ctx context.Context, c *caller, in *struct {
 	Partition int64 `query:"partition" default:"-1" minimum:"-1" doc:"Read only this partition. The default, -1, reads all partitions."`
 	Limit     int   `query:"limit" default:"10" minimum:"1" maximum:"1000"`
 }) (operate.Keys, error) {
-	if err := a.reads.enter(c.principal); err != nil {
+	if err := a.reads.enterAs(ctx, c); err != nil {
 		return operate.Keys{}, err
 	}
 	defer a.reads.leave(c.principal)
@@ -151,11 +152,14 @@ func (a *API) getValue(ctx context.Context, c *caller, in *struct {
 	PartitionPath
 	Offset int64 `path:"offset" minimum:"0"`
 }) (*huma.StreamResponse, error) {
-	if err := a.reads.enter(c.principal); err != nil {
+	if err := a.reads.enterAs(ctx, c); err != nil {
 		return nil, err
 	}
 	defer a.reads.leave(c.principal)
 	r, err := operate.GetRecord(ctx, c.Client, in.Topic, in.Partition, in.Offset)
+	if err == nil {
+		err = accountOf(ctx).charge(ctx, len(r.Value), 0)
+	}
 	return &huma.StreamResponse{Body: func(h huma.Context) {
 		h.SetHeader("Content-Type", "application/octet-stream")
 		h.SetHeader("Content-Disposition", "attachment") // it may be a page with scripts
@@ -169,7 +173,7 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 		return nil, err
 	}
 	began, _ := a.loginOf(exchangeOf(ctx).r)
-	if err := a.tails.enter(c.principal); err != nil {
+	if err := a.tails.enterAs(ctx, c); err != nil {
 		return nil, err
 	}
 	t, err := operate.NewTail(ctx, c.Client, in.Topic, in.Partition, filter)
@@ -207,6 +211,6 @@ func sendEvent(w http.ResponseWriter, name string, data any) error {
 	}
 	stream := http.NewResponseController(w)
 	_ = stream.SetWriteDeadline(time.Now().Add(requestTime))
-	_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", name, encoded)
+	_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", name, core.EscapeC1(encoded))
 	return errors.Join(err, stream.Flush())
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,6 +17,9 @@ import (
 )
 
 const problemType = "application/problem+json"
+
+// faultsMax limits the validation errors in a response, which a small body can have thousands of.
+const faultsMax = 1000
 
 // Problem is an error response as defined by RFC 9457.
 type Problem struct {
@@ -39,7 +41,7 @@ func init() {
 	// The library's own errors repeat what was given, which may be a secret.
 	huma.NewError = func(status int, detail string, errs ...error) huma.StatusError {
 		p := problemf(status, "%s", detail)
-		for _, err := range errs {
+		for _, err := range errs[:min(len(errs), faultsMax)] {
 			if d, ok := errors.AsType[*huma.ErrorDetail](err); ok {
 				p.Errors = append(p.Errors, Fault{d.Location, d.Message})
 			}
@@ -78,7 +80,7 @@ func WriteProblem(w http.ResponseWriter, err error) {
 	maps.Copy(w.Header(), p.GetHeaders())
 	w.Header().Set("Content-Type", problemType)
 	w.WriteHeader(p.Status)
-	_ = json.NewEncoder(w).Encode(p) // a client that is gone needs no answer
+	_ = marshalEscaped(w, p) // a client that is gone needs no answer
 }
 
 // statuses are those of the codes that are neither retriable nor about a wrong value.

@@ -110,7 +110,8 @@ func (s *sessions) find(r *http.Request) Login {
 	return Login{}
 }
 
-// begin starts a session. At a limit, it ends the oldest session, or the principal's oldest.
+// begin starts a session. At a limit, it ends the oldest session of the principal, or of the
+// principal that has the most.
 func (s *sessions) begin(e exchange, login Login, principal string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,12 +130,23 @@ func (s *sessions) begin(e exchange, login Login, principal string) {
 	case len(own) >= principalSessionsMax:
 		delete(s.byCookie, slices.MinFunc(own, byEnd))
 	case len(everyone) >= sessionsMax:
-		delete(s.byCookie, slices.MinFunc(everyone, byEnd))
+		delete(s.byCookie, slices.MinFunc(s.ofBusiest(), byEnd))
 	}
 	c := cookieFor(e.r)
 	c.Value, c.MaxAge = rand.Text()+rand.Text(), int(sessionTime.Seconds())
 	s.byCookie[sha256.Sum256([]byte(c.Value))] = session{login, principal, time.Now().Add(sessionTime)}
 	http.SetCookie(e.w, c)
+}
+
+// ofBusiest returns the sessions of the principals that have the most. It requires s.mu.
+func (s *sessions) ofBusiest() []digest {
+	counts, most := map[string]int{}, 0
+	for _, one := range s.byCookie {
+		counts[one.principal]++
+		most = max(most, counts[one.principal])
+	}
+	return slices.DeleteFunc(slices.Collect(maps.Keys(s.byCookie)),
+		func(cookie digest) bool { return counts[s.byCookie[cookie].principal] < most })
 }
 
 func (s *sessions) end(e exchange) {

@@ -18,7 +18,7 @@ const (
 	searchPartitionsMax = 256
 
 	chunkRecordsMax = 8192
-	chunkShownBytes = 256 << 10
+	chunkShownBytes = 256 << 10 // less if all partitions together would exceed searchShownBytes
 )
 
 // Search goes through the records of a topic, its partitions merged by time.
@@ -48,6 +48,7 @@ type scan struct {
 	read      int64 // and up to which they are in ahead
 	end       int64
 	chunk     int64 // offsets that the next read takes
+	room      int   // bytes of messages that ahead may have
 	ahead     []scanned
 }
 
@@ -128,7 +129,8 @@ func (s *Search) begin(ctx context.Context, a *pulsemq.Admin) (scans []*scan, er
 			end = p.LogStartOffset
 		}
 		scans = append(scans, &scan{partition: p.Number, done: at, read: at, end: end,
-			chunk: int64(s.Limit/len(partitions) + 1)})
+			chunk: int64(s.Limit/len(partitions) + 1),
+			room:  min(max(searchShownBytes/len(partitions), ShownBytesMax), chunkShownBytes)})
 	}
 	return scans, nil
 }
@@ -150,7 +152,7 @@ func (s *Search) fill(ctx context.Context, c *pulsemq.Client, p *scan) (read int
 		}
 		p.ahead = append(p.ahead, one)
 		// What is too much to hold is left for the next chunk, at the end that is merged last.
-		for shown += one.bytes; shown > chunkShownBytes; p.ahead = p.ahead[1:] {
+		for shown += one.bytes; shown > p.room; p.ahead = p.ahead[1:] {
 			if !s.Backward {
 				next = r.Offset + 1
 				return false

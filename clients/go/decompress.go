@@ -3,17 +3,18 @@ package pulsemq
 import "github.com/pulsemq/pulsemq/proto"
 
 // ClientDecompressor replaces the function that decompresses batches for the client's consumers.
-// Use it to share one memory budget among many consumers. f typically wraps [proto.Decompress], and
-// may be called from several goroutines at once. [ConsumerRecordBytesMax] does not apply to it.
+// Use it to share one memory budget among many consumers. f gets every batch that has records, even
+// an uncompressed one, and returns the uncompressed records. It typically wraps [proto.Decompress],
+// and may be called from several goroutines at once. [ConsumerRecordBytesMax] does not apply to it.
 //
 // If f returns [ErrBatchTooLarge] or [ErrOverloaded], a consumer stops the partition, even with
 // [ConsumerSkipCorrupt]. A queue consumer releases the batch's jobs after ErrOverloaded, and nacks
 // them after any other error.
-func ClientDecompressor(f func(codec proto.Codec, compressed []byte) ([]byte, error)) ClientOption {
+func ClientDecompressor(f func(proto.Batch) ([]byte, error)) ClientOption {
 	return func(c *clientConfig) { c.decompress = f }
 }
 
-type decompressor func(proto.Codec, []byte) ([]byte, error)
+type decompressor func(proto.Batch) ([]byte, error)
 
 // pollDecompressedBytes is the amount of output from a custom decompressor after which a poll takes
 // no further batch. A poll that kept going could wait for memory that it holds itself.
@@ -22,10 +23,10 @@ const pollDecompressedBytes = 1 << 20
 // open starts iterating over a batch. It returns the number of bytes that d has produced, which is
 // 0 if d is nil.
 func (d decompressor) open(it *proto.RecordIterator, b proto.Batch, bytesMax int) (int, error) {
-	if d == nil || b.Codec() == proto.CodecNone || b.Count() == 0 {
+	if d == nil || b.Count() == 0 {
 		return 0, it.Reset(b, bytesMax)
 	}
-	records, err := d(b.Codec(), b.Records())
+	records, err := d(b)
 	if err == nil {
 		it.ResetDecompressed(b, records)
 	}

@@ -21,7 +21,7 @@ func newLogger(w io.Writer, c *core.Config) *slog.Logger {
 	if forPeople(w, c.Log.Format) {
 		return slog.New(newTextHandler(w, options))
 	}
-	return slog.New(slog.NewJSONHandler(w, options))
+	return slog.New(slog.NewJSONHandler(core.C1Escaper{Writer: w}, options))
 }
 
 // forPeople says whether a log is written as text.

@@ -191,9 +191,29 @@ func (s *security) gaps() (gaps []string) {
 		gaps = append(gaps,
 			"no authentication: create a user (see docs/operations/security.md), or set security.login=none if this is intentional")
 	}
+	gaps = append(gaps, s.adminPortGaps()...)
 	if c.NodesExposed() {
 		gaps = append(gaps,
 			"no TLS between nodes: set cluster.cert-file, or set network.plaintext=true if this is intentional")
+	}
+	return gaps
+}
+
+// adminPortGaps are the gaps of an admin port that other machines can reach, when they cannot reach
+// the client ports.
+func (s *security) adminPortGaps() (gaps []string) {
+	c := s.config
+	if core.HostIsLoopback(c.Admin.Host) || c.Reachable() {
+		return nil
+	}
+	required := s.Logins.Required(s.policy())
+	if required && c.AdminProtected() && !c.TLS.Enabled() && !c.Network.Plaintext {
+		gaps = append(gaps,
+			"the admin port accepts passwords without TLS: set tls.cert-file and tls.key-file, or set network.plaintext=true if this is intentional")
+	}
+	if !required && c.Security.Login != core.LoginNone && c.Admin.Anonymous == core.AnonymousAll {
+		gaps = append(gaps,
+			"no authentication on the admin port, and admin.anonymous=all: create a user, or set security.login=none if this is intentional")
 	}
 	return gaps
 }

@@ -1205,6 +1205,19 @@ components:
       required:
         - items
       type: object
+    ListPrincipalQuota:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/PrincipalQuota"
+          type: array
+        next:
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
+          type: string
+      required:
+        - items
+      type: object
     ListQueueSetting:
       additionalProperties: false
       properties:
@@ -1815,6 +1828,45 @@ components:
           maxItems: 400
           type: array
       type: object
+    PrincipalQuota:
+      additionalProperties: false
+      properties:
+        connections:
+          description: Connections to each node.
+          format: int32
+          minimum: 0
+          type: integer
+        fetch_bytes:
+          description: Bytes consumed per second on each node.
+          format: int64
+          minimum: 0
+          type: integer
+        groups:
+          description: Groups that the principal can join or manage.
+          format: int32
+          minimum: 0
+          type: integer
+        partitions:
+          description: Partitions of those topics.
+          format: int32
+          minimum: 0
+          type: integer
+        principal:
+          description: The name with its prefix, or default.
+          type: string
+        produce_bytes:
+          description: Bytes produced per second on each node.
+          format: int64
+          minimum: 0
+          type: integer
+        topics:
+          description: Topics that the principal can manage.
+          format: int32
+          minimum: 0
+          type: integer
+      required:
+        - principal
+      type: object
     Problem:
       additionalProperties: false
       properties:
@@ -1928,6 +1980,40 @@ components:
         - value
         - own
         - doc
+      type: object
+    Quota:
+      additionalProperties: false
+      properties:
+        connections:
+          description: Connections to each node.
+          format: int32
+          minimum: 0
+          type: integer
+        fetch_bytes:
+          description: Bytes consumed per second on each node.
+          format: int64
+          minimum: 0
+          type: integer
+        groups:
+          description: Groups that the principal can join or manage.
+          format: int32
+          minimum: 0
+          type: integer
+        partitions:
+          description: Partitions of those topics.
+          format: int32
+          minimum: 0
+          type: integer
+        produce_bytes:
+          description: Bytes produced per second on each node.
+          format: int64
+          minimum: 0
+          type: integer
+        topics:
+          description: Topics that the principal can manage.
+          format: int32
+          minimum: 0
+          type: integer
       type: object
     Reason:
       additionalProperties: false
@@ -3485,6 +3571,54 @@ paths:
       summary: Grant or revoke permissions and roles, or disable or enable a principal
       tags:
         - principals
+  /api/v1/quotas:
+    get:
+      operationId: listQuotas
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListPrincipalQuota"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: List all quotas, or only your own if you lack the secure permission
+      tags:
+        - quotas
+  /api/v1/quotas/{principal}:
+    put:
+      operationId: setQuota
+      parameters:
+        - description: "The name with its prefix (user:, cert: or token:), or default."
+          in: path
+          name: principal
+          required: true
+          schema:
+            description: "The name with its prefix (user:, cert: or token:), or default."
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Quota"
+        required: true
+      responses:
+        "204":
+          description: No Content
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Replace a principal's quota, or the default quota
+      tags:
+        - quotas
   /api/v1/replays/{id}:
     get:
       operationId: getReplay

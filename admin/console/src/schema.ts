@@ -382,6 +382,11 @@ export interface ListNewMessage {
   next?: string;
 }
 
+export interface ListPrincipalQuota {
+  items: PrincipalQuota[];
+  next?: string;
+}
+
 export interface ListQueueSetting {
   items: QueueSetting[];
   next?: string;
@@ -573,6 +578,16 @@ export interface PrincipalChange {
   revoke?: string[];
 }
 
+export interface PrincipalQuota {
+  connections?: number;
+  fetch_bytes?: number;
+  groups?: number;
+  partitions?: number;
+  principal: string;
+  produce_bytes?: number;
+  topics?: number;
+}
+
 export interface Problem {
   code?: string;
   detail: string;
@@ -603,6 +618,15 @@ export interface QueueSetting {
   key: string;
   own: boolean;
   value: string;
+}
+
+export interface Quota {
+  connections?: number;
+  fetch_bytes?: number;
+  groups?: number;
+  partitions?: number;
+  produce_bytes?: number;
+  topics?: number;
 }
 
 export interface Reason {
@@ -912,6 +936,10 @@ export interface Operations {
     input: { execute?: boolean; principal: string };
     output: Deleted;
   };
+  listQuotas: {
+    input: {  };
+    output: ListPrincipalQuota;
+  };
   getReplay: {
     input: { id: string };
     output: Replay;
@@ -1065,6 +1093,7 @@ export const routes = {
   getOverview: ["GET", "/api/v1/overview"],
   alterPrincipal: ["PATCH", "/api/v1/principals/{principal}"],
   deletePrincipal: ["DELETE", "/api/v1/principals/{principal}"],
+  listQuotas: ["GET", "/api/v1/quotas"],
   getReplay: ["GET", "/api/v1/replays/{id}"],
   createRole: ["POST", "/api/v1/roles"],
   getSession: ["GET", "/api/v1/session"],

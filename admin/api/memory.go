@@ -1,0 +1,228 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+const (
+	// memoryShare is the part of memory.limit that request bodies and responses may use.
+	memoryShare = 8
+	// memoryWait is how long a request waits for memory before its body is read.
+	memoryWait = 5 * time.Second
+	// freeBytesMax is the cost up to which a body or a response is not counted, so that the console
+	// and small requests work when the budget is exhausted.
+	freeBytesMax = 128 << 10
+)
+
+var errNoMemory = pulsemq.ErrOverloaded.Errorf(
+	"other requests are using all of the API's memory for large bodies and responses: try again")
+
+// memory is the budget for request bodies and responses. As with a limit, one principal can use only
+// its share.
+type memory struct {
+	max      int
+	decoding sync.Mutex // see receiveBody
+
+	mu          sync.Mutex
+	total       int
+	byPrincipal map[string]int
+	freed       chan struct{} // closed by the next release; nil if nobody waits
+}
+
+// account is the memory of one request, which it keeps until its response has been written.
+type account struct {
+	memory    *memory
+	principal string
+	bytes     int
+	decoding  bool // it holds memory.decoding
+}
+
+type accountKey struct{}
+
+func accountOf(ctx context.Context) *account { return ctx.Value(accountKey{}).(*account) }
+
+// take adds to the account and returns nil, or returns a channel that is closed when there may be
+// room. A first amount above the share takes the whole share, so that any one request can succeed.
+func (a *account) take(bytes int) (retry <-chan struct{}) {
+	m := a.memory
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	share := shareOf(m.max)
+	if a.bytes == 0 {
+		bytes = min(bytes, share)
+	}
+	if m.total+bytes > m.max || a.principal != "" && m.byPrincipal[a.principal]+bytes > share {
+		if m.freed == nil {
+			m.freed = make(chan struct{})
+		}
+		return m.freed
+	}
+	a.bytes += bytes
+	m.total += bytes
+	m.byPrincipal[a.principal] += bytes
+	return nil
+}
+
+// charge adds a cost to the account, and waits up to wait for room.
+func (a *account) charge(ctx context.Context, cost int, wait time.Duration) error {
+	if cost <= freeBytesMax {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for retry := a.take(cost); retry != nil; retry = a.take(cost) {
+		select {
+		case <-retry:
+		case <-ctx.Done():
+			return errNoMemory
+		}
+	}
+	return nil
+}
+
+func (a *account) release() {
+	if a.bytes == 0 {
+		return
+	}
+	m := a.memory
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.total -= a.bytes
+	if m.byPrincipal[a.principal] -= a.bytes; m.byPrincipal[a.principal] == 0 {
+		delete(m.byPrincipal, a.principal)
+	}
+	if a.bytes = 0; m.freed != nil {
+		close(m.freed)
+		m.freed = nil
+	}
+}
+
+// bodyCost estimates the memory for reading and decoding a body. The length is -1 if it is unknown.
+func bodyCost(length int64) int {
+	const copies = 8
+	if length < 0 || length > bodyBytesMax {
+		length = bodyBytesMax
+	}
+	return copies * int(length)
+}
+
+// receiveBody reads a request's body ahead of its handler. For a dense body, it then waits for the
+// turn to decode, which the account keeps until decoded is called.
+func (a *account) receiveBody(r *http.Request) error {
+	if r.ContentLength >= 0 && r.ContentLength <= 2*sparseObjectsMax {
+		return nil
+	}
+	body := bytes.NewBuffer(make([]byte, 0, min(max(r.ContentLength, 0), bodyBytesMax)+bytes.MinRead))
+	_, err := body.ReadFrom(io.LimitReader(r.Body, bodyBytesMax+1))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return problemf(http.StatusRequestTimeout, "the body did not arrive within %v", bodyTime)
+	} else if err != nil {
+		return problemf(http.StatusBadRequest, "cannot read the body: %v", err)
+	}
+	r.Body = io.NopCloser(body)
+	if isDense(body.Bytes()) {
+		a.memory.decoding.Lock()
+		a.decoding = true
+	}
+	return nil
+}
+
+// decoded ends the request's turn to decode, if it has the turn.
+func (a *account) decoded() {
+	if a.decoding {
+		a.decoding = false
+		a.memory.decoding.Unlock()
+	}
+}
+
+// turnContext ends the turn to decode before a validation error is sent, which a client may not read.
+type turnContext struct {
+	humaContext
+	account *account
+}
+
+type humaContext = huma.Context
+
+func (w turnContext) SetStatus(status int) {
+	w.account.decoded()
+	w.humaContext.SetStatus(status)
+}
+
+// textCost estimates the memory for text in a response: the text itself, and its JSON in a buffer
+// that doubles. A byte that needs escaping takes six bytes in JSON.
+func textCost[T string | []byte](text T) int {
+	cost := 3 * len(text)
+	for i := range len(text) {
+		if c := text[i]; c < ' ' || c == '"' || c == '\\' {
+			cost += 10
+		}
+	}
+	return cost
+}
+
+// fieldCost covers the name and the value of a field or a list element, except for text.
+const fieldCost = 48
+
+// responseCost estimates the memory for encoding a response.
+func responseCost(v reflect.Value) int {
+	cost := fieldCost
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		return responseCost(v.Elem())
+	case reflect.String:
+		cost += textCost(v.String())
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if field := v.Field(i); field.CanInterface() && !field.IsZero() {
+				cost += responseCost(field)
+			}
+		}
+	case reflect.Map:
+		for entry := v.MapRange(); entry.Next(); {
+			cost += responseCost(entry.Key()) + responseCost(entry.Value())
+		}
+	case reflect.Slice:
+		if v.Type().Elem().Kind() == reflect.Uint8 {
+			return cost + 4*v.Len() // Base64
+		}
+		for i := range v.Len() {
+			cost += responseCost(v.Index(i))
+		}
+	}
+	return cost
+}
+
+// affordable returns the leased jobs whose response has memory, and releases the others.
+func affordable(ctx context.Context, jobs []*pulsemq.QueueMessage) []*pulsemq.QueueMessage {
+	account, cost := accountOf(ctx), 0
+	account.release() // the body has been decoded
+	for i, job := range jobs {
+		cost += textCost(job.Key) + textCost(job.Value)
+		for _, h := range job.Headers {
+			cost += 3*fieldCost + textCost(h.Key) + textCost(h.Value)
+		}
+		if cost <= freeBytesMax {
+			continue
+		}
+		if account.take(cost) != nil {
+			for _, other := range jobs[i:] {
+				other.Release()
+			}
+			return jobs[:i]
+		}
+		cost = 0
+	}
+	return jobs
+}

@@ -1,0 +1,184 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// smallAPI is an API in this process with the smallest memory.limit. It is called without a socket.
+type smallAPI struct {
+	*API
+	*testing.T
+}
+
+func newSmallAPI(t *testing.T, settings ...string) smallAPI {
+	brokers := startBroker(t, settings...).Address
+	a := New(Options{Anonymous: core.AnonymousAll, MemoryLimit: 128 << 20,
+		Connect: func(ctx context.Context, l Login) (*pulsemq.Client, error) {
+			if l.User == "" {
+				return pulsemq.Connect(ctx, brokers)
+			}
+			return pulsemq.Connect(ctx, brokers, pulsemq.ClientUser(l.User, l.Secret))
+		}})
+	t.Cleanup(a.Close)
+	return smallAPI{a, t}
+}
+
+func newRequest(ctx context.Context, method, path, body string) *http.Request {
+	r := httptest.NewRequestWithContext(ctx, method, Prefix+path, strings.NewReader(body))
+	r.Header.Set("Content-Type", "application/json")
+	return r
+}
+
+func (a smallAPI) expect(r *http.Request, status int) string {
+	a.Helper()
+	w := httptest.NewRecorder()
+	if a.ServeHTTP(w, r); w.Code != status {
+		a.Errorf("%s %s: got %d %.200s, want %d", r.Method, r.URL.Path, w.Code, w.Body, status)
+	}
+	return w.Body.String()
+}
+
+// exhaust takes all memory, until the returned function is called.
+func (a smallAPI) exhaust() func() {
+	all := &account{memory: &a.memory}
+	all.take(a.memory.max / 2)
+	all.take(a.memory.max / 2)
+	return all.release
+}
+
+// The routes come from the API's description, so a new route is tested without a change here.
+func TestEveryRouteChargesItsBody(t *testing.T) {
+	a := newSmallAPI(t)
+	a.expect(newRequest(t.Context(), "GET", "/topics", ""), http.StatusOK)
+	body := `{"messages":[{}` + strings.Repeat(",{}", 10_000) + "]}"
+	release := a.exhaust()
+	for _, op := range described().operations {
+		if op.RequestBody == nil || op.OperationID == "logIn" { // which has a small limit of its own
+			continue
+		}
+		path := regexp.MustCompile(`{\w+}`).ReplaceAllString(strings.TrimPrefix(op.Path, Prefix), "0")
+		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		r := newRequest(impatient, op.Method, path, body)
+		a.expect(r, http.StatusServiceUnavailable)
+		if n, _ := r.Body.Read(make([]byte, 2*len(body))); n != len(body) {
+			t.Errorf("%s read its body without memory", op.OperationID)
+		}
+		cancel()
+	}
+	release()
+
+	// A dense body is decoded alone, and the estimate covers the largest other body.
+	dense := &account{memory: &a.memory}
+	must(0, dense.receiveBody(newRequest(t.Context(), "POST", "/", body)))
+	if a.memory.decoding.TryLock() {
+		t.Fatal("a dense body did not take the turn to decode")
+	}
+	dense.decoded()
+	for range 2 { // each returns the turn
+		a.expect(newRequest(t.Context(), "POST", "/topics/t/messages", body), http.StatusUnprocessableEntity)
+	}
+	body = `{"messages":[{"value":"` + strings.Repeat("{", bodyBytesMax-100) + `","unknown":1}]}`
+	var before, after runtime.MemStats
+	r := newRequest(t.Context(), "POST", "/topics/t/messages", body)
+	runtime.ReadMemStats(&before)
+	a.expect(r, http.StatusUnprocessableEntity)
+	runtime.ReadMemStats(&after)
+	if used, cost := int(after.TotalAlloc-before.TotalAlloc), bodyCost(r.ContentLength); used > 2*cost {
+		t.Errorf("a body of %d bytes allocated %d bytes, but costs %d", len(body), used, cost)
+	}
+
+	// Large responses.
+	message := `{"value":"` + strings.Repeat(`\u0000`, 60_000) + `"}`
+	a.expect(newRequest(t.Context(), "POST", "/topics", `{"name":"t","partitions":1}`), http.StatusCreated)
+	for range 4 {
+		a.expect(newRequest(t.Context(), "POST", "/topics/t/messages",
+			`{"messages":[`+message+strings.Repeat(","+message, 9)+"]}"), http.StatusOK)
+	}
+	lease := func(status int) int {
+		return strings.Count(a.expect(newRequest(t.Context(), "POST", "/groups/g/lease",
+			`{"topic":"t","max":100}`), status), `"attempt":1,`)
+	}
+	release = a.exhaust()
+	a.expect(newRequest(t.Context(), "GET", "/topics/t/messages", ""), http.StatusServiceUnavailable)
+	a.expect(newRequest(t.Context(), "GET", "/topics", ""), http.StatusOK)
+	lease(http.StatusServiceUnavailable)
+	release()
+	a.expect(newRequest(t.Context(), "GET", "/topics/t/messages", ""), http.StatusOK)
+	for leased := 0; leased < 40; {
+		n := lease(http.StatusOK)
+		if leased += n; n == 0 || n > a.memory.max/(13*60_000) {
+			t.Fatalf("a response has %d jobs on their first attempt, want as many as fit", n)
+		}
+	}
+	if a.memory.total != 0 {
+		t.Errorf("%d bytes stay charged", a.memory.total)
+	}
+}
+
+func TestAnAdministratorGetsInWhenLimitsAreUsedUp(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "admin")
+	must(0, os.WriteFile(file, []byte("ops:"+secret), 0o600))
+	a := newSmallAPI(t, "security.admin-file="+file)
+	as := func(user, password, method, path, body string, status int) string {
+		t.Helper()
+		r := newRequest(t.Context(), method, path, body)
+		r.SetBasicAuth(user, password)
+		return a.expect(r, status)
+	}
+	as("ops", secret, "POST", "/topics", `{"name":"t"}`, http.StatusCreated)
+	password := strings.Split(as("ops", secret, "POST", "/users", `{"name":"app"}`, http.StatusCreated), `"`)[3]
+	for _, l := range []*limit{&a.reads, &a.admitted} {
+		for i := range l.max {
+			must(0, l.enter(fmt.Sprint("user:", i)))
+		}
+		as("app", password, "GET", "/topics/t/messages", "", http.StatusServiceUnavailable)
+		as("ops", secret, "GET", "/topics/t/messages", "", http.StatusOK)
+	}
+
+	as("ops", secret, "PUT", "/quotas/default", `{"topics":5}`, http.StatusNoContent)
+	const want = `{"items":[{"principal":"default","topics":5}]}`
+	if got := as("ops", secret, "GET", "/quotas", "", http.StatusOK); strings.TrimSpace(got) != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	as("ops", secret, "PUT", "/quotas/role:viewer", `{"topics":5}`, http.StatusUnprocessableEntity)
+}
+
+func TestResponsesEscapeControlCharacters(t *testing.T) {
+	var out strings.Builder
+	must(0, boundedJSON.Marshal(&out, "\u009b"))
+	if got := strings.TrimSpace(out.String()); got != `"\u009b"` {
+		t.Errorf("got %q, want an escape sequence", got)
+	}
+}
+
+func TestAFullTableOfSessionsEndsOneOfTheBusiestPrincipal(t *testing.T) {
+	var s sessions
+	signIn := func(name string) {
+		s.begin(exchange{httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil)},
+			Login{User: name}, name)
+	}
+	signIn("ops")
+	for i := range sessionsMax + 10 {
+		signIn(fmt.Sprint("app", i%20))
+	}
+	for _, one := range s.byCookie {
+		if one.principal == "ops" {
+			return
+		}
+	}
+	t.Error("other users' sign-ins ended a user's only session")
+}
