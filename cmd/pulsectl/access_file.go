@@ -135,8 +135,14 @@ func readDeclarations(path string) (map[string]*access.Entry, error) {
 		return nil, errors.New("the file must contain a single YAML document with at least one principal")
 	}
 	entries := map[string]*access.Entry{}
+	var defaults proto.AccessQuota
+	_ = all[access.Default].Quota.applyTo(&defaults) // the loop reports errors
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if entries[name], err = all[name].entry(name); err != nil {
+		entries[name], err = all[name].entry(name)
+		if err == nil && name != access.Default {
+			err = all[name].Quota.checkUnlimited(quotaTextOf(defaults))
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}

@@ -36,7 +36,7 @@ func newConsume(s *session) *cobra.Command {
 		Short: "Read messages from a topic and print them",
 		Long: `Prints a topic's messages. By default, it starts at the oldest message and stops at the
 end of the log. With -n, it waits until it has printed that many messages. With --follow,
-it runs until interrupted.
+it runs until interrupted. Control characters are escaped in a terminal, but not in a pipe.
 
 With -g, it joins a consumer group and shares the partitions with the group's other
 consumers. It resumes from the group's committed offsets, so --from applies only to
@@ -126,7 +126,8 @@ func (s *session) consume(ctx context.Context, f *consumeFlags) error {
 		if err != nil {
 			return err
 		}
-		printer = &formatPrinter{format: format, out: bufio.NewWriterSize(s.out, outputBufferBytes)}
+		printer = &formatPrinter{format: format, out: bufio.NewWriterSize(s.out, outputBufferBytes),
+			terminal: isTerminal(s.out)}
 	}
 	if f.group != "" && f.queue {
 		return s.explainGroupKind(ctx, f, s.consumeQueue(ctx, f, from.Start(), printer))

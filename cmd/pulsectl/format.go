@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"strconv"
 	"strings"
 	"time"
@@ -59,6 +60,30 @@ type formatPrinter struct {
 	format []formatPart
 	out    *bufio.Writer
 	number []byte
+	// terminal escapes control characters in keys, values and headers. Pipes and files get raw bytes.
+	terminal bool
+}
+
+// forTerminal escapes text like printable, but keeps its line breaks and tabs.
+func forTerminal(text []byte) string {
+	var b strings.Builder
+	for {
+		i := bytes.IndexAny(text, "\n\t")
+		if i < 0 {
+			return b.String() + printable(string(text))
+		}
+		b.WriteString(printable(string(text[:i])))
+		b.WriteByte(text[i])
+		text = text[i+1:]
+	}
+}
+
+func (p *formatPrinter) bytes(b []byte) {
+	if p.terminal {
+		p.out.WriteString(forTerminal(b))
+	} else {
+		p.out.Write(b)
+	}
 }
 
 func (p *formatPrinter) print(r *pulsemq.Record) error {
@@ -75,9 +100,9 @@ func (p *formatPrinter) print(r *pulsemq.Record) error {
 		case 'e':
 			p.int(int64(r.LeaderEpoch))
 		case 'k':
-			p.out.Write(r.Key)
+			p.bytes(r.Key)
 		case 'v':
-			p.out.Write(r.Value)
+			p.bytes(r.Value)
 		case 's':
 			p.int(int64(len(r.Value)))
 		case 'T':
@@ -89,9 +114,9 @@ func (p *formatPrinter) print(r *pulsemq.Record) error {
 				if n > 0 {
 					p.out.WriteByte(',')
 				}
-				p.out.WriteString(h.Key)
+				p.bytes([]byte(h.Key))
 				p.out.WriteByte('=')
-				p.out.Write(h.Value)
+				p.bytes(h.Value)
 			}
 		}
 	}

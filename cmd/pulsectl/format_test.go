@@ -73,3 +73,15 @@ func TestRecordLines(t *testing.T) {
 		}
 	}
 }
+
+func TestFormatEscapesMessagesForATerminal(t *testing.T) {
+	format, _ := parseFormat(`%k %h %v\n`)
+	var out bytes.Buffer
+	printer := &formatPrinter{format: format, out: bufio.NewWriter(&out), terminal: true}
+	record := &pulsemq.Record{Key: []byte("\x1b[2J"), Value: []byte("é\u009b\r\n\tb\xff"),
+		Headers: []pulsemq.Header{{Key: "\a", Value: []byte("\b")}}}
+	const want = `\x1b[2J \a=\b é\u009b\r` + "\n\t" + `b\xff` + "\n"
+	if err := errors.Join(printer.print(record), printer.flush()); err != nil || out.String() != want {
+		t.Errorf("got %q, %v, want %q", out.String(), err, want)
+	}
+}

@@ -62,18 +62,9 @@ type jsonLines struct {
 
 func newJSONLines(w io.Writer) *jsonLines {
 	buffer := bufio.NewWriterSize(w, outputBufferBytes)
-	encoder := json.NewEncoder(c1Escaper{buffer})
+	encoder := json.NewEncoder(core.C1Escaper{Writer: buffer})
 	encoder.SetEscapeHTML(false)
 	return &jsonLines{buffer, encoder}
-}
-
-// c1Escaper escapes the control characters that a json.Encoder leaves in its output. The encoder
-// writes one whole value at a time.
-type c1Escaper struct{ io.Writer }
-
-func (e c1Escaper) Write(value []byte) (int, error) {
-	_, err := e.Writer.Write(core.EscapeC1(value))
-	return len(value), err
 }
 
 func (j *jsonLines) print(v any) error { return j.encoder.Encode(v) }

@@ -106,6 +106,9 @@ func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string
 		Example: fmt.Sprintf("  pulsectl %s %s billing", strings.TrimSuffix(kind, ":"), verb),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			changes := []proto.AccessChange{{Op: op, Principal: principalOf(kind, args[0])}}
+			if op == proto.AccessOpDelete && kind == access.User {
+				s.warnOfSchedules(cmd.Context(), changes[0].Principal)
+			}
 			if c.dryRun {
 				fmt.Fprintln(s.err, "Dry run. Without --dry-run, this change would be applied:")
 				return s.printChanges(changes)
@@ -176,6 +179,8 @@ func newPrincipalList(s *session, parent, kind, short string) *cobra.Command {
 				return err
 			}
 			return s.printPrincipals(slices.DeleteFunc(slices.Clone(p.Entries()),
-				func(e *access.Entry) bool { return !strings.HasPrefix(e.Name, kind) }))
+				func(e *access.Entry) bool {
+					return !strings.HasPrefix(e.Name, kind) || e.Name == access.Default
+				}))
 		}}
 }

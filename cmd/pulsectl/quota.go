@@ -13,13 +13,20 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-const noQuota = "unlimited"
+// Both words remove a principal's own limit. pulsectl rejects the first if a default would apply.
+const (
+	noQuota      = "unlimited"
+	defaultQuota = "default"
+)
 
 // quotaText is a quota as people write it; empty is not said.
 type quotaText struct {
 	Produce     string `yaml:"produce,omitempty" json:"produce,omitempty"`
 	Fetch       string `yaml:"fetch,omitempty" json:"fetch,omitempty"`
 	Connections string `yaml:"connections,omitempty" json:"connections,omitempty"`
+	Topics      string `yaml:"topics,omitempty" json:"topics,omitempty"`
+	Partitions  string `yaml:"partitions,omitempty" json:"partitions,omitempty"`
+	Groups      string `yaml:"groups,omitempty" json:"groups,omitempty"`
 }
 
 func quotaTextOf(q proto.AccessQuota) (t quotaText) {
@@ -29,10 +36,41 @@ func quotaTextOf(q proto.AccessQuota) (t quotaText) {
 	if q.FetchBytes > 0 {
 		t.Fetch = core.Size(q.FetchBytes).String()
 	}
-	if q.Connections > 0 {
-		t.Connections = fmt.Sprint(q.Connections)
+	count := func(n uint32) string {
+		if n == 0 {
+			return ""
+		}
+		return fmt.Sprint(n)
 	}
+	t.Connections, t.Topics = count(q.Connections), count(q.Topics)
+	t.Partitions, t.Groups = count(q.Partitions), count(q.Groups)
 	return t
+}
+
+// quotaNames are the limits in the order of quotaText.values.
+var quotaNames = []string{"produce", "fetch", "connections", "topics", "partitions", "groups"}
+
+func (t quotaText) values() []string {
+	return []string{t.Produce, t.Fetch, t.Connections, t.Topics, t.Partitions, t.Groups}
+}
+
+// defaultsFor returns the part of the default quota that can apply to a principal.
+func defaultsFor(p *access.Policy, name string) quotaText {
+	if name == access.Default {
+		return quotaText{}
+	}
+	return quotaTextOf(p.QuotaOf("", p.Permissions(&access.Identity{Name: name})))
+}
+
+// checkUnlimited rejects "unlimited" for a limit that the default quota would then provide.
+func (t quotaText) checkUnlimited(defaults quotaText) error {
+	for i, limit := range defaults.values() {
+		if t.values()[i] == noQuota && limit != "" {
+			return fmt.Errorf("%s cannot be %s, because the default quota is %s: give a higher limit, or %q to use the default",
+				quotaNames[i], noQuota, limit, defaultQuota)
+		}
+	}
+	return nil
 }
 
 // applyTo changes what is said.
@@ -40,17 +78,21 @@ func (t quotaText) applyTo(q *proto.AccessQuota) error {
 	count := func(text string) (int64, error) { return strconv.ParseInt(text, 10, 32) }
 	return errors.Join(parseQuota(&q.ProduceBytes, "produce", t.Produce, core.ParseSize),
 		parseQuota(&q.FetchBytes, "fetch", t.Fetch, core.ParseSize),
-		parseQuota(&q.Connections, "connections", t.Connections, count))
+		parseQuota(&q.Connections, "connections", t.Connections, count),
+		parseQuota(&q.Topics, "topics", t.Topics, count),
+		parseQuota(&q.Partitions, "partitions", t.Partitions, count),
+		parseQuota(&q.Groups, "groups", t.Groups, count))
 }
 
 func parseQuota[T uint32 | uint64, N ~int64](to *T, name, text string,
 	parse func(string) (N, error)) error {
 	switch n, err := parse(text); {
 	case text == "":
-	case text == noQuota:
+	case text == noQuota, text == defaultQuota:
 		*to = 0
 	case err != nil || n <= 0:
-		return fmt.Errorf("%s %q: must be an amount greater than 0, or %s", name, text, noQuota)
+		return fmt.Errorf("%s %q: must be an amount greater than 0, %s or %s", name, text, noQuota,
+			defaultQuota)
 	default:
 		*to = T(n)
 	}
@@ -64,19 +106,37 @@ func newQuota(s *session) *cobra.Command {
 
 func newQuotaSet(s *session) *cobra.Command {
 	var text quotaText
+	var isDefault bool
 	cmd := &cobra.Command{
-		Use:     "set PRINCIPAL",
-		Short:   "Set a principal's per-broker quotas (use " + noQuota + " to remove one)",
-		Example: "  pulsectl quota set billing --produce 10MB --fetch 50MB --connections 20",
-		Args:    oneArgument("PRINCIPAL"),
+		Use:   "set PRINCIPAL",
+		Short: "Set a principal's quota, or the default quota",
+		Long: `Rates and connections are limited on each broker. Topics, partitions and groups are
+limited in the whole cluster. To remove a limit, set it to unlimited or default.
+
+The default quota provides the limits that a principal doesn't have. It doesn't apply
+to administrators.`,
+		Example: `  pulsectl quota set billing --produce 10MB --fetch 50MB --connections 20
+  pulsectl quota set --default --connections 100 --topics 50 --partitions 500`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if !isDefault {
+				return oneArgument("PRINCIPAL")(cmd, args)
+			}
+			if len(args) > 0 {
+				return usagef("give either a principal or --default, not both")
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := s.wholePolicy(cmd.Context())
 			if err != nil {
 				return err
 			}
-			name := principalOf(access.User, args[0])
+			name := access.Default
+			if !isDefault {
+				name = principalOf(access.User, args[0])
+			}
 			quota := cmp.Or(p.Entry(name), new(access.Entry)).Quota
-			if err := text.applyTo(&quota); err != nil {
+			if err := cmp.Or(text.applyTo(&quota), text.checkUnlimited(defaultsFor(p, name))); err != nil {
 				return usageError{err}
 			}
 			return s.alterAccess(cmd.Context(),
@@ -86,7 +146,11 @@ func newQuotaSet(s *session) *cobra.Command {
 	cmd.Flags().StringVar(&text.Produce, "produce", "", "maximum `bytes` produced per second")
 	cmd.Flags().StringVar(&text.Fetch, "fetch", "", "maximum `bytes` fetched per second")
 	cmd.Flags().StringVar(&text.Connections, "connections", "", "maximum `number` of connections")
-	cmd.MarkFlagsOneRequired("produce", "fetch", "connections")
+	cmd.Flags().StringVar(&text.Topics, "topics", "", "maximum `number` of topics that it can manage")
+	cmd.Flags().StringVar(&text.Partitions, "partitions", "", "maximum `number` of partitions in those topics")
+	cmd.Flags().StringVar(&text.Groups, "groups", "", "maximum `number` of groups that it can join or manage")
+	cmd.Flags().BoolVar(&isDefault, "default", false, "set the default quota instead of a principal's")
+	cmd.MarkFlagsOneRequired(quotaNames...)
 	return cmd
 }
 
@@ -111,10 +175,17 @@ func newQuotaList(s *session) *cobra.Command {
 					lines = append(lines, line{e.Name, quotaTextOf(e.Quota)})
 				}
 			}
-			return printList(s, lines, []string{"NAME", "PRODUCE", "FETCH", "CONNECTIONS"},
+			return printList(s, lines, []string{"NAME", "PRODUCE", "FETCH", "CONNECTIONS", "TOPICS",
+				"PARTITIONS", "GROUPS"},
 				func(l line) []string {
-					return []string{l.Name, cmp.Or(l.Produce, noQuota), cmp.Or(l.Fetch, noQuota),
-						cmp.Or(l.Connections, noQuota)}
+					row, defaults := []string{l.Name}, defaultsFor(p, l.Name).values()
+					for i, limit := range l.values() {
+						if limit == "" && defaults[i] != "" {
+							limit = defaultQuota
+						}
+						row = append(row, cmp.Or(limit, noQuota))
+					}
+					return row
 				})
 		},
 	}

@@ -56,6 +56,10 @@ func (s *session) printReply(ctx context.Context, m *pulsemq.Message, replyTopic
 	} else if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.out, "%s\n", reply.Value)
+	text := string(reply.Value)
+	if isTerminal(s.out) {
+		text = forTerminal(reply.Value)
+	}
+	_, err = fmt.Fprintln(s.out, text)
 	return err
 }

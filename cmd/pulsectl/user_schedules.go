@@ -1,0 +1,50 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// scheduleSearchTime limits the search for a user's schedules, which must not hold up a revocation.
+const scheduleSearchTime = 2 * time.Second
+
+// warnOfSchedules lists the cron schedules that a user may have set. They belong to their topics, so
+// they keep running after the user is deleted. Errors are left for the deletion to report.
+func (s *session) warnOfSchedules(ctx context.Context, name string) {
+	ctx, cancel := context.WithTimeout(ctx, scheduleSearchTime)
+	defer cancel()
+	_ = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
+		described, err := a.DescribeAccess(ctx)
+		if err != nil {
+			return err
+		}
+		policy, err := access.NewPolicy(described.Principals)
+		if err != nil {
+			return err
+		}
+		permissions := policy.Permissions(&access.Identity{Name: name})
+		for topic, err := range a.Topics(ctx) {
+			if err != nil {
+				return err
+			}
+			rights := permissions.On(proto.ResourceTopic, topic.Name)
+			if !rights.Has(proto.RightManage) || !rights.Has(proto.RightProduce) {
+				continue
+			}
+			scheduled, err := a.DescribeScheduled(ctx, topic.Name, 0, nil)
+			if err != nil {
+				return err
+			}
+			for _, schedule := range scheduled.Schedules {
+				fmt.Fprintf(s.err, "warning: %s may have set a cron schedule that keeps running; to stop it: pulsectl cron delete %s %s\n",
+					name, topic.Name, schedule.Name)
+			}
+		}
+		return nil
+	})
+}
