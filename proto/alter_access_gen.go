@@ -170,15 +170,25 @@ type AlterAccessRequest struct {
 	Changes []AccessChange
 	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
+	// The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if
+	// another request has changed one of the principals since then, so a delayed request cannot undo a later one.
+	// Absent or 0 skips the check. (Tag 7; omitted if 0.)
+	MetadataEpoch uint64
 }
 
 // size is the number of bytes that append writes.
 func (m *AlterAccessRequest) size() int {
-	n := 5 // fixed fields and the count of tags
+	n := 4 // fixed fields
 	n += sizeUvarint(uint64(len(m.Changes)))
 	for i := range m.Changes {
 		n += m.Changes[i].size()
 	}
+	tags := uint64(0)
+	if m.MetadataEpoch != 0 {
+		tags++
+		n += sizeTag(7, 8)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -189,7 +199,16 @@ func (m *AlterAccessRequest) append(b []byte) []byte {
 		b = m.Changes[i].append(b)
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.MetadataEpoch != 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.MetadataEpoch != 0 {
+		b = appendTag(b, 7, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -202,7 +221,16 @@ func (m *AlterAccessRequest) decode(r *reader) {
 		}
 	}
 	m.TimeoutMs = r.u32("alter_access_request.timeout_ms")
-	r.skipTags("alter_access_request")
+	m.MetadataEpoch = 0
+	tags := r.tags("alter_access_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 7:
+			m.MetadataEpoch = r.u64("alter_access_request.metadata_epoch")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

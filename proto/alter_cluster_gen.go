@@ -90,14 +90,24 @@ type AlterClusterRequest struct {
 	ValidateOnly bool
 	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
+	// The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if
+	// another request has changed the same node, topic or partition since then, so a delayed request cannot undo a
+	// later one. Absent or 0 skips the check. (Tag 7; omitted if 0.)
+	MetadataEpoch uint64
 }
 
 // size is the number of bytes that append writes.
 func (m *AlterClusterRequest) size() int {
-	n := 19 // fixed fields and the count of tags
+	n := 18 // fixed fields
 	n += sizeBytes(len(m.Topic))
 	n += sizeUvarint(uint64(len(m.Replicas)))
 	n += 4 * len(m.Replicas)
+	tags := uint64(0)
+	if m.MetadataEpoch != 0 {
+		tags++
+		n += sizeTag(7, 8)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -115,7 +125,16 @@ func (m *AlterClusterRequest) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(m.Level))
 	b = appendBool(b, m.ValidateOnly)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.MetadataEpoch != 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.MetadataEpoch != 0 {
+		b = appendTag(b, 7, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -135,7 +154,16 @@ func (m *AlterClusterRequest) decode(r *reader) {
 	m.Level = r.u16("alter_cluster_request.level")
 	m.ValidateOnly = r.bool("alter_cluster_request.validate_only")
 	m.TimeoutMs = r.u32("alter_cluster_request.timeout_ms")
-	r.skipTags("alter_cluster_request")
+	m.MetadataEpoch = 0
+	tags := r.tags("alter_cluster_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 7:
+			m.MetadataEpoch = r.u64("alter_cluster_request.metadata_epoch")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

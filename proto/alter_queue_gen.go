@@ -16,11 +16,15 @@ type AlterQueueRequest struct {
 	ValidateOnly bool
 	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
+	// The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if
+	// another request has changed the group's settings since then, so a delayed request cannot undo a later one.
+	// Absent or 0 skips the check. (Tag 7; omitted if 0.)
+	MetadataEpoch uint64
 }
 
 // size is the number of bytes that append writes.
 func (m *AlterQueueRequest) size() int {
-	n := 6 // fixed fields and the count of tags
+	n := 5 // fixed fields
 	n += sizeBytes(len(m.Group))
 	n += sizeUvarint(uint64(len(m.Set)))
 	for i := range m.Set {
@@ -30,6 +34,12 @@ func (m *AlterQueueRequest) size() int {
 	for i := range m.Unset {
 		n += sizeBytes(len(m.Unset[i]))
 	}
+	tags := uint64(0)
+	if m.MetadataEpoch != 0 {
+		tags++
+		n += sizeTag(7, 8)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -46,7 +56,16 @@ func (m *AlterQueueRequest) append(b []byte) []byte {
 	}
 	b = appendBool(b, m.ValidateOnly)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.MetadataEpoch != 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.MetadataEpoch != 0 {
+		b = appendTag(b, 7, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -68,7 +87,16 @@ func (m *AlterQueueRequest) decode(r *reader) {
 	}
 	m.ValidateOnly = r.bool("alter_queue_request.validate_only")
 	m.TimeoutMs = r.u32("alter_queue_request.timeout_ms")
-	r.skipTags("alter_queue_request")
+	m.MetadataEpoch = 0
+	tags := r.tags("alter_queue_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 7:
+			m.MetadataEpoch = r.u64("alter_queue_request.metadata_epoch")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

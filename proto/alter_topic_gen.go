@@ -21,6 +21,10 @@ type AlterTopicRequest struct {
 	// The new, higher partition count. Absent or 0 keeps the current count. A lower count returns
 	// INVALID_PARTITION_COUNT. (Tag 0; omitted if 0.)
 	Partitions uint32
+	// The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if
+	// another request has changed the topic since then, so a delayed request cannot undo a later one. Absent or 0
+	// skips the check. (Tag 7; omitted if 0.)
+	MetadataEpoch uint64
 }
 
 // size is the number of bytes that append writes.
@@ -39,6 +43,10 @@ func (m *AlterTopicRequest) size() int {
 	if m.Partitions != 0 {
 		tags++
 		n += sizeTag(0, 4)
+	}
+	if m.MetadataEpoch != 0 {
+		tags++
+		n += sizeTag(7, 8)
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -62,10 +70,17 @@ func (m *AlterTopicRequest) append(b []byte) []byte {
 	if m.Partitions != 0 {
 		tags++
 	}
+	if m.MetadataEpoch != 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.Partitions != 0 {
 		b = appendTag(b, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.Partitions))
+	}
+	if m.MetadataEpoch != 0 {
+		b = appendTag(b, 7, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
 	}
 	return b
 }
@@ -91,11 +106,14 @@ func (m *AlterTopicRequest) decode(r *reader) {
 	m.ValidateOnly = r.bool("alter_topic_request.validate_only")
 	m.TimeoutMs = r.u32("alter_topic_request.timeout_ms")
 	m.Partitions = 0
+	m.MetadataEpoch = 0
 	tags := r.tags("alter_topic_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.Partitions = r.u32("alter_topic_request.partitions")
+		case 7:
+			m.MetadataEpoch = r.u64("alter_topic_request.metadata_epoch")
 		default:
 			tags.skip(r)
 		}

@@ -12,12 +12,22 @@ type DeleteTopicRequest struct {
 	TopicID [16]byte
 	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
+	// The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if
+	// another request has changed the topic since then, so a delayed request cannot undo a later one. Absent or 0
+	// skips the check. (Tag 7; omitted if 0.)
+	MetadataEpoch uint64
 }
 
 // size is the number of bytes that append writes.
 func (m *DeleteTopicRequest) size() int {
-	n := 21 // fixed fields and the count of tags
+	n := 20 // fixed fields
 	n += sizeBytes(len(m.Name))
+	tags := uint64(0)
+	if m.MetadataEpoch != 0 {
+		tags++
+		n += sizeTag(7, 8)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -26,7 +36,16 @@ func (m *DeleteTopicRequest) append(b []byte) []byte {
 	b = appendBytes(b, m.Name)
 	b = append(b, m.TopicID[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.MetadataEpoch != 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.MetadataEpoch != 0 {
+		b = appendTag(b, 7, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.MetadataEpoch))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -34,7 +53,16 @@ func (m *DeleteTopicRequest) decode(r *reader) {
 	m.Name = r.string("delete_topic_request.name")
 	m.TopicID = r.topicID("delete_topic_request.topic_id")
 	m.TimeoutMs = r.u32("delete_topic_request.timeout_ms")
-	r.skipTags("delete_topic_request")
+	m.MetadataEpoch = 0
+	tags := r.tags("delete_topic_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 7:
+			m.MetadataEpoch = r.u64("delete_topic_request.metadata_epoch")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

@@ -275,15 +275,29 @@ type PartitionStorage struct {
 	DamagesTotal uint32
 	// The corrupt ranges, in ascending order.
 	Damages []StoredDamage
+	// The followers that finished the latest verification requested from this leader. Requires feature level 5. (Tag
+	// 0; omitted if empty.)
+	Followers []FollowerScrub
 }
 
 // size is the number of bytes that append writes.
 func (m *PartitionStorage) size() int {
-	n := 22 // fixed fields and the count of tags
+	n := 21 // fixed fields
 	n += sizeUvarint(uint64(len(m.Damages)))
 	for i := range m.Damages {
 		n += m.Damages[i].size()
 	}
+	tags := uint64(0)
+	if len(m.Followers) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.Followers)))
+		for i := range m.Followers {
+			body += m.Followers[i].size()
+		}
+		n += sizeTag(0, body)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -297,7 +311,24 @@ func (m *PartitionStorage) append(b []byte) []byte {
 	for i := range m.Damages {
 		b = m.Damages[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if len(m.Followers) > 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if len(m.Followers) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.Followers)))
+		for i := range m.Followers {
+			body += m.Followers[i].size()
+		}
+		b = appendTag(b, 0, body)
+		b = binary.AppendUvarint(b, uint64(len(m.Followers)))
+		for i := range m.Followers {
+			b = m.Followers[i].append(b)
+		}
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -313,7 +344,63 @@ func (m *PartitionStorage) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("partition_storage")
+	m.Followers = m.Followers[:0]
+	tags := r.tags("partition_storage")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.Followers = grow(m.Followers, r.count("partition_storage.followers", 6))
+			for i := range m.Followers {
+				m.Followers[i].decode(r)
+				if r.failed() {
+					return
+				}
+			}
+		default:
+			tags.skip(r)
+		}
+	}
+}
+
+// FollowerScrub is the result of verifying a follower's replica.
+type FollowerScrub struct {
+	// The follower's node ID.
+	NodeID uint32
+	// The first 100 corrupt ranges that it found. The follower repairs them by copying the leader's log.
+	Damages []DamagedRange
+}
+
+// size is the number of bytes that append writes.
+func (m *FollowerScrub) size() int {
+	n := 5 // fixed fields and the count of tags
+	n += sizeUvarint(uint64(len(m.Damages)))
+	for i := range m.Damages {
+		n += m.Damages[i].size()
+	}
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *FollowerScrub) append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(m.NodeID))
+	b = binary.AppendUvarint(b, uint64(len(m.Damages)))
+	for i := range m.Damages {
+		b = m.Damages[i].append(b)
+	}
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *FollowerScrub) decode(r *reader) {
+	m.NodeID = r.u32("follower_scrub.node_id")
+	m.Damages = grow(m.Damages, r.count("follower_scrub.damages", 17))
+	for i := range m.Damages {
+		m.Damages[i].decode(r)
+		if r.failed() {
+			return
+		}
+	}
+	r.skipTags("follower_scrub")
 }
 
 // StoredDamage is a range of offsets whose records are corrupt or missing on disk. Reading it returns

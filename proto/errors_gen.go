@@ -113,7 +113,8 @@ const (
 	// broker can tell its new requests from delayed old ones.
 	CodeUnknownMember Code = 111
 	// Another consumer has taken over. The partition has a newer owner, or another process joined with the same
-	// instance ID. Nothing was changed.
+	// instance ID. For an admin command, another command came after its metadata_epoch, and the limit is the epoch
+	// to retry with. Nothing was changed.
 	CodeStaleEpoch Code = 112
 	// The group has members. Nothing was changed. Stop the members first.
 	CodeGroupNotEmpty Code = 113

@@ -2,7 +2,7 @@ command: ALTER_ACCESS
 number: 60
 version: 1
 answered: true
-errors: [INVALID_NAME, INVALID_REQUEST, TIMED_OUT, STORAGE_ERROR]
+errors: [INVALID_NAME, INVALID_REQUEST, STALE_EPOCH, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Changes users, passwords, roles, grants and quotas. The changes are applied atomically and in order, and are durable
   when the response arrives. A principal's name starts with its kind: user:NAME, cert:NAME, token:NAME, group:NAME (a
@@ -47,6 +47,8 @@ request:
   fields:
     - {name: changes, type: '[]access_change', doc: '1 to 1,000 changes.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
+  tagged:
+    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if another request has changed one of the principals since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.'}
 response:
   doc: Confirms that all changes were applied.
   fields:

@@ -2,7 +2,7 @@ command: ALTER_CLUSTER
 number: 42
 version: 1
 answered: true
-errors: [INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REPLICATION_FACTOR, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
+errors: [INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, INVALID_REPLICATION_FACTOR, STALE_EPOCH, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Changes a node, the replicas of a topic or partition, or the feature level. The broker responds once the cluster has
   accepted the operation, which then runs in the background. DESCRIBE_CLUSTER and DESCRIBE_REPLICAS report its progress.
@@ -34,6 +34,8 @@ request:
     - {name: level, type: u16, doc: 'The feature level.'}
     - {name: validate_only, type: bool, doc: 'Validate the request and list the moves without changing anything.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
+  tagged:
+    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if another request has changed the same node, topic or partition since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.'}
 response:
   doc: Lists the resulting moves.
   fields:

@@ -2,7 +2,7 @@ command: ALTER_QUEUE
 number: 88
 version: 1
 answered: true
-errors: [INVALID_NAME, INVALID_CONFIG, INVALID_REQUEST, GROUP_FULL, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
+errors: [INVALID_NAME, INVALID_CONFIG, INVALID_REQUEST, GROUP_FULL, STALE_EPOCH, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Changes the settings of a queue group: ordering by key, limits, pause and circuit breaker. DESCRIBE_QUEUE_CONFIG lists
   the keys. The changes are atomic and apply to every delivery that starts after the response. Settings belong to the
@@ -16,6 +16,8 @@ request:
     - {name: unset, type: '[]string', doc: 'Keys to reset to their defaults.'}
     - {name: validate_only, type: bool, doc: 'Validate the request without changing anything.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
+  tagged:
+    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if another request has changed the group''s settings since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.'}
 response:
   doc: Confirms that the change is durable.
   fields: []

@@ -2,7 +2,7 @@ command: ALTER_TOPIC
 number: 7
 version: 1
 answered: true
-errors: [UNKNOWN_TOPIC, INVALID_PARTITION_COUNT, INVALID_CONFIG, INVALID_REQUEST, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
+errors: [UNKNOWN_TOPIC, INVALID_PARTITION_COUNT, INVALID_CONFIG, INVALID_REQUEST, STALE_EPOCH, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Changes a topic's settings or adds partitions. The changes are atomic. Adding partitions maps keys to different
   partitions, but existing records are not moved.
@@ -21,6 +21,7 @@ request:
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
     - {tag: 0, name: partitions, type: u32, doc: 'The new, higher partition count. Absent or 0 keeps the current count. A lower count returns INVALID_PARTITION_COUNT.'}
+    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if another request has changed the topic since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.'}
 response:
   doc: Describes the topic after the change.
   fields:

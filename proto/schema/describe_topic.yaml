@@ -48,6 +48,13 @@ structs:
       - {name: sealed_bytes, type: u64, doc: 'Bytes that a verification reads.'}
       - {name: damages_total, type: u32, doc: 'Number of known corrupt ranges. It can exceed the number listed.'}
       - {name: damages, type: '[]stored_damage', doc: 'The corrupt ranges, in ascending order.'}
+    tagged:
+      - {tag: 0, name: followers, type: '[]follower_scrub', doc: 'The followers that finished the latest verification requested from this leader. Requires feature level 5.'}
+  - name: follower_scrub
+    doc: The result of verifying a follower's replica.
+    fields:
+      - {name: node_id, type: u32, doc: 'The follower''s node ID.'}
+      - {name: damages, type: '[]damaged_range', doc: 'The first 100 corrupt ranges that it found. The follower repairs them by copying the leader''s log.'}
   - name: stored_damage
     doc: A range of offsets whose records are corrupt or missing on disk. Reading it returns CORRUPT_RECORD.
     fields:

@@ -75,6 +75,12 @@ export interface AlterAccessRequest {
   changes: AccessChange[];
   /** Timeout in milliseconds. 0 uses the broker's default. */
   timeoutMs: number;
+  /**
+   * The newest metadata epoch that the client has seen. From feature level 5, a cluster returns
+   * STALE_EPOCH if another request has changed one of the principals since then, so a delayed
+   * request cannot undo a later one. Absent or 0 skips the check.
+   */
+  metadataEpoch?: bigint;
 }
 
 export function readAlterAccessRequest(r: Reader): AlterAccessRequest {
@@ -82,7 +88,15 @@ export function readAlterAccessRequest(r: Reader): AlterAccessRequest {
     changes: r.list('alter_access_request.changes', 3, () => readAccessChange(r)),
     timeoutMs: r.u32('alter_access_request.timeout_ms'),
   };
-  r.skipTags('alter_access_request');
+  r.tags('alter_access_request', (tag) => {
+    switch (tag) {
+      case 7:
+        m.metadataEpoch = r.u64('alter_access_request.metadata_epoch');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -91,7 +105,14 @@ export function writeAlterAccessRequest(w: Writer, m: AlterAccessRequest): void 
     writeAccessChange(w, x);
   });
   w.u32(m.timeoutMs);
-  w.noTags();
+  const tags = new Tags();
+  const metadataEpoch = m.metadataEpoch;
+  if (metadataEpoch !== undefined && metadataEpoch !== 0n) {
+    tags.add(7, (t) => {
+      t.u64(metadataEpoch);
+    });
+  }
+  w.tags(tags);
 }
 
 /** Confirms that all changes were applied. */

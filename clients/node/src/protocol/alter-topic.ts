@@ -21,6 +21,12 @@ export interface AlterTopicRequest {
    * INVALID_PARTITION_COUNT.
    */
   partitions?: number;
+  /**
+   * The newest metadata epoch that the client has seen. From feature level 5, a cluster returns
+   * STALE_EPOCH if another request has changed the topic since then, so a delayed request cannot
+   * undo a later one. Absent or 0 skips the check.
+   */
+  metadataEpoch?: bigint;
 }
 
 export function readAlterTopicRequest(r: Reader): AlterTopicRequest {
@@ -36,6 +42,9 @@ export function readAlterTopicRequest(r: Reader): AlterTopicRequest {
     switch (tag) {
       case 0:
         m.partitions = r.u32('alter_topic_request.partitions');
+        return true;
+      case 7:
+        m.metadataEpoch = r.u64('alter_topic_request.metadata_epoch');
         return true;
       default:
         return false;
@@ -60,6 +69,12 @@ export function writeAlterTopicRequest(w: Writer, m: AlterTopicRequest): void {
   if (partitions !== undefined && partitions !== 0) {
     tags.add(0, (t) => {
       t.u32(partitions);
+    });
+  }
+  const metadataEpoch = m.metadataEpoch;
+  if (metadataEpoch !== undefined && metadataEpoch !== 0n) {
+    tags.add(7, (t) => {
+      t.u64(metadataEpoch);
     });
   }
   w.tags(tags);

@@ -153,6 +153,11 @@ export interface PartitionStorage {
   damagesTotal: number;
   /** The corrupt ranges, in ascending order. */
   damages: StoredDamage[];
+  /**
+   * The followers that finished the latest verification requested from this leader. Requires
+   * feature level 5.
+   */
+  followers?: FollowerScrub[];
 }
 
 export function readPartitionStorage(r: Reader): PartitionStorage {
@@ -163,7 +168,15 @@ export function readPartitionStorage(r: Reader): PartitionStorage {
     damagesTotal: r.u32('partition_storage.damages_total'),
     damages: r.list('partition_storage.damages', 28, () => readStoredDamage(r)),
   };
-  r.skipTags('partition_storage');
+  r.tags('partition_storage', (tag) => {
+    switch (tag) {
+      case 0:
+        m.followers = r.list('partition_storage.followers', 6, () => readFollowerScrub(r));
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -174,6 +187,43 @@ export function writePartitionStorage(w: Writer, m: PartitionStorage): void {
   w.u32(m.damagesTotal);
   w.list(m.damages, (x) => {
     writeStoredDamage(w, x);
+  });
+  const tags = new Tags();
+  const followers = m.followers;
+  if (followers !== undefined && followers.length > 0) {
+    tags.add(0, (t) => {
+      t.list(followers, (x) => {
+    writeFollowerScrub(t, x);
+  });
+    });
+  }
+  w.tags(tags);
+}
+
+/** The result of verifying a follower's replica. */
+export interface FollowerScrub {
+  /** The follower's node ID. */
+  nodeId: number;
+  /**
+   * The first 100 corrupt ranges that it found. The follower repairs them by copying the
+   * leader's log.
+   */
+  damages: DamagedRange[];
+}
+
+export function readFollowerScrub(r: Reader): FollowerScrub {
+  const m: FollowerScrub = {
+    nodeId: r.u32('follower_scrub.node_id'),
+    damages: r.list('follower_scrub.damages', 17, () => readDamagedRange(r)),
+  };
+  r.skipTags('follower_scrub');
+  return m;
+}
+
+export function writeFollowerScrub(w: Writer, m: FollowerScrub): void {
+  w.u32(m.nodeId);
+  w.list(m.damages, (x) => {
+    writeDamagedRange(w, x);
   });
   w.noTags();
 }

@@ -213,8 +213,9 @@ export const codes = {
    */
   UNKNOWN_MEMBER: { number: 111, retriable: false, text: "the group has no such member" },
   /**
-   * The partition has a newer owner, or another process joined with the same instance ID.
-   * Nothing was changed.
+   * The partition has a newer owner, or another process joined with the same instance ID. For an
+   * admin command, another command came after its metadata_epoch, and the limit is the epoch to
+   * retry with. Nothing was changed.
    */
   STALE_EPOCH: { number: 112, retriable: false, text: "another consumer has taken over" },
   /** Nothing was changed. Stop the members first. */

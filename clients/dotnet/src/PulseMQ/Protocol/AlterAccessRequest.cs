@@ -13,6 +13,13 @@ public sealed record AlterAccessRequest : IMessage<AlterAccessRequest>
     /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
+    /// <summary>
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed one of the principals since then, so a
+    /// delayed request cannot undo a later one. Absent or 0 skips the check.
+    /// </summary>
+    public ulong MetadataEpoch { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 60;
 
@@ -30,7 +37,18 @@ public sealed record AlterAccessRequest : IMessage<AlterAccessRequest>
             Changes = r.List("alter_access_request.changes", 3, () => AccessChange.Read(r)),
             TimeoutMs = r.U32("alter_access_request.timeout_ms"),
         };
-        r.SkipTags("alter_access_request");
+        foreach (var tag in r.Tags("alter_access_request"))
+        {
+            switch (tag)
+            {
+                case 7:
+                    m.MetadataEpoch = r.U64("alter_access_request.metadata_epoch");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -39,6 +57,11 @@ public sealed record AlterAccessRequest : IMessage<AlterAccessRequest>
     {
         w.List(Changes, x => x.Write(w));
         w.U32(TimeoutMs);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (MetadataEpoch != 0)
+        {
+            tags.Add(7, t => t.U64(MetadataEpoch));
+        }
+        w.Tags(tags);
     }
 }

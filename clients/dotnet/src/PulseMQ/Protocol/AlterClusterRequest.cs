@@ -38,6 +38,13 @@ public sealed record AlterClusterRequest : IMessage<AlterClusterRequest>
     /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
+    /// <summary>
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed the same node, topic or partition since
+    /// then, so a delayed request cannot undo a later one. Absent or 0 skips the check.
+    /// </summary>
+    public ulong MetadataEpoch { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 42;
 
@@ -62,7 +69,18 @@ public sealed record AlterClusterRequest : IMessage<AlterClusterRequest>
             ValidateOnly = r.Bool("alter_cluster_request.validate_only"),
             TimeoutMs = r.U32("alter_cluster_request.timeout_ms"),
         };
-        r.SkipTags("alter_cluster_request");
+        foreach (var tag in r.Tags("alter_cluster_request"))
+        {
+            switch (tag)
+            {
+                case 7:
+                    m.MetadataEpoch = r.U64("alter_cluster_request.metadata_epoch");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -78,6 +96,11 @@ public sealed record AlterClusterRequest : IMessage<AlterClusterRequest>
         w.U16(Level);
         w.Bool(ValidateOnly);
         w.U32(TimeoutMs);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (MetadataEpoch != 0)
+        {
+            tags.Add(7, t => t.U64(MetadataEpoch));
+        }
+        w.Tags(tags);
     }
 }

@@ -24,6 +24,13 @@ public sealed record AlterQueueRequest : IMessage<AlterQueueRequest>
     /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
+    /// <summary>
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed the group's settings since then, so a
+    /// delayed request cannot undo a later one. Absent or 0 skips the check.
+    /// </summary>
+    public ulong MetadataEpoch { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 88;
 
@@ -44,7 +51,18 @@ public sealed record AlterQueueRequest : IMessage<AlterQueueRequest>
             ValidateOnly = r.Bool("alter_queue_request.validate_only"),
             TimeoutMs = r.U32("alter_queue_request.timeout_ms"),
         };
-        r.SkipTags("alter_queue_request");
+        foreach (var tag in r.Tags("alter_queue_request"))
+        {
+            switch (tag)
+            {
+                case 7:
+                    m.MetadataEpoch = r.U64("alter_queue_request.metadata_epoch");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -56,6 +74,11 @@ public sealed record AlterQueueRequest : IMessage<AlterQueueRequest>
         w.List(Unset, x => w.Text(x));
         w.Bool(ValidateOnly);
         w.U32(TimeoutMs);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (MetadataEpoch != 0)
+        {
+            tags.Add(7, t => t.U64(MetadataEpoch));
+        }
+        w.Tags(tags);
     }
 }

@@ -35,6 +35,13 @@ public sealed record AlterTopicRequest : IMessage<AlterTopicRequest>
     /// </summary>
     public uint Partitions { get; set; }
 
+    /// <summary>
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed the topic since then, so a delayed
+    /// request cannot undo a later one. Absent or 0 skips the check.
+    /// </summary>
+    public ulong MetadataEpoch { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 7;
 
@@ -63,6 +70,9 @@ public sealed record AlterTopicRequest : IMessage<AlterTopicRequest>
                 case 0:
                     m.Partitions = r.U32("alter_topic_request.partitions");
                     break;
+                case 7:
+                    m.MetadataEpoch = r.U64("alter_topic_request.metadata_epoch");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -84,6 +94,10 @@ public sealed record AlterTopicRequest : IMessage<AlterTopicRequest>
         if (Partitions != 0)
         {
             tags.Add(0, t => t.U32(Partitions));
+        }
+        if (MetadataEpoch != 0)
+        {
+            tags.Add(7, t => t.U64(MetadataEpoch));
         }
         w.Tags(tags);
     }

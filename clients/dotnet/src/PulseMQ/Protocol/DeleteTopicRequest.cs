@@ -18,6 +18,13 @@ public sealed record DeleteTopicRequest : IMessage<DeleteTopicRequest>
     /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
 
+    /// <summary>
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed the topic since then, so a delayed
+    /// request cannot undo a later one. Absent or 0 skips the check.
+    /// </summary>
+    public ulong MetadataEpoch { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 6;
 
@@ -36,7 +43,18 @@ public sealed record DeleteTopicRequest : IMessage<DeleteTopicRequest>
             TopicId = r.TopicId("delete_topic_request.topic_id"),
             TimeoutMs = r.U32("delete_topic_request.timeout_ms"),
         };
-        r.SkipTags("delete_topic_request");
+        foreach (var tag in r.Tags("delete_topic_request"))
+        {
+            switch (tag)
+            {
+                case 7:
+                    m.MetadataEpoch = r.U64("delete_topic_request.metadata_epoch");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -46,6 +64,11 @@ public sealed record DeleteTopicRequest : IMessage<DeleteTopicRequest>
         w.Text(Name);
         w.TopicId(TopicId);
         w.U32(TimeoutMs);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (MetadataEpoch != 0)
+        {
+            tags.Add(7, t => t.U64(MetadataEpoch));
+        }
+        w.Tags(tags);
     }
 }

@@ -27,6 +27,12 @@ public sealed record PartitionStorage : IStructure<PartitionStorage>
     /// <summary>The corrupt ranges, in ascending order.</summary>
     public required IReadOnlyList<StoredDamage> Damages { get; init; }
 
+    /// <summary>
+    /// The followers that finished the latest verification requested from this leader. Requires
+    /// feature level 5.
+    /// </summary>
+    public IReadOnlyList<FollowerScrub> Followers { get; set; } = [];
+
     /// <inheritdoc/>
     public static PartitionStorage Read(Reader r)
     {
@@ -38,7 +44,18 @@ public sealed record PartitionStorage : IStructure<PartitionStorage>
             DamagesTotal = r.U32("partition_storage.damages_total"),
             Damages = r.List("partition_storage.damages", 28, () => StoredDamage.Read(r)),
         };
-        r.SkipTags("partition_storage");
+        foreach (var tag in r.Tags("partition_storage"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.Followers = r.List("partition_storage.followers", 6, () => FollowerScrub.Read(r));
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -50,6 +67,11 @@ public sealed record PartitionStorage : IStructure<PartitionStorage>
         w.U64(SealedBytes);
         w.U32(DamagesTotal);
         w.List(Damages, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (Followers.Count > 0)
+        {
+            tags.Add(0, t => t.List(Followers, x => x.Write(t)));
+        }
+        w.Tags(tags);
     }
 }

@@ -249,7 +249,8 @@ public enum Code : ushort
 
     /// <summary>
     /// Another consumer has taken over. The partition has a newer owner, or another process
-    /// joined with the same instance ID. Nothing was changed.
+    /// joined with the same instance ID. For an admin command, another command came after its
+    /// metadata_epoch, and the limit is the epoch to retry with. Nothing was changed.
     /// </summary>
     StaleEpoch = 112,
 

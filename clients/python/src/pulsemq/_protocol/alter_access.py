@@ -6,8 +6,8 @@ from struct import Struct
 from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">I")
-_L1 = Struct(">B")
-_L2 = Struct(">Q")
+_L1 = Struct(">Q")
+_L2 = Struct(">B")
 _L3 = Struct(">BB")
 _L4 = Struct(">QQI")
 
@@ -89,11 +89,16 @@ class AlterAccessRequest(Message):
 
     changes: 1 to 1,000 changes.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
+    metadata_epoch: The newest metadata epoch that the client has seen. From feature
+        level 5, a cluster returns STALE_EPOCH if another request has changed one of the
+        principals since then, so a delayed request cannot undo a later one. Absent or 0
+        skips the check.
     """
 
     __slots__ = (
         "changes",
         "timeout_ms",
+        "metadata_epoch",
     )
     COMMAND = 60
     VERSION = 1
@@ -103,23 +108,35 @@ class AlterAccessRequest(Message):
         self,
         changes: list[AccessChange],
         timeout_ms: int,
+        metadata_epoch: int = 0,
     ) -> None:
         self.changes = changes
         self.timeout_ms = timeout_ms
+        self.metadata_epoch = metadata_epoch
 
     @classmethod
     def read(cls, r: Reader) -> AlterAccessRequest:
         changes = [AccessChange.read(r) for _ in range(r.count("alter_access_request.changes", 3))]
         timeout_ms = r.one(_L0, "alter_access_request.timeout_ms")
-        r.skip_tags("alter_access_request")
-        return cls(changes, timeout_ms)
+        metadata_epoch: int = 0
+        for tag in r.tags("alter_access_request"):
+            if tag == 7:
+                metadata_epoch = r.one(_L1, "alter_access_request.metadata_epoch")
+            else:
+                r.skip_value()
+        return cls(changes, timeout_ms, metadata_epoch)
 
     def write(self, b: bytearray) -> None:
         put_uvarint(b, len(self.changes))
         for a_changes in self.changes:
             a_changes.write(b)
         b += _L0.pack(self.timeout_ms)
-        b.append(0)
+        tags = TagWriter()
+        if self.metadata_epoch:
+            value = bytearray()
+            value += _L1.pack(self.metadata_epoch)
+            tags.add(7, value)
+        tags.end(b)
 
 
 class AlterAccessResponse(Message):
@@ -196,7 +213,7 @@ class AccessChange(Structure):
 
     @classmethod
     def read(cls, r: Reader) -> AccessChange:
-        op = r.one(_L1, "access_change.op")
+        op = r.one(_L2, "access_change.op")
         principal = r.text("access_change.principal")
         grant: AccessGrant | None = None
         role: str = ""
@@ -211,7 +228,7 @@ class AccessChange(Structure):
             elif tag == 2:
                 secret = AccessSecret.read(r)
             elif tag == 3:
-                keep_old_ms = r.one(_L2, "access_change.keep_old_ms")
+                keep_old_ms = r.one(_L1, "access_change.keep_old_ms")
             elif tag == 4:
                 quota = AccessQuota.read(r)
             else:
@@ -227,7 +244,7 @@ class AccessChange(Structure):
         )
 
     def write(self, b: bytearray) -> None:
-        b += _L1.pack(self.op)
+        b += _L2.pack(self.op)
         put_bytes(b, self.principal.encode())
         tags = TagWriter()
         if self.grant is not None:
@@ -244,7 +261,7 @@ class AccessChange(Structure):
             tags.add(2, value)
         if self.keep_old_ms:
             value = bytearray()
-            value += _L2.pack(self.keep_old_ms)
+            value += _L1.pack(self.keep_old_ms)
             tags.add(3, value)
         if self.quota is not None:
             value = bytearray()
@@ -300,7 +317,7 @@ class AccessGrant(Structure):
             if tag == 0:
                 granted_by = r.text("access_grant.granted_by")
             elif tag == 1:
-                granted_ms = r.one(_L2, "access_grant.granted_ms")
+                granted_ms = r.one(_L1, "access_grant.granted_ms")
             else:
                 r.skip_value()
         return cls(
@@ -323,7 +340,7 @@ class AccessGrant(Structure):
             tags.add(0, value)
         if self.granted_ms:
             value = bytearray()
-            value += _L2.pack(self.granted_ms)
+            value += _L1.pack(self.granted_ms)
             tags.add(1, value)
         tags.end(b)
 
@@ -370,9 +387,9 @@ class AccessSecret(Structure):
         expires_ms: int = 0
         for tag in r.tags("access_secret"):
             if tag == 0:
-                created_ms = r.one(_L2, "access_secret.created_ms")
+                created_ms = r.one(_L1, "access_secret.created_ms")
             elif tag == 1:
-                expires_ms = r.one(_L2, "access_secret.expires_ms")
+                expires_ms = r.one(_L1, "access_secret.expires_ms")
             else:
                 r.skip_value()
         return cls(
@@ -390,11 +407,11 @@ class AccessSecret(Structure):
         tags = TagWriter()
         if self.created_ms:
             value = bytearray()
-            value += _L2.pack(self.created_ms)
+            value += _L1.pack(self.created_ms)
             tags.add(0, value)
         if self.expires_ms:
             value = bytearray()
-            value += _L2.pack(self.expires_ms)
+            value += _L1.pack(self.expires_ms)
             tags.add(1, value)
         tags.end(b)
 

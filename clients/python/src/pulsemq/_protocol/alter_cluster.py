@@ -4,11 +4,12 @@ from __future__ import annotations
 from struct import Struct
 
 from pulsemq._protocol.shared import PartitionMove
-from pulsemq._wire import Message, Reader, put_bytes, put_uvarint
+from pulsemq._wire import Message, Reader, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">BI")
 _L1 = Struct(">I")
 _L2 = Struct(">HH")
+_L3 = Struct(">Q")
 
 
 class ClusterAction:
@@ -55,6 +56,10 @@ class AlterClusterRequest(Message):
     level: The feature level.
     validate_only: Validate the request and list the moves without changing anything.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
+    metadata_epoch: The newest metadata epoch that the client has seen. From feature
+        level 5, a cluster returns STALE_EPOCH if another request has changed the same node,
+        topic or partition since then, so a delayed request cannot undo a later one. Absent
+        or 0 skips the check.
     """
 
     __slots__ = (
@@ -67,6 +72,7 @@ class AlterClusterRequest(Message):
         "level",
         "validate_only",
         "timeout_ms",
+        "metadata_epoch",
     )
     COMMAND = 42
     VERSION = 1
@@ -83,6 +89,7 @@ class AlterClusterRequest(Message):
         level: int,
         validate_only: bool,
         timeout_ms: int,
+        metadata_epoch: int = 0,
     ) -> None:
         self.action = action
         self.node_id = node_id
@@ -93,6 +100,7 @@ class AlterClusterRequest(Message):
         self.level = level
         self.validate_only = validate_only
         self.timeout_ms = timeout_ms
+        self.metadata_epoch = metadata_epoch
 
     @classmethod
     def read(cls, r: Reader) -> AlterClusterRequest:
@@ -103,7 +111,12 @@ class AlterClusterRequest(Message):
         factor, level = r.unpack(_L2, "alter_cluster_request.factor")
         validate_only = r.bool("alter_cluster_request.validate_only")
         timeout_ms = r.one(_L1, "alter_cluster_request.timeout_ms")
-        r.skip_tags("alter_cluster_request")
+        metadata_epoch: int = 0
+        for tag in r.tags("alter_cluster_request"):
+            if tag == 7:
+                metadata_epoch = r.one(_L3, "alter_cluster_request.metadata_epoch")
+            else:
+                r.skip_value()
         return cls(
             action,
             node_id,
@@ -114,6 +127,7 @@ class AlterClusterRequest(Message):
             level,
             validate_only,
             timeout_ms,
+            metadata_epoch,
         )
 
     def write(self, b: bytearray) -> None:
@@ -126,7 +140,12 @@ class AlterClusterRequest(Message):
         b += _L2.pack(self.factor, self.level)
         b.append(self.validate_only)
         b += _L1.pack(self.timeout_ms)
-        b.append(0)
+        tags = TagWriter()
+        if self.metadata_epoch:
+            value = bytearray()
+            value += _L3.pack(self.metadata_epoch)
+            tags.add(7, value)
+        tags.end(b)
 
 
 class AlterClusterResponse(Message):

@@ -4,9 +4,10 @@ from __future__ import annotations
 from struct import Struct
 
 from pulsemq._protocol.shared import TopicConfig
-from pulsemq._wire import Message, Reader, put_bytes, put_uvarint
+from pulsemq._wire import Message, Reader, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">I")
+_L1 = Struct(">Q")
 
 
 class AlterQueueRequest(Message):
@@ -18,6 +19,10 @@ class AlterQueueRequest(Message):
     unset: Keys to reset to their defaults.
     validate_only: Validate the request without changing anything.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
+    metadata_epoch: The newest metadata epoch that the client has seen. From feature
+        level 5, a cluster returns STALE_EPOCH if another request has changed the group's
+        settings since then, so a delayed request cannot undo a later one. Absent or 0 skips
+        the check.
     """
 
     __slots__ = (
@@ -26,6 +31,7 @@ class AlterQueueRequest(Message):
         "unset",
         "validate_only",
         "timeout_ms",
+        "metadata_epoch",
     )
     COMMAND = 88
     VERSION = 1
@@ -38,12 +44,14 @@ class AlterQueueRequest(Message):
         unset: list[str],
         validate_only: bool,
         timeout_ms: int,
+        metadata_epoch: int = 0,
     ) -> None:
         self.group = group
         self.set = set
         self.unset = unset
         self.validate_only = validate_only
         self.timeout_ms = timeout_ms
+        self.metadata_epoch = metadata_epoch
 
     @classmethod
     def read(cls, r: Reader) -> AlterQueueRequest:
@@ -52,13 +60,19 @@ class AlterQueueRequest(Message):
         unset = [r.text("alter_queue_request.unset") for _ in range(r.count("alter_queue_request.unset", 1))]
         validate_only = r.bool("alter_queue_request.validate_only")
         timeout_ms = r.one(_L0, "alter_queue_request.timeout_ms")
-        r.skip_tags("alter_queue_request")
+        metadata_epoch: int = 0
+        for tag in r.tags("alter_queue_request"):
+            if tag == 7:
+                metadata_epoch = r.one(_L1, "alter_queue_request.metadata_epoch")
+            else:
+                r.skip_value()
         return cls(
             group,
             set,
             unset,
             validate_only,
             timeout_ms,
+            metadata_epoch,
         )
 
     def write(self, b: bytearray) -> None:
@@ -71,7 +85,12 @@ class AlterQueueRequest(Message):
             put_bytes(b, a_unset.encode())
         b.append(self.validate_only)
         b += _L0.pack(self.timeout_ms)
-        b.append(0)
+        tags = TagWriter()
+        if self.metadata_epoch:
+            value = bytearray()
+            value += _L1.pack(self.metadata_epoch)
+            tags.add(7, value)
+        tags.end(b)
 
 
 class AlterQueueResponse(Message):

@@ -8,7 +8,8 @@ from pulsemq._wire import Message, Reader, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">16s")
 _L1 = Struct(">I")
-_L2 = Struct(">16sI")
+_L2 = Struct(">Q")
+_L3 = Struct(">16sI")
 
 
 class AlterTopicRequest(Message):
@@ -23,6 +24,10 @@ class AlterTopicRequest(Message):
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
     partitions: The new, higher partition count. Absent or 0 keeps the current count. A
         lower count returns INVALID_PARTITION_COUNT.
+    metadata_epoch: The newest metadata epoch that the client has seen. From feature
+        level 5, a cluster returns STALE_EPOCH if another request has changed the topic
+        since then, so a delayed request cannot undo a later one. Absent or 0 skips the
+        check.
     """
 
     __slots__ = (
@@ -33,6 +38,7 @@ class AlterTopicRequest(Message):
         "validate_only",
         "timeout_ms",
         "partitions",
+        "metadata_epoch",
     )
     COMMAND = 7
     VERSION = 1
@@ -47,6 +53,7 @@ class AlterTopicRequest(Message):
         validate_only: bool,
         timeout_ms: int,
         partitions: int = 0,
+        metadata_epoch: int = 0,
     ) -> None:
         self.name = name
         self.topic_id = topic_id
@@ -55,6 +62,7 @@ class AlterTopicRequest(Message):
         self.validate_only = validate_only
         self.timeout_ms = timeout_ms
         self.partitions = partitions
+        self.metadata_epoch = metadata_epoch
 
     @classmethod
     def read(cls, r: Reader) -> AlterTopicRequest:
@@ -65,9 +73,12 @@ class AlterTopicRequest(Message):
         validate_only = r.bool("alter_topic_request.validate_only")
         timeout_ms = r.one(_L1, "alter_topic_request.timeout_ms")
         partitions: int = 0
+        metadata_epoch: int = 0
         for tag in r.tags("alter_topic_request"):
             if tag == 0:
                 partitions = r.one(_L1, "alter_topic_request.partitions")
+            elif tag == 7:
+                metadata_epoch = r.one(_L2, "alter_topic_request.metadata_epoch")
             else:
                 r.skip_value()
         return cls(
@@ -78,6 +89,7 @@ class AlterTopicRequest(Message):
             validate_only,
             timeout_ms,
             partitions,
+            metadata_epoch,
         )
 
     def write(self, b: bytearray) -> None:
@@ -96,6 +108,10 @@ class AlterTopicRequest(Message):
             value = bytearray()
             value += _L1.pack(self.partitions)
             tags.add(0, value)
+        if self.metadata_epoch:
+            value = bytearray()
+            value += _L2.pack(self.metadata_epoch)
+            tags.add(7, value)
         tags.end(b)
 
 
@@ -124,10 +140,10 @@ class AlterTopicResponse(Message):
 
     @classmethod
     def read(cls, r: Reader) -> AlterTopicResponse:
-        topic_id, partitions = r.unpack(_L2, "alter_topic_response.topic_id")
+        topic_id, partitions = r.unpack(_L3, "alter_topic_response.topic_id")
         r.skip_tags("alter_topic_response")
         return cls(topic_id, partitions)
 
     def write(self, b: bytearray) -> None:
-        b += _L2.pack(self.topic_id, self.partitions)
+        b += _L3.pack(self.topic_id, self.partitions)
         b.append(0)

@@ -3,10 +3,11 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._wire import Message, Reader, put_bytes
+from pulsemq._wire import Message, Reader, TagWriter, put_bytes
 
 _L0 = Struct(">16sI")
-_L1 = Struct(">16s")
+_L1 = Struct(">Q")
+_L2 = Struct(">16s")
 
 
 class DeleteTopicRequest(Message):
@@ -15,12 +16,17 @@ class DeleteTopicRequest(Message):
     name: The topic name, or empty if the ID is given.
     topic_id: The topic ID, or zeros if the name is given. Give exactly one of the two.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
+    metadata_epoch: The newest metadata epoch that the client has seen. From feature
+        level 5, a cluster returns STALE_EPOCH if another request has changed the topic
+        since then, so a delayed request cannot undo a later one. Absent or 0 skips the
+        check.
     """
 
     __slots__ = (
         "name",
         "topic_id",
         "timeout_ms",
+        "metadata_epoch",
     )
     COMMAND = 6
     VERSION = 1
@@ -31,22 +37,39 @@ class DeleteTopicRequest(Message):
         name: str,
         topic_id: bytes,
         timeout_ms: int,
+        metadata_epoch: int = 0,
     ) -> None:
         self.name = name
         self.topic_id = topic_id
         self.timeout_ms = timeout_ms
+        self.metadata_epoch = metadata_epoch
 
     @classmethod
     def read(cls, r: Reader) -> DeleteTopicRequest:
         name = r.text("delete_topic_request.name")
         topic_id, timeout_ms = r.unpack(_L0, "delete_topic_request.topic_id")
-        r.skip_tags("delete_topic_request")
-        return cls(name, topic_id, timeout_ms)
+        metadata_epoch: int = 0
+        for tag in r.tags("delete_topic_request"):
+            if tag == 7:
+                metadata_epoch = r.one(_L1, "delete_topic_request.metadata_epoch")
+            else:
+                r.skip_value()
+        return cls(
+            name,
+            topic_id,
+            timeout_ms,
+            metadata_epoch,
+        )
 
     def write(self, b: bytearray) -> None:
         put_bytes(b, self.name.encode())
         b += _L0.pack(self.topic_id, self.timeout_ms)
-        b.append(0)
+        tags = TagWriter()
+        if self.metadata_epoch:
+            value = bytearray()
+            value += _L1.pack(self.metadata_epoch)
+            tags.add(7, value)
+        tags.end(b)
 
 
 class DeleteTopicResponse(Message):
@@ -70,10 +93,10 @@ class DeleteTopicResponse(Message):
 
     @classmethod
     def read(cls, r: Reader) -> DeleteTopicResponse:
-        topic_id = r.one(_L1, "delete_topic_response.topic_id")
+        topic_id = r.one(_L2, "delete_topic_response.topic_id")
         r.skip_tags("delete_topic_response")
         return cls(topic_id)
 
     def write(self, b: bytearray) -> None:
-        b += _L1.pack(self.topic_id)
+        b += _L2.pack(self.topic_id)
         b.append(0)

@@ -230,6 +230,8 @@ class PartitionStorage(Structure):
     sealed_bytes: Bytes that a verification reads.
     damages_total: Number of known corrupt ranges. It can exceed the number listed.
     damages: The corrupt ranges, in ascending order.
+    followers: The followers that finished the latest verification requested from this
+        leader. Requires feature level 5.
     """
 
     __slots__ = (
@@ -238,6 +240,7 @@ class PartitionStorage(Structure):
         "sealed_bytes",
         "damages_total",
         "damages",
+        "followers",
     )
 
     def __init__(
@@ -247,12 +250,14 @@ class PartitionStorage(Structure):
         sealed_bytes: int,
         damages_total: int,
         damages: list[StoredDamage],
+        followers: list[FollowerScrub] | None = None,
     ) -> None:
         self.verified_ms = verified_ms
         self.verifying = verifying
         self.sealed_bytes = sealed_bytes
         self.damages_total = damages_total
         self.damages = damages
+        self.followers = followers
 
     @classmethod
     def read(cls, r: Reader) -> PartitionStorage:
@@ -260,19 +265,68 @@ class PartitionStorage(Structure):
         verifying = r.bool("partition_storage.verifying")
         sealed_bytes, damages_total = r.unpack(_L6, "partition_storage.sealed_bytes")
         damages = [StoredDamage.read(r) for _ in range(r.count("partition_storage.damages", 28))]
-        r.skip_tags("partition_storage")
+        followers: list[FollowerScrub] | None = None
+        for tag in r.tags("partition_storage"):
+            if tag == 0:
+                followers = [FollowerScrub.read(r) for _ in range(r.count("partition_storage.followers", 6))]
+            else:
+                r.skip_value()
         return cls(
             verified_ms,
             verifying,
             sealed_bytes,
             damages_total,
             damages,
+            followers,
         )
 
     def write(self, b: bytearray) -> None:
         b += _L5.pack(self.verified_ms)
         b.append(self.verifying)
         b += _L6.pack(self.sealed_bytes, self.damages_total)
+        put_uvarint(b, len(self.damages))
+        for a_damages in self.damages:
+            a_damages.write(b)
+        tags = TagWriter()
+        if self.followers:
+            value = bytearray()
+            put_uvarint(value, len(self.followers))
+            for a_followers in self.followers:
+                a_followers.write(value)
+            tags.add(0, value)
+        tags.end(b)
+
+
+class FollowerScrub(Structure):
+    """The result of verifying a follower's replica.
+
+    node_id: The follower's node ID.
+    damages: The first 100 corrupt ranges that it found. The follower repairs them by
+        copying the leader's log.
+    """
+
+    __slots__ = (
+        "node_id",
+        "damages",
+    )
+
+    def __init__(
+        self,
+        node_id: int,
+        damages: list[DamagedRange],
+    ) -> None:
+        self.node_id = node_id
+        self.damages = damages
+
+    @classmethod
+    def read(cls, r: Reader) -> FollowerScrub:
+        node_id = r.one(_L3, "follower_scrub.node_id")
+        damages = [DamagedRange.read(r) for _ in range(r.count("follower_scrub.damages", 17))]
+        r.skip_tags("follower_scrub")
+        return cls(node_id, damages)
+
+    def write(self, b: bytearray) -> None:
+        b += _L3.pack(self.node_id)
         put_uvarint(b, len(self.damages))
         for a_damages in self.damages:
             a_damages.write(b)

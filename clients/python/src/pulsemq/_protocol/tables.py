@@ -191,7 +191,9 @@ class Code:
         its partitions. It can rejoin with a new member ID, so that the broker can tell its
         new requests from delayed old ones.
     STALE_EPOCH: Another consumer has taken over. The partition has a newer owner, or
-        another process joined with the same instance ID. Nothing was changed.
+        another process joined with the same instance ID. For an admin command, another
+        command came after its metadata_epoch, and the limit is the epoch to retry with.
+        Nothing was changed.
     GROUP_NOT_EMPTY: The group has members. Nothing was changed. Stop the members first.
     GROUP_KIND_MISMATCH: The group is of a different kind. A group is either a consumer
         group or a queue group for as long as it exists.

@@ -82,22 +82,37 @@ pub struct AlterAccessRequest {
     pub changes: Vec<AccessChange>,
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed one of the principals since then, so a
+    /// delayed request cannot undo a later one. Absent or 0 skips the check.
+    pub metadata_epoch: u64,
 }
 
 impl Structure for AlterAccessRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             changes: r.list("alter_access_request.changes", 3, AccessChange::read)?,
             timeout_ms: r.u32("alter_access_request.timeout_ms")?,
+            ..Self::default()
         };
-        r.skip_tags("alter_access_request")?;
+        r.tags("alter_access_request", |tag, r| {
+            match tag {
+                7 => m.metadata_epoch = r.u64("alter_access_request.metadata_epoch")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
         b.put_list(&self.changes, |b, x| x.write(b));
         b.put_number(self.timeout_ms);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.metadata_epoch != u64::default() {
+            tags.add(7, |b| b.put_number(self.metadata_epoch));
+        }
+        b.put_tags(&tags);
     }
 }
 

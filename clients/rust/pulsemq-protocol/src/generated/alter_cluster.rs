@@ -56,11 +56,15 @@ pub struct AlterClusterRequest {
     pub validate_only: bool,
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed the same node, topic or partition since
+    /// then, so a delayed request cannot undo a later one. Absent or 0 skips the check.
+    pub metadata_epoch: u64,
 }
 
 impl Structure for AlterClusterRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             action: ClusterAction(r.u8("alter_cluster_request.action")?),
             node_id: r.u32("alter_cluster_request.node_id")?,
             topic: r.string("alter_cluster_request.topic")?,
@@ -70,8 +74,15 @@ impl Structure for AlterClusterRequest {
             level: r.u16("alter_cluster_request.level")?,
             validate_only: r.bool("alter_cluster_request.validate_only")?,
             timeout_ms: r.u32("alter_cluster_request.timeout_ms")?,
+            ..Self::default()
         };
-        r.skip_tags("alter_cluster_request")?;
+        r.tags("alter_cluster_request", |tag, r| {
+            match tag {
+                7 => m.metadata_epoch = r.u64("alter_cluster_request.metadata_epoch")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -85,7 +96,11 @@ impl Structure for AlterClusterRequest {
         b.put_number(self.level);
         b.put_number(u8::from(self.validate_only));
         b.put_number(self.timeout_ms);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.metadata_epoch != u64::default() {
+            tags.add(7, |b| b.put_number(self.metadata_epoch));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -19,18 +19,29 @@ pub struct AlterQueueRequest {
     pub validate_only: bool,
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed the group's settings since then, so a
+    /// delayed request cannot undo a later one. Absent or 0 skips the check.
+    pub metadata_epoch: u64,
 }
 
 impl Structure for AlterQueueRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             group: r.string("alter_queue_request.group")?,
             set: r.list("alter_queue_request.set", 3, TopicConfig::read)?,
             unset: r.list("alter_queue_request.unset", 1, |r| r.string("alter_queue_request.unset"))?,
             validate_only: r.bool("alter_queue_request.validate_only")?,
             timeout_ms: r.u32("alter_queue_request.timeout_ms")?,
+            ..Self::default()
         };
-        r.skip_tags("alter_queue_request")?;
+        r.tags("alter_queue_request", |tag, r| {
+            match tag {
+                7 => m.metadata_epoch = r.u64("alter_queue_request.metadata_epoch")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -40,7 +51,11 @@ impl Structure for AlterQueueRequest {
         b.put_list(&self.unset, |b, x| b.put_sized(x.as_bytes()));
         b.put_number(u8::from(self.validate_only));
         b.put_number(self.timeout_ms);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.metadata_epoch != u64::default() {
+            tags.add(7, |b| b.put_number(self.metadata_epoch));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -24,6 +24,10 @@ pub struct AlterTopicRequest {
     /// The new, higher partition count. Absent or 0 keeps the current count. A lower count
     /// returns INVALID_PARTITION_COUNT.
     pub partitions: u32,
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed the topic since then, so a delayed
+    /// request cannot undo a later one. Absent or 0 skips the check.
+    pub metadata_epoch: u64,
 }
 
 impl Structure for AlterTopicRequest {
@@ -40,6 +44,7 @@ impl Structure for AlterTopicRequest {
         r.tags("alter_topic_request", |tag, r| {
             match tag {
                 0 => m.partitions = r.u32("alter_topic_request.partitions")?,
+                7 => m.metadata_epoch = r.u64("alter_topic_request.metadata_epoch")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -57,6 +62,9 @@ impl Structure for AlterTopicRequest {
         let mut tags = Tags::default();
         if self.partitions != u32::default() {
             tags.add(0, |b| b.put_number(self.partitions));
+        }
+        if self.metadata_epoch != u64::default() {
+            tags.add(7, |b| b.put_number(self.metadata_epoch));
         }
         b.put_tags(&tags);
     }

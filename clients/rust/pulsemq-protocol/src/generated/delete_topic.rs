@@ -15,16 +15,27 @@ pub struct DeleteTopicRequest {
     pub topic_id: [u8; 16],
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
+    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
+    /// returns STALE_EPOCH if another request has changed the topic since then, so a delayed
+    /// request cannot undo a later one. Absent or 0 skips the check.
+    pub metadata_epoch: u64,
 }
 
 impl Structure for DeleteTopicRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             name: r.string("delete_topic_request.name")?,
             topic_id: r.topic_id("delete_topic_request.topic_id")?,
             timeout_ms: r.u32("delete_topic_request.timeout_ms")?,
+            ..Self::default()
         };
-        r.skip_tags("delete_topic_request")?;
+        r.tags("delete_topic_request", |tag, r| {
+            match tag {
+                7 => m.metadata_epoch = r.u64("delete_topic_request.metadata_epoch")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -32,7 +43,11 @@ impl Structure for DeleteTopicRequest {
         b.put_sized(self.name.as_bytes());
         b.extend_from_slice(self.topic_id.as_slice());
         b.put_number(self.timeout_ms);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.metadata_epoch != u64::default() {
+            tags.add(7, |b| b.put_number(self.metadata_epoch));
+        }
+        b.put_tags(&tags);
     }
 }
 

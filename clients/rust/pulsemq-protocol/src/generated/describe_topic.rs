@@ -174,18 +174,28 @@ pub struct PartitionStorage {
     pub damages_total: u32,
     /// The corrupt ranges, in ascending order.
     pub damages: Vec<StoredDamage>,
+    /// The followers that finished the latest verification requested from this leader. Requires
+    /// feature level 5.
+    pub followers: Vec<FollowerScrub>,
 }
 
 impl Structure for PartitionStorage {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             verified_ms: r.i64("partition_storage.verified_ms")?,
             verifying: r.bool("partition_storage.verifying")?,
             sealed_bytes: r.u64("partition_storage.sealed_bytes")?,
             damages_total: r.u32("partition_storage.damages_total")?,
             damages: r.list("partition_storage.damages", 28, StoredDamage::read)?,
+            ..Self::default()
         };
-        r.skip_tags("partition_storage")?;
+        r.tags("partition_storage", |tag, r| {
+            match tag {
+                0 => m.followers = r.list("partition_storage.followers", 6, FollowerScrub::read)?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -194,6 +204,37 @@ impl Structure for PartitionStorage {
         b.put_number(u8::from(self.verifying));
         b.put_number(self.sealed_bytes);
         b.put_number(self.damages_total);
+        b.put_list(&self.damages, |b, x| x.write(b));
+        let mut tags = Tags::default();
+        if !self.followers.is_empty() {
+            tags.add(0, |b| b.put_list(&self.followers, |b, x| x.write(b)));
+        }
+        b.put_tags(&tags);
+    }
+}
+
+/// The result of verifying a follower's replica.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FollowerScrub {
+    /// The follower's node ID.
+    pub node_id: u32,
+    /// The first 100 corrupt ranges that it found. The follower repairs them by copying the
+    /// leader's log.
+    pub damages: Vec<DamagedRange>,
+}
+
+impl Structure for FollowerScrub {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            node_id: r.u32("follower_scrub.node_id")?,
+            damages: r.list("follower_scrub.damages", 17, DamagedRange::read)?,
+        };
+        r.skip_tags("follower_scrub")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_number(self.node_id);
         b.put_list(&self.damages, |b, x| x.write(b));
         b.put_no_tags();
     }

@@ -192,7 +192,8 @@ impl Code {
     /// old ones.
     pub const UNKNOWN_MEMBER: Self = Self(111);
     /// Another consumer has taken over. The partition has a newer owner, or another process
-    /// joined with the same instance ID. Nothing was changed.
+    /// joined with the same instance ID. For an admin command, another command came after its
+    /// metadata_epoch, and the limit is the epoch to retry with. Nothing was changed.
     pub const STALE_EPOCH: Self = Self(112);
     /// The group has members. Nothing was changed. Stop the members first.
     pub const GROUP_NOT_EMPTY: Self = Self(113);

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -10,22 +11,49 @@ import java.util.List;
  *
  * @param changes 1 to 1,000 changes.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
+ * @param metadataEpoch The newest metadata epoch that the client has seen. From feature
+ *     level 5, a cluster returns STALE_EPOCH if another request has changed one of the
+ *     principals since then, so a delayed request cannot undo a later one. Absent or 0 skips the
+ *     check.
  */
 public record AlterAccessRequest(
     List<AccessChange> changes,
-    long timeoutMs) {
+    long timeoutMs,
+    long metadataEpoch) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public AlterAccessRequest(
+      List<AccessChange> changes,
+      long timeoutMs) {
+    this(changes, timeoutMs, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterAccessRequest withMetadataEpoch(long metadataEpoch) {
+    return new AlterAccessRequest(changes, timeoutMs, metadataEpoch);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AlterAccessRequest read(Reader r) {
     List<AccessChange> changes = r.list("alter_access_request.changes", 3, () -> AccessChange.read(r));
     long timeoutMs = r.u32("alter_access_request.timeout_ms");
-    r.skipTags("alter_access_request");
-    return new AlterAccessRequest(changes, timeoutMs);
+    long metadataEpoch = 0;
+    for (Reader.TaggedFields tags = r.tags("alter_access_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 7 -> metadataEpoch = r.u64("alter_access_request.metadata_epoch");
+        default -> tags.skip();
+      }
+    }
+    return new AlterAccessRequest(changes, timeoutMs, metadataEpoch);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
     w.list(changes, x -> x.write(w));
     w.u32(timeoutMs);
-    w.noTags();
+    Tags tags = new Tags();
+    if (metadataEpoch != 0) {
+      tags.add(7, t -> t.u64(metadataEpoch));
+    }
+    w.tags(tags);
   }
 }

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -18,6 +19,10 @@ import java.util.List;
  * @param level The feature level.
  * @param validateOnly Validate the request and list the moves without changing anything.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
+ * @param metadataEpoch The newest metadata epoch that the client has seen. From feature
+ *     level 5, a cluster returns STALE_EPOCH if another request has changed the same node, topic
+ *     or partition since then, so a delayed request cannot undo a later one. Absent or 0 skips
+ *     the check.
  */
 public record AlterClusterRequest(
     int action,
@@ -28,7 +33,27 @@ public record AlterClusterRequest(
     int factor,
     int level,
     boolean validateOnly,
-    long timeoutMs) {
+    long timeoutMs,
+    long metadataEpoch) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public AlterClusterRequest(
+      int action,
+      long nodeId,
+      String topic,
+      long partition,
+      List<Long> replicas,
+      int factor,
+      int level,
+      boolean validateOnly,
+      long timeoutMs) {
+    this(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterClusterRequest withMetadataEpoch(long metadataEpoch) {
+    return new AlterClusterRequest(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, metadataEpoch);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AlterClusterRequest read(Reader r) {
     int action = r.u8("alter_cluster_request.action");
@@ -40,8 +65,14 @@ public record AlterClusterRequest(
     int level = r.u16("alter_cluster_request.level");
     boolean validateOnly = r.bool("alter_cluster_request.validate_only");
     long timeoutMs = r.u32("alter_cluster_request.timeout_ms");
-    r.skipTags("alter_cluster_request");
-    return new AlterClusterRequest(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs);
+    long metadataEpoch = 0;
+    for (Reader.TaggedFields tags = r.tags("alter_cluster_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 7 -> metadataEpoch = r.u64("alter_cluster_request.metadata_epoch");
+        default -> tags.skip();
+      }
+    }
+    return new AlterClusterRequest(action, nodeId, topic, partition, replicas, factor, level, validateOnly, timeoutMs, metadataEpoch);
   }
 
   /** Writes the structure. */
@@ -55,6 +86,10 @@ public record AlterClusterRequest(
     w.u16(level);
     w.bool(validateOnly);
     w.u32(timeoutMs);
-    w.noTags();
+    Tags tags = new Tags();
+    if (metadataEpoch != 0) {
+      tags.add(7, t -> t.u64(metadataEpoch));
+    }
+    w.tags(tags);
   }
 }

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -14,13 +15,32 @@ import java.util.List;
  * @param unset Keys to reset to their defaults.
  * @param validateOnly Validate the request without changing anything.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
+ * @param metadataEpoch The newest metadata epoch that the client has seen. From feature
+ *     level 5, a cluster returns STALE_EPOCH if another request has changed the group's settings
+ *     since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.
  */
 public record AlterQueueRequest(
     String group,
     List<TopicConfig> set,
     List<String> unset,
     boolean validateOnly,
-    long timeoutMs) {
+    long timeoutMs,
+    long metadataEpoch) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public AlterQueueRequest(
+      String group,
+      List<TopicConfig> set,
+      List<String> unset,
+      boolean validateOnly,
+      long timeoutMs) {
+    this(group, set, unset, validateOnly, timeoutMs, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterQueueRequest withMetadataEpoch(long metadataEpoch) {
+    return new AlterQueueRequest(group, set, unset, validateOnly, timeoutMs, metadataEpoch);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static AlterQueueRequest read(Reader r) {
     String group = r.string("alter_queue_request.group");
@@ -28,8 +48,14 @@ public record AlterQueueRequest(
     List<String> unset = r.list("alter_queue_request.unset", 1, () -> r.string("alter_queue_request.unset"));
     boolean validateOnly = r.bool("alter_queue_request.validate_only");
     long timeoutMs = r.u32("alter_queue_request.timeout_ms");
-    r.skipTags("alter_queue_request");
-    return new AlterQueueRequest(group, set, unset, validateOnly, timeoutMs);
+    long metadataEpoch = 0;
+    for (Reader.TaggedFields tags = r.tags("alter_queue_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 7 -> metadataEpoch = r.u64("alter_queue_request.metadata_epoch");
+        default -> tags.skip();
+      }
+    }
+    return new AlterQueueRequest(group, set, unset, validateOnly, timeoutMs, metadataEpoch);
   }
 
   /** Writes the structure. */
@@ -39,6 +65,10 @@ public record AlterQueueRequest(
     w.list(unset, x -> w.string(x));
     w.bool(validateOnly);
     w.u32(timeoutMs);
-    w.noTags();
+    Tags tags = new Tags();
+    if (metadataEpoch != 0) {
+      tags.add(7, t -> t.u64(metadataEpoch));
+    }
+    w.tags(tags);
   }
 }

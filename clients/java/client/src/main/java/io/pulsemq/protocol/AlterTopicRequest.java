@@ -19,6 +19,9 @@ import java.util.UUID;
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  * @param partitions The new, higher partition count. Absent or 0 keeps the current count. A
  *     lower count returns INVALID_PARTITION_COUNT.
+ * @param metadataEpoch The newest metadata epoch that the client has seen. From feature
+ *     level 5, a cluster returns STALE_EPOCH if another request has changed the topic since
+ *     then, so a delayed request cannot undo a later one. Absent or 0 skips the check.
  */
 public record AlterTopicRequest(
     String name,
@@ -27,7 +30,8 @@ public record AlterTopicRequest(
     List<String> unset,
     boolean validateOnly,
     long timeoutMs,
-    long partitions) {
+    long partitions,
+    long metadataEpoch) {
   /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public AlterTopicRequest(
       String name,
@@ -36,12 +40,17 @@ public record AlterTopicRequest(
       List<String> unset,
       boolean validateOnly,
       long timeoutMs) {
-    this(name, topicId, set, unset, validateOnly, timeoutMs, 0);
+    this(name, topicId, set, unset, validateOnly, timeoutMs, 0, 0);
   }
 
   /** Returns a copy with this tagged field set. */
   public AlterTopicRequest withPartitions(long partitions) {
-    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions);
+    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AlterTopicRequest withMetadataEpoch(long metadataEpoch) {
+    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -53,13 +62,15 @@ public record AlterTopicRequest(
     boolean validateOnly = r.bool("alter_topic_request.validate_only");
     long timeoutMs = r.u32("alter_topic_request.timeout_ms");
     long partitions = 0;
+    long metadataEpoch = 0;
     for (Reader.TaggedFields tags = r.tags("alter_topic_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> partitions = r.u32("alter_topic_request.partitions");
+        case 7 -> metadataEpoch = r.u64("alter_topic_request.metadata_epoch");
         default -> tags.skip();
       }
     }
-    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions);
+    return new AlterTopicRequest(name, topicId, set, unset, validateOnly, timeoutMs, partitions, metadataEpoch);
   }
 
   /** Writes the structure. */
@@ -73,6 +84,9 @@ public record AlterTopicRequest(
     Tags tags = new Tags();
     if (partitions != 0) {
       tags.add(0, t -> t.u32(partitions));
+    }
+    if (metadataEpoch != 0) {
+      tags.add(7, t -> t.u64(metadataEpoch));
     }
     w.tags(tags);
   }

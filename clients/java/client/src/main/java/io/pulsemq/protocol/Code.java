@@ -172,8 +172,9 @@ public enum Code {
   UNKNOWN_MEMBER(111, false, "the group has no such member"),
 
   /**
-   * The partition has a newer owner, or another process joined with the same instance ID.
-   * Nothing was changed.
+   * The partition has a newer owner, or another process joined with the same instance ID. For an
+   * admin command, another command came after its metadata_epoch, and the limit is the epoch to
+   * retry with. Nothing was changed.
    */
   STALE_EPOCH(112, false, "another consumer has taken over"),
 

@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.UUID;
 
@@ -11,18 +12,41 @@ import java.util.UUID;
  * @param name The topic name, or empty if the ID is given.
  * @param topicId The topic ID, or zeros if the name is given. Give exactly one of the two.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
+ * @param metadataEpoch The newest metadata epoch that the client has seen. From feature
+ *     level 5, a cluster returns STALE_EPOCH if another request has changed the topic since
+ *     then, so a delayed request cannot undo a later one. Absent or 0 skips the check.
  */
 public record DeleteTopicRequest(
     String name,
     UUID topicId,
-    long timeoutMs) {
+    long timeoutMs,
+    long metadataEpoch) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public DeleteTopicRequest(
+      String name,
+      UUID topicId,
+      long timeoutMs) {
+    this(name, topicId, timeoutMs, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DeleteTopicRequest withMetadataEpoch(long metadataEpoch) {
+    return new DeleteTopicRequest(name, topicId, timeoutMs, metadataEpoch);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DeleteTopicRequest read(Reader r) {
     String name = r.string("delete_topic_request.name");
     UUID topicId = r.topicId("delete_topic_request.topic_id");
     long timeoutMs = r.u32("delete_topic_request.timeout_ms");
-    r.skipTags("delete_topic_request");
-    return new DeleteTopicRequest(name, topicId, timeoutMs);
+    long metadataEpoch = 0;
+    for (Reader.TaggedFields tags = r.tags("delete_topic_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 7 -> metadataEpoch = r.u64("delete_topic_request.metadata_epoch");
+        default -> tags.skip();
+      }
+    }
+    return new DeleteTopicRequest(name, topicId, timeoutMs, metadataEpoch);
   }
 
   /** Writes the structure. */
@@ -30,6 +54,10 @@ public record DeleteTopicRequest(
     w.string(name);
     w.topicId(topicId);
     w.u32(timeoutMs);
-    w.noTags();
+    Tags tags = new Tags();
+    if (metadataEpoch != 0) {
+      tags.add(7, t -> t.u64(metadataEpoch));
+    }
+    w.tags(tags);
   }
 }

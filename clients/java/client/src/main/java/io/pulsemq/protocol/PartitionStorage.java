@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -15,13 +16,31 @@ import java.util.List;
  * @param sealedBytes Bytes that a verification reads.
  * @param damagesTotal Number of known corrupt ranges. It can exceed the number listed.
  * @param damages The corrupt ranges, in ascending order.
+ * @param followers The followers that finished the latest verification requested from this
+ *     leader. Requires feature level 5.
  */
 public record PartitionStorage(
     long verifiedMs,
     boolean verifying,
     long sealedBytes,
     long damagesTotal,
-    List<StoredDamage> damages) {
+    List<StoredDamage> damages,
+    List<FollowerScrub> followers) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public PartitionStorage(
+      long verifiedMs,
+      boolean verifying,
+      long sealedBytes,
+      long damagesTotal,
+      List<StoredDamage> damages) {
+    this(verifiedMs, verifying, sealedBytes, damagesTotal, damages, List.of());
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public PartitionStorage withFollowers(List<FollowerScrub> followers) {
+    return new PartitionStorage(verifiedMs, verifying, sealedBytes, damagesTotal, damages, followers);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static PartitionStorage read(Reader r) {
     long verifiedMs = r.i64("partition_storage.verified_ms");
@@ -29,8 +48,14 @@ public record PartitionStorage(
     long sealedBytes = r.u64("partition_storage.sealed_bytes");
     long damagesTotal = r.u32("partition_storage.damages_total");
     List<StoredDamage> damages = r.list("partition_storage.damages", 28, () -> StoredDamage.read(r));
-    r.skipTags("partition_storage");
-    return new PartitionStorage(verifiedMs, verifying, sealedBytes, damagesTotal, damages);
+    List<FollowerScrub> followers = List.of();
+    for (Reader.TaggedFields tags = r.tags("partition_storage"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> followers = r.list("partition_storage.followers", 6, () -> FollowerScrub.read(r));
+        default -> tags.skip();
+      }
+    }
+    return new PartitionStorage(verifiedMs, verifying, sealedBytes, damagesTotal, damages, followers);
   }
 
   /** Writes the structure. */
@@ -40,6 +65,10 @@ public record PartitionStorage(
     w.u64(sealedBytes);
     w.u32(damagesTotal);
     w.list(damages, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (!followers.isEmpty()) {
+      tags.add(0, t -> t.list(followers, x -> x.write(t)));
+    }
+    w.tags(tags);
   }
 }
