@@ -44,6 +44,8 @@ const (
 
 	kindAccessAlter = 32
 
+	kindGuarded = 40 // needs LevelSafeguards
+
 	kindQueueAlter = 56 // needs LevelQueues
 )
 
@@ -138,6 +140,8 @@ func ParseCommand(b []byte) (Command, error) {
 		c = new(ProducerReserve)
 	case kindAccessAlter:
 		c = new(AccessAlter)
+	case kindGuarded:
+		c = new(Guarded)
 	case kindQueueAlter:
 		c = new(QueueAlter)
 	case kindNodeRegister:

@@ -63,6 +63,7 @@
 // From core.LevelSafeguards on, the version is 4, and there follow
 //
 //	| of each node, in the same order: its core.StartToken
+//	| has guards u8 (, 256 epochs u64: see guard.go)
 //
 // where voters, base and target are lists of nodes: count u8, (id u32)...
 // Counts are otherwise u32; texts are a u32 length and bytes; all integers big-endian.

@@ -29,6 +29,7 @@ func (m *Metadata) factorSet(c *FactorSet) *proto.Error {
 	topic := *before
 	topic.Replicas = int(c.Replicas)
 	m.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
+	m.adjustGroupsTopic()
 	if scheduled, ok := m.byName.get(proto.ScheduleTopic(topic.Name)); ok {
 		return m.factorSet(&FactorSet{Topic: scheduled.ID, Replicas: c.Replicas})
 	}
@@ -49,6 +50,17 @@ func (m *Metadata) NodesStaying() (nodes int) {
 		}
 	}
 	return nodes
+}
+
+// VotersWanted is how many metadata voters the cluster should have with the nodes that stay.
+func (m *Metadata) VotersWanted() int {
+	var racks []string
+	for i := range m.nodes {
+		if !m.nodes[i].Decommissioning {
+			racks = append(racks, m.nodes[i].Rack)
+		}
+	}
+	return core.VotersWanted(m.FeatureLevel(), racks)
 }
 
 // factorDefault is what a topic wishes for that was not told. Release 0.1 knows no auto.

@@ -10,7 +10,7 @@ import (
 
 // levelOf is the lowest level at which a command may be written.
 func levelOf(c Command) core.Level {
-	if c.kind() == kindNodeStartHistory {
+	if c.kind() == kindNodeStartHistory || c.kind() == kindGuarded {
 		return core.LevelSafeguards
 	}
 	if c.kind() == kindQueueAlter {
@@ -61,6 +61,7 @@ func (m *Metadata) featureFinalize(level core.Level) *proto.Error {
 		m.pinRetention()
 	}
 	m.featureLevel = max(m.featureLevel, level)
+	m.adjustGroupsTopic()
 	return nil
 }
 

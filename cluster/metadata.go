@@ -45,6 +45,8 @@ type Metadata struct {
 	featureLevel  core.Level
 	retired       [][16]byte // data folders, the oldest first; copied on change
 	balancing     bool
+	guards        *guardTable // nil until the first guarded command
+	footprint     footprint
 
 	view   *view
 	faults core.Faults
@@ -156,10 +158,7 @@ func (m *Metadata) Apply(c Command) (Change, *proto.Error) {
 	m.epoch++
 	m.view = nil
 	change := Change{Epoch: m.epoch}
-	err := m.Allowed(c)
-	if err == nil {
-		err = m.apply(c, &change)
-	}
+	err := m.applyAllowed(c, &change)
 	return change, err
 }
 
@@ -176,6 +175,8 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 		m.producerNext += core.ProducerID(c.Count)
 	case *AccessAlter:
 		err = m.accessAlter(c)
+	case *Guarded:
+		err = m.applyGuarded(c, change)
 	case *QueueAlter:
 		err = m.queueAlter(c)
 	case *NodeRegister:
@@ -237,6 +238,9 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 	}
 	m.partitionsAdd(topic, int(c.Partitions), c.Leader, c.Placement)
 	m.topicPut(topic, "")
+	if topic.Replicas > core.FactorAuto || topic.Name == core.GroupsTopic {
+		m.adjustGroupsTopic()
+	}
 	change.Topic = topic
 	return nil
 }
@@ -260,6 +264,9 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 		m.settle(topic.Partitions[i].ID, nil, nil)
 	}
 	m.partitions -= len(topic.Partitions)
+	if m.footprint.add(topic, -1); topic.Replicas > core.FactorAuto {
+		m.adjustGroupsTopic()
+	}
 	change.Topic, change.PartitionsBefore, change.Deleted = topic, len(topic.Partitions), true
 	if change.ScheduleTopic, ok = m.byName.get(proto.ScheduleTopic(topic.Name)); ok {
 		return m.topicDelete(&TopicDelete{Topic: change.ScheduleTopic.ID}, new(Change))
@@ -309,6 +316,10 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 // dead-letter topic that it had before.
 func (m *Metadata) topicPut(topic *core.Topic, deadLetter string) {
 	m.deadLetterMoved(deadLetter, topic.Config.Queue.DeadLetterTopic)
+	if before, ok := m.byID.get(topic.ID); ok {
+		m.footprint.add(before, -1)
+	}
+	m.footprint.add(topic, 1)
 	m.byName, m.byID = m.byName.with(topic.Name, topic), m.byID.with(topic.ID, topic)
 }
 

@@ -178,3 +178,16 @@ func (p *planner) ids(places []int) (ids []core.NodeID) {
 func without(places []int, at int) []int {
 	return slices.DeleteFunc(slices.Clone(places), func(other int) bool { return other == at })
 }
+
+// MovesWithout is Moves as if the given nodes were being drained.
+func (m *Metadata) MovesWithout(nodes []core.NodeID, fit func(core.NodeID) bool) []Move {
+	if len(nodes) > 0 {
+		m = m.Clone()
+	}
+	for _, id := range nodes {
+		if n, err := m.nodeChange(id); err == nil {
+			n.Draining = true
+		}
+	}
+	return m.Moves(fit)
+}

@@ -23,6 +23,9 @@ func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) ([]C
 	if command == nil || err != nil {
 		return nil, nil, err
 	}
+	if err := m.Fits(command); err != nil {
+		return nil, nil, err
+	}
 	after := m.Clone()
 	if _, err := after.Apply(command); err != nil {
 		return nil, nil, err
@@ -163,7 +166,10 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 				node, n.Replicas)
 		}
 	}
-	if slices.Sort(target); move.Target == nil && slices.Equal(target, move.Voters) {
+	// Where commands are guarded, this one is written even if it changes nothing: it may cancel a
+	// move that is still on its way.
+	if slices.Sort(target); move.Target == nil && slices.Equal(target, move.Voters) &&
+		m.GuardOf(r) == nil {
 		return nil, nil
 	}
 	return &PartitionsPlan{Items: []Plan{{move.Partition(), target}}}, nil

@@ -55,6 +55,7 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 		for i := range m.nodes {
 			b = m.nodes[i].Token.Append(b)
 		}
+		b = m.appendGuards(b)
 	}
 	return b
 }
@@ -154,12 +155,14 @@ func (m *Metadata) Restore(snapshot []byte) error {
 				fresh.nodes[i].Token = core.ParseStartToken(b)
 			}
 		}
+		fresh.restoreGuards(&r)
 	}
 	if r.short || len(r.rest) != 0 {
 		return fmt.Errorf("the metadata snapshot (%d bytes) is truncated or has trailing bytes",
 			len(snapshot))
 	}
 	fresh.recount()
+	fresh.adjustGroupsTopic()
 	*m = *fresh
 	return nil
 }

@@ -68,7 +68,8 @@ func (m *Metadata) PlanGroups(id core.TopicID, rules Rules) (*TopicCreate, *prot
 	if err := m.partitionsAllowed(core.GroupsTopic, core.GroupsPartitions, 0, nil); err != nil {
 		return nil, err
 	}
-	placement, err := m.place(core.GroupsPartitions, &core.Topic{Name: core.GroupsTopic}, rules)
+	placement, err := m.place(core.GroupsPartitions,
+		&core.Topic{Name: core.GroupsTopic, DependentReplicas: m.dependentReplicas()}, rules)
 	if err != nil {
 		return nil, err
 	}

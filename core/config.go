@@ -79,6 +79,7 @@ type KafkaConfig struct {
 
 	InitialRebalanceDelay time.Duration
 	PromoteTwoReplicas    bool
+	FollowerFetching      bool
 
 	AdvertisedHost string // as in NetworkConfig
 	AdvertisedPort int
@@ -146,6 +147,7 @@ type ClusterConfig struct {
 
 	SuspectTimeout  time.Duration
 	ClockSkewMax    time.Duration
+	RebuildAfter    time.Duration
 	CopyRate        Size // per second
 	ForceController int  // a metadata epoch; 0 is none
 

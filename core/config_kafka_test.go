@@ -31,7 +31,7 @@ func TestKafkaSettings(t *testing.T) {
 			}
 			continue
 		}
-		c.want.PromoteTwoReplicas = true // the default
+		c.want.PromoteTwoReplicas, c.want.FollowerFetching = true, true // the defaults
 		if faults != nil || config.Kafka != c.want {
 			t.Errorf("%v: %+v, %v; want %+v", c.settings, config.Kafka, faults, c.want)
 		}

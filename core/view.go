@@ -72,6 +72,9 @@ type Topic struct {
 	Name string
 	// Replicas is the replication factor; 0 is auto. See Factor.
 	Replicas int
+	// DependentReplicas is set only for GroupsTopic. It is the replication factor with which the
+	// groups survive as many node failures as any other topic.
+	DependentReplicas int
 	// Partitions is indexed by partition number.
 	Partitions []TopicPartition
 	Config     TopicConfig
@@ -87,7 +90,7 @@ const FactorAuto = 3
 func (t *Topic) Factor(nodes int) int {
 	switch {
 	case t.Name == GroupsTopic:
-		return min(FactorAuto, nodes)
+		return min(max(FactorAuto, t.DependentReplicas), nodes)
 	case t.Replicas > 0:
 		return t.Replicas
 	case nodes >= FactorAuto:

@@ -33,6 +33,8 @@ type Alteration struct {
 	AtMs    uint64
 	Key     Key // random; that of the first alteration becomes the cluster's
 	Changes []proto.AccessChange
+
+	MetadataEpoch uint64 // that the client has seen; it is not stored
 }
 
 var invalid = proto.CodeInvalidRequest.Errorf

@@ -55,6 +55,9 @@ func NewPolicy(entries []Entry) (*Policy, error) {
 	return p, nil
 }
 
+// Bytes is about what the policy takes in a snapshot.
+func (p *Policy) Bytes() int { return p.bytes }
+
 // HadUser says whether a user was ever created. It stays so, or deleting the last user would open
 // the cluster to everybody.
 func (p *Policy) HadUser() bool { return p.hadUser }

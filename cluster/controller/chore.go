@@ -133,7 +133,7 @@ func (c *Controller) fit(id core.NodeID, now int64) bool {
 // plan begins the moves of replicas that the metadata call for, some at a time. It says whether
 // there are any.
 func (c *Controller) plan(now int64, m *cluster.Metadata, o *Orders) bool {
-	moves := m.Moves(func(id core.NodeID) bool { return c.fit(id, now) })
+	moves := c.moves(now, m)
 	in, out := map[core.NodeID]int{}, map[core.NodeID]int{}
 	count := func(move *cluster.Move, target []core.NodeID) {
 		for _, id := range target {

@@ -65,10 +65,16 @@ type Orders struct {
 	// Yields go to the leaders: each takes nothing new, waits until the other voter has all, and
 	// says Yielded. A leader that stops by itself does the same without being asked.
 	Yields []Yield
+	// Lost are the nodes that have just been down for RebuildAfter.
+	Lost []core.NodeID
 }
 
 // Controller is what the leader of the metadata knows of the nodes, and what it is about to do.
 type Controller struct {
+	// RebuildAfter is how long a node may be down before its replicas move elsewhere; 0 is forever.
+	RebuildAfter time.Duration
+	lost         []core.NodeID // down for that long
+
 	own   core.NodeID
 	began int64
 	nodes map[core.NodeID]*node
@@ -136,6 +142,7 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Orders) {
 		c.chores = now
 		c.replace(now, m, appoint, &o)
 		c.remove(m, &o)
+		c.findLost(now, m, &o)
 		c.balance(now, m, c.plan(now, m, &o), &o)
 	}
 	for items := appoint.items; len(items) > 0; {

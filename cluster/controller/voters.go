@@ -2,6 +2,7 @@ package controller
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
@@ -14,6 +15,11 @@ import (
 func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []core.NodeID) (
 	vote, learn []core.NodeID) {
 	c.members, c.voting = slices.Concat(voters, learners), slices.Clone(voters)
+	if m.Node(c.own) == nil {
+		// Another node has registered before the one that bootstraps the cluster. That one must stay
+		// the controller, because only it knows which nodes are still expected.
+		return voters, learners
+	}
 	vote = c.voters(now, m, voters)
 	for _, n := range m.Nodes() {
 		if !slices.Contains(vote, n.ID) && n.Replacement == [16]byte{} {
@@ -23,17 +29,10 @@ func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []
 	return vote, learn
 }
 
-// voters chooses one voter in a cluster of fewer than three nodes, three otherwise, and five from
-// seven nodes on. A voter keeps its vote unless it leaves, stays down or shares a rack needlessly.
+// voters chooses as many voters as the cluster should have. A voter keeps its vote unless it
+// leaves, stays down or shares a rack needlessly.
 func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeID) []core.NodeID {
-	nodes := m.Nodes()
-	wished := 1
-	switch {
-	case m.NodesStaying() >= 7:
-		wished = 5
-	case m.NodesStaying() >= 3:
-		wished = 3
-	}
+	nodes, wished := m.Nodes(), m.VotersWanted()
 	voters := slices.Clone(present)
 	if rest := slices.DeleteFunc(slices.Clone(present), func(id core.NodeID) bool {
 		n := m.Node(id)
@@ -96,9 +95,14 @@ func (c *Controller) spare(voters []core.NodeID) int {
 
 // deadForLong says whether a node has been away for longer than a start takes.
 func (c *Controller) deadForLong(id core.NodeID, now int64) bool {
+	return c.deadFor(id, now, healthyAfter)
+}
+
+// deadFor reports whether a node has been down for some time. A new controller starts counting at 0.
+func (c *Controller) deadFor(id core.NodeID, now int64, least time.Duration) bool {
 	n, last := c.nodes[id], c.began
 	if n != nil {
 		last = max(last, n.both)
 	}
-	return c.dead(id, now) && now-last >= int64(healthyAfter)
+	return c.dead(id, now) && now-last >= int64(least)
 }

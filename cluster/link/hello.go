@@ -170,7 +170,7 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 			own.Node)
 	case peer.Node == own.Node:
 		return no(ReasonNumber,
-			"two nodes have the ID %d: give one of them a different broker.node-id and an empty data directory",
+			"two nodes have the ID %d: give the new node a different broker.node-id, or correct its cluster.seeds",
 			own.Node)
 	case peer.Levels.Oldest > own.Levels.Newest || own.Levels.Oldest > peer.Levels.Newest:
 		return no(ReasonLevels,

@@ -1,0 +1,38 @@
+package controller
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func TestReplicasOfALostNodeAreRebuilt(t *testing.T) {
+	w := steady(t, 4)
+	w.topic("pairs", 4, 2)
+	w.until(50, "every partition is led", w.served)
+	w.c.RebuildAfter = 20 * time.Second
+	had := w.m.Node(4).Replicas
+	w.nodes[4].end()
+	for range 190 {
+		w.step()
+	}
+	if got := w.m.Node(4).Replicas; got != had || w.copiesTop > 0 {
+		t.Fatalf("replicas moved before the timeout: node 4 has %d of %d", got, had)
+	}
+	w.until(300, "the replicas are rebuilt", func(topic *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+		if topic.Name == "pairs" && a.Target != nil {
+			t.Fatalf("a partition without a majority is moved: %+v", a)
+		}
+		return topic.Name == "pairs" || len(a.Voters) == 3 && a.Active && !slices.Contains(a.Voters, 4)
+	})
+	w.nodes[4].up = true
+	for range 300 {
+		w.step()
+	}
+	if got := w.m.Node(4).Replicas; got < had-2 {
+		t.Errorf("node 4 has %d replicas after its return, want about %d", got, had)
+	}
+}

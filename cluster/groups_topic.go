@@ -1,0 +1,30 @@
+package cluster
+
+import "github.com/pulsemq/pulsemq/core"
+
+// dependentReplicas returns the replication factor with which core.GroupsTopic survives as many
+// node failures as any other topic. It is 0 if the default is enough, and below
+// core.LevelSafeguards, where a controller of release 0.2 would remove the extra replicas again.
+func (m *Metadata) dependentReplicas() (replicas int) {
+	if m.featureLevel < core.LevelSafeguards {
+		return 0
+	}
+	m.byName.all(func(name string, topic *core.Topic) bool {
+		// An even factor survives no more failures than the odd one below it.
+		if odd := (topic.Replicas - 1) | 1; odd > core.FactorAuto && name != core.GroupsTopic {
+			replicas = max(replicas, odd)
+		}
+		return true
+	})
+	return replicas
+}
+
+// adjustGroupsTopic derives the replication factor of core.GroupsTopic again. The controller then
+// adds or removes its replicas.
+func (m *Metadata) adjustGroupsTopic() {
+	if before, ok := m.byName.get(core.GroupsTopic); ok {
+		topic := *before
+		topic.DependentReplicas = m.dependentReplicas()
+		m.topicPut(&topic, topic.Config.Queue.DeadLetterTopic)
+	}
+}

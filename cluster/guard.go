@@ -1,0 +1,157 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// An admin command that got no response may still be on its way. It carries the metadata epoch that
+// its client had seen, and is rejected if another admin command has changed the same subject (a
+// node, topic, partition, queue group or principal) since then. See ADR 64.
+
+// guardTable holds, for each slot, the epoch of the last admin command whose subject hashes to it.
+// A collision only makes a client retry. A table is replaced, never modified.
+type guardTable [256]uint64
+
+// Guard is the condition under which an admin command may be applied.
+type Guard struct {
+	Seen  uint64 // the client's metadata epoch; 0 if it sent none
+	Slots []byte // of the command's subjects, ascending
+}
+
+// Guarded is an admin command with its condition. It needs core.LevelSafeguards.
+//
+//	seen u64 | slots, as a text | the command, as a text
+type Guarded struct {
+	Guard
+	Command Command // never a Guarded
+}
+
+func (*Guarded) kind() uint8 { return kindGuarded }
+
+func (c *Guarded) append(b []byte) []byte {
+	b = appendText(binary.BigEndian.AppendUint64(b, c.Seen), string(c.Slots))
+	return appendText(b, string(AppendCommand(nil, c.Command)))
+}
+
+func (c *Guarded) decode(r *reader) {
+	c.Seen, c.Slots = r.u64(), []byte(r.text())
+	inner, err := []byte(r.text()), ErrCommandMalformed
+	if len(inner) >= 2 && inner[1] != kindGuarded {
+		c.Command, err = ParseCommand(inner)
+	}
+	r.short = r.short || err != nil
+}
+
+// GuardOf returns the guard for an admin request, or nil if the request or the feature level has
+// none.
+func (m *Metadata) GuardOf(request any) *Guard {
+	if m.featureLevel < core.LevelSafeguards || !m.Clustered() {
+		return nil
+	}
+	g := new(Guard)
+	add := func(subject ...any) {
+		g.Slots = append(g.Slots, byte(crc32.ChecksumIEEE(fmt.Appendln(nil, subject...))))
+	}
+	addTopic := func(name string, id core.TopicID) {
+		if topic, ok := m.byID.get(id); ok {
+			name = topic.Name
+		}
+		add("topic", name)
+	}
+	switch r := request.(type) {
+	case *proto.AlterTopicRequest:
+		g.Seen = r.MetadataEpoch
+		addTopic(r.Name, r.TopicID)
+	case *proto.DeleteTopicRequest:
+		g.Seen = r.MetadataEpoch
+		addTopic(r.Name, r.TopicID)
+	case *proto.AlterQueueRequest:
+		g.Seen = r.MetadataEpoch
+		add("group", r.Group)
+	case *access.Alteration:
+		g.Seen = r.MetadataEpoch
+		for i := range r.Changes {
+			add("principal", r.Changes[i].Principal)
+		}
+	case *proto.AlterClusterRequest:
+		g.Seen = r.MetadataEpoch
+		switch r.Action {
+		case proto.ClusterActionSetFactor:
+			add("topic", r.Topic)
+		case proto.ClusterActionMoveReplicas, proto.ClusterActionTransferLeader:
+			add("partition", r.Topic, r.Partition)
+		case proto.ClusterActionAbandon:
+			for _, node := range r.Replicas {
+				add("node", node)
+			}
+		default: // 0 stands for the whole cluster
+			add("node", r.NodeID)
+		}
+	default:
+		return nil
+	}
+	slices.Sort(g.Slots)
+	g.Slots = slices.Compact(g.Slots)
+	return g
+}
+
+// Late returns an error if another admin command has overtaken the guarded one. g may be nil.
+func (m *Metadata) Late(g *Guard) *proto.Error {
+	if g == nil || g.Seen == 0 || m.guards == nil {
+		return nil
+	}
+	for _, slot := range g.Slots {
+		if at := m.guards[slot]; at > g.Seen {
+			err := proto.CodeStaleEpoch.Errorf(
+				"the command is based on metadata epoch %d, but another admin command took effect at epoch %d; nothing was changed, so check the current state and try again",
+				g.Seen, at)
+			err.Limit = m.epoch
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Metadata) applyGuarded(c *Guarded, change *Change) *proto.Error {
+	if err := m.Late(&c.Guard); err != nil {
+		return err
+	}
+	if err := m.applyAllowed(c.Command, change); err != nil {
+		return err
+	}
+	var table guardTable
+	if m.guards != nil {
+		table = *m.guards
+	}
+	for _, slot := range c.Slots {
+		table[slot] = m.epoch
+	}
+	m.guards = &table
+	return nil
+}
+
+// appendGuards appends the table's part of a snapshot.
+func (m *Metadata) appendGuards(b []byte) []byte {
+	if b = appendBool(b, m.guards != nil); m.guards != nil {
+		for _, epoch := range m.guards {
+			b = binary.BigEndian.AppendUint64(b, epoch)
+		}
+	}
+	return b
+}
+
+func (m *Metadata) restoreGuards(r *reader) {
+	if r.bool() {
+		m.guards = new(guardTable)
+		for i := range m.guards {
+			m.guards[i] = r.u64()
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A snapshot of the metadata must fit in core.StateOwnerBytesMax. Topics, users and grants are
+// counted against the limits below. The remainder is for nodes, queue group settings and the log
+// entries that are stored with a snapshot. From core.LevelSafeguards on, Apply enforces the limits,
+// so they and the estimate can change only with a feature level.
+const (
+	// partitionsBytesMax is the size up to which topics, partitions and replicas can be added.
+	partitionsBytesMax = 12 << 20
+	// settingsBytesMax is higher, so that an operator can still change settings and grants then.
+	settingsBytesMax = 13 << 20
+)
+
+// footprint is an upper estimate of the bytes that topics take in a snapshot.
+type footprint struct {
+	topics   int
+	replicas int // stored only by a cluster
+}
+
+// add counts a topic (sign 1) or takes it off (sign -1). It assumes that every partition is in the
+// middle of a failover, which stores its replicas twice.
+func (f *footprint) add(topic *core.Topic, sign int) {
+	const topicBytes, runBytes, appointmentBytes, nodeBytes = 30, 16, 15, 4
+	bytes := topicBytes + len(topic.Name) + runBytes*len(topic.Partitions)
+	for key, value := range topic.Overrides {
+		bytes += 8 + len(key) + len(value)
+	}
+	f.topics += sign * bytes
+	f.replicas += sign * len(topic.Partitions) *
+		(appointmentBytes + 2*nodeBytes*topic.Factor(core.ReplicasMax))
+}
+
+func (m *Metadata) sizeBytes() int {
+	bytes := m.footprint.topics + m.access.Bytes()
+	if m.Clustered() {
+		bytes += m.footprint.replicas
+	}
+	return bytes
+}
+
+// sizeLimit returns the size beyond which a command must not grow the metadata, or 0 for a command
+// that cannot grow it.
+func sizeLimit(c Command) int {
+	switch c := c.(type) {
+	case *TopicCreate:
+		if c.Name == core.GroupsTopic {
+			return settingsBytesMax
+		}
+		return partitionsBytesMax
+	case *TopicAlter:
+		if c.Partitions == 0 {
+			return settingsBytesMax
+		}
+		return partitionsBytesMax
+	case *FactorSet:
+		return partitionsBytesMax
+	case *AccessAlter:
+		return settingsBytesMax
+	}
+	return 0
+}
+
+// Fits returns an error if a command would make the metadata too large for a snapshot.
+func (m *Metadata) Fits(c Command) *proto.Error {
+	if sizeLimit(c) == 0 {
+		return nil
+	}
+	after := m.Clone()
+	_ = after.apply(c, new(Change)) // a command that is rejected adds nothing
+	return after.outgrown(m, c)
+}
+
+// outgrown compares the state after a command with the one before it.
+func (m *Metadata) outgrown(before *Metadata, c Command) *proto.Error {
+	size, limit := m.sizeBytes(), sizeLimit(c)
+	if size <= limit || size <= before.sizeBytes() {
+		return nil
+	}
+	return proto.CodeInvalidRequest.Errorf(
+		"the change would grow the metadata to %d bytes, but the limit is %d: delete unused topics, users or grants, or use fewer partitions or replicas",
+		size, limit)
+}
+
+// applyAllowed applies a command unless the feature level or the size of the metadata forbids it.
+// Commands that fit when they were planned can be too large together.
+func (m *Metadata) applyAllowed(c Command, change *Change) *proto.Error {
+	if err := m.Allowed(c); err != nil {
+		return err
+	}
+	if m.featureLevel < core.LevelSafeguards || sizeLimit(c) == 0 {
+		return m.apply(c, change)
+	}
+	before := m.Clone()
+	if err := m.apply(c, change); err != nil {
+		return err
+	}
+	err := m.outgrown(before, c)
+	if err != nil {
+		*m, *change = *before, Change{Epoch: m.epoch}
+	}
+	return err
+}
