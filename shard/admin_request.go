@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -69,11 +70,19 @@ func (a *admin) create(r *mail.Request, body *proto.CreateTopicRequest) *proto.E
 	response := &proto.CreateTopicResponse{Partitions: command.Partitions,
 		Replicas: uint16(topic.Factor(a.metadata.NodesStaying()))}
 	if body.ValidateOnly {
-		a.machine.Reply(r, response)
-		return nil
+		return a.validate(r, command, response)
 	}
 	response.TopicID = command.Topic
 	return a.submit(newChange(a, r, command, response, body.TimeoutMs))
+}
+
+// validate responds to a dry run.
+func (a *admin) validate(r *mail.Request, command cluster.Command, response any) *proto.Error {
+	err := a.metadata.Fits(command)
+	if err == nil {
+		a.machine.Reply(r, response)
+	}
+	return err
 }
 
 func (a *admin) delete(r *mail.Request, body *proto.DeleteTopicRequest) *proto.Error {
@@ -93,8 +102,7 @@ func (a *admin) alter(r *mail.Request, body *proto.AlterTopicRequest) *proto.Err
 	response := &proto.AlterTopicResponse{TopicID: topic.ID,
 		Partitions: max(uint32(len(topic.Partitions)), command.Partitions)}
 	if body.ValidateOnly {
-		a.machine.Reply(r, response)
-		return nil
+		return a.validate(r, command, response)
 	}
 	return a.submit(newChange(a, r, command, response, body.TimeoutMs))
 }

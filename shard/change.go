@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster"
@@ -19,6 +20,7 @@ type change struct {
 	group    *changeGroup // when the request needs several changes
 	command  cluster.Command
 	then     []cluster.Command // of a cluster: proposed one by one after it, before the answer
+	guard    *cluster.Guard    // of command; nil if it has none
 	response any
 	deadline int64
 	answered bool
@@ -148,7 +150,7 @@ func (c *change) proceed() bool {
 func (c *change) succeed() {
 	a := c.admin
 	if len(c.then) > 0 {
-		c.command, c.then = c.then[0], c.then[1:]
+		c.command, c.then, c.guard = c.then[0], c.then[1:], nil
 		a.member.again = append(a.member.again, c)
 		return
 	}
@@ -245,6 +247,10 @@ func (g *changeGroup) answer() {
 func (a *admin) submit(c *change) *proto.Error {
 	if a.queued.Len() >= changesMax {
 		return errOverloadedAdmin
+	}
+	c.guard = a.metadata.GuardOf(c.request.Body)
+	if err := cmp.Or(a.metadata.Late(c.guard), a.metadata.Fits(c.command)); err != nil {
+		return err
 	}
 	if a.member == nil {
 		next, err := a.append(cluster.AppendCommand(nil, c.command), makesRoom(c.command))

@@ -23,6 +23,7 @@ func (p *partition) describe(r *mail.Request) {
 	}
 	storage := partitionStorage(m.Store, p.Log)
 	storage.Verifying = p.local.followersScrub() || storage.Verifying
+	storage.Followers = p.local.followerResults()
 	m.Answer = mail.Answer{
 		Kind: mail.AnswerDescribe, Conn: r.Conn, ID: r.ID, Partition: p.ID,
 		LeaderEpoch: p.LeaderEpoch(),

@@ -30,7 +30,11 @@ func (m *member) propose(c *change) {
 	}
 	token, err := consensus.Token(0), error(consensus.ErrNoLeader)
 	if m.group != nil {
-		token, err = m.group.Propose(cluster.AppendCommand(nil, c.command))
+		command := c.command
+		if c.guard != nil {
+			command = &cluster.Guarded{Guard: *c.guard, Command: command}
+		}
+		token, err = m.group.Propose(cluster.AppendCommand(nil, command))
 	}
 	if err != nil {
 		m.again = append(m.again, c)

@@ -140,6 +140,7 @@ func (m *member) runController() {
 func (m *member) beginController(term core.Term) {
 	machine := m.admin.machine
 	m.controller = controller.New(machine.Options.Rules.Node, machine.Now)
+	m.controller.RebuildAfter = machine.Options.Cluster.RebuildAfter
 	m.term, m.stepDue, m.underWay = term, true, make(map[consensus.Token]bool)
 	for node, at := range m.heard {
 		m.controller.Heard(controller.Report{Node: node, Heard: m.hears[node]}, at)
@@ -161,6 +162,10 @@ func (m *member) carryOut(orders controller.Orders) {
 		if c, ok := command.(*cluster.PartitionsAppoint); ok {
 			machine.Ports.Log.Info("partition leaders were assigned", "partitions", len(c.Items))
 		}
+	}
+	for _, node := range orders.Lost {
+		machine.Ports.Log.Warn("a node has been down for longer than cluster.rebuild-after; its replicas will be rebuilt on other nodes where possible",
+			"node", int(node))
 	}
 	var messages []mail.Message // one for each shard
 	add := func(node core.NodeID, n controller.Note) {

@@ -1,10 +1,14 @@
 package shard
 
-import "time"
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 const (
-	// votersWaitMax is how long the nodes of a new cluster wait for it to have three voters before
-	// they serve anyway.
+	// votersWaitMax is how long the nodes of a new cluster wait for it to have its voters before
+	// they open their client ports anyway.
 	votersWaitMax = 10 * time.Second
 
 	// staleAfter is how long a node may be without a controller, or wait for its disk, before it
@@ -21,7 +25,10 @@ const (
 // readiness tracks whether this node should take clients.
 type readiness struct {
 	votersBy     int64  // monotonic, until when startup waits for voters; 0 if it does not
-	controllerAt int64  // monotonic, when the node last knew a controller
+	founding     bool   // the node has joined a cluster that has not had all its voters yet
+	waiting      string // as last reported to the probes
+	stopCheckAt  int64  // monotonic, before which no stop check starts
+	controllerAt int64  // monotonic, when the node last heard from a controller
 	stale        string // why the metadata may be out of date, or ""
 }
 
@@ -29,7 +36,7 @@ type readiness struct {
 // loss of a node.
 func (m *member) expectVoters() {
 	if machine := m.admin.machine; machine.Options.Cluster.Seeds >= 3 {
-		m.votersBy = machine.Now + int64(votersWaitMax)
+		m.votersBy, m.founding = machine.Now+int64(votersWaitMax), true
 	}
 }
 
@@ -38,11 +45,37 @@ func (m *member) mayServe() bool {
 	if !m.registered() {
 		return false
 	}
-	if members := m.group.Members(); len(members.Voters) >= 3 && !members.Changing() ||
-		m.admin.machine.Now >= m.votersBy {
+	if m.votersBy != 0 && (m.hasVoters() || m.admin.machine.Now >= m.votersBy) {
 		m.votersBy = 0
 	}
 	return m.votersBy == 0
+}
+
+// hasVoters reports whether the cluster has as many voters as this node's seeds call for.
+func (m *member) hasVoters() bool {
+	metadata, members := m.admin.metadata, m.group.Members()
+	if m.admin.machine.Options.Cluster.Seeds >= 5 && metadata.Partitions() == 0 &&
+		len(metadata.Nodes()) < 5 {
+		return false
+	}
+	return len(members.Voters) >= max(3, metadata.VotersWanted()) && !members.Changing()
+}
+
+// reportWaiting tells /readyz what this node waits for. A new cluster that lacks voters opens its
+// ports after a while, so that pulsectl can explain the problem, but is not ready until it has them
+// or is in use.
+func (m *member) reportWaiting() {
+	if m.founding && m.admin.ready && (m.hasVoters() || m.admin.metadata.Partitions() > 0) {
+		m.founding = false
+	}
+	reason := ""
+	if !m.admin.ready || m.founding {
+		reason = m.waitsFor()
+	}
+	if reason != m.waiting {
+		m.waiting = reason
+		m.admin.machine.Options.Cluster.Probes.SetWaiting(reason)
+	}
 }
 
 // diskStalled reports whether a write to the metadata log has been waiting for too long.
@@ -51,10 +84,18 @@ func (m *member) diskStalled() bool {
 		m.admin.machine.Now-(*m.written.Front()).queuedAt >= int64(staleAfter)
 }
 
+// heardRaftFrom notes contact with the controller. It is not enough that Raft knows a leader: a
+// learner holds no elections, so it remembers its last leader however long that is silent.
+func (m *member) heardRaftFrom(node core.NodeID) {
+	if node == m.group.Status().Leader {
+		m.controllerAt = m.admin.machine.Now
+	}
+}
+
 // checkStale tells the reactors and the log when this node loses or regains touch with the cluster.
 func (m *member) checkStale() {
 	machine, reason := m.admin.machine, ""
-	if !m.admin.ready || m.group.Status().Leader != 0 {
+	if !m.admin.ready || m.group.Status().Leader == machine.Options.Rules.Node {
 		m.controllerAt = machine.Now
 	}
 	if m.diskStalled() {

@@ -43,6 +43,8 @@ func (m *member) Expire() {
 	m.register()
 	m.checkStale()
 	m.publishSilent()
+	m.reportWaiting()
+	m.checkStop()
 	m.admin.reserveAhead()
 	if !m.admin.ready && machine.Now >= m.waitsAt {
 		if m.waitsAt > 0 {
@@ -62,7 +64,7 @@ func (m *member) waitsFor() string {
 		return fmt.Sprintf("a majority of the metadata voters %v must be up; this node is connected to %v. If addresses have changed, list the new ones in cluster.seeds",
 			m.group.Members().Voters, m.living())
 	case m.registered():
-		return "the new cluster does not have three metadata voters yet"
+		return "the new cluster does not have all its metadata voters yet: start every node in cluster.seeds"
 	}
 	return "the cluster has not registered this node yet"
 }
@@ -112,6 +114,7 @@ func (m *member) receive(r *mail.Message) {
 			return
 		}
 		err := m.group.Step(r.From.Node, r.Body)
+		m.heardRaftFrom(r.From.Node)
 		if errors.Is(err, consensus.ErrTailLost) {
 			machine.fatal = err
 		} else if err != nil {

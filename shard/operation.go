@@ -27,6 +27,9 @@ func (a *admin) alterCluster(r *mail.Request, body *proto.AlterClusterRequest) *
 		c.then = commands[1:]
 		return a.submit(c)
 	case len(moves) > 0:
+		if err := a.metadata.Late(a.metadata.GuardOf(body)); err != nil {
+			return err
+		}
 		a.member.transfer(moves[0].Partition(), moves[0].Successor)
 	}
 	a.machine.Reply(r, response)

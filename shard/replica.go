@@ -35,7 +35,7 @@ type localReplica struct {
 	doubt uint32
 
 	scrubs   []*followerScrub // that this leader has asked for
-	scrubbed uint64           // the leader's question for which this follower last began a scrub
+	scrubbed *ownScrub        // the last one that this follower was asked for
 
 	damageYieldAt int64 // monotonic, before which it does not yield for damage again
 

@@ -58,10 +58,10 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 		q.Kind == mail.RequestLease
 	switch {
 	case q.Kind == mail.RequestReplicas: // asks how things stand now
+	case r.readsFromFollower(q):
+		return r.readHere(q)
 	case !streams && (r.held.Len() > 0 || r.pauses()):
 		return r.hold(&r.held, q, 0)
-	case streams && r.readsFromFollower(q):
-		return r.readHere(q)
 	case r.doubt != 0 && (q.Kind == mail.RequestLease || q.Offset > r.serving.HighWatermark()):
 		return errUnconfirmed
 	case r.needsConfirmation(q):

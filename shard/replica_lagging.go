@@ -19,10 +19,10 @@ const (
 	laggingEntryBytes = 8 + 4
 )
 
-// laggingCall gathers the answers for one mail.RequestLagging.
+// laggingCall gathers the lagging followers from all leaders.
 type laggingCall struct {
 	machine   *Machine
-	request   mail.Request
+	done      func(found mail.Lagging, complete bool)
 	timer     port.Timer
 	questions []port.Question
 	open      int
@@ -30,10 +30,17 @@ type laggingCall struct {
 }
 
 func (m *Machine) askLagging(r *mail.Request) {
+	request := *r
+	m.gatherLagging(laggingWait, func(found mail.Lagging, _ bool) { m.Reply(&request, found) })
+}
+
+// gatherLagging asks the shards of every node that is not silent. complete is false if one of them
+// has not responded in time.
+func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging, complete bool)) {
 	shards := m.Addresses()
-	c := &laggingCall{machine: m, request: *r, found: make(mail.Lagging),
+	c := &laggingCall{machine: m, done: done, found: make(mail.Lagging),
 		questions: make([]port.Question, len(shards))}
-	m.Wheel.Arm(&c.timer, c, m.Now+int64(laggingWait))
+	m.Wheel.Arm(&c.timer, c, m.Now+int64(wait))
 	for i, to := range shards {
 		if m.replicas == nil || !m.Ports.Members.Silent(to.Node) {
 			c.open++
@@ -59,7 +66,7 @@ func (c *laggingCall) Expire() {
 	for i := range c.questions {
 		c.questions[i].Withdraw()
 	}
-	c.machine.Reply(&c.request, c.found)
+	c.done(c.found, c.open == 0)
 }
 
 // listLagging answers mail.MessageListLagging.

@@ -15,7 +15,8 @@ import (
 // readsFromFollower says whether this replica answers a request without leading.
 func (r *localReplica) readsFromFollower(q *mail.Request) bool {
 	return q.LeaderEpoch == proto.LeaderEpochAnyReplica &&
-		(q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe) && r.keepsUp()
+		(q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
+			q.Kind == mail.RequestDescribe) && r.keepsUp()
 }
 
 // keepsUp needs every voter to be heard: a silent one may lead by now, while the former leader
@@ -27,7 +28,7 @@ func (r *localReplica) keepsUp() bool {
 		})
 }
 
-// readHere takes a FETCH or SUBSCRIBE on a follower.
+// readHere takes a reader's request on a follower.
 func (r *localReplica) readHere(q *mail.Request) *proto.Error {
 	if r.applied.ReadableAt(q.Offset, q.LastEpoch) != nil {
 		return r.notLeader() // the leader alone knows whether the reader is wrong, or ahead

@@ -31,8 +31,8 @@ func (r *localReplica) tick() bool {
 	r.expire(&r.confirming)
 	r.report()
 	a := &r.appointment
-	return r.held.Len()+r.confirming.Len() > 0 || r.heir != 0 || r.readers != nil || r.followersScrub() ||
-
+	return r.watchOwnScrub() || r.followersScrub() ||
+		r.held.Len()+r.confirming.Len() > 0 || r.heir != 0 || r.readers != nil ||
 		r.appointed() && (r.serving == nil || !a.Active || a.Target.Count() > 0)
 }
 

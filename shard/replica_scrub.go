@@ -5,23 +5,50 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // A client asks only the leader to scrub a partition. The leader passes the request on to its
 // followers, and reports the scrub as running until they have finished. A follower that finds
-// corruption logs it and repairs its replica from the leader's.
+// corruption logs it, reports it to the leader and repairs its replica from the leader's.
+//
+// A follower's answer is empty if it has no replica, and otherwise
+//
+//	1 u8 | (base offset i64, next offset i64)...
+
+const scrubRangeBytes = 16
 
 // followerScrub is a leader's request to one follower. It is repeated until it is answered.
 type followerScrub struct {
 	port.Question
 	node core.NodeID
 	done bool
+	// result is nil until the follower has finished, and if it had no replica.
+	result *proto.FollowerScrub
 }
 
-// Answered records that the follower has finished.
-func (s *followerScrub) Answered(*mail.Message) { s.done = true }
+// Answered records what the follower has found.
+func (s *followerScrub) Answered(answer *mail.Message) {
+	if s.done = true; len(answer.Body) == 0 {
+		return
+	}
+	s.result = &proto.FollowerScrub{NodeID: uint32(s.node)}
+	for b := answer.Body[1:]; len(b) >= scrubRangeBytes; b = b[scrubRangeBytes:] {
+		s.result.Damages = append(s.result.Damages, proto.DamagedRange{
+			BaseOffset: int64(binary.BigEndian.Uint64(b)),
+			NextOffset: int64(binary.BigEndian.Uint64(b[8:]))})
+	}
+}
+
+// ownScrub is a follower's side of a followerScrub. It keeps what the scrub finds, because a repair
+// may remove the corruption before the leader asks again.
+type ownScrub struct {
+	question uint64
+	running  bool
+	answer   []byte
+}
 
 // scrubFollowers asks the followers that are in sync to scrub their replicas. r is nil on a
 // standalone broker.
@@ -30,7 +57,9 @@ func (r *localReplica) scrubFollowers() {
 		return
 	}
 	m, id := r.machine(), r.applied.ID
-	r.followersScrub()
+	if !r.followersScrub() {
+		r.scrubs = nil // the results of the previous scrub
+	}
 	for _, node := range r.appointment.Voters[:r.appointment.Voters.Count()] {
 		if node == m.Options.Rules.Node || !r.log.InSync(node) ||
 			slices.ContainsFunc(r.scrubs, func(s *followerScrub) bool { return s.node == node }) {
@@ -50,8 +79,38 @@ func (r *localReplica) followersScrub() bool {
 	if r == nil {
 		return false
 	}
-	r.endScrubs(func(s *followerScrub) bool { return s.done || !r.log.InSync(s.node) })
-	return len(r.scrubs) > 0
+	r.endScrubs(func(s *followerScrub) bool { return !s.done && !r.log.InSync(s.node) })
+	return slices.ContainsFunc(r.scrubs, func(s *followerScrub) bool { return !s.done })
+}
+
+// followerResults lists the followers that have finished the latest scrub. r is nil on a standalone
+// broker.
+func (r *localReplica) followerResults() (results []proto.FollowerScrub) {
+	for i := 0; r != nil && i < len(r.scrubs); i++ {
+		if result := r.scrubs[i].result; result != nil {
+			results = append(results, *result)
+		}
+	}
+	return results
+}
+
+// watchOwnScrub records what a scrub for the leader has found so far, and reports whether it is
+// still running.
+func (r *localReplica) watchOwnScrub() bool {
+	own := r.scrubbed
+	if own == nil || !own.running || r.log == nil {
+		return false
+	}
+	storage := partitionStorage(r.machine().Store, r.applied.Log)
+	if len(storage.Damages) > 0 {
+		own.answer = []byte{1}
+	}
+	for _, d := range storage.Damages {
+		own.answer = binary.BigEndian.AppendUint64(own.answer, uint64(d.Range.BaseOffset))
+		own.answer = binary.BigEndian.AppendUint64(own.answer, uint64(d.Range.NextOffset))
+	}
+	own.running = storage.Verifying
+	return own.running
 }
 
 func (r *localReplica) endScrubs(over func(*followerScrub) bool) {
@@ -70,14 +129,17 @@ func (s *replicas) scrub(question *mail.Message) {
 	if len(question.Body) != 8 {
 		return
 	}
+	var answer mail.Message
 	if r := s.byID[core.PartitionID(binary.BigEndian.Uint64(question.Body))]; r != nil && r.log != nil {
-		if r.scrubbed != question.Question {
-			r.scrubbed = question.Question
+		if r.scrubbed == nil || r.scrubbed.question != question.Question {
+			r.scrubbed = &ownScrub{question: question.Question, running: true, answer: []byte{1}}
 			m.Store.Verify(r.applied.Log)
+			r.watch()
 		}
-		if m.Store.Verification(r.applied.Log).Asked {
+		if r.watchOwnScrub() {
 			return
 		}
+		answer.Body = r.scrubbed.answer
 	}
-	m.AnswerQuestion(question.From, question.Question, mail.Message{})
+	m.AnswerQuestion(question.From, question.Question, answer)
 }

@@ -1,5 +1,7 @@
 package shard
 
+import "github.com/pulsemq/pulsemq/core"
+
 // Replication is how the replicas of a shard stand. Followers are counted by their leaders, so that
 // a sum over all nodes has each once.
 type Replication struct {
@@ -29,6 +31,9 @@ func (s *replicas) snapshot(to *Snapshot) {
 	if s.sorted == nil {
 		s.sorted = sortedByID(s.byID)
 	}
+	// An operator who lowers the default replication factor has chosen to do without failover.
+	nodes, byDefault := len(s.machine.Ports.Members.Load().Brokers()), s.machine.Options.Rules.ReplicasDefault
+	expectsFailover := nodes >= core.FactorAuto && (byDefault == 0 || byDefault >= core.FactorAuto)
 	for _, r := range s.sorted {
 		if r.log != nil && r.log.State().Suspect {
 			to.Suspects++
@@ -37,7 +42,10 @@ func (s *replicas) snapshot(to *Snapshot) {
 			to.SetAside++
 		}
 		if r.serving != nil {
-			to.Partitions = append(to.Partitions, r.serving.snapshot(now))
+			p := r.serving.snapshot(now)
+			p.Fragile = expectsFailover && r.serving.Topic.Factor(nodes) < core.FactorAuto &&
+				!core.TopicReserved(p.Topic)
+			to.Partitions = append(to.Partitions, p)
 			to.Replication.addLeader(r.serving)
 			continue
 		}

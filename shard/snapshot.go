@@ -25,6 +25,7 @@ type PartitionSnapshot struct {
 	Damages        int   `topic:"pulsemq_topic_damages Corrupt offset ranges, by topic."`
 	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that are unavailable, by topic."`
 	Follower       bool  `topic:"pulsemq_topic_followers Partitions for which this node holds a replica but is not the serving leader."`
+	Fragile        bool  `topic:"pulsemq_topic_partitions_without_failover Partitions led by this node whose replication factor is below 3, although the cluster has three or more nodes. 0 if replication.factor is set to 1 or 2."`
 }
 
 // Snapshot is a picture of a shard for other threads. It is never changed.

@@ -62,6 +62,10 @@ type Cluster struct {
 	ForceController uint64
 	// RenewEvery is the time between two renewals of the node's start token; 0 is the default.
 	RenewEvery time.Duration
+	// RebuildAfter is how long a node may be down before its replicas move elsewhere; 0 is forever.
+	RebuildAfter time.Duration
+	// Probes is where the metadata shard reports to the health probes.
+	Probes *mail.Probes
 }
 
 // Bounds of waits when the options leave them out.

@@ -56,6 +56,8 @@ type Cluster struct {
 	Disconnect func()
 	// RenewEvery is the time between two renewals of the node's start token; 0 is the default.
 	RenewEvery time.Duration
+	// Probes is where the node reports to the health probes. It may be nil.
+	Probes *mail.Probes
 }
 
 // ErrStopped is the end of a start that was given up. The next one begins anew.

@@ -1,6 +1,7 @@
 package reactor
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"math"
@@ -174,6 +175,8 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		o.Cluster = &port.Cluster{Seeds: len(c.Cluster.SeedList()), Listeners: joined.Listeners,
 			RenewEvery: joined.RenewEvery,
 			Rack:       c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
+		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
+		o.Cluster.Probes = cmp.Or(joined.Probes, new(mail.Probes))
 		o.Cluster.Limits.SuspectTimeout = c.Cluster.SuspectTimeout
 		o.Cluster.Limits.CopyRate = int64(c.Cluster.CopyRate) / int64(c.Broker.Shards)
 	}
