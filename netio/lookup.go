@@ -20,7 +20,7 @@ func (r *Reactor) Partition(id [16]byte, number uint32) (*core.Topic, *core.Topi
 func (r *Reactor) partitionOf(topic *core.Topic, number uint32) (*core.Topic, *core.TopicPartition,
 	*proto.Error) {
 	if uint64(number) >= uint64(len(topic.Partitions)) {
-		return nil, nil, invalidPartition(topic, number)
+		return nil, nil, r.UnlessStale(invalidPartition(topic, number))
 	}
 	p := &topic.Partitions[number]
 	if e := r.Leads(p); e != nil {
@@ -70,14 +70,17 @@ func (r *Reactor) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 	return nil, r.UnlessStale(UnknownTopicName(name))
 }
 
-// UnlessStale returns e, unless it reports an unknown topic while this node is out of touch with its
-// cluster. The topic may have been created since, so the client gets a retriable error instead.
+// Stale reports whether this node is out of touch with its cluster.
+func (r *Reactor) Stale() bool { return r.views.Stale() != "" }
+
+// UnlessStale returns e, unless it reports an unknown topic or partition while this node is out of
+// touch with its cluster. It may have been created since, so the client gets a retriable error instead.
 func (r *Reactor) UnlessStale(e *proto.Error) *proto.Error {
 	reason := r.views.Stale()
-	if reason == "" || e.Code != proto.CodeUnknownTopic {
+	if reason == "" || e.Code != proto.CodeUnknownTopic && e.Code != proto.CodeInvalidPartition {
 		return e
 	}
-	return proto.CodeNotLeader.Errorf("node %d does not know the topic, but its metadata may be out of date because %s; try another node",
+	return proto.CodeNotLeader.Errorf("node %d does not know the topic or partition, but its metadata may be out of date because %s; try another node",
 		r.settings.NodeID, reason)
 }
 

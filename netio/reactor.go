@@ -27,6 +27,8 @@ type Reactor struct {
 	phase  Phase
 	gate   gate
 
+	missing missingTopics
+
 	slots []slot
 	free  []uint32 // numbers of slots without a connection
 

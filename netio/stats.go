@@ -40,6 +40,9 @@ type Stats struct {
 	Denials      uint64 `metric:"pulsemq_denials_total Requests denied because of a missing permission."`
 	Throttled    uint64 `metric:"pulsemq_quota_delays_total Times that a quota delayed an acknowledgment or a consumer, or rejected a batch."`
 
+	// MissingTopics are the topics that clients keep asking for although they do not exist.
+	MissingTopics []string
+
 	// Failures are the errors sent, by code; those above the table are counted as INTERNAL.
 	Failures [failureCodes]uint64
 

@@ -86,7 +86,10 @@ func (r *Reactor) Turn() (wait int64) {
 	r.resume()
 	r.runTasks()
 	wait = r.Flush()
-	r.page.publish(&r.Stats)
+	if !r.page.fresh() {
+		r.Stats.MissingTopics = r.missing.awaited(r.view, r.awake)
+		r.page.publish(&r.Stats)
+	}
 	return wait
 }
 

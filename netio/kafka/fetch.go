@@ -83,6 +83,11 @@ type fetchPart struct {
 	bytesMax  int
 	state     partState
 
+	follower   bool        // this node serves it as a follower
+	preferred  core.NodeID // the follower to redirect the client to, once its offset proves valid
+	redirected bool
+	hint       leaderHint
+
 	code                          code
 	highWatermark, logStartOffset core.Offset
 	shard                         core.ShardID
@@ -118,7 +123,7 @@ func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 		f.delay = max(f.delay, e.WaitMs)
 		return
 	}
-	p.code = codeOf(e)
+	p.code, p.hint = codeOf(e), fetchHint(p, e)
 }
 
 // resume reads the next partitions, answers, or begins to wait.
@@ -187,6 +192,9 @@ func (f *fetch) describeRest() {
 		}
 		q := mail.Request{Kind: mail.RequestDescribe, Partition: p.partition.ID, LeaderEpoch: -1,
 			ID: requestID(f.number, len(f.parts)+f.described), Received: s.reactor.Now()}
+		if p.follower {
+			q.LeaderEpoch, q.Offset, q.LastEpoch = p.leaderEpoch(), p.offset, -1
+		}
 		if !s.conn.Ask(s.reactor.Shard(q.Partition), &q) {
 			break // the records matter more
 		}
@@ -212,7 +220,9 @@ func (f *fetch) read(part, most int) bool {
 	s, p := f.session, &f.parts[part]
 	q := fetchRequest(s, p)
 	q.ID, q.BytesMax = requestID(f.number, part), uint32(most)
-	if len(f.parts) == 1 && f.wait > 0 {
+	if p.preferred != 0 {
+		q.BytesMax = 1 // the records are not sent
+	} else if len(f.parts) == 1 && f.wait > 0 {
 		q.BytesMin, q.Wait = uint32(min(f.bytesMin, most)), f.wait
 	}
 	if !s.conn.Ask(s.reactor.Shard(p.partition.ID), &q) {
@@ -228,7 +238,7 @@ func (f *fetch) read(part, most int) bool {
 func fetchRequest(s *session, p *fetchPart) mail.Request {
 	return mail.Request{
 		Kind: mail.RequestFetch, Partition: p.partition.ID, LastEpoch: -1,
-		LeaderEpoch: believedEpoch(p.partition, p.epoch),
+		LeaderEpoch: p.leaderEpoch(),
 		Offset:      p.offset, RecordsMax: uint32(s.reactor.settings.FetchRecordsMax),
 		Received: s.reactor.Now(), Gaps: gapsFor(s.fetch.header.version),
 	}
@@ -261,6 +271,12 @@ func (f *fetch) take(p *fetchPart, shard core.ShardID, a *mail.Answer) {
 		return
 	}
 	p.state, p.highWatermark, p.logStartOffset = partEmpty, a.HighWatermark, a.LogStartOffset
+	if p.preferred != 0 {
+		f.session.reactor.Return(shard, a.Batches)
+		f.session.redirects.note(p.partition.ID, f.session.reactor.Awake())
+		p.state, p.redirected = partOver, true
+		return
+	}
 	if a.Batches == nil {
 		return
 	}

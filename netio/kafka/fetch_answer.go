@@ -20,7 +20,7 @@ func (f *fetch) finish() {
 		w.i32(0) // no session: the client names all partitions each time
 	}
 	w.length(len(f.topics))
-	parts := 0
+	parts, hints := 0, hintWriter{session: s, enabled: f.header.version >= fetchHintVersion}
 	for i := range f.topics {
 		t := &f.topics[i]
 		if f.header.version >= 13 {
@@ -31,11 +31,12 @@ func (f *fetch) finish() {
 		w.length(t.parts)
 		for range t.parts {
 			f.writePart(&w, parts)
+			hints.partitionTags(&w, 1, f.parts[parts].hint)
 			parts++
 		}
 		w.tags()
 	}
-	w.tags()
+	hints.responseTags(&w)
 	binary.BigEndian.PutUint32(w.b, uint32(len(w.b)-4+f.found))
 	f.heads = w.b
 	from := 0
@@ -65,7 +66,9 @@ func (f *fetch) writePart(w *writer, part int) {
 		w.i64(int64(p.logStartOffset))
 	}
 	w.length(0) // aborted transactions
-	if version >= 11 {
+	if p.redirected {
+		w.i32(int32(p.preferred))
+	} else if version >= 11 {
 		w.i32(-1) // no better replica
 	}
 	if p.batches == nil {
@@ -74,5 +77,4 @@ func (f *fetch) writePart(w *writer, part int) {
 		w.length(p.batches.Bytes)
 		f.cuts = append(f.cuts, cut{len(w.b), part})
 	}
-	w.tags()
 }

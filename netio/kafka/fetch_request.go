@@ -5,8 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// parse reads the request. What stands behind the partitions is about sessions of fetches, which
-// are not offered, and racks.
+// parse reads the request. Fetch sessions are not offered, so their fields are skipped.
 func (f *fetch) parse(x *exchange) bool {
 	s := f.session
 	settings := &s.reactor.settings
@@ -32,10 +31,16 @@ func (f *fetch) parse(x *exchange) bool {
 	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
 		f.parseTopic(&r, version, flexible)
 	}
+	rest := r // a request that ends early has always been served
+	rack := f.parseRack(&rest)
 	// Partitions that are known to have nothing leave their share to the others.
 	unread := 0
 	for i := range f.parts {
-		if p := &f.parts[i]; p.state == partUnread && (len(f.parts) == 1 || !s.watches.covers(p)) {
+		p := &f.parts[i]
+		if p.state == partUnread {
+			f.route(p, rack)
+		}
+		if p.state == partUnread && (len(f.parts) == 1 || p.preferred != 0 || !s.watches.covers(p)) {
 			unread++
 		}
 	}
@@ -79,7 +84,9 @@ func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 		p.bytesMax = max(int(r.i32()), 1)
 		r.tags(flexible)
 		var e *proto.Error
-		if p.partition, e = s.partition(topic, p.number); e == nil && p.offset < 0 {
+		if p.partition, e = s.partition(topic, p.number); p.partition != nil && p.offset >= 0 {
+			e = nil // another node may lead it: see route
+		} else if e == nil {
 			e = errNegativeOffset
 		}
 		if e != nil {

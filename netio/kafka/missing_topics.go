@@ -15,9 +15,12 @@ type missingTopics struct {
 }
 
 // logMissingTopic reports a topic that Kafka would have created by default. Its clients wait for it
-// without raising an error, so the log is the only place where an operator can see this.
+// without raising an error, so only the log and an alert can show this to an operator.
 func (s *session) logMissingTopic(name string) {
 	r, m := s.reactor, &s.reactor.missing
+	if s.sees(name) && !r.Stale() { // a client without permission gets an error that it reports
+		r.TopicMissing(name)
+	}
 	if r.Awake() >= m.until {
 		*m = missingTopics{logged: make(map[string]bool), until: r.Awake() + missingPeriod}
 	}

@@ -23,6 +23,7 @@ type producePart struct {
 	text           string
 	bytes          int
 	keyless        mail.Keyless
+	hint           leaderHint
 }
 
 const (
@@ -209,7 +210,7 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 		return
 	}
 	p := &x.parts[part]
-	p.code, p.text = codeOf(e), e.Text
+	p.code, p.text, p.hint = codeOf(e), e.Text, hintOf(e)
 	if len(p.keyless) > 0 {
 		p.code = codeInvalidRecord
 	}

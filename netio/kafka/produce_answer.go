@@ -13,13 +13,14 @@ func (s *session) answerProduce(x *exchange) {
 	w := writer{b: b, flexible: x.flexible}
 	w.begin(x.header)
 	w.length(len(x.topics))
-	parts := x.parts
+	parts, hints := x.parts, hintWriter{session: s, enabled: x.version >= produceHintVersion}
 	for i := range x.topics {
 		t := &x.topics[i]
 		w.text(t.name)
 		w.length(t.parts)
 		for j := range parts[:t.parts] {
 			w.producePart(&parts[j], x.version)
+			hints.partitionTags(&w, 0, parts[j].hint)
 		}
 		parts = parts[t.parts:]
 		w.tags()
@@ -27,7 +28,7 @@ func (s *session) answerProduce(x *exchange) {
 	if x.version >= 1 {
 		w.i32(int32(x.delay))
 	}
-	w.tags()
+	hints.responseTags(&w)
 	binary.BigEndian.PutUint32(w.b[start:], uint32(len(w.b)-start-4))
 	s.conn.SendRecords(w.b, netio.Records{})
 }
@@ -55,5 +56,4 @@ func (w *writer) producePart(p *producePart, version int16) {
 			w.text(p.text)
 		}
 	}
-	w.tags()
 }

@@ -41,12 +41,13 @@ type session struct {
 	unacked   int    // bytes of their batches that are with shards
 	held      int    // bytes of requests beside those
 
-	call    call
-	sasl    sasl
-	fetch   fetch
-	watches watches
-	share   *shareSession // nil: none is open
-	shares  uint64        // that were opened
+	call      call
+	sasl      sasl
+	fetch     fetch
+	watches   watches
+	redirects redirects
+	share     *shareSession // nil: none is open
+	shares    uint64        // that were opened
 }
 
 // call is a request that has begun and waits for shards.

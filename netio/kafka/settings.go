@@ -43,6 +43,9 @@ type Settings struct {
 	DataDir   string
 	Described []describedConfig
 
+	// FollowerFetching sends consumers to a replica in their rack.
+	FollowerFetching bool
+
 	FetchBytesMax   int // of one answer
 	FetchRecordsMax int // of one partition
 	FetchWaitMax    int64
@@ -85,7 +88,8 @@ func NewSettings(c *core.Config) Settings {
 		Described:             brokerConfigs(c),
 		FetchBytesMax: min(max(lent, connectionBytesMin), answerBytesMax,
 			int(c.Consumer.MaxFetchBytes)),
-		FetchRecordsMax: c.Consumer.MaxFetchMessages,
-		FetchWaitMax:    int64(c.Consumer.MaxFetchWait),
+		FollowerFetching: c.Kafka.FollowerFetching,
+		FetchRecordsMax:  c.Consumer.MaxFetchMessages,
+		FetchWaitMax:     int64(c.Consumer.MaxFetchWait),
 	}
 }

@@ -20,7 +20,7 @@ func (s *session) alterAccess(id uint64, p []byte) {
 	}
 	r := s.reactor
 	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
-		Changes: m.Changes}
+		Changes: m.Changes, MetadataEpoch: m.MetadataEpoch}
 	rand.Read(a.Key[:])
 	if s.locksOut(a) {
 		s.refuse(id, proto.CodeInvalidRequest.Errorf(

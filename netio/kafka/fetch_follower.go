@@ -1,0 +1,119 @@
+package kafka
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A consumer that sets client.rack reads from a replica in that rack (KIP-392). The leader redirects
+// it to the follower, which serves the records that it knows to be committed. A follower that cannot
+// do so returns NOT_LEADER_OR_FOLLOWER, and the consumer goes back to the leader.
+
+const (
+	// redirectPause is how long the leader serves a consumer itself after redirecting it. Without
+	// the pause, a follower that turns the consumer away would keep it from reading anything.
+	redirectPause = int64(30 * time.Second)
+
+	// redirectsMax bounds the redirects that a connection remembers. Beyond it, the leader serves the
+	// partitions until older entries expire.
+	redirectsMax = 10_000
+)
+
+// redirects has, for each partition, the Awake time before which a connection is not redirected.
+type redirects struct {
+	until    map[core.PartitionID]int64
+	expireAt int64 // when every entry has expired
+}
+
+func (r *redirects) allow(id core.PartitionID, now int64) bool {
+	if now >= r.expireAt {
+		r.until = nil
+	}
+	until, known := r.until[id]
+	return now >= until && (known || len(r.until) < redirectsMax)
+}
+
+func (r *redirects) note(id core.PartitionID, now int64) {
+	if r.until == nil {
+		r.until = make(map[core.PartitionID]int64)
+	}
+	r.until[id], r.expireAt = now+redirectPause, now+redirectPause
+}
+
+// parseRack reads the client's rack, which follows the topics. It is empty if follower fetching is
+// off. Nodes on release 0.2 do not serve Kafka clients as followers.
+func (f *fetch) parseRack(r *reader) []byte {
+	version, flexible, reactor := f.header.version, f.header.flexible, f.session.reactor
+	if version < 11 || !reactor.settings.FollowerFetching || reactor.View().Level() < core.LevelSafeguards {
+		return nil
+	}
+	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- { // forgotten topics
+		if version >= 13 {
+			r.take(len(core.TopicID{}))
+		} else {
+			r.text(flexible, fieldsBytesMax)
+		}
+		r.take(4 * max(r.length(flexible, 4), 0))
+		r.tags(flexible)
+	}
+	return r.text(flexible, fieldsBytesMax)
+}
+
+// route decides which replica serves a part: this node as the leader or as a follower, a follower in
+// the client's rack, or the leader on another node.
+func (f *fetch) route(p *fetchPart, rack []byte) {
+	r := f.session.reactor
+	own := r.settings.NodeID
+	switch epoch := believedEpoch(p.partition, p.epoch); {
+	case p.partition.Leader == own:
+		if len(rack) > 0 && !r.inRack(own, rack) && f.session.redirects.allow(p.partition.ID, r.Awake()) {
+			p.preferred = r.followerIn(rack, p.partition)
+		}
+	case len(rack) == 0 || !r.inRack(own, rack) || !slices.Contains(p.partition.Voters, own) ||
+		epoch >= 0 && epoch != p.partition.LeaderEpoch:
+		f.fail(p, r.Leads(p.partition))
+	default:
+		p.follower = true
+	}
+}
+
+func (r *reactor) inRack(node core.NodeID, rack []byte) bool {
+	b := r.brokerOf(node)
+	return b != nil && b.Rack == string(rack)
+}
+
+func (r *reactor) brokerOf(node core.NodeID) *core.Broker {
+	brokers := r.View().Brokers()
+	for i := range brokers {
+		if brokers[i].ID == node {
+			return &brokers[i]
+		}
+	}
+	return nil
+}
+
+// followerIn returns a follower in the rack that is not known to lag, or 0. A follower serves reads
+// only while it is in contact with every other replica.
+func (r *reactor) followerIn(rack []byte, p *core.TopicPartition) (found core.NodeID) {
+	for _, node := range p.Voters {
+		switch {
+		case r.settings.Silent(node):
+			return 0
+		case r.inRack(node, rack) && r.brokerOf(node).Address(core.ListenerKafka) != "" &&
+			!slices.Contains(r.lagging[p.ID], node):
+			found = node
+		}
+	}
+	return found
+}
+
+// leaderEpoch is the epoch with which a part's shard is asked.
+func (p *fetchPart) leaderEpoch() core.LeaderEpoch {
+	if p.follower {
+		return proto.LeaderEpochAnyReplica
+	}
+	return believedEpoch(p.partition, p.epoch)
+}

@@ -1,0 +1,63 @@
+package netio
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const (
+	// A topic is reported once clients have asked for it over a span of missingSpanMin, which
+	// leaves out a client that only checks whether it exists.
+	missingSpanMin = int64(5 * time.Second)
+	// missingKeep is a little longer than the time between a Kafka client's metadata refreshes.
+	missingKeep = int64(6 * time.Minute)
+	// missingTopicsMax bounds the names that a reactor tracks. Further names are ignored.
+	missingTopicsMax = 100
+)
+
+// missingTopics tracks the topics that clients wait for, by name.
+type missingTopics map[string]requestSpan
+
+// requestSpan is when a topic was first and last asked for, in Awake time.
+type requestSpan struct{ first, last int64 }
+
+// TopicMissing records that a client has asked for a topic that does not exist, and expects the
+// broker to create it.
+func (r *Reactor) TopicMissing(name string) {
+	if r.missing == nil {
+		r.missing = missingTopics{}
+	}
+	r.missing.note(name, r.view, r.awake)
+}
+
+func (m missingTopics) note(name string, view core.View, now int64) {
+	span, known := m[name]
+	if !known || now-span.last > missingKeep {
+		if m.prune(view, now); len(m) >= missingTopicsMax {
+			return
+		}
+		span.first = now
+	}
+	m[name] = requestSpan{span.first, now}
+}
+
+func (m missingTopics) prune(view core.View, now int64) {
+	maps.DeleteFunc(m, func(name string, span requestSpan) bool {
+		return now-span.last > missingKeep || view.TopicByName(name) != nil
+	})
+}
+
+// awaited returns the names that clients keep asking for, in ascending order.
+func (m missingTopics) awaited(view core.View, now int64) (names []string) {
+	m.prune(view, now)
+	for name, span := range m {
+		if span.last-span.first >= missingSpanMin {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

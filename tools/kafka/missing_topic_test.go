@@ -1,0 +1,34 @@
+package kafka
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/admin/alarm"
+	"github.com/pulsemq/pulsemq/admin/operate"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+func TestMissingTopicRaisesAWarning(t *testing.T) {
+	b := startBroker(t, "topics.auto-create=false")
+	client, err := pulsemq.Connect(within(t), b.native)
+	must(t, err)
+	defer client.Close()
+	warned := func() bool {
+		o, err := operate.GetOverview(within(t), client.Admin())
+		must(t, err)
+		return slices.ContainsFunc(o.Findings, func(f alarm.Finding) bool {
+			return f.Alarm == "TopicMissing" && f.Subject == "orders" && f.Severity == alarm.Watch
+		})
+	}
+	c := dial(t, b.kafka)
+	eventually(t, "the warning", func() bool {
+		c.ask(&kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true,
+			Topics: []kmsg.MetadataRequestTopic{{Topic: new("orders")}}})
+		return warned()
+	})
+	createTopic(t, newClient(t, b), "orders", 1)
+	eventually(t, "the end of the warning", func() bool { return !warned() })
+}
