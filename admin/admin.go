@@ -67,6 +67,7 @@ func New(o Options) *Port {
 	a.mountWeb(mux, admin)
 	mux.HandleFunc("GET /healthz", o.Health.serveAlive)
 	mux.HandleFunc("GET /readyz", o.Health.serveReady)
+	mux.Handle("GET /can-stop", &stopProbe{health: o.Health})
 	mux.HandleFunc("GET /version", serveVersion)
 	settings := make(map[string]string)
 	for _, v := range o.Settings {
@@ -135,7 +136,7 @@ func (a *Port) Shutdown(ctx context.Context) error {
 func serveIndex(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	_, _ = fmt.Fprintf(w,
-		"PulseMQ %s\n\n/console/  web console (if admin.console is on)\n/api/v1/   HTTP API, described by /api/v1/openapi.json\n/metrics   Prometheus metrics\n/healthz   liveness check\n/readyz    readiness check and startup progress\n/version   build information\n/config    effective settings\n/debug/pprof/   Go profiles (if admin.pprof is on)\n",
+		"PulseMQ %s\n\n/console/  web console (if admin.console is on)\n/api/v1/   HTTP API, described by /api/v1/openapi.json\n/metrics   Prometheus metrics\n/healthz   liveness check\n/readyz    readiness check and startup progress\n/can-stop  whether the cluster can do without this node\n/version   build information\n/config    effective settings\n/debug/pprof/   Go profiles (if admin.pprof is on)\n",
 		core.Version)
 }
 

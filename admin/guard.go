@@ -217,7 +217,7 @@ func (g *Guard) routes(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case r.URL.Path == "/healthz", r.URL.Path == "/readyz":
+		case r.URL.Path == "/healthz", r.URL.Path == "/readyz", r.URL.Path == "/can-stop":
 			probe(w, r)
 		case g.lacksCertificate(r):
 			http.Error(w, "this broker requires a client certificate", http.StatusUnauthorized)

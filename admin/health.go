@@ -14,7 +14,7 @@ type Progress struct {
 	Stage           string `json:"stage"`
 	PartitionsDone  int    `json:"partitions_done"`
 	PartitionsTotal int    `json:"partitions_total"`
-	// Reason says why a cluster node that has started is not ready.
+	// Reason says why a cluster node is not ready.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -23,6 +23,9 @@ type Progress struct {
 // The two differ at the start: a broker that recovers a large data folder lives,
 // and killing it would only begin the recovery anew.
 type Health struct {
+	// Cluster is nil on a standalone broker. It must be set before the admin port opens.
+	Cluster ClusterProbes
+
 	progress atomic.Pointer[Progress]
 	checks   []func() error
 	// partitions counts those there are once the broker serves; nil before.
@@ -97,6 +100,11 @@ func (h *Health) serveReady(w http.ResponseWriter, _ *http.Request) {
 	if stale := h.stale.Load(); p.Ready && stale != nil {
 		if p.Reason = (*stale)(); p.Reason != "" {
 			p.Ready, p.Stage = false, "out-of-touch"
+		}
+	}
+	if h.Cluster != nil && p.Reason == "" && !h.stopping.Load() {
+		if p.Reason = h.Cluster.Waiting(); p.Reason != "" {
+			p.Ready, p.Stage = false, "waiting-for-peers"
 		}
 	}
 	status := http.StatusOK

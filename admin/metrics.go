@@ -3,6 +3,7 @@ package admin
 import (
 	"bufio"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -93,6 +94,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 	var sum samples
 	var failures [len(netio.Stats{}.Failures)]uint64
 	var produce, fetch, other []*hdrhistogram.Histogram
+	var missing []string
 	for i, s := range m.options.Server.Stats() {
 		p.gauge("pulsemq_reactor_connections", "Client connections by reactor.",
 			float64(s.Connections), label{"reactor", strconv.Itoa(i)})
@@ -100,6 +102,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 			"Time that the reactor thread spent processing requests and responses.",
 			float64(s.BusyNanos)/1e9, label{"reactor", strconv.Itoa(i)})
 		sum.add(s, ofProcess)
+		missing = append(missing, s.MissingTopics...)
 		for code, n := range s.Failures {
 			failures[code] += n
 		}
@@ -107,6 +110,13 @@ func (m *Metrics) server(p *page, now time.Time) {
 			append(other, s.Other)
 	}
 	p.series(sum)
+	if slices.Sort(missing); m.options.PerTopic {
+		for _, name := range slices.Compact(missing) {
+			p.gauge("pulsemq_topic_missing",
+				"1 for a topic that does not exist although a Kafka client keeps asking for it.", 1,
+				label{"topic", name})
+		}
+	}
 	p.counter("pulsemq_connections_refused_total",
 		"Connections refused because a connection limit was reached.",
 		float64(m.options.Server.ConnectionsRefused()))

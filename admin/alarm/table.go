@@ -163,6 +163,20 @@ var Table = []*Alarm{down, {
 	Next:    "List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down. Don't restart other nodes until the replicas catch up.",
 	when:    []condition{{lowest, "pulsemq_under_replicated_partitions", 1, ">", 0}},
 }, {
+	Name: "TopicWithoutFailover", Severity: Watch, Scope: Topic, Page: "operations/cluster.md",
+	Summary: "Topic %s cannot survive a node failure",
+	Meaning: "the topic has fewer than 3 replicas, so a partition is unavailable while one of its nodes is down",
+	Check:   "`pulsectl topic list` shows each topic's replication factor. If running without failover is intentional, set replication.factor=1 on the nodes, which turns this alert off.",
+	Next:    "Add replicas with `pulsectl topic alter %s --replicas 3`.",
+	when:    positive("pulsemq_topic_partitions_without_failover"),
+}, {
+	Name: "TopicMissing", Severity: Watch, Scope: Topic, Page: "kafka.md",
+	Summary: "A Kafka client is waiting for topic %s",
+	Meaning: "the topic does not exist, and topics.auto-create is off",
+	Check:   "`pulsectl events` shows the client's name and address. The alert ends when the topic is created, or 6 minutes after the last request for it.",
+	Next:    "Create it with `pulsectl topic create %s`, or set topics.auto-create=true.",
+	when:    positive("pulsemq_topic_missing"),
+}, {
 	Name: "DiskFillsUp", Severity: Watch, Scope: Node, Page: "operations/retention.md",
 	Summary: "The disk on node %s will be full within 4 hours",
 	Meaning: "free space will run out if it keeps falling as it did in the last 30 minutes",

@@ -13,6 +13,7 @@ import (
 type Cluster struct {
 	Health operate.ClusterHealth `json:"health"`
 	Nodes  []operate.ClusterNode `json:"nodes"`
+	Quorum operate.Quorum        `json:"quorum"`
 	Moves
 }
 
@@ -90,7 +91,7 @@ func getCluster(ctx context.Context, c *caller, _ *struct{}) (Cluster, error) {
 		return Cluster{}, err
 	}
 	moves, bytes := state.MovesLeft(nil)
-	return Cluster{state.Health(), state.ListNodes(), Moves{moves, bytes}}, nil
+	return Cluster{state.Health(), state.ListNodes(), state.Quorum(), Moves{moves, bytes}}, nil
 }
 
 func listReplicas(ctx context.Context, c *caller, in *struct {

@@ -128,13 +128,11 @@ func (c *ClusterState) Health() ClusterHealth {
 	if c.Controller == 0 {
 		problem("there is no controller: leader failover and topic changes are blocked until a majority of the voters are up and connected")
 	}
-	voters, staying := 0, 0
+	staying, racks := 0, map[string]bool{}
 	for _, n := range c.Nodes {
-		if n.Voter {
-			voters++
-		}
 		if n.State == pulsemq.NodeActive {
 			staying++
+			racks[n.Rack] = true
 		}
 		switch {
 		case n.State == pulsemq.NodeVacant:
@@ -149,8 +147,15 @@ func (c *ClusterState) Health() ClusterHealth {
 				n.ID)
 		}
 	}
-	if staying >= 3 && voters < 3 {
-		problem("the metadata quorum has only %s so far; it should have 3", words.Counted(voters, "voter"))
+	// A controller of release 0.2 does not move voters to a new rack, and its cluster was healthy.
+	spreads := len(h.Problems) == 0 && core.Level(c.Level) >= core.LevelSafeguards && !racks[""] &&
+		len(racks) >= 3 && staying == len(c.Nodes)
+	// Drained nodes cannot become voters.
+	if q := c.Quorum(); staying >= 3 && len(q.Voters) < min(q.Wanted, staying) {
+		problem("the metadata quorum has only %s so far; it should have %d",
+			words.Counted(len(q.Voters), "voter"), q.Wanted)
+	} else if spreads && len(q.CriticalRacks) > 0 {
+		problem("the metadata voters are not spread across the racks yet: %s", q.Summary)
 	}
 	if h.Unavailable > 0 {
 		problem("no leader: %s (pulsectl cluster partitions --unhealthy)",

@@ -1,10 +1,9 @@
 package operate
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/pulsemq/pulsemq/admin/words"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 // StopCheck says whether a node can be stopped, in JSON output.
@@ -17,10 +16,6 @@ type StopCheck struct {
 // CanStop checks that the metadata and every partition keep a majority without the node. It counts
 // only voters that are up and replicas that are in sync.
 func (c *ClusterState) CanStop(node uint32) StopCheck {
-	check := StopCheck{Node: node, Problems: []string{}}
-	problem := func(format string, args ...any) {
-		check.Problems = append(check.Problems, fmt.Sprintf(format, args...))
-	}
 	voters, left := 0, 0
 	for _, n := range c.Nodes {
 		if n.Voter {
@@ -30,25 +25,14 @@ func (c *ClusterState) CanStop(node uint32) StopCheck {
 			left++
 		}
 	}
-	if c.Controller == 0 {
-		problem("there is no controller, so leaders cannot move to other nodes")
-	} else if c.Node(node).Voter && 2*left <= voters {
-		problem("the metadata quorum would lose its majority: %d of %s would be left", left,
-			words.Counted(voters, "voter"))
-	}
-	lost, first := 0, ""
+	check := core.StopCheck{Problems: []string{}}
+	check.Quorum(c.Controller != 0, c.Node(node).Voter, voters, left)
 	for _, p := range c.Partitions {
-		others := slices.DeleteFunc(p.InSync(), func(n uint32) bool { return n == node || !c.Node(n).Up })
-		if slices.Contains(p.Replicas, node) && 2*len(others) <= len(p.Replicas) {
-			if lost++; lost == 1 {
-				first = fmt.Sprintf("partition %d of %s", p.Partition, p.Topic)
-			}
+		if slices.Contains(p.Replicas, node) {
+			others := slices.DeleteFunc(p.InSync(), func(n uint32) bool { return n == node || !c.Node(n).Up })
+			check.Partition(p.Topic, p.Partition, len(p.Replicas), len(others))
 		}
 	}
-	if lost > 0 {
-		problem("%s would not have a majority of replicas in sync, starting with %s",
-			words.Counted(lost, "partition"), first)
-	}
-	check.Safe = len(check.Problems) == 0
-	return check
+	check.Finish()
+	return StopCheck{Node: node, Safe: len(check.Problems) == 0, Problems: check.Problems}
 }

@@ -51,8 +51,8 @@ func (a *Admin) AlterAccess(ctx context.Context, changes ...AccessChange) error 
 }
 
 func (a *Admin) alterAccess(ctx context.Context, changes []AccessChange) (firstUser bool, _ error) {
-	answer, err := ask[proto.AlterAccessResponse](ctx, a,
-		&proto.AlterAccessRequest{Changes: changes, TimeoutMs: timeoutMs(ctx)})
+	request := &proto.AlterAccessRequest{Changes: changes, TimeoutMs: timeoutMs(ctx)}
+	answer, err := askGuarded[proto.AlterAccessResponse](ctx, a, request, &request.MetadataEpoch)
 	return err == nil && answer.FirstUser, err
 }
 

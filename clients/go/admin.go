@@ -48,8 +48,8 @@ func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) (TopicCreated, 
 // DeleteTopic deletes a topic and its messages. When it returns, the deletion is durable and the
 // name can be reused.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) (TopicID, error) {
-	answer, err := ask[proto.DeleteTopicResponse](ctx, a,
-		&proto.DeleteTopicRequest{Name: name, TimeoutMs: timeoutMs(ctx)})
+	request := &proto.DeleteTopicRequest{Name: name, TimeoutMs: timeoutMs(ctx)}
+	answer, err := askGuarded[proto.DeleteTopicResponse](ctx, a, request, &request.MetadataEpoch)
 	if err != nil {
 		return TopicID{}, err
 	}
@@ -59,8 +59,8 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string) (TopicID, error) {
 // DeleteTopicID deletes the topic with the given ID. It never deletes a newer topic that has the
 // same name.
 func (a *Admin) DeleteTopicID(ctx context.Context, id TopicID) error {
-	_, err := ask[proto.DeleteTopicResponse](ctx, a,
-		&proto.DeleteTopicRequest{TopicID: id, TimeoutMs: timeoutMs(ctx)})
+	request := &proto.DeleteTopicRequest{TopicID: id, TimeoutMs: timeoutMs(ctx)}
+	_, err := askGuarded[proto.DeleteTopicResponse](ctx, a, request, &request.MetadataEpoch)
 	return err
 }
 
@@ -68,10 +68,11 @@ func (a *Admin) DeleteTopicID(ctx context.Context, id TopicID) error {
 // This client's producers can use the new partitions as soon as it returns.
 func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange) (partitions uint32,
 	err error) {
-	answer, err := ask[proto.AlterTopicResponse](ctx, a, &proto.AlterTopicRequest{
+	request := &proto.AlterTopicRequest{
 		Name: name, Set: topicConfigs(change.Set), Unset: change.Unset,
 		Partitions:   change.Partitions,
-		ValidateOnly: change.ValidateOnly, TimeoutMs: timeoutMs(ctx)})
+		ValidateOnly: change.ValidateOnly, TimeoutMs: timeoutMs(ctx)}
+	answer, err := askGuarded[proto.AlterTopicResponse](ctx, a, request, &request.MetadataEpoch)
 	if err != nil {
 		return 0, err
 	}
@@ -170,6 +171,13 @@ func describeStorage(s *proto.PartitionStorage) *PartitionStorage {
 		d.Damages = append(d.Damages, StoredDamage{Base: one.Range.BaseOffset,
 			Next:  one.Range.NextOffset,
 			Found: time.UnixMilli(one.FoundMs), File: one.File, Text: one.Text})
+	}
+	for _, f := range s.Followers {
+		follower := FollowerVerification{Node: f.NodeID}
+		for _, r := range f.Damages {
+			follower.Damages = append(follower.Damages, StoredDamage{Base: r.BaseOffset, Next: r.NextOffset})
+		}
+		d.Followers = append(d.Followers, follower)
 	}
 	return d
 }

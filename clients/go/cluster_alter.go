@@ -96,7 +96,7 @@ func (a *Admin) alterCluster(ctx context.Context, change ClusterChange, dry bool
 	}
 	request := *change.request
 	request.ValidateOnly, request.TimeoutMs = dry, timeoutMs(ctx)
-	answer, err := ask[proto.AlterClusterResponse](ctx, a, &request)
+	answer, err := askGuarded[proto.AlterClusterResponse](ctx, a, &request, &request.MetadataEpoch)
 	if err != nil {
 		return nil, err
 	}

@@ -60,6 +60,9 @@ type Node struct {
 	// Leaders and Replicas count the node's partitions, including the internal ones that store
 	// groups.
 	Leaders, Replicas int
+	// MetadataEpoch counts the metadata changes that the node has applied. It is 0 if the node is
+	// unreachable.
+	MetadataEpoch uint64
 }
 
 // PartitionReplicas describes a partition's replication state.
@@ -128,6 +131,9 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 		if one := answers[n.NodeID]; one != nil { // else it has joined just now
 			node.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 			node.Rack, node.Version, node.Err = one.Rack, one.version, one.err
+			if one.err == nil {
+				node.MetadataEpoch = one.answer.MetadataEpoch
+			}
 		}
 		node.Up = node.Err == nil && (n.Heard || d.Controller == 0)
 		d.Nodes = append(d.Nodes, node)

@@ -29,9 +29,10 @@ type QueueConfigEntry struct {
 // before the group exists. The broker stores and enforces the settings, and keeps them when the
 // group is deleted.
 func (a *Admin) AlterQueue(ctx context.Context, group string, change QueueChange) error {
-	_, err := ask[proto.AlterQueueResponse](ctx, a, &proto.AlterQueueRequest{Group: group,
+	request := &proto.AlterQueueRequest{Group: group,
 		Set: topicConfigs(change.Set), Unset: change.Unset, ValidateOnly: change.ValidateOnly,
-		TimeoutMs: timeoutMs(ctx)})
+		TimeoutMs: timeoutMs(ctx)}
+	_, err := askGuarded[proto.AlterQueueResponse](ctx, a, request, &request.MetadataEpoch)
 	return err
 }
 

@@ -82,6 +82,17 @@ type PartitionStorage struct {
 	// DamagesTotal is the number of known corrupt ranges. It can exceed len(Damages).
 	DamagesTotal uint32
 	Damages      []StoredDamage // in ascending order
+	// Followers lists the followers that finished the latest check started by [Admin.VerifyTopic].
+	// A follower is missing if it was out of sync, the leader has changed since, or the cluster is
+	// below feature level 5.
+	Followers []FollowerVerification
+}
+
+// FollowerVerification is the result of checking a follower's replica. The follower repairs any
+// corruption by copying the leader's log.
+type FollowerVerification struct {
+	Node    uint32
+	Damages []StoredDamage // the first 100, with only Base and Next set
 }
 
 // StoredDamage is a range of messages that are corrupt on the broker's disk. A consumer that

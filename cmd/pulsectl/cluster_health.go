@@ -65,7 +65,8 @@ func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) boo
 		case err == nil:
 			h = c.Health()
 		case passing(err):
-			h = operate.ClusterHealth{Problems: []string{"no node is reachable at " + s.brokers}}
+			h = operate.ClusterHealth{Problems: []string{"no node is reachable at " + s.brokers +
+				"; a node that is waiting for its peers opens only its admin port, where /readyz says what it is waiting for"}}
 		default:
 			return err
 		}

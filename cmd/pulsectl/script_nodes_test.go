@@ -2,6 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
+	"io"
+	"net/http"
 	"os"
 	"regexp"
 	"strconv"
@@ -24,6 +27,8 @@ import (
 //	nodes stop|kill|wipe ID   SIGTERM, SIGKILL, remove its data folder
 //	nodes force ID            start it with cluster.force-controller at the epoch that it logs
 //	nodes producer ID         take a producer id there, which has to be above the last one taken
+//	nodes late ID             send it a drain with an old metadata epoch, which it has to reject
+//	nodes get ID STATUS PATH  ask its admin port until it responds with the status; stdout is the body
 //	soon PATTERN ARG...       run pulsectl until its output matches
 
 // soonWait is generous: the machine may be busy with other things.
@@ -76,11 +81,37 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 			ts.Fatalf("producer id %d comes after %d", given.ProducerID, b.producerNext-1)
 		}
 		b.producerNext = given.ProducerID + 1
+	case "late":
+		l, err := link.Dial(context.Background(), n.Clients, "test")
+		ts.Check(err)
+		defer l.Close()
+		err = l.Call(context.Background(), &proto.AlterClusterRequest{Action: proto.ClusterActionDrain,
+			NodeID: uint32(number), MetadataEpoch: 1}, &proto.AlterClusterResponse{})
+		if code, _ := proto.CodeOf(err); code != proto.CodeStaleEpoch {
+			ts.Fatalf("a late drain returns %v, want STALE_EPOCH", err)
+		}
+	case "get":
+		awaitPage(ts, "http://"+n.Admin+args[3], args[2])
 	case "wipe":
 		ts.Check(os.RemoveAll(n.Data))
 	default:
 		ts.Fatalf("usage: nodes found|start|stop|kill|wipe NUMBER")
 	}
+}
+
+func awaitPage(ts *testscript.TestScript, url, status string) {
+	var body []byte
+	for deadline := time.Now().Add(soonWait); time.Now().Before(deadline); time.Sleep(lookEvery) {
+		response, err := http.Get(url)
+		ts.Check(err)
+		body, err = io.ReadAll(response.Body)
+		ts.Check(errors.Join(err, response.Body.Close()))
+		if strconv.Itoa(response.StatusCode) == status {
+			_, _ = ts.Stdout().Write(body)
+			return
+		}
+	}
+	ts.Fatalf("%s does not respond with %s: %s", url, status, body)
 }
 
 // loggedEpoch runs a node until it has told the epoch of its metadata.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -117,7 +118,11 @@ func newScrubStart(s *session) *cobra.Command {
 limit storage.scrub-rate still applies.
 
 The command returns immediately. With --wait, it waits for the scrub to finish, however
-long that takes, and exits with 1 if any messages are corrupt.`,
+long that takes, and exits with 1 if any messages are corrupt.
+
+In a cluster, the followers that are in sync are scrubbed too. A corrupt follower repairs
+itself from the leader. --wait lists its corrupt ranges, and warns about replicas that it
+could not check.`,
 		Example: `  pulsectl scrub start orders --wait
   pulsectl scrub start`,
 		ValidArgsFunction: s.moreTopicNames,
@@ -167,6 +172,7 @@ long that takes, and exits with 1 if any messages are corrupt.`,
 // awaitScrub waits until nothing of the topics is being read again, and lists what is damaged.
 func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 	var found []damage
+	var skipped []string
 	var done, left atomic.Int64
 	stop := s.progress(func() string {
 		return fmt.Sprintf("%d of %s scrubbed, %s in progress", done.Load(),
@@ -177,6 +183,7 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 		for {
 			busy := int64(0)
 			var here []damage
+			var unchecked []string
 			if err := s.eachTopic(ctx, []string{topic}, func(d *pulsemq.TopicDescription) error {
 				for i := range d.Partitions {
 					if storage := d.Partitions[i].Storage; storage != nil && storage.Verifying {
@@ -184,14 +191,14 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 					}
 				}
 				left.Store(busy)
-				here = damagesOf(d)
+				here, unchecked = append(damagesOf(d), followerDamagesOf(d)...), uncheckedReplicas(d)
 				return nil
 			}); err != nil {
 				return err
 			}
 			if busy == 0 {
 				done.Add(1)
-				found = append(found, here...)
+				found, skipped = append(found, here...), append(skipped, unchecked...)
 				break
 			}
 			select {
@@ -202,6 +209,10 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 		}
 	}
 	stop()
+	if len(skipped) > 0 {
+		fmt.Fprintf(s.err, "pulsectl: warning: could not check %s, starting with %s. A replica is skipped if it is out of sync, if its leader changes or is down, or below feature level 5\n",
+			counted(len(skipped), "replica"), skipped[0])
+	}
 	if len(found) == 0 {
 		if s.output == outputJSON {
 			return nil
@@ -212,4 +223,35 @@ func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 	}
 	return errors.Join(s.printDamages(found),
 		fmt.Errorf("found corruption in %s", counted(len(found), "range")))
+}
+
+// followerDamagesOf lists the corruption that the latest scrub found on followers.
+func followerDamagesOf(d *pulsemq.TopicDescription) (found []damage) {
+	for _, p := range d.Partitions {
+		if p.Storage == nil {
+			continue
+		}
+		for _, f := range p.Storage.Followers {
+			for _, one := range f.Damages {
+				found = append(found, damage{Topic: d.Name, Partition: p.Number, BaseOffset: one.Base,
+					NextOffset: one.Next, Found: time.Now().UTC().Format(time.RFC3339), Follower: f.Node,
+					Problem: fmt.Sprintf("corrupt on follower %d, which repairs its replica from the leader", f.Node)})
+			}
+		}
+	}
+	return found
+}
+
+// uncheckedReplicas names the replicas of a cluster for which the latest scrub has no result.
+func uncheckedReplicas(d *pulsemq.TopicDescription) (names []string) {
+	for _, p := range d.Partitions {
+		for _, node := range p.Replicas {
+			checked := p.Storage != nil && (node == p.Leader || slices.ContainsFunc(p.Storage.Followers,
+				func(f pulsemq.FollowerVerification) bool { return f.Node == node }))
+			if !checked {
+				names = append(names, fmt.Sprintf("partition %d of %s on node %d", p.Number, d.Name, node))
+			}
+		}
+	}
+	return names
 }

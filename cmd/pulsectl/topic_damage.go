@@ -22,6 +22,8 @@ type damage struct {
 	Found      string `json:"found"`
 	File       string `json:"file,omitempty"`
 	Problem    string `json:"problem"`
+	// Follower is the node with the corrupt replica, unless that is the leader.
+	Follower uint32 `json:"follower,omitempty"`
 	// Unlisted is on the last range of a partition that has more than the broker lists.
 	Unlisted uint32 `json:"unlisted,omitempty"`
 }

@@ -40,6 +40,7 @@ type broker struct {
 	nodes    *peer.Nodes      // nil without a cluster
 	kafka    []netio.Listener // one, or none when its clients are not served
 	members  *mail.Views      // nil without a cluster
+	probes   mail.Probes
 	server   *netio.Server
 	security *security
 	admin    *admin.Port
@@ -112,6 +113,9 @@ func (b *broker) start(ctx context.Context) error {
 	allowed, quota := config.Processors()
 	shardCPUs, reactorCPUs := processors(&b.config.Broker, allowed, quota)
 	health := admin.NewHealth(b.alive)
+	if b.config.Cluster.Enabled() {
+		health.Cluster = &b.probes
+	}
 	metrics := newMetricsPage()
 	b.progress = newStartProgress(health, b.log)
 	go newNotifier().watch(ctx, health.Progress, b.alive)

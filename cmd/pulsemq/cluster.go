@@ -40,7 +40,7 @@ func (b *broker) cluster() (*reactor.Cluster, error) {
 	return &reactor.Cluster{
 		Listeners: slices.Insert([]core.Listener{{Name: core.ListenerClients, Address: clients},
 			{Name: core.ListenerNodes, Address: nodes}}, 1, kafka...),
-		Connect: b.connect, Disconnect: func() { _ = b.nodes.Stop() },
+		Connect: b.connect, Disconnect: func() { _ = b.nodes.Stop() }, Probes: &b.probes,
 	}, nil
 }
 

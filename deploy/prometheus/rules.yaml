@@ -155,6 +155,22 @@ groups:
         annotations:
           summary: "Partitions on node {{ $labels.instance }} are under-replicated"
           description: "A follower has been out of sync for a minute. List the partitions with `pulsectl cluster partitions --unhealthy`, and start any node that is down. Don't restart other nodes until the replicas catch up."
+      - alert: PulseMQTopicWithoutFailover
+        expr: |
+          sum by (job, topic) (pulsemq_topic_partitions_without_failover) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Topic {{ $labels.topic }} cannot survive a node failure"
+          description: "The topic has fewer than 3 replicas, so a partition is unavailable while one of its nodes is down. Add replicas with `pulsectl topic alter {{ $labels.topic }} --replicas 3`."
+      - alert: PulseMQTopicMissing
+        expr: |
+          sum by (job, topic) (pulsemq_topic_missing) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "A Kafka client is waiting for topic {{ $labels.topic }}"
+          description: "The topic does not exist, and topics.auto-create is off. Create it with `pulsectl topic create {{ $labels.topic }}`, or set topics.auto-create=true."
       - alert: PulseMQDiskFillsUp
         expr: |
           sum by (job, instance) (pulsemq_disk_free_bytes + 8 * delta(pulsemq_disk_free_bytes[30m])) < 0

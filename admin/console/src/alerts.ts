@@ -33,6 +33,7 @@ function target(f: Finding): string {
     const known = state.overview?.topics.some((t) => t.name === f.subject);
     return href(known ? ["dead-letters", f.subject] : ["dead-letters"]);
   }
+  if (f.alarm === "TopicMissing") return href(["topics"]);
   return f.scope === "cluster" ? href(["nodes"]) : href([`${f.scope}s`, f.subject]);
 }
 

@@ -79,6 +79,7 @@ export interface Cluster {
   health: ClusterHealth;
   moves: PlannedMove[];
   nodes: ClusterNode[];
+  quorum: Quorum;
 }
 
 export interface ClusterFollower {
@@ -605,6 +606,14 @@ export interface QueueSetting {
   value: string;
 }
 
+export interface Quorum {
+  critical_racks: string[];
+  summary: string;
+  tolerates: number;
+  voters: Voter[];
+  wanted: number;
+}
+
 export interface Reason {
   first: string;
   group: string;
@@ -773,6 +782,15 @@ export interface Verdict {
   notes: string[];
   objections: string[];
   ok: boolean;
+}
+
+export interface Voter {
+  controller: boolean;
+  epoch: number;
+  lag: number;
+  node: number;
+  rack: string;
+  up: boolean;
 }
 
 export interface Operations {

@@ -11,8 +11,12 @@ spec:
   serviceName: {{ $name }}-nodes
   # No node becomes ready until a majority is running.
   podManagementPolicy: Parallel
-  # Gives a restarted node time to catch up before the next one restarts.
+  {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- if not (contains "/can-stop" (toJson .spec.template.spec.containers)) }}
+  # The running pods have no preStop hook, so each restarted node gets a fixed time to catch up.
   minReadySeconds: 30
+  {{- end }}
+  {{- end }}
   selector:
     matchLabels: {{- include "pulsemq.labels" . | nindent 6 }}
   template:
@@ -23,7 +27,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: 420 # 300 for the preStop hook, 120 for the shutdown
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
       imagePullSecrets: [{{ range .Values.image.pullSecrets }}{name: {{ quote . }}}, {{ end }}]
@@ -77,6 +81,10 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 3
+          # Delays the shutdown until the other nodes have caught up and can take over.
+          lifecycle:
+            preStop:
+              httpGet: {path: "/can-stop?wait=300s", port: admin, scheme: {{ $scheme }}}
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false

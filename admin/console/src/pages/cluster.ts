@@ -14,6 +14,7 @@ import type {
   ClusterNode,
   ClusterPartition,
   Overview,
+  Voter,
 } from "../schema";
 import { href, type View } from "../state";
 import { bytes, count, counted, exact, percent, seconds, sum } from "../words";
@@ -112,6 +113,17 @@ function nodeTable(o: Overview, c: Cluster): TemplateResult {
   ]);
 }
 
+function voterTable(voters: Voter[]): TemplateResult {
+  return table(voters, (v) => v.node, "", [
+    ["Node", (v) => html`<a href=${href(["nodes", v.node])}>Node ${v.node}</a>`],
+    ["Role", (v) => (v.controller ? "controller" : "voter")],
+    ["Status", (v) => (v.up ? "Up" : flagged("act", "Down"))],
+    ["Rack", (v) => v.rack],
+    ["Metadata epoch", (v) => (v.epoch ? exact(v.epoch) : ""), "number"],
+    ["Lag", (v) => (v.epoch ? exact(v.lag) : ""), "number"],
+  ]);
+}
+
 export async function clusterView(o: Overview): Promise<View> {
   const c = await call("getCluster", {});
   const h = c.health;
@@ -133,6 +145,7 @@ export async function clusterView(o: Overview): Promise<View> {
     ${alerts(o.findings.filter((f) => f.scope === "node"))}
     ${nodeTable(o, c)}
     ${h.problems.length > 0 ? section("Cluster health", "", problems) : nothing}
+    ${section("Metadata voters", c.quorum.summary, voterTable(c.quorum.voters))}
     ${c.moves.length > 0 ? moving : nothing}
     ${unhealthy && section("Unhealthy partitions", "", replicaTable(unhealthy))}`;
 }

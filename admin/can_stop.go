@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const (
+	// stopWaitMax bounds the wait parameter of /can-stop.
+	stopWaitMax = time.Hour
+	// stopWaitersMax bounds the requests that wait, because they need no authentication. Further
+	// requests get the result of one check.
+	stopWaitersMax = 4
+	// stopCheckTimeout is how long one check may take, and stopCheckPoll how often its result is
+	// looked for.
+	stopCheckTimeout = 3 * time.Second
+	stopCheckPoll    = 20 * time.Millisecond
+)
+
+// ClusterProbes is what the health probes can learn from a cluster node; see mail.Probes.
+type ClusterProbes interface {
+	Waiting() string
+	WantStopCheck()
+	StopCheck() *core.StopCheck
+}
+
+// stopProbe serves /can-stop, which applies the rules of pulsectl cluster can-stop to this node.
+type stopProbe struct {
+	health  *Health
+	waiters atomic.Int32
+}
+
+// stopResponse is the body of /can-stop.
+type stopResponse struct {
+	Safe     bool     `json:"safe"`
+	Problems []string `json:"problems"`
+}
+
+// ServeHTTP responds with 200 if the node is safe to stop, and with 503 if it is not. With the wait
+// parameter, it first waits up to that long for temporary problems to end.
+func (p *stopProbe) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var wait time.Duration
+	if query := r.URL.Query(); query.Has("wait") {
+		var err error
+		if wait, err = time.ParseDuration(query.Get("wait")); err != nil || wait < 0 || wait > stopWaitMax {
+			http.Error(w, "invalid wait "+core.Quote(query.Get("wait"))+": must be a duration from 0s to 1h, such as 90s",
+				http.StatusBadRequest)
+			return
+		}
+	}
+	if wait > 0 {
+		defer p.waiters.Add(-1)
+		if p.waiters.Add(1) > stopWaitersMax {
+			wait = 0
+		}
+	}
+	until := time.Now().Add(wait)
+	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(adminWriteTime))
+	check := p.check(r.Context())
+	for check.Temporary && time.Now().Before(until) && r.Context().Err() == nil {
+		check = p.check(r.Context())
+	}
+	if len(check.Problems) > 0 {
+		writeJSON(w, http.StatusServiceUnavailable, stopResponse{false, check.Problems})
+		return
+	}
+	writeJSON(w, http.StatusOK, stopResponse{true, []string{}})
+}
+
+// check asks the node for a new result.
+func (p *stopProbe) check(ctx context.Context) *core.StopCheck {
+	unsafe := func(problem string) *core.StopCheck { return &core.StopCheck{Problems: []string{problem}} }
+	cluster := p.health.Cluster
+	switch {
+	case cluster == nil:
+		return unsafe("this broker is standalone, so no other node can take over")
+	case !p.health.Progress().Ready:
+		return unsafe("the node is starting or stopping, so it cannot check the other nodes")
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopCheckTimeout)
+	defer cancel()
+	before := cluster.StopCheck()
+	cluster.WantStopCheck()
+	for {
+		select {
+		case <-ctx.Done():
+			check := unsafe("the node did not finish the check in time")
+			check.Temporary = true
+			return check
+		case <-time.After(stopCheckPoll):
+		}
+		if check := cluster.StopCheck(); check != before {
+			return check
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package admin
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// scriptedProbes gives one result per check, and then repeats the last.
+type scriptedProbes struct {
+	waiting string
+	results []core.StopCheck
+	newest  *core.StopCheck
+}
+
+func (p *scriptedProbes) Waiting() string            { return p.waiting }
+func (p *scriptedProbes) StopCheck() *core.StopCheck { return p.newest }
+func (p *scriptedProbes) WantStopCheck() {
+	if p.newest = new(p.results[0]); len(p.results) > 1 {
+		p.results = p.results[1:]
+	}
+}
+
+func TestCanStopProbe(t *testing.T) {
+	var safe, lagging, single core.StopCheck
+	lagging.Partition("orders", 0, 3, 1)
+	lagging.Finish()
+	single.Partition("scratch", 0, 1, 0)
+	single.Finish()
+	for name, c := range map[string]struct {
+		query   string
+		results []core.StopCheck
+		status  int
+		body    string
+	}{
+		"safe":                {"", []core.StopCheck{safe}, 200, `{"safe":true,"problems":[]}`},
+		"a replica lags":      {"", []core.StopCheck{lagging, safe}, 503, "partition 0 of orders"},
+		"it catches up":       {"?wait=1h", []core.StopCheck{lagging, lagging, safe}, 200, `"safe":true`},
+		"it never catches up": {"?wait=50ms", []core.StopCheck{lagging}, 503, "orders"},
+		"waiting cannot help": {"?wait=1h", []core.StopCheck{single}, 503, "scratch"},
+		"no unit":             {"?wait=90", nil, 400, "such as 90s"},
+		"standalone":          {"?wait=1h", nil, 503, "standalone"},
+	} {
+		health, w := NewHealth(), httptest.NewRecorder()
+		if health.Serve(func() int { return 0 }); c.results != nil {
+			health.Cluster = &scriptedProbes{results: c.results}
+		}
+		(&stopProbe{health: health}).ServeHTTP(w, httptest.NewRequest("GET", "/can-stop"+c.query, nil))
+		if w.Code != c.status || !strings.Contains(w.Body.String(), c.body) {
+			t.Errorf("%s: got %d %s, want %d with %q", name, w.Code, w.Body, c.status, c.body)
+		}
+	}
+}
+
+func TestReadyzSaysWhatTheNodeWaitsFor(t *testing.T) {
+	health, w := NewHealth(), httptest.NewRecorder()
+	health.Cluster = &scriptedProbes{waiting: "a majority must be up"}
+	health.serveReady(w, nil)
+	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "a majority must be up") {
+		t.Errorf("got %d %s, want 503 with the reason", w.Code, w.Body)
+	}
+}
