@@ -36,7 +36,8 @@ type cluster struct {
 	kinds     []clusterFault // that this run has
 	factorMin int            // of topics, so that they bear them
 	hadSingle bool
-	orderLost bool // an order about a node got no answer
+	addresses int     // that were given out beyond the first ones
+	strangers []*node // that do not belong to this cluster
 	// losses counts the times that a disk may have lost what was written and not synced.
 	losses int
 	calm   bool // clients begin nothing new

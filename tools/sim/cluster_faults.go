@@ -32,6 +32,8 @@ var clusterFaults = []clusterFault{
 	{"read", (*cluster).failReads},
 	{"full", func(c *cluster, _ *node) { c.plan.fullDisk = true; c.faults.fillDisk() }},
 	{"flip", single((*cluster).flipBits)},
+	{"address", (*cluster).changeAddress},
+	{"stranger", single((*cluster).meetStrangers)},
 	{"move", (*cluster).move},
 	{"drain", single((*cluster).drain)},
 	{"exchange", single((*cluster).exchange)},

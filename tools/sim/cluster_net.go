@@ -43,10 +43,9 @@ type socket struct {
 // dial connects a link, or tells why not.
 func (n *node) dial(l *link.Link) {
 	w, address := &n.world.cluster.network, l.Address()
-	to := w.nodes[slices.IndexFunc(w.nodes, func(o *node) bool { return o.address() == address })]
 	n.route(w.delay(n), func() {
-		switch {
-		case w.clock.monotonic < to.rejectsUntil:
+		switch to := w.cluster.nodeAt(address); {
+		case to == nil, w.clock.monotonic < to.rejectsUntil:
 			n.router.Peers.Failed(l, syscall.ECONNREFUSED)
 		case !w.passes(n, to) || !w.passes(to, n):
 			n.route(int64(link.SilenceMax), func() { n.router.Peers.Failed(l, syscall.ETIMEDOUT) })

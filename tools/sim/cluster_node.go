@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -28,6 +29,10 @@ type membership struct {
 	restored     bool  // it runs on an old copy of its data directory
 	dark         bool  // its machine is off, and refuses no connection
 
+	movedTo     string  // its address, if it is not the first one
+	seeds       []*node // of a stranger; nil for a member
+	clusterName string
+
 	router       *nodes.Router // nil without a process
 	routerKicked bool
 	sockets      []*socket
@@ -39,7 +44,7 @@ type membership struct {
 func (n *node) Now() int64       { return n.world.clock.Now() + n.skew + n.date }
 func (n *node) Monotonic() int64 { return n.world.clock.monotonic }
 
-func (n *node) address() string { return fmt.Sprintf("node%d:9091", n.id) }
+func (n *node) address() string { return cmp.Or(n.movedTo, fmt.Sprintf("node%d:9091", n.id)) }
 
 // join makes the next process a node of the cluster, if there is one.
 func (n *node) join(o *reactor.StepOptions) {
@@ -48,7 +53,11 @@ func (n *node) join(o *reactor.StepOptions) {
 		return
 	}
 	var seeds []string
-	for _, seed := range c.nodes[:c.size] {
+	seedNodes := n.seeds
+	if seedNodes == nil {
+		seedNodes = c.nodes[:c.size]
+	}
+	for _, seed := range seedNodes {
 		seeds = append(seeds, seed.address())
 	}
 	n.dark = false
@@ -57,6 +66,9 @@ func (n *node) join(o *reactor.StepOptions) {
 	n.config.Storage.SegmentTime = pick(n.world, time.Second, time.Hour)
 	n.config.Cluster.SuspectTimeout = pick(n.world, 0, time.Second, time.Hour)
 	n.config.Cluster.CopyRate = pick(n.world, 4*core.MiB, core.SizeUnlimited)
+	if c.seed%3 == 0 {
+		n.config.Cluster.RebuildAfter = 2 * time.Second
+	}
 	n.config.Cluster.ClockSkewMax = 3 * skewMax // only a wrong date is corrected
 	o.Credit, o.BootID = c.credit, fmt.Sprint("boot ", n.boots)
 	o.Cluster = &reactor.Cluster{Connect: n.connect, RenewEvery: time.Second, Listeners: []core.Listener{
@@ -67,7 +79,7 @@ func (n *node) join(o *reactor.StepOptions) {
 // connect stands for the thread of netio/peer.
 func (n *node) connect(started *reactor.Node, between *mail.Nodes) error {
 	n.router = nodes.NewRouter(nodes.NodesOptions{Node: n.id, Incarnation: started.Incarnation,
-		Start: started.Starts, History: started.History,
+		Start: started.Starts, History: started.History, ClusterName: n.clusterName,
 		Seeds: n.config.Cluster.SeedList(), Mail: between, Clock: n,
 		Log: n.log()})
 	between.Kicker, n.routerKicked, n.members = n, false, &between.Members
@@ -84,7 +96,10 @@ func (n *node) connect(started *reactor.Node, between *mail.Nodes) error {
 // watchView looks whether a turn has changed the metadata.
 func (n *node) watchView() {
 	if n.members != nil && n.members.Load() != n.view {
-		n.view = n.members.Load()
+		if n.view = n.members.Load(); n.seeds != nil {
+			n.world.cluster.sawStranger(n, n.view)
+			return
+		}
 		n.world.cluster.sawView(n, n.view)
 	}
 }

@@ -51,18 +51,12 @@ func (c *cluster) ordered(m *proto.AlterClusterRequest) {
 		int64(m.Partition), int64(m.Factor))
 }
 
-// orderTimeout is how long a node may hold an order about a node.
-const orderTimeout = 10e9
-
 // order has something done with a node. It is refused while other nodes are down, and a repetition
 // may find the node gone.
 func (c *cluster) order(action proto.ClusterAction, n *node, then func()) {
-	m := &proto.AlterClusterRequest{Action: action, NodeID: uint32(n.id),
-		TimeoutMs: orderTimeout / 1e6}
+	m := &proto.AlterClusterRequest{Action: action, NodeID: uint32(n.id), MetadataEpoch: c.epoch}
 	c.admin.insist(m, func(answer proto.Message, e *proto.Error) bool {
-		if answer == nil && e == nil {
-			c.orderLost = true
-		}
+		m.MetadataEpoch = c.epoch // for the next attempt
 		if answer == nil && (e == nil || !strings.Contains(e.Text, "no node")) {
 			return false
 		}
@@ -128,20 +122,8 @@ func (c *cluster) drain(n *node) {
 	c.order(proto.ClusterActionDrain, n, func() {
 		c.changes++
 		c.after(c.outage(), func() {
-			c.order(proto.ClusterActionUndrain, n, func() { c.undrained(n) })
+			c.order(proto.ClusterActionUndrain, n, func() { c.changes-- })
 		})
-	})
-}
-
-// undrained ends a drain. An order that got no answer may be carried out until its timeout, also
-// behind the undrain, so that is repeated then.
-func (c *cluster) undrained(n *node) {
-	if !c.orderLost {
-		c.changes--
-		return
-	}
-	c.after(orderTimeout, func() {
-		c.order(proto.ClusterActionUndrain, n, func() { c.changes-- })
 	})
 }
 

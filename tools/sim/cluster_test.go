@@ -40,6 +40,16 @@ func TestClustersWithFirewalls(t *testing.T)   { checkClusters(t, 3, "reject") }
 func TestClustersWithFailedReads(t *testing.T) { checkClusters(t, 3, "read") }
 func TestClustersOfFive(t *testing.T)          { checkClusters(t, 5) }
 
+func TestClustersAmongStrangers(t *testing.T) {
+	o := simulate(1, options{nodes: 3, only: []string{"address", "stranger"}})
+	if o.failed != nil {
+		t.Fatalf("%s\n%v", o.trace, o.failed)
+	}
+	if o.faults.strangers == 0 || o.faults.moved <= 2 {
+		t.Errorf("the run needs a second cluster and other address changes, but had: %v", &o.faults)
+	}
+}
+
 func TestSameSeedSameCluster(t *testing.T) {
 	once, again := simulate(1, options{nodes: 3}), simulate(1, options{nodes: 3})
 	if once.digest != again.digest {

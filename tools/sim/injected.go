@@ -9,6 +9,7 @@ type injected struct {
 	diskFailures, diskShorts, diskTears int // operations that were hit
 	diskDelays, diskFlips               int
 	surfaced                            int // times that a failure of a disk was told
+	moved, strangers                    int // changed addresses, meetings with a second cluster
 	lost, doubled                       int // messages between shards
 	cuts, pauses                        int // of ways between nodes, of processes
 	orders                              int // of an operator
@@ -22,6 +23,8 @@ func (i *injected) add(o *injected) {
 	i.resets += o.resets
 	i.stalls += o.stalls
 	i.jumps += o.jumps
+	i.moved += o.moved
+	i.strangers += o.strangers
 	i.full += o.full
 	i.diskFailures += o.diskFailures
 	i.diskShorts += o.diskShorts
@@ -39,8 +42,8 @@ func (i *injected) add(o *injected) {
 func (i *injected) String() string {
 	return fmt.Sprintf("%d power cuts, %d kills, %d stops, %d resets, %d stalls, %d clock jumps, %d full disks; "+
 		"of disk operations %d failed, %d short, %d torn, %d late, %d flipped; a disk's failure was told %d times and ended %d processes; "+
-		"of messages between shards %d lost, %d doubled; %d ways between nodes cut, %d pauses, %d orders of an operator",
+		"of messages between shards %d lost, %d doubled; %d ways between nodes cut, %d pauses, %d orders of an operator, %d changed addresses, %d second clusters",
 		i.powerCuts, i.kills, i.stops, i.resets, i.stalls, i.jumps, i.full,
 		i.diskFailures, i.diskShorts, i.diskTears, i.diskDelays, i.diskFlips, i.surfaced, i.deaths,
-		i.lost, i.doubled, i.cuts, i.pauses, i.orders)
+		i.lost, i.doubled, i.cuts, i.pauses, i.orders, i.moved, i.strangers)
 }
