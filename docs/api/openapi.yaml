@@ -252,9 +252,12 @@ components:
           items:
             $ref: "#/components/schemas/ClusterNode"
           type: array
+        quorum:
+          $ref: "#/components/schemas/Quorum"
       required:
         - health
         - nodes
+        - quorum
         - moves
         - bytes
       type: object
@@ -1929,6 +1932,35 @@ components:
         - own
         - doc
       type: object
+    Quorum:
+      additionalProperties: false
+      properties:
+        critical_racks:
+          description: The racks whose loss would leave no majority of the voters.
+          items:
+            type: string
+          type: array
+        summary:
+          type: string
+        tolerates:
+          description: How many more voters can fail before the cluster loses its controller.
+          format: int64
+          type: integer
+        voters:
+          items:
+            $ref: "#/components/schemas/Voter"
+          type: array
+        wanted:
+          description: How many voters the cluster should have.
+          format: int64
+          type: integer
+      required:
+        - voters
+        - wanted
+        - tolerates
+        - critical_racks
+        - summary
+      type: object
     Reason:
       additionalProperties: false
       properties:
@@ -2452,6 +2484,37 @@ components:
         - ok
         - objections
         - notes
+      type: object
+    Voter:
+      additionalProperties: false
+      properties:
+        controller:
+          type: boolean
+        epoch:
+          description: The metadata epoch that the node has applied, or 0 if it is unreachable.
+          format: int64
+          minimum: 0
+          type: integer
+        lag:
+          description: How many metadata changes the node is behind the newest node, or 0 if it is unreachable.
+          format: int64
+          minimum: 0
+          type: integer
+        node:
+          format: int32
+          minimum: 0
+          type: integer
+        rack:
+          type: string
+        up:
+          type: boolean
+      required:
+        - node
+        - controller
+        - up
+        - rack
+        - epoch
+        - lag
       type: object
   securitySchemes:
     token:
