@@ -99,6 +99,9 @@ var scenarios = map[string][]series{
 	"ScheduledLate":   {steady("scheduled_late_seconds", "topic=t", 90)},
 	"ScheduledDamage": {{1, "scheduled_damages_total", "", 0, 1, 100}},
 
+	"TopicWithoutFailover": {steady("topic_partitions_without_failover", "topic=t", 1)},
+	"TopicMissing":         {steady("topic_missing", "topic=t", 1)},
+
 	"a group catches up":        group("g", 2, 300, -5),
 	"a job waits for its retry": group("g", 2, 300, 5)[:5], // without the backlog
 	"ages are not added up":     group("g", 2, 40, 5),
