@@ -2,8 +2,6 @@ package shard
 
 import (
 	"time"
-
-	"github.com/pulsemq/pulsemq/core"
 )
 
 const (
@@ -24,12 +22,13 @@ const (
 
 // readiness tracks whether this node should take clients.
 type readiness struct {
-	votersBy     int64  // monotonic, until when startup waits for voters; 0 if it does not
-	founding     bool   // the node has joined a cluster that has not had all its voters yet
-	waiting      string // as last reported to the probes
-	stopCheckAt  int64  // monotonic, before which no stop check starts
-	controllerAt int64  // monotonic, when the node last heard from a controller
-	stale        string // why the metadata may be out of date, or ""
+	votersBy       int64  // monotonic, until when startup waits for voters; 0 if it does not
+	founding       bool   // the node has joined a cluster that has not had all its voters yet
+	waiting        string // as last reported to the probes
+	stopCheckAt    int64  // monotonic, before which no stop check starts
+	leaderMessages uint64 // the group's count at the last beat
+	controllerAt   int64  // monotonic, when the node last heard from a controller
+	stale          string // why the metadata may be out of date, or ""
 }
 
 // expectVoters makes a new node with three or more seeds wait until the cluster can survive the
@@ -84,18 +83,18 @@ func (m *member) diskStalled() bool {
 		m.admin.machine.Now-(*m.written.Front()).queuedAt >= int64(staleAfter)
 }
 
-// heardRaftFrom notes contact with the controller. It is not enough that Raft knows a leader: a
-// learner holds no elections, so it remembers its last leader however long that is silent.
-func (m *member) heardRaftFrom(node core.NodeID) {
-	if node == m.group.Status().Leader {
-		m.controllerAt = m.admin.machine.Now
-	}
+// hearsController reports whether this node is the controller, or has heard from it since the last
+// call.
+func (m *member) hearsController() bool {
+	before := m.leaderMessages
+	m.leaderMessages = m.group.LeaderMessages()
+	return m.leaderMessages != before || m.group.Status().Leader == m.admin.machine.Options.Rules.Node
 }
 
 // checkStale tells the reactors and the log when this node loses or regains touch with the cluster.
 func (m *member) checkStale() {
 	machine, reason := m.admin.machine, ""
-	if !m.admin.ready || m.group.Status().Leader == machine.Options.Rules.Node {
+	if !m.admin.ready || m.hearsController() {
 		m.controllerAt = machine.Now
 	}
 	if m.diskStalled() {

@@ -114,7 +114,6 @@ func (m *member) receive(r *mail.Message) {
 			return
 		}
 		err := m.group.Step(r.From.Node, r.Body)
-		m.heardRaftFrom(r.From.Node)
 		if errors.Is(err, consensus.ErrTailLost) {
 			machine.fatal = err
 		} else if err != nil {

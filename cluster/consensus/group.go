@@ -58,6 +58,8 @@ type Group struct {
 	links   Links
 	machine Machine
 
+	leaderMessages uint64
+
 	promise   Promise
 	last      core.Index // of the log with all writes on their way and all proposals
 	change    position   // of the newest change of members in that log

@@ -99,6 +99,9 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 		if g.members.has(m.GetFrom()) { // else there is nobody to answer to yet
 			g.confirm(m)
 		}
+	case raftpb.MsgHeartbeat, raftpb.MsgApp, raftpb.MsgSnap:
+		g.leaderMessages++
+		_ = g.raft.Step(m)
 	case raftpb.MsgPreVote:
 		g.links.Send(from, appendPosition([]byte{messageReached}, g.applied))
 		fallthrough
@@ -108,6 +111,11 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	g.flush()
 	return nil
 }
+
+// LeaderMessages counts the heartbeats, entries and snapshots that this member has received. Only
+// this shows that a leader is still in office: a learner holds no elections, so its Status names the
+// last leader however long ago that stepped down.
+func (g *Group) LeaderMessages() uint64 { return g.leaderMessages }
 
 // check refuses what would break an invariant of raft, which has none for messages that it does
 // not send.
