@@ -312,12 +312,15 @@ func (d *Folder) createJournal(layout uint32, shard core.ShardID, listed format.
 // ZeroBytes is how much of zeros is written at a time.
 const ZeroBytes = 1 << 20
 
+// zeroBuffer is aligned for direct I/O, and is never written to.
+var zeroBuffer = sync.OnceValue(func() []byte { return core.HeapSlabs{}.Get(ZeroBytes).Bytes })
+
 // ZeroFile writes zeros over [from, to), so that later syncs have no metadata to write.
 func ZeroFile(f core.File, from, to int64) error {
 	if err := f.Allocate(from, to-from); err != nil {
 		return err
 	}
-	zeros := core.HeapSlabs{}.Get(ZeroBytes).Bytes
+	zeros := zeroBuffer()
 	for at := from; at < to; {
 		n := min(int64(len(zeros)), to-at)
 		if _, err := f.WriteAt(zeros[:n], at); err != nil {

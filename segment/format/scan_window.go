@@ -3,6 +3,7 @@ package format
 import (
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -26,6 +27,24 @@ type ScanWindow struct {
 // Reset begins another file and keeps the memory.
 func (w *ScanWindow) Reset(r io.ReaderAt, size int64) {
 	*w = ScanWindow{r: r, Size: size, buf: w.buf, badFirst: -1, BadLast: -1}
+}
+
+// windowBuffers holds buffers of ScanWindowBytes. A startup scans many files, one window each.
+var windowBuffers = sync.Pool{New: func() any { return new([ScanWindowBytes]byte) }}
+
+func newWindowBuffer(n int) []byte {
+	if n > ScanWindowBytes/2 && n <= ScanWindowBytes {
+		return windowBuffers.Get().(*[ScanWindowBytes]byte)[:]
+	}
+	return make([]byte, n)
+}
+
+// Release lets another window use this one's memory. Bytes that View returned are no longer valid.
+func (w *ScanWindow) Release() {
+	if len(w.buf) == ScanWindowBytes {
+		windowBuffers.Put((*[ScanWindowBytes]byte)(w.buf))
+	}
+	w.buf, w.have = nil, 0
 }
 
 // windowAheadMin is what a window that is read here and there begins with: the disk's unit.
@@ -79,7 +98,7 @@ func (w *ScanWindow) fill(at int64, n int) {
 		kept = w.buf[start-w.start : w.have]
 	}
 	if len(w.buf) < want {
-		w.buf = make([]byte, want)
+		w.buf = newWindowBuffer(want)
 	}
 	from := copy(w.buf, kept)
 	w.start = start

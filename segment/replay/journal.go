@@ -173,6 +173,7 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	}
 	f := &File{Listed: listed, Path: name, Size: size, zeros: true}
 	var w format.ScanWindow
+	defer w.Release()
 	w.Reset(file, size)
 	f.Header, f.Bad = format.ParseFileHeader(w.View(0, format.FileHeaderBytes))
 	if f.Bad == nil {
@@ -304,6 +305,7 @@ func floorOf(body []byte) (floor uint64, err error) {
 func (r *Journal) eachGroup(d *Place, groups []Group,
 	each func(g *Group, body []byte) error) error {
 	var w format.ScanWindow
+	defer w.Release()
 	var open *File
 	var file core.File
 	defer func() {

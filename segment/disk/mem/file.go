@@ -50,13 +50,24 @@ func (f *fileData) setPage(number int64, content page) {
 	f.remember(number, content)
 }
 
+// onlyZeros is the versions of most unsynced pages, which were just allocated. It has no spare
+// capacity, so appending to it copies it.
+var onlyZeros = []page{nil}
+
 func (f *fileData) remember(number int64, content page) {
-	versions := append(f.unsynced[number], content)
+	versions := f.unsynced[number]
+	if versions == nil && content == nil {
+		versions = onlyZeros
+	} else {
+		versions = append(versions, content)
+	}
 	if len(versions) > versionsMax {
 		versions = slices.Delete(versions, 0, 1)
 	}
 	f.unsynced[number] = versions
-	delete(f.forsaken, number) // dirty again
+	if len(f.forsaken) > 0 {
+		delete(f.forsaken, number) // dirty again
+	}
 }
 
 func (f *fileData) setSize(size int64) {
@@ -169,14 +180,16 @@ func (f *fileData) sync() {
 		if f.forsaken[number] {
 			continue
 		}
-		delete(f.unsynced, number)
+		if len(f.forsaken) > 0 { // otherwise the whole map is replaced below
+			delete(f.unsynced, number)
+		}
 		if content, there := f.pages[number]; there {
 			f.durable[number] = content
 		} else {
 			delete(f.durable, number)
 		}
 	}
-	if len(f.unsynced) == 0 { // a map that once was large is slow to walk
+	if len(f.forsaken) == 0 { // a map that once was large is slow to walk
 		f.unsynced = map[int64][]page{}
 	}
 	f.sizeDurable = f.size
