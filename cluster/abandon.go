@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -13,13 +14,20 @@ const (
 	leaderEpochGap = core.LeaderEpochGap
 	metadataGap    = 1 << 20
 	producerIDGap  = 1 << 32
+
+	// Producer IDs also move ahead with the clock, by producerIDsPerSecond since producerIDsSince
+	// (2026-01-01). They stay below 2^53 for 68 years.
+	producerIDsPerSecond = 1 << 22
+	producerIDsSince     = 1_767_225_600
 )
 
-// SkipAhead leaves out the epochs and ids that a lost majority may have given.
-func (m *Metadata) SkipAhead() {
+// SkipAhead leaves out the epochs and ids that a lost majority may have given. The time keeps
+// producer IDs apart if two nodes are forced from the same metadata, one after the other.
+func (m *Metadata) SkipAhead(now time.Time) {
 	m.epoch += metadataGap
 	m.partitionNext += metadataGap
-	m.producerNext += producerIDGap
+	m.producerNext = max(m.producerNext+producerIDGap,
+		core.ProducerID(now.Unix()-producerIDsSince)*producerIDsPerSecond)
 	m.view = nil
 }
 

@@ -131,3 +131,34 @@ func (s *Store) separate(l *Log) {
 		s.tails.closeChunk(c)
 	}
 }
+
+// FollowStart moves a follower's log start to one that its leader has committed, without waiting
+// for the frame that says so. A follower with a full disk cannot reach that frame. The start does
+// not move past the applied entries, and it moves only once the journal has it. FollowStart reports
+// whether there is anything to move.
+func (s *Store) FollowStart(l *Log, start core.Offset) bool {
+	r := l.replica
+	if start = min(start, r.appliedOffset); start <= l.start || s.takesFrames(l) != nil {
+		return false
+	}
+	if r.startAhead == 0 {
+		r.startAhead = start
+		s.logs.checkpoint(checkpointWrite{log: l, done: func() {
+			if r.startAhead = 0; l.state != logDropped {
+				l.start, l.retention.swept = max(l.start, start), false
+				s.logs.activate(l)
+			}
+		}})
+	}
+	return true
+}
+
+// MostlyTrimmed reports whether the log's segments hold records, and at least half of them are
+// before the log start.
+func (l *Log) MostlyTrimmed() bool {
+	if len(l.segments) == 0 {
+		return false
+	}
+	first := l.segments[0].header.BaseOffset
+	return l.start > first && 2*(l.start-first) >= l.end-first
+}

@@ -140,7 +140,7 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 	if err != nil {
 		return damaged("%v", err)
 	}
-	if want := s.heldHeader(identity); h != want {
+	if h != s.heldHeader(identity) && h != s.heldHeader(&LogIdentity{Partition: identity.Partition}) {
 		return fmt.Errorf("%w: %s belongs to partition ID %d (topic %s, partition %d, incarnation %x)",
 			format.ErrFileForeign, f.path, h.Partition, h.Topic, h.Number, h.Incarnation)
 	}
@@ -210,6 +210,17 @@ func (s *Store) Hold(known func(core.PartitionID) bool) error {
 	return nil
 }
 
+// RefuseUnopened has Hold set aside the journal data of every partition that is not open. It is for
+// a startup without usable metadata, so the files name their partition only by its ID.
+func (s *Store) RefuseUnopened() {
+	for _, id := range slices.Sorted(maps.Keys(s.replay.Partitions)) {
+		if p := s.replay.Partitions[id]; id != format.CheckpointJournal && !p.Opened && !p.Refused {
+			p.Refused = true
+			s.refused = append(s.refused, &LogIdentity{Partition: id})
+		}
+	}
+}
+
 // hold writes one partition's file.
 func (s *Store) hold(id *LogIdentity) error {
 	p := s.replay.Partitions[id.Partition]
@@ -225,8 +236,10 @@ func (s *Store) hold(id *LogIdentity) error {
 	if err := s.writeHeld(id, p, name); err != nil {
 		return err
 	}
-	s.log.Error("set aside the journal data of a partition that cannot be opened; it will be restored when a startup can open the partition",
-		"partition", id.String(), "file", name, "frames", len(p.Frames))
+	if *id != (LogIdentity{Partition: id.Partition}) { // RefuseUnopened's caller logs the reason
+		s.log.Error("set aside the journal data of a partition that cannot be opened; it will be restored when a startup can open the partition",
+			"partition", id.String(), "file", name, "frames", len(p.Frames))
+	}
 	return s.releaseHeld(id.Partition)
 }
 

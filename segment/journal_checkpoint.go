@@ -38,6 +38,7 @@ func (l *Log) checkpoint() format.Checkpoint {
 		Durable: l.durableIndex,
 	}
 	if r := l.replica; r != nil {
+		c.LogStart = max(c.LogStart, r.startAhead)
 		if c.Commit = r.applied; l.swapping() {
 			c = format.Checkpoint{Partition: c.Partition,
 				Flags: format.CheckpointDropped | format.CheckpointCopied}
@@ -46,6 +47,9 @@ func (l *Log) checkpoint() format.Checkpoint {
 		c.Flags |= format.CheckpointReplicated
 		if r.suspect || r.trustAt != 0 {
 			c.Flags |= format.CheckpointSuspect
+		}
+		if r.setAside {
+			c.Flags |= format.CheckpointSetAside
 		}
 	}
 	return c

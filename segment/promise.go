@@ -51,3 +51,18 @@ func (s *logLists) settleTrust(l *Log) {
 		s.checkpoint(checkpointWrite{log: l})
 	}
 }
+
+// IsSetAside returns what SetAside last stored, in this process or an earlier one.
+func (l *Log) IsSetAside() bool { return l.replica.setAside }
+
+// SetAside stores whether a replicated log must be protected from being overwritten.
+func (s *Store) SetAside(l *Log, aside bool) {
+	if r := l.replica; r.setAside != aside && l.state != logDropped {
+		r.setAside = aside
+		s.logs.checkpoint(checkpointWrite{log: l})
+	}
+}
+
+// SuspectAll makes every replicated log that is opened from now on suspect. It must be called
+// before Start.
+func (s *Store) SuspectAll() { s.replay.suspectAll = true }

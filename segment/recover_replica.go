@@ -129,6 +129,8 @@ func (r *recovery) finishReplica() error {
 		cacheLost && c.Vote != 0 && l.options.Durability != core.DurabilitySync {
 		l.replica.suspect = true
 	}
+	l.replica.suspect = l.replica.suspect || s.replay.suspectAll
+	l.replica.setAside = c.Flags&format.CheckpointSetAside != 0
 	if len(held) == 0 || l.chunks.len() > 0 {
 		s.logs.checkpointFirst(l, nil)
 		return nil

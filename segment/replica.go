@@ -32,6 +32,9 @@ type logReplica struct {
 	suspect bool
 	trustAt core.Index // the disk calls it suspect until this index is durable; 0 none
 
+	setAside   bool
+	startAhead core.Offset // the log start that FollowStart is making durable; 0 if none
+
 	// queued counts its checkpoints that wait for a group, unsynced those that are not durable.
 	queued, unsynced int
 	before           *Log // a dropped log of the same partition whose folder is still there

@@ -16,6 +16,8 @@ type startup struct {
 	source   replay.Source                    // of the logs' frames
 	excerpt  []byte                           // of one of them, for its owner
 	scanners scannerPool                      // of those that are opened together
+
+	suspectAll bool
 }
 
 // scannerPool keeps the scanners of a start, each with its window, for the logs that are

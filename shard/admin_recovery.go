@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"time"
 
@@ -23,10 +25,12 @@ func (m *Machine) OpenMetadata() error {
 	log, err := m.Store.OpenLog(segment.LogIdentity{Partition: core.MetadataPartition},
 		metadataLogOptions, a)
 	if err == nil {
-		err = a.replayErr
+		err = cmp.Or(a.member.checkDamage(log), a.replayErr)
 	}
-	if err == nil {
-		err = metadataDamage(log)
+	if errors.Is(err, errMetadataCorrupt) && m.Options.Cluster != nil && m.Options.Cluster.MayRecover {
+		a.replica, m.admin = replica.New(m.Store, log), a
+		a.beginRecovery()
+		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("cannot recover the metadata: %w", err)
@@ -45,13 +49,25 @@ func (m *Machine) OpenMetadata() error {
 	return nil
 }
 
-// metadataDamage refuses a metadata log with a hole. Partition ids follow from the
+// errMetadataCorrupt says that a part of the metadata log is lost.
+var errMetadataCorrupt = errors.New("the metadata log is damaged")
+
+// checkDamage refuses a metadata log with a hole. Partition ids follow from the
 // order of the commands: without one of them, later topics would be given the ids,
 // and with them the records, of others.
-func metadataDamage(log *segment.Log) error {
+func (m *member) checkDamage(log *segment.Log) error {
+	advice := "restore the data directory from a backup"
+	if m.admin.machine.Options.Cluster != nil {
+		advice = "with cluster.seeds and feature level 5 a node fetches it from its peers, and otherwise it must be replaced (pulsectl cluster replace)"
+	}
 	for _, d := range log.Damaged() {
-		return fmt.Errorf("the metadata log is damaged at offsets [%d, %d), so the broker cannot tell which data belongs to which topic: restore the data directory from a backup: %w",
-			d.Start, d.Next, d.Cause)
+		if m.recoveredAt == 0 || d.Next > m.recoveredAt {
+			return fmt.Errorf("%w at offsets [%d, %d), so the broker cannot tell which data belongs to which topic: %s: %w",
+				errMetadataCorrupt, d.Start, d.Next, advice, d.Cause)
+		}
+	}
+	if m.lacksState {
+		return fmt.Errorf("%w: %s", errMetadataCorrupt, advice)
 	}
 	return nil
 }
@@ -118,7 +134,7 @@ func (a *admin) RolledBack(_ *segment.Log, next core.Offset, err error) {
 // Snapshot appends the state at the log's end: what was applied, and what is in
 // the log behind it.
 func (a *admin) Snapshot(b []byte) []byte {
-	if a.member != nil && (a.serving || a.member.start > 0) {
+	if a.member != nil && (a.serving || a.member.start > 0 || a.member.lacksState) {
 		return a.member.appendState(b)
 	}
 	at := a.metadata.Clone()
@@ -149,17 +165,17 @@ func (a *admin) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte 
 	return append(b, payload...)
 }
 
-// Replay applies the commands of a frame. The first one that this build does not
-// know ends the recovery: OpenMetadata reports it.
+// Replay applies the commands of a frame. OpenMetadata reports the first one that cannot be applied,
+// unless a state that was fetched from the other nodes follows it.
 func (a *admin) Replay(h *format.FrameHeader, payload []byte) {
-	if a.serving || h.Kind != format.FrameData || a.replayErr != nil {
+	if a.serving || h.Kind != format.FrameData {
 		return
 	}
 	for len(payload) > 0 {
 		batch, rest, err := proto.NextBatch(payload)
 		core.Assert(err == nil, "a log replay must return whole batches")
-		if a.replayErr = a.replayBatch(batch); a.replayErr != nil {
-			return
+		if err := a.replayBatch(batch); a.replayErr == nil {
+			a.replayErr = err
 		}
 		payload = rest
 	}
@@ -169,6 +185,13 @@ func (a *admin) replayBatch(batch proto.Batch) error {
 	it := &a.machine.Records
 	for _ = it.Reset(batch, core.BatchBytesMax); it.Next(); {
 		value := it.Record().Value
+		if isMemberRecord(value) && value[1] == recordRecovered {
+			a.metadata, a.member = cluster.NewMetadata(a.machine.Options.Metadata), &member{admin: a}
+			a.member.recoveredAt, a.replayErr = core.Offset(it.Record().Offset), nil
+		}
+		if a.replayErr != nil {
+			continue
+		}
 		if isMemberRecord(value) {
 			if err := a.member.replay(value); err != nil {
 				return fmt.Errorf("metadata log, offset %d: %w", it.Record().Offset, err)

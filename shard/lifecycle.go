@@ -74,6 +74,12 @@ func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 	return nil
 }
 
+// ServeNothing is Serve for a startup without usable metadata. It leaves every partition as it is.
+func (m *Machine) ServeNothing() error {
+	m.Store.RefuseUnopened()
+	return m.Serve(func(core.PartitionID) bool { return false })
+}
+
 // Stop refuses new work and ends what waits; then the store writes and syncs
 // what it has. The loop goes on with turns until Stopped.
 func (m *Machine) Stop() {

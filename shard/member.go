@@ -65,6 +65,7 @@ type member struct {
 	ended      []ended // what the group has told since the last turn
 
 	tokens
+	recovery
 	readiness
 	control
 	awaiting []mail.Message // questions of other nodes for an epoch that clients do not see
@@ -93,8 +94,10 @@ func (m *member) show() {
 }
 
 // registered says whether the cluster knows of this start of the node.
-func (m *member) registered() bool {
-	n := m.admin.metadata.Node(m.admin.machine.Options.Rules.Node)
+func (m *member) registered() bool { return m.registeredIn(m.admin.metadata) }
+
+func (m *member) registeredIn(state *cluster.Metadata) bool {
+	n := state.Node(m.admin.machine.Options.Rules.Node)
 	return n != nil && n.Start == m.start && n.Incarnation == m.admin.machine.Options.Incarnation &&
 		m.history.Includes(n.Token)
 }

@@ -55,6 +55,6 @@ func (m *member) force() {
 	}
 	machine.Ports.Log.Warn("this node was forced to become the only metadata voter",
 		"metadata_epoch", state.Epoch(), "voters", m.group.Members().Voters)
-	state.SkipAhead()
+	state.SkipAhead(time.Unix(0, machine.Wall))
 	m.beginAlone(state, applied+forcedIndexGap, m.kept.Promise.Term+forcedTermGap)
 }

@@ -3,6 +3,7 @@ package shard
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster/consensus"
 	"github.com/pulsemq/pulsemq/core"
@@ -14,7 +15,10 @@ import (
 //	recordWrite: consensus.Write
 //	recordStart: start u64
 //	recordHistory: core.History, from core.LevelSafeguards on
+//	recordRecovered: a state that replaces all earlier records, from core.LevelSafeguards on
 //	state:       version u16 | start u64 | core.History, in memberStateHistory only | consensus.Kept
+//
+// A memberStateLost has only a version and a start. It says that the log before it is corrupt.
 //
 // The state of the group's snapshots is the cluster's id (16) and that of cluster.Metadata.
 const (
@@ -22,9 +26,11 @@ const (
 	recordWrite         = 1
 	recordStart         = 2
 	recordHistory       = 3
+	recordRecovered     = 8
 
 	memberStateVersion = 0x8001
 	memberStateHistory = 0x8002
+	memberStateLost    = 0x8008
 	clusterIDBytes     = 16
 )
 
@@ -34,8 +40,8 @@ type memberRecord struct {
 	write    *consensus.Write // nil: of the member's own
 	told     bool             // the group waits for the write
 	marked   core.Index
-	token    core.StartToken // the newest one in a recordHistory
-	queuedAt int64           // monotonic
+	history  *core.History // of a recordHistory
+	queuedAt int64         // monotonic
 	next     core.Offset
 }
 
@@ -44,8 +50,8 @@ func isMemberRecord(value []byte) bool {
 }
 
 func isMemberState(state []byte) bool {
-	return len(state) > 10 && (binary.BigEndian.Uint16(state) == memberStateVersion ||
-		binary.BigEndian.Uint16(state) == memberStateHistory)
+	return len(state) >= 10 && slices.Contains(
+		[]uint16{memberStateVersion, memberStateHistory, memberStateLost}, binary.BigEndian.Uint16(state))
 }
 
 var errMemberRecord = errors.New("a metadata record is malformed or was written by a newer release")
@@ -60,6 +66,8 @@ func (m *member) replay(value []byte) error {
 		if rest, ok := m.restoreHistory(body); ok && len(rest) == 0 {
 			return nil
 		}
+	case value[1] == recordRecovered && isMemberState(body):
+		return m.restoreState(body)
 	case value[1] == recordWrite:
 		w, err := consensus.ParseWrite(body)
 		if err == nil {
@@ -71,6 +79,9 @@ func (m *member) replay(value []byte) error {
 }
 
 func (m *member) restoreState(state []byte) error {
+	if m.lacksState = binary.BigEndian.Uint16(state) == memberStateLost; m.lacksState {
+		return nil
+	}
 	m.start = binary.BigEndian.Uint64(state[2:])
 	rest, ok := state[10:], true
 	if binary.BigEndian.Uint16(state) == memberStateHistory {
@@ -87,6 +98,9 @@ func (m *member) restoreState(state []byte) error {
 
 // appendState appends what stands for the whole log.
 func (m *member) appendState(b []byte) []byte {
+	if m.lacksState {
+		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint16(b, memberStateLost), 0)
+	}
 	kept := m.kept
 	if m.group != nil {
 		kept.Forget(m.snapshot())
@@ -125,8 +139,9 @@ func (m *member) keep() {
 			m.group.Written(r.write)
 		case r.marked > 0:
 			m.marked = r.marked
-		case r.token.Value != 0:
-			m.durable = r.token
+		case r.history != nil:
+			m.durable = r.history
+			m.announceToken()
 		case r.write == nil:
 			m.began = true
 		}

@@ -39,11 +39,15 @@ func (m *member) Expire() {
 		m.group.Tick()
 		m.stepDue = true
 	}
-	m.renewToken()
-	m.register()
-	m.checkStale()
-	m.publishSilent()
-	m.admin.reserveAhead()
+	if m.recovers() {
+		m.recoverStep()
+	} else {
+		m.renewToken()
+		m.register()
+		m.checkStale()
+		m.publishSilent()
+		m.admin.reserveAhead()
+	}
 	if !m.admin.ready && machine.Now >= m.waitsAt {
 		if m.waitsAt > 0 {
 			machine.Ports.Log.Warn("the start waits for other nodes of the cluster",
@@ -56,6 +60,8 @@ func (m *member) Expire() {
 // waitsFor says what keeps this node from being ready.
 func (m *member) waitsFor() string {
 	switch {
+	case m.recovers():
+		return "this node's metadata is corrupt; to fetch it, the other nodes must have a controller without this node"
 	case m.group == nil:
 		return "this node has not joined a cluster yet, and some of cluster.seeds are unreachable"
 	case m.group.Status().Leader == 0:
@@ -88,7 +94,7 @@ func (m *member) register() {
 		Listeners: options.Cluster.Listeners, Shards: uint16(options.Shards),
 		Rack: options.Cluster.Rack}
 	if m.tokenPending() {
-		command.History = m.history
+		command.History = m.durable
 	}
 	if m.group.Status().Leader != 0 {
 		m.propose(&change{admin: m.admin, command: command, answered: true})
@@ -104,6 +110,10 @@ func (m *member) register() {
 func (m *member) receive(r *mail.Message) {
 	machine := m.admin.machine
 	if machine.Stopping {
+		return
+	}
+	if m.recovers() && r.Kind != mail.MessageRefused && r.Kind != mail.MessageExpelled {
+		m.receiveState(r)
 		return
 	}
 	switch r.Kind {
@@ -142,6 +152,9 @@ func (m *member) receive(r *mail.Message) {
 		if len(m.awaiting) < awaitingMax { // else it is asked again
 			m.awaiting = append(m.awaiting, *r)
 		}
+	case mail.MessageWrote:
+		m.wrote = true
+		m.renewToken()
 	case mail.MessageHeard:
 		m.pinged(r)
 	case mail.MessageEnded:

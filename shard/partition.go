@@ -205,6 +205,9 @@ func (p *partition) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []b
 // Replay learns from a frame what append would have.
 func (p *partition) Replay(h *format.FrameHeader, excerpt []byte) {
 	switch {
+	case format.IsRestored(h, excerpt):
+		p.restored(core.LeaderEpoch(h.Term).Era())
+		return
 	case h.Kind == format.FrameCursor && p.coordinator != nil:
 		if p.replayErr == nil {
 			p.replayErr = p.coordinator.Replay(excerpt)

@@ -101,3 +101,17 @@ func (p *partition) Restore(state []byte) error {
 	}
 	return nil
 }
+
+// restored applies a restored frame. The log may have lost committed entries, but other partitions
+// still remember the counters that those entries used, so each counter continues in a new era.
+func (p *partition) restored(era int64) {
+	if p.coordinator != nil {
+		p.coordinator.Restored(era)
+	}
+	if p.scheduler != nil {
+		p.scheduler.Restored(era)
+	}
+	if p.cursors != nil {
+		p.cursors.Table.Restored(era)
+	}
+}

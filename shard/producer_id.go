@@ -1,8 +1,6 @@
 package shard
 
 import (
-	"slices"
-
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -56,13 +54,11 @@ func (ids *producerIDs) answer(m *Machine, r *mail.Request) {
 	ids.next++
 }
 
-// reservedHere says whether a block is this data folder's; state is that behind the command. A
-// folder that takes another one's place reads the reservations of the former too, whose ids are in
-// use.
+// reservedHere says whether a block is this process's; state is that after the command. A node also
+// applies the reservations of its earlier startups and data directories, whose IDs may be in use.
 func (a *admin) reservedHere(r *cluster.ProducerReserve, state *cluster.Metadata) bool {
 	o := &a.machine.Options
-	return r.Node == o.Rules.Node && (a.member == nil || slices.ContainsFunc(state.Nodes(),
-		func(n cluster.Node) bool { return n.Incarnation == o.Incarnation }))
+	return r.Node == o.Rules.Node && (a.member == nil || a.member.registeredIn(state))
 }
 
 // reserveAhead has a node of a cluster keep ids in stock, so that a new producer waits for no

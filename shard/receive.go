@@ -109,7 +109,7 @@ func (m *Machine) Message(r *mail.Message) {
 		m.AnswerQuestion(r.From, r.Question, mail.Message{})
 	case mail.MessageAwaitMetadata, mail.MessageConsensus, mail.MessageNodeStart, mail.MessageFound,
 		mail.MessageJoin, mail.MessageEnded, mail.MessageReplicaReport,
-		mail.MessageHeard, mail.MessageRefused, mail.MessageExpelled:
+		mail.MessageHeard, mail.MessageRefused, mail.MessageExpelled, mail.MessageWrote:
 		if m.admin != nil && m.admin.member != nil { // another node may not know which shard it is
 			m.admin.member.receive(r)
 		}

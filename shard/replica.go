@@ -127,6 +127,7 @@ func (r *localReplica) Advanced(log *segment.Log) {
 		return
 	}
 	r.log.Advanced()
+	r.replicas.wrote = true
 	if r.serving != nil {
 		r.serving.Advanced(log)
 	} else if r.log.MayServe() {

@@ -24,10 +24,15 @@ func newReplicas(m *Machine) *replicas {
 // start gives the replicas that have recovered their roles, when the store takes promises.
 func (s *replicas) start() {
 	s.deposedAt = s.machine.Ports.Members.Load().Epoch()
+	s.readLevel()
 	for _, r := range sortedByID(s.byID) {
 		r.appoint(r.appointment)
 	}
 	s.Expire()
+}
+
+func (s *replicas) readLevel() {
+	s.replicator.Safeguards = s.machine.Ports.Members.Load().Level() >= core.LevelSafeguards
 }
 
 // assign makes this shard agree with what the metadata say of a partition.
@@ -38,9 +43,9 @@ func (s *replicas) assign(at Place) {
 		return
 	}
 	if r == nil {
-		r = s.add(at)
-		r.begin(m.Store.CreateLog(r.applied.identity(), r.logOptions(), r))
+		r = s.create(at)
 	}
+	s.readLevel()
 	r.configure(at.Topic)
 	r.appoint(a)
 }
@@ -75,6 +80,7 @@ func (s *replicas) flush() {
 		return r.heir == 0 || r.yielded
 	})
 	s.sendReport()
+	s.reportWrites()
 }
 
 func (s *replicas) busy() bool { return s.replicator.Busy() || s.moved.Len() > 0 }
@@ -83,6 +89,7 @@ func (s *replicas) busy() bool { return s.replicator.Busy() || s.moved.Len() > 0
 func (s *replicas) Expire() {
 	m := s.machine
 	m.Wheel.Arm(&s.timer, s, m.Now+int64(replica.TickInterval))
+	s.readLevel()
 	s.replicator.Tick(m.Now)
 	s.yieldDamaged()
 	if m.Now-s.tickedAt >= stallMin {

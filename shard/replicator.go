@@ -28,6 +28,9 @@ type replicas struct {
 
 	damageLookAt int64 // monotonic
 
+	wrote         bool  // a log has advanced since the last MessageWrote
+	reportWriteAt int64 // monotonic, before which no MessageWrote is sent
+
 	// deposedAt is the newest metadata epoch at which a partition's lead went to another node.
 	deposedAt uint64
 	leaving   bool // the process is about to stop
@@ -78,8 +81,32 @@ func (s *replicas) Unclean(slot replica.Slot) {
 // Discarded tells that records which nobody was told of are gone. Their producers send them again.
 func (s *replicas) Discarded(slot replica.Slot) {
 	p := s.bySlot[slot].applied
-	s.machine.Ports.Log.Warn("discarded a corrupt log tail that was never committed",
+	text := "discarded a corrupt log tail that was never committed"
+	if s.bySlot[slot].log.LacksRoom() {
+		text = "discarded unacknowledged messages because the disks of too many replicas are full"
+	}
+	s.machine.Ports.Log.Warn(text, "topic", p.Topic.Name, "partition", int(p.Number))
+}
+
+// Outdated replaces a follower's replica by an empty one. The new replica takes its promise from the
+// metadata, so this waits until they have the promised epoch.
+func (s *replicas) Outdated(slot replica.Slot) {
+	old := s.bySlot[slot]
+	p, a := old.applied, old.appointment
+	if s.machine.Stopping || a.Epoch != old.log.State().Promise.Epoch || !a.Active {
+		return
+	}
+	s.machine.Ports.Log.Warn("deleting an outdated replica to free disk space; it will be copied from its leader",
 		"topic", p.Topic.Name, "partition", int(p.Number))
+	old.remove()
+	s.create(Place{Topic: p.Topic, Number: p.Number}).appoint(a)
+}
+
+// create makes a replica with an empty log.
+func (s *replicas) create(at Place) *localReplica {
+	r := s.add(at)
+	r.begin(s.machine.Store.CreateLog(r.applied.identity(), r.logOptions(), r))
+	return r
 }
 
 // Diverged logs that the leader's log contradicts entries that this replica had committed.

@@ -71,6 +71,7 @@ type Group struct {
 	campaign    campaign
 	lag         lag
 	snapshotsAt map[core.NodeID]uint64 // since when a member waits for its snapshot
+	recoveries  map[core.NodeID]recovery
 
 	asked
 }
@@ -80,7 +81,7 @@ type Group struct {
 func New(o Options, kept Kept) *Group {
 	g := &Group{
 		node: o.Node, storage: o.Storage, links: o.Links, machine: o.Machine,
-		snapshotsAt: map[core.NodeID]uint64{},
+		snapshotsAt: map[core.NodeID]uint64{}, recoveries: map[core.NodeID]recovery{},
 	}
 	g.asked.init(&o)
 	g.log.group = g

@@ -20,12 +20,16 @@ type message = raftpb.Message
 //	        | messagePlaced:   token u64 | index u64 | term u32
 //	        | messageDeclined: token u64
 //	        | messageReached:  index u64 | term u32
+//	        | messageRecover:  token u64
+//	        | messageState:    token u64 | Write
 const (
 	messageRaft     = 1
 	messageProposal = 2
 	messagePlaced   = 3
 	messageDeclined = 4
 	messageReached  = 5
+	messageRecover  = 6
+	messageState    = 7
 )
 
 // ErrMessage reports bytes that no member sends.
@@ -73,6 +77,9 @@ func (g *Group) Step(from core.NodeID, b []byte) error {
 		g.declined(Token(binary.BigEndian.Uint64(body)))
 	case kind == messageReached && len(body) == 12:
 		g.heardCommitted(from, parsePosition(body))
+	case kind == messageRecover && len(body) == 8:
+		g.recoveryAsked(from, Token(binary.BigEndian.Uint64(body)))
+	case kind == messageState: // a repetition, for this node's previous process
 	default:
 		return fmt.Errorf("%w: kind %d with %d bytes", ErrMessage, kind, len(body))
 	}

@@ -52,6 +52,10 @@ type Hello struct {
 	History *core.History // of the data directory, as of this startup
 	Name    string        // cluster.name
 	To      core.NodeID   // the node that was dialed; 0 for a seed, and in a response
+
+	// Recovering says that the node's metadata is corrupt, so Start and History are unknown. The node
+	// only asks for the metadata, and then starts again.
+	Recovering bool
 }
 
 // Optional fields follow the epoch, each as tag u8 | length u16 | bytes.
@@ -59,6 +63,8 @@ const (
 	helloTagHistory = 1
 	helloTagName    = 2
 	helloTagTo      = 3
+
+	helloTagRecovering = 8
 )
 
 func appendTagged(b []byte, tag byte, value []byte) []byte {
@@ -75,6 +81,8 @@ func (h *Hello) decodeTagged(b []byte) {
 		switch tag, value := b[0], b[3:end]; {
 		case tag == helloTagHistory:
 			h.History, _ = core.ParseHistory(value)
+		case tag == helloTagRecovering:
+			h.Recovering = true
 		case tag == helloTagName:
 			h.Name = string(value)
 		case tag == helloTagTo && len(value) == 4:
@@ -106,6 +114,9 @@ func AppendHello(b []byte, h *Hello) []byte {
 	}
 	if h.To != 0 {
 		tagged = appendTagged(tagged, helloTagTo, binary.BigEndian.AppendUint32(nil, uint32(h.To)))
+	}
+	if h.Recovering {
+		tagged = appendTagged(tagged, helloTagRecovering, nil)
 	}
 	if h.Epoch != 0 || tagged != nil {
 		b = append(binary.BigEndian.AppendUint64(b, h.Epoch), tagged...)
@@ -188,6 +199,8 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 		return no(ReasonIncarnation,
 			"node %d comes with the data folder %v, but is registered with %v: start the node with its original data directory. If that directory is lost, run pulsectl cluster replace %d and restart the node",
 			peer.Node, peer.Incarnation, known.Incarnation, peer.Node)
+	case peer.Recovering:
+		return nil
 	case peer.Start < known.Start:
 		return no(ReasonStart, "%s", core.OldCopyText(peer.Node))
 	case peer.History.Newest().Value == known.Token.Value:

@@ -35,6 +35,8 @@ type contact struct {
 	mail   mail    // on this shard's own link
 	pieces int     // of copies, that are being read for it
 
+	fullUntil int64 // monotonic; it has reported a full disk
+
 	// On the link which that shard has dialed. A refusal arrives before the ack of its batch.
 	answers mail
 	acks    []Delivery

@@ -158,6 +158,7 @@ func (o directOwner) Newest(_ Slot, round uint32)    { o.tell("newest %d", round
 func (o directOwner) Lacks(_ Slot, node core.NodeID) { o.tell("has nothing for %d", node) }
 func (o directOwner) Unclean(Slot)                   { o.tell("unclean") }
 func (o directOwner) Diverged(Slot)                  { o.tell("diverged") }
+func (o directOwner) Outdated(Slot)                  { o.tell("outdated") }
 func (o directOwner) Discarded(Slot)                 { o.tell("discarded") }
 func (o directOwner) Left(Slot)                      { o.tell("left") }
 

@@ -5,7 +5,7 @@ import "github.com/pulsemq/pulsemq/core"
 // A leader may be unable to read an entry that is not committed and that its followers lack. A
 // copy does not get them past it, as it holds committed entries only, and nothing behind it can be
 // committed without them. The leader discards it, and all behind it, once it knows that no earlier
-// leader has committed it either.
+// leader has committed it either. The same goes for an entry that its followers have no room for.
 
 // MayDiscard says whether a leader that has committed nothing yet may cut an entry off and resign:
 // those of the base that may hold it are no majority. lacks says that a node has promised this
@@ -26,19 +26,30 @@ func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool 
 	return 2*holders <= all
 }
 
-// stopsAt says that a node cannot be sent an entry.
-func (p *partition) stopsAt(node core.NodeID, index core.Index) bool {
-	at := p.other(node)
-	return at >= 0 && p.others[at].mode == lacks && p.others[at].next <= index
+// stop returns the entry that a follower cannot be sent or cannot store, or 0.
+func (f *follower) stop(now int64) core.Index {
+	switch {
+	case f.mode == lacks:
+		return f.next
+	case now < f.noRoomUntil:
+		return f.noRoomAt
+	}
+	return 0
 }
 
-// unreadable is the first entry that too many followers stop at for it to be committed; 0: none.
-func (p *partition) unreadable() (first core.Index) {
+// stopsAt says that a node cannot get an entry.
+func (p *partition) stopsAt(node core.NodeID, index core.Index, now int64) bool {
+	at := p.other(node)
+	return at >= 0 && p.others[at].stop(now) != 0 && p.others[at].stop(now) <= index
+}
+
+// blocked is the first entry that too many followers stop at for it to be committed; 0: none.
+func (p *partition) blocked(now int64) (first core.Index) {
 	for i := range p.others {
-		f := &p.others[i]
-		if f.mode == lacks && f.next > p.commit && (first == 0 || f.next < first) &&
-			!p.Reaches(func(node core.NodeID) bool { return !p.stopsAt(node, f.next) }) {
-			first = f.next
+		stop := p.others[i].stop(now)
+		if stop > p.commit && (first == 0 || stop < first) &&
+			!p.Reaches(func(node core.NodeID) bool { return !p.stopsAt(node, stop, now) }) {
+			first = stop
 		}
 	}
 	return first
@@ -47,22 +58,22 @@ func (p *partition) unreadable() (first core.Index) {
 // neverHeld says that a node has not acknowledged an entry in an earlier epoch. That its log
 // differs there is no proof, since damage may have taken a whole term from this one. The word of a
 // suspect is good enough for a topic without syncs.
-func (p *partition) neverHeld(node core.NodeID, index core.Index) bool {
-	if !p.stopsAt(node, index) {
+func (p *partition) neverHeld(node core.NodeID, index core.Index, now int64) bool {
+	if !p.stopsAt(node, index, now) {
 		return false
 	}
 	f := &p.others[p.other(node)]
 	return f.last.before(Position{p.log.TermAt(index), index}) && !(f.answer.Suspect && p.synced)
 }
 
-// discardUnreadable is due with each look at a leader.
-func (r *Replicator) discardUnreadable(s Slot, p *partition) {
-	index := p.unreadable()
+// discardBlocked is due with each look at a leader.
+func (r *Replicator) discardBlocked(s Slot, p *partition) {
+	index := p.blocked(r.now)
 	switch {
 	case index == 0 || p.stored == nil:
 	case index >= p.first:
 		r.resign(s, p) // a log that takes appends cannot be cut: the next epoch does that
-	case p.MayDiscard(index, func(node core.NodeID) bool { return p.neverHeld(node, index) }) &&
+	case p.MayDiscard(index, func(node core.NodeID) bool { return p.neverHeld(node, index, r.now) }) &&
 		p.log.Truncate(index):
 		r.ports.Owner.Discarded(s)
 		p.stored.RolledBack()

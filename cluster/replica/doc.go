@@ -37,7 +37,9 @@
 //	 6. A replica that may have lost what it acknowledged is suspect: it promises and stores, and does
 //	    not count until it holds what the leader had when they met.
 //	 7. A leader asks for confirmations before it says what is newest: others may have followed it.
-//	 8. A leader discards an entry that it cannot read only if no majority of the base can hold it.
+//	 8. A leader discards an entry that it cannot read, or that its followers have no room for, only
+//	    if no majority of the base can hold it.
+//	 9. A follower deletes its log to make room only if an entry after its end is committed.
 //
 // # Where to look
 //
@@ -54,6 +56,7 @@
 //	catch_up.go    followers that are behind are read for, within a quarter of a link's credit
 //	fill.go        a follower copies the log when entries are gone, or its own is damaged;
 //	               fill_source.go is the leader's side, repair.go finds out whether it would help
+//	full.go        followers whose disks are full
 //	throttle.go    the rate at which learners are filled
 //	unclean.go     the end of the wait for suspects, and replicas that return after it
 //	followers.go   who follows a leader, learners among them, and how far each is behind

@@ -57,6 +57,7 @@ func (r *Replicator) offered(c *contact, o stretch) {
 		r.touch(s, p)
 	default:
 		p.leader.contact = c // a replica that was made anew has its promise from the metadata alone
+		r.reportFull(c, p, o.before.Index+1)
 		r.queueFill(p, c, false)
 	}
 }

@@ -34,20 +34,33 @@ type storedNode struct {
 	driver *mem.Driver
 	jobs   []core.Job
 	sum    uint32
+
+	restored []core.Term // of the restored frames that were applied
 }
 
 func (n *storedNode) Submit(j core.Job) bool { n.jobs = append(n.jobs, j); return true }
 
 func (n *storedNode) Advanced(*segment.Log)                       { n.replicator.Advanced(n.Slot) }
 func (n *storedNode) RolledBack(*segment.Log, core.Offset, error) { n.replicator.LostTail(n.Slot) }
-func (n *storedNode) Replay(h *format.FrameHeader, _ []byte) {
+func (n *storedNode) Replay(h *format.FrameHeader, excerpt []byte) {
 	n.sum = 31*n.sum + h.PayloadCRC
+	if format.IsRestored(h, excerpt) {
+		n.restored = append(n.restored, h.Term)
+	}
 }
 
-func (n *storedNode) Excerpt(b []byte, _ *format.FrameHeader, _ []byte) []byte { return b }
+func (n *storedNode) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
+	return append(b, payload[:min(4, len(payload))]...)
+}
 
 func (n *storedNode) Snapshot(b []byte) []byte { return binary.BigEndian.AppendUint32(b, n.sum) }
-func (n *storedNode) Restore(b []byte) error   { n.sum = binary.BigEndian.Uint32(b); return nil }
+
+func (n *storedNode) Restore(b []byte) error {
+	if len(b) > 0 {
+		n.sum = binary.BigEndian.Uint32(b)
+	}
+	return nil
+}
 
 func (n *storedNode) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
 	n.replicator.Closed(n.Slot, Position{term, index}, frame, slab)
@@ -69,6 +82,7 @@ func newStored(t *testing.T, voters Voters) *stored {
 		links := &directLinks{direct: &s.direct, self: id}
 		r := NewReplicator(id, Ports{Links: links, Slabs: core.HeapSlabs{},
 			Owner: directOwner{&s.direct, id}})
+		r.Safeguards = true
 		r.Tick(s.now)
 		r.Connected(3-id, 1)
 		n.Replicated = r.Replicate(17, store, store.CreateLog(segment.LogIdentity{Partition: 17},

@@ -85,12 +85,15 @@ func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
 	if e.Flags&entrySynced != 0 && !p.synced ||
 		p.fill != nil && verdict != Held && !r.takesEntries(p.fill) ||
 		!write(p.log, verdict, h, payload) {
+		if h.Kind == format.FrameData && !p.refused {
+			r.reportFull(c, p, h.Index)
+		}
 		r.refuse(p, c, e, answerLater)
 		return 0
 	}
 	p.leader.contact, p.refused = c, false
-	if verdict != Held { // this leader continues all that the replica has committed
-		p.setAsideIn = 0
+	if verdict != Held && p.setAsideIn != 0 { // this leader continues all that the replica has committed
+		r.setAside(p, 0)
 	}
 	p.Took(h.Index)
 	if p.Trust() {

@@ -38,16 +38,22 @@ const (
 	messageDamaged
 	// messageIntact says that the leader's is not known to be, in the same words.
 	messageIntact
+	// messageFull says that a shard's disk is full: partition u64, epoch u32, term u32 (0), and the
+	// index u64 that it has no room for. Partition 0 names no entry. It needs core.LevelSafeguards.
+	messageFull
+	// messageStart is the leader's response: partition u64, epoch u32, commit index u64, log start u64.
+	messageStart
 )
 
 const (
-	askBytes     = 12
-	answerBytes  = 26
-	startBytes   = 12
-	copyBytes    = 24
-	confirmBytes = 16
-	wantBytes    = 28
-	damageBytes  = 16
+	askBytes      = 12
+	answerBytes   = 26
+	startBytes    = 12
+	copyBytes     = 24
+	confirmBytes  = 16
+	wantBytes     = 28
+	damageBytes   = 16
+	logStartBytes = 28
 
 	// startsMax bounds the starts in one answer. Logs that part before the last so many terms are
 	// compared entry by entry from the first one on.
@@ -229,6 +235,27 @@ func parseDamage(b []byte) (damage, []byte, error) {
 	}
 	return damage{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Offset(binary.BigEndian.Uint64(b[8:]))}, b[damageBytes:], nil
+}
+
+// logStart is an item of messageStart.
+type logStart struct {
+	ask
+	commit core.Index
+	offset core.Offset
+}
+
+func appendLogStart(b []byte, s logStart) []byte {
+	b = binary.BigEndian.AppendUint64(appendAsk(b, s.ask), uint64(s.commit))
+	return binary.BigEndian.AppendUint64(b, uint64(s.offset))
+}
+
+func parseLogStart(b []byte) (logStart, []byte, error) {
+	if len(b) < logStartBytes {
+		return logStart{}, nil, fmt.Errorf("%w: a log start is truncated (%d bytes)", errMessage, len(b))
+	}
+	a, _, _ := parseAsk(b)
+	return logStart{a, core.Index(binary.BigEndian.Uint64(b[12:])),
+		core.Offset(binary.BigEndian.Uint64(b[20:]))}, b[logStartBytes:], nil
 }
 
 func appendPosition(b []byte, p Position) []byte {

@@ -97,6 +97,11 @@ type follower struct {
 	wants        want     // a piece that waits for the copy rate; partition 0: none
 	damagedUntil int64    // monotonic; it has reported damage lately
 
+	// noRoomAt is the entry that it has refused for lack of disk space, which counts until
+	// noRoomUntil (monotonic).
+	noRoomAt    core.Index
+	noRoomUntil int64
+
 	progress
 }
 

@@ -81,8 +81,12 @@ type Owner interface {
 	// Diverged tells that this replica has committed entries that were given up. It takes a copy,
 	// unless it is set aside.
 	Diverged(s Slot)
-	// Discarded tells that a leader has cut off a damaged tail that was never committed.
+	// Discarded tells that a leader has cut off a tail that was never committed, because it is
+	// damaged or because its followers have no room for it.
 	Discarded(s Slot)
+	// Outdated tells that a follower on a full disk is best replaced by an empty replica. A majority
+	// without it holds everything that it has. The replica may be removed at once.
+	Outdated(s Slot)
 	// Left tells that an active epoch does without this replica: its folder may go. It is the last
 	// thing that is done with the replica, which may be removed at once.
 	Left(s Slot)

@@ -44,6 +44,10 @@ func (r *Replicator) Message(m *link.Message) error {
 		return each(m.Body, parseDamage, func(d damage) { r.damageReported(c, d) })
 	case messageIntact:
 		return each(m.Body, parseDamage, func(d damage) { r.intact(c, d) })
+	case messageFull:
+		return each(m.Body, parseStretch, func(s stretch) { r.fullReported(c, s) })
+	case messageStart:
+		return each(m.Body, parseLogStart, func(s logStart) { r.startReported(c, s) })
 	case messageConfirm:
 		return each(m.Body, parseConfirm, func(q confirm) { r.confirmAsked(c, q) })
 	case messageConfirmed:
@@ -53,7 +57,7 @@ func (r *Replicator) Message(m *link.Message) error {
 }
 
 // Messages says whether a kind of message is for a replicator.
-func Messages(kind link.MessageKind) bool { return kind >= messageAsk && kind <= messageIntact }
+func Messages(kind link.MessageKind) bool { return kind >= messageAsk && kind <= messageStart }
 
 // each hands on the items of a list.
 func each[T any](body []byte, parse func([]byte) (T, []byte, error), take func(T)) error {

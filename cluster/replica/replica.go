@@ -86,6 +86,9 @@ func (r *Replica) Append(batch proto.Batch, e *segment.Entry) (base core.Offset,
 	if r.deposed() {
 		return 0, segment.ErrLogFollows
 	}
+	if r.replicated != nil && r.replicated.LacksRoom() {
+		return 0, ErrFollowersFull
+	}
 	base = r.log.EndOffset()
 	batch.SetBaseOffset(int64(base))
 	batch.SetLeaderEpoch(int32(r.log.Term()))

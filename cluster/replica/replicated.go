@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
 	"errors"
 	"sort"
 
@@ -21,7 +20,8 @@ type Replicated struct {
 	fillAt      int64 // monotonic, before which no copy begins
 	repairAt    int64 // the same for repairs
 	repairPause int64
-	removed     bool // its slot may be another's
+	outdatedAt  int64 // monotonic, before which the replica is not deleted to make room
+	removed     bool  // its slot may be another's
 }
 
 // Replicate takes in a log that has recovered, or is new.
@@ -31,7 +31,13 @@ func (r *Replicator) Replicate(id core.PartitionID, store *segment.Store, log *s
 	l.Slot = r.Add(id, l,
 		Options{Kept: Promise(log.Promise()), Suspect: log.Suspect(), Synced: l.synced})
 	l.State().commit = log.CommitIndex()
-	l.partition().stored, r.store = l, store
+	p := l.partition()
+	p.stored, r.store = l, store
+	if l.synced && log.IsSetAside() {
+		p.setAsideIn = max(p.Promise.Epoch, 1)
+	} else {
+		store.SetAside(log, false)
+	}
 	return l
 }
 
@@ -57,7 +63,7 @@ func (l *Replicated) SetDurability(level core.Durability) {
 	l.synced = level == core.DurabilitySync
 	p := l.partition()
 	if p.synced = l.synced; !p.synced && p.setAsideIn != 0 {
-		p.setAsideIn = 0
+		l.replicator.setAside(p, 0)
 		// The leader sends nothing until it gets the answer that was withheld.
 		if c := p.leader.contact; c != nil && c.Node == p.Promise.Leader {
 			p.leader.owed = true
@@ -132,12 +138,12 @@ func (l *Replicated) DurableIndex() core.Index {
 	return l.log.WrittenIndex()
 }
 
-// Open appends the first entry of an epoch. Its payload are the voters' ids, u32 each.
+// Open appends the first entry of an epoch. After a gap in the epochs it is a restored frame. No
+// other entry can close the gap, so the frame is written again if a crash or a new leader removes it.
 func (l *Replicated) Open(epoch core.Term, voters *Voters) (core.Index, bool) {
-	var payload []byte
-	for _, node := range voters[:voters.Count()] {
-		payload = binary.BigEndian.AppendUint32(payload, uint32(node))
-	}
+	// Half the gap, because lost nodes may have led epochs that the surviving metadata lacks.
+	restored := l.replicator.Safeguards && epoch-l.Last().Term >= core.LeaderEpochGap/2
+	payload := format.AppendOpening(nil, voters[:voters.Count()], restored)
 	index, err := l.store.OpenEpoch(l.log, epoch, payload)
 	return index, err == nil
 }

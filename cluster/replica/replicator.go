@@ -15,6 +15,8 @@ import (
 type Replicator struct {
 	// Limits may be set before the first Tick.
 	Limits Limits
+	// Safeguards says that the cluster has finalized core.LevelSafeguards. The owner keeps it current.
+	Safeguards bool
 
 	id    core.NodeID
 	ports Ports
@@ -51,6 +53,8 @@ type Replicator struct {
 	now      int64        // monotonic, of the last Tick
 	ticks    int
 	stalled  bool // the disk, at the last look
+
+	othersFullUntil int64 // monotonic; the latest contact.fullUntil
 }
 
 // Limits are what an operator chooses.

@@ -285,6 +285,7 @@ func (o simOwner) Lacks(s Slot, node core.NodeID) {
 func (o simOwner) Unclean(s Slot)  { o.fail(o.find(s), "counts suspects") }
 func (o simOwner) Diverged(s Slot) { o.fail(o.find(s), "has diverged") }
 
+func (o simOwner) Outdated(s Slot)  { o.fail(o.find(s), "is outdated") }
 func (o simOwner) Discarded(s Slot) { o.fail(o.find(s), "has discarded its tail") }
 
 func (o simOwner) Left(s Slot) {

@@ -47,6 +47,7 @@ func (r *Replicator) Tick(now int64) {
 	r.later = r.later[:0]
 	r.tellNews()
 	r.tickFills()
+	r.announceFull()
 	look := r.ticks%ticksPerLook == 0
 	if !look && !silence { // a majority is lost when one more falls silent
 		return
@@ -111,7 +112,7 @@ func (r *Replicator) lookAfter(s Slot, p *partition) {
 		p.others[i].look(p.closed.Index, r.now)
 	}
 	r.awaitSuspects(s, p)
-	r.discardUnreadable(s, p)
+	r.discardBlocked(s, p)
 	if !p.active || !p.opened {
 		r.touch(s, p)
 	}

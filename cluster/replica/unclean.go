@@ -1,6 +1,10 @@
 package replica
 
-import "time"
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 // After a loss of power any replica of a topic without syncs may be the only one that has kept an
 // entry, so an epoch waits for all. One that stays away is given up after Limits.SuspectTimeout:
@@ -34,7 +38,7 @@ func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *contact) {
 	p.leader.contact = leader
 	if p.synced {
 		known := p.setAsideIn != 0
-		if p.setAsideIn = p.Promise.Epoch; p.fill != nil {
+		if r.setAside(p, p.Promise.Epoch); p.fill != nil {
 			r.endFill(p.fill)
 		}
 		if !known {
@@ -45,6 +49,14 @@ func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *contact) {
 	if r.queueFill(p, leader, false); p.fill != nil && !p.awaitsCopy() {
 		p.fill.divergedIn = p.Promise.Epoch
 		r.ports.Owner.Diverged(s)
+	}
+}
+
+// setAside sets a replica aside in an epoch, or releases it if the epoch is 0. A restart keeps that.
+func (r *Replicator) setAside(p *partition, epoch core.Term) {
+	p.setAsideIn = epoch
+	if l := p.stored; l != nil && (r.Safeguards || epoch == 0) {
+		l.store.SetAside(l.log, epoch != 0)
 	}
 }
 

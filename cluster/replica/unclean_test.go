@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/datafolder"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
 func TestSuspectsCountAfterTheirTimeout(t *testing.T) {
@@ -58,6 +61,17 @@ func TestDivergedSyncReplicaIsSetAside(t *testing.T) {
 	}
 }
 
+func TestSetAsideReplicaStaysSoAfterARestart(t *testing.T) {
+	s, returned, _ := diverge(t, core.DurabilitySync)
+	s.until("the contradiction", returned.SetAside)
+	s.pass(1e9)
+	for level, want := range map[core.Durability]bool{core.DurabilitySync: true, core.DurabilityBatch: false} {
+		if got := s.restart(returned, level, func(*segment.Store) {}).SetAside(); got != want {
+			t.Errorf("with durability %v, the replica is set aside: %v, want %v", level, got, want)
+		}
+	}
+}
+
 func TestLoweringDurabilityReleasesSetAsideReplica(t *testing.T) {
 	s, returned, leader := diverge(t, core.DurabilitySync)
 	s.until("the contradiction", returned.SetAside)
@@ -82,5 +96,31 @@ func TestDivergedReplicaIsCopiedAnew(t *testing.T) {
 	s.must(err)
 	if s.pass(1e9); !s.same() || returned.log.EndOffset() != 0 || returned.Last() != leader.Last() {
 		t.Errorf("the logs end at %v and %v", returned.Last(), leader.Last())
+	}
+}
+
+// restart opens a node's replica as the next process would after a power cut.
+func (s *stored) restart(old *storedNode, level core.Durability, prepare func(*segment.Store)) *Replicated {
+	n := &storedNode{fs: old.fs.Crash(1, mem.CrashOptions{Data: mem.FateDrop})}
+	folder, err := datafolder.Open(n.fs, datafolder.Options{Shards: 1, JournalFileBytes: 1 << 20})
+	s.must(err)
+	store, err := segment.OpenStore(folder, 0, segment.Ports{Disk: n.fs.Driver(mem.DriverOptions{}),
+		FS: n.fs, Clock: s, Workers: n, Slabs: core.HeapSlabs{}, Replicas: Solo{}}, segment.Options{})
+	s.must(err)
+	prepare(store)
+	log, err := store.OpenLog(segment.LogIdentity{Partition: 17},
+		segment.LogOptions{Replicated: true, Durability: level, SegmentBytes: 1 << 20}, n)
+	s.must(err)
+	return NewReplicator(1, Ports{}).Replicate(17, store, log, level)
+}
+
+func TestSuspectAllMakesALogSuspect(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	s.produce(1)
+	if s.restart(s.nodes[0], core.DurabilitySync, func(*segment.Store) {}).State().Suspect {
+		t.Error("an ordinary restart makes a synced replica suspect")
+	}
+	if !s.restart(s.nodes[0], core.DurabilitySync, (*segment.Store).SuspectAll).State().Suspect {
+		t.Error("the replica is not suspect after SuspectAll")
 	}
 }

@@ -69,6 +69,11 @@ func (r *Router) receiveMessage(s *link.Session, m *link.Message) {
 	if err != nil {
 		r.log.Warn("dropped a message from another node", "node", int(m.From.Node), "error", err)
 	}
+	if err == nil && decoded.Kind == mail.MessageToken {
+		r.witness(s.Peer(), decoded.Body)
+		s.Release(m.From.Shard, m.Cost)
+		return
+	}
 	if err != nil || !ofGroup(decoded.Kind) && !r.bound(s.Peer()) ||
 		!r.deliver(&decoded, taken{s, m.From.Shard, m.Cost}) {
 		s.Release(m.From.Shard, m.Cost)
@@ -109,7 +114,7 @@ func (r *Router) Pinged(s *link.Session, p *link.Ping) {
 		// A cluster keeps a connection to this empty node, so it expects a member at this address.
 		r.tell(&mail.Message{Kind: mail.MessageJoin})
 	}
-	if !s.Pulse() {
+	if !s.Pulse() || s.Peer().Recovering { // it serves nothing, so it counts as down
 		return
 	}
 	heard := make([]byte, 0, 4*len(p.Heard))

@@ -126,6 +126,9 @@ func (r *Router) refuse(peer *link.Hello) *link.Refusal {
 			"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start the node with an empty directory",
 			peer.Node)}
 	}
+	if r.wentBack(peer) {
+		return &link.Refusal{Reason: link.ReasonStart, Text: core.OldCopyText(peer.Node)}
+	}
 	if peer.Link == link.Control || r.bound(peer) && r.bound(&r.Peers.Self.Hello) {
 		return nil
 	}

@@ -28,7 +28,8 @@ type Router struct {
 	seeds   []*seed
 	links   []*link.Link // to the nodes of the metadata
 
-	clocks clocks
+	clocks    clocks
+	witnessed map[core.NodeID]witnessed
 
 	connectedAt int             // the last tick at which every member was connected
 	warned      map[string]bool // refusals that were logged lately
@@ -61,12 +62,13 @@ func NewRouter(o NodesOptions) *Router {
 		intake:    make([]core.Queue[taken], shards),
 		bySession: make(map[*link.Session]*connection), byID: make(map[uint64]*connection),
 		clocks: clocks{clock: o.Mail.Clock, log: o.Log}, warned: make(map[string]bool)}
+	r.witnessed = make(map[core.NodeID]witnessed)
 	for _, address := range o.Seeds {
 		r.seeds = append(r.seeds, &seed{address: address})
 	}
 	r.Peers = link.NewPeers(link.Self{
 		Hello: link.Hello{Node: o.Node, Incarnation: o.Incarnation, Start: o.Start,
-			History: o.History, Name: o.ClusterName,
+			History: o.History, Recovering: o.Mail.Recovering, Name: o.ClusterName,
 			Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest},
 			Shards: shards, Credit: o.Mail.Credit},
 		Registered: r.registered, Refuse: r.refuse, Clocks: &r.clocks,

@@ -68,6 +68,13 @@ const (
 // u64. It is answered when the scrub has finished. It needs core.LevelSafeguards.
 const MessageScrubReplica MessageKind = 0x51
 
+// MessageToken tells the other nodes the sender's newest durable core.StartToken, which is in Body.
+// It is no question, and it needs core.LevelSafeguards.
+const MessageToken MessageKind = 0x5a
+
+// MessageWrote tells the shard of the metadata that another shard of its node has written to a log.
+const MessageWrote MessageKind = 0x8180
+
 // What holds a queue group to its limits.
 const (
 	// MessageQueueReport asks the partition that keeps Group for permits, with a limit.Report in

@@ -36,6 +36,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	NODE_START           question u64 (0) | body
 //	REPLICA_REPORT       question u64 (0) | body
 //	REPLICA_ORDER        question u64 (0) | body
+//	TOKEN                question u64 (0) | body
 //
 // Group and batch end with the body.
 func (m *Message) AppendBody(b []byte) []byte {
@@ -64,7 +65,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 	case MessageAwaitMetadata:
 		return binary.BigEndian.AppendUint64(b, m.Epoch)
 	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder,
-		MessageScrubReplica:
+		MessageScrubReplica, MessageToken:
 		return append(b, m.Body...)
 	}
 	core.Assert(false, "messages that apply a metadata change must not leave the node")
@@ -82,7 +83,8 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 func (k MessageKind) Leaves() bool {
 	return k >= MessageAnswer && k <= MessageReplicaOrder ||
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
-		k == MessageQueueReport || k == MessageQueuePermits || k == MessageScrubReplica
+		k == MessageQueueReport || k == MessageQueuePermits || k == MessageScrubReplica ||
+		k == MessageToken
 }
 
 // ParseMessage reads what AppendBody wrote. The message keeps no part of the body but Batch
@@ -120,7 +122,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Epoch = r.u64()
 		r.short = r.short || len(r.rest) > 0
 	case MessageConsensus, MessageNodeStart, MessageReplicaReport, MessageReplicaOrder,
-		MessageScrubReplica:
+		MessageScrubReplica, MessageToken:
 		m.Body = r.rest
 	}
 	if r.short {

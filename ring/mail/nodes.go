@@ -11,6 +11,9 @@ import (
 // Nodes is what the shards of this node and its connections with other nodes share: rings for each
 // shard, and who is who.
 type Nodes struct {
+	// Recovering says that this startup only fetches the metadata. It is set before connecting.
+	Recovering bool
+
 	Shards []NodesLink
 	// Members holds the newest metadata that this node has applied.
 	Members Views

@@ -48,6 +48,9 @@ const (
 	CheckpointDropped
 	// CheckpointCopied comes with CheckpointDropped: a finished copy takes the folder's place.
 	CheckpointCopied
+	// CheckpointSetAside says that a leader contradicted entries that the log had committed, so the
+	// log must not be overwritten. It needs core.LevelSafeguards.
+	CheckpointSetAside
 )
 
 const checkpointCommitMask = 1<<56 - 1

@@ -17,7 +17,7 @@ const (
 	FrameData FrameKind = 1
 	// FrameNoop is the empty entry with which a leader opens its term.
 	FrameNoop FrameKind = 2
-	// FrameMembership holds a raft configuration change.
+	// FrameMembership opens a leader's epoch in a replicated log. See AppendOpening.
 	FrameMembership FrameKind = 3
 	// FrameCursor holds consumer progress, and in the groups' topic the groups.
 	FrameCursor FrameKind = 4

@@ -18,12 +18,8 @@ import (
 // Start begins what time asks for; the log is recovered. Every member has its session
 // time-out, from now on.
 func (c *Coordinator) Start() {
-	// If this log has lost history, partitions remember owner epochs that it does not know.
-	first := c.partition.LeaderEpoch().Era() * epochsPerEra
-	c.floor = max(c.floor, first)
 	for _, name := range c.sorted {
 		e := c.ByName[name]
-		e.Last = max(e.Last, first)
 		if !e.Settled() {
 			e.movingSince = max(1, c.shard().Now)
 			c.count(e)
@@ -31,6 +27,16 @@ func (c *Coordinator) Start() {
 		c.schedule(e)
 	}
 	c.armSweep()
+}
+
+// Restored moves all epochs past those of a lost history, which partitions remember as owner epochs.
+func (c *Coordinator) Restored(era int64) {
+	first := era * epochsPerEra
+	c.floor = max(c.floor, first)
+	for _, e := range c.ByName {
+		e.Last = max(e.Last, first)
+		e.record = e.AppendRecord(nil)
+	}
 }
 
 // FlushGroups stores what changed in this turn.

@@ -62,6 +62,8 @@ type Cluster struct {
 	ForceController uint64
 	// RenewEvery is the time between two renewals of the node's start token; 0 is the default.
 	RenewEvery time.Duration
+	// MayRecover says that corrupt metadata may be fetched from the other nodes.
+	MayRecover bool
 }
 
 // Bounds of waits when the options leave them out.

@@ -3,6 +3,7 @@ package port
 import (
 	"errors"
 
+	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
@@ -29,6 +30,8 @@ var (
 
 	errStorageFull = &proto.Error{Code: proto.CodeStorageFull,
 		Text: "the disk is full, so nothing was stored: add disk space, or trim or delete topics that you no longer need"}
+	errFollowersFull = &proto.Error{Code: proto.CodeStorageFull,
+		Text: "the disks of too many replicas are full, so nothing was stored: add disk space, or trim or delete topics that you no longer need"}
 )
 
 func Overloaded(text string) *proto.Error {
@@ -40,6 +43,8 @@ func Overloaded(text string) *proto.Error {
 func StorageError(err error) *proto.Error {
 	corrupt, damaged := errors.AsType[*segment.CorruptError](err)
 	switch {
+	case errors.Is(err, replica.ErrFollowersFull):
+		return errFollowersFull
 	case errors.Is(err, core.ErrDiskFull):
 		return errStorageFull
 	case errors.Is(err, segment.ErrStoreBusy):

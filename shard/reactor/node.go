@@ -25,6 +25,7 @@ type Node struct {
 	Starts uint64
 	// History is that of a cluster node's data directory, as of this startup.
 	History *core.History
+	level   core.Level // of a cluster node's data directory, as of this startup
 	// Unavailable are the partitions that could not be opened, one line each.
 	Unavailable []error
 

@@ -17,6 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard"
 )
 
 // Disks is the data folder: its blocking view and the drivers of the shards.
@@ -81,6 +82,14 @@ type slots struct{ requests, answers, messages int }
 // Start recovers the data folder and returns when the node serves: all
 // partitions that can be opened are, and the first view is published.
 func Start(o Options) (*Node, error) {
+	n, err := start(o)
+	if errors.Is(err, shard.ErrMetadataRecovered) {
+		return start(o)
+	}
+	return n, err
+}
+
+func start(o Options) (*Node, error) {
 	n := newNode(o)
 	n.together = together
 	n.options.BootID = cmp.Or(o.BootID, bootID())
@@ -135,6 +144,9 @@ func (n *Node) openFolder(random io.Reader) error {
 	if n.options.Cluster != nil {
 		if err := folder.RaiseLevel(core.LevelCluster); err != nil {
 			return fmt.Errorf("cannot upgrade the data directory to %v: %w", core.LevelCluster, err)
+		}
+		if n.level, err = format.ReadLevel(n.options.Disks.FS()); err != nil {
+			return fmt.Errorf("cannot open the data directory: %w", err)
 		}
 	}
 	return nil
@@ -267,8 +279,20 @@ func (n *Node) recovered() (*cluster.Metadata, error) {
 			"fault", fault.Error())
 	}
 	metadata.View() // is made by the first call, and every shard's thread reads it from here on
+	if home.RecoversMetadata() {
+		n.nodes.Recovering = true
+		return metadata, nil
+	}
+	if home.RecoveredMetadata() {
+		for _, l := range n.loops {
+			l.machine.Store.SuspectAll()
+		}
+	}
 	return metadata, n.sortOut(metadata)
 }
+
+// recovering reports whether this startup only fetches the metadata from the other nodes.
+func (n *Node) recovering() bool { return n.nodes != nil && n.nodes.Recovering }
 
 func (n *Node) reportUnavailable() {
 	slices.SortFunc(n.Unavailable, func(a, b error) int {

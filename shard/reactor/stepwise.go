@@ -177,6 +177,11 @@ func (s *Stepwise) Deliver(m mail.Message) bool {
 	return true
 }
 
+// CurrentHistory returns the history of a cluster node's data directory, renewals included.
+func (s *Stepwise) CurrentHistory() *core.History {
+	return s.loops[core.ShardOf(core.MetadataPartition, len(s.loops))].machine.History()
+}
+
 // Jobs is how many jobs wait for RunJob.
 func (s *Stepwise) Jobs() int { return len(s.pool.queue) }
 

@@ -174,6 +174,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		o.Cluster = &port.Cluster{Seeds: len(c.Cluster.SeedList()), Listeners: joined.Listeners,
 			RenewEvery: joined.RenewEvery,
 			Rack:       c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
+		o.Cluster.MayRecover = o.Cluster.Seeds > 0 && n.level >= core.LevelSafeguards
 		o.Cluster.Limits.SuspectTimeout = c.Cluster.SuspectTimeout
 		o.Cluster.Limits.CopyRate = int64(c.Cluster.CopyRate) / int64(c.Broker.Shards)
 	}
@@ -187,6 +188,9 @@ const openTogether = 64
 // openPartitions opens the shard's partitions. One that cannot be opened is
 // reported and answers PARTITION_UNAVAILABLE; the others serve.
 func (n *Node) openPartitions(l *Loop, metadata *cluster.Metadata, abandoned func() bool) error {
+	if n.recovering() {
+		return l.machine.ServeNothing()
+	}
 	mine := l.machine.Places(metadata)
 	for done := 0; done < len(mine); {
 		if abandoned() {

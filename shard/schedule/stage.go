@@ -13,6 +13,8 @@ const (
 	// of that. So the scheduler becomes another producer after 2^sequenceBits messages.
 	sequenceBits = 29
 	producerBits = 12
+	// The bits of a sequence from eraShift up are its era. Each era has its own producer IDs.
+	eraShift = sequenceBits + producerBits
 
 	// The ids of schedulers lie among those of the broker's own producers.
 	producerFirst = core.DeadLetterProducerMin + 1<<(32+producerBits)
@@ -28,6 +30,10 @@ const (
 func IsProducer(id core.ProducerID) bool {
 	return id >= producerFirst && id < producerEnd
 }
+
+// Restored moves the sequence past those of a lost history, which partitions would take for
+// duplicates.
+func (s *Scheduler) Restored(era int64) { s.Table.Sequence = max(s.Table.Sequence, era<<eraShift) }
 
 // stage gathers due messages into a batch for each partition.
 type stage struct {
@@ -88,13 +94,13 @@ func isAttribute(h proto.Header) bool { return proto.IsAttribute(string(h.Key)) 
 // close numbers the batches and adds them to the change. Once that is committed, every leader sends
 // the same bytes under the same sequence, and the partition stores them once.
 func (s *stage) close() {
-	// After lost history the sequence goes back, so each era is a different producer. A partition
-	// has only one scheduler, so it does not matter that other topics' schedulers use the same IDs.
-	sequence, era := s.table.Sequence, uint32(s.LeaderEpoch().Era())
+	sequence := s.table.Sequence
 	for i := range s.batches {
 		b := &s.batches[i]
 		batch, err := b.builder.Build()
 		core.Assert(err == nil, "a staged batch has a record")
+		// A partition has only one scheduler, so other topics' schedulers may use the same IDs.
+		era := uint32(sequence >> eraShift)
 		id := int64(uint32(s.ID)+era)<<producerBits + sequence>>sequenceBits%(1<<producerBits)
 		batch.SetProducer(int64(producerFirst)+id, 0,
 			int32(sequence%(1<<sequenceBits)))

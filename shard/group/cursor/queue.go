@@ -38,6 +38,14 @@ func (t *Table) allWindows(each func(*place, *window.Window) bool) {
 	}
 }
 
+// Restored gives every window a new identity. Dead-letter topics remember the sequence numbers that
+// a window used in a lost history, and would drop its next messages as duplicates.
+func (t *Table) Restored(era int64) {
+	for _, w := range t.allWindows {
+		w.Restored(era)
+	}
+}
+
 // low is the offset below which every level has settled everything.
 func (p *place) low() int64 {
 	low := p.levels[0].Low()

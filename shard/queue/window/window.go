@@ -147,6 +147,9 @@ func (w *Window) Dying() int { return w.byState[Dying] }
 // Identity tells the window from one that was forgotten before it.
 func (w *Window) Identity() uint64 { return w.identity }
 
+// Restored derives a new identity from the era in which the partition continues after lost history.
+func (w *Window) Restored(era int64) { w.identity = (w.identity + uint64(era)) * 0x9e3779b97f4a7c15 }
+
 func (w *Window) at(i slot) *record { return &w.ring[int(i)&(len(w.ring)-1)] }
 
 // set is the only way in which a record changes its state, its mark or its readiness.

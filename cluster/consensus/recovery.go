@@ -1,0 +1,60 @@
+package consensus
+
+import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// A member whose log is corrupt has forgotten its votes and the entries that it acknowledged. It has
+// no Group until the leader has sent it a state that makes up for both:
+//
+//   - The leader first commits a new entry, which the member cannot have acknowledged. The state at
+//     that entry has everything that the member ever helped, or could still help, to commit.
+//   - The member continues recoveryTermGap terms ahead, past any election in which it may have voted.
+//     That costs the group one election.
+
+// recoveryTermGap is far more than a candidate can be ahead of a majority, which has to agree to each
+// of its new terms in a pre-vote.
+const recoveryTermGap = 64
+
+// recovery is the entry that a leader has appended for a member's request.
+type recovery struct {
+	token Token
+	at    position
+}
+
+// RecoveryRequest returns the message with which a member asks for the state. The member repeats it
+// to all nodes, with the same random token, until ParseRecovery accepts a response.
+func RecoveryRequest(token Token) []byte { return appendToken(messageRecover, token) }
+
+// ParseRecovery returns what a member may continue with, if message answers its request.
+func ParseRecovery(message []byte, token Token) (kept Kept, ok bool) {
+	if len(message) < 9 || message[0] != messageState ||
+		Token(binary.BigEndian.Uint64(message[1:])) != token {
+		return kept, false
+	}
+	w, err := ParseWrite(message[9:])
+	if err != nil || w.Snapshot == nil {
+		return kept, false
+	}
+	return Kept{Snapshot: *w.Snapshot,
+		Promise: Promise{Term: w.Promise.Term + recoveryTermGap, Commit: w.Snapshot.Index}}, true
+}
+
+// recoveryAsked appends an entry for a new request, and answers a repetition once that entry is
+// applied.
+func (g *Group) recoveryAsked(from core.NodeID, token Token) {
+	s, r := g.current(), g.recoveries[from]
+	switch {
+	case s.Leader != g.node || !g.members.has(uint64(from)):
+	case r.token != token || r.at.Term != s.Term:
+		if at, err := g.append(nil); err == nil {
+			g.recoveries[from] = recovery{token, at}
+		}
+	case g.applied.Index >= r.at.Index:
+		w := Write{Promise: Promise{Term: s.Term}, Snapshot: &Snapshot{Index: g.applied.Index,
+			Term: g.applied.Term, Members: g.members, State: g.machine.Snapshot()}}
+		g.links.Send(from, w.Append(appendToken(messageState, token)))
+	}
+}

@@ -1,0 +1,68 @@
+package consensus
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// askForState repeats a node's recovery request to the leader for up to five seconds.
+func (w *world) askForState(leader *node, from core.NodeID) (kept Kept, ok bool) {
+	const token = 7
+	for range 500 {
+		if err := leader.Step(from, RecoveryRequest(token)); err != nil {
+			w.t.Fatal(err)
+		}
+		for _, p := range w.wire {
+			if _, other := ParseRecovery(p.bytes, token+1); other {
+				w.t.Fatal("the response to another request was accepted")
+			}
+			if kept, ok = ParseRecovery(p.bytes, token); ok {
+				return kept, true
+			}
+		}
+		w.step()
+	}
+	return kept, false
+}
+
+// The leader may still count the lost acknowledgement of an entry that is not committed yet.
+func TestRecoveredStateHasAllThatTheMemberAcknowledged(t *testing.T) {
+	w := newWorld(t, 1, 5, 5)
+	leader, lost := w.lead(1), w.nodes[1]
+	for _, n := range w.nodes[2:] {
+		n.stuck = w.now + 50
+	}
+	leader.propose()
+	acknowledged := leader.last
+	w.until(40, "the acknowledgement", func() bool { return lost.log.last() == acknowledged })
+	lost.crash(1 << 30)
+	kept, ok := w.askForState(leader, lost.id)
+	if !ok || kept.Snapshot.Index < acknowledged {
+		t.Fatalf("the state ends at entry %d (received: %v), want %d or later", kept.Snapshot.Index, ok,
+			acknowledged)
+	}
+	lost.kept, lost.down = kept, 0
+	lost.begin()
+	w.until(1000, "a newer entry on the recovered member", func() bool {
+		return lost.Status().Applied > kept.Snapshot.Index
+	})
+}
+
+func TestRecoveredMemberDoesNotVoteTwice(t *testing.T) {
+	w := newWorld(t, 1, 5, 5)
+	leader, lost := w.lead(1), w.nodes[1]
+	lost.crash(1 << 30)
+	lost.kept, _ = w.askForState(leader, lost.id)
+	lost.down = 0
+	lost.begin()
+	// Before its log was corrupted, it may have voted for another candidate in this term.
+	term := uint64(leader.Status().Term) + 1
+	_ = lost.raft.Step(&message{Type: raftpb.MsgVote.Enum(), From: new(uint64(3)), To: new(uint64(2)),
+		Term: new(term), LogTerm: new(term), Index: new(uint64(1 << 20))})
+	if lost.flush(); lost.kept.Snapshot.Index == 0 || lost.promise.Vote != 0 {
+		t.Errorf("the member has the state of entry %d, and voted for node %d in term %d",
+			lost.kept.Snapshot.Index, lost.promise.Vote, lost.promise.Term)
+	}
+}

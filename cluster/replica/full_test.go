@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+)
+
+// fill leaves a node's disk a little room, and waits until its store has noticed.
+func (s *stored) fill(n *storedNode) {
+	total, free, err := n.fs.Space()
+	s.must(err)
+	n.fs.SetCapacity(total - free + 64<<10)
+	s.until("the full disk", n.store.Full)
+}
+
+func TestFullFollowerStopsRecordsButNotControlEntries(t *testing.T) {
+	both := Voters{1, 2}
+	s := newStored(t, both)
+	leader, follower := s.nodes[0], s.nodes[1]
+	s.produce(2)
+	s.until("replication", s.same)
+	s.fill(follower)
+	s.append() // the leader has not heard of the full disk yet
+	s.cuts = true
+	s.until("discarding the batch", func() bool {
+		if !leader.InOffice() {
+			leader.Resign()
+			leader.replicator.Appointed(0, Appointment{Epoch: leader.State().Promise.Epoch + 1,
+				Leader: 1, Voters: both, Base: both})
+		}
+		return leader.log.EndOffset() == 2 && leader.MayServe()
+	})
+	appender := leader.Replica()
+	if _, err := appender.Append(nil, &segment.Entry{}); !errors.Is(err, core.ErrDiskFull) {
+		t.Fatalf("appending a batch returns %v, want a full disk", err)
+	}
+	s.must(appender.MoveLogStart(1))
+	s.until("the trim", func() bool { return follower.log.StartOffset() == 1 })
+	follower.fs.SetCapacity(1 << 50)
+	s.until("the news of free space", func() bool { return !leader.LacksRoom() })
+	s.produce(1)
+	s.until("replication with free space", s.same)
+}
+
+// The follower is no voter, so the leader continues without it.
+func TestStuckFollowerFreesWhatItsLeaderTrimmed(t *testing.T) {
+	s := newStored(t, Voters{1})
+	leader, follower := s.nodes[0], s.nodes[1]
+	s.planLearner()
+	s.produce(32)
+	s.until("replication", s.same)
+	s.fill(follower)
+	s.produce(2)
+	s.silent = false
+	before := follower.log.SizeBytes()
+	s.must(leader.store.Trim(leader.log, 5))
+	s.until("freeing a segment", func() bool { return follower.log.SizeBytes() < before })
+	if s.pass(3e9); strings.Contains(s.heard(), "outdated") {
+		t.Error("a replica that is mostly current was given up")
+	}
+}
+
+func TestFullFollowerIsGivenUpOnlyIfOthersHaveCommittedMore(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	leader, follower := s.nodes[0], s.nodes[1]
+	s.produce(3)
+	s.must(leader.store.Trim(leader.log, 2))
+	s.until("the trim", func() bool { return follower.log.StartOffset() == 2 })
+	s.fill(follower)
+	s.silent = false
+	for _, c := range []struct {
+		ahead   core.Index
+		suspect bool
+		want    string
+	}{{0, false, ""}, {1, true, ""}, {1, false, "2: outdated"}} {
+		follower.State().Suspect = c.suspect
+		follower.replicator.startReported(follower.partition().leader.contact,
+			logStart{ask{17, 1}, follower.log.LastIndex() + c.ahead, 2})
+		s.want(t, "a log start", c.want)
+	}
+}

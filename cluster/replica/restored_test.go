@@ -1,0 +1,33 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+func TestEpochAfterAGapBeginsWithARestoredFrame(t *testing.T) {
+	both := Voters{1, 2}
+	s := newStored(t, both)
+	leader, follower := s.nodes[0], s.nodes[1]
+	s.produce(1)
+	appoint := func(epoch core.Term) {
+		leader.replicator.Appointed(0, Appointment{Epoch: epoch, Leader: 1, Voters: both, Base: both})
+	}
+	serve := func(epoch core.Term) {
+		appoint(epoch)
+		s.until("the epoch", func() bool { return leader.MayServe() && s.same() })
+	}
+	serve(2)
+	appoint(2 + core.LeaderEpochGap) // this epoch ends before it has written anything
+	serve(3 + core.LeaderEpochGap)
+	serve(4 + core.LeaderEpochGap)
+	serve(4 + 2*core.LeaderEpochGap)
+	leader.replicator.Safeguards = false
+	serve(4 + 3*core.LeaderEpochGap)
+	want := []core.Term{3 + core.LeaderEpochGap, 4 + 2*core.LeaderEpochGap}
+	if !slices.Equal(leader.restored, want) || !slices.Equal(follower.restored, want) {
+		t.Errorf("restored frames in the epochs %v and %v, want %v", leader.restored, follower.restored, want)
+	}
+}

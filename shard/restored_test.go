@@ -1,0 +1,71 @@
+package shard
+
+import (
+	"encoding/binary"
+	"errors"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+// Two losses in a row start from the same outdated state.
+func TestRestoredFrameNeverRepeatsACounter(t *testing.T) {
+	for topic, counter := range map[string]func(p *partition) uint64{
+		core.GroupsTopic:            func(p *partition) uint64 { return binary.BigEndian.Uint64(p.Snapshot(nil)) },
+		"__pulsemq.scheduled.later": func(p *partition) uint64 { return uint64(p.scheduler.Table.Sequence) },
+		"jobs":                      func(p *partition) uint64 { return p.cursors.Table.Window("workers").Identity() },
+	} {
+		seen := map[uint64]core.Term{}
+		for _, epoch := range []core.Term{3, 3 + core.LeaderEpochGap, 3 + 2*core.LeaderEpochGap} {
+			m := &Machine{}
+			m.groups.Shard = &m.Shard
+			before, after := newPartition(m, 2, &core.Topic{Name: topic}, 0), newPartition(m, 2, &core.Topic{Name: topic}, 0)
+			if topic == "jobs" {
+				before.cursorsFor().Table.ApplyQueue("workers", window.Head{Owner: 1},
+					[]window.Op{{Kind: window.Begin, Identity: 7}})
+			}
+			before.Replay(&format.FrameHeader{Kind: format.FrameMembership, Term: epoch},
+				format.AppendOpening(nil, []core.NodeID{1}, epoch > 3))
+			if err := after.Restore(before.Snapshot(nil)); err != nil {
+				t.Fatal(err)
+			}
+			if earlier, repeated := seen[counter(after)]; repeated {
+				t.Errorf("%s: epochs %d and %d both continue with %d", topic, earlier, epoch, counter(after))
+			}
+			seen[counter(after)] = epoch
+		}
+	}
+}
+
+// A node on a disk snapshot applies the reservations that its previous process has already used.
+func TestOnlyThisStartupsProducerIDsAreUsed(t *testing.T) {
+	m, state := &Machine{}, cluster.NewMetadata(cluster.Options{})
+	m.Options.Rules.Node, m.Options.Incarnation = 1, [16]byte{1}
+	a := &admin{machine: m}
+	a.member = &member{admin: a, start: 2}
+	_, _ = state.Apply(&cluster.FeatureFinalize{Level: core.LevelNewest})
+	for start, want := range []bool{false, true} {
+		if _, err := state.Apply(&cluster.NodeStart{Node: 1, Incarnation: [16]byte{1},
+			Start: uint64(start + 1), Level: core.LevelNewest}); err != nil {
+			t.Fatal(err)
+		}
+		if got := a.reservedHere(&cluster.ProducerReserve{Node: 1}, state); got != want {
+			t.Errorf("startup 2 uses the IDs of startup %d: %v, want %v", start+1, got, want)
+		}
+	}
+}
+
+func TestCorruptMetadataIsRememberedInAStateFile(t *testing.T) {
+	a := &admin{machine: &Machine{}}
+	a.member = &member{admin: a, recovery: recovery{lacksState: true}}
+	if err := a.Restore(a.Snapshot(nil)); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.member.checkDamage(&segment.Log{}); !errors.Is(err, errMetadataCorrupt) {
+		t.Errorf("the next startup finds %v, want corrupt metadata", err)
+	}
+}
