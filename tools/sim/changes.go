@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -141,7 +142,9 @@ func (a *admin) describe(t *topic) {
 // durability changes a topic's level.
 func (a *admin) durability(t *topic) {
 	level := proto.Durability(a.world.random.IntN(3))
-	t.raised = t.raised || level > t.level || !t.certain
+	if level == proto.DurabilitySync && (t.level < level || !t.certain) {
+		t.raisedAt = math.MaxInt64
+	}
 	t.certain = false
 	t.wasWeak = t.wasWeak || level < proto.DurabilitySync
 	t.changes++
@@ -150,7 +153,9 @@ func (a *admin) durability(t *topic) {
 			Value: level.String()}}}, t.gone, func(proto.Message) {
 		t.level = level
 		t.changes--
-		t.certain = t.changes == 0
+		if t.certain = t.changes == 0; t.certain && t.raisedAt == math.MaxInt64 {
+			t.raisedAt = a.world.clock.monotonic
+		}
 	})
 }
 

@@ -27,6 +27,11 @@ var clusterFaults = []clusterFault{
 	{"pause", (*cluster).pause},
 	{"clock", (*cluster).setClock},
 	{"date", single((*cluster).setDate)},
+	{"backup", single((*cluster).restoreBackup)},
+	{"clone", single((*cluster).clone)},
+	{"metadata", single((*cluster).corruptMetadata)},
+	{"fill", (*cluster).fillDisks},
+	{"force", func(*cluster, *node) {}}, // it happens in the finale
 	{"stuck", (*cluster).stallDisk},
 	{"disk", func(c *cluster, _ *node) { c.plan.diskFaults = true; c.faults.breakDisk() }},
 	{"read", (*cluster).failReads},
@@ -51,6 +56,11 @@ func (c *cluster) chooseFaults() {
 			c.factorMin = 3
 		}
 	}
+}
+
+// has reports whether the run has a kind of fault.
+func (c *cluster) has(name string) bool {
+	return slices.ContainsFunc(c.kinds, func(f clusterFault) bool { return f.name == name })
 }
 
 func (c *cluster) beginFaults() {
@@ -189,16 +199,6 @@ func (c *cluster) setClock(n *node) {
 	c.faults.injected.jumps++
 	most := pick[int64](c.world, 1e9, 30e9, skewMax)
 	n.skew = c.between(-most, most)
-}
-
-// setDate puts one node's clock far beyond every retention time, and may restart the node with it.
-func (c *cluster) setDate(n *node) {
-	c.faults.injected.jumps++
-	n.date = 30 * int64(core.Day)
-	if c.chance(2) {
-		c.end(n, n.kill)
-	}
-	c.after(2*outageMax, func() { n.date = 0 })
 }
 
 // stallDisk has some writes or syncs take seconds.

@@ -27,7 +27,9 @@ func (c *cluster) finale() {
 	c.await(clusterHealTime, c.changed)
 	c.awaitWrites(clusterHealTime, 1)
 	c.await(clusterHealTime, c.settled)
+	c.lastingFullDisks()
 	c.lastingFault()
+	c.forcedRecovery()
 	c.calm = true
 	c.await(clusterHealTime, c.written)
 	c.auditLogs()
@@ -208,6 +210,9 @@ func (c *cluster) verifyFolders() {
 	for _, n := range c.nodes {
 		if c.failed != nil || c.plan.diskFaults || c.plan.flips {
 			return
+		}
+		if n.corrupted { // the journal may still hold the corrupt byte
+			continue
 		}
 		var report strings.Builder
 		if sum, err := inspect.Verify(n.files, inspect.NewReport(&report, false)); err != nil ||

@@ -19,6 +19,9 @@ type membership struct {
 	date   int64 // what a wrong date adds to the skew
 	boots  int   // of its machine
 
+	force     uint64 // cluster.force-controller
+	corrupted bool   // a byte of its metadata log was corrupted
+
 	rejectsUntil int64
 	pausedUntil  int64
 	downUntil    int64 // it is not started before
@@ -58,6 +61,7 @@ func (n *node) join(o *reactor.StepOptions) {
 	n.config.Cluster.SuspectTimeout = pick(n.world, 0, time.Second, time.Hour)
 	n.config.Cluster.CopyRate = pick(n.world, 4*core.MiB, core.SizeUnlimited)
 	n.config.Cluster.ClockSkewMax = 3 * skewMax // only a wrong date is corrected
+	n.config.Cluster.ForceController = int(n.force)
 	o.Credit, o.BootID = c.credit, fmt.Sprint("boot ", n.boots)
 	o.Cluster = &reactor.Cluster{Connect: n.connect, RenewEvery: time.Second, Listeners: []core.Listener{
 		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.id)},

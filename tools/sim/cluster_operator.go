@@ -1,14 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
@@ -175,50 +173,6 @@ func (c *cluster) replace(n *node) {
 			})
 		})
 	})
-}
-
-// restore takes a snapshot of a node's disk. When the other nodes know that the node has moved on,
-// it starts the node on the snapshot for a while. The node must never become ready on it.
-func (c *cluster) restore(n *node) {
-	if n.state != nodeUp {
-		return
-	}
-	snapshot, taken := n.files.Kill(c.random.Uint64()), n.tokenIn(n.members.Load())
-	outdated := func(other *node) bool {
-		if other.state != nodeUp {
-			return false
-		}
-		// The snapshot may hold the one token that follows the registered one.
-		token := n.tokenIn(other.step.Views.Load())
-		return token.Value != 0 && (token.Start > taken.Start ||
-			token.Start == taken.Start && token.Renewals > taken.Renewals+1)
-	}
-	c.changes++
-	c.every(100e6, func() bool {
-		if slices.ContainsFunc(c.nodes, func(other *node) bool { return !outdated(other) }) {
-			return true
-		}
-		n.kill()
-		newest := n.files
-		n.files, n.restored = snapshot, true
-		c.note("restored from a snapshot", int64(n.id))
-		c.after(c.outage(), func() {
-			n.kill()
-			n.files, n.restored = newest, false
-			c.changes--
-		})
-		return false
-	})
-}
-
-// tokenIn returns the node's start token in a view. It has only Start if none is registered yet.
-func (n *node) tokenIn(view core.View) core.StartToken {
-	for _, b := range view.Brokers() {
-		if b.ID == n.id {
-			return cmp.Or(b.Token, core.StartToken{Start: b.Start})
-		}
-	}
-	return core.StartToken{}
 }
 
 var damagedFolder = regexp.MustCompile(`(topics/\w+/\d+)/\S+: file header`)

@@ -142,8 +142,10 @@ func (c *cluster) change() {
 	}
 }
 
-func (c *cluster) trim(h *history) {
-	p, before := c.admin.leaderOf(h), c.between(0, h.end+1)
+func (c *cluster) trim(h *history) { c.trimTo(h, c.between(0, h.end+1)) }
+
+func (c *cluster) trimTo(h *history, before int64) {
+	p := c.admin.leaderOf(h)
 	if p == nil {
 		return
 	}

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard"
 )
 
 // faults are what the world does to its nodes, and what has to be seen of it.
@@ -178,6 +180,9 @@ func (f *faults) fillDisk() {
 // afterEnd looks whether a process had a reason to end by itself.
 func (f *faults) afterEnd(n *node, err error) {
 	if f.world.plan.diskFaults || f.world.plan.fullDisk || n.leaves {
+		return
+	}
+	if n.corrupted && errors.Is(err, shard.ErrMetadataRecovered) {
 		return
 	}
 	if n.restored && strings.Contains(err.Error(), "is an old copy") {

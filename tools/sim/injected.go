@@ -12,6 +12,7 @@ type injected struct {
 	lost, doubled                       int // messages between shards
 	cuts, pauses                        int // of ways between nodes, of processes
 	orders                              int // of an operator
+	oldCopies, recoveries, forced       int // starts on an old copy, fetched metadata, abandons
 }
 
 func (i *injected) add(o *injected) {
@@ -32,6 +33,9 @@ func (i *injected) add(o *injected) {
 	i.cuts += o.cuts
 	i.pauses += o.pauses
 	i.orders += o.orders
+	i.oldCopies += o.oldCopies
+	i.recoveries += o.recoveries
+	i.forced += o.forced
 	i.lost += o.lost
 	i.doubled += o.doubled
 }
@@ -39,8 +43,9 @@ func (i *injected) add(o *injected) {
 func (i *injected) String() string {
 	return fmt.Sprintf("%d power cuts, %d kills, %d stops, %d resets, %d stalls, %d clock jumps, %d full disks; "+
 		"of disk operations %d failed, %d short, %d torn, %d late, %d flipped; a disk's failure was told %d times and ended %d processes; "+
-		"of messages between shards %d lost, %d doubled; %d ways between nodes cut, %d pauses, %d orders of an operator",
+		"of messages between shards %d lost, %d doubled; %d ways between nodes cut, %d pauses, %d orders of an operator; "+
+		"%d old copies, %d recoveries of metadata, %d forced recoveries",
 		i.powerCuts, i.kills, i.stops, i.resets, i.stalls, i.jumps, i.full,
 		i.diskFailures, i.diskShorts, i.diskTears, i.diskDelays, i.diskFlips, i.surfaced, i.deaths,
-		i.lost, i.doubled, i.cuts, i.pauses, i.orders)
+		i.lost, i.doubled, i.cuts, i.pauses, i.orders, i.oldCopies, i.recoveries, i.forced)
 }

@@ -35,6 +35,7 @@ type plog struct {
 	highWatermark       int64 // the highest shown in this life
 	epoch               int32 // the highest shown
 	crossings           []crossing
+	syncedFrom          int64 // when the newest batch was made that was acknowledged as synced
 
 	reading *reading // the final one
 }
@@ -89,6 +90,9 @@ func (p *plog) acked(a *attempt, m *proto.ProduceResponse) {
 	p.learn(m.BaseOffset, a, -1)
 	next := m.BaseOffset + a.span
 	p.written(m.Durability, next)
+	if m.Durability == proto.DurabilitySync {
+		p.syncedFrom = max(p.syncedFrom, a.made)
+	}
 }
 
 func (p *plog) written(level proto.Durability, next int64) {

@@ -39,6 +39,8 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		if l.refused = l.life; c != nil && c.healed && c.plan.flips {
 			c.removeDamaged(l.node, r)
 		}
+	case r.Message == recoveredMetadata:
+		l.world.faults.injected.recoveries++
 	case r.Message == uncleanElection:
 		c.topicOf(r).unclean = true
 	case (r.Message == divergedReplica || r.Message == setAsideReplica) && !c.topicOf(r).mayDiverge():

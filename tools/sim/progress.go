@@ -41,14 +41,15 @@ type span struct{ base, next int64 }
 
 // promise is what was known when a question was asked.
 type promise struct {
-	owner     int64
-	facts     []fact
-	forgotten int
-	logs      promises
+	owner      int64
+	facts      []fact
+	forgotten  int
+	logs       promises
+	syncedFrom int64
 }
 
 func (p *progress) promised() promise {
-	return promise{p.owner, slices.Clone(p.facts), p.group.forgotten, p.log.promised()}
+	return promise{p.owner, slices.Clone(p.facts), p.group.forgotten, p.log.promised(), p.log.syncedFrom}
 }
 
 func (p *progress) fail(format string, args ...any) {
@@ -123,7 +124,8 @@ func (p *progress) observe(r *proto.FetchOffsetsResult, then promise, took bool)
 			}
 		}
 	}
-	if r.Committed > r.HighWatermark && !p.log.topic.raised {
+	// After a raise, the high watermark is back once a later batch has been synced.
+	if r.Committed > r.HighWatermark && then.syncedFrom >= p.log.topic.raisedAt {
 		p.fail("%d is committed, above the high watermark %d", r.Committed, r.HighWatermark)
 	}
 	if r.Committed >= 0 && !p.tried(r.OwnerEpoch, r.Committed) {

@@ -19,10 +19,11 @@ type topic struct {
 	level   proto.Durability // that every answer since the last change has had; see certain
 	certain bool             // no change of the durability is under way or in doubt
 	wasWeak bool             // has ever been below sync
-	// has ever been raised, which takes the high watermark back to what is synced
-	raised  bool
-	stamps  bool // the broker sets the times
-	forgets bool // retention may remove records
+	// raisedAt is when the last raise to sync was confirmed, which takes the high watermark back to
+	// what is synced. It is 0 without a raise, and math.MaxInt64 while one is under way.
+	raisedAt int64
+	stamps   bool // the broker sets the times
+	forgets  bool // retention may remove records
 	// for how long it keeps them, when that is less than a run takes; else 0
 	keeps    int64
 	sized    bool        // retention by size may remove records

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"os"
+	"testing"
+)
+
+// checkAccident runs seeds until one has really had the accident.
+func checkAccident(t *testing.T, fault string, happened func(*injected) int) {
+	wanted := runs(1, 2)
+	if os.Getenv("PULSEMQ_MUTANTS") != "" {
+		wanted = 20
+	}
+	for seed := *firstSeed; wanted > 0; seed++ {
+		o := simulate(seed, options{nodes: 3, only: []string{fault}})
+		if o.failed != nil {
+			t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -nodes 3 -faults %s -seed %d -v", o.trace,
+				o.failed, fault, seed)
+		}
+		if wanted -= min(1, happened(&o.faults)); seed == *firstSeed+100 {
+			t.Fatalf("the fault %q rarely happens", fault)
+		}
+	}
+}
+
+func TestClustersWithRestoredBackups(t *testing.T) {
+	checkAccident(t, "backup", func(i *injected) int { return i.oldCopies })
+}
+
+func TestClustersWithClones(t *testing.T) {
+	checkAccident(t, "clone", func(i *injected) int { return i.oldCopies })
+}
+
+func TestClustersWithCorruptMetadata(t *testing.T) {
+	checkAccident(t, "metadata", func(i *injected) int { return i.recoveries })
+}
+
+func TestClustersWithFullDisks(t *testing.T) {
+	checkAccident(t, "fill", func(i *injected) int { return i.full })
+}
+
+func TestClustersWithForcedRecovery(t *testing.T) {
+	checkAccident(t, "force", func(i *injected) int { return i.forced })
+}
+
+// BenchmarkClusterSeed is for profiling: go test ./tools/sim -run - -bench ClusterSeed -cpuprofile FILE.
+func BenchmarkClusterSeed(b *testing.B) {
+	b.ReportAllocs()
+	for seed := uint64(1); b.Loop(); seed++ {
+		if o := simulate(seed, options{nodes: 3}); o.failed != nil {
+			b.Errorf("seed %d: %v", seed, o.failed)
+		}
+	}
+}

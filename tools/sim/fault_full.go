@@ -1,0 +1,81 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// someNodes draws a subset of the running nodes that is not empty.
+func (c *cluster) someNodes() (some []*node) {
+	for _, i := range c.random.Perm(len(c.nodes))[:1+c.random.IntN(len(c.nodes))] {
+		some = append(some, c.nodes[i])
+	}
+	return some
+}
+
+// fill leaves some nodes less room than storage.min-free, and returns the function that ends this.
+func (c *cluster) fill() (undo func()) {
+	c.plan.fullDisk = true
+	some := c.someNodes()
+	for _, n := range some {
+		total, free, _ := n.files.Space()
+		room := c.between(128<<10, 400<<10)
+		c.note("disk fills", int64(n.id), room)
+		n.files.SetCapacity(total - free + room)
+		c.faults.injected.full++
+	}
+	return func() {
+		c.note("disks have room")
+		for _, n := range some {
+			n.files.SetCapacity(1 << 50)
+		}
+	}
+}
+
+// fillDisks is the fault while others happen too. lastingFullDisks follows once they are healed.
+func (c *cluster) fillDisks(*node) {
+	c.after(2*c.outage(), c.fill())
+}
+
+// lastingFullDisks fills some disks under load. Every partition must then either accept batches or
+// reject them with STORAGE_FULL, while trims, consumers and commits keep working.
+func (c *cluster) lastingFullDisks() {
+	if c.failed != nil || !c.has("fill") {
+		return
+	}
+	undo := c.fill()
+	c.writeAfter = math.MaxInt64
+	c.until(c.clock.monotonic+6e9, nil) // a node looks at its free space every 5 seconds
+	c.writeAfter = c.clock.monotonic
+	trimTo := map[*history]int64{}
+	for _, h := range c.histories() {
+		if h.lastError = nil; h.strict() && !h.topic.grouped && !h.topic.compacted {
+			trimTo[h] = c.between(0, h.end+1)
+		}
+	}
+	rejected := map[*history]bool{}
+	c.await(2*failoverTime, func() (missing string) {
+		for _, h := range c.histories() {
+			rejected[h] = rejected[h] || h.lastError != nil && h.lastError.Code == proto.CodeStorageFull
+			if h.ackedFrom <= c.writeAfter && !rejected[h] {
+				missing = fmt.Sprintf("%v neither takes nor rejects a batch on full disks; last error: %v",
+					h, h.lastError)
+			}
+			if h.trimDone < trimTo[h] {
+				c.trimTo(h, trimTo[h])
+				missing = fmt.Sprintf("%v is not trimmed on full disks", h)
+			}
+		}
+		for _, g := range c.streams {
+			missing = cmp.Or(missing, g.missing())
+		}
+		return missing
+	})
+	c.awaitReaders(failoverTime, 1)
+	undo()
+	c.awaitWrites(clusterHealTime, 1)
+	c.await(clusterHealTime, c.settled)
+}
