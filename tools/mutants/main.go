@@ -66,7 +66,7 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 		return err
 	}
 	chosen := slices.DeleteFunc(slices.Concat(acknowledgement, recovery, consensus, links,
-		replication, replicatedLog, failover, queues),
+		replication, replicatedLog, failover, queues, accidents),
 		func(m mutant) bool {
 			return !match.MatchString(m.Name)
 		})

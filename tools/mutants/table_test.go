@@ -22,7 +22,7 @@ func TestTable(t *testing.T) {
 	}
 	names := map[string]bool{}
 	for _, m := range slices.Concat(acknowledgement, recovery, consensus, links, replication,
-		replicatedLog, failover, queues) {
+		replicatedLog, failover, queues, accidents) {
 		if names[m.Name] || !strings.HasSuffix(m.Rule, ".") || len(m.Tests) == 0 {
 			t.Errorf("mutant %q: its name is not unique, its rule is no sentence, or it names no test",
 				m.Name)

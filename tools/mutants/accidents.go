@@ -1,0 +1,111 @@
+package main
+
+// accidents are the rules by which a cluster survives full disks, old copies, lost history and corrupt
+// metadata.
+var accidents = []mutant{
+	{
+		Name:  "accident-full-majority-rejects",
+		Rule:  "A leader rejects records while no majority has room for them.",
+		Find:  "r.replicated != nil && r.replicated.LacksRoom() {",
+		Put:   "r.replicated != nil && false {",
+		Tests: []string{"TestFullFollowerStopsRecordsButNotControlEntries"},
+	},
+	{
+		Name:  "accident-full-tail-discarded",
+		Rule:  "A leader discards the records that its followers have no room for.",
+		Find:  "\tcase now < f.noRoomUntil:",
+		Put:   "\tcase now < 0:",
+		Tests: []string{"TestFullFollowerStopsRecordsButNotControlEntries"},
+	},
+	{
+		Name:  "accident-full-follower-trims",
+		Rule:  "A follower that is stuck on a full disk deletes what its leader has trimmed.",
+		Find:  "l.store.FollowStart(l.log, start.offset)",
+		Put:   "l.store.FollowStart(l.log, 0)",
+		Tests: []string{"TestStuckFollowerFreesWhatItsLeaderTrimmed"},
+	},
+	{
+		Name:  "accident-full-follower-keeps-needed-log",
+		Rule:  "A follower deletes its log only if an entry after its end is committed.",
+		Find:  "start.commit > l.log.LastIndex() && ",
+		Put:   "",
+		Tests: []string{"TestFullFollowerIsGivenUpOnlyIfOthersHaveCommittedMore"},
+	},
+	{
+		Name:  "accident-restored-by-gap",
+		Rule:  "An epoch after a gap begins with a restored frame, even if the log is not empty.",
+		Find:  "epoch-l.Last().Term >= core.LeaderEpochGap/2",
+		Put:   "l.Last().Term == 0 && epoch > 1",
+		Tests: []string{"TestEpochAfterAGapBeginsWithARestoredFrame"},
+	},
+	{
+		Name:  "accident-restored-by-epoch",
+		Rule:  "The counters after a restored frame follow from its epoch, not from a constant.",
+		Find:  "p.restored(core.LeaderEpoch(h.Term).Era())",
+		Put:   "p.restored(1)",
+		Tests: []string{"TestRestoredFrameNeverRepeatsACounter"},
+	},
+	{
+		Name:  "accident-restored-windows",
+		Rule:  "A restored frame gives each queue window a new identity.",
+		Find:  "\t\tp.cursors.Table.Restored(era)\n",
+		Put:   "",
+		Tests: []string{"TestRestoredFrameNeverRepeatsACounter"},
+	},
+	{
+		Name:  "accident-own-producer-ids",
+		Rule:  "A process uses only the producer IDs that were reserved after its own registration.",
+		Find:  "a.member.registeredIn(state)",
+		Put:   "a.machine.registeredIn(state)",
+		Tests: []string{"TestOnlyThisStartupsProducerIDsAreUsed"},
+	},
+	{
+		Name:  "accident-peers-remember-tokens",
+		Rule:  "A peer rejects a data directory that lacks a token which its node has announced.",
+		Find:  "\tif r.wentBack(peer) {",
+		Put:   "\tif r.wentBack(peer) && false {",
+		Tests: []string{"TestPeersRememberAnAnnouncedToken"},
+	},
+	{
+		Name:  "accident-set-aside-is-stored",
+		Rule:  "A replica that was set aside stays so after a restart.",
+		Find:  "\t\tif r.setAside {",
+		Put:   "\t\tif false {",
+		Tests: []string{"TestSetAsideReplicaStaysSoAfterARestart"},
+	},
+	{
+		Name:  "accident-recovery-commits-first",
+		Rule:  "A member with a corrupt log gets only a state that was committed after it asked.",
+		Find:  "\tcase g.applied.Index >= r.at.Index:",
+		Put:   "\tcase g.applied.Index > 0:",
+		Tests: []string{"TestRecoveredStateHasAllThatTheMemberAcknowledged"},
+	},
+	{
+		Name:  "accident-recovery-skips-terms",
+		Rule:  "A member with a corrupt log does not vote in a term in which it may have voted.",
+		Find:  "w.Promise.Term + recoveryTermGap",
+		Put:   "w.Promise.Term",
+		Tests: []string{"TestRecoveredMemberDoesNotVoteTwice"},
+	},
+	{
+		Name:  "accident-recovery-survives-state-file",
+		Rule:  "A state file that is written during recovery does not hide the corruption.",
+		Find:  "\tif m.lacksState {\n\t\treturn binary",
+		Put:   "\tif false {\n\t\treturn binary",
+		Tests: []string{"TestCorruptMetadataIsRememberedInAStateFile"},
+	},
+	{
+		Name:  "accident-recovery-keeps-partitions",
+		Rule:  "A startup without metadata keeps the journal data of all partitions.",
+		Find:  "\tm.Store.RefuseUnopened()\n",
+		Put:   "",
+		Tests: []string{"TestClustersWithCorruptMetadata"},
+	},
+	{
+		Name:  "accident-recovery-makes-suspects",
+		Rule:  "After its history is lost, all replicas of a node are suspect.",
+		Find:  "l.replica.suspect || s.replay.suspectAll",
+		Put:   "l.replica.suspect || false",
+		Tests: []string{"TestSuspectAllMakesALogSuspect"},
+	},
+}
