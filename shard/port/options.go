@@ -66,6 +66,8 @@ type Cluster struct {
 	RebuildAfter time.Duration
 	// Probes is where the metadata shard reports to the health probes.
 	Probes *mail.Probes
+	// MayRecover says that corrupt metadata may be fetched from the other nodes.
+	MayRecover bool
 }
 
 // Bounds of waits when the options leave them out.

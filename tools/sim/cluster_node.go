@@ -20,6 +20,9 @@ type membership struct {
 	date   int64 // what a wrong date adds to the skew
 	boots  int   // of its machine
 
+	force     uint64 // cluster.force-controller
+	corrupted bool   // a byte of its metadata log was corrupted
+
 	rejectsUntil int64
 	pausedUntil  int64
 	downUntil    int64 // it is not started before
@@ -70,6 +73,7 @@ func (n *node) join(o *reactor.StepOptions) {
 		n.config.Cluster.RebuildAfter = 2 * time.Second
 	}
 	n.config.Cluster.ClockSkewMax = 3 * skewMax // only a wrong date is corrected
+	n.config.Cluster.ForceController = int(n.force)
 	o.Credit, o.BootID = c.credit, fmt.Sprint("boot ", n.boots)
 	o.Cluster = &reactor.Cluster{Connect: n.connect, RenewEvery: time.Second, Listeners: []core.Listener{
 		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.id)},
