@@ -131,15 +131,14 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 }
 
 // needsProgress reports whether forgetting a queue group would run its finished jobs again, or let
-// retention delete its unfinished ones.
+// retention delete its unfinished ones, including those that have yet to arrive.
 func (cs *Cursors) needsProgress(group string, committed int64) bool {
 	reached := committed
 	for _, w := range cs.Table.Windows(group) {
 		reached = max(reached, w.High())
 	}
 	return reached > int64(cs.Replica.LogStartOffset()) ||
-		cs.Table.Window(group) != nil && cs.Topic.Config.KeepsUnfinished() &&
-			committed < int64(cs.HighWatermark())
+		cs.Table.Window(group) != nil && cs.Topic.Config.KeepsUnfinished()
 }
 
 // cursorDeletion is a shard's part: the entries that delete a group's offsets from its partitions.

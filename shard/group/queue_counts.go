@@ -6,8 +6,9 @@ type QueueCounts struct {
 	Redelivered uint64 `metric:"pulsemq_queue_redelivered_total Deliveries of jobs that had been delivered before." group:"pulsemq_group_queue_redelivered_total Deliveries to a queue group of jobs that had been delivered before."`
 	Acked       uint64 `metric:"pulsemq_queue_acked_total Jobs acked by workers." group:"pulsemq_group_queue_acked_total Jobs acked by a queue group's workers."`
 	Nacked      uint64 `metric:"pulsemq_queue_nacked_total Jobs nacked by workers."`
+	Failed      uint64 `metric:"pulsemq_queue_failed_total Attempts that failed: nacks, rejections and expired leases." group:"pulsemq_group_queue_failed_total Attempts of a queue group that failed: nacks, rejections and expired leases."`
 	TimedOut    uint64 `metric:"pulsemq_queue_timed_out_total Leases that expired before the worker acked or nacked the job."`
-	Dying       uint64 `metric:"pulsemq_queue_dying_total Jobs that failed permanently and were queued for a dead-letter topic."`
+	Dying       uint64 `metric:"pulsemq_queue_dying_total Jobs that failed permanently and were queued for a dead-letter topic." group:"pulsemq_group_queue_dead_lettered_total Jobs of a queue group that failed permanently and were queued for a dead-letter topic."`
 	Dead        uint64 `metric:"pulsemq_queue_dead_total Jobs that failed permanently in topics that have no dead-letter topic."`
 	Expired     uint64 `metric:"pulsemq_queue_expired_total Jobs whose TTL expired before they were finished." group:"pulsemq_group_queue_expired_total Jobs whose TTL expired before a queue group finished them."`
 	Trimmed     uint64 `metric:"pulsemq_queue_trimmed_total Unfinished jobs that were removed by retention, trimming or deletion." group:"pulsemq_group_queue_trimmed_total Jobs that retention or a trim deleted before a queue group finished them."`
@@ -21,6 +22,7 @@ func (c *QueueCounts) Add(o *QueueCounts) {
 	c.BreakerOpened += o.BreakerOpened
 	c.Acked += o.Acked
 	c.Nacked += o.Nacked
+	c.Failed += o.Failed
 	c.TimedOut += o.TimedOut
 	c.Dying += o.Dying
 	c.Dead += o.Dead

@@ -222,14 +222,14 @@ func TestGroupsLeaveNoMemory(t *testing.T) {
 	}
 }
 
-// A queue group outlives offsets.retention until the jobs that it finished are gone, and for as
-// long as retention waits for its unfinished ones.
+// A queue group outlives offsets.retention until the jobs that it finished are gone. It never
+// expires if retention waits for it, because the next job would be unprotected.
 func TestAQueueGroupDoesNotExpireWhileItsProgressIsNeeded(t *testing.T) {
 	for _, c := range []struct {
 		unfinished string
 		acked      int64 // of 5 jobs
 		outlives   bool  // the topic's retention
-	}{{"keep", 5, false}, {"keep", 0, true}, {"delete", 3, false}} {
+	}{{"keep", 5, true}, {"keep", 0, true}, {"delete", 5, false}, {"delete", 3, false}} {
 		n := shardtest.New(t, 2, func(o *port.Options) { o.OffsetsRetention = time.Minute })
 		id := n.Create("jobs", 1, "retention.ms", "20m", "retention.unfinished",
 			c.unfinished).Partitions[0].ID

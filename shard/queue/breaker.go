@@ -2,6 +2,7 @@ package queue
 
 import (
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
@@ -9,6 +10,9 @@ import (
 
 // countOutcomes takes down for the circuit breaker how deliveries have ended.
 func (q *queueGroup) countOutcomes(succeeded, failed int) {
+	if failed > 0 {
+		q.count(group.QueueCounts{Failed: uint64(failed)})
+	}
 	if t := q.permits; t != nil && q.settings.HasBreaker() && succeeded+failed > 0 {
 		t.next.Succeeded += succeeded
 		t.next.Failed += failed

@@ -22,6 +22,8 @@ type run struct {
 	next int64
 	key  uint64 // a hash; 0 without a key, or where keys do not matter
 	kind runKind
+	// in Unix milliseconds; 0 without a key, or without a TTL of their own
+	expiresAt int64
 }
 
 // classifier tells the records of one level from the others, and finds their keys.
@@ -69,7 +71,10 @@ func (s *classifier) classifyRecords(b proto.Batch, records *proto.RecordIterato
 		if prioritized && s.levelOf(r) != s.level {
 			one.kind = runOther
 		} else if s.keyed && len(r.Key) > 0 {
-			one.key = keyHash(r.Key)
+			if one.key = keyHash(r.Key); b.HasAttributes() {
+				attributes, _ := proto.AttributesOf(r.Headers)
+				one.expiresAt = attributes.ExpiresAt
+			}
 		}
 		s.add(one)
 	}
@@ -89,7 +94,8 @@ func (s *classifier) levelOf(r *proto.Record) uint8 {
 
 func (s *classifier) add(r run) {
 	if n := len(s.runs); n > 0 {
-		if last := &s.runs[n-1]; r.next <= last.next || r.kind == last.kind && r.key == last.key {
+		if last := &s.runs[n-1]; r.next <= last.next ||
+			r.kind == last.kind && r.key == last.key && r.expiresAt == last.expiresAt {
 			last.next = max(last.next, r.next)
 			return
 		}

@@ -131,6 +131,7 @@ func (p *Partition) Begin() {
 				}
 				return q.rest(attempts)
 			})
+			v.shortenBackoffs(0, v.window.High())
 		}
 		q.trim()
 		q.arm()
@@ -175,6 +176,9 @@ func (q *queueGroup) Expire() {
 	q.searching() // it may be over
 	for _, v := range q.levels {
 		e := v.window.Expire(m.Now, m.SteadyWall(), q.attemptsMax(), q.rest)
+		if e.Over > 0 {
+			v.shortenBackoffs(0, v.window.High())
+		}
 		q.count(group.QueueCounts{TimedOut: uint64(e.Over)})
 		q.countOutcomes(0, e.Over)
 		v.giveUpAll(e.Spent, window.TimedOut)

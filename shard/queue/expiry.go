@@ -60,8 +60,6 @@ func (c *expiredClaim) endRecords(batch proto.Batch, old bool) {
 				c.end(r.Offset, at, false)
 			case old || expiry.Expired(m, r):
 				c.end(r.Offset, at, true)
-			default:
-				c.level.noteExpiry(r)
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package queue_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -35,5 +36,33 @@ func TestAnExpiredBacklogIsPassedInFewReads(t *testing.T) {
 	wantOffsets(t, "the next", w.Credit(1), 5001)
 	if s := n.Owner(id).Snapshot().Store; s.ReadsCached+s.ReadsDisk > 50 {
 		t.Errorf("%d reads", s.ReadsCached+s.ReadsDisk)
+	}
+}
+
+func TestExpiredJobsFailWithoutAWorker(t *testing.T) {
+	for _, c := range []struct {
+		setting, priorities string
+		dead                uint64
+	}{{"order=none", "1", 30}, {"order=key", "2", 30}, {"paused=true", "1", 0}} {
+		n, id := shardtest.NewQueue(t, 0, "message.ttl.ms", "1m", "queue.expired", "dead-letter",
+			"queue.priorities", c.priorities)
+		alter(n, c.setting)
+		w := n.Worker(id, 1)
+		w.Lease(0)
+		w.Disconnect()
+		produce(n, id, proto.CodecNone, strings.Repeat("aB.", 10))
+		wait := func(seconds int, dead uint64) {
+			t.Helper()
+			for range seconds {
+				w.Wait(time.Second)
+			}
+			if d := w.Describe(); d.Dead != dead || d.Leased != 0 {
+				t.Fatalf("%s: got %+v, want %d dead jobs", c.setting, d, dead)
+			}
+		}
+		wait(50, 0)
+		produce(n, id, proto.CodecNone, "c")
+		shardtest.PowerCut(n)
+		wait(30, c.dead)
 	}
 }

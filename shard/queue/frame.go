@@ -334,5 +334,6 @@ func (p *Partition) End(err *proto.Error) {
 		q.endDeadLetters()
 		q.endShares(err)
 		q.forgetAll()
+		q.endSweep()
 	}
 }

@@ -80,6 +80,7 @@ type queueGroup struct {
 	ready   push.Round[*leaseShare] // those whose waiting is set
 	holders uint32                  // ids given out
 
+	sweeper *sweeper // nil until it is needed
 	timer   port.Timer
 	due     int64 // of timer, when it is armed; monotonic
 	stalled bool  // until timer
@@ -119,6 +120,7 @@ func (q *queueGroup) release() {
 	}
 	q.dropped = true
 	q.endPermits()
+	q.endSweep()
 	m, p := q.shard(), q.partition
 	m.Wheel.Disarm(&q.timer)
 	delete(p.byName, q.name)
@@ -154,6 +156,9 @@ func (q *queueGroup) begun() bool { return len(q.levels) > 0 }
 func (q *queueGroup) enqueue() {
 	if q.permits != nil {
 		q.permits.report()
+	}
+	if q.sweeps() {
+		q.armSweep(sweepEvery)
 	}
 	if !q.stalled && !q.dropped && q.begun() && (q.ready.Len() > 0 || q.scans()) {
 		q.ready.Enqueue()

@@ -10,7 +10,7 @@ import (
 const expirySweepMin = 64
 
 // jobExpiries holds when some of a window's pending jobs expire, in Unix milliseconds. It lives
-// only in the leader's memory, and is filled as the jobs are delivered.
+// only in the leader's memory, and is filled as the jobs are read.
 type jobExpiries struct {
 	byOffset   map[int64]int64
 	untilSweep int // calls to put before the finished jobs are dropped

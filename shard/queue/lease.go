@@ -369,6 +369,9 @@ func (s *leaseShare) end(back bool) {
 				v.expiries = jobExpiries{}
 			}
 		}
+		if q.sweeps() {
+			q.armSweep(sweepEvery)
+		}
 	}
 	q.release()
 }
@@ -378,6 +381,7 @@ func (s *leaseShare) giveBack() {
 	q := s.queue
 	for _, v := range q.levels {
 		v.window.Leave(s.holder, q.shard().Now, q.attemptsMax(), q.rest, int64(queueGrace))
+		v.shortenBackoffs(0, v.window.High())
 		q.arm()
 	}
 	s.forget()

@@ -132,7 +132,8 @@ func TestLeaseTimeOut(t *testing.T) {
 		t.Fatalf("%+v", results)
 	}
 	b.WantStands(0, 5, 0, 2, 0, 1)
-	want := group.QueueCounts{Delivered: 9, Redelivered: 4, Acked: 2, TimedOut: 5, Dead: 1}
+	want := group.QueueCounts{Delivered: 9, Redelivered: 4, Acked: 2, Failed: 5, TimedOut: 5,
+		Dead: 1}
 	if s := n.Machines[0].Snapshot(); s.Queue != want || len(s.Queues) != 1 ||
 		s.Queues[0].QueueCounts != want {
 		t.Errorf("counted %+v, shown %+v", s.Queue, s.Queues)

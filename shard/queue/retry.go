@@ -96,14 +96,24 @@ func (v *level) scatter(offset int64, attempt uint32) uint64 {
 	return x ^ x>>32
 }
 
-// noteExpiry remembers when a job that is being delivered expires, if it can block its key.
-func (v *level) noteExpiry(r *proto.Record) {
-	if v.scanner == nil || !v.scanner.classifier.keyed {
+// noteExpiry remembers when a job with a key expires, as it is admitted to the window.
+func (v *level) noteExpiry(offset, expiresAt int64) {
+	if expiresAt != 0 {
+		v.expiries.put(v.window, offset, expiresAt)
+		v.shortenBackoffs(offset, offset+1) // its lease may have been lost in a restart
+	}
+}
+
+// shortenBackoffs applies untilExpiry to the jobs in [from, next) whose leases were lost.
+func (v *level) shortenBackoffs(from, next int64) {
+	q := v.queue
+	if len(v.expiries.byOffset) == 0 && q.partition.Topic.Config.TTL() == 0 {
 		return
 	}
-	if a, _ := proto.AttributesOf(r.Headers); a.ExpiresAt != 0 {
-		v.expiries.put(v.window, r.Offset, a.ExpiresAt)
-	}
+	v.window.ShortenRests(from, next, q.attemptsMax(), func(offset int64) int64 {
+		wait := max(0, v.untilExpiry(offset, core.QueueBackoffMax.Milliseconds())) + 1
+		return q.shard().Now + wait*int64(time.Millisecond)
+	})
 }
 
 // untilExpiry shortens a retry delay, in milliseconds, that would outlast the job. Expiry is

@@ -125,23 +125,36 @@ func TestAGracefulCloseUsesNoAttempt(t *testing.T) {
 }
 
 func TestAJobFreesItsKeyWhenItExpiresDuringItsBackoff(t *testing.T) {
-	for _, topicTTL := range []string{"unlimited", "6s"} {
-		n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1h", "message.ttl.ms", topicTTL,
-			"queue.expired", "dead-letter")
-		alter(n, "order=key")
-		var first proto.Attributes
-		if topicTTL == "unlimited" {
-			first.ExpiresAt = n.Clock.Wall/1e6 + 6000
+	failures := map[string]func(w *shardtest.Worker){
+		"nack":    func(w *shardtest.Worker) { w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1)) },
+		"timeout": func(w *shardtest.Worker) { w.Wait(100 * time.Millisecond) },
+		"crash":   func(w *shardtest.Worker) { w.Disconnect(); w.Lease(0) },
+		"restart": func(w *shardtest.Worker) { shardtest.PowerCut(w.N); w.Lease(0) },
+	}
+	for name, fail := range failures {
+		for _, topicTTL := range []string{"unlimited", "6s"} {
+			ackTimeout := "1m"
+			if name == "timeout" {
+				ackTimeout = "100ms"
+			}
+			n, id := shardtest.NewQueue(t, 0, "queue.backoff.ms", "1h", "message.ttl.ms", topicTTL,
+				"queue.expired", "dead-letter", "queue.ack.timeout.ms", ackTimeout)
+			alter(n, "order=key")
+			var first proto.Attributes
+			if topicTTL == "unlimited" {
+				first.ExpiresAt = n.Clock.Wall/1e6 + 6000
+			}
+			n.ProduceAttributes(id, first)
+			w := n.Worker(id, 1)
+			w.Lease(0)
+			wantOffsets(t, "the first job", w.Credit(10), 0)
+			fail(w)
+			w.Credit(10)
+			w.Wait(4 * time.Second)
+			n.ProduceAttributes(id, proto.Attributes{})
+			wantOffsets(t, name+": before it expires", w.Wait(time.Second))
+			wantOffsets(t, name+": after it expires", w.Wait(2*time.Second), 1)
 		}
-		n.ProduceAttributes(id, first)
-		w := n.Worker(id, 1)
-		w.Lease(0)
-		wantOffsets(t, "the first job", w.Credit(10), 0)
-		w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
-		w.Wait(4 * time.Second)
-		n.ProduceAttributes(id, proto.Attributes{})
-		wantOffsets(t, "before it expires", w.Wait(time.Second))
-		wantOffsets(t, "after it expires", w.Wait(2*time.Second), 1)
 	}
 }
 

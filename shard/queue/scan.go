@@ -72,7 +72,12 @@ func (q *queueGroup) findsLocks() bool {
 // record is then found by the time that one of them is free.
 func (q *queueGroup) scans() bool {
 	return q.levels[0].scanner != nil &&
-		(len(q.shares) > 0 || slices.ContainsFunc(q.levels, (*level).trails))
+		(len(q.shares) > 0 || slices.ContainsFunc(q.levels, (*level).scansAlone))
+}
+
+// scansAlone reports whether the level reads ahead although its group has no members.
+func (v *level) scansAlone() bool {
+	return v.trails() || v.queue.sweeps() && !v.scanner.unreadable
 }
 
 // trails says that the level may hold the group's offset back only because it has not passed what
@@ -123,6 +128,7 @@ func (s *scanner) admit() bool {
 		switch r := &s.pending[0]; {
 		case r.kind == runOwn:
 			w.Admit(r.key, limits.Now)
+			v.noteExpiry(o, r.expiresAt)
 		case !w.Exclude():
 		case r.kind == runDamaged:
 			v.add(window.Op{Kind: window.MarkDead, Base: o, Next: o + 1, Reason: window.Damaged})
@@ -135,7 +141,7 @@ func (s *scanner) admit() bool {
 
 // wants says whether the next record is to be admitted.
 func (s *scanner) wants(offset int64) bool {
-	if len(s.level.queue.shares) == 0 {
+	if q := s.level.queue; len(q.shares) == 0 && (!q.sweeps() || s.unreadable) {
 		return s.level.trails()
 	}
 	return s.level.window.Ready() < admittedEnough || offset < s.locksUntil

@@ -168,6 +168,17 @@ func (w *Window) rest(i slot, r *record, now, wait int64) {
 	w.leaseDue = min(w.leaseDue, r.at)
 }
 
+// ShortenRests ends the rests of the records in [from, next) no later than latest says. A record
+// whose attempts are used up is left alone, because it is waiting for its member.
+func (w *Window) ShortenRests(from, next int64, attemptsMax uint16, latest func(offset int64) int64) {
+	for i, to := w.slots(from, next); i < to && w.byMark[resting] > 0; i++ {
+		if r := w.at(i); r.mark == resting && (attemptsMax == 0 || r.attempts < attemptsMax) {
+			r.at = min(r.at, latest(w.offsetOf(i)))
+			w.leaseDue = min(w.leaseDue, r.at)
+		}
+	}
+}
+
 // delayMax is the longest delay that can be asked for, milliseconds. What waits longer has seen the
 // clock go back.
 const delayMax = int64(core.QueueBackoffMax / time.Millisecond)

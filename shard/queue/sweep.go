@@ -1,0 +1,110 @@
+package queue
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/expiry"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/queue/window"
+)
+
+// sweepEvery is how often a level of a group without workers is checked for expired jobs.
+const sweepEvery = 5 * time.Second
+
+// sweeper dead-letters the expired jobs at the head of a group that has no workers, so that a TTL
+// can reveal that nobody picked a job up. With workers, deliveries find the expired jobs.
+type sweeper struct {
+	queue *queueGroup
+	timer port.Timer
+	read  segment.Read
+	level *level // that is being read; nil between reads
+	turn  int    // the level to read next
+}
+
+// sweeps reports whether the group's expired jobs have to be looked for.
+func (q *queueGroup) sweeps() bool {
+	p := q.partition
+	return len(q.shares) == 0 && p.Topic.Config.Message.Expired == core.ExpiredDeadLetter &&
+		!q.settings.Paused && !p.Gone && !q.shard().Stopping &&
+		slices.ContainsFunc(q.levels, func(v *level) bool {
+			return v.window.Low() < int64(p.HighWatermark())
+		})
+}
+
+// armSweep schedules a look for expired jobs, unless one is scheduled or under way.
+func (q *queueGroup) armSweep(wait time.Duration) {
+	if q.sweeper == nil {
+		q.sweeper = &sweeper{queue: q}
+	}
+	if s, m := q.sweeper, q.shard(); !s.timer.Armed && s.level == nil {
+		m.Wheel.Arm(&s.timer, s, m.Now+int64(wait))
+	}
+}
+
+func (q *queueGroup) endSweep() {
+	if q.sweeper != nil {
+		q.shard().Wheel.Disarm(&q.sweeper.timer)
+	}
+}
+
+// claim takes the next jobs of a level below an offset, as a delivery would.
+func (s *sweeper) claim(v *level, records, end int64) window.Span {
+	if q := s.queue; v.gone || !q.sweeps() || q.lacksLevels() || q.findsLocks() {
+		return window.Span{}
+	}
+	limits := v.claimLimits(records)
+	limits.End, limits.AttemptsMax = min(limits.End, end), 0
+	span, _ := v.window.Claim(&limits, nil)
+	return span
+}
+
+// Expire reads the log at the next job of one level.
+func (s *sweeper) Expire() {
+	q, p := s.queue, s.queue.partition
+	if !q.sweeps() {
+		return
+	}
+	v := q.levels[s.turn%len(q.levels)]
+	first := s.claim(v, 1, int64(p.HighWatermark()))
+	v.window.Unclaim(first.Tag, first.Base, first.Next)
+	if first.Records == 0 || !p.shard.Readable(queueGrantBytes) {
+		s.rest()
+		return
+	}
+	s.level = v
+	p.shard.Memory.Answers += queueGrantBytes
+	r := &s.read
+	r.Log, r.Offset, r.Limit = p.Log, core.Offset(first.Base), p.HighWatermark()
+	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, queueGrantRecordsMax, s
+	if p.shard.Store.Read(r) {
+		s.ReadDone(r)
+	}
+}
+
+// ReadDone ends the jobs that have expired. A failed read is left for a worker to find.
+func (s *sweeper) ReadDone(r *segment.Read) {
+	q, v, ended := s.queue, s.level, 0
+	if r.Err == nil && q.sweeps() && expiry.Possible(q.partition.Partition, r) {
+		span := s.claim(v, queueGrantRecordsMax, int64(r.Next))
+		ended = v.endExpired(span, r)
+		v.window.Unclaim(span.Tag, span.Base, span.Next)
+	}
+	r.Release()
+	q.shard().Memory.Answers -= queueGrantBytes
+	if s.level = nil; ended > 0 {
+		q.armSweep(queuePause)
+	} else {
+		s.rest()
+	}
+	q.enqueue() // a worker may have joined, and be waiting for memory
+}
+
+// rest waits before it turns to the next level.
+func (s *sweeper) rest() {
+	if s.turn++; s.queue.sweeps() {
+		s.queue.armSweep(sweepEvery / time.Duration(len(s.queue.levels)))
+	}
+}
