@@ -108,6 +108,10 @@ func (c *cluster) run() {
 		c.runAttributes()
 		return
 	}
+	if c.plan.jobs {
+		c.runJobs()
+		return
+	}
 	if c.orderRun {
 		c.runOrder()
 		return

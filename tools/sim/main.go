@@ -28,6 +28,7 @@ func main() {
 		"messages between the shards of a node are lost, doubled and delayed, and every run has more shards than one")
 	attributes := flag.Bool("attributes", false, "runs are about ids and expiry of messages")
 	requests := flag.Bool("requests", false, "runs are about requests and their replies")
+	jobs := flag.Bool("jobs", false, "runs are about idle queue groups, retention, replays and snoozes")
 	nodes := flag.Int("nodes", 1, "1, or 3 to 7 for a cluster, whose runs go one at a time")
 	scheduled := flag.Bool("scheduled", false, "runs are about scheduled and recurring messages")
 	var kinds, only []string
@@ -80,6 +81,9 @@ func main() {
 	if *requests {
 		report.how += " -requests"
 	}
+	if *jobs {
+		report.how += " -jobs"
+	}
 	if *nodes > 1 {
 		*workers = 1
 		report.how += fmt.Sprint(" -nodes ", *nodes)
@@ -88,7 +92,7 @@ func main() {
 		report.how += " -faults " + strings.Join(only, ",")
 	}
 	r := runner{options: options{*loud, *grouped, *queued, *order, *cut, *nodes, only, *scheduled,
-		*attributes, *requests}, first: first,
+		*attributes, *requests, *jobs}, first: first,
 		runs: *runs, workers: *workers, keepOn: *keepOn, each: report.add}
 	r.run()
 	report.end()

@@ -27,6 +27,7 @@ type plan struct {
 	flushBytes                                       int64
 	// of a memtable, in a run that is about scheduled messages; else 0
 	scheduleBytes int64
+	jobs          bool // the run is a jobRun
 
 	ends       []string // ways in which processes end
 	endEvery   int64
@@ -101,5 +102,8 @@ func (p *plan) config(id core.NodeID) core.Config {
 	c.Network.HandshakeTimeout = 2 * time.Second
 	c.Network.SlowReaderTimeout = 2 * time.Second
 	c.Consumer.MaxFetchWait = 500 * time.Millisecond
+	if p.jobs {
+		c.Offsets.Retention = jobRetention
+	}
 	return c
 }

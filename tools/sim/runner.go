@@ -22,6 +22,7 @@ type options struct {
 	scheduled  bool // runs are about scheduled messages
 	attributes bool // runs are about ids and expiry
 	requests   bool // runs are about requests and replies
+	jobs       bool // runs are about idle queue groups, retention, replays and snoozes
 }
 
 // runner runs worlds, each on one goroutine, some at a time.

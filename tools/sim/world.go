@@ -70,6 +70,7 @@ func newWorld(seed uint64, o options) *world {
 	if o.scheduled {
 		w.plan.scheduleBytes = pick[int64](w, 1<<10, 4<<10, 32<<10)
 	}
+	w.plan.jobs = o.jobs
 	if o.faulty {
 		w.messages = newMessages(w, seed)
 	}
@@ -162,6 +163,10 @@ func (w *world) run() (failed error) {
 	}
 	if w.attributes {
 		w.runAttributes()
+		return w.failed
+	}
+	if w.plan.jobs {
+		w.runJobs()
 		return w.failed
 	}
 	if w.orderRun {
