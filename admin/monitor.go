@@ -84,7 +84,19 @@ func (m *Monitor) sample() {
 	m.Metrics.fill(p, time.Now())
 	m.desertions.note(m.Log, time.Now(), p.desertions)
 	m.sampled, m.readers = time.Now(), p.readers
-	m.history.Add(m.sampled.Sub(m.began), p.values)
+	record(m.history, m.sampled.Sub(m.began), p.values)
+}
+
+// record adds a sample to the history. When a partition moves to or from this node, its backlog
+// moves with it, which is not growth.
+func record(h *history.Store, now time.Duration, values map[history.Key]float64) {
+	for key, partitions := range values {
+		if key.Metric == "pulsemq_group_partitions" && partitions != h.Last(key) {
+			backlog := seriesKey("group_backlog_records", key.Subject)
+			h.Rebase(backlog, values[backlog])
+		}
+	}
+	h.Add(now, values)
 }
 
 // keep says for how long a series is kept.
@@ -98,7 +110,8 @@ func keep(key history.Key) []history.Resolution {
 			return history.Day
 		}
 	case "topic_messages_produced_total", "topic_messages_consumed_total", "group_lag_records",
-		"group_lag_seconds":
+		"group_lag_seconds", "group_queue_ready_records", "group_queue_acked_total",
+		"group_queue_failed_total":
 		return history.Hour
 	case "topic_bytes_produced_total", "topic_bytes_consumed_total", "shard_busy_seconds_total",
 		"reactor_busy_seconds_total":

@@ -119,7 +119,9 @@ func (m *Monitor) groups() (list []report.GroupActivity) {
 			list[len(list)-1].Jobs = &report.Jobs{
 				Ready:    int64(m.last("group_queue_ready_records", name)),
 				InFlight: int64(m.last("group_queue_leased_records", name)),
-				Retrying: int64(m.last("group_queue_delayed_records", name))}
+				Retrying: int64(m.last("group_queue_delayed_records", name)),
+				Acks:     m.rate("group_queue_acked_total", name, rateWindow),
+				Failures: m.rate("group_queue_failed_total", name, rateWindow)}
 		}
 	}
 	for reader, lag := range m.readers {

@@ -107,10 +107,44 @@ func TestDeletedJobsRaiseAnAlertForAnHour(t *testing.T) {
 
 func TestAQueueWithoutWorkersIsDescribedByItsDepth(t *testing.T) {
 	h := history.New(keep)
-	h.Add(time.Minute, map[history.Key]float64{seriesKey("group_lag_records", "g"): 1000,
-		seriesKey("group_lag_seconds", "g"): 90, seriesKey("group_queue_delayed_records", "g"): 1})
+	for now := 10 * time.Second; now <= 70*time.Second; now += 10 * time.Second {
+		if got := firing(h); got != "" { // after a restart, workers get a minute to reconnect
+			t.Fatalf("before %v: alerts are %q", now, got)
+		}
+		h.Add(now, map[history.Key]float64{seriesKey("group_lag_records", "g"): 1000,
+			seriesKey("group_lag_seconds", "g"): 90, seriesKey("group_queue_delayed_records", "g"): 1})
+	}
 	const want = "GroupWithoutMembers: 0 ready, 0 in flight, 1 retrying,"
 	if got := firing(h); !strings.HasPrefix(got, want) {
 		t.Errorf("alerts are %q, want %q", got, want)
+	}
+}
+
+func TestABacklogThatMovesHereIsNotGrowth(t *testing.T) {
+	h := history.New(keep)
+	backlog := seriesKey("group_backlog_records", "g")
+	for i := 1; i <= 20; i++ { // it grows by 10 with each sample, and a partition arrives halfway
+		partitions := float64(1 + i/11)
+		record(h, time.Duration(i)*10*time.Second, map[history.Key]float64{
+			seriesKey("group_partitions", "g"): partitions, backlog: 26_000*partitions + 10*float64(i)})
+	}
+	if growth, _ := h.Delta(backlog, 5*time.Minute); growth != 180 {
+		t.Errorf("the backlog grew by %v, want 180", growth)
+	}
+}
+
+func TestAFullWindowIsReportedOnlyAfterAWholeMinute(t *testing.T) {
+	h := history.New(keep)
+	const fullAt = 102 * time.Second
+	for now := 2 * time.Second; now < fullAt+90*time.Second; now += 2 * time.Second {
+		full := 0.0
+		if now >= fullAt {
+			full = 1
+		}
+		h.Add(now, map[history.Key]float64{seriesKey("group_queue_windows_full", "g"): full})
+		if got := firing(h); now < fullAt+time.Minute-2*time.Second && got != "" ||
+			now > fullAt+70*time.Second && got == "" {
+			t.Fatalf("%v after the window filled up, alerts are %q", now-fullAt, got)
+		}
 	}
 }

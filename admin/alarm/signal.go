@@ -64,7 +64,7 @@ func (c condition) key() history.Key {
 
 func (c condition) measure(h *history.Store, key history.Key) float64 {
 	window := time.Duration(c.minutes) * time.Minute
-	values, _ := h.Window(key, window)
+	values, step := h.Window(key, window)
 	change, in := h.Delta(key, window)
 	switch {
 	case c.function == increase:
@@ -77,6 +77,8 @@ func (c condition) measure(h *history.Store, key history.Key) float64 {
 	case c.function == lowest && len(values) > 0 && !h.Covers(key, window):
 		return 0 // nothing has held for the whole window yet
 	case c.function == lowest && len(values) > 0:
+		// Each value is from the end of its step, so one more is needed to reach the window's start.
+		values, _ = h.Window(key, window+step)
 		return float64(slices.Min(values))
 	case c.function == highest && len(values) > 0:
 		return float64(slices.Max(values))

@@ -81,14 +81,15 @@ var Table = []*Alarm{down, {
 	Check:   "`pulsectl group describe GROUP` shows the group's consumers, and `pulsectl group lag GROUP` shows its lag. Delete the group only if it will never be used again: a new queue group with the same name runs every retained job again.",
 	Next:    "Start its consumers.",
 	when: []condition{
-		{last, "pulsemq_group_lag_records", 0, ">", 0},
+		{lowest, "pulsemq_group_lag_records", 1, ">", 0},
 		{last, "pulsemq_group_lag_seconds", 0, ">", 60},
 		{highest, "pulsemq_group_size", 1, "==", 0},
 		{last, "pulsemq_group_queue_ready_records", 0, shown, 0},
 		{last, "pulsemq_group_queue_leased_records", 0, shown, 0},
-		{last, "pulsemq_group_queue_delayed_records", 0, shown, 0}},
+		{last, "pulsemq_group_queue_delayed_records", 0, shown, 0},
+		{last, "pulsemq_group_lag_records", 0, shown, 0}},
 	detail: func(v []float64) string {
-		waiting := "lag is " + words.Count(v[0])
+		waiting := "lag is " + words.Count(v[6])
 		if v[3]+v[4]+v[5] > 0 { // a queue group's lag includes finished jobs
 			waiting = fmt.Sprintf("%s ready, %s in flight, %s retrying", words.Count(v[3]),
 				words.Count(v[4]), words.Count(v[5]))
@@ -179,6 +180,16 @@ var Table = []*Alarm{down, {
 	detail:  counted("%s in the last 10 min"),
 	others:  "Find the topic with `pulsectl dlq list`. Fix the cause of the failures, then replay the messages.",
 }, {
+	Name: "JobsFailing", Severity: Watch, Scope: Group, Page: "operations/queues.md",
+	Summary: "Every job of queue group %s is failing",
+	Meaning: "more than 10 attempts failed in the last 5 minutes, and no job was acked",
+	Check:   "`pulsectl queue retries GROUP` lists the jobs that are waiting for a retry, with their last errors.",
+	Next:    "See the errors with `pulsectl queue retries %s`. To keep the jobs from using up their attempts, pause the group until you have fixed the cause.",
+	when: []condition{
+		{increase, "pulsemq_group_queue_failed_total", 5, ">", 10},
+		{increase, "pulsemq_group_queue_acked_total", 5, unless, 0}},
+	detail: counted("%s failed attempts and no acks in the last 5 min"),
+}, {
 	Name: "DeadRecords", Severity: Watch, Scope: Group, Page: "operations/queues.md",
 	Summary: "Queue group %s has permanently failed jobs",
 	Meaning: "jobs failed permanently and are not in a dead-letter topic",
@@ -193,7 +204,7 @@ var Table = []*Alarm{down, {
 	Check:   "`pulsectl queue list` shows the group's topics and waiting jobs. The topics keep growing until the jobs are finished or dropped.",
 	Next:    "Start its workers. If the jobs are no longer needed, preview dropping them with `pulsectl queue purge %s`.",
 	when: []condition{
-		{last, "pulsemq_group_queue_retaining_partitions", 0, ">", 0},
+		{lowest, "pulsemq_group_queue_retaining_partitions", 1, ">", 0},
 		{highest, "pulsemq_group_size", 1, "==", 0}},
 }, {
 	Name: "QueuePaused", Severity: Watch, Scope: Group, Page: "queues/limits.md",

@@ -98,6 +98,7 @@ func (a *API) makeRoutes() {
 	a.messageRoutes()
 	a.scheduleRoutes()
 	a.groupRoutes()
+	a.queueRoutes()
 	a.queueSettingRoutes()
 	a.jobRoutes()
 	a.deadLetterRoutes()

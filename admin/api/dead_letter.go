@@ -25,7 +25,7 @@ type DeadLetterTopic struct {
 // NewReplay selects the dead-lettered messages to replay.
 type NewReplay struct {
 	To      string            `json:"to,omitempty" doc:"The destination topic. By default each message returns to its original topic."`
-	Filters map[string]string `json:"filters,omitempty" doc:"Replay only matching messages. The keys are topic, partition, offset, group, reason, text, attempts, key, id and header.NAME."`
+	Filters map[string]string `json:"filters,omitempty" doc:"Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, attempts, key, id and header.NAME."`
 	Rate    int               `json:"rate,omitempty" minimum:"1" doc:"The maximum number of messages per second."`
 	Execute bool              `json:"execute,omitempty" doc:"Set to true to make the change. The default is a dry run."`
 

@@ -178,6 +178,7 @@ func deleteGroup(ctx context.Context, c *caller, in *struct {
 	Execute bool `query:"execute" doc:"Set to true to make the change. The default is a dry run."`
 }) (Effect, error) {
 	g, err := describeGroup(ctx, c.Admin(), in.Group)
+	effect := Effect{Records: g.Lag, Executed: in.Execute}
 	switch {
 	case err != nil:
 	case len(g.Members) > 0:
@@ -185,8 +186,10 @@ func deleteGroup(ctx context.Context, c *caller, in *struct {
 			in.Group)
 	case in.Execute:
 		err = c.Admin().DeleteGroup(ctx, in.Group)
+	case g.Queue != nil:
+		effect.ResetEffect, err = operate.DeleteEffect(ctx, c.Admin(), in.Group)
 	}
-	return Effect{Records: g.Lag, Executed: in.Execute}, err
+	return effect, err
 }
 
 func seekGroup(ctx context.Context, c *caller, in *struct {
@@ -206,11 +209,17 @@ func seekGroup(ctx context.Context, c *caller, in *struct {
 		}
 		seek.To = &to
 	}
-	if _, err := c.Admin().DescribeGroup(ctx, in.Group); err != nil {
+	g, err := c.Admin().DescribeGroup(ctx, in.Group)
+	if err != nil {
 		return Effect{}, err
 	}
 	moves, err := seek.Run(ctx, c.Admin())
-	return Effect{Records: operate.Distance(moves), Moves: moves, Executed: b.Execute}, err
+	var effects map[uint32]operate.ResetEffect
+	if err == nil && !b.Execute && g.Kind == pulsemq.GroupQueue {
+		effects, err = operate.SeekEffects(ctx, c.Admin(), in.Group, b.Topic, moves)
+	}
+	return Effect{Records: operate.Distance(moves), Moves: moves, Executed: b.Execute,
+		ResetEffect: operate.TotalEffect(effects)}, err
 }
 
 func discardDead(ctx context.Context, c *caller, in *struct {

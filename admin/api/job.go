@@ -9,6 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // Lease asks for jobs.
@@ -16,7 +17,7 @@ type Lease struct {
 	Topic        string `json:"topic"`
 	Max          int    `json:"max,omitempty" default:"1" minimum:"1" maximum:"100" doc:"The maximum number of jobs to return."`
 	WaitSeconds  int    `json:"wait_seconds,omitempty" default:"10" minimum:"1" maximum:"30" doc:"How long to wait for the first job."`
-	LeaseSeconds int    `json:"lease_seconds,omitempty" minimum:"1" maximum:"43200" doc:"How long the worker has to finish a job before it is redelivered. The default is the topic's queue.ack.timeout.ms."`
+	LeaseSeconds int    `json:"lease_seconds,omitempty" minimum:"1" maximum:"86400" doc:"How long the worker has to finish a job before it is redelivered. The default is the topic's queue.ack.timeout.ms."`
 }
 
 // Job is a message that is leased to one worker.
@@ -31,8 +32,23 @@ type Job struct {
 type Outcome struct {
 	Receipt string `json:"receipt"`
 	Outcome string `json:"outcome" enum:"ack,nack,reject,release,extend" doc:"ack: the job is done. nack: retry it later. reject: fail it permanently. release: return it without using an attempt. extend: renew the lease."`
-	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"43200" doc:"For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). Other outcomes ignore it: a release always takes effect at once."`
+	Seconds int    `json:"seconds,omitempty" minimum:"0" maximum:"604800" doc:"For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one). An ack ignores it, and a reject must not have it."`
 	Reason  string `json:"reason,omitempty" maxLength:"1024" doc:"Why the job failed, for nack and reject. It is stored with the dead-lettered message."`
+}
+
+// leaseSecondsMax is the longest lease, as for an SDK worker.
+const leaseSecondsMax = proto.LeaseTimeoutMsMax / 1000
+
+// fault says why an outcome would not do what its sender expects.
+func (o *Outcome) fault() error {
+	switch {
+	case o.Outcome == "reject" && o.Seconds > 0:
+		return operate.Inputf("a rejected job is never retried, so it cannot have seconds: use nack to retry it later")
+	case o.Outcome == "extend" && o.Seconds > leaseSecondsMax:
+		return operate.Inputf("cannot extend a lease by %d seconds: the limit is %d", o.Seconds,
+			leaseSecondsMax)
+	}
+	return nil
 }
 
 // Outcomes settle jobs.
@@ -67,6 +83,10 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 		m.retire()
 	}
 	for _, message := range messages {
+		if ctx.Err() != nil { // the worker has disconnected, and will never see the job
+			message.Release()
+			continue
+		}
 		receipt := m.hold(message,
 			cmp.Or(time.Duration(in.Body.LeaseSeconds)*time.Second, message.AckTimeout))
 		jobs.Items = append(jobs.Items, Job{receipt, message.Attempt, message.Last,
@@ -82,8 +102,11 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 	Body Outcomes
 }) (*struct{}, error) {
 	sent := make([]*pulsemq.QueueOutcome, len(in.Body.Jobs))
+	errs := make([]error, len(sent))
 	for i, o := range in.Body.Jobs {
-		sent[i] = c.queues.settle(in.Group, o)
+		if errs[i] = o.fault(); errs[i] == nil { // a fault must not cost the other jobs their acks
+			sent[i] = c.queues.settle(in.Group, o)
+		}
 	}
 	// The principal may have leased the remaining jobs from another address, or with other
 	// credentials.
@@ -93,20 +116,19 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 		}
 		for _, other := range siblings {
 			for i, o := range in.Body.Jobs {
-				if sent[i] == nil {
+				if sent[i] == nil && errs[i] == nil {
 					sent[i] = other.queues.settle(in.Group, o)
 				}
 			}
 		}
 	}
-	errs := make([]error, len(sent))
 	for i, outcome := range sent {
-		if outcome == nil {
+		if outcome != nil {
+			errs[i] = outcome.Wait(ctx)
+		} else if errs[i] == nil {
 			errs[i] = pulsemq.ErrLeaseLost.Errorf(
 				"the lease has expired, the job is already settled, " +
 					"or the receipt belongs to another group, user or node")
-		} else {
-			errs[i] = outcome.Wait(ctx)
 		}
 	}
 	return nil, partly("jobs", errs)

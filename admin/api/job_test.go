@@ -154,17 +154,75 @@ func TestALeaseLastsAsLongAsTheTopicSays(t *testing.T) {
 	u.expect(`POST /groups/g/lease {"topic":"t","wait_seconds":20}`, `200 .*"attempt":2,`)
 }
 
-func TestReleaseIgnoresSeconds(t *testing.T) {
+func TestJobsAreSnoozedListedAndRetriedNow(t *testing.T) {
 	u := newUser(t)
-	u.expect(`POST /topics {"name":"t"}`, "201")
-	u.produce("t", "a", "b")
-	jobs := u.lease("g", "t", 2)
-	u.expect(fmt.Sprintf(`POST /groups/g/settle {"jobs":[
-		{"receipt":%q,"outcome":"ack"},{"receipt":%q,"outcome":"release","seconds":3600}]}`,
-		jobs[0].Receipt, jobs[1].Receipt), "204")
-	if again := u.lease("g", "t", 1)[0]; *again.Text != *jobs[1].Text || again.Attempt != 1 {
-		t.Errorf("got attempt %d of %s, want attempt 1 of %s", again.Attempt, *again.Text,
-			*jobs[1].Text)
+	u.expect(`POST /queues {"name":"t","group":"g","settings":{"queue.backoff.ms":"1h"}}`,
+		`201 .*"dead_letter_topic":"t.dead"`)
+	u.produce("t", "a", "b", "c")
+	jobs := u.lease("g", "t", 3)
+	u.expect(fmt.Sprintf(`POST /groups/g/settle {"jobs":[{"receipt":%q,"outcome":"nack","reason":"503"},
+		{"receipt":%q,"outcome":"release","seconds":604800},{"receipt":%q,"outcome":"reject","seconds":5}]}`,
+		jobs[0].Receipt, jobs[1].Receipt, jobs[2].Receipt), `422 .*use nack.*body.jobs\[2\]`)
+	u.expect(settling("g", jobs[2], "ack"), "204")
+	u.expect("GET /groups/g/retries",
+		`200 .*"offset":0,"attempts":1,[^}]*"error":"503"}.*"offset":1,"attempts":0,.*"more":false`)
+	u.expect("GET /groups/g/retries?limit=1", `200 .*"more":true`)
+	u.expect("DELETE /topics/t", `200 .*"unfinished":\[{"group":"g","jobs":2}\]`)
+	u.expect(`POST /groups/g/seek {"topic":"t","to":"end"}`, `200 .*"dropped_jobs":2}`)
+	u.expect(`POST /groups/g/seek {"topic":"t","to":"start"}`, `200 .*"rerun_jobs":1}`)
+
+	u.expect(`POST /groups/g/retry {"execute":true}`, `422 .*exactly one of job and all`)
+	u.expect(`POST /groups/g/retry {"all":true}`, `200 {"jobs":2,"executed":false}`)
+	const job = `{"job":{"topic":"t","partition":0,"offset":%d},"execute":true}`
+	u.expect("POST /groups/g/retry "+fmt.Sprintf(job, 2), `422 .*not waiting for a retry`)
+	u.expect("POST /groups/g/retry "+fmt.Sprintf(job, 1), `200 {"jobs":1,"executed":true}`)
+	if again := u.lease("g", "t", 1)[0]; *again.Text != "b" || again.Attempt != 1 {
+		t.Errorf("got attempt %d of %s, want attempt 1 of b", again.Attempt, *again.Text)
 	}
-	u.expect("DELETE /topics/t", `200 .*"unfinished":\[{"group":"g","jobs":1}\]`)
+	u.expect("POST /groups/g/cancel "+fmt.Sprintf(job, 0), `200 {"jobs":1,"executed":true}`)
+	u.expect(`POST /topics/t/messages {"messages":[{"value":"later","delay_seconds":3600}]}`, "20")
+	u.await("GET /queues",
+		`200 .*"ready":0,"in_flight":1,"retrying":0,"dying":0,.*"scheduled":1,.*"dead_lettered":1}`)
+	u.expect(`POST /topics/t/scheduled/cancel {"all":true,"id":"x"}`, `422 .*exactly one`)
+	u.expect(`POST /topics/t/scheduled/cancel {"all":true}`, `200 .*"matches":1`)
+	u.expect(`POST /topics/t/scheduled/cancel {"all":true,"execute":true}`, "200")
+	u.expect("GET /topics/t/scheduled", `200 {"items":\[\]`)
+}
+
+func TestALateAckCountsUnlessTheJobWasLeasedAgain(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /topics {"name":"t","settings":{"queue.ack.timeout.ms":"100ms"}}`, "201")
+	u.produce("t", "a", "b")
+	const lease = `POST /groups/g/lease {"topic":"t","max":2,"wait_seconds":30}`
+	late := decode[List[Job]](u, lease).Items
+	u.await("GET /groups/g", `200 .*"queue":{"available":2,"leased":0`)
+	again := u.lease("g", "t", 1)[0]
+	u.expect(settling("g", late[0], "ack"), `409 .*LEASE_LOST`)
+	u.expect(settling("g", late[1], "extend"), `409 .*LEASE_LOST`)
+	u.expect(settling("g", late[1], "ack"), "204")
+	u.expect(settling("g", again, "ack"), "204")
+	u.expect("GET /groups/g", `200 [^[]*"lag":0,`)
+}
+
+func TestAMessageReplayedOnItsOwnIsNotReplayedAgain(t *testing.T) {
+	u := newUser(t)
+	u.expect(`POST /queues {"name":"t","group":"g"}`, "201")
+	u.produce("t", "a", "b", "c")
+	for _, job := range u.lease("g", "t", 3) {
+		u.expect(settling("g", job, "reject"), "204")
+	}
+	u.await("GET /dead-letters", `200 .*"records":3`)
+	const replay = `POST /dead-letters/t.dead/replay `
+	u.expect(replay+`{"filters":{"message":"1"}}`, `422 .*PARTITION@OFFSET`)
+	u.expect(replay+`{"filters":{"message":"0@3"}}`, `422 .*has no message 0@3`)
+	for _, sent := range []string{"1", "0"} {
+		id := decode[Replay](u, replay+`{"filters":{"message":"0@1"},"execute":true}`).ID
+		u.await("GET /replays/"+id, `200 .*"state":"done".*"records":`+sent+`,"targets"`)
+	}
+	u.expect("GET /dead-letters", `200 .*"waiting":2,"replayed":1,"maybe_replayed":0`)
+	u.expect(replay+`{}`, `200 .*"records":2,"targets".*"singles":1`)
+	u.await("GET /replays/"+decode[Replay](u, replay+`{"execute":true}`).ID, `200 .*"state":"done"`)
+	u.expect("GET /dead-letters", `200 .*"waiting":0,"replayed":3,`)
+	u.expect(replay+`{"filters":{"text":"a"}}`, `200 .*"repeats":1`)
+	u.expect("GET /topics/t", `200 .*"records":6,`)
 }

@@ -19,6 +19,10 @@ const (
 
 	// memberIdleTime is how long a member without jobs and requests stays in its group.
 	memberIdleTime = 30 * time.Second
+
+	// lateSettleTime is how long a receipt stays valid after its lease has expired. As for an SDK
+	// worker, a late outcome counts unless another worker has received the job.
+	lateSettleTime = time.Minute
 )
 
 // queues joins queue groups on behalf of HTTP workers, which have no connection of their own. It
@@ -45,6 +49,7 @@ type heldJob struct {
 	message *pulsemq.QueueMessage
 	lease   time.Duration
 	expiry  *time.Timer
+	expired bool
 }
 
 // joinQueue returns the caller's member of a group, which has to be released.
@@ -128,10 +133,27 @@ func (m *queueMember) hold(message *pulsemq.QueueMessage, lease time.Duration) s
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	m.users++
-	q.held[receipt] = &heldJob{m, message, lease, time.AfterFunc(lease, func() {
-		q.settle(m.group, Outcome{Receipt: receipt, Outcome: "nack", Reason: "the lease ran out"})
-	})}
+	q.held[receipt] = &heldJob{member: m, message: message, lease: lease,
+		expiry: time.AfterFunc(lease, func() { q.expire(receipt) })}
 	return receipt
+}
+
+// expire ends a job's lease, and forgets its receipt lateSettleTime later.
+func (q *queues) expire(receipt string) {
+	q.mu.Lock()
+	job := q.held[receipt]
+	forget := job != nil && job.expired
+	if forget {
+		delete(q.held, receipt)
+	} else if job != nil {
+		job.expired = true
+		job.expiry.Reset(lateSettleTime)
+		job.message.Abandon()
+	}
+	q.mu.Unlock()
+	if forget {
+		job.member.release()
+	}
 }
 
 // settle sends an outcome on its way; nil when the receipt is not one of a held job.
@@ -143,15 +165,16 @@ func (q *queues) settle(group string, o Outcome) *pulsemq.QueueOutcome {
 		q.mu.Unlock()
 		return nil
 	}
-	if running := job.expiry.Stop(); o.Outcome == "extend" {
+	if o.Outcome == "extend" {
 		defer q.mu.Unlock()
-		if !running {
+		if job.expired || !job.expiry.Stop() {
 			return nil
 		}
 		job.lease = cmp.Or(seconds, job.lease)
 		job.expiry.Reset(job.lease)
 		return job.message.Extend(0)
 	}
+	job.expiry.Stop()
 	delete(q.held, o.Receipt)
 	q.mu.Unlock()
 	defer job.member.release()
@@ -161,6 +184,9 @@ func (q *queues) settle(group string, o Outcome) *pulsemq.QueueOutcome {
 	case "reject":
 		return job.message.Reject(o.Reason)
 	case "release":
+		if seconds > 0 {
+			return job.message.Snooze(seconds)
+		}
 		return job.message.Release()
 	}
 	return job.message.Nack(seconds, o.Reason)

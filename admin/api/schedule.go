@@ -59,11 +59,12 @@ type EndedSchedule struct {
 	Executed bool     `json:"executed"`
 }
 
-// Cancel names scheduled messages by exactly one of key, key_base64 and id.
+// Cancel names scheduled messages by exactly one of key, key_base64, id and all.
 type Cancel struct {
 	Key       string `json:"key,omitempty"`
 	KeyBase64 []byte `json:"key_base64,omitempty"`
 	ID        string `json:"id,omitempty"`
+	All       bool   `json:"all,omitempty" doc:"Cancel all of the topic's scheduled messages, but no cron schedule."`
 	Confirmation
 }
 
@@ -85,7 +86,7 @@ func (a *API) scheduleRoutes() {
 	route(a, all, operation("GET /topics/{topic}/scheduled", "listScheduled",
 		"List scheduled messages, earliest first"), a.listScheduled)
 	route(a, all, operation("POST /topics/{topic}/scheduled/cancel", "cancelScheduled",
-		"Cancel scheduled messages by key or ID"), a.cancelScheduled)
+		"Cancel scheduled messages by key or ID, or all of them"), a.cancelScheduled)
 	route(a, view, operation("GET /topics/{topic}/schedules", "listSchedules",
 		"List cron schedules and count scheduled messages"), listSchedules)
 	route(a, all, operation("POST /topics/{topic}/schedules", "setSchedule",
@@ -137,8 +138,14 @@ func (a *API) cancelScheduled(ctx context.Context, c *caller, in *struct {
 	b := &in.Body
 	key := cmp.Or(b.Key, string(b.KeyBase64))
 	switch {
-	case (key == "") == (b.ID == ""), b.Key != "" && b.KeyBase64 != nil:
-		return Cancelled{}, operate.Inputf("set exactly one of key, key_base64 and id")
+	case b.All && key+b.ID != "", !b.All && (key == "") == (b.ID == ""),
+		b.Key != "" && b.KeyBase64 != nil:
+		return Cancelled{}, operate.Inputf("set exactly one of key, key_base64, id and all")
+	case b.All && b.Execute:
+		return Cancelled{Executed: true}, c.Admin().CancelAllScheduled(ctx, in.Topic)
+	case b.All:
+		d, err := c.Admin().DescribeScheduled(ctx, in.Topic, 0, nil)
+		return Cancelled{Count: &CancelCount{int(d.Waiting), int(d.Waiting), true}}, err
 	case b.Execute && key != "":
 		return Cancelled{Executed: true}, c.Admin().CancelByKey(ctx, in.Topic, []byte(key))
 	case b.Execute:

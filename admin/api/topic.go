@@ -88,6 +88,7 @@ type Effect struct {
 	Moves    []operate.Move `json:"moves,omitempty"`
 	Executed bool           `json:"executed"`
 	operate.Losses
+	operate.ResetEffect
 }
 
 func (a *API) topicRoutes() {

@@ -142,6 +142,21 @@ func (s *Store) begin(key Key) *series {
 	return one
 }
 
+// Rebase shifts a gauge's past so that it ends at value. Call it before Add when the gauge has
+// jumped for a reason that must not count as a trend.
+func (s *Store) Rebase(key Key, value float64) {
+	one, step := s.series[key], value-s.newest[key]
+	if one == nil {
+		return
+	}
+	for _, r := range one.rings {
+		for i := range r.values {
+			r.values[i] += float32(step)
+		}
+	}
+	s.newest[key] = value
+}
+
 // Subjects are those of a metric's series, sorted.
 func (s *Store) Subjects(metric string) (subjects []string) {
 	for key := range s.newest {

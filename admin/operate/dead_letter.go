@@ -65,12 +65,8 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 	var all []*DeadLetterTopic
 	for name, d := range found {
 		slices.Sort(d.Sources)
-		d.Partitions = descriptions[name]
-		for _, p := range d.Partitions {
-			if p.Err != nil {
-				return nil, fmt.Errorf("topic %s partition %d: %w", name, p.Number, p.Err)
-			}
-			d.Records += p.HighWatermark - p.LogStartOffset
+		if err := d.setPartitions(descriptions[name]); err != nil {
+			return nil, err
 		}
 		all = append(all, d)
 	}
@@ -78,6 +74,17 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 		return strings.Compare(a.Topic, b.Topic)
 	})
 	return all, nil
+}
+
+func (d *DeadLetterTopic) setPartitions(partitions []pulsemq.PartitionDescription) error {
+	d.Partitions = partitions
+	for _, p := range partitions {
+		if p.Err != nil {
+			return fmt.Errorf("topic %s partition %d: %w", d.Topic, p.Number, p.Err)
+		}
+		d.Records += p.HighWatermark - p.LogStartOffset
+	}
+	return nil
 }
 
 func settingOf(d *pulsemq.TopicDescription, key string) string {

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,7 +45,20 @@ type LetterFilter struct{ name, value string }
 
 // letterFields are what a filter may name, besides header.NAME.
 var letterFields = []string{"topic", "partition", "offset", "group", "reason", "attempts", "key",
-	"id", "text"}
+	"id", "text", messageFilter}
+
+// messageFilter selects one message by its position in the dead-letter topic, as PARTITION@OFFSET.
+const messageFilter = "message"
+
+func positionFilter(partition uint32, offset int64) LetterFilter {
+	return LetterFilter{messageFilter, fmt.Sprintf("%d@%d", partition, offset)}
+}
+
+// position returns the message that a messageFilter selects.
+func (f *LetterFilter) position() (partition uint32, offset int64, ok bool) {
+	_, err := fmt.Sscanf(f.value, "%d@%d", &partition, &offset)
+	return partition, offset, err == nil && offset >= 0 && *f == positionFilter(partition, offset)
+}
 
 // NewLetterFilter checks the name.
 func NewLetterFilter(name, value string) (LetterFilter, error) {
@@ -53,7 +67,11 @@ func NewLetterFilter(name, value string) (LetterFilter, error) {
 		return LetterFilter{}, Inputf("the filter name must be one of %s or header.NAME",
 			strings.Join(letterFields, ", "))
 	}
-	return LetterFilter{name, value}, nil
+	f := LetterFilter{name, value}
+	if _, _, ok := f.position(); name == messageFilter && !ok {
+		return LetterFilter{}, Inputf("a message must be PARTITION@OFFSET, such as 0@17")
+	}
+	return f, nil
 }
 
 // holds says whether a letter has it. A record without provenance has none of its fields.
@@ -66,6 +84,9 @@ func (f *LetterFilter) holds(l *Letter) bool {
 			}
 		}
 		return false
+	}
+	if f.name == messageFilter {
+		return *f == positionFilter(l.Partition, l.Offset)
 	}
 	if f.name == "key" {
 		return l.Key != nil && string(l.Key) == f.value

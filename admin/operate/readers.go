@@ -40,6 +40,17 @@ func listReaders(ctx context.Context, a *pulsemq.Admin) (readers []reader, err e
 	return readers, err
 }
 
+// QueueGroupsOf returns the names of the queue groups that read a topic.
+func QueueGroupsOf(ctx context.Context, a *pulsemq.Admin, topic string) (groups []string, _ error) {
+	readers, err := listReaders(ctx, a)
+	for _, r := range readers {
+		if r.queue != nil && r.topic == topic {
+			groups = append(groups, r.group)
+		}
+	}
+	return slices.Compact(groups), err
+}
+
 func appendReaders(ctx context.Context, a *pulsemq.Admin, readers []reader,
 	g pulsemq.GroupListing) (_ []reader, err error) {
 	switch {

@@ -71,6 +71,9 @@ type Replayed struct {
 	Foreign  int64          `json:"foreign"`  // records that are no dead letters
 	Executed bool           `json:"executed"`
 
+	Singles int64 `json:"singles,omitempty" doc:"Messages that are skipped because they were already replayed on their own."`
+	Repeats int64 `json:"repeats,omitempty" doc:"How many of the records were already sent by another replay, so that their jobs run again."`
+
 	Refused    []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. A replay stops with an error at the first of them. Dry runs only."`
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
 }
@@ -85,6 +88,8 @@ type Replay struct {
 	done     Replayed
 
 	destinations map[string]*destination
+	earlier      *topicReplays   // the other replays of the topic; empty if they cannot be read
+	only         *letterPosition // the message that a filter names, if one does
 
 	letters   int64        // that there are to go through
 	passed    atomic.Int64 // letters gone through
@@ -168,6 +173,17 @@ func (r *Replay) assign(ctx context.Context) error {
 			before[o.Partition] = o.Committed
 		}
 	}
+	if r.earlier, err = replaysOf(ctx, admin, r.options.Topic); errors.Is(err, pulsemq.ErrNotAllowed) {
+		r.earlier = &topicReplays{}
+	} else if err != nil {
+		return err
+	}
+	for _, f := range r.options.Filters {
+		if partition, offset, ok := f.position(); ok {
+			r.only = &letterPosition{partition, offset}
+			return r.assignOnly(ctx, d.Partitions, before[partition])
+		}
+	}
 	for _, p := range d.Partitions {
 		if p.Err != nil {
 			return fmt.Errorf("partition %d: %w", p.Number, p.Err)
@@ -183,8 +199,30 @@ func (r *Replay) assign(ctx context.Context) error {
 	return nil
 }
 
+// assignOnly starts at the one message to replay, unless the saved progress is past it.
+func (r *Replay) assignOnly(ctx context.Context, partitions []pulsemq.PartitionDescription,
+	progress int64) error {
+	m := r.only
+	if int(m.partition) < len(partitions) && partitions[m.partition].Err != nil {
+		return fmt.Errorf("partition %d: %w", m.partition, partitions[m.partition].Err)
+	}
+	if !m.retainedIn(partitions) || m.offset >= partitions[m.partition].HighWatermark {
+		return Inputf("topic %s has no message %d@%d", r.options.Topic, m.partition, m.offset)
+	}
+	if progress > m.offset {
+		r.done.Before = 1
+		return nil
+	}
+	r.letters = 1
+	return r.consumer.AssignPartition(ctx, r.options.Topic, m.partition,
+		pulsemq.StartOffset(m.offset))
+}
+
 // read goes through the letters until their end.
 func (r *Replay) read(ctx context.Context) error {
+	if r.only != nil && r.letters == 0 {
+		return nil
+	}
 	for {
 		records, err := r.consumer.Poll(ctx)
 		if errors.Is(err, pulsemq.ErrEndOfLog) {
@@ -200,7 +238,7 @@ func (r *Replay) read(ctx context.Context) error {
 			return err
 		}
 		for i := range records {
-			if err := r.one(ctx, &records[i]); err != nil {
+			if err := r.one(ctx, &records[i]); err != nil || r.only != nil {
 				return err
 			}
 		}
@@ -216,6 +254,9 @@ func (r *Replay) one(ctx context.Context, record *pulsemq.Record) error {
 		r.done.Foreign++
 	case !AllHold(r.options.Filters, &l):
 		r.done.Filtered++
+	case r.options.To == "" && !r.options.AllGroups &&
+		r.earlier.singles[letterPosition{l.Partition, l.Offset}]:
+		r.done.Singles++
 	default:
 		if err := r.send(ctx, &l); err != nil {
 			return err
@@ -279,6 +320,9 @@ func (r *Replay) send(ctx context.Context, l *Letter) error {
 		if err != nil {
 			return err
 		}
+	}
+	if r.earlier.sent(l) {
+		r.done.Repeats++
 	}
 	r.round++
 	to.records++

@@ -20,7 +20,7 @@ const ReplayCountTime = 10 * time.Second
 // lies behind one with filters may have been sent or left out, and is never called replayed.
 type ReplayCount struct {
 	Waiting       *int64 `json:"waiting,omitempty" doc:"The number of messages not yet replayed, ignoring filtered replays. Absent if the groups that store replay progress cannot be read."`
-	Replayed      *int64 `json:"replayed,omitempty" doc:"The number of messages that an unfiltered replay has sent. The sum of waiting and replayed is the total."`
+	Replayed      *int64 `json:"replayed,omitempty" doc:"The number of messages that were sent by an unfiltered replay or on their own. The sum of waiting and replayed is the total."`
 	MaybeReplayed *int64 `json:"maybe_replayed,omitempty" doc:"The number of waiting messages that a filtered replay has scanned. Only the messages that matched its filters were sent."`
 }
 
@@ -41,6 +41,13 @@ func CountReplayed(ctx context.Context, a *pulsemq.Admin,
 			}
 		}
 		replayed, passed := r.whole.behind(d.Partitions), r.all.behind(d.Partitions)
+		for m := range r.singles {
+			if m.retainedIn(d.Partitions) && m.offset >= r.whole[m.partition] {
+				if replayed++; m.offset >= r.all[m.partition] {
+					passed++
+				}
+			}
+		}
 		counts[i] = ReplayCount{new(d.Records - replayed), &replayed, new(passed - replayed)}
 	}
 	return counts, failed
@@ -77,13 +84,35 @@ type replayPlaces map[uint32]int64
 // topicReplays are the places of the replays of one topic.
 type topicReplays struct {
 	byGroup map[string]replayPlaces
-	whole   replayPlaces // the furthest of those without filters
-	all     replayPlaces // and of all
+	whole   replayPlaces            // the furthest of those without filters
+	all     replayPlaces            // and of all but singles
+	singles map[letterPosition]bool // messages that were replayed on their own
+}
+
+// letterPosition is where a message is in its dead-letter topic.
+type letterPosition struct {
+	partition uint32
+	offset    int64
+}
+
+func (m letterPosition) retainedIn(partitions []pulsemq.PartitionDescription) bool {
+	return int(m.partition) < len(partitions) && m.offset >= partitions[m.partition].LogStartOffset
+}
+
+// singleOf reports whether a group stores the progress of the replay of a single message.
+func singleOf(group, topic string, places replayPlaces) (letterPosition, bool) {
+	for partition, next := range places {
+		if group == replayGroup(topic, "", []LetterFilter{positionFilter(partition, next-1)}) {
+			return letterPosition{partition, next - 1}, true
+		}
+	}
+	return letterPosition{}, false
 }
 
 func (g *replayGroups) of(ctx context.Context, a *pulsemq.Admin,
 	topic string) (*topicReplays, error) {
-	r := &topicReplays{map[string]replayPlaces{}, replayPlaces{}, replayPlaces{}}
+	r := &topicReplays{map[string]replayPlaces{}, replayPlaces{}, replayPlaces{},
+		map[letterPosition]bool{}}
 	// The plain replay is asked for also when it is not listed: lists leave out what the caller may
 	// not see, which must not read as "all wait".
 	for _, name := range append([]string{replayGroup(topic, "", nil)}, g.names...) {
@@ -95,6 +124,10 @@ func (g *replayGroups) of(ctx context.Context, a *pulsemq.Admin,
 			return nil, err
 		}
 		r.byGroup[name] = places
+		if m, single := singleOf(name, topic, places); single {
+			r.singles[m] = true
+			continue
+		}
 		r.all.advance(places)
 		if slices.ContainsFunc(g.targets, func(to string) bool {
 			return name == replayGroup(topic, to, nil)
@@ -116,9 +149,12 @@ func replaysOf(ctx context.Context, a *pulsemq.Admin, topic string) (*topicRepla
 	return groups.of(ctx, a, topic)
 }
 
-// sent says whether a letter was sent for certain: by a replay without filters, or by one of
-// exactly its reason, as the console begins them.
+// sent says whether a letter was sent for certain: on its own, by a replay without filters, or by
+// one of exactly its reason, as the console begins them.
 func (r *topicReplays) sent(l *Letter) bool {
+	if r.singles[letterPosition{l.Partition, l.Offset}] {
+		return true
+	}
 	if l.Offset >= r.all[l.Partition] {
 		return false
 	}

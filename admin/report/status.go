@@ -119,11 +119,14 @@ type GroupActivity struct {
 	Jobs *Jobs `json:"jobs,omitempty" doc:"The depth of a queue group. Absent for consumer groups."`
 }
 
-// Jobs counts a queue group's unfinished jobs by state.
+// Jobs counts a queue group's unfinished jobs by state, and says how fast they are finished.
 type Jobs struct {
 	Ready    int64 `json:"ready" doc:"Jobs that are waiting for a worker. With priorities, this is an upper bound."`
 	InFlight int64 `json:"in_flight" doc:"Jobs that are leased to a worker."`
 	Retrying int64 `json:"retrying" doc:"Jobs that are waiting for a retry."`
+
+	Acks     float64 `json:"acks" doc:"Jobs acked per second, over the last 10 seconds."`
+	Failures float64 `json:"failures" doc:"Nacks, rejections and expired leases per second, over the last 10 seconds."`
 }
 
 // Plus returns the sum of two brokers' counts, either of which may be nil.
@@ -131,7 +134,8 @@ func (j *Jobs) Plus(o *Jobs) *Jobs {
 	if j == nil || o == nil {
 		return cmp.Or(j, o)
 	}
-	return &Jobs{j.Ready + o.Ready, j.InFlight + o.InFlight, j.Retrying + o.Retrying}
+	return &Jobs{j.Ready + o.Ready, j.InFlight + o.InFlight, j.Retrying + o.Retrying,
+		j.Acks + o.Acks, j.Failures + o.Failures}
 }
 
 // Setting is a key of the configuration with the value in effect.

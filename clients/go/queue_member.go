@@ -205,6 +205,8 @@ func (q *QueueConsumer) extendAll(now time.Time) {
 		for m := range l.held {
 			switch {
 			case now.Before(m.extendAt) || m.lost != nil || m.settled:
+			case m.abandoned:
+				l.drop(m)
 			case m.begun.IsZero():
 				l.release(m)
 			case now.Sub(m.begun) >= q.config.handleMax: // it is over with its lease

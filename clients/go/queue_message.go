@@ -24,18 +24,19 @@ type QueueMessage struct {
 	// AckTimeout is how long the broker leased the job for, before any extension.
 	AckTimeout time.Duration
 
-	consumer *QueueConsumer
-	lease    *leasing
-	extendAt time.Time    // when its lease is extended next
-	until    time.Time    // when its lease is over, unless it is extended
-	extended bool         // an extension was put on the list
-	adrift   bool         // its connection has ended: what it waits for is in the consumer's adrift
-	begun    time.Time    // when it was handed out; zero while it waits here
-	settled  bool         // an outcome was given
-	unsent   error        // why a Nack or Snooze was not sent; then the message is not acknowledged by itself
-	final    QueueOutcome // that outcome
-	lost     error        // why the lease is over; nil while it is not
-	ended    func(error)
+	consumer  *QueueConsumer
+	lease     *leasing
+	extendAt  time.Time    // when its lease is extended next
+	until     time.Time    // when its lease is over, unless it is extended
+	extended  bool         // an extension was put on the list
+	abandoned bool         // its lease is no longer extended
+	adrift    bool         // its connection has ended: what it waits for is in the consumer's adrift
+	begun     time.Time    // when it was handed out; zero while it waits here
+	settled   bool         // an outcome was given
+	unsent    error        // why a Nack or Snooze was not sent; then the message is not acknowledged by itself
+	final     QueueOutcome // that outcome
+	lost      error        // why the lease is over; nil while it is not
+	ended     func(error)
 }
 
 // ErrSettled means that the job was already settled with a different outcome.
@@ -81,6 +82,15 @@ func (m *QueueMessage) Snooze(d time.Duration) *QueueOutcome {
 // [QueueOnError] report [ErrInvalidTimeout].
 func (m *QueueMessage) Extend(d time.Duration) *QueueOutcome {
 	return m.settle(proto.SettlementExtend, d, "")
+}
+
+// Abandon stops renewing the lease and lets it expire now, so that the attempt fails by a timeout.
+// You can still settle the job until the broker leases it again.
+func (m *QueueMessage) Abandon() {
+	m.Extend(leaseTimeoutMin)
+	m.consumer.mu.Lock()
+	defer m.consumer.mu.Unlock()
+	m.abandoned, m.extendAt = true, m.until
 }
 
 // Lost returns the reason that this worker lost the job's lease, or nil if it has not lost it.

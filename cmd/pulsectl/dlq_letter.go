@@ -4,6 +4,7 @@ import "github.com/pulsemq/pulsemq/admin/operate"
 
 const filterHelp = `--filter NAME=VALUE selects the messages that match exactly. If you repeat it, all filters
 must match. NAME is one of:
+  message                   one message, as dlq peek shows it: 0@17
   topic, partition, group   where the message failed
   offset                    its offset in that partition
   attempts                  the number of delivery attempts

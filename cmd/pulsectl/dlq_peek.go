@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -107,6 +108,11 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 		return err
 	}
 	show := newPeekPrinter(s)
+	defer func() {
+		if !show.sawDeadLetter {
+			s.hintAtDeadLetterTopic(ctx, client.Admin(), f.topic)
+		}
+	}()
 	for left := f.count; left > 0; {
 		records, err := consumer.Poll(ctx)
 		if errors.Is(err, pulsemq.ErrEndOfLog) {
@@ -121,6 +127,7 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 		}
 		for i := range records {
 			l := operate.NewLetter(&records[i])
+			show.sawDeadLetter = show.sawDeadLetter || l.Foreign == nil
 			if left == 0 || !operate.AllHold(filters, &l) {
 				continue
 			}
@@ -133,11 +140,33 @@ func (s *session) peek(ctx context.Context, f *peekFlags) error {
 	return show.finish()
 }
 
+// hintAtDeadLetterTopic helps a user who has named a topic that is not a dead-letter topic.
+func (s *session) hintAtDeadLetterTopic(ctx context.Context, a *pulsemq.Admin, topic string) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	all, err := operate.DeadLetterTopics(ctx, a)
+	if err != nil {
+		return
+	}
+	advice := "pulsectl dlq list shows the dead-letter topics"
+	for _, d := range all {
+		if d.Topic == topic {
+			return
+		}
+		if slices.Contains(d.Sources, topic) {
+			advice = "to see its failed jobs, run: pulsectl dlq peek " + d.Topic
+		}
+	}
+	fmt.Fprintf(s.err, "pulsectl: %s is not a dead-letter topic; %s\n", topic, advice)
+}
+
 // peekPrinter shows letters: as lines at once, or as a table at the end.
 type peekPrinter struct {
 	session *session
 	lines   *recordLines
 	rows    [][]string
+
+	sawDeadLetter bool
 }
 
 func newPeekPrinter(s *session) *peekPrinter {

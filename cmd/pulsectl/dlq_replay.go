@@ -46,6 +46,7 @@ interruption or to replay newer messages. If the command was killed, up to ` + s
 messages may be sent twice.
 
 A different --to or --filter makes a separate replay, which starts from the first message.
+It skips only the messages that you replayed one at a time with --filter message.
 A replay also starts over if you delete its group, or if the group expires
 (offsets.retention after the last run). Two replays that run at the same time each send
 every message.
@@ -53,6 +54,7 @@ every message.
 ` + filterHelp,
 		Example: `  pulsectl dlq replay orders.dead
   pulsectl dlq replay orders.dead --execute --rate 100
+  pulsectl dlq replay orders.dead --filter message=0@17 --execute
   pulsectl dlq replay orders.dead --filter id=invoice-17 --execute
   pulsectl dlq replay orders.dead --filter reason=rejected --to orders.review --execute`,
 		Args:              oneArgument("TOPIC"),
@@ -156,6 +158,13 @@ func replaySummary(done *operate.Replayed) string {
 	for _, t := range done.Refused {
 		fmt.Fprintf(&b, "Cannot replay %s from %s, which does not use %s as its dead-letter topic. With --execute, the replay stops there. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
 			counted(t.Records, "message"), t.Topic, done.Topic)
+	}
+	if done.Repeats > 0 {
+		fmt.Fprintf(&b, "Warning: another replay has already sent %d of them, so those jobs run again.\n",
+			done.Repeats)
+	}
+	if done.Singles > 0 {
+		fmt.Fprintf(&b, "Skipped %s already replayed individually.\n", counted(done.Singles, "message"))
 	}
 	if done.Filtered > 0 {
 		fmt.Fprintf(&b, "Skipped %s that did not match the filters.\n",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -31,8 +32,8 @@ again.
 				if c.dryRun {
 					return s.printGroupHeld(held)
 				}
-				question := fmt.Sprintf("Delete group %s and its committed offsets for %s", held.Group,
-					counted(held.Partitions, "partition"))
+				question := fmt.Sprintf("%sDelete group %s and its committed offsets for %s",
+					held.rerunText(), held.Group, counted(held.Partitions, "partition"))
 				if held.Members > 0 {
 					// The broker refuses it, and says why.
 				} else if err := s.confirm(cmd.Context(), question); err != nil {
@@ -68,6 +69,15 @@ type heldGroup struct {
 	Members    int    `json:"members"`    // with any, it cannot be deleted
 	Partitions int    `json:"partitions"` // that it has committed to
 	Deleted    bool   `json:"deleted"`
+	operate.ResetEffect
+}
+
+func (g *heldGroup) rerunText() string {
+	if g.Rerun == 0 {
+		return ""
+	}
+	return fmt.Sprintf("If workers use this name again, up to %s will run again.\n",
+		counted(g.Rerun, "finished job"))
 }
 
 func (s *session) groupHeld(ctx context.Context, name string) (held heldGroup, err error) {
@@ -86,7 +96,10 @@ func (s *session) groupHeld(ctx context.Context, name string) (held heldGroup, e
 				held.Partitions++
 			}
 		}
-		return nil
+		if d.Kind == pulsemq.GroupQueue {
+			held.ResetEffect, err = operate.DeleteEffect(ctx, a, name)
+		}
+		return err
 	})
 	return held, err
 }
@@ -95,7 +108,8 @@ func (s *session) printGroupHeld(held heldGroup) error {
 	if s.output == outputJSON {
 		return printJSON(s, held)
 	}
-	_, err := fmt.Fprintf(s.out, "group %s has %s and committed offsets for %s; nothing was deleted\n",
-		held.Group, counted(held.Members, "consumer"), counted(held.Partitions, "partition"))
+	_, err := fmt.Fprintf(s.out, "group %s has %s and committed offsets for %s; nothing was deleted\n%s",
+		held.Group, counted(held.Members, "consumer"), counted(held.Partitions, "partition"),
+		held.rerunText())
 	return err
 }

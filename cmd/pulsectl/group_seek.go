@@ -33,6 +33,7 @@ type soughtPartition struct {
 	Committed int64  `json:"committed"` // before; -1: nothing
 	Offset    int64  `json:"offset"`
 	Executed  bool   `json:"executed"`
+	operate.ResetEffect
 }
 
 func newGroupSeek(s *session) *cobra.Command {
@@ -97,8 +98,8 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 	if f.partitionGiven {
 		seek.Partition = int64(f.partition)
 	}
-	if _, err := a.DescribeGroup(ctx, f.group); err != nil &&
-		!(f.create && errors.Is(err, pulsemq.ErrUnknownGroup)) {
+	group, err := a.DescribeGroup(ctx, f.group)
+	if err != nil && !(f.create && errors.Is(err, pulsemq.ErrUnknownGroup)) {
 		if errors.Is(err, pulsemq.ErrUnknownGroup) {
 			err = fmt.Errorf("%w; add --create to create it", err)
 		}
@@ -114,14 +115,23 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 			"pulsectl: --to %d was read as an offset, and it is past the end of every partition; for a Unix time, use --to @%[1]d\n",
 			offset)
 	}
-	return s.printSought(f, moves)
+	var effects map[uint32]operate.ResetEffect
+	if group.Kind == pulsemq.GroupQueue && !f.execute {
+		if effects, err = operate.SeekEffects(ctx, a, f.group, f.topic, moves); err != nil {
+			return err
+		}
+	}
+	return s.printSought(f, moves, effects)
 }
 
-func (s *session) printSought(f *groupSeekFlags, moves []operate.Move) error {
+// printSought prints the moves. effects is nil unless this is the dry run for a queue group.
+func (s *session) printSought(f *groupSeekFlags, moves []operate.Move,
+	effects map[uint32]operate.ResetEffect) error {
 	var all []soughtPartition
 	var rows [][]string
 	for _, m := range moves {
-		all = append(all, soughtPartition{f.group, f.topic, m.Partition, m.From, m.To, f.execute})
+		all = append(all, soughtPartition{f.group, f.topic, m.Partition, m.From, m.To, f.execute,
+			effects[m.Partition]})
 		rows = append(rows, []string{fmt.Sprint(m.Partition), fmt.Sprint(m.From), fmt.Sprint(m.To)})
 	}
 	if s.output == outputJSON {
@@ -129,6 +139,9 @@ func (s *session) printSought(f *groupSeekFlags, moves []operate.Move) error {
 	}
 	if err := s.table([]string{"PARTITION", "COMMITTED", "NEW"}, rows); err != nil {
 		return err
+	}
+	if effects != nil {
+		fmt.Fprint(s.out, resetText(operate.TotalEffect(effects)))
 	}
 	if !f.execute {
 		fmt.Fprintln(s.out, "nothing was changed; add --execute to apply")

@@ -3,13 +3,16 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -24,8 +27,9 @@ The commands group lag, group seek and group delete also work on queue groups.`,
 		Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(newQueueCreate(s), newQueueList(s), newQueueDescribe(s), newQueuePurge(s),
-		newQueueDiscard(s), newQueueAlter(s), newQueueConfig(s), newQueuePause(s), newQueueResume(s))
+	cmd.AddCommand(newQueueCreate(s), newQueueList(s), newQueueDescribe(s), newQueueRetries(s),
+		newQueueRetry(s), newQueueCancel(s), newQueuePurge(s), newQueueDiscard(s), newQueueAlter(s),
+		newQueueConfig(s), newQueuePause(s), newQueueResume(s))
 	return cmd
 }
 
@@ -107,6 +111,9 @@ func queueOf(ctx context.Context, a *pulsemq.Admin, group string) ([]queuePartit
 // that wait, and would look as if all were well.
 func wantQueueGroup(ctx context.Context, a *pulsemq.Admin, group string) error {
 	d, err := a.DescribeGroup(ctx, group)
+	if errors.Is(err, pulsemq.ErrUnknownGroup) {
+		return fmt.Errorf("%w%s", err, topicInsteadOfGroup(ctx, a, group))
+	}
 	if err != nil {
 		return err
 	}
@@ -115,6 +122,22 @@ func wantQueueGroup(ctx context.Context, a *pulsemq.Admin, group string) error {
 			group)
 	}
 	return nil
+}
+
+// topicInsteadOfGroup returns a hint if an unknown group's name is that of a topic.
+func topicInsteadOfGroup(ctx context.Context, a *pulsemq.Admin, name string) string {
+	if _, err := a.DescribeTopic(ctx, name); err != nil {
+		return ""
+	}
+	hint := fmt.Sprintf("; %s is a topic, but this command takes a queue group", name)
+	switch groups, err := operate.QueueGroupsOf(ctx, a, name); {
+	case err != nil:
+		return hint + " (see pulsectl queue list)"
+	case len(groups) == 0:
+		return hint + ", and none reads it yet (see pulsectl queue create)"
+	default:
+		return hint + ": " + printable(strings.Join(groups, ", "))
+	}
 }
 
 func newQueueDescribe(s *session) *cobra.Command {

@@ -3,43 +3,22 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pulsemq/pulsemq/admin/operate"
+	"github.com/pulsemq/pulsemq/admin/words"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// listedQueue is a queue group in JSON output of queue list.
+// listedQueue is a queue group in JSON output of queue list. The rates are absent for a user without
+// the operate permission.
 type listedQueue struct {
-	Group   string   `json:"group"`
-	Topics  []string `json:"topics"`
-	Workers int      `json:"workers"`
-	operate.Depth
-	Hold string `json:"hold,omitempty"`
-
-	Incomplete string `json:"incomplete,omitempty"` // why the counts lack a partition
-}
-
-func (q *listedQueue) addPartition(p *pulsemq.QueuePartition) {
-	if p.Topic == "" {
-		return // the topic is being deleted
-	}
-	if !slices.Contains(q.Topics, p.Topic) {
-		q.Topics = append(q.Topics, p.Topic)
-	}
-	if p.Err != nil {
-		q.Incomplete = fmt.Sprintf("topic %s partition %d: %v", p.Topic, p.Partition, p.Err)
-		return
-	}
-	q.Add(p)
-	if p.Hold != pulsemq.QueueHoldNone {
-		q.Hold = p.Hold.String()
-	}
+	operate.QueueSummary
+	Acks     *float64 `json:"acks,omitempty"`
+	Failures *float64 `json:"failures,omitempty"`
 }
 
 func newQueueList(s *session) *cobra.Command {
@@ -47,11 +26,14 @@ func newQueueList(s *session) *cobra.Command {
 		Use:   "list",
 		Short: "List queue groups and their depth",
 		Long: `Lists every queue group with the number of its jobs in each state:
-  READY       waiting for a worker (an estimate if the topic has priorities)
-  IN FLIGHT   leased to a worker
-  RETRYING    waiting for a retry
-  DEAD        failed permanently and not moved to a dead-letter topic
+  READY           waiting for a worker (an estimate if the topic has priorities)
+  IN FLIGHT       leased to a worker
+  RETRYING        waiting for a retry, or snoozed
+  SCHEDULED       delayed messages that are not in the topic yet
+  DEAD-LETTERED   in the dead-letter topic and not replayed, from any group that uses it
+  DEAD            failed permanently and not moved to a dead-letter topic
 
+ACKS/S and FAILS/S cover the last 10 seconds, and need the operate permission.
 HELD BY says why deliveries are stopped or throttled.`,
 		Example: "  pulsectl queue list",
 		Args:    noArgument,
@@ -76,36 +58,40 @@ func (s *session) printQueues(ctx context.Context, a *pulsemq.Admin) error {
 		return printJSON(s, queues...)
 	}
 	t := topTable{header: []string{"GROUP", "TOPICS", "WORKERS", "READY", "IN FLIGHT", "RETRYING",
-		"DEAD", "HELD BY"}}
+		"SCHEDULED", "DEAD-LETTERED", "DEAD", "ACKS/S", "FAILS/S", "HELD BY"}}
 	for _, q := range queues {
+		deadLettered, acks, failures := "-", "-", "-"
+		if q.DeadLettered != nil {
+			deadLettered = fmt.Sprint(*q.DeadLettered)
+		}
+		if q.Acks != nil {
+			acks, failures = words.Count(*q.Acks), words.Count(*q.Failures)
+		}
 		t.add(printable(q.Group), cmp.Or(strings.Join(q.Topics, ","), "-"), q.Workers, q.Ready,
-			q.InFlight, q.Retrying, q.Dead, cmp.Or(q.Hold, "-"))
+			q.InFlight, q.Retrying, q.Scheduled, deadLettered, q.Dead, acks, failures,
+			cmp.Or(q.Hold, "-"))
 	}
 	return s.table(t.header, t.rows)
 }
 
 func listQueues(ctx context.Context, a *pulsemq.Admin) (queues []listedQueue, _ error) {
-	for g, err := range a.ListGroups(ctx) {
-		if err != nil {
-			return nil, err
+	groups, err := operate.QueueGroups(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	summaries, err := operate.SummarizeQueues(ctx, a, groups)
+	if err != nil {
+		return nil, err
+	}
+	overview, _ := operate.GetOverview(ctx, a) // the list is useful without rates
+	for _, summary := range summaries {
+		q := listedQueue{QueueSummary: summary}
+		for _, g := range overview.Groups {
+			if g.Name == q.Group && g.Jobs != nil {
+				q.Acks, q.Failures = &g.Jobs.Acks, &g.Jobs.Failures
+			}
 		}
-		if g.Kind != pulsemq.GroupQueue {
-			continue
-		}
-		partitions, err := a.DescribeQueue(ctx, g.Group)
-		if errors.Is(err, pulsemq.ErrUnknownGroup) {
-			continue // it was deleted after it was listed
-		}
-		if err != nil {
-			return nil, fmt.Errorf("group %q: %w", g.Group, err)
-		}
-		q := listedQueue{Group: g.Group, Topics: []string{}, Workers: g.Members}
-		for _, p := range partitions {
-			q.addPartition(&p)
-		}
-		slices.Sort(q.Topics)
 		queues = append(queues, q)
 	}
-	slices.SortFunc(queues, func(a, b listedQueue) int { return strings.Compare(a.Group, b.Group) })
 	return queues, nil
 }

@@ -24,7 +24,8 @@ type purgedTopic struct {
 	Group string `json:"group"`
 	Topic string `json:"topic"`
 	operate.Depth
-	Executed bool `json:"executed"`
+	Executed  bool  `json:"executed"`
+	Scheduled int64 `json:"scheduled_kept,omitempty"` // messages that are still delivered later
 
 	ends map[uint32]int64 // by partition, as of when the jobs were counted
 }
@@ -65,6 +66,8 @@ func (s *session) purgeQueue(ctx context.Context, a *pulsemq.Admin, f *queuePurg
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t, verb := topics[name], "would drop"
+		scheduled, _ := a.DescribeScheduled(ctx, name, 0, nil) // only for the note below
+		t.Scheduled = scheduled.Waiting
 		if f.execute {
 			if err := a.SeekGroup(ctx, f.group, name, t.ends, f.force); err != nil {
 				return fmt.Errorf("topic %s: %w", name, err)
@@ -77,6 +80,10 @@ func (s *session) purgeQueue(ctx context.Context, a *pulsemq.Admin, f *queuePurg
 			_, err = fmt.Fprintf(s.out,
 				"topic %s: %s %s (%d ready, %d in flight, %d retrying, %d failed)\n", name, verb,
 				counted(t.Unfinished()+t.Dead, "job"), t.Ready, t.InFlight, t.Retrying, t.Dying+t.Dead)
+			if t.Scheduled > 0 {
+				fmt.Fprintf(s.out, "topic %s: %s will still be delivered (see pulsectl scheduled cancel --all)\n",
+					name, counted(t.Scheduled, "scheduled message"))
+			}
 		}
 		if err != nil {
 			return err

@@ -144,22 +144,33 @@ func (s *session) listWaiting(ctx context.Context, a *pulsemq.Admin, topic strin
 
 func newScheduledCancel(s *session) *cobra.Command {
 	var keys, ids []string
-	var dryRun bool
+	var all bool
+	c := change{atOnce: true}
 	cmd := s.onTopic(&cobra.Command{
 		Use:   "cancel TOPIC",
-		Short: "Cancel scheduled messages by key or ID",
+		Short: "Cancel scheduled messages by key or ID, or all of them",
 		Long: `Cancels the matching messages that are already scheduled and not yet due. Messages that
 you schedule later with the same key or ID are not affected.
 
 The broker does not report whether anything matched. Use --dry-run to list the matches
 without canceling them. A dry run reads all scheduled messages and must finish within
---timeout.`,
-		Example: "  pulsectl scheduled cancel emails --key cart-7 --id reminder-9",
+--timeout.
+
+--all counts the topic's scheduled messages, and cancels them if you add --execute. It does
+not affect cron schedules, and it needs feature level 5.`,
+		Example: `  pulsectl scheduled cancel emails --key cart-7 --id reminder-9
+  pulsectl scheduled cancel emails --all --execute`,
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
+		if all == (len(keys)+len(ids) > 0) {
+			return usagef("specify --key or --id, or else --all")
+		}
+		if all {
+			return s.cancelAllScheduled(ctx, a, topic, c.execute)
+		}
 		if slices.Contains(keys, "") || slices.Contains(ids, "") { // before a part is cancelled
 			return pulsemq.ErrInvalidRequest.Errorf("--key and --id must not be empty")
 		}
-		if dryRun {
+		if c.dryRun {
 			return s.listWaiting(ctx, a, topic, math.MaxInt, func(m *pulsemq.Message) bool {
 				return slices.Contains(keys, string(m.Key)) || slices.Contains(ids, m.ID)
 			})
@@ -191,9 +202,35 @@ without canceling them. A dry run reads all scheduled messages and must finish w
 	})
 	cmd.Flags().StringArrayVarP(&keys, "key", "k", nil, "cancel messages with this key (repeatable)")
 	cmd.Flags().StringArrayVar(&ids, "id", nil, "cancel messages with this ID (repeatable)")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the matching messages without canceling them")
-	cmd.MarkFlagsOneRequired("key", "id")
+	cmd.Flags().BoolVar(&all, "all", false, "cancel all of the topic's scheduled messages")
+	c.flags(cmd)
+	cmd.Flags().Lookup("execute").Usage = "apply the change (needed only with --all)"
+	cmd.MarkFlagsOneRequired("key", "id", "all")
 	return cmd
+}
+
+func (s *session) cancelAllScheduled(ctx context.Context, a *pulsemq.Admin, topic string,
+	execute bool) error {
+	d, err := a.DescribeScheduled(ctx, topic, 0, nil)
+	if err == nil && execute {
+		err = a.CancelAllScheduled(ctx, topic)
+	}
+	if err != nil {
+		return err
+	}
+	if s.output == outputJSON {
+		return printJSON(s, map[string]any{"topic": topic, "messages": d.Waiting, "executed": execute})
+	}
+	count := counted(d.Waiting, "scheduled message")
+	if d.CancelsPending > 0 {
+		count = "up to " + count
+	}
+	if execute {
+		_, err = fmt.Fprintf(s.out, "Canceled %s.\n", count)
+	} else {
+		_, err = fmt.Fprintf(s.out, "Would cancel %s. Nothing was changed; add --execute to apply.\n", count)
+	}
+	return err
 }
 
 func dueText(t time.Time) string {

@@ -221,7 +221,7 @@ func groupTable(list []report.GroupActivity) topTable {
 	table := topTable{header: []string{"GROUP", "CONSUMERS", "TIME LAG", "LAG", "GROWTH/S", "TOPICS"}}
 	queues := slices.ContainsFunc(list, func(g report.GroupActivity) bool { return g.Jobs != nil })
 	if queues {
-		table.header = append(table.header, "READY", "IN FLIGHT", "RETRYING")
+		table.header = append(table.header, "READY", "IN FLIGHT", "RETRYING", "ACKS/S", "FAILS/S")
 	}
 	count := func(n int64) string { return words.Count(float64(n)) }
 	for _, g := range list {
@@ -229,9 +229,10 @@ func groupTable(list []report.GroupActivity) topTable {
 			fmt.Sprintf("%+d", int64(math.Round(g.Growth))),
 			strings.Join(slices.Sorted(maps.Keys(g.Topics)), ",")}
 		if j := g.Jobs; j != nil {
-			row = append(row, count(j.Ready), count(j.InFlight), count(j.Retrying))
+			row = append(row, count(j.Ready), count(j.InFlight), count(j.Retrying),
+				words.Count(j.Acks), words.Count(j.Failures))
 		} else if queues {
-			row = append(row, "-", "-", "-")
+			row = append(row, "-", "-", "-", "-", "-")
 		}
 		table.add(row...)
 	}

@@ -32,3 +32,18 @@ func lossesText(l *operate.Losses, atMost bool) string {
 	}
 	return "This would lose:\n  " + strings.Join(lines, "\n  ") + "\n"
 }
+
+// resetText says what resetting a queue group's offsets would do to its jobs.
+func resetText(e operate.ResetEffect) string {
+	var parts []string
+	if e.Dropped > 0 {
+		parts = append(parts, "drop up to "+counted(e.Dropped, "unfinished job"))
+	}
+	if e.Rerun > 0 {
+		parts = append(parts, "run up to "+counted(e.Rerun, "finished job")+" again")
+	}
+	if len(parts) == 0 {
+		return "No jobs would be dropped or run again.\n"
+	}
+	return "This would " + strings.Join(parts, " and ") + ".\n"
+}

@@ -78,7 +78,7 @@ groups:
           description: "The node's clock is off by more than cluster.clock-skew-max, so the node uses the other nodes' time and avoids leading partitions. Fix the node's time synchronization (NTP). No restart is needed."
       - alert: PulseMQGroupWithoutMembers
         expr: |
-          sum by (job, group) (pulsemq_group_lag_records{group!~"dlq-replay\\..*"}) > 0
+          sum by (job, group) (min_over_time(pulsemq_group_lag_records{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_lag_records{group!~"dlq-replay\\..*"} offset 1m) > 0
           and max by (job, group) (pulsemq_group_lag_seconds) > 60
           and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) == 0
         labels:
@@ -171,6 +171,15 @@ groups:
         annotations:
           summary: "Dead-letter topic {{ $labels.topic }} has new messages"
           description: "Jobs were dead-lettered in the last 10 minutes. See why they failed with `pulsectl dlq peek {{ $labels.topic }} --from @-15m`. Fix the cause, then preview a replay with `pulsectl dlq replay {{ $labels.topic }}`."
+      - alert: PulseMQJobsFailing
+        expr: |
+          sum by (job, group) (increase(pulsemq_group_queue_failed_total{group!~"dlq-replay\\..*"}[5m])) > 10
+          unless sum by (job, group) (increase(pulsemq_group_queue_acked_total[5m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Every job of queue group {{ $labels.group }} is failing"
+          description: "More than 10 attempts failed in the last 5 minutes, and no job was acked. See the errors with `pulsectl queue retries GROUP`. To keep the jobs from using up their attempts, pause the group until you have fixed the cause."
       - alert: PulseMQDeadRecords
         expr: |
           sum by (job, group) (pulsemq_group_queue_dead_records{group!~"dlq-replay\\..*"}) > 0
@@ -181,7 +190,7 @@ groups:
           description: "Jobs failed permanently and are not in a dead-letter topic. Review them with `pulsectl queue describe GROUP`. Set dead.letter.topic on the topic so that future failures can be replayed."
       - alert: PulseMQQueueHoldsData
         expr: |
-          sum by (job, group) (pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"}) > 0
+          sum by (job, group) (min_over_time(pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"}[1m]) and pulsemq_group_queue_retaining_partitions{group!~"dlq-replay\\..*"} offset 1m) > 0
           and sum by (job, group) (max_over_time(pulsemq_group_size[1m])) == 0
         labels:
           severity: warning

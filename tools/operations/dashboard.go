@@ -55,6 +55,8 @@ var panels = []panel{
 	{"Queue jobs", "cps", []query{{"acknowledged", rateBy("job", "queue_acked_total{NODES}")},
 		{"redelivered", rateBy("job", "queue_redelivered_total{NODES}")},
 		{"dead-lettered", rateBy("job", "dead_letters_total{NODES}")}}},
+	{"Ready jobs", "short", each("group", sumBy("group", "group_queue_ready_records{GROUPS}"))},
+	{"Failed attempts", "cps", each("group", rateBy("group", "group_queue_failed_total{GROUPS}"))},
 	{"Free disk space", "bytes", each("instance", "pulsemq_disk_free_bytes{NODES}")},
 	{"Data waiting for fsync", "bytes",
 		each("instance", sumBy("instance", "at_risk_bytes{NODES}"))},

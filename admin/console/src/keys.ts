@@ -10,6 +10,7 @@ export const sections: [key: string, title: string, path: string][] = [
   ["o", "Overview", ""],
   ["t", "Topics", "topics"],
   ["g", "Groups", "groups"],
+  ["q", "Queues", "queues"],
   ["d", "Dead letters", "dead-letters"],
   ["l", "Latency", "latency"],
   ["c", "Clients", "clients"],

@@ -14,6 +14,7 @@ import { latencyPage } from "./pages/latency";
 import { loginView } from "./pages/login";
 import { nodesPage } from "./pages/nodes";
 import { overviewPage } from "./pages/overview";
+import { queuesPage } from "./pages/queues";
 import { topicPage } from "./pages/topic";
 import { topicsPage } from "./pages/topics";
 import { heading, loading } from "./parts";
@@ -27,6 +28,7 @@ function pageOf(route: Route): Page {
     ["", overviewPage],
     ["topics", route.name ? topicPage : topicsPage],
     ["groups", route.name ? groupPage : groupsPage],
+    ["queues", route.name ? groupPage : queuesPage],
     ["dead-letters", deadLettersPage],
     ["latency", latencyPage],
     ["clients", clientsPage],

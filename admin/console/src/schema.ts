@@ -52,6 +52,7 @@ export interface Broker {
 }
 
 export interface Cancel {
+  all?: boolean;
   execute?: boolean;
   id?: string;
   key?: string;
@@ -156,6 +157,16 @@ export interface Connections {
   total: number;
 }
 
+export interface CreatedQueue {
+  attempts: string;
+  backoff: string;
+  dead_letter_topic: string;
+  group: string;
+  partitions: number;
+  topic: string;
+  topic_existed: boolean;
+}
+
 export interface Damage {
   base: number;
   next: number;
@@ -177,13 +188,20 @@ export interface Deleted {
 }
 
 export interface Effect {
+  dropped_jobs?: number;
   executed: boolean;
   incomplete?: string;
   moves?: Move[];
   records: number;
+  rerun_jobs?: number;
   scheduled?: number;
   schedules?: number;
   unfinished?: GroupJobs[];
+}
+
+export interface EndedRetries {
+  executed: boolean;
+  jobs: number;
 }
 
 export interface EndedSchedule {
@@ -303,7 +321,15 @@ export interface Job {
   value_bytes: number;
 }
 
+export interface JobRef {
+  offset: number;
+  partition: number;
+  topic: string;
+}
+
 export interface Jobs {
+  acks: number;
+  failures: number;
   in_flight: number;
   ready: number;
   retrying: number;
@@ -384,6 +410,11 @@ export interface ListNewMessage {
 
 export interface ListQueueSetting {
   items: QueueSetting[];
+  next?: string;
+}
+
+export interface ListQueueSummary {
+  items: QueueSummary[];
   next?: string;
 }
 
@@ -469,6 +500,14 @@ export interface NewMessage {
 
 export interface NewMessages {
   messages: NewMessage[];
+}
+
+export interface NewQueue {
+  group?: string;
+  name: string;
+  partitions?: number;
+  replicas?: number;
+  settings?: Record<string, string>;
 }
 
 export interface NewReplay {
@@ -605,6 +644,22 @@ export interface QueueSetting {
   value: string;
 }
 
+export interface QueueSummary {
+  dead: number;
+  dead_letter_topics: string[];
+  dead_lettered?: number;
+  dying: number;
+  group: string;
+  hold?: "paused" | "breaker" | "concurrency" | "rate" | "coordinator";
+  in_flight: number;
+  incomplete?: string;
+  ready: number;
+  retrying: number;
+  scheduled: number;
+  topics: string[];
+  workers: number;
+}
+
 export interface Reason {
   first: string;
   group: string;
@@ -650,7 +705,29 @@ export interface Replayed {
   incomplete?: string;
   records: number;
   refused?: ReplayTarget[];
+  repeats?: number;
+  singles?: number;
   targets: ReplayTarget[];
+  topic: string;
+}
+
+export interface Retries {
+  items: RetryingJob[];
+  more: boolean;
+}
+
+export interface RetrySelection {
+  all?: boolean;
+  execute?: boolean;
+  job?: JobRef;
+}
+
+export interface RetryingJob {
+  attempts: number;
+  due: string;
+  error?: string;
+  offset: number;
+  partition: number;
   topic: string;
 }
 
@@ -860,6 +937,10 @@ export interface Operations {
     input: { execute?: boolean; group: string };
     output: Effect;
   };
+  cancelRetries: {
+    input: { body: RetrySelection; group: string };
+    output: EndedRetries;
+  };
   discardDead: {
     input: { body: Confirmation; group: string };
     output: Effect;
@@ -875,6 +956,14 @@ export interface Operations {
   resumeQueue: {
     input: { group: string };
     output: undefined;
+  };
+  listRetries: {
+    input: { group: string; limit?: number };
+    output: Retries;
+  };
+  retryNow: {
+    input: { body: RetrySelection; group: string };
+    output: EndedRetries;
   };
   seekGroup: {
     input: { body: Seek; group: string };
@@ -911,6 +1000,14 @@ export interface Operations {
   deletePrincipal: {
     input: { execute?: boolean; principal: string };
     output: Deleted;
+  };
+  listQueues: {
+    input: { after?: string; limit?: number; match?: string };
+    output: ListQueueSummary;
+  };
+  createQueue: {
+    input: { body: NewQueue };
+    output: CreatedQueue;
   };
   getReplay: {
     input: { id: string };
@@ -1052,10 +1149,13 @@ export const routes = {
   listGroups: ["GET", "/api/v1/groups"],
   getGroup: ["GET", "/api/v1/groups/{group}"],
   deleteGroup: ["DELETE", "/api/v1/groups/{group}"],
+  cancelRetries: ["POST", "/api/v1/groups/{group}/cancel"],
   discardDead: ["POST", "/api/v1/groups/{group}/discard"],
   leaseJobs: ["POST", "/api/v1/groups/{group}/lease"],
   pauseQueue: ["POST", "/api/v1/groups/{group}/pause"],
   resumeQueue: ["POST", "/api/v1/groups/{group}/resume"],
+  listRetries: ["GET", "/api/v1/groups/{group}/retries"],
+  retryNow: ["POST", "/api/v1/groups/{group}/retry"],
   seekGroup: ["POST", "/api/v1/groups/{group}/seek"],
   listQueueSettings: ["GET", "/api/v1/groups/{group}/settings"],
   alterQueue: ["PATCH", "/api/v1/groups/{group}/settings"],
@@ -1065,6 +1165,8 @@ export const routes = {
   getOverview: ["GET", "/api/v1/overview"],
   alterPrincipal: ["PATCH", "/api/v1/principals/{principal}"],
   deletePrincipal: ["DELETE", "/api/v1/principals/{principal}"],
+  listQueues: ["GET", "/api/v1/queues"],
+  createQueue: ["POST", "/api/v1/queues"],
   getReplay: ["GET", "/api/v1/replays/{id}"],
   createRole: ["POST", "/api/v1/roles"],
   getSession: ["GET", "/api/v1/session"],

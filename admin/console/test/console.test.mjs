@@ -67,6 +67,7 @@ const pages = {
   groups: ["Groups", "No consumers"],
   "groups/fraud-check": ["fraud-check", "No consumers are connected."],
   "groups/mailer": ["mailer", "mailer-1", "In flight"],
+  queues: ["Queues", "1 queue", "on emails"],
   "dead-letters": ["Dead letters", "2 failure reasons"],
   latency: ["Latency", "Produce p50", "shard 0"],
   clients: ["Clients", "busiest first", "search-index-1"],
@@ -411,4 +412,43 @@ test("a queue group is limited, paused and resumed", async (t) => {
   await press("Resume");
   await press("Resume");
   await see("Keeping up · Queue group");
+});
+
+test("a queue is created, and its jobs are retried, canceled and replayed one at a time", async (t) => {
+  const broker = await startBroker();
+  const { page, go, see, press, fill, accessible } = await open(t, broker.url);
+  await go("queues");
+  await see("No queues yet.");
+  await press("Create queue");
+  await fill("Name", "hooks");
+  await press("Create");
+  await see("No jobs are waiting for a retry.");
+  const lease = async (max) =>
+    (await broker.post("groups/hooks/lease", { topic: "hooks", max })).items;
+  await broker.post("topics/hooks/messages", { messages: [{ value: "a" }, { value: "b" }] });
+  const failure = { outcome: "nack", seconds: 3600, reason: "<b id=injected>503" };
+  const jobs = (await lease(2)).map(({ receipt }) => ({ receipt, ...failure }));
+  await broker.post("groups/hooks/settle", { jobs });
+  await page.getByRole("row", { name: /offset 1 1 .*<b id=injected>503 Retry now/ }).waitFor();
+  assert.equal(await page.locator("#injected").count(), 0);
+  await accessible();
+  await press("Retry now");
+  await see("This retries 1 job");
+  await press("Retry");
+  assert.deepEqual(
+    (await lease(1)).map((job) => [job.value, job.attempt]),
+    [["b", 2]],
+  );
+  await page.getByRole("row", { name: /offset 1 .*Retry now/ }).waitFor({ state: "hidden" });
+  await press("Cancel");
+  await see("The job fails permanently.");
+  await press("Cancel retry");
+  await see("No jobs are waiting for a retry.");
+  await go("queues");
+  await page.getByRole("row", { name: /^hooks on hooks 1 0 1 0 0 1 / }).waitFor();
+  await page.getByRole("link", { name: "1", exact: true }).click();
+  await press("Replay this");
+  await see("Destination topic");
+  await press("Replay");
+  await see("0 waiting, 1 replayed");
 });

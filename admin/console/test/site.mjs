@@ -57,7 +57,9 @@ export async function startBroker(more = "") {
       headers: { "Content-Type": "application/json" },
       body: JSON.stringify(body),
     });
-    assert.ok(response.ok, await response.text());
+    const text = await response.text();
+    assert.ok(response.ok, text);
+    return text && JSON.parse(text);
   };
   return { child, address, ctl, post, url: `http://${admin}/` };
 }

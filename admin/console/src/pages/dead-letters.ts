@@ -40,8 +40,9 @@ function plan({ result }: Replay): TemplateResult {
     ${result?.targets.map(receivers)}
     ${result?.incomplete ? html`<p>Some groups may be missing here: ${result.incomplete}</p>` : nothing}
     ${result?.refused?.map((t) => html`<p>Cannot replay ${counted(t.records, "message")} from ${t.topic}, which does not use this dead-letter topic. The replay will stop there.</p>`)}
-    <p>The messages also stay in the dead-letter topic. Repeating this replay won't send them twice,
-      but a replay of a different selection will.</p>`;
+    ${result?.repeats ? html`<p class="act">Another replay has already sent ${exact(result.repeats)} of them, so those jobs will run again.</p>` : nothing}
+    ${result?.singles ? html`<p>This skips ${counted(result.singles, "message")} already replayed individually.</p>` : nothing}
+    <p>The messages also stay in the dead-letter topic. Repeating this replay won't send them twice.</p>`;
 }
 
 function progress(r: Replay): TemplateResult {
@@ -88,7 +89,12 @@ function reasonTable(
   ]);
 }
 
-function letterTable(topic: string, letters: Message[]): TemplateResult {
+function letterTable(
+  topic: string,
+  letters: Message[],
+  replay: (filters: Record<string, string>) => void,
+  allowed: boolean,
+): TemplateResult {
   const header = (m: Message, name: string): string =>
     m.headers?.find((h) => h.key === `mq-${name}`)?.value ?? "";
   return table(letters, position, "No dead-lettered messages.", [
@@ -105,6 +111,12 @@ function letterTable(topic: string, letters: Message[]): TemplateResult {
     ["Attempts", (m) => header(m, "attempts"), "number"],
     ["Reason", (m) => html`<small>${header(m, "reason").slice(0, 60)}</small>`],
     ["Value", (m) => brief(m.value, m.value_base64), "clipped"],
+    [
+      "(Replay)",
+      (m) =>
+        action("Replay this", () => replay({ message: `${m.partition}@${m.offset}` }), allowed),
+      "number",
+    ],
   ]);
 }
 
@@ -181,6 +193,6 @@ export function deadLettersPage(route: Route): Page {
       ${heading(route.name || "Dead letters", status, actions)}
       ${topics.length > 1 ? choice : nothing} ${running && progress(running)}
       ${reasons ? section("Failure reasons", sample, reasonTable(reasons, replay, mayReplay)) : forbidden}
-      ${newest && section("Newest messages", search, letterTable(topic, newest.items))}`;
+      ${newest && section("Newest messages", search, letterTable(topic, newest.items, replay, mayReplay))}`;
   };
 }

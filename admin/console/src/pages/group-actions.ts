@@ -5,9 +5,17 @@ import { call } from "../api";
 import { type Fields, field, preview, select, show } from "../dialog";
 import { action } from "../parts";
 import { may } from "../permissions";
-import type { Group } from "../schema";
+import type { Effect, Group } from "../schema";
 import { counted } from "../words";
 import { moveTable } from "./topic-settings";
+
+function resetText({ dropped_jobs, rerun_jobs }: Effect): string {
+  const parts = [
+    dropped_jobs && `drops up to ${counted(dropped_jobs, "unfinished job")}`,
+    rerun_jobs && `runs up to ${counted(rerun_jobs, "finished job")} again`,
+  ].filter(Boolean);
+  return parts.length > 0 ? `This ${parts.join(" and ")}.` : "No jobs are dropped or run again.";
+}
 
 function resetOffsets(g: Group): void {
   const title = `Reset offsets of ${g.name}`;
@@ -21,7 +29,8 @@ function resetOffsets(g: Group): void {
       title,
       { destructive: "Reset offsets" },
       (execute) => call("seekGroup", { group: g.name, body: { ...body, execute } }),
-      (effect) => html`${moveTable(effect)} <p>${force ? warning : ""}</p>`,
+      (effect) =>
+        html`${moveTable(effect)} <p>${g.queue ? resetText(effect) : ""}</p> <p>${force ? warning : ""}</p>`,
     );
   };
   show({
@@ -33,15 +42,15 @@ function resetOffsets(g: Group): void {
 }
 
 function remove(g: Group): void {
-  const rerun =
-    "If workers use this name again, every job that the topic still retains will run again, including finished jobs.";
+  const rerun = (jobs: number): string =>
+    `If workers use this name again, up to ${counted(jobs, "finished job")} will run again.`;
   preview(
     `Delete group ${g.name}`,
     { destructive: "Delete group" },
     (execute) => call("deleteGroup", { group: g.name, execute }),
     (effect) => html`<p>This permanently deletes the group's offsets. Its lag is
       ${counted(effect.records, "message")}. No messages are deleted.</p>
-      <p>${g.queue ? rerun : ""}</p>`,
+      <p>${effect.rerun_jobs ? rerun(effect.rerun_jobs) : ""}</p>`,
     () => location.assign("#/groups"),
   );
 }

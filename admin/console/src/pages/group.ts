@@ -5,13 +5,14 @@ import { bar, lineChart, spanChoice } from "../chart";
 import { code } from "../code";
 import { columns, type Figure, figures, flagged, heading, link, section, table } from "../parts";
 import { may } from "../permissions";
-import type { Group, GroupActivity, Queue, QueueChange } from "../schema";
+import type { Group, GroupActivity, Queue, QueueChange, QueueSummary } from "../schema";
 import { cached, href, type Page, type Route, state } from "../state";
 import { count, counted, descending, exact, seconds } from "../words";
 import { groupActions } from "./group-actions";
 import { statusLabel, statusOf } from "./groups";
 import { position } from "./message";
 import { messageHref } from "./messages";
+import { retriesSection } from "./retries";
 import { settingTable } from "./topic-settings";
 
 function consumerNoun(g: Group): string {
@@ -34,7 +35,9 @@ function outlook(g: Group, a: GroupActivity): (Figure | false)[] {
   const needed = Math.ceil((a.members * a.arrivals) / processed);
   return [
     ["Incoming", count(a.arrivals), "/s"],
-    a.members > 0 && ["Processed", count(processed), "/s"],
+    a.members > 0 && !a.jobs && ["Processed", count(processed), "/s"],
+    a.jobs !== undefined && ["Acks", count(a.jobs.acks), "/s"],
+    a.jobs !== undefined && ["Failures", count(a.jobs.failures), "/s"],
     statusOf(a) === "Falling behind" &&
       processed > a.arrivals / 100 && [
         "Needed to keep up",
@@ -65,7 +68,7 @@ const jobStates: Record<string, string> = {
   dead: "Failed",
 };
 
-function jobCounts(q: Queue): (Figure | false | undefined)[] {
+function jobCounts(q: Queue, summary?: QueueSummary): (Figure | false | undefined)[] {
   const figure = (s: "leased" | "delayed" | "dying" | "dead"): Figure => [
     jobStates[s],
     count(q[s]),
@@ -74,6 +77,9 @@ function jobCounts(q: Queue): (Figure | false | undefined)[] {
     [jobStates.available, count(q.ready)],
     figure("leased"),
     figure("delayed"),
+    summary && ["Scheduled", count(summary.scheduled)],
+    summary?.dead_lettered !== undefined &&
+      summary.dead_letter_topics.length > 0 && ["Dead-lettered", count(summary.dead_lettered)],
     q.dying > 0 && figure("dying"),
     q.dead > 0 && figure("dead"),
     q.key_waiting > 0 && ["Blocked by key", count(q.key_waiting)],
@@ -140,9 +146,39 @@ function unfinished(g: Group, q: Queue): TemplateResult {
   );
 }
 
+/** A 0.2 broker has no history of these series. */
+async function queueCharts(group: string): Promise<TemplateResult> {
+  const names = ["ready_records", "acked_total", "failed_total"];
+  const series = names.map((name) => `group_queue_${name}:${group}`);
+  const [ready, acks, failures] = await past(series, state.span).catch(() => []);
+  return html`${section("Ready jobs", "", lineChart("Ready jobs", ready, count))}
+    ${columns(
+      section("Acks per second", "", lineChart("Acks per second", acks, count)),
+      section("Failures per second", "", lineChart("Failures per second", failures, count)),
+    )}`;
+}
+
+/** A chart adds up the history of all nodes, and each node keeps its own in memory. */
+function missingHistory(): TemplateResult[] {
+  const brokers = state.overview?.brokers ?? [];
+  const oldest = Math.min(state.span, Math.max(...brokers.map((b) => b.uptime_seconds)) - 60);
+  return brokers
+    .filter((b) => b.error || b.uptime_seconds < oldest)
+    .map(
+      (
+        b,
+      ) => html`<p class="quiet">Node ${b.node} ${b.error ? "is down" : "started recently"}, so these
+        charts lack the past of any partitions that it led before.</p>`,
+    );
+}
+
 export function groupPage({ name }: Route): Page {
   let latest: Group;
   const deadLetters = cached(10, () => deadLetterLinks(latest));
+  const summary = cached(10, async () => {
+    const { items } = await call("listQueues", { match: name, limit: 20 });
+    return items.find((one) => one.group === name);
+  });
   return async () => {
     const [g, [age, lag]] = await Promise.all([
       call("getGroup", { group: name }),
@@ -151,13 +187,16 @@ export function groupPage({ name }: Route): Page {
     latest = g;
     const a = state.overview?.groups.find((one) => one.name === name);
     const q = g.queue;
-    const links = q && (await deadLetters());
+    const [links, totals, retries] = q
+      ? await Promise.all([deadLetters(), summary(), retriesSection(name)])
+      : [];
+    const rates = q && a && (await queueCharts(name));
     const settings = q && (await call("listQueueSettings", { group: name })).items;
     const paused = settings?.some((s) => s.key === "paused" && s.own) ?? false;
     const alter = (body: QueueChange) => call("alterQueue", { group: name, body });
     const limits = settings && settingTable(settings, alter, may("manage", "group", name));
     const depth: (Figure | false | undefined)[] = q
-      ? jobCounts(q)
+      ? jobCounts(q, totals)
       : [["Lag", count(g.lag), "messages"]];
     const charts = (): TemplateResult =>
       columns(
@@ -173,7 +212,7 @@ export function groupPage({ name }: Route): Page {
       ${alerts(alertsOf("group", name))}
       ${figures([...depth, ...(a ? outlook(g, a) : [])])}
       ${links}
-      ${a && charts()}
+      ${retries} ${rates} ${a && [charts(), missingHistory()]}
       ${columns(section("Partitions", "", partitions(g)), section(q ? "Workers" : "Consumers", "", consumers(g)))}
       ${q && unfinished(g, q)} ${limits && section("Settings", "", limits)}`;
   };

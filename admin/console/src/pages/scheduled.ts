@@ -28,6 +28,16 @@ function cancel(topic: string, which: Cancel): Promise<void> {
   );
 }
 
+function cancelAll(topic: string): Promise<void> {
+  return preview(
+    "Cancel all scheduled messages",
+    { destructive: "Cancel messages" },
+    (execute) => call("cancelScheduled", { topic, body: { all: true, execute } }),
+    ({ count }) => html`<p>This cancels ${counted(count?.matches ?? 0, "scheduled message")}. Cron
+      schedules are not affected.</p>`,
+  );
+}
+
 function askCancel(topic: string): void {
   show({
     title: "Cancel scheduled messages",
@@ -115,6 +125,7 @@ export async function scheduledView({ name: topic }: Topic, route: Route): Promi
   const sent = (): void => location.assign(href(["topics", topic, "messages"]));
   const mayProduce = may("produce", "topic", topic);
   const actions = html`${action("Cancel by key or ID", () => askCancel(topic), mayProduce, "danger")}
+    ${action("Cancel all", () => cancelAll(topic), mayProduce && all.waiting > 0, "danger")}
     ${action("Send message", () => send(topic, sent), mayProduce)}`;
   const later = page?.next && href(["topics", topic, "scheduled"], { after: page.next });
   const add = action(

@@ -1,0 +1,179 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// QueueSummary is a queue group with the number of its jobs in each state.
+type QueueSummary struct {
+	Group   string   `json:"group"`
+	Topics  []string `json:"topics"`
+	Workers int      `json:"workers"`
+	Depth
+	Hold string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator" doc:"Why deliveries are stopped or throttled."`
+
+	Scheduled        int64    `json:"scheduled" doc:"Messages that are scheduled for the group's topics. Canceled ones count until they are cleaned up."`
+	DeadLetterTopics []string `json:"dead_letter_topics"`
+	DeadLettered     *int64   `json:"dead_lettered,omitempty" doc:"Messages in the dead-letter topics that have not been replayed, including those of other groups that share these topics. Absent if they cannot be counted."`
+
+	Incomplete string `json:"incomplete,omitempty" doc:"Why some counts are incomplete."`
+}
+
+func (q *QueueSummary) addPartition(p *pulsemq.QueuePartition) {
+	if p.Topic == "" {
+		return // the topic is being deleted
+	}
+	if !slices.Contains(q.Topics, p.Topic) {
+		q.Topics = append(q.Topics, p.Topic)
+	}
+	if p.Err != nil {
+		q.Incomplete = fmt.Sprintf("topic %s partition %d: %v", p.Topic, p.Partition, p.Err)
+		return
+	}
+	q.Add(p)
+	if p.Hold != pulsemq.QueueHoldNone && (q.Hold == "" || p.Hold == pulsemq.QueueHoldBreaker) {
+		q.Hold = p.Hold.String()
+	}
+}
+
+// QueueGroups lists the queue groups by name.
+func QueueGroups(ctx context.Context, a *pulsemq.Admin) (groups []pulsemq.GroupListing, _ error) {
+	for g, err := range a.ListGroups(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if g.Kind == pulsemq.GroupQueue {
+			groups = append(groups, g)
+		}
+	}
+	slices.SortFunc(groups, func(a, b pulsemq.GroupListing) int {
+		return strings.Compare(a.Group, b.Group)
+	})
+	return groups, nil
+}
+
+// SummarizeQueues counts the jobs of some queue groups. It leaves out those that no longer exist.
+func SummarizeQueues(ctx context.Context, a *pulsemq.Admin,
+	groups []pulsemq.GroupListing) ([]QueueSummary, error) {
+	described, errs := inParallel(groups,
+		func(g pulsemq.GroupListing) ([]pulsemq.QueuePartition, error) {
+			return a.DescribeQueue(ctx, g.Group)
+		})
+	var queues []QueueSummary
+	for i, g := range groups {
+		if errors.Is(errs[i], pulsemq.ErrUnknownGroup) {
+			continue
+		}
+		if errs[i] != nil {
+			return nil, fmt.Errorf("group %q: %w", g.Group, errs[i])
+		}
+		q := QueueSummary{Group: g.Group, Topics: []string{}, Workers: g.Members,
+			DeadLetterTopics: []string{}}
+		for _, p := range described[i] {
+			q.addPartition(&p)
+		}
+		queues = append(queues, q)
+	}
+	// These counts are extras. A node that is down must not keep the others from being shown.
+	ctx, cancel := context.WithTimeout(ctx, readersTime)
+	defer cancel()
+	addTopicCounts(ctx, a, queues)
+	addDeadLettered(ctx, a, queues)
+	return queues, nil
+}
+
+// addTopicCounts fills in the scheduled messages and the names of the dead-letter topics.
+func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary) {
+	type counts struct {
+		scheduled  int64
+		deadLetter string
+	}
+	topics := distinct(queues, func(q QueueSummary) []string { return q.Topics })
+	found, errs := inParallel(topics, func(topic string) (counts, error) {
+		d, err := a.DescribeTopic(ctx, topic)
+		scheduled, scheduledErr := a.DescribeScheduled(ctx, topic, 0, nil)
+		return counts{scheduled.Waiting, settingOf(&d, proto.TopicConfigDeadLetterTopic)},
+			cmp.Or(err, scheduledErr)
+	})
+	for n := range queues {
+		q := &queues[n]
+		for _, topic := range q.Topics {
+			i, _ := slices.BinarySearch(topics, topic)
+			if errs[i] != nil && q.Incomplete == "" {
+				q.Incomplete = fmt.Sprintf("topic %s: %v", topic, errs[i])
+			}
+			q.Scheduled += found[i].scheduled
+			if name := found[i].deadLetter; name != "" && !slices.Contains(q.DeadLetterTopics, name) {
+				q.DeadLetterTopics = append(q.DeadLetterTopics, name)
+			}
+		}
+	}
+}
+
+// addDeadLettered counts what waits in the dead-letter topics that the caller may see.
+func addDeadLettered(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary) {
+	names := distinct(queues, func(q QueueSummary) []string { return q.DeadLetterTopics })
+	topics, _ := inParallel(names, func(name string) (*DeadLetterTopic, error) {
+		d, err := a.DescribeTopic(ctx, name)
+		topic := &DeadLetterTopic{Topic: name}
+		if err = cmp.Or(err, topic.setPartitions(d.Partitions)); err != nil {
+			return nil, err
+		}
+		return topic, nil
+	})
+	topics = slices.DeleteFunc(topics, func(t *DeadLetterTopic) bool { return t == nil })
+	waiting := map[string]int64{}
+	if len(topics) > 0 {
+		counts, _ := CountReplayed(ctx, a, topics) // without them, all messages count
+		for i, t := range topics {
+			waiting[t.Topic] = *cmp.Or(counts[i].Waiting, &t.Records)
+		}
+	}
+	for n := range queues {
+		sum, known := int64(0), true
+		for _, name := range queues[n].DeadLetterTopics {
+			count, ok := waiting[name]
+			sum, known = sum+count, known && ok
+		}
+		if known {
+			queues[n].DeadLettered = &sum
+		}
+	}
+}
+
+// distinct returns the sorted names that the queues have in one of their lists.
+func distinct(queues []QueueSummary, names func(QueueSummary) []string) []string {
+	set := map[string]bool{}
+	for _, q := range queues {
+		for _, name := range names(q) {
+			set[name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(set))
+}
+
+// inParallel calls ask for each item, describersMax at a time.
+func inParallel[T, R any](items []T, ask func(T) (R, error)) ([]R, []error) {
+	results, errs := make([]R, len(items)), make([]error, len(items))
+	var work sync.WaitGroup
+	room := make(chan struct{}, describersMax)
+	for i, item := range items {
+		room <- struct{}{}
+		work.Go(func() {
+			results[i], errs[i] = ask(item)
+			<-room
+		})
+	}
+	work.Wait()
+	return results, errs
+}
