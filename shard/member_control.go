@@ -30,6 +30,8 @@ type control struct {
 	heard map[core.NodeID]int64         // when a node was heard last
 	hears map[core.NodeID][]core.NodeID // whom it heard then
 	gone  map[core.NodeID]bool          // whose process is known to have ended
+
+	loggedDown []core.NodeID // nodes that the log has reported as down
 }
 
 // pinged notes that a node lives.
@@ -90,6 +92,26 @@ func (m *member) publishSilent() {
 		silent = nil
 	}
 	machine.Ports.Members.SetSilent(silent)
+	m.logLiveness(silent)
+}
+
+// logLiveness reports the nodes that this one has heard before and no longer does, and their return.
+func (m *member) logLiveness(silent []core.NodeID) {
+	machine := m.admin.machine
+	for _, node := range silent {
+		if _, heard := m.heard[node]; (heard || m.gone[node]) && !slices.Contains(m.loggedDown, node) {
+			m.loggedDown = append(m.loggedDown, node)
+			machine.Ports.Log.Info("another node is down", "peer", node)
+		}
+	}
+	m.loggedDown = slices.DeleteFunc(m.loggedDown, func(node core.NodeID) bool {
+		at, heard := m.heard[node]
+		back := heard && machine.Now-at < int64(spreadWaitMax)
+		if back {
+			machine.Ports.Log.Info("another node is up again", "peer", node)
+		}
+		return back
+	})
 }
 
 // reported takes a shard's report to the controller.

@@ -321,7 +321,7 @@ func (r *Replay) send(ctx context.Context, l *Letter) error {
 			return err
 		}
 	}
-	if r.earlier.sent(l) {
+	if r.options.To == "" && r.earlier.sent(l) {
 		r.done.Repeats++
 	}
 	r.round++

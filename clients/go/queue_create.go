@@ -136,6 +136,9 @@ func (a *Admin) startQueueGroup(ctx context.Context, group string,
 		if errors.Is(err, ErrUnknownGroup) { // it has not joined yet
 			err = ctx.Err()
 		}
+		worker.mu.Lock()
+		err = cmp.Or(worker.fatal, err)
+		worker.mu.Unlock()
 		started = 0
 		for _, p := range partitions {
 			if p.TopicID == topic.ID {

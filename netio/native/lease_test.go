@@ -418,7 +418,7 @@ func TestSettle(t *testing.T) {
 		"member_id is 65": func(m *proto.SettleRequest) {
 			m.MemberID = strings.Repeat("m", 65)
 		},
-		"only discard works without": func(m *proto.SettleRequest) { m.MemberID = "" },
+		"work without a member ID": func(m *proto.SettleRequest) { m.MemberID = "" },
 		"range 0 (from 5 up to":      one(proto.SettledRange{BaseOffset: 5, NextOffset: 5}),
 		"range 0 (from -1":           one(proto.SettledRange{BaseOffset: -1, NextOffset: 5}),
 		"range 1 (from 1 up to": func(m *proto.SettleRequest) {

@@ -356,6 +356,7 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
   await accessible();
   await go("events");
   await see("Node 3 is down, so its events are missing");
+  await see(/another node is down.*peer=3/);
   await go("");
   await see("2 of 3 nodes up");
   await page.locator(".alerts .down", { hasText: "Node 3" }).waitFor();

@@ -176,8 +176,8 @@ export function groupPage({ name }: Route): Page {
   let latest: Group;
   const deadLetters = cached(10, () => deadLetterLinks(latest));
   const summary = cached(10, async () => {
-    const { items } = await call("listQueues", { match: name, limit: 20 });
-    return items.find((one) => one.group === name);
+    const list = await call("listQueues", { match: name, limit: 20 }).catch(() => undefined);
+    return list?.items.find((one) => one.group === name);
   });
   return async () => {
     const [g, [age, lag]] = await Promise.all([
