@@ -16,8 +16,8 @@ func levelOf(c Command) core.Level {
 	if alter, ok := c.(*AccessAlter); ok && alter.QuotaLevel() > core.LevelCluster {
 		return alter.QuotaLevel()
 	}
-	if c.kind() == kindQueueAlter {
-		return core.LevelQueues
+	if alter, ok := c.(*QueueAlter); ok {
+		return alter.level()
 	}
 	if create, ok := c.(*TopicCreate); ok {
 		if _, scheduled := proto.ScheduledFor(create.Name); scheduled {

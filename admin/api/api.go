@@ -107,6 +107,7 @@ func (a *API) makeRoutes() {
 	a.messageRoutes()
 	a.scheduleRoutes()
 	a.groupRoutes()
+	a.queueRoutes()
 	a.queueSettingRoutes()
 	a.jobRoutes()
 	a.deadLetterRoutes()

@@ -418,18 +418,20 @@ func TestSettle(t *testing.T) {
 		"member_id is 65": func(m *proto.SettleRequest) {
 			m.MemberID = strings.Repeat("m", 65)
 		},
-		"only discard works without": func(m *proto.SettleRequest) { m.MemberID = "" },
+		"work without a member ID": func(m *proto.SettleRequest) { m.MemberID = "" },
 		"range 0 (from 5 up to":      one(proto.SettledRange{BaseOffset: 5, NextOffset: 5}),
 		"range 0 (from -1":           one(proto.SettledRange{BaseOffset: -1, NextOffset: 5}),
 		"range 1 (from 1 up to": func(m *proto.SettleRequest) {
 			m.Ranges = []proto.SettledRange{{BaseOffset: 0, NextOffset: 2},
 				{BaseOffset: 1, NextOffset: 3}}
 		},
-		"outcome 6":                one(proto.SettledRange{NextOffset: 1, Outcome: 6}),
+		"outcome 7":                one(proto.SettledRange{NextOffset: 1, Outcome: 7}),
 		"ack cannot have a delay":  one(proto.SettledRange{NextOffset: 1, DelayMs: 1}),
 		"ack cannot have a reason": one(proto.SettledRange{NextOffset: 1, Reason: "x"}),
 		"the reason is 1025": one(proto.SettledRange{NextOffset: 1,
 			Outcome: proto.SettlementReject, Reason: strings.Repeat("x", 1025)}),
+		"delay_ms is 604800002": one(proto.SettledRange{NextOffset: 1,
+			Outcome: proto.SettlementRelease, DelayMs: 604_800_002}),
 		"delay_ms is 604800001": one(proto.SettledRange{NextOffset: 1,
 			Outcome: proto.SettlementNack, DelayMs: 604_800_001}),
 		"extension is 99ms, but it must be 100ms": one(proto.SettledRange{NextOffset: 1,

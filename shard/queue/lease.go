@@ -217,6 +217,11 @@ func (m *Shard) Unlease(r *mail.Request) {
 	if l == nil {
 		return
 	}
+	if _, graceful := r.Body.(mail.ReleaseLeases); graceful {
+		for _, s := range slices.Concat(l.Shares, l.left) {
+			s.release()
+		}
+	}
 	if r.Partition == 0 {
 		l.End()
 	} else if s := l.Find(r.Partition, nil); s != nil {
@@ -361,8 +366,11 @@ func (s *leaseShare) end(back bool) {
 	if len(q.shares) == 0 {
 		for _, v := range q.levels {
 			if v.window.Rest(); v.window.Records() == 0 {
-				v.forgetNotes()
+				v.expiries = jobExpiries{}
 			}
+		}
+		if q.sweeps() {
+			q.armSweep(sweepEvery)
 		}
 	}
 	q.release()
@@ -373,6 +381,7 @@ func (s *leaseShare) giveBack() {
 	q := s.queue
 	for _, v := range q.levels {
 		v.window.Leave(s.holder, q.shard().Now, q.attemptsMax(), q.rest, int64(queueGrace))
+		v.shortenBackoffs(0, v.window.High())
 		q.arm()
 	}
 	s.forget()

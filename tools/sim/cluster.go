@@ -109,6 +109,10 @@ func (c *cluster) run() {
 		c.runAttributes()
 		return
 	}
+	if c.plan.jobs {
+		c.runJobs()
+		return
+	}
 	if c.orderRun {
 		c.runOrder()
 		return
