@@ -39,6 +39,9 @@ func drawValue(t *rapid.T, name string, d Domain) string {
 		if name == "admin.trace-url" {
 			return "https://traces.example/{trace}"
 		}
+		if name == "oidc.required-claims" {
+			return "token_use=access"
+		}
 		if d.Noun == urlDomain.Noun {
 			return "https://issuer.example"
 		}

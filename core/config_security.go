@@ -26,6 +26,8 @@ type SecurityConfig struct {
 	Login     LoginMode
 	AdminFile string
 	AdminPort AdminProtection
+
+	MetricsTokenFile string
 }
 
 // OIDCConfig says which bearer tokens are logins. Without an issuer none is.
@@ -34,6 +36,24 @@ type OIDCConfig struct {
 	Audience, AudienceClaim   string
 	KeysURL, KeysFile, CAFile string
 	NameClaim, GroupsClaim    string
+	RequiredClaims            string // NAME=VALUE, separated by commas
+	ExtraIssuersFile          string
+
+	// These fields configure single sign-on for the console.
+	ConsoleClientID, ConsoleSecretFile string
+	ConsoleScopes                      string
+	ConsoleToken                       ConsoleToken
+}
+
+// ListsAudience reports whether a value is in the setting oidc.audience. It also compares the whole
+// setting, because an audience can contain a comma.
+func ListsAudience(setting, value string) bool {
+	for audience := range strings.SplitSeq(setting, ",") {
+		if value != "" && value == strings.TrimSpace(audience) {
+			return true
+		}
+	}
+	return value != "" && value == setting
 }
 
 // AuditConfig is where the audit log lies and how much of it is kept.
@@ -49,6 +69,13 @@ type (
 	CertificateName = int
 	LoginMode       = int
 	AdminProtection = int
+	ConsoleToken    = int
+)
+
+// The values of oidc.console-token.
+const (
+	ConsoleIDToken ConsoleToken = iota
+	ConsoleAccessToken
 )
 
 // The values of tls.min-version.
@@ -137,6 +164,15 @@ func textProblem(text string) string {
 	return ""
 }
 
+func requiredClaimsProblem(text string) string {
+	for pair := range strings.SplitSeq(text, ",") {
+		if name, value, _ := strings.Cut(strings.TrimSpace(pair), "="); name == "" || value == "" {
+			return "must be NAME=VALUE pairs separated by commas"
+		}
+	}
+	return textProblem(text)
+}
+
 var (
 	fileDomain  = Domain{Kind: KindText, Noun: "path", Auto: true, Check: textProblem}
 	urlDomain   = Domain{Kind: KindText, Noun: "URL", Auto: true, Check: IssuerURLProblem}
@@ -177,6 +213,9 @@ var securityKeys = []Key{
 	{"security.admin-port", "auto", choiceOf("auto", "protected", "open"),
 		"Whether the admin port uses the same TLS and authentication as the client port (`protected`) or has no TLS and no authentication (`open`). `auto` is `protected` unless admin.host is a loopback address.",
 		func(c *Config) any { return &c.Security.AdminPort }},
+	{"security.metrics-token-file", "auto", fileDomain,
+		"File with a secret of at least 20 characters. A scraper that sends it as a Bearer token can read /metrics, and nothing else, without being a user. The file is reread for each scrape. `auto` means not set.",
+		func(c *Config) any { return &c.Security.MetricsTokenFile }},
 
 	{"oidc.issuer", "auto", urlDomain,
 		"OpenID Connect issuer whose tokens the broker accepts. It must match the tokens' iss claim. `auto` turns token authentication off.",
@@ -202,6 +241,27 @@ var securityKeys = []Key{
 	{"oidc.groups-claim", "groups", claimDomain,
 		"Token claim whose values become the principals group:NAME. Use dots for a nested claim, as in realm_access.roles. The claims scope and scp are split on spaces. A token can have up to 256 groups.",
 		func(c *Config) any { return &c.OIDC.GroupsClaim }},
+	{"oidc.required-claims", "auto", Domain{Kind: KindText, Noun: "list of NAME=VALUE", Auto: true,
+		Check: requiredClaimsProblem},
+		"Claims that every token must have, separated by commas, as in token_use=access. If a claim is an array, it must contain the value. `auto` requires none.",
+		func(c *Config) any { return &c.OIDC.RequiredClaims }},
+	{"oidc.extra-issuers-file", "auto", fileDomain,
+		"YAML file with [more issuers](operations/identity-providers.md#several-issuers), whose principals are token:ISSUER:NAME and group:ISSUER:NAME. It is read at startup. `auto` means not set.",
+		func(c *Config) any { return &c.OIDC.ExtraIssuersFile }},
+	{"oidc.console-client-id", "auto", Domain{Kind: KindText, Noun: "name", Auto: true,
+		Check: textProblem},
+		"Client ID of the console at oidc.issuer. Setting it enables [single sign-on](operations/identity-providers.md#single-sign-on-for-the-console). `auto` turns single sign-on off.",
+		func(c *Config) any { return &c.OIDC.ConsoleClientID }},
+	{"oidc.console-secret-file", "auto", fileDomain,
+		"File with the client secret for oidc.console-client-id. It is reread each time it is used. `auto` is for a public client, which has no secret.",
+		func(c *Config) any { return &c.OIDC.ConsoleSecretFile }},
+	{"oidc.console-scopes", "auto", Domain{Kind: KindText, Noun: "list of scopes", Auto: true,
+		Check: textProblem},
+		"Scopes that the console requests in addition to openid, separated by spaces or commas. `auto` requests profile, email, groups and offline_access if the issuer advertises them.",
+		func(c *Config) any { return &c.OIDC.ConsoleScopes }},
+	{"oidc.console-token", "id", choiceOf("id", "access"),
+		"Whether the console authenticates with the user's ID token or access token after single sign-on. An access token must be a JWT.",
+		func(c *Config) any { return &c.OIDC.ConsoleToken }},
 
 	{"audit.dir", "auto", Domain{Kind: KindText, Noun: "path", Auto: true, Check: pathProblem},
 		"Directory for the audit log. `auto` is the `audit` directory inside storage.data-dir.",
@@ -234,6 +294,20 @@ var securityRelations = []Relation{
 	needs("oidc.issuer", "oidc.audience"),
 	needs("oidc.audience", "oidc.issuer"),
 	needs("oidc.keys-file", "oidc.issuer"),
+	needs("oidc.required-claims", "oidc.issuer"),
+	needs("oidc.extra-issuers-file", "oidc.issuer"),
+	needs("oidc.console-client-id", "oidc.issuer"),
+	needs("oidc.console-secret-file", "oidc.console-client-id"),
+	needs("oidc.console-scopes", "oidc.console-client-id"),
+	{"oidc.console-client-id", []string{"oidc.audience", "oidc.console-token"},
+		"must be listed in oidc.audience, unless oidc.console-token is `access`.",
+		func(c *Config) string {
+			if o := &c.OIDC; o.ConsoleClientID == "" || o.ConsoleToken == ConsoleAccessToken ||
+				ListsAudience(o.Audience, o.ConsoleClientID) {
+				return ""
+			}
+			return "an ID token's audience is the client ID: add it to oidc.audience, or set oidc.console-token=access"
+		}},
 	{"oidc.keys-file", []string{"oidc.keys-url"}, "cannot be combined with oidc.keys-url.",
 		func(c *Config) string {
 			if c.OIDC.KeysFile == "" || c.OIDC.KeysURL == "" {
