@@ -8,25 +8,52 @@ import "encoding/binary"
 type DescribeAccessRequest struct {
 	// The last name on the previous page, or empty for the first page.
 	After string
+	// True to include the password verifiers, for a backup. This needs the `secure` permission and is audited. (Tag
+	// 0; omitted if 0.)
+	WithVerifiers bool
 }
 
 // size is the number of bytes that append writes.
 func (m *DescribeAccessRequest) size() int {
-	n := 1 // fixed fields and the count of tags
+	n := 0 // fixed fields
 	n += sizeBytes(len(m.After))
+	tags := uint64(0)
+	if m.WithVerifiers {
+		tags++
+		n += sizeTag(0, 1)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
 // append writes the fields and the tags.
 func (m *DescribeAccessRequest) append(b []byte) []byte {
 	b = appendBytes(b, m.After)
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.WithVerifiers {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.WithVerifiers {
+		b = appendTag(b, 0, 1)
+		b = appendBool(b, m.WithVerifiers)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
 func (m *DescribeAccessRequest) decode(r *reader) {
 	m.After = r.string("describe_access_request.after")
-	r.skipTags("describe_access_request")
+	m.WithVerifiers = false
+	tags := r.tags("describe_access_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.WithVerifiers = r.bool("describe_access_request.with_verifiers")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

@@ -2,6 +2,7 @@
 // protocol.
 //
 //	backup.json                      the Manifest
+//	users.json                       users, roles, grants and quotas, if they were asked for
 //	<topic id>/<partition>.batches   record batches (docs/protocol/record-batch.md), one after the other
 //	<topic id>/scheduled-<n>.batches the same of scheduled messages, written anew by each backup
 //
@@ -130,14 +131,20 @@ func (m *Manifest) write(folder string) error {
 	}) {
 		m.Format = Format
 	}
-	name := filepath.Join(folder, manifestName)
-	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	return replaceJSON(folder, manifestName, m)
+}
+
+// replaceJSON atomically replaces a file, which only its owner can read.
+func replaceJSON(folder, name string, value any) error {
+	name = filepath.Join(folder, name)
+	_ = os.Remove(name + ".new") // a leftover would keep its own mode
+	f, err := os.OpenFile(name+".new", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
 	encoder := json.NewEncoder(f)
 	encoder.SetIndent("", "  ")
-	if err := errors.Join(encoder.Encode(m), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(encoder.Encode(value), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	return errors.Join(os.Rename(f.Name(), name), syncFolder(folder))

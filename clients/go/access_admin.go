@@ -102,10 +102,20 @@ func (a *Admin) RotateSecret(ctx context.Context, name, secret string,
 
 // DescribeAccess lists the principals that the client is allowed to see, sorted by name.
 func (a *Admin) DescribeAccess(ctx context.Context) (*Access, error) {
+	return a.describeAccess(ctx, false)
+}
+
+// DescribeAccessWithVerifiers is like DescribeAccess, but includes the users' password verifiers,
+// for a backup. It requires the secure permission. Brokers before release 0.3 leave them empty.
+func (a *Admin) DescribeAccessWithVerifiers(ctx context.Context) (*Access, error) {
+	return a.describeAccess(ctx, true)
+}
+
+func (a *Admin) describeAccess(ctx context.Context, verifiers bool) (*Access, error) {
 	var principals []Principal
 	for after := ""; ; after = principals[len(principals)-1].Name {
 		page, err := ask[proto.DescribeAccessResponse](ctx, a,
-			&proto.DescribeAccessRequest{After: after})
+			&proto.DescribeAccessRequest{After: after, WithVerifiers: verifiers})
 		if err != nil {
 			return nil, err
 		}

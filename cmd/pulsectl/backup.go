@@ -12,12 +12,13 @@ import (
 
 func newBackup(s *session) *cobra.Command {
 	var job backup.Job
+	var users usersChoice
 	cmd := &cobra.Command{
 		Use:   "backup DIR [TOPIC...]",
 		Short: "Back up topics to a directory while the cluster is running",
 		Long: `Backs up topics (all of them by default) up to their current end. The backup includes
 messages, topic settings, scheduled messages, cron schedules, committed offsets and queue
-group settings. It does not include users or grants.
+group settings. With --users, it also includes users, their password hashes and grants.
 
 A later backup to the same directory copies only what is new. The MISSED column counts
 offsets that were corrupt, or were deleted between two backups.`,
@@ -25,9 +26,17 @@ offsets that were corrupt, or were deleted between two backups.`,
 		Args:    folderArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			job.Folder, job.Topics = args[0], args[1:]
+			err := users.check(&job)
+			if err == nil && users.wanted() {
+				err = s.copyUsers(cmd.Context(), &job, "Backed up", job.BackUpUsers)
+			}
+			if err != nil || users.only {
+				return err
+			}
 			return s.copyTopics(cmd.Context(), &job, job.Backup)
 		},
 	}
+	users.declare(cmd, "back up")
 	cmd.Flags().BoolVar(&job.SkipDamaged, "skip-damaged", false,
 		"skip corrupt messages instead of failing")
 	return cmd
@@ -35,6 +44,7 @@ offsets that were corrupt, or were deleted between two backups.`,
 
 func newRestore(s *session) *cobra.Command {
 	var dryRun bool
+	var users usersChoice
 	cmd := &cobra.Command{
 		Use:   "restore DIR [TOPIC...]",
 		Short: "Restore topics from a backup",
@@ -42,24 +52,48 @@ func newRestore(s *session) *cobra.Command {
 and committed offsets. Messages keep their partition, order, timestamp, key and headers.
 Offsets are renumbered from 0.
 
-A restore never changes an existing topic. Stop the topics' producers and consumers first.`,
+A restore never changes an existing topic or user. Stop the topics' producers and consumers
+first.`,
 		Example: "  pulsectl restore /backups/monday --dry-run\n  pulsectl restore /backups/monday orders",
 		Args:    folderArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			job := backup.Job{Folder: args[0], Topics: args[1:]}
+			if err := users.check(&job); err != nil {
+				return err
+			}
 			if dryRun {
-				return s.verifyBackup(cmd.Context(), &job)
+				return s.verifyBackup(cmd.Context(), &job, users)
+			}
+			if users.wanted() {
+				if err := s.copyUsers(cmd.Context(), &job, "Restored", job.RestoreUsers); err != nil || users.only {
+					return err
+				}
 			}
 			return s.copyTopics(cmd.Context(), &job, job.Restore)
 		},
 	}
+	users.declare(cmd, "restore")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "verify the backup's checksums without restoring it (needs no broker)")
 	return cmd
 }
 
-func (s *session) verifyBackup(ctx context.Context, job *backup.Job) error {
-	if err := s.printCopied(job.Verify(ctx)); err != nil || s.output == outputJSON {
-		return err
+func (s *session) verifyBackup(ctx context.Context, job *backup.Job, users usersChoice) error {
+	if !users.only {
+		if err := s.printCopied(job.Verify(ctx)); err != nil {
+			return err
+		}
+	}
+	if users.wanted() {
+		done, err := job.VerifyUsers(ctx)
+		if err == nil {
+			err = s.printUsers("Verified", done.Principals, done)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if s.output == outputJSON {
+		return nil
 	}
 	_, err := fmt.Fprintln(s.out, "All checksums are valid. Nothing was restored (dry run).")
 	return err

@@ -66,6 +66,17 @@ func (s *session) describeAccess(id uint64, p []byte) {
 		entries = policy.Sources(caller)
 	}
 	answer.Principals, answer.More = access.Page(entries, m.After)
+	if m.WithVerifiers {
+		if e := s.conn.Allow(proto.ResourceCluster, "", proto.RightSecure); e != nil {
+			s.refuse(id, e)
+			return
+		}
+		for i := range answer.Principals {
+			p := &answer.Principals[i]
+			p.Secrets = policy.Entry(p.Name).Secrets
+		}
+		s.conn.Audit(core.AuditAccess, core.AuditOK, "cluster", "read password verifiers")
+	}
 	s.endPending(id)
 	s.push(id, answer)
 }

@@ -10,6 +10,8 @@ request:
   doc: Selects a page.
   fields:
     - {name: after, type: string, doc: 'The last name on the previous page, or empty for the first page.'}
+  tagged:
+    - {tag: 0, name: with_verifiers, type: bool, doc: 'True to include the password verifiers, for a backup. This needs the `secure` permission and is audited.'}
 response:
   doc: Carries a page of principals.
   fields:

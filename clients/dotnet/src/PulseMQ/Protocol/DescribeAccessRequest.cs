@@ -10,6 +10,12 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
     /// <summary>The last name on the previous page, or empty for the first page.</summary>
     public required string After { get; init; }
 
+    /// <summary>
+    /// True to include the password verifiers, for a backup. This needs the `secure` permission
+    /// and is audited.
+    /// </summary>
+    public bool WithVerifiers { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 61;
 
@@ -26,7 +32,18 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
         {
             After = r.Text("describe_access_request.after"),
         };
-        r.SkipTags("describe_access_request");
+        foreach (var tag in r.Tags("describe_access_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.WithVerifiers = r.Bool("describe_access_request.with_verifiers");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -34,6 +51,11 @@ public sealed record DescribeAccessRequest : IMessage<DescribeAccessRequest>
     public void Write(Writer w)
     {
         w.Text(After);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (WithVerifiers)
+        {
+            tags.Add(0, t => t.Bool(WithVerifiers));
+        }
+        w.Tags(tags);
     }
 }

@@ -2,17 +2,20 @@
 from __future__ import annotations
 
 from pulsemq._protocol.alter_access import AccessGrant, AccessQuota, AccessSecret
-from pulsemq._wire import Message, Reader, Structure, put_bytes, put_uvarint
+from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 
 class DescribeAccessRequest(Message):
     """Selects a page.
 
     after: The last name on the previous page, or empty for the first page.
+    with_verifiers: True to include the password verifiers, for a backup. This needs the
+        `secure` permission and is audited.
     """
 
     __slots__ = (
         "after",
+        "with_verifiers",
     )
     COMMAND = 61
     VERSION = 1
@@ -21,18 +24,30 @@ class DescribeAccessRequest(Message):
     def __init__(
         self,
         after: str,
+        with_verifiers: bool = False,
     ) -> None:
         self.after = after
+        self.with_verifiers = with_verifiers
 
     @classmethod
     def read(cls, r: Reader) -> DescribeAccessRequest:
         after = r.text("describe_access_request.after")
-        r.skip_tags("describe_access_request")
-        return cls(after)
+        with_verifiers: bool = False
+        for tag in r.tags("describe_access_request"):
+            if tag == 0:
+                with_verifiers = r.bool("describe_access_request.with_verifiers")
+            else:
+                r.skip_value()
+        return cls(after, with_verifiers)
 
     def write(self, b: bytearray) -> None:
         put_bytes(b, self.after.encode())
-        b.append(0)
+        tags = TagWriter()
+        if self.with_verifiers:
+            value = bytearray()
+            value.append(self.with_verifiers)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class DescribeAccessResponse(Message):

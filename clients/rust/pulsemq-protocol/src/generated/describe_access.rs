@@ -11,20 +11,34 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 pub struct DescribeAccessRequest {
     /// The last name on the previous page, or empty for the first page.
     pub after: String,
+    /// True to include the password verifiers, for a backup. This needs the `secure` permission
+    /// and is audited.
+    pub with_verifiers: bool,
 }
 
 impl Structure for DescribeAccessRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             after: r.string("describe_access_request.after")?,
+            ..Self::default()
         };
-        r.skip_tags("describe_access_request")?;
+        r.tags("describe_access_request", |tag, r| {
+            match tag {
+                0 => m.with_verifiers = r.bool("describe_access_request.with_verifiers")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
     fn write(&self, b: &mut BytesMut) {
         b.put_sized(self.after.as_bytes());
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.with_verifiers {
+            tags.add(0, |b| b.put_number(u8::from(self.with_verifiers)));
+        }
+        b.put_tags(&tags);
     }
 }
 

@@ -2,25 +2,50 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
  * Selects a page.
  *
  * @param after The last name on the previous page, or empty for the first page.
+ * @param withVerifiers True to include the password verifiers, for a backup. This needs the
+ *     `secure` permission and is audited.
  */
 public record DescribeAccessRequest(
-    String after) {
+    String after,
+    boolean withVerifiers) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public DescribeAccessRequest(
+      String after) {
+    this(after, false);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeAccessRequest withWithVerifiers(boolean withVerifiers) {
+    return new DescribeAccessRequest(after, withVerifiers);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeAccessRequest read(Reader r) {
     String after = r.string("describe_access_request.after");
-    r.skipTags("describe_access_request");
-    return new DescribeAccessRequest(after);
+    boolean withVerifiers = false;
+    for (Reader.TaggedFields tags = r.tags("describe_access_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> withVerifiers = r.bool("describe_access_request.with_verifiers");
+        default -> tags.skip();
+      }
+    }
+    return new DescribeAccessRequest(after, withVerifiers);
   }
 
   /** Writes the structure. */
   public void write(Writer w) {
     w.string(after);
-    w.noTags();
+    Tags tags = new Tags();
+    if (withVerifiers) {
+      tags.add(0, t -> t.bool(withVerifiers));
+    }
+    w.tags(tags);
   }
 }

@@ -1,0 +1,191 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// usersName is separate from the manifest, so that it can be encrypted or removed by itself.
+const (
+	usersName   = "users.json"
+	usersFormat = 1
+)
+
+// usersFile holds users, roles, grants and quotas.
+type usersFile struct {
+	Format int       `json:"format"`
+	Time   time.Time `json:"time"`
+	// Principals is a DESCRIBE_ACCESS response with password verifiers.
+	Principals []byte `json:"principals"`
+	CRC        uint32 `json:"crc32"`
+}
+
+// UsersSummary is what a backup or a restore has done with users, roles and other principals.
+type UsersSummary struct {
+	Time       time.Time `json:"time"`           // of the backup
+	Principals int       `json:"principals"`     // in the backup
+	Copied     int       `json:"copied"`         // by this run
+	Kept       []string  `json:"kept,omitempty"` // existed already, and were not changed
+}
+
+// BackUpUsers replaces the backup's users, roles, grants and quotas with the cluster's.
+func (j *Job) BackUpUsers(ctx context.Context) (UsersSummary, error) {
+	all, err := within(ctx, j, j.Client.Admin().DescribeAccessWithVerifiers)
+	if err != nil {
+		return UsersSummary{}, err
+	}
+	principals := slices.DeleteFunc(all.Principals,
+		func(p pulsemq.Principal) bool { return access.BuiltIn(p.Name) })
+	if !all.Complete || slices.ContainsFunc(principals, func(p pulsemq.Principal) bool {
+		return len(p.Secrets) > 0 && len(p.Secrets[0].Salt) > 0 && len(p.Secrets[0].StoredKey) == 0
+	}) {
+		return UsersSummary{}, errors.New("the broker did not return password verifiers: upgrade it to release 0.3 or later")
+	}
+	if err := os.MkdirAll(j.Folder, 0o700); err != nil {
+		return UsersSummary{}, err
+	}
+	locked, err := lock(j.Folder)
+	if err != nil {
+		return UsersSummary{}, err
+	}
+	defer locked.Close()
+	encoded := (&proto.DescribeAccessResponse{Principals: principals}).AppendTo(nil)
+	file := usersFile{usersFormat, time.Now().UTC(), encoded, crc32.ChecksumIEEE(encoded)}
+	return UsersSummary{Time: file.Time, Principals: len(principals), Copied: len(principals)},
+		replaceJSON(j.Folder, usersName, file)
+}
+
+// VerifyUsers checks the backup's users. It needs no client.
+func (j *Job) VerifyUsers(context.Context) (UsersSummary, error) {
+	_, s, err := j.readUsers()
+	return s, err
+}
+
+func (j *Job) readUsers() (_ []pulsemq.Principal, s UsersSummary, _ error) {
+	name := filepath.Join(j.Folder, usersName)
+	text, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("the backup in %s has no users: make it with pulsectl backup --users", j.Folder)
+	}
+	if err != nil {
+		return nil, s, err
+	}
+	var file usersFile
+	var stored proto.DescribeAccessResponse
+	switch err := json.Unmarshal(text, &file); {
+	case file.Format > usersFormat:
+		return nil, s, fmt.Errorf("%s uses format %d, but this release supports up to %d; use a newer pulsectl",
+			name, file.Format, usersFormat)
+	case err != nil, crc32.ChecksumIEEE(file.Principals) != file.CRC,
+		stored.Decode(file.Principals) != nil:
+		return nil, s, fmt.Errorf("%s is corrupt", name)
+	}
+	return stored.Principals, UsersSummary{Time: file.Time, Principals: len(stored.Principals)}, nil
+}
+
+// RestoreUsers creates the backup's principals that the cluster lacks, and changes no others.
+func (j *Job) RestoreUsers(ctx context.Context) (UsersSummary, error) {
+	principals, s, err := j.readUsers()
+	if err != nil {
+		return s, err
+	}
+	existing, err := within(ctx, j, j.Client.Admin().DescribeAccess)
+	if err != nil {
+		return s, err
+	}
+	if !existing.Complete {
+		return s, pulsemq.ErrNotAllowed.Errorf(
+			"%s does not have the secure permission on the cluster: authenticate as an administrator, or connect through admin.sock",
+			existing.Caller)
+	}
+	exists := map[string]bool{}
+	for _, p := range existing.Principals {
+		exists[p.Name] = true
+	}
+	principals = slices.DeleteFunc(principals, func(p pulsemq.Principal) bool {
+		if exists[p.Name] {
+			s.Kept = append(s.Kept, p.Name)
+		}
+		return exists[p.Name]
+	})
+	for _, changes := range planUsers(principals, time.Now()) {
+		if _, err := within(ctx, j, func(ctx context.Context) (any, error) {
+			return nil, j.Client.Admin().AlterAccess(ctx, changes...)
+		}); err != nil {
+			return s, fmt.Errorf("not all users were restored (run the restore again): %w", err)
+		}
+	}
+	s.Copied = len(principals)
+	return s, nil
+}
+
+// planUsers returns the requests that create principals. Roles come before their members, and
+// administrators before other users, because the first user must be one. A principal is split
+// between requests only if it doesn't fit into one.
+func planUsers(principals []pulsemq.Principal, now time.Time) (batches [][]pulsemq.AccessChange) {
+	rank := func(p pulsemq.Principal) int {
+		switch {
+		case access.Kind(p.Name) == access.Role:
+			return 0
+		case !p.Disabled && slices.Contains(p.Roles, access.RoleAdmin):
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(principals, func(a, b pulsemq.Principal) int { return rank(a) - rank(b) })
+	for i := range principals {
+		for changes := range slices.Chunk(creation(&principals[i], now), access.ChangesMax) {
+			if last := len(batches) - 1; last >= 0 && len(batches[last])+len(changes) <= access.ChangesMax {
+				batches[last] = append(batches[last], changes...)
+			} else {
+				batches = append(batches, changes)
+			}
+		}
+	}
+	return batches
+}
+
+// creation returns the changes that create a principal.
+func creation(p *pulsemq.Principal, now time.Time) (changes []pulsemq.AccessChange) {
+	add := func(c pulsemq.AccessChange) {
+		c.Principal = p.Name
+		changes = append(changes, c)
+	}
+	if access.MustBeCreated(p.Name) {
+		add(pulsemq.AccessChange{Op: proto.AccessOpCreate})
+	}
+	if p.Disabled {
+		add(pulsemq.AccessChange{Op: proto.AccessOpDisable})
+	}
+	if len(p.Secrets) > 0 {
+		// During a rotation, the old password stays valid until its original deadline.
+		var keepOldMs uint64
+		if nowMs := uint64(now.UnixMilli()); len(p.Secrets) > 1 && p.Secrets[1].ExpiresMs > nowMs {
+			keepOldMs = p.Secrets[1].ExpiresMs - nowMs
+			add(pulsemq.AccessChange{Op: proto.AccessOpSetSecret, Secret: &p.Secrets[1]})
+		}
+		add(pulsemq.AccessChange{Op: proto.AccessOpSetSecret, Secret: &p.Secrets[0], KeepOldMs: keepOldMs})
+	}
+	if p.Quota != (pulsemq.Quota{}) {
+		add(pulsemq.AccessChange{Op: proto.AccessOpSetQuota, Quota: &p.Quota})
+	}
+	for _, role := range p.Roles {
+		add(pulsemq.AccessChange{Op: proto.AccessOpAssign, Role: role})
+	}
+	for i := range p.Grants {
+		add(pulsemq.AccessChange{Op: proto.AccessOpGrant, Grant: &p.Grants[i]})
+	}
+	return changes
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pulsemq/pulsemq/admin/backup"
+)
+
+// usersChoice says whether a backup or a restore includes users.
+type usersChoice struct{ with, only bool }
+
+func (u *usersChoice) declare(cmd *cobra.Command, verb string) {
+	cmd.Flags().BoolVar(&u.with, "users", false,
+		"also "+verb+" users, password hashes, roles, grants and quotas (needs the secure permission)")
+	cmd.Flags().BoolVar(&u.only, "users-only", false, "like --users, but "+verb+" no topics")
+}
+
+func (u *usersChoice) wanted() bool { return u.with || u.only }
+
+func (u *usersChoice) check(job *backup.Job) error {
+	if u.only && len(job.Topics) > 0 {
+		return usagef("--users-only takes no topics: use --users")
+	}
+	return nil
+}
+
+// copyUsers runs the users' part of a backup or a restore.
+func (s *session) copyUsers(ctx context.Context, job *backup.Job, verb string,
+	run func(context.Context) (backup.UsersSummary, error)) error {
+	client, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	job.Client, job.Timeout = client, s.timeout
+	done, err := run(ctx)
+	if err != nil {
+		return err
+	}
+	return s.printUsers(verb, done.Copied, done)
+}
+
+func (s *session) printUsers(verb string, count int, done backup.UsersSummary) error {
+	if s.output == outputJSON {
+		return printJSON(s, map[string]backup.UsersSummary{"users": done})
+	}
+	_, err := fmt.Fprintf(s.out, "%s %s (users, roles and others with grants), as of %s.\n", verb,
+		counted(count, "principal"), done.Time.Format(time.RFC3339))
+	if len(done.Kept) > 0 {
+		_, err = fmt.Fprintf(s.out, "These already exist and were not changed: %s\n",
+			printable(strings.Join(done.Kept, ", ")))
+	}
+	return err
+}
