@@ -39,13 +39,13 @@ func TestAMissingKeyIsRetriableUntilTheIssuerHasBeenAsked(t *testing.T) {
 		}
 	}
 	first := issuer.Token("a", time.Hour)
-	a.tokens.keys.oidc.KeysURL = issuer.URL + "/broken"
+	a.issuers[0].keys.oidc.KeysURL = issuer.URL + "/broken"
 	expect("the issuer is down", first, "retriable")
 	expect("the token has expired anyway", issuer.Token("a", -time.Hour), "rejected")
 	if !a.KeysFailing() {
 		t.Error("the failed fetch is not reported")
 	}
-	a.tokens.keys.oidc.KeysURL, now = "", now.Add(retryPause)
+	a.issuers[0].keys.oidc.KeysURL, now = "", now.Add(retryPause)
 	expect("the issuer is back", first, "accepted")
 	if a.KeysFailing() {
 		t.Error("the failure is still reported")
@@ -62,7 +62,7 @@ func TestAMissingKeyIsRetriableUntilTheIssuerHasBeenAsked(t *testing.T) {
 
 func TestClaimsOfRealIssuers(t *testing.T) {
 	a, issuer := withIssuer(t)
-	defaults := a.tokens.oidc
+	defaults := a.issuers[0].oidc
 	for _, c := range []struct{ setting, value, claims, want string }{
 		{"groups", "resource_access.mq.example.com.roles",
 			`{"resource_access":{"mq":{},"mq.example.com":{"roles":["ops"]}}}`, "[group:ops]"},
@@ -79,7 +79,7 @@ func TestClaimsOfRealIssuers(t *testing.T) {
 		{"name", "sub", `{"iss":{}}`, "iss claim does not match"},
 		{"name", "sub", `{"exp":1}`, "token:a the token has expired"},
 	} {
-		oidc := &a.tokens.oidc
+		oidc := &a.issuers[0].oidc
 		*oidc = defaults
 		*map[string]*string{"groups": &oidc.GroupsClaim, "audience": &oidc.Audience,
 			"audience-claim": &oidc.AudienceClaim, "name": &oidc.NameClaim}[c.setting] = c.value
@@ -104,7 +104,7 @@ func TestKeysFromAFile(t *testing.T) {
 	a, issuer := withIssuer(t)
 	var log strings.Builder
 	file := filepath.Join(t.TempDir(), "keys.json")
-	a.tokens.keys.oidc.KeysFile, a.tokens.keys.log = file, slog.New(slog.NewTextHandler(&log, nil))
+	a.issuers[0].keys.oidc.KeysFile, a.issuers[0].keys.log = file, slog.New(slog.NewTextHandler(&log, nil))
 
 	key := map[string]any{"x5c": []string{"bm90IGEgY2VydGlmaWNhdGU="}}
 	public, _ := issuer.Key.Load().Public().MarshalJSON()

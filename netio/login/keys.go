@@ -183,7 +183,8 @@ func (k *keys) refresh(now time.Time) (_ <-chan struct{}, started bool) {
 			k.failure = err.Error()
 		}
 		if err != nil && k.failure != previous {
-			k.log.Warn("cannot fetch the signing keys of oidc.issuer", "error", k.failure)
+			k.log.Warn("cannot fetch the signing keys of oidc.issuer", "issuer", k.oidc.Issuer,
+				"error", k.failure)
 		}
 	}()
 	return done, true
@@ -206,8 +207,8 @@ func (k *keys) fetch() (usable []jose.JSONWebKey, err error) {
 			usable = append(usable, key)
 		default:
 			if skipped[key.KeyID] = true; !k.skipped[key.KeyID] {
-				k.log.Warn("ignoring a signing key of oidc.issuer", "kid", core.Quote(key.KeyID),
-					"error", err.Error())
+				k.log.Warn("ignoring a signing key of oidc.issuer", "issuer", k.oidc.Issuer,
+					"kid", core.Quote(key.KeyID), "error", err.Error())
 			}
 		}
 	}

@@ -7,7 +7,6 @@
 package login
 
 import (
-	"context"
 	"crypto/x509"
 	"errors"
 	"log/slog"
@@ -38,7 +37,7 @@ var ErrUnavailable = errors.New("cannot verify the credentials right now")
 type Authenticator struct {
 	mode       core.LoginMode
 	mechanisms []string
-	tokens     *tokens // nil without an issuer
+	issuers    []*tokens // oidc.issuer comes first
 	// deriving is held while a key is derived from a secret, so that guesses get one processor.
 	deriving chan struct{}
 
@@ -56,22 +55,11 @@ func New(c *core.Config, issuerCAs *x509.CertPool, log *slog.Logger) *Authentica
 		a.mechanisms = append(a.mechanisms, proto.MechanismPlain)
 	}
 	if c.OIDC.Issuer != "" {
-		a.tokens = &tokens{oidc: c.OIDC, keys: newKeys(c.OIDC, issuerCAs, log)}
+		a.issuers = []*tokens{{oidc: c.OIDC, keys: newKeys(c.OIDC, issuerCAs, log)}}
 		a.mechanisms = append(a.mechanisms, proto.MechanismBearer, proto.MechanismOAuthBearer)
 	}
 	return a
 }
-
-// WatchKeys loads the issuer's signing keys and keeps them fresh until ctx is canceled. Without an
-// issuer, it returns immediately.
-func (a *Authenticator) WatchKeys(ctx context.Context) {
-	if a.tokens != nil {
-		a.tokens.keys.watch(ctx)
-	}
-}
-
-// KeysFailing reports whether the latest attempt to load the issuer's signing keys failed.
-func (a *Authenticator) KeysFailing() bool { return a.tokens != nil && a.tokens.keys.failing() }
 
 // Required says whether clients have to log in. A nil policy is one that is not known yet.
 func (a *Authenticator) Required(p *access.Policy) bool {
@@ -124,9 +112,9 @@ func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access
 	case x.mechanism == proto.MechanismPlain:
 		id, err = x.plain(p, string(data))
 	case x.mechanism == proto.MechanismBearer:
-		id, x.Claimed, err = a.tokens.verify(string(data), a.now())
+		id, x.Claimed, err = a.verifyToken(string(data))
 	default:
-		id, x.Claimed, err = a.tokens.verify(bearerOf(string(data)), a.now())
+		id, x.Claimed, err = a.verifyToken(bearerOf(string(data)))
 	}
 	if id != nil {
 		x.Claimed = id.Name

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,21 +24,24 @@ const (
 )
 
 // algorithms are asymmetric only: with another, the public key could sign.
-var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.PS256, jose.ES256, jose.EdDSA}
+var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256,
+	jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
 
 // tokens checks the JSON Web Tokens of one issuer. Nothing in a token says where keys come from.
 type tokens struct {
 	oidc core.OIDCConfig
 	keys *keys
+
+	// prefix begins the names of this issuer's principals. It is empty for oidc.issuer, whose names
+	// must not begin with one of the reserved prefixes instead.
+	prefix   string
+	reserved []string
 }
 
 // verify returns the identity that a token proves. If it rejects a correctly signed token, it still
 // returns the principal's name, for the audit log.
-func (t *tokens) verify(text string, now time.Time) (id *access.Identity, name string, err error) {
-	token, err := jwt.ParseSigned(text, algorithms)
-	if err != nil {
-		return nil, "", errors.New("the token is not a JWT signed with RS256, PS256, ES256 or EdDSA")
-	}
+func (t *tokens) verify(token *jwt.JSONWebToken, now time.Time) (id *access.Identity, name string,
+	err error) {
 	header := token.Headers[0]
 	signatureErr := t.keys.check(header.KeyID, now, func(key jose.JSONWebKey) bool {
 		return (key.Algorithm == "" || key.Algorithm == header.Algorithm) &&
@@ -54,14 +58,14 @@ func (t *tokens) verify(text string, now time.Time) (id *access.Identity, name s
 	switch {
 	case token.UnsafeClaimsWithoutVerification(&claims, &times) != nil:
 		err = errors.New("the token's claims are not a JSON object with numeric exp and nbf values")
-	case claims["iss"] != t.oidc.Issuer:
-		err = errors.New("the token's iss claim does not match oidc.issuer")
-	case !slices.ContainsFunc(values(claim(claims, t.oidc.AudienceClaim)), t.isAudience):
+	case !slices.ContainsFunc(claimValues(claims, t.oidc.AudienceClaim), t.isAudience):
 		err = fmt.Errorf("the token's %s claim does not contain oidc.audience", t.oidc.AudienceClaim)
 	case !now.Before(times.Expiry.Time()):
 		err = errors.New("the token has expired or has no exp claim")
 	case times.NotBefore.Time().After(now.Add(earlyMax)):
 		err = errors.New("the token is not valid yet")
+	default:
+		err = t.checkRequired(claims)
 	}
 	if signatureErr != nil { // a token that no key could make valid is not worth retrying
 		return nil, "", cmp.Or(err, signatureErr)
@@ -78,23 +82,45 @@ func (t *tokens) verify(text string, now time.Time) (id *access.Identity, name s
 		name, nil
 }
 
-// isAudience reports whether a claim's value is in oidc.audience. It also compares the whole
-// setting, because an audience can contain a comma.
 func (t *tokens) isAudience(value any) bool {
-	for audience := range strings.SplitSeq(t.oidc.Audience, ",") {
-		if audience = strings.TrimSpace(audience); audience != "" && value == audience {
-			return true
+	audience, _ := value.(string)
+	return core.ListsAudience(t.oidc.Audience, audience)
+}
+
+// checkRequired enforces oidc.required-claims.
+func (t *tokens) checkRequired(claims map[string]any) error {
+	for pair := range strings.SplitSeq(t.oidc.RequiredClaims, ",") {
+		name, want, _ := strings.Cut(strings.TrimSpace(pair), "=")
+		matches := func(value any) bool {
+			if number, is := value.(float64); is {
+				return strconv.FormatFloat(number, 'f', -1, 64) == want
+			}
+			return value != nil && fmt.Sprint(value) == want
+		}
+		if name != "" && !slices.ContainsFunc(claimValues(claims, name), matches) {
+			return fmt.Errorf("the token's %s claim does not match oidc.required-claims", name)
 		}
 	}
-	return value == t.oidc.Audience
+	return nil
+}
+
+// checkReserved keeps oidc.issuer from naming another issuer's principals.
+func (t *tokens) checkReserved(claimName, value string) error {
+	for _, prefix := range t.reserved {
+		if strings.HasPrefix(value, prefix) {
+			return fmt.Errorf("the token's %s claim begins with %q, which is reserved for an issuer in oidc.extra-issuers-file",
+				claimName, prefix)
+		}
+	}
+	return nil
 }
 
 func (t *tokens) principal(claims map[string]any) (string, error) {
 	name, isString := claim(claims, t.oidc.NameClaim).(string)
-	if !isString {
+	if !isString || name == "" {
 		return "", fmt.Errorf("the token's %s claim is missing or is not a string", t.oidc.NameClaim)
 	}
-	if problem := access.NameProblem(access.Token + name); problem != "" {
+	if problem := access.NameProblem(access.Token + t.prefix + name); problem != "" {
 		return "", fmt.Errorf("the token's %s claim is invalid: %s", t.oidc.NameClaim, problem)
 	}
 	// Some issuers let people enter any address, and some send the flag as a string.
@@ -102,38 +128,47 @@ func (t *tokens) principal(claims map[string]any) (string, error) {
 		verified != true && verified != "true" {
 		return "", errors.New("the token's email is not verified")
 	}
-	return access.Token + name, nil
+	if err := t.checkReserved(t.oidc.NameClaim, name); err != nil {
+		return "", err
+	}
+	return access.Token + t.prefix + name, nil
 }
 
 // groups returns the token's groups as sorted principals.
 func (t *tokens) groups(claims map[string]any) (groups []string, err error) {
-	value := claim(claims, t.oidc.GroupsClaim)
-	list := values(value)
-	if scopes, is := value.(string); is &&
-		(t.oidc.GroupsClaim == "scope" || t.oidc.GroupsClaim == "scp") {
-		list = nil
-		for scope := range strings.FieldsSeq(scopes) {
-			list = append(list, scope)
-		}
-	}
+	list := claimValues(claims, t.oidc.GroupsClaim)
 	if len(list) > groupsMax {
 		return nil, fmt.Errorf("the token has %d groups; the limit is %d", len(list), groupsMax)
 	}
 	for _, group := range list {
-		if name, _ := group.(string); access.NameProblem(access.Group+name) == "" {
-			groups = append(groups, access.Group+name)
+		name, _ := group.(string)
+		if err := t.checkReserved(t.oidc.GroupsClaim, name); err != nil {
+			return nil, err
+		}
+		if full := access.Group + t.prefix + name; name != "" && access.NameProblem(full) == "" {
+			groups = append(groups, full)
 		}
 	}
 	slices.Sort(groups)
 	return groups, nil
 }
 
-// values returns the elements of a claim that is either an array or a single value.
-func values(claim any) []any {
-	if list, is := claim.([]any); is {
+// claimValues returns the elements of a claim that is an array, a list of scopes or a single value.
+func claimValues(claims map[string]any, path string) (list []any) {
+	switch value := claim(claims, path).(type) {
+	case []any:
+		return value
+	case string:
+		if path != "scope" && path != "scp" {
+			return []any{value}
+		}
+		for scope := range strings.FieldsSeq(value) {
+			list = append(list, scope)
+		}
 		return list
+	default:
+		return []any{value}
 	}
-	return []any{claim}
 }
 
 // claim looks up a value by name or by a dotted path. Names such as kubernetes.io contain dots

@@ -1,7 +1,9 @@
 package login
 
 import (
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
@@ -86,8 +88,10 @@ func TestKeysChangeAndOutliveTheIssuer(t *testing.T) {
 	a.now = func() time.Time { return now }
 	large, _ := rsa.GenerateKey(rand.Reader, 2048)
 	_, edwards, _ := ed25519.GenerateKey(nil)
+	curve, _ := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
 	token := ""
-	for algorithm, key := range map[string]any{"RS256": large, "PS256": large, "EdDSA": edwards} {
+	for algorithm, key := range map[string]any{"RS256": large, "RS384": large, "RS512": large,
+		"PS256": large, "PS512": large, "ES384": curve, "EdDSA": edwards} {
 		now = now.Add(fetchPause)
 		issuer.Key.Store(&jose.JSONWebKey{Key: key, KeyID: algorithm, Algorithm: algorithm})
 		withdrawn := token
@@ -96,7 +100,7 @@ func TestKeysChangeAndOutliveTheIssuer(t *testing.T) {
 			t.Errorf("%s has not replaced the key before", algorithm)
 		}
 	}
-	a.tokens.keys.oidc.KeysURL = issuer.URL + "/broken"
+	a.issuers[0].keys.oidc.KeysURL = issuer.URL + "/broken"
 	if now = now.Add(keysKept - time.Second); bearer(a, token) == nil {
 		t.Error("the keys are gone with the issuer")
 	}
