@@ -11,6 +11,9 @@ import (
 
 // How a member begins: with what its log has kept, or by founding a cluster.
 
+// ErrHasTopics ends the startup of a standalone broker that has topics and was given seeds.
+var ErrHasTopics = errors.New("this data directory already has topics, so it can bootstrap a cluster but cannot join one")
+
 // open goes on where the last start has ended, before partitions are opened.
 func (m *member) open() error {
 	a := m.admin
@@ -31,7 +34,7 @@ func (m *member) open() error {
 	case options.Cluster.Seeds == 0 && len(a.metadata.Nodes()) > 0: // it was a standalone broker
 		m.found()
 	case !a.metadata.Unused():
-		return errors.New("this data directory already has topics, so it can bootstrap a cluster but cannot join one: start it once with cluster.listen and without cluster.seeds")
+		return ErrHasTopics
 	default:
 		a.metadata = cluster.NewMetadata(m.options())
 		m.show()

@@ -3,6 +3,7 @@ package pulsemq_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -285,15 +286,27 @@ func TestClusterGrowsFromOneBroker(t *testing.T) {
 			t.Errorf("it says %v, want %q", err, words)
 		}
 	}
-	refused(first.data, withSeeds, "without cluster.seeds")
+	refused(first.data, append(slices.Clone(withSeeds), "--set", "cluster.seeds="+freeAddress(t)),
+		"without cluster.seeds")
 
-	first.flags = append(withSeeds[:4:4], smallBroker...)
+	first.flags = withSeeds
 	startAll(t, first, second)
 	client = connect(t, second.broker)
 	wantRecords(t, client, "old", 30)
 	createTopic(t, client, "new", 2)
 	sendTo(t, client, "new", []uint32{0, 1}, 10)
 	wantRecords(t, connect(t, first.broker), "new", 20)
+
+	// Another broker with topics can't join, and remains usable as a standalone broker.
+	other := &node{data: dataDir(t), clients: freeAddress(t), flags: append([]string{"--set",
+		"broker.node-id=3"}, smallBroker...)}
+	startAll(t, other)
+	createTopic(t, connect(t, other.broker), "other", 1)
+	other.stop()
+	own, seed := freeAddress(t), strings.TrimPrefix(withSeeds[3], "cluster.listen=")
+	refused(other.data, append([]string{"--set", "cluster.listen=" + own, "--set",
+		"cluster.seeds=" + own + "," + seed}, other.flags...), "already belongs to a cluster")
+	startAll(t, other)
 
 	second.stop()
 	refused(t.TempDir(), second.flags, "start the node with its original data directory")

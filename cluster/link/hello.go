@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"io"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -111,6 +112,32 @@ func AppendHello(b []byte, h *Hello) []byte {
 		b = append(binary.BigEndian.AppendUint64(b, h.Epoch), tagged...)
 	}
 	return finish(b, start, KindHello, 0)
+}
+
+// ReadHello reads the first frame of a connection. If that is a REFUSE, the error is a *Refusal.
+func ReadHello(r io.Reader) (Hello, error) {
+	frame := make([]byte, HeaderBytes)
+	if _, err := io.ReadFull(r, frame); err != nil {
+		return Hello{}, err
+	}
+	h, err := DecodeHeader(frame)
+	if err != nil {
+		return Hello{}, err
+	}
+	if h.Kind != KindHello && h.Kind != KindRefuse {
+		return Hello{}, fmt.Errorf("%w: the first frame is a %s", ErrProtocol, kinds[h.Kind].name)
+	}
+	frame = append(frame, make([]byte, h.HeadBytes)...)
+	if _, err := io.ReadFull(r, frame[HeaderBytes:]); err != nil {
+		return Hello{}, err
+	}
+	if err := checkHead(frame); err != nil {
+		return Hello{}, err
+	}
+	if h.Kind == KindRefuse {
+		return Hello{}, decodeRefuse(frame[HeaderBytes:])
+	}
+	return decodeHello(frame[HeaderBytes:])
 }
 
 // decodeHello reads the head of a HELLO. What a later release has added behind is left alone.

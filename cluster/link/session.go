@@ -92,7 +92,7 @@ type Session struct {
 	want   core.NodeID  // who was dialed, 0: whoever is there
 	state  state
 	peer   Hello
-	proved core.NodeID // by a certificate; 0 without TLS
+	proved core.NodeID // by a certificate; 0 without TLS, or if all nodes share one
 	err    error       // why it was closed
 
 	in  input

@@ -129,7 +129,7 @@ func (b *broker) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	node, err := reactor.Start(reactor.Options{
+	node, err := b.startNode(ctx, reactor.Options{
 		Config: b.config, Disks: reactor.NewFolderDisks(b.folder, b.log), Clock: b.clock,
 		Log: b.log, CPUs: shardCPUs,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,

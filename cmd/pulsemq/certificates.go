@@ -65,10 +65,10 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 			KeyFile: cluster.KeyFile, CAFile: cluster.CAFile, CRLFile: cluster.CRLFile,
 			MinVersion: core.TLS13, Mutual: true,
 			Check: func(s *secure.Set) error {
-				if id, _ := peer.NodeOf(s.Own.Leaf); id != c.Broker.NodeID {
-					return fmt.Errorf("the certificate in %s must have the common name node-%d",
-						cluster.CertFile,
-						c.Broker.NodeID)
+				if id, err := peer.NodeOf(s.Own.Leaf); err != nil ||
+					id != c.Broker.NodeID && id != peer.AnyNode {
+					return fmt.Errorf("the certificate in %s must have the common name node-%d, or node-* if all nodes share it",
+						cluster.CertFile, c.Broker.NodeID)
 				}
 				return apart(s, all.clients)
 			}})

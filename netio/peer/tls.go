@@ -42,12 +42,19 @@ type connTLS struct {
 	trust  *secure.Set // that the chains were last held against
 }
 
-// NodeOf is the node that a certificate is for: its common name is node-ID.
+// AnyNode is the node of a certificate that all nodes share, as the pods of a StatefulSet must.
+const AnyNode core.NodeID = 0
+
+// NodeOf returns the node that a certificate is for. Its common name is node-ID, or node-* for
+// AnyNode.
 func NodeOf(c *x509.Certificate) (core.NodeID, error) {
+	if c.Subject.CommonName == "node-*" {
+		return AnyNode, nil
+	}
 	number, ok := strings.CutPrefix(c.Subject.CommonName, "node-")
 	id, err := strconv.ParseUint(number, 10, 32)
 	if !ok || err != nil || id == 0 {
-		return 0, fmt.Errorf("the certificate is for %s, but a node's common name must be node-ID",
+		return 0, fmt.Errorf("the certificate is for %s, but a node's common name must be node-ID or node-*",
 			core.Quote(c.Subject.CommonName))
 	}
 	return core.NodeID(id), nil

@@ -50,6 +50,8 @@ type Options struct {
 type Cluster struct {
 	// Listeners are where clients and other nodes reach this one, in ascending order of names.
 	Listeners []core.Listener
+	// Bootstrap makes a standalone broker bootstrap a cluster with its data although it has seeds.
+	Bootstrap bool
 	// Connect starts the connections with other nodes. The start waits for the cluster behind it.
 	Connect func(*Node, *mail.Nodes) error
 	// Disconnect ends them: after the shards have stopped, before what they share is given back.

@@ -174,6 +174,9 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		o.Cluster = &port.Cluster{Seeds: len(c.Cluster.SeedList()), Listeners: joined.Listeners,
 			RenewEvery: joined.RenewEvery,
 			Rack:       c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
+		if joined.Bootstrap {
+			o.Cluster.Seeds = 0
+		}
 		o.Cluster.Limits.SuspectTimeout = c.Cluster.SuspectTimeout
 		o.Cluster.Limits.CopyRate = int64(c.Cluster.CopyRate) / int64(c.Broker.Shards)
 	}

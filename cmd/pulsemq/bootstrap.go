@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/netio/peer"
+	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/reactor"
+)
+
+const (
+	seedProbePause = 250 * time.Millisecond
+	seedWarnPause  = 10 * time.Second
+)
+
+// startNode starts the shards. A standalone broker that has topics and is one of its own seeds
+// bootstraps the cluster once it has seen that the other seeds are empty. It doesn't listen until
+// then, so the other seeds can't bootstrap a cluster without it.
+func (b *broker) startNode(ctx context.Context, o reactor.Options) (*reactor.Node, error) {
+	node, err := reactor.Start(o)
+	if !errors.Is(err, shard.ErrHasTopics) {
+		return node, err
+	}
+	c := &b.config.Cluster
+	others := slices.DeleteFunc(c.SeedList(),
+		func(seed string) bool { return seed == c.Advertised || seed == c.Listen })
+	if len(others) == len(c.SeedList()) {
+		return nil, fmt.Errorf("%w: add its cluster.advertised address to cluster.seeds, or start it once with cluster.listen and without cluster.seeds",
+			err)
+	}
+	for _, seed := range others {
+		if err := b.awaitEmptySeed(ctx, seed); err != nil {
+			return nil, err
+		}
+	}
+	b.log.Info("the other seeds are empty, so this broker bootstraps the cluster with its data")
+	o.Cluster.Bootstrap = true
+	return reactor.Start(o)
+}
+
+// awaitEmptySeed waits until a seed responds, and fails unless it belongs to no cluster.
+func (b *broker) awaitEmptySeed(ctx context.Context, seed string) error {
+	options := peer.NodesOptions{Node: b.config.Broker.NodeID, ClusterName: b.config.Cluster.Name,
+		TLS: b.security.certificates.nodes}
+	for warned := time.Now(); ; {
+		inCluster, err := peer.Probe(ctx, seed, options)
+		refusal, refused := errors.AsType[*link.Refusal](err)
+		switch {
+		case inCluster, refused && refusal.Reason == link.ReasonIncarnation:
+			return fmt.Errorf("%w, and the seed %s already belongs to a cluster: to join it, use an empty data directory",
+				shard.ErrHasTopics, seed)
+		case refused:
+			return fmt.Errorf("the seed %s refused this node: %w", seed, err)
+		case err == nil:
+			return nil
+		case time.Since(warned) >= seedWarnPause:
+			warned = time.Now()
+			b.log.Warn("the start waits for other nodes of the cluster", "reason", fmt.Sprintf(
+				"this broker has topics, and bootstraps a cluster once all other seeds are up and empty; %s: %v",
+				seed, err))
+		}
+		select {
+		case <-time.After(seedProbePause):
+		case <-ctx.Done():
+			return reactor.ErrStopped
+		}
+	}
+}

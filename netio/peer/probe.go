@@ -1,0 +1,45 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure"
+)
+
+// probeCredit only has to be valid, because a probe receives nothing but a HELLO.
+const probeCredit = 1 << 20
+
+// Probe asks the node at an address whether it belongs to a cluster, without joining it. It uses
+// only Node, ClusterName and TLS of the options. If the node refuses, the error is a *link.Refusal.
+func Probe(ctx context.Context, address string, o NodesOptions) (inCluster bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeMax)
+	defer cancel()
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false, err
+	}
+	defer socket.Close()
+	defer context.AfterFunc(ctx, func() { socket.Close() })()
+	stream := withTLS(socket, o.TLS)
+	if _, err := stream.Write(link.AppendHello(nil, &link.Hello{Node: o.Node, Name: o.ClusterName,
+		Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest}, Shards: 1,
+		Link: link.Control, Credit: probeCredit})); err != nil {
+		return false, err
+	}
+	hello, err := link.ReadHello(stream)
+	return hello.Cluster != link.ClusterID{}, err
+}
+
+func withTLS(socket net.Conn, store *secure.Store) net.Conn {
+	if store == nil {
+		return socket
+	}
+	t := &connTLS{trust: store.Current()}
+	config := t.trust.Server.Clone()
+	config.InsecureSkipVerify, config.VerifyConnection = true, t.verify // a node has no host name
+	return tls.Client(socket, config)
+}
