@@ -35,6 +35,8 @@ type Guard struct {
 	Audit  core.Auditor
 	// Policy is nil until the metadata are recovered.
 	Policy func() *access.Policy
+	// MetricsTokenFile is security.metrics-token-file.
+	MetricsTokenFile string
 
 	mu       sync.Mutex
 	proved   map[[sha256.Size]byte]*access.Identity // by the header Authorization
@@ -221,6 +223,8 @@ func (g *Guard) routes(next http.Handler) http.Handler {
 			probe(w, r)
 		case g.lacksCertificate(r):
 			http.Error(w, "this broker requires a client certificate", http.StatusUnauthorized)
+		case g.hasMetricsToken(r):
+			next.ServeHTTP(w, r)
 		default:
 			mux.ServeHTTP(w, r)
 		}

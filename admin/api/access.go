@@ -17,6 +17,8 @@ type Access struct {
 	Caller     string      `json:"caller"`
 	Complete   bool        `json:"complete" doc:"True if all principals are listed. A caller without the secure permission sees only itself and its groups and roles."`
 	Principals []Principal `json:"principals"`
+
+	CallerGrants []Grant `json:"caller_grants,omitempty" doc:"The caller's permissions, including those of its groups and roles."`
 }
 
 // Principal is a user, a certificate, a token's group or a role.
@@ -96,16 +98,28 @@ func getAccess(ctx context.Context, c *caller, _ *struct{}) (Access, error) {
 	if err != nil {
 		return Access{}, err
 	}
-	told := Access{d.Caller, d.Complete, []Principal{}}
+	told := Access{d.Caller, d.Complete, []Principal{}, nil}
 	for _, p := range d.Principals {
 		one := Principal{Name: p.Name, Disabled: p.Disabled, Roles: p.Roles}
 		for _, g := range p.Grants {
-			one.Grants = append(one.Grants, Grant{g.Right.String(), g.Resource.String(), g.Name,
-				g.Prefix, access.GrantText(&g)})
+			one.Grants = append(one.Grants, grantOf(&g))
 		}
 		told.Principals = append(told.Principals, one)
 	}
+	policy, err := access.NewPolicy(d.Principals)
+	if err != nil {
+		return Access{}, err
+	}
+	for _, p := range policy.Sources(&access.Identity{Name: d.Caller, Groups: d.CallerGroups}) {
+		for _, g := range p.Grants {
+			told.CallerGrants = append(told.CallerGrants, grantOf(&g))
+		}
+	}
 	return told, nil
+}
+
+func grantOf(g *access.Grant) Grant {
+	return Grant{g.Right.String(), g.Resource.String(), g.Name, g.Prefix, access.GrantText(g)}
 }
 
 // findPrincipal serves as the dry run of a change: it fails if the caller lacks permission.

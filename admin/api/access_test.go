@@ -33,7 +33,7 @@ func everyRequest() map[string]string {
 		"/history?series=pulsemq_connections")
 	requests := map[string]string{}
 	for pattern, op := range described().operations {
-		if id := op.OperationID; id != "logIn" && id != "logOut" {
+		if id := op.OperationID; id != "logIn" && id != "logOut" && op.Tags[0] != "sso" {
 			if requests[id] = names.Replace(pattern); op.RequestBody != nil {
 				requests[id] += " " + cmp.Or(bodies[id], "{}")
 			}
@@ -143,6 +143,7 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 	ops.produce("t", "confidential")
 	ops.expect(everyRequest()["setSchedule"], "200")
 	ops.expect("GET /access", `200 {"caller":"user:ops","complete":true,.*"user:viewer"`)
+	ops.expect("GET /access", `200 .*"caller_grants":.*"right":"secure"`)
 
 	const wrong = `401 .*"detail":"Wrong user name or password","code":"UNAUTHENTICATED"`
 	as("ops", "another").expect("GET /topics", wrong)

@@ -19,6 +19,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/pulsemq/pulsemq/admin/sso"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -42,6 +43,8 @@ type Options struct {
 	Connect func(context.Context, Login) (*pulsemq.Client, error)
 	// Certificate is the login of a request that has no other, or zero. It may be nil.
 	Certificate func(*http.Request) (Login, error)
+	// SSO is the identity provider for single sign-on. It may be nil.
+	SSO *sso.Provider
 	// Anonymous bounds what callers without a login may do; the broker may allow them less.
 	Anonymous core.AnonymousAccess
 	// TraceURL is where the console links traces to, with {trace} for the id; "": nowhere.
@@ -102,6 +105,7 @@ func (a *API) makeRoutes() {
 	a.jobRoutes()
 	a.deadLetterRoutes()
 	a.sessionRoutes()
+	a.ssoRoutes()
 	a.accessRoutes()
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/sso"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -32,6 +33,7 @@ type Login struct {
 	Address string `json:"-"`
 
 	newest *atomic.Pointer[string] // replaces Token after a renewal
+	signOn *sso.Session            // the source of Token, after single sign-on
 }
 
 // NewestToken is the token source for the client that Options.Connect opens. It returns Token until
@@ -110,7 +112,7 @@ func (a *API) loginOf(r *http.Request) (Login, error) {
 	header := r.Header.Get("Authorization")
 	if header == "" {
 		if login := a.sessions.find(r); login != (Login{}) || a.options.Certificate == nil {
-			return login, nil
+			return login.current(r.Context())
 		}
 		return a.options.Certificate(r)
 	}

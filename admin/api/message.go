@@ -187,8 +187,7 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 		arrived := operate.Arrivals{Items: []operate.Message{}}
 		for sendEvent(e.w, "message", arrived) == nil {
 			arrived, err = t.Next(h.Context())
-			if login, _ := a.loginOf(e.r); login != began || login.expired() ||
-				login == (Login{}) && c.principal != "" {
+			if !a.stillSignedIn(h.Context(), &began) || began == (Login{}) && c.principal != "" {
 				err = problemf(http.StatusUnauthorized, "your session has ended: sign in again")
 			}
 			if err != nil {

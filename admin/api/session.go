@@ -50,6 +50,9 @@ func (a *API) sessionRoutes() {
 			login, _ := a.loginOf(exchangeOf(ctx).r)
 			_, err := c.Admin().Brokers(ctx) // the login may have ended, or be required by now
 			anonymous := login == Login{}
+			if login.Token != "" {
+				login.User = c.principal
+			}
 			return Session{LoggedIn: !anonymous, User: login.User, TraceURL: a.options.TraceURL,
 				Certificate: login.Chain != "",
 				ViewOnly:    anonymous && a.options.Anonymous < all}, err
@@ -62,18 +65,9 @@ func (a *API) sessionRoutes() {
 				return nil, problemf(http.StatusUnprocessableEntity,
 					"provide either a user name and password, or a token")
 			}
-			ctx, cancel := context.WithTimeout(ctx, requestTime)
-			defer cancel()
-			c, err := a.callers.acquire(ctx, in.Body)
-			if err == nil {
-				_, err = c.Admin().Brokers(ctx) // its client may be from before the login ended
-				err = in.Body.explain(err)
-				c.release()
-			}
-			if err != nil {
+			if err := a.signIn(ctx, in.Body); err != nil {
 				return nil, problemOf(err)
 			}
-			a.sessions.begin(exchangeOf(ctx), in.Body, c.principal)
 			return nil, nil
 		})
 	huma.Register(a.routes, operation("DELETE /session", "logOut", "Sign out"),
@@ -81,6 +75,22 @@ func (a *API) sessionRoutes() {
 			a.sessions.end(exchangeOf(ctx))
 			return nil, nil
 		})
+}
+
+// signIn has the broker verify a login, and starts a session with it.
+func (a *API) signIn(ctx context.Context, login Login) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	c, err := a.callers.acquire(ctx, login)
+	if err != nil {
+		return err
+	}
+	defer c.release()
+	if err := c.confirm(ctx); err != nil { // its client may be from before the login ended
+		return login.explain(err)
+	}
+	a.sessions.begin(exchangeOf(ctx), login, c.principal)
+	return nil
 }
 
 // cookieFor is the session's cookie without its value. Browsers take __Host- over TLS only.

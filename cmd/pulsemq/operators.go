@@ -49,6 +49,7 @@ func (b *broker) serveOperators(startTime time.Duration) {
 	o.decompressor = api.NewDecompressor(int64(b.config.Memory.Limit))
 	o.api = api.New(api.Options{Connect: b.connectAs, TraceURL: b.config.Admin.TraceURL,
 		Anonymous:   cmp.Or(b.config.Admin.Anonymous, anonymous),
+		SSO:         b.security.sso,
 		Certificate: b.security.guard().Certificate})
 	b.admin.ServeAPI(o.api)
 }

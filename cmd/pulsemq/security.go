@@ -17,6 +17,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin"
 	"github.com/pulsemq/pulsemq/admin/audit"
+	"github.com/pulsemq/pulsemq/admin/sso"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
@@ -36,6 +37,7 @@ type security struct {
 	certificates *certificates
 	views        atomic.Pointer[mail.Views] // nil during the recovery
 	server       *netio.Server
+	sso          *sso.Provider      // nil without single sign-on
 	stopKeys     context.CancelFunc // stops refreshing the issuer's keys
 }
 
@@ -49,6 +51,18 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 		return nil, fmt.Errorf("tls.ca-file: %w", err)
 	}
 	s := &security{config: c, log: log}
+	s.Logins, s.Timeout = login.New(c, issuerCAs, log), c.Network.HandshakeTimeout
+	if err := addExtraIssuers(s.Logins, c.OIDC.ExtraIssuersFile, log); err != nil {
+		return nil, fmt.Errorf("oidc.extra-issuers-file %s: %w", c.OIDC.ExtraIssuersFile, err)
+	}
+	if s.sso, err = sso.New(c.OIDC, issuerCAs, log); err != nil {
+		return nil, err
+	}
+	if c.Security.MetricsTokenFile != "" {
+		if _, err := admin.ReadMetricsToken(c.Security.MetricsTokenFile); err != nil {
+			return nil, err
+		}
+	}
 	if s.certificates, err = openCertificates(c, log); err != nil {
 		return nil, err
 	}
@@ -63,7 +77,6 @@ func openSecurity(c *core.Config, log *slog.Logger) (*security, error) {
 	}
 	s.audit = audit.Open(files, c.Broker.NodeID, log)
 	s.certificates.watch(s.audit)
-	s.Logins, s.Timeout = login.New(c, issuerCAs, log), c.Network.HandshakeTimeout
 	s.TLS, s.Audit = s.certificates.clients, s.audit
 	var ctx context.Context
 	ctx, s.stopKeys = context.WithCancel(context.Background())
@@ -88,8 +101,8 @@ func (s *security) policy() *access.Policy {
 func (s *security) member(certificate *x509.Certificate) bool {
 	id, err := peer.NodeOf(certificate)
 	views := s.views.Load()
-	return err == nil && views != nil &&
-		slices.ContainsFunc(views.Load().Brokers(), func(b core.Broker) bool { return b.ID == id })
+	return err == nil && views != nil && (id == peer.AnyNode ||
+		slices.ContainsFunc(views.Load().Brokers(), func(b core.Broker) bool { return b.ID == id }))
 }
 
 // guard is that of the operators' port; nil leaves it open.
@@ -97,7 +110,8 @@ func (s *security) guard() *admin.Guard {
 	if !s.config.AdminProtected() {
 		return nil
 	}
-	return &admin.Guard{Logins: s.Logins, TLS: s.TLS, Audit: s.audit, Policy: s.policy}
+	return &admin.Guard{Logins: s.Logins, TLS: s.TLS, Audit: s.audit, Policy: s.policy,
+		MetricsTokenFile: s.config.Security.MetricsTokenFile}
 }
 
 // serve opens the socket in the data folder, and says how the broker is protected.

@@ -6,6 +6,11 @@ components:
       properties:
         caller:
           type: string
+        caller_grants:
+          description: The caller's permissions, including those of its groups and roles.
+          items:
+            $ref: "#/components/schemas/Grant"
+          type: array
         complete:
           description: True if all principals are listed. A caller without the secure permission sees only itself and its groups and roles.
           type: boolean
@@ -2253,6 +2258,67 @@ components:
         - default
         - doc
       type: object
+    SignOn:
+      additionalProperties: false
+      properties:
+        enabled:
+          type: boolean
+      required:
+        - enabled
+      type: object
+    SignOnAttempt:
+      additionalProperties: false
+      properties:
+        state:
+          description: The identity provider returns this value with the browser.
+          type: string
+        url:
+          description: Where to send the browser.
+          type: string
+        verifier:
+          description: The secret that finishes this attempt. Keep it in the browser tab.
+          type: string
+      required:
+        - url
+        - state
+        - verifier
+      type: object
+    SignOnRequest:
+      additionalProperties: false
+      properties:
+        redirect_uri:
+          description: The console's URL. It must be registered at the identity provider.
+          maxLength: 2048
+          pattern: ^https?://[^?#]+/console/$
+          type: string
+      required:
+        - redirect_uri
+      type: object
+    SignOnResult:
+      additionalProperties: false
+      properties:
+        code:
+          maxLength: 8192
+          minLength: 1
+          type: string
+        redirect_uri:
+          description: The console's URL. It must be registered at the identity provider.
+          maxLength: 2048
+          pattern: ^https?://[^?#]+/console/$
+          type: string
+        state:
+          maxLength: 128
+          type: string
+        verifier:
+          maxLength: 128
+          minLength: 43
+          type: string
+      required:
+        - state
+        - verifier
+        - code
+        - redirect_uri
+      type: object
     Stage:
       additionalProperties: false
       properties:
@@ -3588,6 +3654,71 @@ paths:
       summary: Sign in and start a 12-hour browser session
       tags:
         - session
+  /api/v1/sso:
+    get:
+      operationId: getSignOn
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SignOn"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Check whether single sign-on is enabled
+      tags:
+        - sso
+  /api/v1/sso/attempts:
+    post:
+      operationId: startSignOn
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SignOnRequest"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SignOnAttempt"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Start a sign-in at the identity provider
+      tags:
+        - sso
+  /api/v1/sso/session:
+    post:
+      operationId: finishSignOn
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SignOnResult"
+        required: true
+      responses:
+        "204":
+          description: No Content
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Finish a sign-in at the identity provider and start a 12-hour browser session
+      tags:
+        - sso
   /api/v1/topics:
     get:
       operationId: listTopics

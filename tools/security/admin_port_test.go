@@ -2,6 +2,7 @@ package security
 
 import (
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -73,4 +74,25 @@ func TestTheLastAdministratorStays(t *testing.T) {
 	keeper := s.client(pulsemq.ClientUser("keeper", secret))
 	check(keeper.Admin().AlterAccess(s.ctx,
 		proto.AccessChange{Op: proto.AccessOpDelete, Principal: "user:ops"}))
+}
+
+func TestTheMetricsTokenAllowsOnlyMetrics(t *testing.T) {
+	t.Parallel()
+	s := prepare(t)
+	check(os.WriteFile(s.path("token"), []byte("short\n"), 0o600))
+	setting := "security.metrics-token-file=" + s.path("token")
+	_, err := s.launch(setting)
+	s.says(err, "at least 20 characters")
+	check(os.WriteFile(s.path("token"), []byte(secret+"\n"), 0o600))
+	s.start(setting, "security.admin-port=protected")
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: s.tls()}}
+	for _, c := range []struct{ path, token, want string }{{"/metrics", secret, "200"},
+		{"/metrics", secret + "x", "401"}, {"/metrics", "", "401"}, {"/config", secret, "401"},
+		{"/api/v1/topics", secret, "401"}} {
+		request := must(http.NewRequest(http.MethodGet, "https://"+s.Admin+c.path, nil))
+		request.Header.Set("Authorization", "Bearer "+c.token)
+		response := must(client.Do(request))
+		response.Body.Close()
+		s.says(response.Status, c.want)
+	}
 }

@@ -11,7 +11,7 @@ import { eventsPage } from "./pages/events";
 import { groupPage } from "./pages/group";
 import { groupsPage } from "./pages/groups";
 import { latencyPage } from "./pages/latency";
-import { loginView } from "./pages/login";
+import { loginView, resumeSignOn } from "./pages/login";
 import { nodesPage } from "./pages/nodes";
 import { overviewPage } from "./pages/overview";
 import { topicPage } from "./pages/topic";
@@ -124,6 +124,7 @@ function navigate(): void {
   update(Date.now() - sharedAt > refreshMs);
 }
 
+await resumeSignOn();
 addEventListener("hashchange", navigate);
 addEventListener("keydown", onKey);
 addEventListener("redraw", draw);

@@ -1,7 +1,7 @@
 // Decides which buttons to offer. The broker still checks every request.
 import { state } from "./state";
 
-type Permission = "produce" | "consume" | "manage" | "secure";
+type Permission = "produce" | "consume" | "join" | "manage" | "secure";
 
 /** Whether the user has a permission. Without a name, it is enough to have it on any name. */
 export function may(
@@ -10,10 +10,8 @@ export function may(
   name?: string,
 ): boolean {
   if (state.session?.view_only) return false;
-  // A complete list has other users' grants too, and its reader can grant itself anything.
-  if (!state.access || state.access.complete) return true;
-  return state.access.principals
-    .flatMap((p) => p.grants ?? [])
+  if (!state.access) return true; // authentication is off
+  return (state.access.caller_grants ?? [])
     .filter((g) => g.right === permission && g.resource === resource)
     .some((g) => name === undefined || (g.prefix ? name.startsWith(g.name) : name === g.name));
 }

@@ -2,6 +2,7 @@
 
 export interface Access {
   caller: string;
+  caller_grants?: Grant[];
   complete: boolean;
   principals: Principal[];
 }
@@ -710,6 +711,27 @@ export interface Setting {
   value: string;
 }
 
+export interface SignOn {
+  enabled: boolean;
+}
+
+export interface SignOnAttempt {
+  state: string;
+  url: string;
+  verifier: string;
+}
+
+export interface SignOnRequest {
+  redirect_uri: string;
+}
+
+export interface SignOnResult {
+  code: string;
+  redirect_uri: string;
+  state: string;
+  verifier: string;
+}
+
 export interface Stage {
   name: string;
   p50: number;
@@ -932,6 +954,18 @@ export interface Operations {
     input: {  };
     output: undefined;
   };
+  getSignOn: {
+    input: {  };
+    output: SignOn;
+  };
+  startSignOn: {
+    input: { body: SignOnRequest };
+    output: SignOnAttempt;
+  };
+  finishSignOn: {
+    input: { body: SignOnResult };
+    output: undefined;
+  };
   listTopics: {
     input: { after?: string; limit?: number; match?: string };
     output: ListListedTopic;
@@ -1070,6 +1104,9 @@ export const routes = {
   getSession: ["GET", "/api/v1/session"],
   logIn: ["POST", "/api/v1/session"],
   logOut: ["DELETE", "/api/v1/session"],
+  getSignOn: ["GET", "/api/v1/sso"],
+  startSignOn: ["POST", "/api/v1/sso/attempts"],
+  finishSignOn: ["POST", "/api/v1/sso/session"],
   listTopics: ["GET", "/api/v1/topics"],
   createTopic: ["POST", "/api/v1/topics"],
   getTopic: ["GET", "/api/v1/topics/{topic}"],

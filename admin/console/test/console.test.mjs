@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { identityProviderTests } from "./identity.mjs";
 import { firstLine, open, start, startBroker, startCluster, stop } from "./site.mjs";
 
 after(stop);
@@ -258,6 +259,8 @@ test("a user with one topic gets a working overview and no forbidden buttons", a
   await press("Sign out");
   await see("This broker requires authentication.");
 });
+
+identityProviderTests();
 
 test("an administrator lets a user in, and out", async (t) => {
   const broker = await startBroker();

@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
 
-const folder = mkdtempSync(`${tmpdir()}/console-`);
+export const folder = mkdtempSync(`${tmpdir()}/console-`);
 const children = [];
 process.on("exit", () => {
   for (const child of children) child.kill("SIGKILL");
@@ -59,7 +59,7 @@ export async function startBroker(more = "") {
     });
     assert.ok(response.ok, await response.text());
   };
-  return { child, address, ctl, post, url: `http://${admin}/` };
+  return { child, address, ctl, post, socket: `unix:${data}/admin.sock`, url: `http://${admin}/` };
 }
 
 /** Free ports below those that the system hands out by itself. */
@@ -96,12 +96,13 @@ export async function stop() {
 }
 
 /** Opens a page that fails its test by an exception, a broken policy, or a foreign request. */
-export async function open(t, url) {
+export async function open(t, url, otherOrigin) {
   const page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
   const faults = [];
   page.setDefaultTimeout(60_000);
   page.on("pageerror", (error) => faults.push(error.stack));
-  page.on("request", (r) => r.url().startsWith(new URL(url).origin) || faults.push(r.url()));
+  const origins = [new URL(url).origin, otherOrigin];
+  page.on("request", (r) => origins.includes(new URL(r.url()).origin) || faults.push(r.url()));
   page.on("console", (m) => {
     if (m.type() === "error" && !m.text().startsWith("Failed to load")) faults.push(m.text());
   });

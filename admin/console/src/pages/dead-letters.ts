@@ -169,7 +169,9 @@ export function deadLettersPage(route: Route): Page {
         t.topic === topic,
       ]),
     );
-    const mayReplay = may("consume", "topic", topic) && may("produce", "topic");
+    const mayReplay =
+      may("consume", "topic", topic) &&
+      (listed?.sources ?? [undefined]).some((source) => may("produce", "topic", source));
     const actions = [
       action("Replay all", () => replay({}), mayReplay, "primary"),
       action("Delete all", purge, may("manage", "topic", topic), "danger"),

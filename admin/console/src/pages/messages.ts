@@ -164,6 +164,11 @@ function list(b: Browser): TemplateResult {
 }
 
 export function messagesView(t: Topic, route: Route): View {
+  if (!may("consume", "topic", t.name)) {
+    const sendOne = (): unknown => send(t.name, redraw);
+    return () => html`<p class="quiet">You don't have permission to read these messages.</p>
+      ${action("Send message", sendOne, may("produce", "topic", t.name), "primary")}`;
+  }
   const given = (name: string): string => route.query.get(name) ?? "";
   const b = new Browser(t.name, {
     from: given("from"),
