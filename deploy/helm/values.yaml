@@ -2,9 +2,10 @@
 # scale down.
 replicas: 1
 
-# Run a single broker as a cluster of one node, so that you can raise `replicas` later. This can't
-# be undone. With more than one replica, the brokers are always clustered.
-clustered: false
+# Whether a single broker runs as a cluster of one node, which can grow. This can't be undone.
+# `auto` does so, unless the release already runs a standalone broker, or has TLS for clients but
+# not between nodes. With more than one replica, the brokers are always clustered.
+clustered: auto
 
 image:
   repository: "" # required: where you pushed the image from `make image`
@@ -18,8 +19,16 @@ config:
 # Secrets to mount at /secrets/NAME, for settings such as tls.cert-file and security.admin-file.
 secrets: []
 
-# The Secret for TLS between nodes. It must be listed in `secrets` and contain ca.pem, plus POD.pem
-# and POD.key for each pod. A cluster that sets tls.cert-file needs either this or network.plaintext.
+# Secrets with tls.crt, tls.key and ca.crt, as cert-manager writes them. Renewals need no restart.
+tls:
+  # For clients. The certificate must cover NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc.
+  secret: ""
+  # Between nodes. The certificate must have the common name node-*, and a CA of its own. A cluster
+  # with TLS for clients needs this, nodeCertificates or network.plaintext.
+  nodeSecret: ""
+
+# An alternative to tls.nodeSecret, with a certificate for each node. This Secret must be listed in
+# `secrets` and contain ca.pem, plus POD.pem and POD.key for each pod.
 nodeCertificates: ""
 
 storage:
@@ -39,9 +48,12 @@ nodeSelector: {}
 tolerations: []
 
 monitoring:
-  # Creates a ServiceMonitor for the Prometheus operator. Put its tlsConfig and basicAuth under
-  # `endpoint`. The user needs the viewer role.
+  # Creates a ServiceMonitor for the Prometheus operator, and a token that can read only metrics.
   serviceMonitor: false
+  # Your own Secret for that token, with the key `token`. Set it if you deploy with `helm template`,
+  # which generates a new token each time.
+  tokenSecret: ""
+  # Overrides for the ServiceMonitor's endpoint. Credentials such as basicAuth replace the token.
   endpoint: {}
   labels: {}
   rules: "" # --set-file monitoring.rules=deploy/prometheus/rules.yaml

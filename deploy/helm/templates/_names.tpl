@@ -8,11 +8,6 @@
 {{- end -}}
 {{- end }}
 
-{{/* Non-empty if the brokers run as cluster nodes. */}}
-{{- define "pulsemq.clustered" -}}
-{{ if or .Values.clustered (gt (int .Values.replicas) 1) }}true{{ end }}
-{{- end }}
-
 {{- define "pulsemq.labels" -}}
 app.kubernetes.io/name: pulsemq
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
@@ -26,5 +21,20 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{/* The admin port uses the client port's TLS unless security.admin-port is open. */}}
 {{- define "pulsemq.scheme" -}}
 {{- $open := eq (get .Values.config "security.admin-port") "open" -}}
-{{ if and (hasKey .Values.config "tls.cert-file") (not $open) }}https{{ else }}http{{ end }}
+{{ if and (include "pulsemq.clientTLS" .) (not $open) }}https{{ else }}http{{ end }}
+{{- end }}
+
+{{/* Non-empty if clients use TLS. With --reuse-values, an older release has no .Values.tls. */}}
+{{- define "pulsemq.clientTLS" -}}
+{{ if or (.Values.tls).secret (hasKey .Values.config "tls.cert-file") }}true{{ end }}
+{{- end }}
+
+{{/* The Secret with the ServiceMonitor's token. Empty if it needs none, or has other credentials. */}}
+{{- define "pulsemq.tokenSecret" -}}
+{{- $m := .Values.monitoring -}}
+{{- $open := or (eq (get .Values.config "security.login") "none") (eq (get .Values.config "security.admin-port") "open") -}}
+{{- $own := or (pick $m.endpoint "basicAuth" "authorization" "bearerTokenSecret" "bearerTokenFile" "oauth2") ($m.endpoint.tlsConfig).keySecret ($m.endpoint.tlsConfig).keyFile -}}
+{{- if or $m.tokenSecret (and $m.serviceMonitor (not $open) (not $own)) -}}
+{{ $m.tokenSecret | default (print (include "pulsemq.name" .) "-metrics") }}
+{{- end -}}
 {{- end }}

@@ -1,16 +1,46 @@
 {{/*
-Rejects upgrades that would leave pods waiting or crashing. A StatefulSet replaces pod 0 only after
+How the release runs now: "clustered", "standalone", or empty if it is new. This needs an API server,
+so it is always empty under `helm template`.
+*/}}
+{{- define "pulsemq.running" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pulsemq.name" .) -}}
+{{ contains "--set=cluster.advertised=" (toJson .spec.template.spec.containers) | ternary "clustered" "standalone" }}
+{{- end -}}
+{{- end }}
+
+{{/* Non-empty if the nodes may talk to each other with the TLS settings that they have. */}}
+{{- define "pulsemq.nodesSecured" -}}
+{{- $plaintext := eq (get .Values.config "network.plaintext" | toString | lower) "true" -}}
+{{- $nodeTLS := or (.Values.tls).nodeSecret .Values.nodeCertificates (hasKey .Values.config "cluster.cert-file") -}}
+{{ if or (not (include "pulsemq.clientTLS" .)) $nodeTLS $plaintext }}true{{ end }}
+{{- end }}
+
+{{/* Non-empty if the brokers run as cluster nodes. */}}
+{{- define "pulsemq.clustered" -}}
+{{- $choice := toString .Values.clustered -}}
+{{- $running := include "pulsemq.running" . -}}
+{{- $auto := or (eq $running "clustered") (and (not $running) (include "pulsemq.nodesSecured" .)) -}}
+{{ if or (gt (int .Values.replicas) 1) (eq $choice "true") (and (ne $choice "false") $auto) }}true{{ end }}
+{{- end }}
+
+{{/*
+Rejects values that would leave pods waiting or crashing. A StatefulSet replaces pod 0 only after
 the new pods are ready, and they become ready only by joining pod 0. So pod 0 must be a cluster node
-before the others are added. The check needs an API server, so `helm template` skips it.
+before the others are added.
 */}}
 {{- define "pulsemq.checkUpgrade" -}}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pulsemq.name" .) }}
-  {{- $wasClustered := contains "--set=cluster.advertised=" (toJson .spec.template.spec.containers) }}
-  {{- if and (not $wasClustered) (gt (int $.Values.replicas) 1) }}
-    {{- fail "this release runs a standalone broker. To make it a cluster, first upgrade with --set replicas=1 --set clustered=true --wait, and then raise replicas" }}
-  {{- end }}
-  {{- if and $wasClustered (not (include "pulsemq.clustered" $)) }}
-    {{- fail "a cluster node cannot become a standalone broker again: add --set clustered=true" }}
-  {{- end }}
+{{- $running := include "pulsemq.running" . }}
+{{- $clustered := include "pulsemq.clustered" . }}
+{{- if and (eq $running "standalone") (gt (int .Values.replicas) 1) }}
+  {{- fail "this release runs a standalone broker. To make it a cluster, first upgrade with --set replicas=1 --set clustered=true --wait, and then raise replicas" }}
+{{- end }}
+{{- if and (eq $running "clustered") (not $clustered) }}
+  {{- fail "a cluster node cannot become a standalone broker again: remove clustered=false" }}
+{{- end }}
+{{- if and $clustered (not (include "pulsemq.nodesSecured" .)) }}
+  {{- fail "a cluster with TLS for clients needs TLS between nodes too: set tls.nodeSecret" }}
+{{- end }}
+{{- if and (.Values.tls).nodeSecret .Values.nodeCertificates }}
+  {{- fail "set either tls.nodeSecret or nodeCertificates, not both" }}
 {{- end }}
 {{- end }}

@@ -8,9 +8,18 @@
     {{- $seeds = append $seeds (printf "%s-%d.%s:9091" $name . (include "pulsemq.domain" $)) }}
   {{- end }}
   {{- $_ := set $config "cluster.seeds" (join "," $seeds) }}
-{{- else if .Values.clustered }}
+{{- else if include "pulsemq.clustered" . }}
   {{- /* Without seeds, a broker bootstraps a cluster from the data that it has. */}}
   {{- $_ := set $config "cluster.listen" "0.0.0.0:9091" }}
+{{- end }}
+{{- if (.Values.tls).secret }}
+  {{- $_ := merge $config (dict "tls.cert-file" "/tls/clients/tls.crt" "tls.key-file" "/tls/clients/tls.key" "tls.ca-file" "/tls/clients/ca.crt") }}
+{{- end }}
+{{- if and (.Values.tls).nodeSecret (include "pulsemq.clustered" .) }}
+  {{- $_ := merge $config (dict "cluster.cert-file" "/tls/nodes/tls.crt" "cluster.key-file" "/tls/nodes/tls.key" "cluster.ca-file" "/tls/nodes/ca.crt") }}
+{{- end }}
+{{- if include "pulsemq.tokenSecret" . }}
+  {{- $_ := set $config "security.metrics-token-file" "/metrics-token/token" }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap

@@ -2,6 +2,22 @@
 {{- $labels := merge (include "pulsemq.labels" . | fromYaml) .Values.monitoring.labels }}
 {{- if .Values.monitoring.serviceMonitor }}
 {{- $endpoint := dict "port" "admin" "scheme" (include "pulsemq.scheme" .) }}
+{{- if and (.Values.tls).secret (eq $endpoint.scheme "https") (not .Values.monitoring.endpoint.tlsConfig) }}
+  {{- /* Prometheus connects to a pod's IP address, which no certificate covers. */}}
+  {{- $ca := dict "secret" (dict "name" .Values.tls.secret "key" "ca.crt") }}
+  {{- $_ := set $endpoint "tlsConfig" (dict "ca" $ca "serverName" (printf "%s.%s.svc" $name .Release.Namespace)) }}
+{{- end }}
+{{- with include "pulsemq.tokenSecret" . }}
+  {{- $_ := set $endpoint "authorization" (dict "credentials" (dict "name" . "key" "token")) }}
+  {{- if not $.Values.monitoring.tokenSecret }}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: {{ . }}, labels: {{ toJson $labels }}}
+data:
+  token: {{ ((lookup "v1" "Secret" $.Release.Namespace .).data).token | default (randAlphaNum 32 | b64enc) }}
+  {{- end }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

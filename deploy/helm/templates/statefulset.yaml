@@ -1,6 +1,7 @@
 {{- include "pulsemq.checkUpgrade" . }}
 {{- $name := include "pulsemq.name" . }}
 {{- $scheme := include "pulsemq.scheme" . | upper }}
+{{- $mounts := dict "tls/clients" (.Values.tls).secret "tls/nodes" (.Values.tls).nodeSecret "metrics-token" (include "pulsemq.tokenSecret" .) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -88,10 +89,20 @@ spec:
             {{- range $i, $secret := .Values.secrets }}
             - {name: secret-{{ $i }}, mountPath: /secrets/{{ $secret }}}
             {{- end }}
+            {{- range $path, $secret := $mounts }}
+            {{- if $secret }}
+            - {name: {{ replace "/" "-" $path }}, mountPath: /{{ $path }}}
+            {{- end }}
+            {{- end }}
       volumes:
         - {name: config, configMap: {name: {{ $name }}}}
         {{- range $i, $secret := .Values.secrets }}
         - {name: secret-{{ $i }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
+        {{- end }}
+        {{- range $path, $secret := $mounts }}
+        {{- if $secret }}
+        - {name: {{ replace "/" "-" $path }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
+        {{- end }}
         {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}

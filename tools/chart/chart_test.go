@@ -1,0 +1,113 @@
+package chart
+
+import (
+	"crypto/x509"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/secure"
+)
+
+// issue writes a Secret as cert-manager does, with a CA of its own.
+func (r *release) issue(secret string, names ...string) {
+	dir := r.secret(secretKey{Name: secret})
+	authority := must(secure.OpenAuthority(filepath.Join(r.dir, secret+"-ca")))
+	r.write(filepath.Join("secrets", secret, "ca.crt"), string(must(os.ReadFile(authority.Cert))))
+	check(authority.Issue(secure.Files{Cert: dir + "/tls.crt", Key: dir + "/tls.key"}, names,
+		90*core.Day, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth))
+}
+
+// createAdministrator follows the chart's notes, and returns a function that runs pulsectl as that
+// user. The flags say how to connect.
+func (r *release) createAdministrator(flags ...string) func(input, command string) string {
+	pulsectl, password := filepath.Join(r.programs, "pulsectl"), filepath.Join(r.dir, "password")
+	r.run("", pulsectl, "--brokers", "unix:"+r.claim(0)+"/admin.sock", "user", "create", "ops",
+		"--admin", "--save", password)
+	return func(input, command string) string {
+		r.Helper()
+		return r.run(input, pulsectl, slices.Concat(strings.Fields(command), flags,
+			[]string{"--user", "ops", "--secret-file", password, "--timeout", "1m"})...)
+	}
+}
+
+// get requests a page from a pod as Prometheus would, with the ServiceMonitor's settings.
+func (r *release) get(i int, path string) string {
+	e := r.objects["ServiceMonitor"].Spec.Endpoints[0]
+	token := string(must(os.ReadFile(r.secret(e.Authorization.Credentials))))
+	arguments := []string{"--noproxy", "*", "-sS", "-H", "Authorization: Bearer " + token}
+	host := podIP(i)
+	if e.Scheme == "https" {
+		host = e.TLSConfig.ServerName
+		arguments = append(arguments, "--cacert", r.secret(e.TLSConfig.CA.Secret),
+			"--resolve", host+":9080:"+podIP(i))
+	}
+	return r.run("", "curl", append(arguments, e.Scheme+"://"+host+":9080"+path)...)
+}
+
+func (r *release) expect(got, want string) {
+	r.Helper()
+	if !strings.Contains(got, want) {
+		r.Fatalf("got %.2000s\nwant %s", got, want)
+	}
+}
+
+func TestScalingWithCertManagerSecrets(t *testing.T) {
+	r := newRelease(t, "tls.secret=clients", "tls.nodeSecret=nodes", "monitoring.serviceMonitor=true")
+	r.issue("clients", service, "*."+domain)
+	r.issue("nodes", "node-*")
+	r.upgrade()
+	ca := r.secret(secretKey{"clients", "ca.crt"})
+	ctl := r.createAdministrator("--brokers", "mqs://"+service+":9090", "--ca", ca)
+	ctl("", "topic create orders --partitions 6")
+
+	for step, replicas := range []int{1, 3, 5, 3, 1, 3} {
+		t.Logf("scaling to %d", replicas)
+		if replicas == 1 && step > 0 {
+			ctl("", "topic alter orders --replicas 1 --wait")
+		}
+		for node := len(r.pods); node > replicas; node-- {
+			ctl("", fmt.Sprintf("cluster decommission %d --execute", node))
+		}
+		r.upgrade(fmt.Sprint("replicas=", replicas))
+		for i := replicas; i < podsMax; i++ {
+			check(os.RemoveAll(r.claim(i)))
+		}
+		ctl("", "cluster health --exit-when-healthy")
+		r.expect(ctl("", "cluster health -o json"), fmt.Sprintf(`"nodes":%d,`, replicas))
+
+		// The group continues where it was, and the topic has all earlier messages.
+		message := fmt.Sprintf("step %d\n", step)
+		ctl(message, "produce orders")
+		r.expect(ctl("", "consume orders -g billing --from start -n 1"), message)
+		if got := strings.Count(ctl("", "consume orders --from start"), "\n"); got != step+1 {
+			t.Fatalf("the topic has %d messages, want %d", got, step+1)
+		}
+		for i := range replicas {
+			r.expect(r.get(i, "/metrics"), "pulsemq_connections")
+		}
+	}
+	r.expect(r.get(0, "/config"), "invalid token")
+}
+
+// Tools that use helm template can't be stopped from raising replicas in one step. The new pods wait
+// until the user deletes pod 0.
+func TestAStandaloneBrokerGrowsWhenItsPodIsDeleted(t *testing.T) {
+	r := newRelease(t, "monitoring.serviceMonitor=true")
+	r.upgrade("clustered=false")
+	r.expect(r.get(0, "/metrics"), "pulsemq_connections")
+	ctl := r.createAdministrator("--brokers", service+":9090")
+	ctl("", "topic create orders")
+	ctl("before\n", "produce orders")
+
+	_, three := r.render("replicas=3")
+	r.pods = append(r.pods, r.startPod(1, three), r.startPod(2, three))
+	r.replacePod(0, three)
+	r.upgrade("replicas=3")
+	ctl("", "cluster health --exit-when-healthy")
+	r.expect(ctl("", "consume orders --from start"), "before")
+}
