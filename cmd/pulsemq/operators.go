@@ -50,6 +50,7 @@ func (b *broker) serveOperators(startTime time.Duration) {
 	o.api = api.New(api.Options{Connect: b.connectAs, TraceURL: b.config.Admin.TraceURL,
 		Anonymous:   cmp.Or(b.config.Admin.Anonymous, anonymous),
 		MemoryLimit: int(b.config.Memory.Limit),
+		SSO:         b.security.sso,
 		Certificate: b.security.guard().Certificate})
 	b.admin.ServeAPI(o.api)
 }

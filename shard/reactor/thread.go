@@ -178,6 +178,9 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
 		o.Cluster.Probes = cmp.Or(joined.Probes, new(mail.Probes))
 		o.Cluster.MayRecover = o.Cluster.Seeds > 0 && n.level >= core.LevelSafeguards
+		if joined.Bootstrap {
+			o.Cluster.Seeds = 0
+		}
 		o.Cluster.Limits.SuspectTimeout = c.Cluster.SuspectTimeout
 		o.Cluster.Limits.CopyRate = int64(c.Cluster.CopyRate) / int64(c.Broker.Shards)
 	}
